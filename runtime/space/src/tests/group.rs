@@ -199,17 +199,24 @@ async fn write(space: &Space, nonce: u8, count: u64) -> u64 {
     id
 }
 
+/// Checks that all have one state at one index, which includes all that was committed before.
 async fn agree(spaces: &[&Space]) {
     let mut reached = 0;
     for space in spaces {
         reached = reached.max(space.read_index().await.unwrap());
     }
-    let mut digests = BTreeSet::new();
-    for space in spaces {
-        space.feed().follow().wait_for(|applied| *applied >= reached).await.unwrap();
-        digests.insert(space.read_state(|state| (state.index(), state.digest())).await.unwrap());
+    // The leader adds commands of its own, such as checkpoints, so the log may grow while the states are read.
+    loop {
+        let mut states = BTreeSet::new();
+        for space in spaces {
+            space.feed().follow().wait_for(|applied| *applied >= reached).await.unwrap();
+            states.insert(space.read_state(|state| (state.index(), state.digest())).await.unwrap());
+        }
+        if states.iter().all(|(index, _)| *index == reached) {
+            return assert_eq!(states.len(), 1, "{states:?}");
+        }
+        reached = states.last().unwrap().0;
     }
-    assert_eq!(digests.len(), 1, "{digests:?}");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
