@@ -1,7 +1,12 @@
-# Three nodes that share the space `bank`:
+# Three nodes that share the space `bank`, a page that is an agent of it, and a signaller by which its tabs meet:
 #
 #   docker compose -f examples/cluster/compose.yaml up --wait
 #   docker compose -f examples/cluster/compose.yaml exec beta synod space members
+#   TOKEN=$(docker compose -f examples/cluster/compose.yaml exec alpha synod web token --role write)
+#   echo "http://127.0.0.1:7600/files/#$TOKEN"
+#
+# Open that link in two tabs. The first tab of a browser takes the identity in `.identity.json`; in a second
+# browser open /files/?new#TOKEN, as two peers of one identity do not see each other.
 #
 # The image is built from this checkout, unless SYNOD_IMAGE names another one with `synod` on its path.
 # `--wait` returns when all are healthy, which means that each node knows a leader of every space that it
@@ -12,7 +17,9 @@ x-node: &node
     context: ../..
     dockerfile: packaging/Containerfile
   restart: unless-stopped
-  healthcheck:
+  depends_on:
+    folders: { condition: service_completed_successfully }
+  healthcheck: &healthcheck
     test: ["CMD", "synod", "status", "--ready"]
     interval: 2s
     timeout: 10s
@@ -34,14 +41,26 @@ x-join: &join
     exec synod run /programs/bank.pl --space bank --join "$$(cat /tickets/bank)"
 
 services:
+  # New volumes are root's, and nodes do not run as root.
+  folders:
+    image: docker.io/library/node:22-slim
+    network_mode: none
+    volumes: [tickets:/tickets, site:/site]
+    command: [chmod, "1777", /tickets, /site]
+
   alpha:
     <<: *node
     environment:
       <<: *environment
       SYNOD_NODE: alpha
       SYNOD_PEER: /ip4/172.30.7.3/tcp/4001,/ip4/172.30.7.4/tcp/4001
+      # Plain HTTP will do, as only this host and these containers reach it.
+      SYNOD_WEB: 0.0.0.0:7600
+      SYNOD_WEB_PLAIN: "true"
+      SYNOD_WEB_FILES: /site
+    ports: ["127.0.0.1:7600:7600"]
     networks: { cluster: { ipv4_address: 172.30.7.2 } }
-    volumes: [alpha:/data, tickets:/tickets, ../bank.pl:/programs/bank.pl:ro]
+    volumes: [alpha:/data, tickets:/tickets, site:/site:ro, ../bank.pl:/programs/bank.pl:ro]
     # The ticket is made when the space is there; the node stays the container's first process.
     command:
       - sh
@@ -73,6 +92,46 @@ services:
     volumes: [gamma:/data, tickets:/tickets:ro, ../bank.pl:/programs/bank.pl:ro]
     command: *join
 
+  # Builds the page that alpha serves, and ends.
+  page:
+    image: docker.io/library/node:22-slim
+    volumes: [site:/site, ./page:/source/examples/cluster/page:ro, ../../clients/js:/source/clients/js:ro]
+    command:
+      - sh
+      - -ec
+      - |
+        cp -r /source/. /build
+        cd /build/examples/cluster/page
+        npm install --install-links --ignore-scripts --no-audit --no-fund
+        npm run build
+        cp -r dist/* /site
+
+  # A node of no space. It passes gossip on between tabs and the others, and relays for tabs until they speak by WebRTC.
+  signaller:
+    <<: *node
+    depends_on:
+      folders: { condition: service_completed_successfully }
+      page: { condition: service_completed_successfully }
+    environment:
+      <<: *environment
+      SYNOD_NODE: signaller
+      SYNOD_LISTEN: /ip4/0.0.0.0/tcp/4001,/ip4/0.0.0.0/tcp/4002/ws
+      SYNOD_PEER: /ip4/172.30.7.2/tcp/4001,/ip4/172.30.7.3/tcp/4001,/ip4/172.30.7.4/tcp/4001
+    ports: ["127.0.0.1:4002:4002"]
+    networks: { cluster: { ipv4_address: 172.30.7.5 } }
+    volumes: [signaller:/data, site:/site]
+    healthcheck:
+      <<: *healthcheck
+      test: ["CMD", "sh", "-c", "synod status --ready && test -s /site/.peers.json"]
+    # Browsers reach it by the published port, and not by its own address.
+    command:
+      - sh
+      - -ec
+      - |
+        rm -f /site/.peers.json
+        ( until synod peer files --out /site --host 127.0.0.1 2>/dev/null; do sleep 0.5; done ) &
+        exec synod up --relay
+
 # The same addresses after every restart, so that the nodes find one another again.
 networks:
   cluster:
@@ -83,4 +142,6 @@ volumes:
   alpha:
   beta:
   gamma:
+  signaller:
+  site:
   tickets:
