@@ -10,7 +10,7 @@ import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
 
-const synod = process.env.SYNOD ?? fileURLToPath(new URL('../../target/debug/synod', import.meta.url));
+export const synod = process.env.SYNOD ?? fileURLToPath(new URL('../../target/debug/synod', import.meta.url));
 
 export class TestNode {
   #folder = mkdtempSync(join(tmpdir(), 'synod-console-'));
