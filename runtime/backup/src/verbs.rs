@@ -18,7 +18,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use synod_api::rfc3339;
 use synod_cli::client::block_on;
 use synod_cli::table::{Table, bytes};
-use synod_cli::{Client, Failure, Global, Out, Progress, Signals, Verb, Verdict, say, units};
+use synod_cli::{Failure, Global, Out, Progress, Signals, Verb, Verdict, say, units};
 use synod_core::log;
 use synod_store::FsDisk;
 use synod_store::folder::{Folder, genesis_id, random};
@@ -130,20 +130,27 @@ impl Backup {
     }
 }
 
+/// Returns the name of the node of a data folder.
+fn name_in(data: &Path) -> Result<String, Failure> {
+    if !data.join("node.json").exists() {
+        let data = data.display();
+        return Err(Failure::error(format!("{data} is no data folder: name one with --data")));
+    }
+    super::source::node_name(data).map_err(failure)
+}
+
 async fn back_up(
     global: &Global,
     to: &Path,
     space: Option<String>,
     is_full: bool,
 ) -> Result<Verdict, Failure> {
-    let data = global.data()?;
-    let client = Client::new(&data);
+    let client = global.client()?;
     let is_up = client.is_up().await?;
-    if !is_up && !data.join("node.json").exists() {
-        let data = data.display();
-        return Err(Failure::error(format!("{data} is no data folder: name one with --data")));
-    }
-    let node = super::source::node_name(&data).map_err(failure)?;
+    let node = match is_up {
+        true => client.get::<synod_api::Status>("/v1/status").await?.node,
+        false => name_in(&global.data()?)?,
+    };
     let subject = |volume: &Volume| {
         let Index { node: of, only, .. } = &volume.index;
         match (*of == node, only == &space) {
@@ -172,6 +179,7 @@ async fn back_up(
             }
         }
     } else {
+        let data = global.data()?;
         target = interruptible(move |is_stopped| {
             let mut producer = of_folder(&data, space, base)?;
             while let Some(item) = producer.next_item().map_err(failure)? {

@@ -128,8 +128,7 @@ pub(crate) struct Rm {
 
 impl Tunnel {
     async fn run(self, global: &Global) -> Result<Verdict, Failure> {
-        let data = global.data()?;
-        let client = Client::new(&data);
+        let client = global.client()?;
         match self {
             Self::Add(add) => add.run(&client, global).await,
             Self::List => list(&client, global).await,

@@ -26,8 +26,7 @@ pub(crate) struct Import {
 
 impl Import {
     pub(super) async fn run(self, global: &Global) -> Result<Verdict, Failure> {
-        let data = global.data()?;
-        let client = Client::new(&data);
+        let client = global.client()?;
         let source = open(&self.file)?;
         let mut progress = Progress::new("importing");
         let imported = if client.is_up().await? {
@@ -38,7 +37,8 @@ impl Import {
                 let text = format!("without a node a log is imported into the space {LOCAL} only");
                 return Err(Failure::error(text));
             }
-            let imported = import(&data, name, source, &self.file, |index| progress.at(index));
+            let imported =
+                import(&global.data()?, name, source, &self.file, |index| progress.at(index));
             imported.map_err(|e| Failure::error(in_file(&self.file, &e.to_string())))?
         };
         progress.clear();

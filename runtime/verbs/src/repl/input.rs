@@ -44,7 +44,7 @@ enum Request {
 impl Input {
     /// Reads lines from the terminal. Returns `None` if lines cannot be edited there, as with `TERM=dumb`.
     pub(super) fn terminal(
-        history: PathBuf,
+        history: Option<PathBuf>,
         names: Names,
     ) -> Result<Option<(Self, Printer)>, Failure> {
         let failed = |error: ReadlineError| Failure::error(format!("the terminal: {error}"));
@@ -61,19 +61,11 @@ impl Input {
             Err(error) => return Err(failed(error)),
         };
         editor.set_helper(Some(names));
-        let loaded = match history.parent().map_or(Ok(()), std::fs::create_dir_all) {
-            Ok(()) => editor.load_history(&history),
-            Err(error) => Err(ReadlineError::Io(error)),
-        };
-        match loaded {
-            Err(ReadlineError::Io(error)) if error.kind() == io::ErrorKind::NotFound => {}
-            Err(error) => {
-                say(format_args!("synod: no history from {}: {error}", history.display()))
-            }
-            Ok(()) => {}
+        if let Some(history) = &history {
+            load_history(&mut editor, history);
         }
         let (requests, receiver) = mpsc::channel();
-        std::thread::spawn(move || edit(editor, &history, &receiver));
+        std::thread::spawn(move || edit(editor, history.as_deref(), &receiver));
         Ok(Some((Self { requests }, printer)))
     }
 
@@ -112,7 +104,7 @@ impl Input {
 
 fn edit(
     mut editor: Editor<Names, FileHistory>,
-    history: &std::path::Path,
+    history: Option<&std::path::Path>,
     requests: &mpsc::Receiver<Request>,
 ) {
     for request in requests {
@@ -129,7 +121,7 @@ fn edit(
             Request::Remember(goal) => {
                 // Errors are reported when the next session loads the history.
                 drop(editor.add_history_entry(goal));
-                drop(editor.append_history(history));
+                drop(history.map(|history| editor.append_history(history)));
             }
         }
     }
@@ -163,6 +155,18 @@ fn too_long(number: u64) -> String {
     )
 }
 
+fn load_history(editor: &mut Editor<Names, FileHistory>, history: &std::path::Path) {
+    let loaded = match history.parent().map_or(Ok(()), std::fs::create_dir_all) {
+        Ok(()) => editor.load_history(history),
+        Err(error) => Err(ReadlineError::Io(error)),
+    };
+    match loaded {
+        Err(ReadlineError::Io(error)) if error.kind() == io::ErrorKind::NotFound => {}
+        Err(error) => say(format_args!("synod: no history from {}: {error}", history.display())),
+        Ok(()) => {}
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -172,7 +176,7 @@ mod tests {
     fn lines_are_not_edited_without_a_usable_terminal() {
         // The test may have been started from a terminal.
         if !io::stdin().is_terminal() {
-            let input = Input::terminal(PathBuf::from("/nonexistent/history"), Names::default());
+            let input = Input::terminal(None, Names::default());
             assert!(matches!(input, Ok(None)));
         }
     }

@@ -59,14 +59,19 @@ pub(crate) struct Repl {
 
 impl Repl {
     pub(crate) async fn run(self, global: &Global) -> Result<Verdict, Failure> {
-        let data = global.data()?;
-        let client = Client::new(&data);
-        let found =
-            if self.files.is_empty() { self.find_agent(&client, &data).await? } else { None };
+        let client = global.client()?;
+        // None for a node elsewhere.
+        let own = global.data().ok().map(|data| data.join("cli"));
+        let found = if self.files.is_empty() {
+            self.find_agent(&client, own.as_deref()).await?
+        } else {
+            None
+        };
         let (mut scratch, agent) = match found {
             Some(agent) => (None, agent),
             None => {
-                let started = Scratch::start(&client, &data, self.space.space.clone()).await?;
+                let started =
+                    Scratch::start(&client, &global.data()?, self.space.space.clone()).await?;
                 (Some(started.0), started.1)
             }
         };
@@ -75,7 +80,7 @@ impl Repl {
         let names = Names::default();
         let terminal = if stdin().is_terminal() && stdout().is_terminal() && !global.out().is_json()
         {
-            Input::terminal(data.join("cli").join("history"), names.clone())?
+            Input::terminal(own.map(|own| own.join("history")), names.clone())?
         } else {
             None
         };
@@ -122,7 +127,11 @@ impl Repl {
     }
 
     /// Finds the agent by its name, or the only one that is loaded. `None` if there is none, and none was named.
-    async fn find_agent(&self, client: &Client, data: &Path) -> Result<Option<AgentInfo>, Failure> {
+    async fn find_agent(
+        &self,
+        client: &Client,
+        own: Option<&Path>,
+    ) -> Result<Option<AgentInfo>, Failure> {
         let agents: Vec<AgentInfo> = client.get("/v1/agents").await?;
         let space = self.space.space.as_deref();
         let is_match = |agent: &AgentInfo| match &self.agent {
@@ -130,7 +139,7 @@ impl Repl {
             None => {
                 let is_loaded = matches!(&*agent.state, "running" | "standby" | "waiting");
                 // A toplevel that was killed has left its own.
-                let is_scratch = Path::new(&agent.program).starts_with(data.join("cli"));
+                let is_scratch = own.is_some_and(|own| Path::new(&agent.program).starts_with(own));
                 is_loaded && !is_scratch && space.is_none_or(|space| agent.space == space)
             }
         };
