@@ -5,6 +5,7 @@ use crate::frame::VERSIONS;
 use crate::identity::Identity;
 use crate::limits::{Limits, MAX_GOSSIP_IDS, MAX_TOPICS, SUBSCRIPTIONS_BYTES};
 use crate::links::Links;
+use crate::router::Router;
 use libp2p::gossipsub::{
     self, AllowAllSubscriptionFilter, IdentityTransform, MaxCountSubscriptionFilter,
     MessageAuthenticity,
@@ -34,7 +35,7 @@ pub(crate) struct Behaviour {
     pub(crate) limits: connection_limits::Behaviour,
     memory: memory_connection_limits::Behaviour,
     pub(crate) links: Links,
-    pub(crate) gossip: Gossip,
+    pub(crate) gossip: Router,
     pub(crate) kad: kad::Behaviour<MemoryStore>,
     pub(crate) identify: identify::Behaviour,
     ping: ping::Behaviour,
@@ -50,6 +51,7 @@ impl Behaviour {
         identity: &Identity,
         links: Links,
         relay_client: relay::client::Behaviour,
+        relay: relay::Config,
         limits: &Limits,
         mdns: bool,
     ) -> Result<Self, Error> {
@@ -77,13 +79,13 @@ impl Behaviour {
             limits: connection_limits::Behaviour::new(connections),
             memory,
             links,
-            gossip: gossip(identity, limits)?,
+            gossip: Router::new(gossip(identity, limits)?),
             kad: kademlia(identity),
             identify: identify::Behaviour::new(identify),
             ping: ping::Behaviour::new(ping),
             mdns: Toggle::from(mdns),
             relay_client,
-            relay: relay::Behaviour::new(id, relay::Config::default()),
+            relay: relay::Behaviour::new(id, relay),
             dcutr: dcutr::Behaviour::new(id),
             autonat: autonat::Behaviour::new(id, autonat::Config::default()),
         })

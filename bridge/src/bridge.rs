@@ -6,6 +6,7 @@ use crate::busy_poll::BusyPoll;
 use crate::conn::{Connection, OpenError, Peers, SendError, lock};
 use crate::event::Lane;
 use crate::frame::Kind;
+use crate::guests::Guest;
 use crate::limits::{MAX_GOSSIP, MAX_NAME, MAX_TOPICS};
 use crate::stats::{Counters, Stats};
 use crate::stream::Stream;
@@ -60,6 +61,9 @@ pub(crate) enum Command {
     Unblock(PeerId, Reply<bool>),
     Subscribe(String, Reply<Result<(), SubscribeError>>),
     Unsubscribe(String, Reply<bool>),
+    Guests(Reply<Vec<Guest>>),
+    /// The author of a message, its topic, and what is wrong with it.
+    Reject(PeerId, String, String),
     Close(Reply<()>),
 }
 
@@ -277,6 +281,17 @@ impl Bridge {
     /// Returns all connections.
     pub fn connections(&self) -> Vec<Connection> {
         self.peers.all().iter().map(|conn| Connection::from(&**conn)).collect()
+    }
+
+    /// Returns the connections of peers that are no nodes.
+    pub async fn guests(&self) -> Vec<Guest> {
+        self.request(Command::Guests).await.unwrap_or_default()
+    }
+
+    /// Tells the author of a gossip message what is wrong with it, if that is a guest of this node.
+    pub fn reject_gossip(&self, author: PeerId, topic: &str, why: &str) {
+        // If the swarm is busy, the author's next message will do.
+        drop(self.commands.try_send(Command::Reject(author, topic.to_owned(), why.to_owned())));
     }
 
     /// Returns the counters.

@@ -12,7 +12,7 @@ use libp2p::{Multiaddr, PeerId};
 use std::collections::{HashMap, VecDeque};
 use std::net::IpAddr;
 use std::sync::atomic::{AtomicU8, AtomicU16, AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError, RwLock};
 use std::time::{Duration, Instant};
 use tokio::sync::{Notify, oneshot};
 
@@ -104,6 +104,8 @@ pub(crate) struct Conn {
     pub(crate) boot: AtomicU64,
     /// The highest version of the protocol that the peer speaks; 0 until it has said so.
     pub(crate) version: AtomicU16,
+    /// What the peer calls its program, once it has said so.
+    pub(crate) program: OnceLock<String>,
     /// The last round trip in microseconds; 0 if none was measured.
     pub(crate) rtt: AtomicU64,
     pub(crate) bytes_in: AtomicU64,
@@ -135,6 +137,7 @@ impl Conn {
             state: AtomicU8::new(ConnState::Pending as u8),
             boot: AtomicU64::new(0),
             version: AtomicU16::new(0),
+            program: OnceLock::new(),
             rtt: AtomicU64::new(0),
             bytes_in: AtomicU64::new(0),
             bytes_out: AtomicU64::new(0),

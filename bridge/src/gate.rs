@@ -4,7 +4,7 @@ use crate::event::Refusal;
 use crate::limits::Limits;
 use libp2p::PeerId;
 use libp2p::swarm::ConnectionId;
-use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use std::net::IpAddr;
 use std::time::{Duration, Instant};
 
@@ -23,6 +23,8 @@ pub(crate) struct Gate {
     violations: BTreeMap<PeerId, (u32, Instant)>,
     pending: HashMap<ConnectionId, IpAddr>,
     established: HashMap<ConnectionId, IpAddr>,
+    websockets: HashSet<ConnectionId>,
+    max_websockets: usize,
     pending_per_host: usize,
     connections_per_host: usize,
     block_time: Duration,
@@ -36,6 +38,8 @@ impl Gate {
             violations: BTreeMap::new(),
             pending: HashMap::new(),
             established: HashMap::new(),
+            websockets: HashSet::new(),
+            max_websockets: limits.websockets,
             pending_per_host: limits.pending_per_host,
             connections_per_host: limits.connections_per_host,
             block_time: limits.block,
@@ -68,6 +72,15 @@ impl Gate {
         Ok(())
     }
 
+    /// Adds an inbound connection by WebSocket, unless there are too many.
+    pub(crate) fn add_websocket(&mut self, id: ConnectionId) -> Result<(), Refusal> {
+        if self.websockets.len() >= self.max_websockets {
+            return Err(Refusal::TooMany);
+        }
+        self.websockets.insert(id);
+        Ok(())
+    }
+
     pub(crate) fn establish(&mut self, id: ConnectionId) {
         if let Some(host) = self.pending.remove(&id) {
             self.established.insert(id, host);
@@ -77,6 +90,7 @@ impl Gate {
     pub(crate) fn remove(&mut self, id: ConnectionId) {
         self.pending.remove(&id);
         self.established.remove(&id);
+        self.websockets.remove(&id);
     }
 
     /// Blocks a peer until a time, or for good.
@@ -183,6 +197,15 @@ mod tests {
         assert_eq!(gate.add_pending(id(7), rude), Err(Refusal::TooMany), "five in all");
         gate.remove(id(0));
         assert_eq!(gate.add_pending(id(8), rude), Ok(()));
+    }
+
+    #[test]
+    fn browsers_cannot_take_all_places() {
+        let mut gate = Gate::new(None, &Limits { websockets: 1, ..Limits::default() });
+        assert_eq!(gate.add_websocket(id(0)), Ok(()));
+        assert_eq!(gate.add_websocket(id(1)), Err(Refusal::TooMany));
+        gate.remove(id(0));
+        assert_eq!(gate.add_websocket(id(2)), Ok(()));
     }
 
     #[test]

@@ -64,7 +64,8 @@ pub(crate) struct Handler {
     _lanes: LaneTask,
     incoming: VecDeque<(String, libp2p::Stream, Permit)>,
     reports: VecDeque<Report>,
-    /// False once a lane could not be opened, so that libp2p closes the connection when it is idle.
+    /// False once a lane could not be opened, so that libp2p closes the connection when it is idle. That of a guest
+    /// who has dialed stays.
     keep_alive: bool,
 }
 
@@ -116,7 +117,8 @@ impl Handler {
     fn on_open_failed(&mut self, error: StreamUpgradeError<SetupError>, purpose: Purpose) {
         match purpose {
             Purpose::Lane => {
-                self.keep_alive = false;
+                let is_guest = matches!(error, StreamUpgradeError::NegotiationFailed);
+                self.keep_alive &= is_guest && self.conn.inbound;
                 self.reports.push_back(match error {
                     StreamUpgradeError::NegotiationFailed => Report::NotSynod,
                     StreamUpgradeError::Apply(error) => self.setup_report(error),

@@ -76,11 +76,18 @@ impl Identity {
     /// # Errors
     /// If the file cannot be read, others may read it, or it holds no usable key.
     pub fn of_folder(folder: &Path) -> Result<Self, IdentityError> {
-        let path = folder.join(IDENTITY_FILE);
-        match File::open(&path) {
-            Ok(file) => Self::read(&path, file),
-            Err(error) if error.kind() == io::ErrorKind::NotFound => Self::create(&path),
-            Err(source) => Err(IdentityError::Io { path, source }),
+        Self::of_file(&folder.join(IDENTITY_FILE))
+    }
+
+    /// Reads an identity, and creates it if the file is not there.
+    ///
+    /// # Errors
+    /// As [`of_folder`](Self::of_folder).
+    pub fn of_file(path: &Path) -> Result<Self, IdentityError> {
+        match File::open(path) {
+            Ok(file) => Self::read(path, file),
+            Err(error) if error.kind() == io::ErrorKind::NotFound => Self::create(path),
+            Err(source) => Err(IdentityError::Io { path: path.into(), source }),
         }
     }
 
@@ -207,7 +214,7 @@ fn ed25519(bytes: &[u8]) -> Result<Vec<u8>, String> {
 }
 
 /// Removes the second copy of the public key that early js-libp2p appended to the key pair.
-fn without_copy(bytes: &[u8]) -> Vec<u8> {
+pub(crate) fn without_copy(bytes: &[u8]) -> Vec<u8> {
     match bytes {
         [0x08, 1, 0x12, 96, key @ ..] if key.len() == 96 && key[32..64] == key[64..] => {
             [&[0x08, 1, 0x12, 64], &key[..64]].concat()

@@ -29,6 +29,9 @@
 //! Each connection moves its messages on a task of its own, from [`Bridge::send`] to the socket, and from the socket
 //! to [`Events`] or to a [`Deliver`], which is called on that task.
 //!
+//! A peer that speaks libp2p and is no node is a [`Guest`]: it gossips, and may use the node as a relay. [`raw`] has
+//! hosts that are such peers themselves.
+//!
 //! Modules: [`identity`](Identity) and [`psk`](PrivateKey) are keys. `frame` is the protocol of the lanes, `batch` that
 //! of gossip. `book`, `policy`, `gate` and `self_dial` decide without I/O: which peers are known, which to dial, which
 //! to admit, and whether another process has this node's identity. `conn` is what a connection's tasks, the swarm and
@@ -45,6 +48,7 @@ mod event;
 mod files;
 mod frame;
 mod gate;
+mod guests;
 mod handler;
 mod identity;
 mod lane;
@@ -56,25 +60,32 @@ mod node;
 mod peer_exchange;
 mod policy;
 mod psk;
+pub mod raw;
+mod relaying;
+mod router;
 mod self_dial;
 mod stats;
 mod stream;
 mod stream_tracker;
 mod transport;
 mod upgrade;
+mod websocket;
 
 pub use bridge::{Bridge, ConnectError, PublishError, SubscribeError};
 pub use conn::{Connection, OpenError, SendError};
 pub use event::{Deliver, Event, Events, Lane, Payload, Refusal};
 pub use files::{BOOK_FILE, SEEDS_FILE};
 pub use frame::VERSIONS;
+pub use guests::Guest;
 pub use identity::{IDENTITY_FILE, Identity, IdentityError, is_signed_by};
+pub use libp2p::multiaddr::Protocol;
 pub use libp2p::{Multiaddr, PeerId};
 pub use limits::Limits;
 pub use links::host;
 pub use psk::{KeyError, PrivateKey};
 pub use stats::Stats;
 pub use stream::Stream;
+pub use websocket::{Certificate, is_websocket};
 
 use std::collections::BTreeSet;
 use std::ops::RangeInclusive;
@@ -88,6 +99,12 @@ pub struct Config {
     pub identity: Identity,
     /// The addresses to listen on; port 0 picks a free one.
     pub listen: Vec<Multiaddr>,
+    /// The certificate for addresses with `/tls/ws` or `/wss`.
+    pub certificate: Option<Certificate>,
+    /// Whether peers that come by WebSocket may use this node as a relay.
+    pub relay: bool,
+    /// What the topics begin with that this node subscribes to for its guests.
+    pub guest_topics: String,
     /// Peers to connect with, and to stay connected with.
     pub peers: Vec<Multiaddr>,
     /// The key of a private network. Peers without it see no byte of the protocol.
@@ -110,6 +127,9 @@ impl Config {
         Self {
             identity,
             listen: Vec::new(),
+            certificate: None,
+            relay: false,
+            guest_topics: String::new(),
             peers: Vec::new(),
             private: None,
             allow: None,
@@ -163,6 +183,9 @@ pub enum Error {
     /// Encryption could not be set up.
     #[error("cannot set up encryption: {0}")]
     Noise(String),
+    /// The certificate or its key cannot be used.
+    #[error("the certificate and its key cannot be used: {0}")]
+    Certificate(String),
     /// Gossip could not be set up.
     #[error("cannot set up gossip: {0}")]
     Gossip(String),

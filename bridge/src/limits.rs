@@ -15,6 +15,8 @@ pub struct Limits {
     pub pending_per_host: usize,
     /// Inbound connections that are not authenticated yet. The same limit holds for pending outbound ones.
     pub pending: u32,
+    /// Inbound connections by WebSocket, so that browsers leave room for nodes.
+    pub websockets: usize,
     /// The bytes of memory that the process may use before new connections are refused; 90 % of the machine's memory if
     /// not given.
     pub memory: Option<usize>,
@@ -57,6 +59,7 @@ impl Default for Limits {
             connections_per_host: 256,
             pending_per_host: 32,
             pending: 256,
+            websockets: 512,
             memory: None,
             queue_normal: 16 << 20,
             queue_urgent: 1 << 20,
@@ -85,6 +88,10 @@ pub const MAX_GOSSIP: usize = 80 << 10;
 pub const MAX_NAME: usize = 255;
 /// Topics that one peer may subscribe to. One of them is its own, for beacons.
 pub const MAX_TOPICS: usize = 1024;
+/// Topics that a node subscribes to for one guest.
+pub const MAX_TOPICS_OF_GUEST: usize = 64;
+/// Topics that it subscribes to for all its guests.
+pub const MAX_GUEST_TOPICS: usize = 256;
 /// The size of the message by which a gossip router sends all of its subscriptions to a new neighbour.
 pub(crate) const SUBSCRIPTIONS_BYTES: usize = MAX_TOPICS * (MAX_NAME + 32);
 /// Message ids that a gossip router offers or requests at a time. By default routers accept 16 KiB of them, and ignore

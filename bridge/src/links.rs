@@ -4,6 +4,7 @@ use crate::conn::Conn;
 use crate::gate::Gate;
 use crate::handler::{Handler, Report, Shared};
 use crate::limits::Limits;
+use crate::websocket::is_websocket;
 use libp2p::core::Endpoint;
 use libp2p::core::transport::PortUse;
 use libp2p::multiaddr::Protocol;
@@ -53,6 +54,11 @@ impl Links {
 
     pub(crate) fn conn(&self, id: ConnectionId) -> Option<&Arc<Conn>> {
         self.conns.get(&id)
+    }
+
+    /// Whether a peer is connected by a WebSocket.
+    pub(crate) fn has_websocket(&self, peer: &PeerId) -> bool {
+        self.conns.values().any(|conn| conn.peer == *peer && is_websocket(&conn.address))
     }
 
     fn new_handler(
@@ -117,10 +123,11 @@ impl NetworkBehaviour for Links {
         _: &Multiaddr,
         remote: &Multiaddr,
     ) -> Result<(), ConnectionDenied> {
-        match host(remote) {
-            Some(host) => self.gate.add_pending(id, host).map_err(ConnectionDenied::new),
-            None => Ok(()),
+        let Some(host) = host(remote) else { return Ok(()) };
+        if is_websocket(remote) {
+            self.gate.add_websocket(id).map_err(ConnectionDenied::new)?;
         }
+        self.gate.add_pending(id, host).map_err(ConnectionDenied::new)
     }
 
     fn handle_established_inbound_connection(

@@ -1,15 +1,16 @@
-//! The transports: TCP, QUIC and relays, encrypted and multiplexed.
+//! The transports: TCP, WebSocket, QUIC and relays, encrypted and multiplexed.
 
 use crate::Error;
-use crate::identity::Identity;
 use crate::limits::SETUP_TIMEOUT;
 use crate::muxer::{MuxerGuard, SpawnedMuxer};
 use crate::psk::PrivateKey;
+use crate::websocket::{self, Certificate, is_websocket};
 use libp2p::core::ConnectedPoint;
 use libp2p::core::muxing::{StreamMuxer, StreamMuxerBox};
 use libp2p::core::transport::{Boxed, OrTransport, Transport as _};
 use libp2p::core::upgrade::Version;
 use libp2p::futures::{AsyncRead, AsyncWrite};
+use libp2p::identity::Keypair;
 use libp2p::multiaddr::Protocol;
 use libp2p::pnet::PnetConfig;
 use libp2p::{Multiaddr, PeerId, noise, quic, relay, tcp, yamux};
@@ -19,23 +20,23 @@ pub(crate) type Transport = Boxed<(PeerId, StreamMuxerBox)>;
 
 /// Builds the transport and the behaviour for relayed connections. Both spawn tasks on the runtime that polls them.
 pub(crate) fn build(
-    identity: &Identity,
+    key: &Keypair,
     private: Option<PrivateKey>,
+    certificate: Option<&Certificate>,
     guard: &MuxerGuard,
 ) -> Result<(Transport, relay::client::Behaviour), Error> {
-    let key = identity.keypair();
     let noise = || noise::Config::new(key).map_err(|error| Error::Noise(error.to_string()));
-    let (relayed, relay) = relay::client::new(identity.id());
+    let (relayed, relay) = relay::client::new(key.public().to_peer_id());
     let relayed = relayed
         .upgrade(Version::V1Lazy)
         .authenticate(noise()?)
         .multiplex(yamux::Config::default())
         .timeout(SETUP_TIMEOUT)
         .map(spawn_muxer(guard));
-    let tcp = tcp::tokio::Transport::new(tcp::Config::default().nodelay(true));
+    let tcp = OrTransport::new(tcp(), websocket::transport(certificate)?);
     let boxed = if let Some(key) = private {
         let key = key.shared();
-        // The key covers TCP only, so there is no QUIC.
+        // The key covers TCP and WebSockets only, so there is no QUIC.
         let tcp = tcp
             .and_then(move |socket, _| PnetConfig::new(key).handshake(socket))
             .upgrade(Version::V1Lazy)
@@ -57,6 +58,10 @@ pub(crate) fn build(
         OrTransport::new(tcp, quic).map(|either, _| either.into_inner()).boxed()
     };
     Ok((boxed, relay))
+}
+
+pub(crate) fn tcp() -> tcp::tokio::Transport {
+    tcp::tokio::Transport::new(tcp::Config::default().nodelay(true))
 }
 
 /// Returns a function that moves a muxer to a task of its own.
@@ -95,6 +100,10 @@ pub(crate) fn check_free(address: &Multiaddr) -> std::io::Result<()> {
 
 /// Replaces a DNS name by its IP addresses, as the system resolves them. Returns nothing if it does not.
 pub(crate) async fn resolve(address: Multiaddr) -> Vec<Multiaddr> {
+    // Its handshakes need the name. The transport below them resolves it.
+    if is_websocket(&address) {
+        return vec![address];
+    }
     let named = address.iter().enumerate().find_map(|(at, part)| match part {
         Protocol::Dns(name) | Protocol::Dns4(name) | Protocol::Dns6(name) => {
             Some((at, name.to_string()))

@@ -13,7 +13,7 @@ use libp2p::{Stream, StreamProtocol};
 use std::io;
 use std::sync::Arc;
 
-const URGENT: StreamProtocol = StreamProtocol::new("/synod/urgent");
+pub(crate) const URGENT: StreamProtocol = StreamProtocol::new("/synod/urgent");
 const NORMAL: StreamProtocol = StreamProtocol::new("/synod/normal");
 const OPEN: StreamProtocol = StreamProtocol::new("/synod/open");
 

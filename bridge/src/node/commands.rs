@@ -5,6 +5,7 @@ use super::dialing::{Dial, Lookup};
 use crate::book::split_peer_id;
 use crate::bridge::{Command, ConnectError};
 use crate::event::Refusal;
+use crate::guests::Fault;
 use crate::policy::Target;
 use libp2p::{Multiaddr, PeerId};
 use std::time::{Duration, Instant};
@@ -56,6 +57,10 @@ impl Node {
             }
             Command::Unsubscribe(topic, reply) => {
                 let _ = reply.send(self.unsubscribe(&topic));
+            }
+            Command::Guests(reply) => drop(reply.send(self.list_guests())),
+            Command::Reject(author, topic, why) => {
+                self.tell_guest(author, &topic, Fault::Message, &why);
             }
             // `Node::run` handles it.
             Command::Close(_) => {}

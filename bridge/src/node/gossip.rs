@@ -5,6 +5,8 @@ use crate::batch;
 use crate::conn::lock;
 use crate::event::{Budget, Event, Lane, Payload, Refusal};
 use crate::frame::Kind;
+use crate::guests::{Fault, NOTICE};
+use crate::limits::MAX_TOPICS;
 use crate::{Error, SubscribeError};
 use libp2p::PeerId;
 use libp2p::gossipsub::{IdentTopic, Message, PublishError};
@@ -22,6 +24,11 @@ const MAX_FRAMES_PER_TURN: usize = 16;
 /// What a received message counts for beyond its bytes, so that empty ones are bounded, too.
 const MESSAGE_OVERHEAD: usize = 64;
 
+/// Returns the name that a topic of the user has in the network.
+pub(super) fn in_network(topic: &str) -> String {
+    format!("{TOPIC}{topic}")
+}
+
 impl Node {
     pub(super) fn subscribe_to_beacons(&mut self) -> Result<(), Error> {
         let topic = IdentTopic::new(format!("{BEACON_TOPIC}{}", self.id));
@@ -30,18 +37,30 @@ impl Node {
     }
 
     pub(super) fn subscribe(&mut self, topic: &str) -> Result<(), SubscribeError> {
-        let gossip = &mut self.swarm.behaviour_mut().gossip;
-        // One of them is the topic for beacons.
-        if gossip.topics().count() >= crate::limits::MAX_TOPICS {
+        if self.free_topics() == 0 {
             return Err(SubscribeError::TooMany);
         }
-        let subscribed = gossip.subscribe(&IdentTopic::new(format!("{TOPIC}{topic}")));
+        let name = in_network(topic);
+        self.topics.insert(name.clone());
+        // A topic of guests may have to make room.
+        if self.guests.followed().len() > self.free_topics() {
+            self.follow_guests();
+        }
+        let subscribed = self.swarm.behaviour_mut().gossip.subscribe(&IdentTopic::new(name));
         subscribed.map(|_| ()).map_err(|_| SubscribeError::TooMany)
     }
 
     pub(super) fn unsubscribe(&mut self, topic: &str) -> bool {
-        let topic = IdentTopic::new(format!("{TOPIC}{topic}"));
-        self.swarm.behaviour_mut().gossip.unsubscribe(&topic)
+        let name = in_network(topic);
+        if !self.guests.followed().contains(&name) {
+            self.swarm.behaviour_mut().gossip.unsubscribe(&IdentTopic::new(&name));
+        }
+        self.topics.remove(&name)
+    }
+
+    /// Returns how many more topics the user may subscribe to. One topic is for beacons.
+    pub(super) fn free_topics(&self) -> usize {
+        MAX_TOPICS - 1 - self.topics.len()
     }
 
     pub(super) fn send_gossip(&mut self, now: Instant) {
@@ -53,7 +72,7 @@ impl Node {
             let Some((topic, frame)) = lock(&self.gossip.batcher).next(now) else {
                 return;
             };
-            let name = IdentTopic::new(format!("{TOPIC}{topic}"));
+            let name = IdentTopic::new(in_network(&topic));
             match self.swarm.behaviour_mut().gossip.publish(name, frame.clone()) {
                 Ok(_) => self.counters.add(&self.counters.gossip_frames_out, 1),
                 Err(PublishError::AllQueuesFull(_)) => {
@@ -107,9 +126,16 @@ impl Node {
         let Some(topic) = message.topic.as_str().strip_prefix(TOPIC) else {
             return;
         };
+        // Another node tells a guest something.
+        if message.data.starts_with(NOTICE.as_bytes()) {
+            return;
+        }
         self.counters.add(&self.counters.gossip_frames_in, 1);
         let Some(messages) = batch::decode(&message.data) else {
             self.counters.add(&self.counters.gossip_garbage, 1);
+            let why = "it is no frame, which is the byte 01 and then, for each message, its length in four bytes \
+                       and its CBOR";
+            self.tell_guest(from, topic, Fault::Frame, why);
             return self.refuse(Some(from), None, Refusal::Malformed);
         };
         let topic: Arc<str> = topic.into();

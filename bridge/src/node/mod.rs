@@ -5,6 +5,7 @@ mod dialing;
 mod duplicates;
 mod gossip;
 mod gossip_liveness;
+mod guests;
 mod refusals;
 mod relays;
 mod swarm_events;
@@ -20,13 +21,15 @@ use crate::conn::{Peers, lock};
 use crate::event::{Budget, Deliver};
 use crate::frame::Hello;
 use crate::gate::Gate;
+use crate::guests::Guests;
 use crate::handler::Shared;
 use crate::limits::{Limits, MAX_COMMANDS, MAX_NORMAL, MAX_URGENT, SUBSCRIPTIONS_BYTES};
 use crate::links::Links;
 use crate::policy::Policy;
+use crate::relaying::{self, Circuits};
 use crate::self_dial::SelfDials;
 use crate::stats::Counters;
-use crate::{Config, Error, files, transport};
+use crate::{Config, Error, files, transport, websocket};
 use dialing::{Dial, Lookup};
 use duplicates::Duplicates;
 use gossip_liveness::GossipLiveness;
@@ -74,6 +77,12 @@ pub(crate) struct Node {
     gossip_inflow: Arc<Budget>,
     gossip_inflows: HashMap<PeerId, Arc<Budget>>,
     gossip_liveness: GossipLiveness,
+    /// The topics that the user subscribes to, by their names in the network.
+    topics: BTreeSet<String>,
+    guests: Guests,
+    /// When to look at what guests subscribe to.
+    follow_guests_at: Option<Instant>,
+    circuits: Arc<Circuits>,
     limits: Limits,
     is_private: bool,
     book: Book,
@@ -159,8 +168,12 @@ fn prepare(
     let gate = Gate::new(config.allow, &config.limits);
     let links = Links::new(gate, Arc::new(shared), config.limits.clone());
     let (guard, muxers) = mpsc::channel(1);
-    let (transport, relay) = transport::build(&config.identity, config.private, &guard)?;
-    let behaviour = Behaviour::new(&config.identity, links, relay, &config.limits, config.mdns)?;
+    let (key, certificate) = (config.identity.keypair(), config.certificate.as_ref());
+    let (transport, relayed) = transport::build(key, config.private, certificate, &guard)?;
+    let circuits = Arc::default();
+    let relay = relaying::config(config.relay, &config.limits, &circuits);
+    let behaviour =
+        Behaviour::new(&config.identity, links, relayed, relay, &config.limits, config.mdns)?;
     let id = config.identity.id();
     let mut swarm = Swarm::new(
         transport,
@@ -197,6 +210,10 @@ fn prepare(
             config.limits.beacon_interval,
             config.limits.beacons_missed,
         ),
+        topics: BTreeSet::new(),
+        guests: Guests::new(gossip::in_network(&config.guest_topics), config.relay),
+        follow_guests_at: None,
+        circuits,
         policy: Policy::new(id, config.limits.peers, random()),
         limits: config.limits,
         is_private: config.private.is_some(),
@@ -242,6 +259,11 @@ pub(crate) fn check(config: &Config) -> Result<(), Error> {
     let quic = config.listen.iter().find(|address| transport::is_quic(address));
     if let (Some(_), Some(quic)) = (config.private, quic) {
         return Err(Error::QuicInPrivate(quic.clone()));
+    }
+    let secure = config.listen.iter().find(|address| websocket::is_secure(address));
+    if let (None, Some(address)) = (&config.certificate, secure) {
+        let why = "it takes a certificate: give --listen-cert and --listen-key".to_owned();
+        return Err(Error::Listen { address: address.clone(), why });
     }
     let limits = &config.limits;
     let min_gossip_transmit = MAX_FRAME.max(SUBSCRIPTIONS_BYTES) + GOSSIP_OVERHEAD;
@@ -316,6 +338,7 @@ impl Node {
             self.self_dials.due(),
             self.gossip_liveness.due(),
             self.relays.due(),
+            self.follow_guests_at,
             self.duplicates.due(now),
             Some(self.send_peers_at),
         ]
@@ -332,6 +355,9 @@ impl Node {
         }
         self.resolve_duplicates(now);
         self.request_relays(now);
+        if self.follow_guests_at.is_some_and(|at| at <= now) {
+            self.follow_guests();
+        }
         if self.dial_at <= now {
             self.dial_due(now);
         }
@@ -416,7 +442,7 @@ fn is_loopback(address: &Multiaddr) -> bool {
 }
 
 /// Returns an error and its causes on one line.
-fn explain(error: &dyn std::error::Error) -> String {
+pub(crate) fn explain(error: &dyn std::error::Error) -> String {
     let mut text = error.to_string();
     let mut source = error.source();
     while let Some(cause) = source {

@@ -27,15 +27,7 @@ pub(super) struct ReportedRefusals {
 impl ReportedRefusals {
     /// Returns whether a refusal is to be reported, and remembers it.
     fn is_new(&mut self, key: Key, now: Instant) -> bool {
-        if self.keys.contains(&key) {
-            return false;
-        }
-        let (since, count) = self.minute.get_or_insert((now, 0));
-        if now - *since >= Duration::from_secs(60) {
-            (*since, *count) = (now, 0);
-        }
-        *count += 1;
-        if *count > MAX_PER_MINUTE {
+        if self.keys.contains(&key) || !self.has_room(now) {
             return false;
         }
         if self.order.len() >= MAX_REFUSALS
@@ -46,6 +38,16 @@ impl ReportedRefusals {
         self.order.push_back(key);
         self.keys.insert(key);
         true
+    }
+
+    /// Counts a report. Returns whether this minute has room for it.
+    pub(super) fn has_room(&mut self, now: Instant) -> bool {
+        let (since, count) = self.minute.get_or_insert((now, 0));
+        if now - *since >= Duration::from_secs(60) {
+            (*since, *count) = (now, 0);
+        }
+        *count += 1;
+        *count <= MAX_PER_MINUTE
     }
 }
 

@@ -8,15 +8,18 @@ use crate::book::split_peer_id;
 use crate::conn::{Conn, ConnState};
 use crate::event::{Event, Lane, Refusal};
 use crate::frame::{Hello, Kind};
+use crate::guests::Fault;
 use crate::handler::Report;
 use crate::links::LinkEvent;
 use crate::peer_exchange;
 use crate::policy::Target;
+use crate::router::RouterEvent;
 use crate::self_dial::End;
+use crate::upgrade::URGENT;
 use libp2p::core::ConnectedPoint;
 use libp2p::kad;
 use libp2p::swarm::{ConnectionDenied, ConnectionId, ListenError, SwarmEvent};
-use libp2p::{Multiaddr, PeerId, connection_limits, gossipsub, identify, mdns};
+use libp2p::{Multiaddr, PeerId, connection_limits, gossipsub, identify, mdns, ping};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Instant;
@@ -44,7 +47,9 @@ impl Node {
                 let why = cause.map_or_else(|| "closed".to_owned(), |cause| explain(&cause));
                 tracing::debug!("a connection with {peer_id} ended: {why}");
                 self.handle_closed(peer_id, connection_id, &why);
+                self.guests.remove_connection(&peer_id, connection_id);
                 if num_established == 0 {
+                    self.remove_guest(&peer_id);
                     self.retry_waiting(peer_id);
                 } else {
                     // Gossip may have used the closed connection. It changes to another one only when there is
@@ -94,12 +99,20 @@ impl Node {
     fn handle_behaviour_event(&mut self, event: BehaviourEvent) {
         match event {
             BehaviourEvent::Links(LinkEvent { conn, report }) => self.handle_report(&conn, report),
-            BehaviourEvent::Gossip(gossipsub::Event::Message {
-                propagation_source,
-                message,
-                ..
-            }) => self.receive_gossip(propagation_source, message),
-            BehaviourEvent::Identify(identify::Event::Received { peer_id, info, .. }) => {
+            BehaviourEvent::Gossip(event) => self.handle_router_event(event),
+            BehaviourEvent::Relay(event) => self.handle_relay_event(&event),
+            BehaviourEvent::Identify(identify::Event::Received {
+                peer_id,
+                info,
+                connection_id,
+            }) => {
+                if let Some(conn) = self.swarm.behaviour().links.conn(connection_id) {
+                    conn.program.get_or_init(|| crate::guests::printable(&info.agent_version));
+                }
+                // Guests stay out of the address book, or nodes would dial them.
+                if !info.protocols.contains(&URGENT) {
+                    return;
+                }
                 let is_known = self.book.peers.contains_key(&peer_id);
                 for address in info.listen_addrs.iter().take(crate::book::MAX_ADDRESSES) {
                     self.learn_address(peer_id, address);
@@ -120,6 +133,12 @@ impl Node {
                     self.learn_address(peer, &address);
                 }
             }
+            // Guests get no beacons, so this is what shows that one has vanished.
+            BehaviourEvent::Ping(ping::Event {
+                peer,
+                connection,
+                result: Err(ping::Failure::Timeout),
+            }) if self.guests.has(&peer) => drop(self.swarm.close_connection(connection)),
             BehaviourEvent::Ping(ping) => {
                 if let (Ok(rtt), Some(conn)) =
                     (ping.result, self.swarm.behaviour().links.conn(ping.connection))
@@ -129,6 +148,29 @@ impl Node {
                 }
             }
             _ => {}
+        }
+    }
+
+    fn handle_router_event(&mut self, event: RouterEvent) {
+        use gossipsub::Event::{GossipsubNotSupported, Message, Subscribed, Unsubscribed};
+        match event {
+            RouterEvent::Gossip(Message { propagation_source, message, .. }) => {
+                self.receive_gossip(propagation_source, message);
+            }
+            RouterEvent::Gossip(Subscribed { peer_id, .. } | Unsubscribed { peer_id, .. })
+                if self.guests.has(&peer_id) =>
+            {
+                self.follow_guests_soon();
+            }
+            RouterEvent::Gossip(GossipsubNotSupported { peer_id }) => {
+                self.note_fault(peer_id, Fault::NoGossip, "it does not speak gossipsub");
+            }
+            RouterEvent::Gossip(_) => {}
+            RouterEvent::Unsigned(peer) => {
+                let why =
+                    "its gossip is dropped, since it is not signed: use the policy StrictSign";
+                self.note_fault(peer, Fault::Unsigned, why);
+            }
         }
     }
 
@@ -190,6 +232,7 @@ impl Node {
                 let why = "it speaks libp2p but is no node of Synod";
                 self.fail_connection(conn.peer, conn.id, why);
                 self.fail_waiting(conn.peer, why);
+                self.add_guest(conn);
             }
             Report::Broken(why) => {
                 tracing::debug!("a lane of {} broke: {why}", conn.peer);

@@ -3,6 +3,7 @@
 
 mod dead;
 mod gossip;
+mod guests;
 mod hostile;
 mod lanes;
 mod peers;

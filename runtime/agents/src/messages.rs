@@ -1,23 +1,15 @@
-//! Encoding of the messages that agents publish on topics.
-//!
-//! ```text
-//! message = [1, agent: tstr, node: tstr, term: bstr]     the term as the term codec writes it
-//! ```
-//!
-//! Names of topics have a prefix in the network, which separates them from other gossip.
+//! Encoding of the messages that agents publish on topics. `gossip.cddl` describes it.
 
 use synod_bridge::limits::{MAX_GOSSIP, MAX_NAME};
 use synod_core::cbor::{Error, ErrorKind, Reader, Writer};
 use synod_core::term::Term;
-use synod_net::{MAX_NAME_BYTES, name};
+use synod_net::{AGENT_TOPICS, MAX_NAME_BYTES, name};
 use synod_prolog::frame::MAX_PUBLISHED_BYTES;
 
 /// The version of messages; others are refused.
 const VERSION: u64 = 1;
-/// Prefix of a topic's name in the network.
-const PREFIX: &str = "synod/agents/1/";
 /// Bytes of a topic's name, at most.
-pub(crate) const MAX_TOPIC_BYTES: usize = MAX_NAME - PREFIX.len();
+pub(crate) const MAX_TOPIC_BYTES: usize = MAX_NAME - AGENT_TOPICS.len();
 /// Bytes of a term, at most.
 pub(crate) const MAX_TERM_BYTES: usize = MAX_PUBLISHED_BYTES;
 const _: () = assert!(MAX_TERM_BYTES + 2 * MAX_NAME_BYTES + 32 <= MAX_GOSSIP);
@@ -35,12 +27,12 @@ pub(crate) struct Message {
 
 /// Returns a topic's name in the network.
 pub(crate) fn to_network(topic: &str) -> String {
-    format!("{PREFIX}{topic}")
+    format!("{AGENT_TOPICS}{topic}")
 }
 
 /// Returns the topic that has this name in the network, if it is one of agents.
 pub(crate) fn from_network(topic: &str) -> Option<&str> {
-    topic.strip_prefix(PREFIX)
+    topic.strip_prefix(AGENT_TOPICS)
 }
 
 /// Checks that a term can be published on a topic.

@@ -43,7 +43,7 @@ impl Service for Agents {
                 self.context.deliver(topic, &agent, &node, &term);
                 Ok(())
             }
-            Err(e) => Err(e.to_string()),
+            Err(e) => Err(format!("it is not the CBOR [1, agent, node, bytes of a term]: {e}")),
         })
     }
 

@@ -12,6 +12,9 @@ pub struct MeInfo {
     pub node: String,
     /// The addresses on which it listens.
     pub listening: Vec<String>,
+    /// Whether it is a relay for browsers.
+    #[serde(default)]
+    pub relay: bool,
 }
 
 /// The state of a node in the network, for `status`.
@@ -95,6 +98,22 @@ pub struct ConnectionInfo {
     pub bytes_in: u64,
     /// The number of sent bytes.
     pub bytes_out: u64,
+    /// What is known of the peer if it speaks libp2p and is no node.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub guest: Option<GuestInfo>,
+}
+
+/// A peer that speaks libp2p and is no node.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct GuestInfo {
+    /// What it calls its program.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub program: Option<String>,
+    /// The topics that the node carries for it.
+    pub topics: Vec<String>,
+    /// What was last wrong with it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub problem: Option<String>,
 }
 
 /// An address to dial or to add.

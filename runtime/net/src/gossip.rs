@@ -1,7 +1,7 @@
 //! Gossip: received messages, and this node's record in the directory.
 
 use super::directory::{self, Directory, ReceivedRecord, Record, SpaceRecord};
-use super::{Net, Place, peer_address};
+use super::{AGENT_TOPICS, Net, Place, peer_address};
 use bytes::Bytes;
 use std::sync::{Arc, MutexGuard, PoisonError, Weak};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
@@ -49,6 +49,9 @@ impl Net {
     fn reject_gossip(&self, from: PeerId, topic: &str, why: &str) {
         self.count_refusal("gossip");
         tracing::debug!("invalid gossip from {from} on the topic {topic}: {why}");
+        if let Some(bridge) = self.bridge().filter(|_| topic.starts_with(AGENT_TOPICS)) {
+            bridge.reject_gossip(from, topic, why);
+        }
     }
 
     pub(super) fn directory(&self) -> MutexGuard<'_, Directory> {

@@ -10,6 +10,7 @@ mod heads;
 mod incoming;
 mod join;
 mod keys;
+mod listen;
 mod observing;
 pub mod peers;
 mod reach;
@@ -29,16 +30,15 @@ use directory::Directory;
 pub use directory::{Agent, MAX_NAME_BYTES, Record, name};
 pub use incoming::{receive_json, send_json};
 pub use join::{Joined, follow, join};
+use listen::{save_addresses, saved_addresses};
 use observing::ObservedSpaces;
 pub use reach::Place;
 pub use rejoin::{Lost, rejoin};
 pub use rights::Rights;
 use routes::Routes;
-use serde::{Deserialize, Serialize};
 pub use service::{Service, Serving};
 use std::collections::{BTreeMap, BTreeSet};
-use std::net::{TcpListener, UdpSocket};
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::sync::atomic::AtomicU64;
 use std::sync::{Arc, Mutex, OnceLock, PoisonError, Weak};
 use std::time::{Duration, Instant};
@@ -51,12 +51,12 @@ use tokio::sync::{Notify, watch};
 
 /// Where a node listens by default.
 const DEFAULT_LISTEN: [&str; 2] = ["/ip4/0.0.0.0/tcp/0", "/ip4/0.0.0.0/udp/0/quic-v1"];
+/// What the names of agents' topics begin with, which separates them from other gossip. Guests take part in these.
+pub const AGENT_TOPICS: &str = "synod/agents/1/";
 /// The version of the protocol from which on peers know the commands `rewind` and `exchange`.
 pub const HISTORY_SINCE: u16 = 3;
 /// The version from which on they know transactions of several clients.
 pub const CLIENTS_SINCE: u16 = 4;
-/// The file in the data folder with the ports that the system assigned, so that the node uses them again.
-const LISTEN_FILE: &str = "listen.json";
 
 const MAX_DUPLICATE_IDS: usize = 16;
 
@@ -65,6 +65,10 @@ const MAX_DUPLICATE_IDS: usize = 16;
 pub struct NetConfig {
     /// The addresses to listen on.
     pub listen: Vec<String>,
+    /// The files with the certificates and the key for secure WebSockets.
+    pub certificate: Option<(PathBuf, PathBuf)>,
+    /// Whether to be a relay for browsers.
+    pub relay: bool,
     /// The addresses of peers to connect to.
     pub peers: Vec<String>,
     /// The file with a private network's key.
@@ -90,17 +94,12 @@ pub enum NetError {
     /// The network's key cannot be used.
     #[error(transparent)]
     Key(#[from] synod_bridge::KeyError),
+    /// A certificate or its key cannot be used.
+    #[error("{}: {}", .0.display(), .1)]
+    Certificate(PathBuf, String),
     /// The bridge does not start.
     #[error(transparent)]
     Bridge(#[from] synod_bridge::Error),
-}
-
-#[derive(Debug, Default, Serialize, Deserialize)]
-struct ListenFile {
-    /// The addresses that were configured.
-    asked: Vec<String>,
-    /// The same with the ports that the system assigned.
-    listen: Vec<String>,
 }
 
 /// A node's connection to the network.
@@ -127,6 +126,8 @@ pub struct Net {
     refusals: Mutex<BTreeMap<&'static str, u64>>,
     /// The time in the last [`Head`](synod_core::group::Head) that this node signed: each head has a later one.
     last_head_time: AtomicU64,
+    /// Whether this node is a relay for browsers.
+    is_relay: bool,
     /// The fingerprint of the private network's key, for tickets.
     pub network: Option<String>,
 }
@@ -171,7 +172,11 @@ impl Net {
             |address: &Multiaddr| !(is_tcp_only && config.listen.is_empty() && is_udp(address));
         let allow =
             config.allow.iter().map(|id| peer_id(id)).collect::<Result<BTreeSet<_>, _>>()?;
+        let files = config.certificate.as_ref();
         let bridge_config = Config {
+            certificate: files.map(|(chain, key)| listen::certificate(chain, key)).transpose()?,
+            relay: config.relay,
+            guest_topics: AGENT_TOPICS.to_owned(),
             listen: listen.into_iter().filter(is_supported).collect(),
             peers: addresses(&config.peers)?,
             private,
@@ -195,6 +200,7 @@ impl Net {
             duplicate_ids: Mutex::default(),
             rejected: watch::Sender::new(None),
             last_head_time: AtomicU64::new(0),
+            is_relay: config.relay,
             network,
         });
         let handler = Arc::new(EventHandler(Arc::downgrade(&net)));
@@ -430,51 +436,5 @@ fn peer_address(text: &str, peer: PeerId) -> Result<Multiaddr, NetError> {
     match text.contains("/p2p/") {
         true => address(text),
         false => address(&format!("{text}/p2p/{peer}")),
-    }
-}
-
-/// The addresses that the node last used with the same options, if all of their ports are free.
-fn saved_addresses(root: &Path, asked: &[String]) -> Option<Vec<String>> {
-    let bytes = std::fs::read(root.join(LISTEN_FILE)).ok()?;
-    let file: ListenFile = serde_json::from_slice(&bytes).ok()?;
-    let is_free = |address: &String| {
-        let port = address.split('/').nth(4).and_then(|port| port.parse::<u16>().ok());
-        let host = address.split('/').nth(2).unwrap_or_default();
-        match (port, address.contains("/udp/")) {
-            (Some(port), true) => UdpSocket::bind((host, port)).is_ok(),
-            (Some(port), false) => TcpListener::bind((host, port)).is_ok(),
-            (None, _) => false,
-        }
-    };
-    let is_usable = file.asked == asked && !file.listen.is_empty();
-    (is_usable && file.listen.iter().all(is_free)).then_some(file.listen)
-}
-
-/// Saves the ports that the system assigned.
-fn save_addresses(root: &Path, asked: &[String], listening: &[Multiaddr]) {
-    let has_no_port = |address: &String| address.contains("/tcp/0") || address.contains("/udp/0");
-    if !asked.iter().any(has_no_port) {
-        return;
-    }
-    let assigned = asked.iter().filter_map(|asked| {
-        if !has_no_port(asked) {
-            return Some(asked.clone());
-        }
-        let parts: Vec<&str> = asked.split('/').collect();
-        let (kind, rest) = (*parts.get(3)?, parts.get(5..)?);
-        let is_same = |address: &String| {
-            let other: Vec<&str> = address.split('/').collect();
-            let is_relay = other.contains(&"p2p-circuit");
-            other.get(1) == parts.get(1) && other.get(3) == Some(&kind) && !is_relay
-        };
-        let found = listening.iter().map(ToString::to_string).find(is_same)?;
-        let port = found.split('/').nth(4)?.to_owned();
-        let head = [parts.first()?, parts.get(1)?, parts.get(2)?, kind, &*port];
-        Some(head.into_iter().chain(rest.iter().copied()).collect::<Vec<_>>().join("/"))
-    });
-    let file = ListenFile { asked: asked.to_vec(), listen: assigned.collect() };
-    let bytes = serde_json::to_vec_pretty(&file).unwrap_or_default();
-    if let Err(e) = std::fs::write(root.join(LISTEN_FILE), bytes) {
-        tracing::warn!("the node's ports were not saved: {e}");
     }
 }

@@ -7,11 +7,11 @@ use std::net::{IpAddr, Ipv4Addr};
 use std::time::Duration;
 use synod_api::hex::hex;
 use synod_api::{
-    ConnectionInfo, ErrorBody, KnownAddress, KnownPeer, MeInfo, NetInfo, NodeRecord, PeerStats,
-    RecordedAgent, error, rfc3339,
+    ConnectionInfo, ErrorBody, GuestInfo, KnownAddress, KnownPeer, MeInfo, NetInfo, NodeRecord,
+    PeerStats, RecordedAgent, error, rfc3339,
 };
 use synod_bridge::book::{AddError, Known, Tries};
-use synod_bridge::{Bridge, Multiaddr, PeerId};
+use synod_bridge::{Bridge, Connection, Guest, Multiaddr, PeerId};
 use tokio::time::{sleep, timeout};
 
 /// How long to wait for the bridge's listening addresses.
@@ -29,7 +29,12 @@ impl Net {
             None => Vec::new(),
         };
         let listening = listening.iter().map(ToString::to_string).collect();
-        MeInfo { peer: self.me.to_string(), node: self.node.clone(), listening }
+        MeInfo {
+            peer: self.me.to_string(),
+            node: self.node.clone(),
+            listening,
+            relay: self.is_relay,
+        }
     }
 
     /// The network's part of `synod status`.
@@ -84,10 +89,10 @@ impl Net {
         book.peers.iter().map(peer).chain(book.seeds.iter().map(seed)).collect()
     }
 
-    /// All connections.
-    pub fn connections(&self) -> Vec<ConnectionInfo> {
-        let all = self.bridge().map(Bridge::connections).unwrap_or_default();
-        let info = |connection: synod_bridge::Connection| ConnectionInfo {
+    /// All connections: those with nodes, and then those with guests.
+    pub async fn connections(&self) -> Vec<ConnectionInfo> {
+        let Some(bridge) = self.bridge() else { return Vec::new() };
+        let info = |connection: Connection, guest| ConnectionInfo {
             peer: connection.peer.to_string(),
             node: self.node_of(connection.peer),
             address: connection.address.to_string(),
@@ -96,8 +101,14 @@ impl Net {
             rtt_us: connection.rtt.map(|rtt| u64::try_from(rtt.as_micros()).unwrap_or(u64::MAX)),
             bytes_in: connection.bytes_in,
             bytes_out: connection.bytes_out,
+            guest,
         };
-        all.into_iter().map(info).collect()
+        let guests = bridge.guests().await.into_iter().map(|guest| {
+            let Guest { connection, program, topics, problem, .. } = guest;
+            info(connection, Some(GuestInfo { program, topics, problem }))
+        });
+        let nodes = bridge.connections().into_iter().map(|connection| info(connection, None));
+        nodes.chain(guests).collect()
     }
 
     /// Waits until the connection with a peer, if there is one, is likely to stay. If two nodes connect to each other

@@ -42,8 +42,8 @@ pub(crate) struct NodeArgs {
     #[arg(long, env = "SYNOD_BUSY_POLL", value_name = "TIME", default_value = "1ms",
           value_parser = units::busy_poll, hide_env = true)]
     busy_poll: Duration,
-    /// Listen for other nodes here: /ip4/0.0.0.0/tcp/4001; may be repeated [default: any free port,
-    /// and the same again]
+    /// Listen for other nodes here: /ip4/0.0.0.0/tcp/4001, or for browsers: /ip4/0.0.0.0/tcp/4002/ws; may be
+    /// repeated [default: any free port, and the same again]
     #[arg(
         long,
         env = "SYNOD_LISTEN",
@@ -52,6 +52,27 @@ pub(crate) struct NodeArgs {
         hide_env = true
     )]
     listen: Vec<String>,
+    /// The certificates for a --listen that ends in /wss or /tls/ws, as PEM, its own first
+    #[arg(
+        long,
+        env = "SYNOD_LISTEN_CERT",
+        value_name = "FILE",
+        hide_env = true,
+        requires = "listen_key"
+    )]
+    listen_cert: Option<PathBuf>,
+    /// The private key of that certificate as PEM
+    #[arg(
+        long,
+        env = "SYNOD_LISTEN_KEY",
+        value_name = "FILE",
+        hide_env = true,
+        requires = "listen_cert"
+    )]
+    listen_key: Option<PathBuf>,
+    /// Be a relay for browsers, too, through which they find and reach each other
+    #[arg(long, env = "SYNOD_RELAY", hide_env = true, value_parser = units::switch())]
+    relay: bool,
     /// Connect with the node at this address; may be repeated
     #[arg(
         long,
@@ -101,6 +122,9 @@ impl NodeArgs {
             min_free: 0,
             busy_poll: Duration::ZERO,
             listen: vec!["/ip4/127.0.0.1/tcp/0".to_owned()],
+            listen_cert: None,
+            listen_key: None,
+            relay: false,
             peer: Vec::new(),
             private: None,
             allow: Vec::new(),
@@ -141,13 +165,21 @@ impl NodeArgs {
         if let Some(node) = &self.node {
             args.extend(["--node".into(), node.into()]);
         }
-        if let Some(private) = &self.private {
+        let files = [
+            ("--private", &self.private),
+            ("--listen-cert", &self.listen_cert),
+            ("--listen-key", &self.listen_key),
+        ];
+        for (flag, file) in
+            files.into_iter().filter_map(|(flag, file)| Some((flag, file.as_ref()?)))
+        {
             // The other process has another working directory.
-            let private = std::path::absolute(private).unwrap_or_else(|_| private.clone());
-            args.extend(["--private".into(), private.into()]);
+            let file = std::path::absolute(file).unwrap_or_else(|_| file.clone());
+            args.extend([flag.into(), file.into()]);
         }
         let switches = [
             ("--no-mdns", self.no_mdns),
+            ("--relay", self.relay),
             ("--restored", self.restored),
             ("--original", self.original),
         ];
@@ -183,8 +215,9 @@ impl Foreground {
             (false, true) => Some(Copied::Original),
             (false, false) => None,
         };
-        let wants_net = !listen.is_empty() || !peers.is_empty();
-        let net = NetConfig { listen, peers, private, allow, no_mdns };
+        let (certificate, relay) = (args.listen_cert.zip(args.listen_key), args.relay);
+        let wants_net = !listen.is_empty() || !peers.is_empty() || relay;
+        let net = NetConfig { listen, certificate, relay, peers, private, allow, no_mdns };
         let data = data.to_owned();
         let config = NodeConfig {
             data: data.clone(),
@@ -253,9 +286,11 @@ pub(crate) fn block_on<T>(
     let is_terminal = io::IsTerminal::is_terminal(&io::stderr());
     let has_colour = is_terminal && std::env::var_os("NO_COLOR").is_none_or(|no| no.is_empty());
     let log = tracing_subscriber::fmt().with_writer(io::stderr).with_ansi(has_colour);
-    // Kademlia warns of an empty routing table, which is normal in a new network.
-    let kademlia = if level > LevelFilter::INFO { level } else { level.min(LevelFilter::ERROR) };
-    let targets = Targets::new().with_default(level).with_target("libp2p_kad", kademlia);
+    // Kademlia warns of an empty routing table, which is normal in a new network, and gossipsub of each guest that asks
+    // for a place in a mesh. The swarm names each host of the gateway.
+    let libp2p = if level > LevelFilter::INFO { level } else { level.min(LevelFilter::ERROR) };
+    let quiet = ["libp2p_kad", "libp2p_gossipsub", "libp2p_swarm"].map(|name| (name, libp2p));
+    let targets = Targets::new().with_default(level).with_targets(quiet);
     log.with_max_level(level).with_target(false).finish().with(targets).init();
     let runtime =
         tokio::runtime::Builder::new_multi_thread().worker_threads(workers()).enable_all().build();

@@ -43,7 +43,7 @@ async fn known(State(node): State<Node>) -> Json<Vec<KnownPeer>> {
 }
 
 async fn connections(State(node): State<Node>) -> Json<Vec<ConnectionInfo>> {
-    Json(node.connections())
+    Json(node.connections().await)
 }
 
 async fn stats(State(node): State<Node>) -> Json<PeerStats> {

@@ -41,8 +41,11 @@ impl Node {
     }
 
     /// Returns the open connections.
-    pub fn connections(&self) -> Vec<ConnectionInfo> {
-        self.0.net.get().map(|net| net.connections()).unwrap_or_default()
+    pub async fn connections(&self) -> Vec<ConnectionInfo> {
+        match self.0.net.get() {
+            Some(net) => net.connections().await,
+            None => Vec::new(),
+        }
     }
 
     /// Returns the counters of the network.

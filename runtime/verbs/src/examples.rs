@@ -30,6 +30,10 @@ pub const EXAMPLES: Examples = &[
     ("peer add", &["synod peer add /ip4/192.0.2.1/tcp/4001"]),
     ("peer rm", &["synod peer rm /ip4/192.0.2.1/tcp/4001"]),
     ("peer stats", &["synod peer stats"]),
+    (
+        "peer files",
+        &["synod peer files --out site", "synod peer files --out site --host p2p.example.org"],
+    ),
     ("peer key", &["synod peer key network.key"]),
     ("agent list", &["synod agent list"]),
     ("agent stop", &["synod agent stop bank"]),

@@ -17,6 +17,7 @@ pub mod log;
 mod module;
 mod outcome;
 mod peer;
+mod peer_files;
 mod publish;
 mod query;
 mod rebuild;

@@ -1,11 +1,11 @@
-//! `synod peer id|known|connections|nodes|connect|disconnect|add|rm|stats|key`.
+//! `synod peer id|known|connections|nodes|connect|disconnect|add|rm|stats|key|files`.
 
 use clap::{Args, Subcommand};
 use serde_json::json;
 use std::path::{Path, PathBuf};
 use synod_api::{
-    AddressRequest, ConnectionInfo, KnownPeer, MeInfo, NodeRecord, PeerAnswer, PeerRequest,
-    PeerStats,
+    AddressRequest, ConnectionInfo, GuestInfo, KnownPeer, MeInfo, NodeRecord, PeerAnswer,
+    PeerRequest, PeerStats,
 };
 use synod_bridge::{IDENTITY_FILE, Identity, PrivateKey};
 use synod_cli::{
@@ -36,6 +36,7 @@ pub(crate) enum Peer {
     Stats,
     /// Create the key file of a private network, for synod up --private
     Key(Key),
+    Files(super::peer_files::Files),
 }
 
 /// An address.
@@ -61,10 +62,9 @@ pub(crate) struct Key {
 
 impl Peer {
     pub(crate) async fn run(self, global: &Global) -> Result<Verdict, Failure> {
-        let data = global.data()?;
-        let client = Client::new(&data);
+        let client = global.client()?;
         match self {
-            Self::Id => id(&data, &client, global).await,
+            Self::Id => id(&client, global).await,
             Self::Known => known(&client, global).await,
             Self::Connections => connections(&client, global).await,
             Self::Nodes => nodes(&client, global).await,
@@ -82,12 +82,13 @@ impl Peer {
             }
             Self::Stats => stats(&client, global).await,
             Self::Key(Key { file }) => key(&file, global),
+            Self::Files(files) => files.run(&client, global).await,
         }
     }
 }
 
 /// Prints the node's id, which is read from the data folder if the node does not run.
-async fn id(data: &Path, client: &Client, global: &Global) -> Result<Verdict, Failure> {
+async fn id(client: &Client, global: &Global) -> Result<Verdict, Failure> {
     let mut out = global.out();
     if client.is_up().await? {
         let me: MeInfo = client.get("/v1/peers/id").await?;
@@ -97,6 +98,7 @@ async fn id(data: &Path, client: &Client, global: &Global) -> Result<Verdict, Fa
         }
         return Ok(Verdict::Yes);
     }
+    let data = &global.data()?;
     let file = data.join(IDENTITY_FILE);
     if !file.exists() {
         say(format_args!(
@@ -157,9 +159,14 @@ async fn connections(client: &Client, global: &Global) -> Result<Verdict, Failur
         Table::new(["PEER", "NODE", "WAY", "FOR", "ROUND TRIP", "IN", "OUT", "ADDRESS"]);
     for connection in &connections {
         let rtt = connection.rtt_us.map(|us| format!("{:.1} ms", us as f64 / 1000.0));
+        let name = match &connection.guest {
+            Some(GuestInfo { program: Some(program), .. }) => format!("guest: {program}"),
+            Some(_) => "guest".to_owned(),
+            None => connection.node.clone().unwrap_or_else(|| "-".to_owned()),
+        };
         table.row([
             connection.peer.clone(),
-            connection.node.clone().unwrap_or_else(|| "-".to_owned()),
+            name,
             if connection.inbound { "in" } else { "out" }.to_owned(),
             seconds(connection.seconds),
             rtt.unwrap_or_else(|| "-".to_owned()),
@@ -169,6 +176,11 @@ async fn connections(client: &Client, global: &Global) -> Result<Verdict, Failur
         ]);
     }
     table.print(&mut out)?;
+    for ConnectionInfo { peer, guest, .. } in &connections {
+        if let Some(GuestInfo { problem: Some(problem), .. }) = guest {
+            out.line(format_args!("{peer}: {problem}"))?;
+        }
+    }
     Ok(Verdict::Yes)
 }
 

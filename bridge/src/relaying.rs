@@ -1,0 +1,134 @@
+//! The limits of this node as a relay. Peers that come by WebSocket have limits of their own, so that browsers leave
+//! room for nodes.
+
+use crate::conn::lock;
+use crate::limits::Limits;
+use crate::websocket::is_websocket;
+use libp2p::relay::{Config, RateLimiter};
+use libp2p::{Multiaddr, PeerId};
+use std::collections::HashMap;
+use std::num::NonZeroU32;
+use std::sync::{Arc, Mutex};
+use std::time::{Duration, Instant};
+
+/// Circuits that browsers have opened.
+const MAX_CIRCUITS: usize = 256;
+/// Circuits of one peer. A tab that joins opens one to each of the others, until WebRTC takes over.
+const MAX_CIRCUITS_PER_PEER: usize = 16;
+const MAX_CIRCUIT_TIME: Duration = Duration::from_secs(600);
+const MAX_CIRCUIT_BYTES: u64 = 16 << 20;
+/// Requests of one browser in a burst, and the time in which it gains another.
+const PER_PEER: (NonZeroU32, Duration) = (NonZeroU32::new(60).unwrap(), Duration::from_secs(1));
+/// The same for an IP address, which all the browsers of an office may share.
+const PER_HOST: (NonZeroU32, Duration) =
+    (NonZeroU32::new(600).unwrap(), Duration::from_millis(100));
+
+/// How many circuits each browser has opened.
+#[derive(Debug, Default)]
+pub(crate) struct Circuits(Mutex<HashMap<PeerId, usize>>);
+
+impl Circuits {
+    pub(crate) fn add(&self, source: PeerId) {
+        *lock(&self.0).entry(source).or_default() += 1;
+    }
+
+    pub(crate) fn remove(&self, source: &PeerId) {
+        let mut all = lock(&self.0);
+        match all.get_mut(source) {
+            Some(count) if *count > 1 => *count -= 1,
+            _ => drop(all.remove(source)),
+        }
+    }
+
+    fn has_room(&self) -> bool {
+        lock(&self.0).values().sum::<usize>() < MAX_CIRCUITS
+    }
+}
+
+/// Returns the relay's configuration: libp2p's defaults for nodes, and more if it is for browsers, too.
+pub(crate) fn config(is_for_browsers: bool, limits: &Limits, circuits: &Arc<Circuits>) -> Config {
+    let mut config = Config::default();
+    let browsers = Config {
+        reservation_rate_limiters: Vec::new(),
+        circuit_src_rate_limiters: Vec::new(),
+        ..Config::default()
+    };
+    let browsers = browsers
+        .reservation_rate_per_peer(PER_PEER.0, PER_PEER.1)
+        .reservation_rate_per_ip(PER_HOST.0, PER_HOST.1)
+        .circuit_src_per_peer(PER_PEER.0, PER_PEER.1)
+        .circuit_src_per_ip(PER_HOST.0, PER_HOST.1);
+    let circuits = Arc::clone(circuits);
+    config.reservation_rate_limiters = by_transport(
+        config.reservation_rate_limiters,
+        browsers.reservation_rate_limiters,
+        move || is_for_browsers,
+    );
+    config.circuit_src_rate_limiters = by_transport(
+        config.circuit_src_rate_limiters,
+        browsers.circuit_src_rate_limiters,
+        move || is_for_browsers && circuits.has_room(),
+    );
+    if is_for_browsers {
+        // A reservation ends with its connection, so the limit of those bounds them.
+        config.max_reservations += limits.websockets;
+        config.max_circuits += MAX_CIRCUITS;
+        config.max_circuits_per_peer = MAX_CIRCUITS_PER_PEER;
+        config.max_circuit_duration = MAX_CIRCUIT_TIME;
+        config.max_circuit_bytes = MAX_CIRCUIT_BYTES;
+    }
+    config
+}
+
+type Limiters = Vec<Box<dyn RateLimiter>>;
+
+/// Judges a request by the limiters for the way that it has come.
+fn by_transport(
+    mut nodes: Limiters,
+    mut browsers: Limiters,
+    admits_browser: impl Fn() -> bool + Send + 'static,
+) -> Limiters {
+    vec![Box::new(move |peer: PeerId, address: &Multiaddr, now: Instant| {
+        let passes = |all: &mut Limiters| all.iter_mut().all(|it| it.try_next(peer, address, now));
+        match is_websocket(address) {
+            true => admits_browser() && passes(&mut browsers),
+            false => passes(&mut nodes),
+        }
+    })]
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const BROWSER: &str = "/ip4/192.0.2.1/tcp/1/ws";
+    const NODE: &str = "/ip4/192.0.2.1/tcp/1";
+
+    fn admits(limiters: &mut Limiters, address: &str) -> bool {
+        limiters[0].try_next(PeerId::random(), &address.parse().unwrap(), Instant::now())
+    }
+
+    #[test]
+    fn browsers_are_relayed_only_if_that_is_asked_for() {
+        for is_for_browsers in [false, true] {
+            let mut config = config(is_for_browsers, &Limits::default(), &Arc::default());
+            for all in
+                [&mut config.reservation_rate_limiters, &mut config.circuit_src_rate_limiters]
+            {
+                assert_eq!((admits(all, BROWSER), admits(all, NODE)), (is_for_browsers, true));
+            }
+        }
+    }
+
+    #[test]
+    fn browsers_leave_circuits_to_nodes() {
+        let (circuits, browser) = (Arc::<Circuits>::default(), PeerId::random());
+        let mut limiters = config(true, &Limits::default(), &circuits).circuit_src_rate_limiters;
+        (0..MAX_CIRCUITS).for_each(|_| circuits.add(browser));
+        assert_eq!((admits(&mut limiters, BROWSER), admits(&mut limiters, NODE)), (false, true));
+        circuits.remove(&PeerId::random());
+        assert!(!admits(&mut limiters, BROWSER));
+        circuits.remove(&browser);
+        assert!(admits(&mut limiters, BROWSER));
+    }
+}

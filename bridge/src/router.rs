@@ -1,0 +1,96 @@
+//! libp2p's gossip router, which also reports the peers whose messages it drops for their signatures.
+
+use crate::behaviour::Gossip;
+use libp2p::core::Endpoint;
+use libp2p::core::transport::PortUse;
+use libp2p::gossipsub::{self, ValidationError};
+use libp2p::swarm::{
+    ConnectionDenied, ConnectionId, FromSwarm, NetworkBehaviour, THandler, THandlerInEvent,
+    THandlerOutEvent, ToSwarm,
+};
+use libp2p::{Multiaddr, PeerId};
+use std::collections::BTreeSet;
+use std::ops::{Deref, DerefMut};
+use std::task::{Context, Poll};
+
+/// The crate does not export its name.
+type HandlerEvent = THandlerOutEvent<Gossip>;
+
+pub(crate) struct Router {
+    inner: Gossip,
+    unsigned: BTreeSet<PeerId>,
+}
+
+#[derive(Debug)]
+#[allow(clippy::large_enum_variant, reason = "nearly all events are of the large kind")]
+pub(crate) enum RouterEvent {
+    Gossip(gossipsub::Event),
+    /// A neighbour has sent a message without a valid signature.
+    Unsigned(PeerId),
+}
+
+impl Router {
+    pub(crate) fn new(inner: Gossip) -> Self {
+        Self { inner, unsigned: BTreeSet::new() }
+    }
+}
+
+impl Deref for Router {
+    type Target = Gossip;
+
+    fn deref(&self) -> &Gossip {
+        &self.inner
+    }
+}
+
+impl DerefMut for Router {
+    fn deref_mut(&mut self) -> &mut Gossip {
+        &mut self.inner
+    }
+}
+
+impl NetworkBehaviour for Router {
+    type ConnectionHandler = THandler<Gossip>;
+    type ToSwarm = RouterEvent;
+
+    fn handle_established_inbound_connection(
+        &mut self,
+        id: ConnectionId,
+        peer: PeerId,
+        local: &Multiaddr,
+        remote: &Multiaddr,
+    ) -> Result<THandler<Self>, ConnectionDenied> {
+        self.inner.handle_established_inbound_connection(id, peer, local, remote)
+    }
+
+    fn handle_established_outbound_connection(
+        &mut self,
+        id: ConnectionId,
+        peer: PeerId,
+        address: &Multiaddr,
+        role: Endpoint,
+        port: PortUse,
+    ) -> Result<THandler<Self>, ConnectionDenied> {
+        self.inner.handle_established_outbound_connection(id, peer, address, role, port)
+    }
+
+    fn on_swarm_event(&mut self, event: FromSwarm<'_>) {
+        self.inner.on_swarm_event(event);
+    }
+
+    fn on_connection_handler_event(&mut self, peer: PeerId, id: ConnectionId, event: HandlerEvent) {
+        if let HandlerEvent::Message { invalid_messages, .. } = &event
+            && invalid_messages.iter().any(|(_, why)| *why == ValidationError::InvalidSignature)
+        {
+            self.unsigned.insert(peer);
+        }
+        self.inner.on_connection_handler_event(peer, id, event);
+    }
+
+    fn poll(&mut self, cx: &mut Context<'_>) -> Poll<ToSwarm<RouterEvent, THandlerInEvent<Self>>> {
+        match self.unsigned.pop_first() {
+            Some(peer) => Poll::Ready(ToSwarm::GenerateEvent(RouterEvent::Unsigned(peer))),
+            None => self.inner.poll(cx).map(|event| event.map_out(RouterEvent::Gossip)),
+        }
+    }
+}

@@ -1,0 +1,114 @@
+//! Where a node listens: the ports that it had before, and its certificate.
+
+use super::NetError;
+use rustls_pki_types::pem::PemObject;
+use rustls_pki_types::{CertificateDer, PrivateKeyDer};
+use serde::{Deserialize, Serialize};
+use std::net::{TcpListener, UdpSocket};
+use std::path::Path;
+use synod_bridge::{Certificate, Multiaddr};
+
+/// The file in the data folder with the ports that the system assigned, so that the node uses them again.
+const LISTEN_FILE: &str = "listen.json";
+
+#[derive(Debug, Default, Serialize, Deserialize)]
+struct ListenFile {
+    /// The addresses that were configured.
+    asked: Vec<String>,
+    /// The same with the ports that the system assigned.
+    listen: Vec<String>,
+}
+
+/// The addresses that the node last used with the same options, if all of their ports are free.
+pub(crate) fn saved_addresses(root: &Path, asked: &[String]) -> Option<Vec<String>> {
+    let bytes = std::fs::read(root.join(LISTEN_FILE)).ok()?;
+    let file: ListenFile = serde_json::from_slice(&bytes).ok()?;
+    let is_free = |address: &String| {
+        let port = address.split('/').nth(4).and_then(|port| port.parse::<u16>().ok());
+        let host = address.split('/').nth(2).unwrap_or_default();
+        match (port, address.contains("/udp/")) {
+            (Some(port), true) => UdpSocket::bind((host, port)).is_ok(),
+            (Some(port), false) => TcpListener::bind((host, port)).is_ok(),
+            (None, _) => false,
+        }
+    };
+    let is_usable = file.asked == asked && !file.listen.is_empty();
+    (is_usable && file.listen.iter().all(is_free)).then_some(file.listen)
+}
+
+/// Saves the ports that the system assigned.
+pub(crate) fn save_addresses(root: &Path, asked: &[String], listening: &[Multiaddr]) {
+    let has_no_port = |address: &String| address.contains("/tcp/0") || address.contains("/udp/0");
+    if !asked.iter().any(has_no_port) {
+        return;
+    }
+    let assigned = asked.iter().filter_map(|asked| {
+        if !has_no_port(asked) {
+            return Some(asked.clone());
+        }
+        let parts: Vec<&str> = asked.split('/').collect();
+        let (kind, rest) = (*parts.get(3)?, parts.get(5..)?);
+        let is_same = |address: &String| {
+            let other: Vec<&str> = address.split('/').collect();
+            // What follows the port tells TCP from WebSockets, and both from relays.
+            other.get(1) == parts.get(1)
+                && other.get(3) == Some(&kind)
+                && other.get(5..) == Some(rest)
+        };
+        let found = listening.iter().map(ToString::to_string).find(is_same)?;
+        let port = found.split('/').nth(4)?.to_owned();
+        let head = [parts.first()?, parts.get(1)?, parts.get(2)?, kind, &*port];
+        Some(head.into_iter().chain(rest.iter().copied()).collect::<Vec<_>>().join("/"))
+    });
+    let file = ListenFile { asked: asked.to_vec(), listen: assigned.collect() };
+    let bytes = serde_json::to_vec_pretty(&file).unwrap_or_default();
+    if let Err(e) = std::fs::write(root.join(LISTEN_FILE), bytes) {
+        tracing::warn!("the node's ports were not saved: {e}");
+    }
+}
+
+/// Reads certificates and their key from PEM files.
+pub(crate) fn certificate(chain: &Path, key: &Path) -> Result<Certificate, NetError> {
+    let broken = |file: &Path, why: &dyn std::fmt::Display| {
+        NetError::Certificate(file.to_owned(), why.to_string())
+    };
+    let all = CertificateDer::pem_file_iter(chain).and_then(Iterator::collect::<Result<Vec<_>, _>>);
+    let all = all.map_err(|e| broken(chain, &e))?;
+    if all.is_empty() {
+        return Err(broken(chain, &"it has no certificate as PEM"));
+    }
+    let private = PrivateKeyDer::from_pem_file(key).map_err(|e| broken(key, &e))?;
+    // The transport would panic at bytes that are no key.
+    PrivateKeyDer::try_from(private.secret_der()).map_err(|e| broken(key, &e))?;
+    let chain = all.iter().map(|certificate| certificate.to_vec()).collect();
+    Ok(Certificate { chain, key: private.secret_der().to_vec() })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn each_transport_gets_its_own_port_again() {
+        let folder = tempfile::tempdir().unwrap();
+        let asked = ["/ip4/0.0.0.0/tcp/0/ws", "/ip4/0.0.0.0/tcp/0"].map(str::to_owned);
+        let listening = ["/ip4/127.0.0.1/tcp/7", "/ip4/127.0.0.1/tcp/8/ws"];
+        save_addresses(folder.path(), &asked, &listening.map(|it| it.parse().unwrap()));
+        let file = std::fs::read(folder.path().join(LISTEN_FILE)).unwrap();
+        let saved = serde_json::from_slice::<ListenFile>(&file).unwrap().listen;
+        assert_eq!(saved, ["/ip4/0.0.0.0/tcp/8/ws", "/ip4/0.0.0.0/tcp/7"]);
+    }
+
+    #[test]
+    fn a_file_that_has_no_certificate_or_no_key_is_named() {
+        let folder = tempfile::tempdir().unwrap();
+        let (chain, key) = (folder.path().join("chain.pem"), folder.path().join("key.pem"));
+        let pem = |kind: &str| format!("-----BEGIN {kind}-----\nAAAA\n-----END {kind}-----\n");
+        let error = || certificate(&chain, &key).unwrap_err().to_string();
+        std::fs::write(&chain, "nothing").unwrap();
+        assert!(error().contains("chain.pem: it has no certificate"), "{}", error());
+        std::fs::write(&chain, pem("CERTIFICATE")).unwrap();
+        std::fs::write(&key, pem("PRIVATE KEY")).unwrap();
+        assert!(error().contains("key.pem: "), "{}", error());
+    }
+}
