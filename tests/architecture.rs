@@ -30,6 +30,7 @@ const PACKAGES: &[(&str, &str, &[&str])] = &[
             "synod-cli",
             "synod-core",
             "synod-erasure",
+            "synod-gateway",
             "synod-mesh",
             "synod-net",
             "synod-pengines",
@@ -96,6 +97,19 @@ const PACKAGES: &[(&str, &str, &[&str])] = &[
             "synod-core",
             "synod-net",
             "synod-space",
+        ],
+    ),
+    (
+        "synod-gateway",
+        "runtime/gateway",
+        &[
+            "synod-api",
+            "synod-bench",
+            "synod-bridge",
+            "synod-capability",
+            "synod-cli",
+            "synod-net",
+            "synod-store",
         ],
     ),
     (
@@ -333,7 +347,8 @@ fn every_example_states_its_commands_at_its_top() {
     let mut printing = 0;
     for file in text_files() {
         // Pages run those for browsers.
-        let is_run = file.path.starts_with("examples/") && !file.path.contains("/browser/");
+        let is_of_page = file.path.contains("/browser/") || file.path.contains("/page/");
+        let is_run = file.path.starts_with("examples/") && !is_of_page;
         if is_run && file.path.ends_with(".pl") {
             let commands = support::stated_commands(&file.text);
             printing += commands.iter().filter(|(_, printed)| !printed.is_empty()).count();

@@ -16,4 +16,6 @@ pub static CAPABILITIES: &[Capability] = &[
     synod_erasure::CAPABILITY,
     #[cfg(feature = "web")]
     synod_web::CAPABILITY,
+    #[cfg(feature = "gateway")]
+    synod_gateway::CAPABILITY,
 ];

@@ -1,4 +1,4 @@
-//! Pages in a browser: the console, by the tests of tests/console, and agents, by those of tests/browser.
+//! Pages in a browser, by the tests in JavaScript of tests/console, tests/browser, tests/libp2p and tests/gateway.
 
 use crate::support::{in_namespace, installed, skip};
 use crate::world::SYNOD;
@@ -17,6 +17,24 @@ fn a_page_runs_an_agent_that_handles_each_event_once() {
     run(test, "tests/browser/main.js", &["playwright-core", "swipl-wasm/package.json"]);
 }
 
+#[test]
+fn stock_libp2p_peers_gossip_with_agents_and_find_each_other() {
+    let test = "console::stock_libp2p_peers_gossip_with_agents_and_find_each_other";
+    let packages = ["playwright-core", "swipl-wasm/package.json", "esbuild", "ws", "yaml"];
+    run(test, "tests/libp2p/main.js", &packages);
+}
+
+#[cfg(feature = "gateway")]
+#[test]
+fn pages_speak_libp2p_through_the_gateway() {
+    let test = "console::pages_speak_libp2p_through_the_gateway";
+    run(test, "tests/gateway/main.js", &["playwright-core", "esbuild", "ws"]);
+}
+
+/// WebRTC needs an interface besides `lo`, and a default route.
+const NETWORK: &str = "ip link add lan type veth peer name end; ip address add 10.9.0.1/24 dev lan
+    ip link set end up; ip link set lan up; ip route add default dev lan";
+
 /// Runs tests that are written in JavaScript and need these packages.
 fn run(test: &str, main: &str, packages: &[&str]) {
     for program in ["node", "chromium"] {
@@ -32,7 +50,7 @@ fn run(test: &str, main: &str, packages: &[&str]) {
             return skip(test, &format!("NODE_PATH leads to no {name}, which tests/run installs"));
         }
     }
-    in_namespace(test, "", || {
+    in_namespace(test, NETWORK, || {
         let tests = Path::new(env!("CARGO_MANIFEST_DIR")).join(main);
         let output = Command::new("node").arg("--test").arg(tests).env("SYNOD", SYNOD).output();
         let output = output.unwrap();

@@ -272,6 +272,33 @@ fn the_command_line_asks_a_node_elsewhere() {
 }
 
 #[test]
+fn peers_tunnels_backups_and_the_toplevel_are_asked_elsewhere_too() {
+    let door = Door::open();
+    let (url, token) = (format!("http://{}", door.at), door.token(&["--role", "admin"]));
+    let elsewhere = World::new();
+    let ask = |args: &[&str], input: &str| {
+        let mut command = elsewhere.command(["--node", &url, "--token", &token].iter().chain(args));
+        command.env_remove("SYNOD_DATA").stdin(Stdio::piped()).stdout(Stdio::piped());
+        let mut child = command.stderr(Stdio::piped()).spawn().unwrap();
+        child.stdin.take().unwrap().write_all(input.as_bytes()).unwrap();
+        let output = child.wait_with_output().unwrap();
+        assert!(output.status.success(), "{args:?}: {}", String::from_utf8_lossy(&output.stderr));
+        String::from_utf8(output.stdout).unwrap()
+    };
+    assert_eq!(ask(&["peer", "id"], ""), door.world.run_ok(["peer", "id"]));
+    assert!(ask(&["repl"], "account(ada, X).\n").contains("X = 5"));
+    if cfg!(feature = "tunnels") {
+        assert_eq!(ask(&["tunnel", "list"], ""), door.world.run_ok(["tunnel", "list"]));
+    }
+    if cfg!(feature = "backup") {
+        let folder = tempfile::tempdir().unwrap();
+        let file = folder.path().join("node.synod");
+        ask(&["backup", file.to_str().unwrap()], "");
+        assert!(file.exists());
+    }
+}
+
+#[test]
 fn a_certificate_protects_tokens_on_their_way() {
     let test = "HTTPS";
     if !installed("openssl") {

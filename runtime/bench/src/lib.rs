@@ -34,7 +34,7 @@ mod write;
 use clap::Subcommand;
 pub use hosts::Hosts;
 pub use latency::Latencies;
-pub use machine::processor_time;
+pub use machine::{allow_files, processor_time, resident};
 pub use node::{BenchNode, Folder};
 pub use report::Report;
 pub use rivals::{Processes, is_installed};

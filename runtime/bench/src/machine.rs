@@ -1,9 +1,11 @@
 //! The machine, described in one line, and the memory and processor time of processes.
 
 use rustix::param::{clock_ticks_per_second, page_size};
+use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use rustix::system::uname;
 use std::path::Path;
 use std::time::Duration;
+use synod_cli::Failure;
 
 /// Describes the processors, memory, kernel, the folder's file system and the load.
 pub(crate) fn describe(folder: &Path) -> String {
@@ -39,7 +41,7 @@ fn file_system(folder: &Path) -> Option<String> {
 }
 
 /// Returns the resident memory of a process in bytes.
-pub(crate) fn resident(pid: u32) -> Option<u64> {
+pub fn resident(pid: u32) -> Option<u64> {
     let statm = read(&format!("/proc/{pid}/statm"))?;
     let pages: u64 = statm.split_whitespace().nth(1)?.parse().ok()?;
     Some(pages * page_size() as u64)
@@ -73,6 +75,13 @@ fn field(text: &str, name: &str) -> Option<u64> {
 
 fn read(path: &str) -> Option<String> {
     std::fs::read_to_string(path).ok()
+}
+
+/// Has this process open as many files as its user may: each page takes one.
+pub fn allow_files() -> Result<(), Failure> {
+    let limit = getrlimit(Resource::Nofile);
+    setrlimit(Resource::Nofile, Rlimit { current: limit.maximum, ..limit })
+        .map_err(|e| Failure::error(format!("the limit of open files: {e}")))
 }
 
 #[cfg(test)]

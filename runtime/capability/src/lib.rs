@@ -9,6 +9,7 @@ mod connection;
 mod error;
 mod flags;
 mod metrics;
+pub mod site;
 mod term;
 
 use axum::Router;

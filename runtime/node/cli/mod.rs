@@ -44,8 +44,7 @@ Keep    log, diff, replay  what was done, what changed, facts as of then
 Tools   test, doctor, bench a program's tests; what is wrong here; measure
         completions, man   for a shell; manual pages
   --data DIR   the data folder; each flag has a variable, as SYNOD_DATA
-  --json       print JSON, one object a line
-  -v           say more on stderr; twice for still more (or SYNOD_LOG=debug)
+  -v  --json   say more on stderr (twice: still more); JSON, one object a line
   --node URL --token TOKEN --ca FILE   before VERB: ask a node by the network
 synod help VERB, synod help language say more. Exit: 0 yes, 1 no, 2 error.
 ";
@@ -131,7 +130,7 @@ pub(crate) fn main() -> ExitCode {
     };
     let ended = match called(&matches) {
         Some((verb, own)) => Some((verb.run)(own, &global)),
-        None if matches.subcommand_name() == Some("repl") => {
+        None if matches.subcommand_name() == Some("repl") && !global.is_remote() => {
             let repl = || synod_verbs::run(&matches, &global).unwrap_or(Ok(Verdict::No));
             Some(toplevel::with_node(&global, repl))
         }

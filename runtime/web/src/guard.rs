@@ -1,28 +1,24 @@
 //! Lets requests through to the control API, or refuses them.
 
-use super::origin::Door;
-use super::role::{Role, needed};
+use super::lists;
+use super::role::{GATEWAY, Role, is_open, needed};
 use super::scope::confine;
 use super::tokens::{Token, Tokens};
-use super::{console, files, lists};
 use axum::body::Body;
 use axum::extract::{Request, State};
 use axum::http::header::{
     ACCESS_CONTROL_ALLOW_HEADERS, ACCESS_CONTROL_ALLOW_METHODS, ACCESS_CONTROL_ALLOW_ORIGIN,
-    ACCESS_CONTROL_MAX_AGE, AUTHORIZATION, CACHE_CONTROL, CONTENT_TYPE, HeaderName, ORIGIN,
-    SEC_WEBSOCKET_PROTOCOL, VARY, WWW_AUTHENTICATE, X_CONTENT_TYPE_OPTIONS,
+    ACCESS_CONTROL_MAX_AGE, CACHE_CONTROL, CONTENT_TYPE, ORIGIN, VARY, WWW_AUTHENTICATE,
+    X_CONTENT_TYPE_OPTIONS,
 };
-use axum::http::{HeaderMap, HeaderValue, Method};
+use axum::http::{HeaderValue, Method};
 use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
-use data_encoding::BASE64;
 use futures_util::StreamExt;
 use std::sync::Arc;
-use synod_api::{ErrorBody, Visitor, error};
+use synod_api::{Visitor, error};
 use synod_capability::ApiError;
-
-/// What precedes a token among the protocols of a WebSocket, for which browsers set no other header.
-const PROTOCOL: &str = "synod-token.";
+use synod_capability::site::{Door, Expiry, secret_of, secret_of_cookie};
 
 /// What requests are judged by.
 #[derive(Debug)]
@@ -41,8 +37,7 @@ pub(crate) async fn guard(State(gate): State<Arc<Gate>>, request: Request, next:
     if request.method() == Method::OPTIONS && request.headers().contains_key(ORIGIN) {
         return with_headers(Response::new(Body::empty()), page.as_deref());
     }
-    let path = request.uri().path();
-    if request.method() == Method::GET && (console::has(path) || files::has(path)) {
+    if request.method() == Method::GET && is_open(request.uri().path()) {
         return with_headers(next.run(request).await, page.as_deref());
     }
     let is_pengine = request.uri().path().starts_with("/pengine/");
@@ -62,13 +57,19 @@ pub(crate) async fn guard(State(gate): State<Arc<Gate>>, request: Request, next:
 
 /// Returns a request that may pass, with its token.
 async fn admit(gate: &Gate, request: Request) -> Result<(Request, Arc<Token>), ApiError> {
-    let secret = secret_of(request.headers())?;
+    // The gateway's clients can carry a token in no other way.
+    let (headers, takes_cookie) = (request.headers(), request.uri().path() == GATEWAY);
+    let secret = secret_of(headers)
+        .or_else(|why| secret_of_cookie(headers).filter(|_| takes_cookie).ok_or(why))?;
     let token = gate.tokens.find(&secret).ok_or_else(|| {
         let text = "the token is not valid, or not any more: `synod web token` makes one";
         error("unauthorized", text)
     })?;
     let mut request = permit(request, &token).await?;
     let token = Arc::new(token);
+    let (tokens, held) = (Arc::clone(&gate.tokens), Arc::clone(&token));
+    let expiry = Expiry::new(move || Box::pin(tokens.wait_for_end(Arc::clone(&held))));
+    request.extensions_mut().insert(expiry);
     request.extensions_mut().insert(Arc::clone(&token));
     Ok((request, token))
 }
@@ -99,34 +100,6 @@ pub(crate) async fn permit(request: Request, token: &Token) -> Result<Request, A
     Ok(request)
 }
 
-/// Returns the token of a request.
-fn secret_of(headers: &HeaderMap) -> Result<String, ErrorBody> {
-    let text = |name: HeaderName| headers.get(name).and_then(|value| value.to_str().ok());
-    let missing = || {
-        let text = "this takes a token: `synod web token --role read` makes one, and `Authorization: Bearer TOKEN` \
-                    carries it";
-        error("unauthorized", text)
-    };
-    if let Some(protocols) = text(SEC_WEBSOCKET_PROTOCOL) {
-        let mut protocols = protocols.split(',').map(str::trim);
-        let token = protocols.find_map(|protocol| protocol.strip_prefix(PROTOCOL));
-        return token.map(str::to_owned).ok_or_else(missing);
-    }
-    let (scheme, value) =
-        text(AUTHORIZATION).and_then(|it| it.split_once(' ')).ok_or_else(missing)?;
-    if scheme.eq_ignore_ascii_case("bearer") {
-        return Ok(value.trim().to_owned());
-    }
-    // A browser that knows a password sends it with the requests of other pages, too.
-    if headers.contains_key(ORIGIN) || headers.contains_key("sec-fetch-site") {
-        return Err(error("unauthorized", "pages carry a token by `Authorization: Bearer TOKEN`"));
-    }
-    let decoded =
-        BASE64.decode(value.trim().as_bytes()).ok().and_then(|it| String::from_utf8(it).ok());
-    let password = decoded.as_ref().and_then(|it| it.split_once(':')).map(|(_, password)| password);
-    password.map(str::to_owned).ok_or_else(missing)
-}
-
 fn with_headers(mut response: Response, page: Option<&str>) -> Response {
     let headers = response.headers_mut();
     headers.entry(CACHE_CONTROL).or_insert(HeaderValue::from_static("no-store"));
@@ -140,31 +113,4 @@ fn with_headers(mut response: Response, page: Option<&str>) -> Response {
         headers.insert(ACCESS_CONTROL_ALLOW_ORIGIN, page);
     }
     response
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn tokens_are_carried_in_three_ways_and_pages_have_no_passwords() {
-        let secret = |all: &[(&'static str, &str)]| {
-            let mut headers = HeaderMap::new();
-            for (name, value) in all {
-                headers.insert(*name, value.parse().unwrap());
-            }
-            secret_of(&headers).map_err(|why| why.code)
-        };
-        let basic = format!("Basic {}", BASE64.encode(b"x:synod_1"));
-        let refused = Err("unauthorized".to_owned());
-        assert_eq!(secret(&[("authorization", "Bearer synod_1")]), Ok("synod_1".to_owned()));
-        assert_eq!(secret(&[("authorization", &basic)]), Ok("synod_1".to_owned()));
-        assert_eq!(secret(&[("authorization", &basic), ("origin", "http://a")]), refused);
-        assert_eq!(secret(&[("authorization", &basic), ("sec-fetch-site", "cross-site")]), refused);
-        let protocols = ("sec-websocket-protocol", "synod, synod-token.synod_1");
-        assert_eq!(secret(&[protocols]), Ok("synod_1".to_owned()));
-        assert_eq!(secret(&[("sec-websocket-protocol", "synod")]), refused);
-        assert_eq!(secret(&[("authorization", "Basic ???")]), refused);
-        assert_eq!(secret(&[]), refused);
-    }
 }

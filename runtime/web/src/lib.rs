@@ -1,6 +1,6 @@
 //! The control API over the network: `synod up --web`. It is closed unless that is asked for.
 //!
-//! A request passes, in this order: the `Host` that it names (`origin`), the page that it is from (`origin`), its token
+//! A request passes, in this order: the `Host` that it names and the page that it is from (`guard`), its token
 //! (`tokens`), and what the token's role lets it do (`role`, `scope`). Then the node answers as on its own socket. A page
 //! has one WebSocket for all that it follows (`socket`). The console is such a page (`console`), and the node's user may add
 //! others (`files`).
@@ -10,7 +10,6 @@ mod files;
 mod guard;
 mod listener;
 mod lists;
-mod origin;
 mod part;
 mod role;
 mod routes;

@@ -1,5 +1,6 @@
 //! What a token lets its holder do.
 
+use super::{console, files};
 use axum::http::Method;
 use clap::ValueEnum;
 use serde::{Deserialize, Serialize};
@@ -68,6 +69,7 @@ const SEND: &[(Role, &[&str])] = &[
     (
         Role::Write,
         &[
+            GATEWAY_ENTRY,
             "/v1/agents/*/letters/drop",
             "/v1/agents/*/letters/retry",
             "/v1/broadcast",
@@ -83,12 +85,24 @@ const SEND: &[(Role, &[&str])] = &[
 /// What SWI-Prolog's clients send by either method. The ids of pengines are secret.
 const PENGINES: &str = "/pengine/*";
 
+/// The WebSocket that gives a page a libp2p host.
+pub(crate) const GATEWAY: &str = "/libp2p";
+/// The page that turns a token into the cookie for that socket.
+const GATEWAY_ENTRY: &str = "/libp2p/enter";
+
+/// Whether everybody may get what a path names: pages, which ask for a token themselves.
+pub(crate) fn is_open(path: &str) -> bool {
+    let is_entry = path.strip_suffix(".js").unwrap_or(path) == GATEWAY_ENTRY;
+    console::has(path) || files::has(path) && !files::is_identity(path) || is_entry
+}
+
 /// Returns the role that a request takes. What is not known here is for administrators.
 pub(crate) fn needed(method: &Method, path: &str) -> Role {
     let is_one_of = |paths: &[&str]| paths.iter().any(|pattern| matches(pattern, path));
     match *method {
         Method::GET | Method::POST | Method::OPTIONS if matches(PENGINES, path) => Role::Ask,
         Method::GET | Method::HEAD if is_one_of(READ) => Role::Read,
+        Method::GET if path == GATEWAY || files::is_identity(path) => Role::Write,
         Method::POST => {
             let found = SEND.iter().find(|(_, paths)| is_one_of(paths));
             found.map_or(Role::Admin, |(role, _)| *role)
@@ -123,6 +137,8 @@ mod tests {
             (Method::POST, "/v1/live", Role::Ask),
             (Method::POST, "/v1/transact", Role::Write),
             (Method::POST, "/v1/agents/bank/letters/retry", Role::Write),
+            (Method::GET, "/libp2p", Role::Write),
+            (Method::GET, "/files/chat/.identity.json", Role::Write),
             (Method::POST, "/v1/run", Role::Admin),
             (Method::POST, "/v1/status", Role::Admin),
             (Method::POST, "/pengine/create", Role::Ask),

@@ -1,8 +1,8 @@
 //! Keeps a request within the space or the agent that its token is for.
 
-use super::lists;
 use super::role::matches;
 use super::tokens::Token;
+use super::{files, lists};
 use axum::body::Body;
 use axum::extract::{FromRequest, Request};
 use axum::http::{HeaderValue, Method, Uri, header};
@@ -43,6 +43,8 @@ pub(crate) async fn confine(request: Request, token: &Token) -> Result<Request, 
     match *request.method() {
         // Each request in the socket is judged by itself.
         Method::GET if path == "/v1/live" => Ok(request),
+        // It belongs to no space.
+        Method::GET if files::is_identity(&path) => Ok(request),
         // The answer is narrowed.
         Method::GET if lists::has(&path) => {
             let (mut parts, body) = request.into_parts();

@@ -1,12 +1,11 @@
 //! The flags of the listener.
 
-use super::files;
-use super::origin::Door;
 use std::io::ErrorKind;
-use std::net::{IpAddr, Ipv6Addr, SocketAddr, TcpListener, ToSocketAddrs, UdpSocket};
+use std::net::{SocketAddr, TcpListener, ToSocketAddrs};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use synod_api::{ErrorBody, error};
+use synod_capability::site::{Door, find_folder, reachable};
 use synod_capability::{Flag, Settings};
 use tokio_rustls::TlsAcceptor;
 use tokio_rustls::rustls::ServerConfig;
@@ -77,26 +76,6 @@ impl Opened {
     }
 }
 
-/// Returns an address that clients can use, if the listener has all of this host's: the one by which this host reaches
-/// others, so that they reach it, too.
-fn reachable(mut at: SocketAddr) -> SocketAddr {
-    if at.ip().is_unspecified() {
-        // Addresses for documentation, which nobody has. Connecting a UDP socket sends nothing.
-        let (any, other) = match at.is_ipv4() {
-            true => ("0.0.0.0:0", "192.0.2.1:9"),
-            false => ("[::]:0", "[2001:db8::1]:9"),
-        };
-        let own = UdpSocket::bind(any).and_then(|socket| {
-            socket.connect(other)?;
-            socket.local_addr()
-        });
-        let local =
-            if at.is_ipv4() { IpAddr::from([127, 0, 0, 1]) } else { Ipv6Addr::LOCALHOST.into() };
-        at.set_ip(own.map_or(local, |own| own.ip()));
-    }
-    at
-}
-
 /// Opens the listener that the flags ask for, if they do. Blocks.
 pub(crate) fn open(settings: &Settings) -> Result<Option<Opened>, ErrorBody> {
     let one = |name: &str| settings.get(name).and_then(|values| values.last()).map(String::as_str);
@@ -125,7 +104,7 @@ pub(crate) fn open(settings: &Settings) -> Result<Option<Opened>, ErrorBody> {
         }
         _ => return Err(refused(&"--web-cert and --web-key belong together")),
     };
-    let folder = one("web-files").map(files::folder).transpose()?;
+    let folder = one("web-files").map(|name| find_folder("--web-files", name)).transpose()?;
     let listener = TcpListener::bind(at).map_err(|e| match e.kind() {
         ErrorKind::AddrInUse => {
             let next = SocketAddr::new(at.ip(), at.port().saturating_add(1));
@@ -135,26 +114,9 @@ pub(crate) fn open(settings: &Settings) -> Result<Option<Opened>, ErrorBody> {
     })?;
     listener.set_nonblocking(true).map_err(|e| refused(&e))?;
     let origins = settings.get("web-origin").cloned().unwrap_or_default();
-    let own = rustix::system::uname().nodename().to_string_lossy().to_ascii_lowercase();
-    let mut names = vec![own];
-    for origin in &origins {
-        names.push(host_of(origin).ok_or_else(|| {
-            let text = format!(
-                "--web-origin {origin}: it is no page's origin, as in https://app.example.org"
-            );
-            error("address", text)
-        })?);
-    }
     let scheme = if tls.is_some() { "https" } else { "http" };
-    Ok(Some(Opened { listener, door: Door { scheme, names, origins }, tls, folder }))
-}
-
-/// Returns the host of an origin, which has no path.
-fn host_of(origin: &str) -> Option<String> {
-    let rest = origin.strip_prefix("https://").or_else(|| origin.strip_prefix("http://"))?;
-    let host = rest.rsplit_once(':').map_or(rest, |(host, _)| host);
-    let is_host = !host.is_empty() && !rest.contains(['/', '?', '#', '@']);
-    is_host.then(|| host.to_ascii_lowercase())
+    let door = Door::new(scheme, origins, "--web-origin")?;
+    Ok(Some(Opened { listener, door, tls, folder }))
 }
 
 fn tls(cert: &Path, key: &Path) -> Result<TlsAcceptor, ErrorBody> {

@@ -9,7 +9,7 @@
 
 use super::guard::permit;
 use super::lists;
-use super::tokens::{Token, Tokens};
+use super::tokens::Token;
 use axum::Router;
 use axum::body::Body;
 use axum::extract::ws::{Message, WebSocket, WebSocketUpgrade};
@@ -25,6 +25,7 @@ use std::fmt::Write as _;
 use std::sync::Arc;
 use std::time::Duration;
 use synod_api::{ErrorBody, error};
+use synod_capability::site::Expiry;
 use synod_capability::{ApiError, MAX_BODY_BYTES};
 use synod_cli::EventBuffer;
 use tokio::sync::mpsc::{Sender, channel};
@@ -72,13 +73,14 @@ struct Asked {
 
 /// Opens a socket for the holder of a token, which closes when that ends.
 pub(crate) async fn open(
-    State((api, tokens)): State<(Router, Arc<Tokens>)>,
+    State(api): State<Router>,
+    Extension(expiry): Extension<Expiry>,
     Extension(token): Extension<Arc<Token>>,
     upgrade: WebSocketUpgrade,
 ) -> Response {
     let upgrade = upgrade.protocols(["synod"]).max_message_size(MAX_BODY_BYTES);
     let upgrade = upgrade.read_buffer_size(READ_BYTES);
-    let ended = tokens.wait_for_end(Arc::clone(&token));
+    let ended = expiry.wait();
     upgrade.on_upgrade(async move |socket| {
         tokio::select! {
             () = serve(socket, api, token) => {}

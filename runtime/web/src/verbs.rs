@@ -5,8 +5,8 @@ use super::routes::{TokenInfo, WebInfo};
 use super::tokens::TokenRequest;
 use clap::{Args, Subcommand};
 use serde_json::{Value, json};
-use std::process::{Command, Stdio};
 use synod_api::AgentInfo;
+use synod_capability::site::browse;
 use synod_cli::client::block_on;
 use synod_cli::{Client, Failure, Global, Table, Verb, Verdict, encode, say, units};
 
@@ -150,17 +150,4 @@ async fn url_of(client: &Client) -> Result<Option<String>, Failure> {
         say(format_args!("synod: the node does not serve it: start it with `synod up --web`"));
     }
     Ok(url)
-}
-
-/// Opens a link in the browser of the desktop, if there is one. The link is printed in any case.
-fn browse(link: &str) {
-    let has_display =
-        ["DISPLAY", "WAYLAND_DISPLAY"].iter().any(|name| std::env::var_os(name).is_some());
-    if has_display {
-        let opener =
-            Command::new("xdg-open").arg(link).stdout(Stdio::null()).stderr(Stdio::null()).spawn();
-        if let Err(e) = opener {
-            say(format_args!("synod: xdg-open: {e}; open the link yourself"));
-        }
-    }
 }

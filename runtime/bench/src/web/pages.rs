@@ -3,10 +3,9 @@
 use super::node::WebNode;
 use super::socket::Socket;
 use super::{ACCOUNTS, Web};
-use crate::machine::{processor_time, resident, with_children};
+use crate::machine::{allow_files, processor_time, resident, with_children};
 use crate::node::Folder;
 use crate::report::Report;
-use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::time::{Duration, Instant};
@@ -102,11 +101,4 @@ fn memory(node: &WebNode) -> u64 {
 /// Returns the processor time of the node and its engines.
 fn time(node: &WebNode) -> Duration {
     with_children(&[node.node.pid()]).into_iter().filter_map(processor_time).sum()
-}
-
-/// Has this process open as many files as its user may: each page takes one.
-fn allow_files() -> Result<(), Failure> {
-    let limit = getrlimit(Resource::Nofile);
-    setrlimit(Resource::Nofile, Rlimit { current: limit.maximum, ..limit })
-        .map_err(|e| Failure::error(format!("the limit of open files: {e}")))
 }

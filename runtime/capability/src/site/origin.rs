@@ -6,24 +6,46 @@ use synod_api::{ErrorBody, error};
 
 /// What the listener is.
 #[derive(Clone, Debug)]
-pub(crate) struct Door {
+pub struct Door {
     /// `http` or `https`.
-    pub(crate) scheme: &'static str,
+    pub scheme: &'static str,
     /// The host's names, in lower case.
-    pub(crate) names: Vec<String>,
+    names: Vec<String>,
     /// Other pages that may ask, as `https://app.example.org`.
-    pub(crate) origins: Vec<String>,
+    origins: Vec<String>,
+    /// The flag that names those.
+    flag: &'static str,
 }
 
 impl Door {
+    /// Returns the door of a listener on this host. `flag` has named the other pages that may ask.
+    pub fn new(
+        scheme: &'static str,
+        origins: Vec<String>,
+        flag: &'static str,
+    ) -> Result<Self, ErrorBody> {
+        let mut names =
+            vec![rustix::system::uname().nodename().to_string_lossy().to_ascii_lowercase()];
+        for origin in &origins {
+            names.push(host_of(origin).ok_or_else(|| {
+                let text = format!(
+                    "{flag} {origin}: it is no page's origin, as in https://app.example.org"
+                );
+                error("address", text)
+            })?);
+        }
+        Ok(Self { scheme, names, origins, flag })
+    }
+
     /// Checks where a request comes from. Returns the page, if it is one of the others that may ask.
-    pub(crate) fn admit(&self, headers: &HeaderMap) -> Result<Option<String>, ErrorBody> {
+    pub fn admit(&self, headers: &HeaderMap) -> Result<Option<String>, ErrorBody> {
         let text = |name| headers.get(name).and_then(|value| value.to_str().ok());
         let host = text(header::HOST).unwrap_or_default();
         // Otherwise any page could have its own name lead here (DNS rebinding).
         if !self.is_known(host) {
             let text = format!(
-                "{host:?} is no name of this node: ask by its address, or name the page with --web-origin"
+                "{host:?} is no name of this node: ask by its address, or name the page with {}",
+                self.flag
             );
             return Err(error("misdirected", text));
         }
@@ -35,7 +57,7 @@ impl Door {
         match self.origins.iter().any(|known| known == origin) {
             true => Ok(Some(origin.to_owned())),
             false => {
-                let text = format!("pages of {origin:?} may not ask: --web-origin allows them");
+                let text = format!("pages of {origin:?} may not ask: {} allows them", self.flag);
                 Err(error("forbidden", text))
             }
         }
@@ -55,6 +77,14 @@ impl Door {
     }
 }
 
+/// Returns the host of an origin, which has no path.
+fn host_of(origin: &str) -> Option<String> {
+    let rest = origin.strip_prefix("https://").or_else(|| origin.strip_prefix("http://"))?;
+    let host = rest.rsplit_once(':').map_or(rest, |(host, _)| host);
+    let is_host = !host.is_empty() && !rest.contains(['/', '?', '#', '@']);
+    is_host.then(|| host.to_ascii_lowercase())
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -65,6 +95,7 @@ mod tests {
             scheme: "http",
             names: vec!["alpha".to_owned()],
             origins: vec!["https://app.example.org".to_owned()],
+            flag: "--web-origin",
         };
         let admit = |host: &'static str, origin: Option<&'static str>| {
             let mut headers = HeaderMap::new();

@@ -1,0 +1,74 @@
+//! Accepts connections from the network.
+
+use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
+use std::net::{IpAddr, Ipv6Addr, SocketAddr, UdpSocket};
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::net::{TcpListener, TcpStream};
+use tokio::sync::{Semaphore, watch};
+use tokio::time::sleep;
+
+/// The maximum number of open connections. Further clients wait.
+const MAX_CONNECTIONS: usize = 4096;
+/// The pause before the next `accept` after one has failed, as without free file descriptors.
+const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
+
+/// Has each connection answered on a task of its own, until `stopping` says so.
+pub async fn accept<F: Future<Output = ()> + Send + 'static>(
+    listener: TcpListener,
+    mut stopping: watch::Receiver<bool>,
+    answer: impl Fn(TcpStream) -> F,
+) {
+    let slots = Arc::new(Semaphore::new(MAX_CONNECTIONS.min(files() / 2)));
+    loop {
+        let Ok(slot) = Arc::clone(&slots).acquire_owned().await else { return };
+        let accepted = tokio::select! {
+            accepted = listener.accept() => accepted,
+            _ = stopping.wait_for(|&is_stopping| is_stopping) => return,
+        };
+        match accepted {
+            Ok((stream, _)) => {
+                // An answer is one write, which need not wait for the next.
+                drop(stream.set_nodelay(true));
+                let answered = answer(stream);
+                tokio::spawn(async move {
+                    answered.await;
+                    drop(slot);
+                });
+            }
+            Err(e) => {
+                tracing::warn!("web: {e}");
+                sleep(ACCEPT_PAUSE).await;
+            }
+        }
+    }
+}
+
+/// Returns how many files this process may have open: as many as its user allows. Half of them are left to the rest of the
+/// node.
+fn files() -> usize {
+    let limit = getrlimit(Resource::Nofile);
+    let most = Rlimit { current: limit.maximum, ..limit };
+    let limit = if setrlimit(Resource::Nofile, most).is_ok() { most } else { limit };
+    limit.current.map_or(usize::MAX, |files| usize::try_from(files).unwrap_or(usize::MAX))
+}
+
+/// Returns an address that clients can use, if the listener has all of this host's: the one by which this host reaches
+/// others, so that they reach it, too.
+pub fn reachable(mut at: SocketAddr) -> SocketAddr {
+    if at.ip().is_unspecified() {
+        // Addresses for documentation, which nobody has. Connecting a UDP socket sends nothing.
+        let (any, other) = match at.is_ipv4() {
+            true => ("0.0.0.0:0", "192.0.2.1:9"),
+            false => ("[::]:0", "[2001:db8::1]:9"),
+        };
+        let own = UdpSocket::bind(any).and_then(|socket| {
+            socket.connect(other)?;
+            socket.local_addr()
+        });
+        let local =
+            if at.is_ipv4() { IpAddr::from([127, 0, 0, 1]) } else { Ipv6Addr::LOCALHOST.into() };
+        at.set_ip(own.map_or(local, |own| own.ip()));
+    }
+    at
+}

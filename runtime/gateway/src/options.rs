@@ -1,0 +1,162 @@
+//! The options of `synod gateway`, which are those of libp2p-websocket.
+
+use crate::pages::{HostOptions, Relays};
+use clap::{Args, Command, FromArgMatches};
+use std::ffi::OsString;
+use synod_bridge::book::split_peer_id;
+use synod_bridge::raw::Key;
+use synod_bridge::{Multiaddr, PeerId};
+use synod_cli::{Failure, Global, units};
+
+/// Give each page a libp2p host, by the protocol of libp2p-websocket; it needs no node. Options may have one dash, as in
+/// -port 8888
+#[derive(Debug, Args)]
+pub(crate) struct Options {
+    /// Serve pages at this address; one that others reach takes the token of the printed link
+    #[arg(
+        long,
+        env = "SYNOD_GATEWAY_ADDR",
+        value_name = "HOST",
+        default_value = "127.0.0.1",
+        hide_env = true
+    )]
+    pub(crate) addr: String,
+    /// Serve pages at this port; 0 for any
+    #[arg(
+        long,
+        env = "SYNOD_GATEWAY_PORT",
+        value_name = "N",
+        default_value_t = 8888,
+        hide_env = true
+    )]
+    pub(crate) port: u16,
+    /// Serve the files of a folder at /; may be repeated
+    #[arg(long, env = "SYNOD_GATEWAY_FILES", value_name = "DIR", hide_env = true)]
+    pub(crate) files: Vec<String>,
+    /// Open this page in a browser: a path among the files, or a URL
+    #[arg(long, env = "SYNOD_GATEWAY_BROWSE", value_name = "PAGE", hide_env = true)]
+    pub(crate) browse: Option<String>,
+    /// Only print the link
+    #[arg(long, env = "SYNOD_GATEWAY_NOBROWSE", hide_env = true, value_parser = units::switch())]
+    pub(crate) nobrowse: bool,
+    /// Pages from here may connect, too: https://app.example.org; may be repeated
+    #[arg(long, env = "SYNOD_GATEWAY_ORIGIN", value_name = "URL", hide_env = true)]
+    pub(crate) origin: Vec<String>,
+    /// The hosts of pages listen here; a port that is taken is replaced by a free one; may be repeated [default: any
+    /// free port, TCP and QUIC]
+    #[arg(long, env = "SYNOD_GATEWAY_LISTEN", value_name = "MULTIADDR", hide_env = true)]
+    listen: Vec<Multiaddr>,
+    /// A peer, with /p2p/ID, that the hosts connect with and use as a relay; may be repeated
+    #[arg(long, env = "SYNOD_GATEWAY_PEER", value_name = "MULTIADDR", hide_env = true, value_parser = peer)]
+    peer: Vec<(PeerId, Multiaddr)>,
+    /// Connect with no -peer
+    #[arg(long, env = "SYNOD_GATEWAY_NOPEERS", hide_env = true, value_parser = units::switch())]
+    nopeers: bool,
+    /// The private key for a page that brings none, in base64
+    #[arg(
+        long,
+        env = "SYNOD_GATEWAY_KEY",
+        value_name = "KEY",
+        hide_env = true,
+        hide_env_values = true
+    )]
+    key: Option<String>,
+    /// Peers cannot dial the hosts, which listen through relays only
+    #[arg(long, env = "SYNOD_GATEWAY_FAKENATPRIVATE", hide_env = true, value_parser = units::switch())]
+    fakenatprivate: bool,
+    // The original's way to say what is the default here.
+    #[arg(long, hide = true, conflicts_with = "fakenatprivate")]
+    fakenatpublic: bool,
+    #[arg(long, hide = true)]
+    noipfs: bool,
+    // From the first option with one dash on, which the parser of the command line takes for letters.
+    #[arg(hide = true, allow_hyphen_values = true, trailing_var_arg = true)]
+    unread: Vec<OsString>,
+}
+
+impl Options {
+    pub(crate) fn command() -> Command {
+        Self::augment_args(Command::new("gateway"))
+    }
+
+    /// Returns the options, after the command line was read again if some have one dash.
+    pub(crate) fn complete(self, global: &Global) -> Result<(Self, Global), Failure> {
+        if self.unread.is_empty() {
+            return Ok((self, global.clone()));
+        }
+        Self::read(std::env::args_os()).map_err(|error| match error.use_stderr() {
+            true => {
+                let text = error.to_string();
+                let line = text.lines().next().unwrap_or_default().trim_start_matches("error: ");
+                Failure::error(format!("{line}; see synod help gateway"))
+            }
+            false => error.exit(),
+        })
+    }
+
+    fn read(args: impl Iterator<Item = OsString>) -> Result<(Self, Global), clap::Error> {
+        // Without the argument that takes all.
+        let gateway = Self::command()
+            .mut_arg("unread", |arg| arg.allow_hyphen_values(false).trailing_var_arg(false));
+        let mut command = Global::augment_args(Command::new("synod")).subcommand(gateway);
+        let args = args.map(|arg| match arg.to_str().filter(|text| has_one_dash(text)) {
+            Some(text) => format!("-{text}").into(),
+            None => arg,
+        });
+        let matches = command.try_get_matches_from_mut(args)?;
+        let options =
+            Self::from_arg_matches(matches.subcommand().map_or(&matches, |(_, own)| own))?;
+        if let Some(word) = options.unread.first() {
+            let text = format!("unexpected argument '{}' found", word.display());
+            return Err(command.error(clap::error::ErrorKind::UnknownArgument, text));
+        }
+        Ok((options, Global::of(&matches)?))
+    }
+
+    pub(crate) fn hosts(&self) -> Result<HostOptions, Failure> {
+        // The parser's own error would repeat the key.
+        let key = self.key.as_deref().filter(|key| !key.is_empty()).map(Key::parse).transpose();
+        let key = key.map_err(|why| Failure::error(format!("-key: {why}")))?;
+        Ok(HostOptions { listen: self.listen.clone(), key, is_hidden: self.fakenatprivate })
+    }
+
+    pub(crate) fn relays(&self) -> Relays {
+        self.peer.iter().filter(|_| !self.nopeers).cloned().collect()
+    }
+}
+
+/// Whether an argument is a word with one dash. `-vv` is none.
+fn has_one_dash(arg: &str) -> bool {
+    let word = arg.strip_prefix('-').filter(|word| word.starts_with(char::is_alphabetic));
+    word.is_some_and(|word| word.len() > 1 && word.contains(|letter| letter != 'v'))
+}
+
+fn peer(text: &str) -> Result<(PeerId, Multiaddr), String> {
+    match split_peer_id(&text.parse().map_err(|e| format!("{e}"))?) {
+        (address, Some(peer)) if !address.is_empty() => Ok((peer, address)),
+        _ => Err("a peer is named like /ip4/192.0.2.7/tcp/4001/p2p/ID".to_owned()),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn read(line: &str) -> Result<Options, clap::Error> {
+        Options::read(line.split(' ').map(OsString::from)).map(|(options, _)| options)
+    }
+
+    #[test]
+    fn options_have_one_dash_or_two() {
+        let options =
+            read("synod -v gateway --files a -files b -port=0 -nopeers -browse chat.html -json")
+                .unwrap();
+        assert_eq!(
+            (options.files, options.port, options.nopeers),
+            (vec!["a".into(), "b".into()], 0, true)
+        );
+        for wrong in ["-prot 1", "-port 1 chat.html", "-peer /ip4/192.0.2.1/tcp/1"] {
+            assert!(read(&format!("synod gateway {wrong}")).is_err(), "{wrong}");
+        }
+    }
+}
