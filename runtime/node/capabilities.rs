@@ -10,6 +10,12 @@ pub static CAPABILITIES: &[Capability] = &[
     synod_tunnels::CAPABILITY,
     #[cfg(feature = "mesh")]
     synod_mesh::CAPABILITY,
+    #[cfg(feature = "groups")]
+    synod_groups::CAPABILITY,
+    #[cfg(feature = "introducer")]
+    synod_introducer::CAPABILITY,
+    #[cfg(feature = "files")]
+    synod_files::CAPABILITY,
     #[cfg(feature = "backup")]
     synod_backup::CAPABILITY,
     #[cfg(feature = "erasure")]

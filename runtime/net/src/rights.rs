@@ -35,6 +35,11 @@ impl Rights {
 }
 
 impl Net {
+    /// Whether a peer, or this node, is a member of a group. Any node may join any group.
+    pub fn is_in_group(&self, peer: PeerId, group: &str) -> bool {
+        self.services.iter().any(|service| service.is_in_group(peer, group))
+    }
+
     /// The rights of a peer, by its tokens. They cover nothing if it shares no space with this node.
     pub fn rights_of_anyone(&self, peer: PeerId, tokens: &[[u8; 16]]) -> Rights {
         Rights::Peer { peer, spaces: self.routes.shared(peer, tokens).into() }

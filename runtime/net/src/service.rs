@@ -48,6 +48,11 @@ pub trait Service: Send + Sync {
         None
     }
 
+    /// Whether a peer is a member of a group, for the service that knows groups.
+    fn is_in_group(&self, _peer: PeerId, _group: &str) -> bool {
+        false
+    }
+
     /// Adds this service's part to this node's record, which has the spaces already.
     fn describe(&self, _record: &mut Record) {}
 

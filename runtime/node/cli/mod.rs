@@ -29,9 +29,8 @@ use synod_cli::{Failure, Global, Verb as Registered, Verdict};
 /// The text of `synod help`, which fits on a screen.
 const HELP: &str = "\
 Usage: synod VERB ...   Prolog programs as distributed agents that agree
-Run     run FILE           run a program as an agent, here or in a running node
+Run     run FILE, up, down run a program as an agent; start or stop the node
         new, example, repl write a first program with its test; read some; ask
-        up, down           start the node of a data folder, stop it
         status, agent ...  show it; agents: list, stop, restart, logs, letters
 Ask     query, call, facts answers of a goal, here or elsewhere; facts alone
 Tell    broadcast TERM     put an event in a space's order
@@ -43,8 +42,7 @@ Keep    log, diff, replay  what was done, what changed, facts as of then
         rebuild, module .. a changed program over the past; shared code
 Tools   test, doctor, bench a program's tests; what is wrong here; measure
         completions, man   for a shell; manual pages
-  --data DIR   the data folder; each flag has a variable, as SYNOD_DATA
-  -v  --json   say more on stderr (twice: still more); JSON, one object a line
+  -v  --json  --data DIR   say more; JSON; data folder. As variable: SYNOD_DATA
   --node URL --token TOKEN --ca FILE   before VERB: ask a node by the network
 synod help VERB, synod help language say more. Exit: 0 yes, 1 no, 2 error.
 ";
