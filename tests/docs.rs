@@ -13,7 +13,7 @@ use std::path::{Path, PathBuf};
 use synod_core::cbor::Reader;
 
 /// The files of `library(synod)`, in the order in which the engine loads them.
-const SYNOD: [&str; 13] = [
+const SYNOD: [&str; 15] = [
     "synod/module",
     "synod/declarations",
     "synod/exports",
@@ -26,6 +26,8 @@ const SYNOD: [&str; 13] = [
     "synod/timers",
     "synod/places",
     "synod/networks",
+    "synod/groups",
+    "synod/blobs",
     "synod/hooks",
 ];
 
@@ -124,6 +126,7 @@ fn the_page_of_the_api_names_every_route() {
         "runtime/node/control",
         "runtime/backup/src",
         "runtime/erasure/src",
+        "runtime/groups/src",
         "runtime/mesh/src",
         "runtime/tunnels/src",
         "runtime/web/src",

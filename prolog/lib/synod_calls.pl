@@ -424,3 +424,4 @@ is_trigger(datagram(_, _, _)).
 is_trigger(udp(_, _, _, _)).
 is_trigger(datagram(_, _, _, _)).
 is_trigger(gap(_, _)).
+is_trigger(group(_, _)).

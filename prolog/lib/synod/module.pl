@@ -47,6 +47,7 @@ arity identify them, not the module. Calls have the logical update view of the s
 | `timer(Term)` | a timer of `after/2` or `every/2` is due | at most once |
 | `message(Topic, From, Term)` | Term was published on a topic that the agent subscribes to | at most once |
 | `sent(From, Term)` | Term was sent to this agent by `send/2` | at most once |
+| `group(Name, Change)` | another node has joined or left a group; see `group_join/2` | at most once |
 | `udp(Scope, From, Term)` | SWI-Prolog's `udp_broadcast` has sent Term to a group of the agent | at most once |
 | `datagram(Group:Port, From, bytes(Bs))` | any other program has sent a datagram to such a group | at most once |
 | `udp(Index-N, Scope, From, Term)` | as `udp/3`, ordered by a tunnel | in order, exactly once |
@@ -154,6 +155,11 @@ Files are read as UTF-8, or as UTF-16 if that is what they are. One in ISO 8859-
     space_members/1,        % -Members
     net_address/2,          % ?Node, -Ip
     net_peers/1,            % -Peers
+    group_join/2,           % +Name, +Address
+    group_part/1,           % +Name
+    group_member/2,         % ?Name, ?Member
+    blob/2,                 % +File, -Hash
+    blob_file/2,            % +Hash, -File
     outcome/2,              % +Id, -Outcome
     agent_log/3             % +Level, +Format, +Arguments
 ]).

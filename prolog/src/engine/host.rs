@@ -2,6 +2,7 @@
 //! here, too, and goes to the agent's log.
 
 mod arguments;
+mod asking;
 mod calls;
 mod retract;
 mod transact;
@@ -19,13 +20,13 @@ use super::output::Output;
 use super::renewal::RenewalPolicy;
 use super::replica::Replica;
 use super::reply::ReplyVariable;
-use super::run::{Phase, Proposed, RunState, conflict, unexpected};
+use super::run::{Phase, Proposed, RunState, conflict};
 use super::values::Shape;
 use super::watchdog::Watchdog;
 use super::{cbor, exit, libraries, recorded, text};
 use crate::frame::{
     Ask, Effect, Export, FromEngine, Level, MAX_PUBLISHED_BYTES, MAX_SENT_BYTES, MAX_UDP_BYTES,
-    Role, Run, Start, ToEngine,
+    Role, Run, Start,
 };
 use std::collections::BTreeMap;
 use std::io::Write;
@@ -36,6 +37,7 @@ use synod_core::term::text::write_encoded;
 
 pub(super) use arguments::{arity_of, chars, decoded, number};
 use arguments::{encoded_within, index, is_true, may_be_cyclic, signed, unknown, unreadable};
+pub(super) use asking::ask_node;
 pub(super) use calls::{Asked, Question, SomeAnswers};
 
 /// The state behind the host calls.
@@ -289,6 +291,10 @@ impl Host {
             "instances" => self.ask(Ask::Instances { agent: chars(&arg) }).map(Reply::Term),
             "fate" => self.ask(Ask::Fate { id: chars(&arg) }).map(Reply::Term),
             "outside" => self.ask(Ask::Outside { key: encoded(&arg)?.to_vec() }).map(Reply::Term),
+            "capability" => self.ask_capability(&arg, None),
+            "capability_later" => {
+                self.add_effect(Effect::Capability { goal: encoded(&arg)?.to_vec() })
+            }
             "module" => self.module(chars(&arg)).map(Reply::Term),
             "subscribe" => self.add_effect(Effect::Subscribe { topic: chars(&arg) }),
             "unsubscribe" => self.add_effect(Effect::Unsubscribe { topic: chars(&arg) }),
@@ -444,6 +450,7 @@ impl Host {
                 let (key, goal) = (encoded(key)?.to_vec(), encoded(goal)?.to_vec());
                 self.ask(Ask::DoneOutside { key, goal }).map(|_| Reply::Done)
             }
+            ("capability", [goal, file]) => self.ask_capability(goal, Some(file)),
             ("resolve", [file, path]) => Ok(Reply::Term(super::sources::resolve(file, path))),
             ("problem", [severity, file, from, to, what]) => {
                 self.problem(severity, file, number(from)?, number(to)?, what)
@@ -545,10 +552,6 @@ impl Host {
         Ok(Reply::Done)
     }
 
-    pub(super) fn ask(&mut self, ask: Ask) -> Result<Term, Ball> {
-        ask_node(&mut self.link, ask)
-    }
-
     fn halt(&mut self, status: &Term) -> Result<Reply, Ball> {
         let status = signed(status)?;
         let output = self.output.drain();
@@ -586,15 +589,4 @@ fn is_of_agent(effect: &Effect) -> bool {
             | Effect::Subscribe { .. }
             | Effect::Unsubscribe { .. }
     )
-}
-
-/// Asks the node something, and waits for the answer.
-pub(super) fn ask_node(link: &mut Link, ask: Ask) -> Result<Term, Ball> {
-    link.send(&FromEngine::Ask { ask });
-    match link.receive() {
-        ToEngine::Reply { error: Some(error), .. } => Err(decoded(&error)?),
-        ToEngine::Reply { answer: Some(answer), .. } => decoded(&answer),
-        ToEngine::Reply { .. } => Ok(Term::EMPTY),
-        other => unexpected("a reply", &other),
-    }
 }

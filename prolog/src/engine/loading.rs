@@ -321,10 +321,17 @@ impl Host {
     }
 }
 
-/// Removes the loader's warnings about singletons, which the check pass reports with columns.
+/// Removes the loader's warnings about singletons, which the check pass reports with columns, and about predicates that
+/// take the place of one of library(synod): a program may have had its own before the library did.
 pub(super) fn program_output(output: &[u8]) -> Vec<u8> {
+    let is_of_library = |line: &[u8]| {
+        let rest = std::str::from_utf8(line.strip_prefix(b"% Warning: overwriting ")?).ok()?;
+        Some(super::machine::SYNOD.contains(&format!("\n    {},", rest.split_once(" because")?.0)))
+    };
     let lines = output.split_inclusive(|byte| *byte == b'\n');
-    let is_kept = |line: &&[u8]| !line.starts_with(b"% Warning: singleton variables");
+    let is_kept = |line: &&[u8]| {
+        !line.starts_with(b"% Warning: singleton variables") && is_of_library(line) != Some(true)
+    };
     lines.filter(is_kept).flatten().copied().collect()
 }
 

@@ -44,6 +44,8 @@ pub const SYNOD: &str = concat!(
     include_str!("../../lib/synod/timers.pl"),
     include_str!("../../lib/synod/places.pl"),
     include_str!("../../lib/synod/networks.pl"),
+    include_str!("../../lib/synod/groups.pl"),
+    include_str!("../../lib/synod/blobs.pl"),
     include_str!("../../lib/synod/hooks.pl"),
 );
 

@@ -4,7 +4,7 @@ use super::libraries;
 use synod_core::similar::similar;
 
 /// The triggers of `on/1`.
-const TRIGGERS: [(&str, u32); 13] = [
+const TRIGGERS: [(&str, u32); 14] = [
     ("start", 0),
     ("engine", 0),
     ("event", 3),
@@ -18,6 +18,7 @@ const TRIGGERS: [(&str, u32); 13] = [
     ("udp", 4),
     ("datagram", 4),
     ("gap", 2),
+    ("group", 2),
 ];
 
 /// The message for a call of an unknown procedure.

@@ -21,6 +21,7 @@ pub(super) fn goal_of(effect: &Effect) -> Option<Term> {
         Effect::UnwatchGoal { goal } => ("unwatch", vec![Term::structure("live", [term(goal)?])]),
         Effect::Subscribe { topic } => ("subscribe", vec![atom(topic)]),
         Effect::Unsubscribe { topic } => ("unsubscribe", vec![atom(topic)]),
+        Effect::Capability { goal } => return term(goal),
         _ => return None,
     };
     Some(Term::Compound(name.into(), args))

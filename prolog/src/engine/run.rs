@@ -208,7 +208,9 @@ fn size(effect: &Effect) -> usize {
             term.len()
         }
         Effect::Watch { name, .. } | Effect::Unwatch { name, .. } => name.len(),
-        Effect::WatchGoal { goal } | Effect::UnwatchGoal { goal } => goal.len(),
+        Effect::WatchGoal { goal } | Effect::UnwatchGoal { goal } | Effect::Capability { goal } => {
+            goal.len()
+        }
         Effect::Subscribe { topic } | Effect::Unsubscribe { topic } => topic.len(),
         Effect::Log { text, .. } => text.len(),
         Effect::Output { bytes } => bytes.len(),

@@ -65,7 +65,7 @@ pub(super) fn write(trigger: &Trigger, item: u32, out: &mut String) -> bool {
             .term(term)
             .raw(")"),
         Trigger::Gap { from, to } => w.raw(&format!("gap({from},{to})")),
-        Trigger::Recorded { term } => w.term(term),
+        Trigger::Recorded { term } | Trigger::Capability { term } => w.term(term),
     };
     w.is_valid
 }

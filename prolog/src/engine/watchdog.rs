@@ -88,8 +88,13 @@ impl Watchdog {
 
     /// Starts the time limit anew.
     pub(super) fn start_timer(&self) {
-        let now = self.shared.elapsed_micros().max(1);
-        self.shared.started_at.store(now, Ordering::SeqCst);
+        self.start_timer_after(0);
+    }
+
+    /// Starts the time limit, of which so many microseconds are used up.
+    fn start_timer_after(&self, taken: u64) {
+        let start = self.shared.elapsed_micros().saturating_sub(taken).max(1);
+        self.shared.started_at.store(start, Ordering::SeqCst);
         if self.shared.is_asleep.load(Ordering::SeqCst) {
             self.thread.unpark();
         }
@@ -108,6 +113,17 @@ impl Watchdog {
     /// Stops the time limit while the engine waits for its node.
     pub(super) fn stop_timer(&self) {
         self.shared.started_at.store(0, Ordering::SeqCst);
+    }
+
+    /// Waits for something, and has the time limit go on where it was.
+    pub(super) fn without_timer<T>(&self, wait: impl FnOnce() -> T) -> T {
+        let started_at = self.shared.started_at.swap(0, Ordering::SeqCst);
+        let taken = self.shared.elapsed_micros().saturating_sub(started_at);
+        let result = wait();
+        if started_at != 0 {
+            self.start_timer_after(taken);
+        }
+        result
     }
 
     /// Ends the longer time limit of the load.

@@ -420,6 +420,11 @@ wire_enum! {
             /// The encoded goal.
             goal: Vec<u8>,
         },
+        /// Have a capability of the node carry out a goal, such as `group_join/2`.
+        14 => Capability {
+            /// The encoded goal.
+            goal: Vec<u8>,
+        },
     }
 }
 
@@ -525,6 +530,13 @@ wire_enum! {
         9 => SubjectKeys {
             /// The numbers of the keys.
             ids: Vec<u64>,
+        },
+        /// The answer of a capability of the node to a goal; the empty list where there is no node.
+        10 => Capability {
+            /// The encoded goal.
+            goal: Vec<u8>,
+            /// The name of a file that it is about.
+            file: Option<String>,
         },
         /// The names of an agent's instances: a list of atoms.
         5 => Instances {

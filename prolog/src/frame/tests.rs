@@ -50,6 +50,7 @@ fn samples() -> (Vec<ToEngine>, Vec<FromEngine>) {
                 Trigger::Udp { scope: "s".into(), from: "10.0.0.1:9".into(), term: term() },
                 Trigger::Gap { from: 1, to: 2 },
                 Trigger::Recorded { term: vec![1] },
+                Trigger::Capability { term: vec![1] },
                 Trigger::OrderedDatagram {
                     position: position.clone(),
                     group: "239.0.0.2".into(),
@@ -159,6 +160,7 @@ fn samples() -> (Vec<ToEngine>, Vec<FromEngine>) {
                 Effect::UdpSend { scope: "239.0.0.2:20005".into(), term: term() },
                 Effect::WatchGoal { goal: term() },
                 Effect::UnwatchGoal { goal: term() },
+                Effect::Capability { goal: term() },
             ],
         },
         FromEngine::Effects { run: Run::Transaction, effects: vec![] },
@@ -180,6 +182,7 @@ fn samples() -> (Vec<ToEngine>, Vec<FromEngine>) {
         FromEngine::CallMore { call: 4 },
         FromEngine::CallClose { call: 4 },
         FromEngine::Ask { ask: Ask::Module { name: "m".into() } },
+        FromEngine::Ask { ask: Ask::Capability { goal: term(), file: Some(text()) } },
         FromEngine::Renew { why: Renewal::Slow { best: 10, last: 30 } },
         FromEngine::Halted { status: -1 },
         FromEngine::Wants { predicates: vec![] },

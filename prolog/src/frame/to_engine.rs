@@ -374,6 +374,11 @@ wire_enum! {
             /// The goal with the values of the answer, encoded.
             answer: Vec<u8>,
         },
+        /// What a capability of the node tells, such as `group(Name, Change)`.
+        14 => Capability {
+            /// The argument of `on/1`, encoded.
+            term: Vec<u8>,
+        },
     }
 }
 

@@ -139,7 +139,7 @@ fn the_examples_of_library_synod_are_true() {
 
 fn the_programs_of_library_synod_start() {
     let programs = programs(synod_prolog::engine::LIBRARY_SYNOD);
-    assert_eq!(programs.len(), 9, "{programs:?}");
+    assert_eq!(programs.len(), 14, "{programs:?}");
     for program in programs {
         let program = format!("{PROGRAM}{program}");
         assert_eq!(warnings(&program), [], "{program}");

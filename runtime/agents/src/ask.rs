@@ -42,6 +42,9 @@ pub(super) async fn answer(
                 Ask::DoneOutside { key, goal } => {
                     outside::keep(context, space, agent, &key, &goal).await
                 }
+                Ask::Capability { goal, file } => {
+                    context.solve_by_capability(agent, space, &goal, file).await
+                }
                 ask => resolve(context, space, ask).await,
             };
             engine.send(&reply(result)).await
@@ -106,7 +109,10 @@ async fn resolve(context: &Context, space: &Space, ask: Ask) -> Result<Term, Ter
         }
         Ask::Instances { agent } => Ok(gather::instances(space, context, agent).await),
         // Handled by `answer`, which knows the agent.
-        Ask::Exports { .. } | Ask::Outside { .. } | Ask::DoneOutside { .. } => Ok(Term::EMPTY),
+        Ask::Exports { .. }
+        | Ask::Outside { .. }
+        | Ask::DoneOutside { .. }
+        | Ask::Capability { .. } => Ok(Term::EMPTY),
         Ask::Module { name } => Err(existence_error("module", Term::atom(name))),
     }
 }

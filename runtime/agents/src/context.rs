@@ -1,5 +1,6 @@
 //! What the agents of a node share, and the handles by which they reach each other.
 
+use super::capabilities::Capabilities;
 use super::definition::Definition;
 use super::live::Live;
 use super::log::AgentLog;
@@ -56,6 +57,7 @@ pub(super) struct Context {
     pub(super) live: Live,
     /// The network, once this node takes part in it.
     pub(super) net: OnceLock<Weak<Net>>,
+    pub(super) capabilities: OnceLock<Arc<dyn Capabilities>>,
     agents: Mutex<BTreeMap<String, AgentHandle>>,
     is_stopping: watch::Sender<bool>,
 }
@@ -98,6 +100,7 @@ impl Context {
             locations: Arc::default(),
             live: Live::default(),
             net: OnceLock::new(),
+            capabilities: OnceLock::new(),
             agents,
             is_stopping,
         }

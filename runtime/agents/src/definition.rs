@@ -1,5 +1,6 @@
 //! The definition of an agent: its program, space and options.
 
+use super::context::Context;
 use super::rebuild;
 use super::subjects::sealed_of;
 use serde::{Deserialize, Serialize};
@@ -26,18 +27,18 @@ impl Definition {
     pub(super) fn start(
         &self,
         role: Role,
-        node: &str,
-        folder: &Path,
+        context: &Context,
         space: &Space,
         base: Option<&Path>,
         at: u64,
     ) -> Start {
         let text = |path: &Path| path.to_string_lossy().into_owned();
-        let options = &self.options;
+        let (options, folder) = (&self.options, context.folder_of(&self.name));
+        let of_space = space.state_folders().into_iter().chain([text(&context.blobs_of(space))]);
         Start {
             version: synod_prolog::frame::VERSION,
             role,
-            node: node.to_owned(),
+            node: context.node.clone(),
             space: self.space.clone(),
             program: text(&self.program),
             modules: text(&folder.join("modules")),
@@ -55,7 +56,7 @@ impl Definition {
             subjects: sealed_of(space.subjects()),
             sandbox: Sandbox {
                 on: options.sandbox,
-                read: options.allow_read.iter().cloned().chain(space.state_folders()).collect(),
+                read: options.allow_read.iter().cloned().chain(of_space).collect(),
                 write: options.allow_write.clone(),
                 net: options.allow_net,
             },

@@ -42,6 +42,11 @@ impl Task {
                 Effect::UnwatchGoal { goal } => self.watched_goals.unwatch(&goal),
                 Effect::Subscribe { topic } => self.handle.subscribe(&topic),
                 Effect::Unsubscribe { topic } => self.handle.unsubscribe(&topic),
+                Effect::Capability { goal } => {
+                    self.context
+                        .perform_by_capability(&self.definition.name, &self.space, &goal)
+                        .await;
+                }
                 Effect::Publish { topic, term } => {
                     let from = &self.definition.name;
                     if let Err(why) = self.context.publish(&topic, from, &term) {

@@ -45,7 +45,10 @@ fn reaches_outside(frame: &FromEngine) -> bool {
             let is_told = |of: &Effect| matches!(of, Effect::Output { .. } | Effect::Log { .. });
             !effects.iter().all(is_told)
         }
-        FromEngine::UdpRequest { .. } | FromEngine::Ask { ask: Ask::DoneOutside { .. } } => true,
+        FromEngine::UdpRequest { .. }
+        | FromEngine::Ask {
+            ask: Ask::DoneOutside { .. } | Ask::Capability { file: Some(_), .. },
+        } => true,
         _ => false,
     }
 }
@@ -322,6 +325,9 @@ impl<'a> GoalRun<'a> {
                     if let Err(why) = sent.await {
                         self.agent.log.line("warning", &why);
                     }
+                }
+                Effect::Capability { goal } => {
+                    self.context.perform_by_capability(name, &self.agent.space, &goal).await
                 }
                 Effect::Log { level, text } => self.agent.log.line(level_name(level), &text),
                 Effect::After { .. }

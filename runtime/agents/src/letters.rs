@@ -237,6 +237,7 @@ pub(super) fn letter_content(trigger: &Trigger) -> Option<Bytes> {
         | Trigger::Message { .. }
         | Trigger::Sent { .. }
         | Trigger::Live { .. }
+        | Trigger::Capability { .. }
         | Trigger::Datagram { .. }
         | Trigger::Udp { .. }
         | Trigger::Recorded { .. } => None,

@@ -7,6 +7,7 @@ mod ask;
 mod autostart;
 mod beginning;
 mod calls;
+mod capabilities;
 pub mod check;
 mod commit;
 mod context;
@@ -57,6 +58,7 @@ mod udp;
 pub mod versions;
 
 pub use autostart::detached_since;
+pub use capabilities::{Capabilities, Solving};
 use commit::claim_after;
 use context::{AgentHandle, Context};
 use definition::{Definition, definition_of};

@@ -152,7 +152,8 @@ impl Context {
         role: Role,
         known: Option<[u8; 32]>,
     ) -> Result<(Engine, Loaded), LoadError> {
-        let folder = self.folder_of(&definition.name);
+        // The sandbox lets a program read only folders that are there when it starts. Without it, blobs cannot be read.
+        drop(std::fs::create_dir_all(self.blobs_of(space)));
         let is_agent = matches!(role, Role::Agent { .. });
         let mut attempts = 0;
         loop {
@@ -160,8 +161,7 @@ impl Context {
             let program = saved_hash(&definition.program, known).await?;
             let base = space.base_snapshot().await.map_err(LoadError::NoBase)?;
             let at = space.feed().applied();
-            let start =
-                definition.start(role.clone(), &self.node, &folder, space, base.as_deref(), at);
+            let start = definition.start(role.clone(), self, space, base.as_deref(), at);
             let loaded = self.load_once(definition, space, handle, start, program, None).await;
             // The engine has read the file after this node did.
             if hash_of(&definition.program).await? != program {
@@ -197,8 +197,7 @@ impl Context {
     ) -> Result<Engine, LoadError> {
         let (definition, space) = (&handle.definition, &handle.space);
         let role = Role::Side { agent: definition.name.clone(), lasting: false };
-        let folder = self.folder_of(&definition.name);
-        let start = definition.start(role, &self.node, &folder, space, Some(base), index);
+        let start = definition.start(role, self, space, Some(base), index);
         let at = Some(index);
         match self.load_once(definition, space, handle, start, [0; 32], at).await {
             Ok((engine, _)) => Ok(engine),

@@ -121,7 +121,7 @@ fn size(trigger: &Trigger) -> usize {
         }
         Trigger::Event { from, term, .. } => from.len() + term.len(),
         Trigger::Changed { fact, .. } => fact.len(),
-        Trigger::Recorded { term } => term.len(),
+        Trigger::Recorded { term } | Trigger::Capability { term } => term.len(),
         Trigger::Start | Trigger::Engine | Trigger::Gap { .. } => 0,
     };
     TRIGGER_OVERHEAD + content

@@ -29,6 +29,10 @@ pub(crate) fn answer(
                 Ask::Members => Ok(Term::list(Vec::new())),
                 Ask::SubjectKeys { .. } => Ok(Term::string(KeyRing::missing().to_text())),
                 Ask::Exports { .. } | Ask::Instances { .. } => Ok(Term::list(Vec::new())),
+                Ask::Capability { file: Some(file), .. } => {
+                    Err(existence_error("source_sink", Term::string(file)))
+                }
+                Ask::Capability { .. } => Ok(Term::EMPTY),
                 Ask::Module { name } => module(&name),
                 Ask::Outside { key } | Ask::DoneOutside { key, .. } => Err(no_outside(&key)),
             };

@@ -8,6 +8,7 @@ mod body;
 mod connection;
 mod error;
 mod flags;
+mod listening;
 mod metrics;
 pub mod site;
 mod term;
@@ -18,15 +19,17 @@ pub use connection::{HEAD_TIMEOUT, MAX_HEAD_BYTES, serve_connection};
 pub use error::{ApiError, innermost};
 pub use flags::{Flag, Settings};
 use futures_util::future::BoxFuture;
+pub use listening::{Listening, mark_listening};
 pub use metrics::{Kind, Metric, Metrics};
 use std::path::Path;
 use std::sync::Arc;
 use synod_api::{ErrorBody, Finding, GoalRequest, Members, Solved};
 use synod_cli::{Client, Failure, Verb};
+use synod_core::term::Term;
 use synod_net::{Net, Service};
 use synod_space::Space;
 use synod_udp_shim::network::monitor::Monitor;
-pub use term::read_text;
+pub use term::{read_text, text_of};
 
 /// The entry of a capability in the node's list.
 #[derive(Clone, Copy)]
@@ -84,6 +87,20 @@ pub trait Part: Service {
         Router::new()
     }
 
+    /// The names of the goals that it solves for programs.
+    fn predicates(&self) -> &'static [&'static str] {
+        &[]
+    }
+
+    /// Solves such a goal, and returns its answer.
+    fn solve(
+        self: Arc<Self>,
+        _host: Arc<dyn Host>,
+        _call: Call,
+    ) -> BoxFuture<'static, Result<Term, ErrorBody>> {
+        Box::pin(async { Ok(Term::EMPTY) })
+    }
+
     /// Returns its warnings for `status`.
     fn warnings(&self) -> Vec<String> {
         Vec::new()
@@ -96,6 +113,18 @@ pub trait Part: Service {
     fn shut_down(&self) -> BoxFuture<'_, ()> {
         Box::pin(async {})
     }
+}
+
+/// A goal of a program, from a predicate of `library(synod)`.
+pub struct Call {
+    /// The goal.
+    pub goal: Term,
+    /// A file that it names, and that the program may read.
+    pub file: Option<std::fs::File>,
+    /// The program's agent.
+    pub agent: String,
+    /// The agent's space.
+    pub space: Space,
 }
 
 /// The node, as its parts see it.
@@ -115,6 +144,9 @@ pub trait Host: Send + Sync {
         name: String,
         prepare: PrepareSpace,
     ) -> BoxFuture<'static, Result<Members, ErrorBody>>;
+
+    /// Has `on/1` of an agent called with a term, at most once. Returns false if the agent has ended.
+    fn trigger(&self, agent: &str, term: &Term) -> bool;
 
     /// Has an agent solve a goal. It waits after each `chunk` of answers.
     fn solve(&self, request: GoalRequest, chunk: u32) -> BoxFuture<'static, SolveResult>;

@@ -21,3 +21,11 @@ pub fn read_text(text: &str) -> Result<Term, ApiError> {
         refusal
     })
 }
+
+/// Returns the text of an atom or a string that a program has passed; an empty one for other terms.
+pub fn text_of(term: &Term) -> &str {
+    match term {
+        Term::Atom(text) | Term::String(text) => text,
+        _ => "",
+    }
+}

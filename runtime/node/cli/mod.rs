@@ -192,7 +192,7 @@ const OTHER_WORDS: [(&str, &str); 6] = [
     ("send", "broadcast"),
 ];
 
-/// Returns the verb or flag that is most similar to an unknown one.
+/// Returns the verb or flag that is most similar to an unknown one. clap lists that last.
 fn suggested(error: &clap::Error) -> Option<String> {
     if let Some(ContextValue::String(word)) = error.get(ContextKind::InvalidSubcommand)
         && let Some((_, verb)) = OTHER_WORDS.iter().find(|(other, _)| other == word)
@@ -202,7 +202,7 @@ fn suggested(error: &clap::Error) -> Option<String> {
     let kinds = [ContextKind::SuggestedSubcommand, ContextKind::SuggestedArg];
     let suggested = kinds.into_iter().find_map(|kind| match error.get(kind)? {
         ContextValue::String(name) => Some(name.clone()),
-        ContextValue::Strings(names) => names.first().cloned(),
+        ContextValue::Strings(names) => names.last().cloned(),
         _ => None,
     });
     suggested.or_else(|| {
@@ -212,7 +212,7 @@ fn suggested(error: &clap::Error) -> Option<String> {
         };
         let error = command().try_get_matches_from(["synod", word]).err()?;
         match error.get(ContextKind::SuggestedSubcommand)? {
-            ContextValue::Strings(names) => names.first().cloned(),
+            ContextValue::Strings(names) => names.last().cloned(),
             _ => None,
         }
     })

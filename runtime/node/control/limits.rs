@@ -10,7 +10,8 @@ use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll};
 use std::time::Duration;
-use synod_capability::ApiError;
+pub(super) use synod_capability::mark_listening;
+use synod_capability::{ApiError, Listening};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 pub use synod_capability::{BODY_TIMEOUT, HEAD_TIMEOUT, MAX_BODY_BYTES, MAX_HEAD_BYTES};
@@ -45,16 +46,6 @@ impl Slots {
         let slots = |count| Arc::new(Semaphore::new(count));
         Self { requests: slots(MAX_REQUESTS), listening: slots(max_listening), max_listening }
     }
-}
-
-/// Marks the response to a client that waits for events.
-#[derive(Clone, Copy, Debug)]
-struct Listening;
-
-/// Marks a response that lasts until its client disconnects.
-pub(super) fn mark_listening(mut response: Response) -> Response {
-    response.extensions_mut().insert(Listening);
-    response
 }
 
 /// Refuses a request if there is no free slot. Otherwise the slot is held until the response has been sent.

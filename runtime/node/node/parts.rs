@@ -5,9 +5,10 @@ use crate::capabilities::CAPABILITIES;
 use futures_util::future::{BoxFuture, join_all};
 use std::path::Path;
 use std::sync::{Arc, Weak};
-use synod_agents::TermGoal;
-use synod_api::{ErrorBody, GoalRequest, Members, MonitorInfo, Solved};
-use synod_capability::{Host, Part, PrepareSpace, SolveResult, SolvedGoal};
+use synod_agents::{Capabilities, Solving, TermGoal};
+use synod_api::{ErrorBody, GoalRequest, Members, MonitorInfo, Solved, error};
+use synod_capability::{Call, Host, Part, PrepareSpace, SolveResult, SolvedGoal};
+use synod_core::term::Term;
 use synod_net::Net;
 use synod_space::Space;
 use synod_udp_shim::network::monitor::Monitor;
@@ -34,6 +35,7 @@ impl Node {
     }
 
     pub(super) async fn resume_parts(&self) {
+        self.0.agents.set_capabilities(Arc::new(Handle(Arc::downgrade(&self.0))));
         let resumed = self.parts().iter().map(|part| Arc::clone(part).resume(self.host()));
         join_all(resumed).await;
     }
@@ -59,6 +61,26 @@ impl Handle {
     }
 }
 
+impl Capabilities for Handle {
+    fn solve(
+        &self,
+        agent: &str,
+        space: &Space,
+        goal: Term,
+        file: Option<std::fs::File>,
+    ) -> Solving {
+        let (node, call) =
+            (self.node(), Call { goal, file, agent: agent.to_owned(), space: space.clone() });
+        Box::pin(async move {
+            let (node, name) = (node?, call.goal.predicate().map_or("", |(name, _)| name));
+            let part = node.parts().iter().find(|part| part.predicates().contains(&name));
+            let missing =
+                || error("not_found", format!("{name}: this build of Synod lacks its capability"));
+            Arc::clone(part.ok_or_else(missing)?).solve(node.host(), call).await
+        })
+    }
+}
+
 impl Host for Handle {
     fn net(&self) -> BoxFuture<'static, Result<Arc<Net>, ErrorBody>> {
         let node = self.node();
@@ -80,6 +102,10 @@ impl Host for Handle {
     ) -> BoxFuture<'static, Result<Members, ErrorBody>> {
         let node = self.node();
         Box::pin(async move { node?.add_prepared_space(&name, prepare).await })
+    }
+
+    fn trigger(&self, agent: &str, term: &Term) -> bool {
+        self.node().is_ok_and(|node| node.0.agents.trigger(agent, term))
     }
 
     fn solve(&self, request: GoalRequest, chunk: u32) -> BoxFuture<'static, SolveResult> {
