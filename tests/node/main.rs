@@ -56,6 +56,8 @@ mod modules;
 mod monitoring;
 #[cfg(feature = "tunnels")]
 mod multicast_apps;
+#[cfg(feature = "groups")]
+mod named_groups;
 mod observers;
 #[cfg(feature = "tunnels")]
 mod ordered;

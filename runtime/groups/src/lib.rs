@@ -1,12 +1,18 @@
-//! Groups of nodes by name.
+//! Groups of nodes by name: who belongs to `chat` on this network, with the address that their program gave.
+//!
+//! A node gossips its memberships (`record`) and keeps them in its data folder (`kept`). Every node keeps what it hears
+//! (`table`), so a search asks nobody. `groups` drives these, `watcher` turns them into changes, and `routes`, `verbs` and
+//! `programs` are the ways to them.
 
-use std::sync::Arc;
-use synod_capability::{Capability, Checks, Part};
+mod bench;
+mod groups;
+mod kept;
+mod part;
+mod programs;
+mod record;
+mod routes;
+mod table;
+mod verbs;
+mod watcher;
 
-struct Empty;
-impl synod_net::Service for Empty {}
-impl Part for Empty {}
-
-/// For the node's list of capabilities.
-pub const CAPABILITY: Capability =
-    Capability { part: |_, _| Arc::new(Empty), flags: &[], verbs: &[], checks: Checks::NONE };
+pub use part::CAPABILITY;

@@ -1,0 +1,63 @@
+//! The memberships of this node, in `DATA/groups.json`.
+
+use crate::record::{MAX_GROUPS, Memberships, check};
+use serde::{Deserialize, Serialize};
+use std::io::ErrorKind;
+use std::path::Path;
+use synod_api::{ErrorBody, error};
+use synod_store::folder::write_json;
+
+pub(crate) const FILE: &str = "groups.json";
+const VERSION: u32 = 1;
+
+#[derive(Serialize, Deserialize)]
+struct Kept {
+    version: u32,
+    groups: Memberships,
+}
+
+/// Reads the file, which may not be there. Blocks.
+pub(crate) fn read(file: &Path) -> Result<Memberships, ErrorBody> {
+    let broken = |why: &dyn std::fmt::Display| {
+        error(
+            "damaged",
+            format!("{}: {why}; without this file the node is in no group", file.display()),
+        )
+    };
+    let text = match std::fs::read_to_string(file) {
+        Ok(text) => text,
+        Err(e) if e.kind() == ErrorKind::NotFound => return Ok(Memberships::new()),
+        Err(e) => return Err(broken(&e)),
+    };
+    let Kept { version, groups } =
+        serde_json::from_str(text.trim_start_matches('\u{feff}')).map_err(|e| broken(&e))?;
+    if version != VERSION || groups.len() > MAX_GROUPS {
+        return Err(broken(&format!(
+            "it is not of version {VERSION}, with at most {MAX_GROUPS} groups"
+        )));
+    }
+    groups.iter().try_for_each(|(group, address)| check(group, address)).map_err(|e| broken(&e))?;
+    Ok(groups)
+}
+
+/// Replaces the file. Blocks.
+pub(crate) fn write(file: &Path, groups: Memberships) -> Result<(), ErrorBody> {
+    let written = write_json(file, &Kept { version: VERSION, groups });
+    written.map(drop).map_err(|e| error("disk", e.to_string()))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_first_version_is_read_and_a_later_one_is_named() {
+        let folder = tempfile::tempdir().unwrap();
+        let file = folder.path().join(FILE);
+        assert!(read(&file).unwrap().is_empty());
+        std::fs::write(&file, r#"{"version": 1, "groups": {"chat": "tcp://a:1"}}"#).unwrap();
+        assert_eq!(read(&file).unwrap()["chat"], "tcp://a:1");
+        std::fs::write(&file, r#"{"version": 2, "groups": {}}"#).unwrap();
+        assert!(read(&file).unwrap_err().message.contains("groups.json: it is not of version 1"));
+    }
+}

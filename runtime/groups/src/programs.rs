@@ -1,0 +1,90 @@
+//! Groups in programs: `group_join/2`, `group_part/1`, `group_member/2`, and the trigger `group(Name, Change)`.
+
+use crate::groups::Groups;
+use crate::table::Member;
+use crate::watcher::{Change, Watcher};
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use synod_api::{ErrorBody, error};
+use synod_capability::{Call, Host, text_of};
+use synod_core::term::Term;
+use tokio::task::AbortHandle;
+
+pub(crate) const PREDICATES: &[&str] = &["group_join", "group_part", "group_members"];
+
+/// The tasks that tell agents of groups, by group and agent.
+#[derive(Debug, Default)]
+pub(crate) struct Followers(Mutex<BTreeMap<(String, String), AbortHandle>>);
+
+impl Followers {
+    fn add(&self, group: String, agent: String, task: AbortHandle) {
+        let mut all = self.lock();
+        all.retain(|_, task| !task.is_finished());
+        if let Some(earlier) = all.insert((group, agent), task) {
+            earlier.abort();
+        }
+    }
+
+    pub(crate) fn end(&self, group: &str) {
+        self.lock().extract_if(.., |(of, _), _| of == group).for_each(|(_, task)| task.abort());
+    }
+
+    fn lock(&self) -> MutexGuard<'_, BTreeMap<(String, String), AbortHandle>> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+pub(crate) async fn solve(
+    groups: Arc<Groups>,
+    host: Arc<dyn Host>,
+    call: Call,
+) -> Result<Term, ErrorBody> {
+    host.net().await?;
+    let (name, args) = match &call.goal {
+        Term::Compound(name, args) => (&**name, args.iter().map(text_of).collect()),
+        _ => ("group_members", Vec::new()),
+    };
+    let in_goal = |why: ErrorBody| error(&why.code, format!("{name}: {}", why.message));
+    match (name, args.as_slice()) {
+        ("group_join", &[group, address]) => {
+            groups.join(group, address).await.map_err(in_goal)?;
+            let watcher = Watcher::new(Arc::clone(&groups), group.to_owned());
+            let task = tokio::spawn(tell(watcher, Arc::clone(&groups), host, call.agent.clone()));
+            groups.followers.add(group.to_owned(), call.agent.clone(), task.abort_handle());
+        }
+        ("group_part", &[group]) => match groups.part(group).await {
+            Err(why) if why.code != "not_found" => return Err(in_goal(why)),
+            _ => {}
+        },
+        (_, group) => {
+            let pair = |(member, _): (Member, _)| {
+                Term::structure("-", [Term::atom(&*member.group), term_of("member", &member)])
+            };
+            return Ok(Term::list(
+                groups.members(group.first().copied()).into_iter().map(pair).collect(),
+            ));
+        }
+    }
+    Ok(Term::EMPTY)
+}
+
+/// Tells an agent of the other members of a group, for as long as it runs.
+async fn tell(mut watcher: Watcher, groups: Arc<Groups>, host: Arc<dyn Host>, agent: String) {
+    while let Some(changes) = watcher.next().await {
+        for change in changes {
+            let (name, member) = match change {
+                Change::Joined(member, _) => ("joined", member),
+                Change::Left(member) => ("left", member),
+            };
+            let trigger =
+                Term::structure("group", [Term::atom(&*member.group), term_of(name, &member)]);
+            if groups.me() != Some(member.peer) && !host.trigger(&agent, &trigger) {
+                return;
+            }
+        }
+    }
+}
+
+fn term_of(name: &str, member: &Member) -> Term {
+    Term::structure(name, [Term::atom(&*member.node), Term::atom(&*member.address)])
+}

@@ -1,0 +1,136 @@
+//! `synod group`.
+
+use crate::routes::{GroupInfo, Join, MemberInfo, Named};
+use clap::{Args, Subcommand};
+use serde_json::Value;
+use synod_cli::client::block_on;
+use synod_cli::{Client, Failure, Global, Out, Signals, Table, Verb, Verdict, encode, say};
+
+pub(crate) const GROUP: Verb = Verb {
+    path: &["group"],
+    command: || {
+        Group::augment_subcommands(Verb::with_subcommands("group").visible_alias("subnet"))
+            .about(ABOUT)
+    },
+    run: |given, global| block_on(run(Verb::parse(given)?, global)),
+    examples: &[
+        ("group join", &["synod group join chat --address tcp://10.1.2.3:4000"]),
+        ("group part", &["synod group part chat"]),
+        ("group list", &["synod group list"]),
+        ("group search", &["synod group search chat"]),
+        ("group watch", &["synod group watch chat"]),
+    ],
+    summary: "group ...          join, part, search, watch: find nodes by a name",
+};
+
+const ABOUT: &str = "Groups of nodes by name, whether they share a space or not";
+
+#[derive(Debug, Subcommand)]
+enum Group {
+    /// Make this node a member of a group, through restarts, or change its address there
+    Join {
+        #[command(flatten)]
+        name: Name,
+        /// Where others reach the program that the group is for; any text
+        #[arg(long, env = "SYNOD_ADDRESS", value_name = "TEXT", hide_env = true)]
+        address: Option<String>,
+    },
+    /// End this node's membership
+    Part(Name),
+    /// List the groups on this network, and which of them this node is in
+    List,
+    /// List the members of a group, the nearest first
+    Search(Name),
+    /// Print the members of a group, and then who comes and goes
+    Watch(Name),
+}
+
+#[derive(Debug, Args)]
+struct Name {
+    /// The group's name
+    group: String,
+}
+
+async fn run(verb: Group, global: &Global) -> Result<Verdict, Failure> {
+    let (client, mut out) = (global.client()?, global.out());
+    let changed = match verb {
+        Group::Join { name: Name { group }, address } => {
+            let join = Join { group, address: address.unwrap_or_default() };
+            client.post::<Value>("/v1/groups/join", &join).await
+        }
+        Group::Part(Name { group }) => client.post("/v1/groups/part", &Named { group }).await,
+        Group::List => return list(&client, &mut out).await,
+        Group::Search(Name { group }) => return search(&client, &group, &mut out).await,
+        Group::Watch(Name { group }) => return watch(&client, &group, &mut out).await,
+    };
+    changed.map_or_else(|error| error.into_verdict(), |_| Ok(Verdict::Yes))
+}
+
+async fn list(client: &Client, out: &mut Out) -> Result<Verdict, Failure> {
+    let all: Vec<GroupInfo> = client.get("/v1/groups").await?;
+    if out.is_json() {
+        all.iter().try_for_each(|group| out.json(group))?;
+        return Ok(Verdict::Yes);
+    }
+    let mut table = Table::new(["GROUP", "MEMBERS", "JOINED", "ADDRESS"]);
+    for GroupInfo { group, members, joined, address } in all {
+        table.row([
+            group,
+            members.to_string(),
+            if joined { "yes" } else { "no" }.to_owned(),
+            or_dash(address),
+        ]);
+    }
+    table.print(out)?;
+    Ok(Verdict::Yes)
+}
+
+async fn search(client: &Client, group: &str, out: &mut Out) -> Result<Verdict, Failure> {
+    let all: Vec<MemberInfo> =
+        client.get(&format!("/v1/groups/members?group={}", encode(group))).await?;
+    if all.is_empty() {
+        say(format_args!(
+            "synod: nobody is in {group}; `synod group list` has the groups that there are"
+        ));
+        return Ok(Verdict::No);
+    }
+    if out.is_json() {
+        all.iter().try_for_each(|member| out.json(member))?;
+        return Ok(Verdict::Yes);
+    }
+    let mut table = Table::new(["NODE", "ADDRESS", "ROUND TRIP", "PEER"]);
+    for MemberInfo { node, peer, address, rtt_us, .. } in all {
+        let trip = match rtt_us {
+            Some(0) => "this node".to_owned(),
+            Some(us) => format!("{:.1} ms", us as f64 / 1000.0),
+            None => "-".to_owned(),
+        };
+        table.row([node, or_dash(address), trip, peer]);
+    }
+    table.print(out)?;
+    Ok(Verdict::Yes)
+}
+
+async fn watch(client: &Client, group: &str, out: &mut Out) -> Result<Verdict, Failure> {
+    let mut signals = Signals::new()?;
+    let path = format!("/v1/groups/watch?group={}", encode(group));
+    let mut changes = client.get_events::<MemberInfo>(&path).await?;
+    loop {
+        let change = tokio::select! {
+            change = changes.next() => change?,
+            () = signals.next() => return Ok(Verdict::Yes),
+            () = Out::closed() => return Err(Failure::PipeClosed),
+        };
+        let change = change.ok_or_else(|| Failure::error("the node has stopped"))?;
+        if out.is_json() {
+            out.json(&change)?;
+        } else {
+            let MemberInfo { event, node, address, .. } = change;
+            out.line(format!("{:6} {node} {address}", event.unwrap_or_default()).trim_end())?;
+        }
+    }
+}
+
+fn or_dash(address: String) -> String {
+    if address.is_empty() { "-".to_owned() } else { address }
+}
