@@ -100,4 +100,6 @@ async function run() {
   setTimeout(() => status.textContent = 'The gateway has gone. Reload to try again.');
 }
 
-run().catch((error) => status.textContent = `Not started: ${error.message}`);
+// A browser does not tell a page why its socket was refused.
+const hint = location.pathname.startsWith('/files/') ? `. A node lets it in by /libp2p/enter?to=${location.pathname}#TOKEN` : '';
+run().catch((error) => status.textContent = `Not started: ${error.message}${hint}`);

@@ -122,7 +122,7 @@ async function startSwipl(address) {
   try {
     scope.importScripts(address);
   } catch {
-    throw new ProgramError(`${address} is not there: \`npm install swipl-wasm\` brings it`);
+    throw new ProgramError(`${address} is not there: \`npm install swipl-wasm\` in the folder of the page brings it`);
   }
   return scope.SWIPL({
     arguments: ['-q'],

@@ -1,7 +1,7 @@
 //! The registration with the node, which serves the gateway where it serves its API.
 
 use crate::pages::{HostOptions, Pages, Relays};
-use crate::routes::{SOCKET, Upgrade, entry, open};
+use crate::routes::{ENTRY, SOCKET, Upgrade, entry, open};
 use crate::{bench, server};
 use axum::routing::get;
 use axum::{Extension, Router};
@@ -54,8 +54,8 @@ impl Part for Gateway {
     fn routes(self: Arc<Self>, node: Arc<dyn Host>) -> Router {
         let Some(pages) = self.0.get().cloned() else {
             let text = "the node has no gateway: `synod up --web --gateway` has one";
-            return Router::new()
-                .route(SOCKET, get(async move || ApiError::new("not_found", text)));
+            let none = get(async move || ApiError::new("not_found", text));
+            return Router::new().route(SOCKET, none.clone()).route(ENTRY, none);
         };
         let socket = async move |expiry: Option<Extension<Expiry>>, upgrade: Upgrade| {
             let net = node.net().await?;

@@ -36,6 +36,7 @@ enum Group {
         address: Option<String>,
     },
     /// End this node's membership
+    #[command(alias = "leave")]
     Part(Name),
     /// List the groups on this network, and which of them this node is in
     List,

@@ -7,7 +7,8 @@ use synod_api::{Answer, LiveEvent, LiveRequest};
 use synod_cli::{CallError, Client, Events, Failure, Global, Verdict, say};
 use tokio::time::sleep;
 
-/// The longest pause before a node that went away is asked again.
+/// The first and the longest pause before a node that went away is asked again.
+const MIN_PAUSE: Duration = Duration::from_millis(100);
 const MAX_PAUSE: Duration = Duration::from_secs(5);
 
 /// Answers that were printed, and how often each was found.
@@ -57,14 +58,13 @@ pub(crate) async fn follow(
                 LiveEvent::Error(why) => say(format_args!("synod: {}", why.message)),
             }
         }
-        say(format_args!("synod: the node went away; this goes on when it is back"));
         events = again(client, request).await?;
     }
 }
 
 /// Asks until the node is back and solves the goal.
 async fn again(client: &Client, request: &LiveRequest) -> Result<Events<LiveEvent>, Failure> {
-    let mut pause = Duration::from_millis(100);
+    let mut pause = MIN_PAUSE;
     loop {
         sleep(pause).await;
         match client.post_events("/v1/live", request).await {
@@ -75,7 +75,12 @@ async fn again(client: &Client, request: &LiveRequest) -> Result<Events<LiveEven
                 return Err(error.into());
             }
             // Its agent may take a moment to start.
-            Err(_) => pause = (2 * pause).min(MAX_PAUSE),
+            Err(_) => {
+                if pause == MIN_PAUSE {
+                    say(format_args!("synod: the node went away; this goes on when it is back"));
+                }
+                pause = (2 * pause).min(MAX_PAUSE);
+            }
             Ok(events) => return Ok(events),
         }
     }

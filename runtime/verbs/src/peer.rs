@@ -159,6 +159,8 @@ async fn connections(client: &Client, global: &Global) -> Result<Verdict, Failur
         Table::new(["PEER", "NODE", "WAY", "FOR", "ROUND TRIP", "IN", "OUT", "ADDRESS"]);
     for connection in &connections {
         let rtt = connection.rtt_us.map(|us| format!("{:.1} ms", us as f64 / 1000.0));
+        let counted =
+            |count| if connection.guest.is_some() { "-".to_owned() } else { bytes(count) };
         let name = match &connection.guest {
             Some(GuestInfo { program: Some(program), .. }) => format!("guest: {program}"),
             Some(_) => "guest".to_owned(),
@@ -170,8 +172,8 @@ async fn connections(client: &Client, global: &Global) -> Result<Verdict, Failur
             if connection.inbound { "in" } else { "out" }.to_owned(),
             seconds(connection.seconds),
             rtt.unwrap_or_else(|| "-".to_owned()),
-            bytes(connection.bytes_in),
-            bytes(connection.bytes_out),
+            counted(connection.bytes_in),
+            counted(connection.bytes_out),
             connection.address.clone(),
         ]);
     }

@@ -3,6 +3,7 @@
 use axum::Router;
 use axum::body::Body;
 use axum::extract::{Path, State};
+use axum::http::StatusCode;
 use axum::http::header::{CONTENT_SECURITY_POLICY, CONTENT_TYPE};
 use axum::response::{IntoResponse, Response};
 use axum::routing::get;
@@ -13,6 +14,9 @@ use synod_capability::{ApiError, Tab};
 /// What the page may load, and who may show it in a frame.
 const POLICY: &str = "default-src 'self'; img-src 'self' data:; base-uri 'none'; form-action 'none'; \
                       frame-ancestors 'none'";
+
+/// What browsers ask for by themselves, and would show as refused.
+const ICON: &str = "/favicon.ico";
 
 macro_rules! file {
     ($name:literal) => {
@@ -51,7 +55,7 @@ const FILES: &[(&str, &str)] = &[
 
 /// Whether a path is that of one of the files.
 pub(crate) fn has(path: &str) -> bool {
-    path == "/" || path.starts_with("/console/")
+    path == "/" || path == ICON || path.starts_with("/console/")
 }
 
 /// Returns the routes of the console, with the tabs that capabilities add.
@@ -59,6 +63,7 @@ pub(crate) fn router(tabs: Vec<Tab>) -> Router {
     let index: Arc<str> = index(&tabs).into();
     Router::new()
         .route("/", get(async move || page("index.html", index.to_string())))
+        .route(ICON, get(async || StatusCode::NO_CONTENT))
         .route("/console/{*name}", get(file))
         .with_state(tabs.into())
 }

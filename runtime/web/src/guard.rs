@@ -59,8 +59,11 @@ pub(crate) async fn guard(State(gate): State<Arc<Gate>>, request: Request, next:
 async fn admit(gate: &Gate, request: Request) -> Result<(Request, Arc<Token>), ApiError> {
     // The gateway's clients can carry a token in no other way.
     let (headers, takes_cookie) = (request.headers(), request.uri().path() == GATEWAY);
-    let secret = secret_of(headers)
-        .or_else(|why| secret_of_cookie(headers).filter(|_| takes_cookie).ok_or(why))?;
+    let cookie = takes_cookie.then(|| secret_of_cookie(headers)).flatten();
+    let secret = secret_of(headers).or_else(|why| cookie.ok_or(why)).map_err(|why| {
+        let role = needed(request.method(), request.uri().path()).name();
+        error(&why.code, format!("{}: `synod web token --role {role}` makes one", why.message))
+    })?;
     let token = gate.tokens.find(&secret).ok_or_else(|| {
         let text = "the token is not valid, or not any more: `synod web token` makes one";
         error("unauthorized", text)

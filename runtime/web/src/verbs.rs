@@ -147,7 +147,9 @@ async fn space_of(client: &Client, agent: &str) -> Result<String, Failure> {
 async fn url_of(client: &Client) -> Result<Option<String>, Failure> {
     let WebInfo { url } = client.get("/v1/web").await?;
     if url.is_none() {
-        say(format_args!("synod: the node does not serve it: start it with `synod up --web`"));
+        say(format_args!(
+            "synod: the node does not serve it: `synod down`, and then `synod up --web --detach`"
+        ));
     }
     Ok(url)
 }

@@ -11,11 +11,8 @@ const PROTOCOL: &str = "synod-token.";
 /// Returns the token of a request.
 pub fn secret_of(headers: &HeaderMap) -> Result<String, ErrorBody> {
     let text = |name: HeaderName| headers.get(name).and_then(|value| value.to_str().ok());
-    let missing = || {
-        let text = "this takes a token: `synod web token --role read` makes one, and `Authorization: Bearer TOKEN` \
-                    carries it";
-        error("unauthorized", text)
-    };
+    let missing =
+        || error("unauthorized", "this takes a token, which `Authorization: Bearer TOKEN` carries");
     if let Some(protocols) = text(SEC_WEBSOCKET_PROTOCOL) {
         let mut protocols = protocols.split(',').map(str::trim);
         let token = protocols.find_map(|protocol| protocol.strip_prefix(PROTOCOL));
