@@ -5,6 +5,7 @@ use crate::frame::VERSIONS;
 use crate::identity::Identity;
 use crate::limits::{Limits, MAX_GOSSIP_IDS, MAX_TOPICS, SUBSCRIPTIONS_BYTES};
 use crate::links::Links;
+use crate::raw::streams::Streams;
 use crate::router::Router;
 use libp2p::gossipsub::{
     self, AllowAllSubscriptionFilter, IdentityTransform, MaxCountSubscriptionFilter,
@@ -35,6 +36,7 @@ pub(crate) struct Behaviour {
     pub(crate) limits: connection_limits::Behaviour,
     memory: memory_connection_limits::Behaviour,
     pub(crate) links: Links,
+    pub(crate) raw: Streams,
     pub(crate) gossip: Router,
     pub(crate) kad: kad::Behaviour<MemoryStore>,
     pub(crate) identify: identify::Behaviour,
@@ -50,6 +52,7 @@ impl Behaviour {
     pub(crate) fn new(
         identity: &Identity,
         links: Links,
+        raw: Streams,
         relay_client: relay::client::Behaviour,
         relay: relay::Config,
         limits: &Limits,
@@ -79,6 +82,7 @@ impl Behaviour {
             limits: connection_limits::Behaviour::new(connections),
             memory,
             links,
+            raw,
             gossip: Router::new(gossip(identity, limits)?),
             kad: kademlia(identity),
             identify: identify::Behaviour::new(identify),

@@ -10,6 +10,7 @@ use crate::guests::Guest;
 use crate::limits::{MAX_GOSSIP, MAX_NAME, MAX_TOPICS};
 use crate::stats::{Counters, Stats};
 use crate::stream::Stream;
+use crate::{Error, Identified, Listener, journal, raw};
 use libp2p::core::transport::ListenerId;
 use libp2p::{Multiaddr, PeerId};
 use std::collections::HashSet;
@@ -29,6 +30,8 @@ pub struct Bridge {
     pub(crate) busy_poll: Arc<BusyPoll>,
     pub(crate) runtime: Handle,
     pub(crate) listening: watch::Receiver<Listening>,
+    pub(crate) changes: watch::Receiver<()>,
+    pub(crate) journal: journal::Journal,
     pub(crate) commands: mpsc::Sender<Command>,
 }
 
@@ -38,6 +41,7 @@ pub(crate) struct Listening {
     pub(crate) addresses: Vec<Multiaddr>,
     /// The configured listeners that have reported no address yet.
     pub(crate) pending: HashSet<ListenerId>,
+    pub(crate) listeners: Vec<Listener>,
 }
 
 /// Gossip that waits to be sent.
@@ -62,6 +66,12 @@ pub(crate) enum Command {
     Subscribe(String, Reply<Result<(), SubscribeError>>),
     Unsubscribe(String, Reply<bool>),
     Guests(Reply<Vec<Guest>>),
+    Listen(Multiaddr, Reply<Result<Listener, Error>>),
+    StopListening(ListenerId),
+    Listeners(Reply<Vec<Listener>>),
+    Identified(Reply<Vec<Identified>>),
+    OpenRaw(PeerId, raw::StreamProtocol, raw::streams::Reply),
+    Learn(Vec<(PeerId, Multiaddr)>),
     /// The author of a message, its topic, and what is wrong with it.
     Reject(PeerId, String, String),
     Close(Reply<()>),
@@ -294,6 +304,11 @@ impl Bridge {
         drop(self.commands.try_send(Command::Reject(author, topic.to_owned(), why.to_owned())));
     }
 
+    /// Returns a reader of the journal of connections.
+    pub fn journal(&self) -> journal::Reader {
+        self.journal.reader()
+    }
+
     /// Returns the counters.
     pub fn stats(&self) -> Stats {
         self.counters.read()
@@ -315,7 +330,7 @@ impl Bridge {
     }
 
     /// Sends a command and returns its reply, or `None` once the bridge has ended.
-    async fn request<T>(&self, command: impl FnOnce(Reply<T>) -> Command) -> Option<T> {
+    pub(crate) async fn request<T>(&self, command: impl FnOnce(Reply<T>) -> Command) -> Option<T> {
         let (sender, reply) = oneshot::channel();
         self.commands.send(command(sender)).await.ok()?;
         // A command that is sent while the bridge ends can stay in the queue for as long as there are senders.

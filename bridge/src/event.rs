@@ -84,6 +84,9 @@ pub enum Event {
         /// The stream. Dropping it refuses it.
         stream: Stream,
     },
+    /// A node or a guest has opened a stream of one of [`Config::raw_protocols`](crate::Config::raw_protocols). The
+    /// receiver has to bound how many it keeps.
+    Raw(crate::raw::Incoming),
     /// A peer was refused. Each reason is reported once for each peer; [`Stats`](crate::Stats) count all refusals.
     Refused {
         /// The peer, if it is known.

@@ -30,7 +30,8 @@
 //! to [`Events`] or to a [`Deliver`], which is called on that task.
 //!
 //! A peer that speaks libp2p and is no node is a [`Guest`]: it gossips, and may use the node as a relay. [`raw`] has
-//! hosts that are such peers themselves.
+//! hosts that are such peers themselves. Streams of plain libp2p protocols ([`Config::raw_protocols`],
+//! [`Bridge::open_raw`]) are for both nodes and guests.
 //!
 //! Modules: [`identity`](Identity) and [`psk`](PrivateKey) are keys. `frame` is the protocol of the lanes, `batch` that
 //! of gossip. `book`, `policy`, `gate` and `self_dial` decide without I/O: which peers are known, which to dial, which
@@ -50,14 +51,18 @@ mod frame;
 mod gate;
 mod guests;
 mod handler;
+mod identified;
 mod identity;
+pub mod journal;
 mod lane;
 mod lane_task;
 pub mod limits;
 mod links;
+mod listeners;
 mod muxer;
 mod node;
 mod peer_exchange;
+pub mod peer_record;
 mod policy;
 mod psk;
 pub mod raw;
@@ -77,11 +82,13 @@ pub use event::{Deliver, Event, Events, Lane, Payload, Refusal};
 pub use files::{BOOK_FILE, SEEDS_FILE};
 pub use frame::VERSIONS;
 pub use guests::Guest;
+pub use identified::Identified;
 pub use identity::{IDENTITY_FILE, Identity, IdentityError, is_signed_by};
 pub use libp2p::multiaddr::Protocol;
 pub use libp2p::{Multiaddr, PeerId};
 pub use limits::Limits;
-pub use links::host;
+pub use links::{host, ip};
+pub use listeners::{Listener, Origin};
 pub use psk::{KeyError, PrivateKey};
 pub use stats::Stats;
 pub use stream::Stream;
@@ -105,6 +112,8 @@ pub struct Config {
     pub relay: bool,
     /// What the topics begin with that this node subscribes to for its guests.
     pub guest_topics: String,
+    /// The plain libp2p protocols whose streams are accepted, from nodes and guests: [`Event::Raw`].
+    pub raw_protocols: Vec<raw::StreamProtocol>,
     /// Peers to connect with, and to stay connected with.
     pub peers: Vec<Multiaddr>,
     /// The key of a private network. Peers without it see no byte of the protocol.
@@ -130,6 +139,7 @@ impl Config {
             certificate: None,
             relay: false,
             guest_topics: String::new(),
+            raw_protocols: Vec::new(),
             peers: Vec::new(),
             private: None,
             allow: None,

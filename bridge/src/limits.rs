@@ -103,6 +103,10 @@ pub(crate) const MAX_COMMANDS: usize = 1024;
 pub(crate) const MAX_EVENTS: usize = 4096;
 /// Requests to open a stream that may wait for one connection.
 pub(crate) const MAX_STREAM_REQUESTS: usize = 64;
+/// Streams of plain libp2p protocols that may wait to be delivered. Further ones are reset.
+pub(crate) const MAX_RAW_STREAMS: usize = 1024;
+/// Entries that the journal of connections keeps.
+pub const MAX_JOURNAL: usize = 1024;
 /// Refusals that are remembered, so that each is reported once.
 pub(crate) const MAX_REFUSALS: usize = 1024;
 /// How long setting up a connection, a lane or a stream may take.

@@ -105,7 +105,7 @@ pub(crate) fn is_relayed(address: &Multiaddr) -> bool {
 }
 
 /// Returns the first IP address of an address. If it is relayed, that is the relay's.
-pub(crate) fn ip(address: &Multiaddr) -> Option<IpAddr> {
+pub fn ip(address: &Multiaddr) -> Option<IpAddr> {
     address.iter().find_map(|part| match part {
         Protocol::Ip4(ip) => Some(IpAddr::V4(ip)),
         Protocol::Ip6(ip) => Some(IpAddr::V6(ip)),

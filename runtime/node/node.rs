@@ -94,7 +94,7 @@ struct Inner {
 impl Node {
     /// Locks the data folder, opens its spaces, and starts the agents that are kept there.
     pub async fn start(config: NodeConfig) -> Result<Self, StartError> {
-        let wants_net = config.wants_net;
+        let wants_net = config.wants_net || synod_net::has_kept_listeners(&config.data);
         let node = spawn_blocking(move || Self::open(config)).await;
         let node = node.map_err(|e| {
             let e = std::io::Error::other(e.to_string());

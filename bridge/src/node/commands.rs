@@ -6,7 +6,9 @@ use crate::book::split_peer_id;
 use crate::bridge::{Command, ConnectError};
 use crate::event::Refusal;
 use crate::guests::Fault;
+use crate::journal::Kind;
 use crate::policy::Target;
+use crate::{Identified, Origin};
 use libp2p::{Multiaddr, PeerId};
 use std::time::{Duration, Instant};
 use tokio::sync::oneshot;
@@ -59,6 +61,22 @@ impl Node {
                 let _ = reply.send(self.unsubscribe(&topic));
             }
             Command::Guests(reply) => drop(reply.send(self.list_guests())),
+            Command::Listen(address, reply) => {
+                drop(reply.send(self.listen(address, Origin::Added)))
+            }
+            Command::StopListening(id) => drop(self.swarm.remove_listener(id)),
+            Command::Listeners(reply) => drop(reply.send(self.list_listeners())),
+            Command::Identified(reply) => {
+                let now =
+                    |it: &Identified| Identified { wanted: self.is_wanted(&it.peer), ..it.clone() };
+                drop(reply.send(self.identified.values().map(now).collect()));
+            }
+            Command::OpenRaw(peer, protocol, reply) => {
+                self.swarm.behaviour_mut().raw.open(peer, protocol, reply);
+            }
+            Command::Learn(addresses) => {
+                addresses.iter().for_each(|(peer, address)| self.learn_address(*peer, address));
+            }
             Command::Reject(author, topic, why) => {
                 self.tell_guest(author, &topic, Fault::Message, &why);
             }
@@ -86,6 +104,7 @@ impl Node {
     fn block(&mut self, peer: PeerId, time: Option<Duration>, reason: &str) {
         tracing::warn!("{peer} is blocked: {reason}");
         self.counters.refuse(Refusal::Blocked.name());
+        self.journal.add(Kind::Refused, Some(peer), None, &format!("it is blocked: {reason}"));
         let until = time.map(|time| Instant::now() + time);
         self.swarm.behaviour_mut().links.gate.block(peer, until);
         self.disconnect(peer);

@@ -5,6 +5,7 @@ use super::{Node, explain, unix_time};
 use crate::book::split_peer_id;
 use crate::bridge::ConnectError;
 use crate::event::Refusal;
+use crate::journal::Kind;
 use crate::policy::Target;
 use crate::self_dial::End;
 use crate::transport;
@@ -40,6 +41,9 @@ impl Node {
         let limits = &mut self.swarm.behaviour_mut().limits;
         wanted.difference(&self.exempt).for_each(|peer| limits.bypass_peer_id(peer));
         self.exempt.difference(&wanted).for_each(|peer| limits.remove_peer_id(peer));
+        if self.exempt != wanted {
+            self.changes.send_replace(());
+        }
         self.exempt = wanted;
     }
 
@@ -135,6 +139,14 @@ impl Node {
 
     pub(super) fn fail_dial(&mut self, dial: Dial, why: &str) {
         self.counters.add(&self.counters.dial_failures, 1);
+        let (address, peer) = match &dial {
+            Dial::Target(Target::Peer(peer)) => (None, Some(*peer)),
+            Dial::Target(Target::Seed(address)) | Dial::Address(address, _) => {
+                let (address, peer) = split_peer_id(address);
+                (Some(address), peer)
+            }
+        };
+        self.journal.add(Kind::DialFailed, peer, address.as_ref(), why);
         match dial {
             Dial::Target(target) => {
                 let now = Instant::now();

@@ -6,6 +6,7 @@ mod duplicates;
 mod gossip;
 mod gossip_liveness;
 mod guests;
+mod listeners;
 mod refusals;
 mod relays;
 mod swarm_events;
@@ -18,18 +19,22 @@ use crate::book::Book;
 use crate::bridge::{Bridge, Command, GossipQueue, Listening};
 use crate::busy_poll::BusyPoll;
 use crate::conn::{Peers, lock};
-use crate::event::{Budget, Deliver};
+use crate::event::{Budget, Deliver, Event};
 use crate::frame::Hello;
 use crate::gate::Gate;
 use crate::guests::Guests;
 use crate::handler::Shared;
-use crate::limits::{Limits, MAX_COMMANDS, MAX_NORMAL, MAX_URGENT, SUBSCRIPTIONS_BYTES};
+use crate::journal::Journal;
+use crate::limits::{
+    Limits, MAX_COMMANDS, MAX_NORMAL, MAX_RAW_STREAMS, MAX_URGENT, SUBSCRIPTIONS_BYTES,
+};
 use crate::links::Links;
 use crate::policy::Policy;
+use crate::raw::streams::{Incoming, Protocols, Streams};
 use crate::relaying::{self, Circuits};
 use crate::self_dial::SelfDials;
 use crate::stats::Counters;
-use crate::{Config, Error, files, transport, websocket};
+use crate::{Config, Error, Identified, Origin, files, transport};
 use dialing::{Dial, Lookup};
 use duplicates::Duplicates;
 use gossip_liveness::GossipLiveness;
@@ -39,7 +44,7 @@ use libp2p::swarm::{ConnectionId, Swarm};
 use libp2p::{Multiaddr, PeerId};
 use refusals::ReportedRefusals;
 use relays::Relays;
-use std::collections::{BTreeSet, HashMap, HashSet};
+use std::collections::{BTreeSet, HashMap};
 use std::convert::Infallible;
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -85,6 +90,7 @@ pub(crate) struct Node {
     circuits: Arc<Circuits>,
     limits: Limits,
     is_private: bool,
+    has_certificate: bool,
     book: Book,
     /// The peers that the user added, for which the limits on connections do not hold.
     exempt: BTreeSet<PeerId>,
@@ -111,6 +117,11 @@ pub(crate) struct Node {
     new_peer_lists: usize,
     send_peers_at: Instant,
     listening: watch::Sender<Listening>,
+    identified: HashMap<ConnectionId, Identified>,
+    /// See [`Bridge::changes`].
+    changes: watch::Sender<()>,
+    journal: Journal,
+    raw_streams: mpsc::Receiver<Incoming>,
     /// Closed once all connections have sent what they had left.
     muxers: mpsc::Receiver<Infallible>,
 }
@@ -172,28 +183,26 @@ fn prepare(
     let (transport, relayed) = transport::build(key, config.private, certificate, &guard)?;
     let circuits = Arc::default();
     let relay = relaying::config(config.relay, &config.limits, &circuits);
+    let (protocols, (incoming, raw_streams)) =
+        (Protocols::default(), mpsc::channel(MAX_RAW_STREAMS));
+    config.raw_protocols.into_iter().for_each(|protocol| protocols.add(protocol));
+    let raw = Streams::new(protocols, incoming);
     let behaviour =
-        Behaviour::new(&config.identity, links, relayed, relay, &config.limits, config.mdns)?;
+        Behaviour::new(&config.identity, links, raw, relayed, relay, &config.limits, config.mdns)?;
     let id = config.identity.id();
-    let mut swarm = Swarm::new(
+    let swarm = Swarm::new(
         transport,
         behaviour,
         id,
         libp2p::swarm::Config::with_tokio_executor().with_idle_connection_timeout(IDLE_TIMEOUT),
     );
-    let mut pending = HashSet::new();
-    for address in &config.listen {
-        let failed = |why: String| Error::Listen { address: address.clone(), why };
-        transport::check_free(address).map_err(|error| failed(error.to_string()))?;
-        pending.insert(swarm.listen_on(address.clone()).map_err(|error| failed(explain(&error)))?);
-    }
     let peers = Arc::new(Peers::default());
     let gossip = Arc::new(GossipQueue {
         batcher: Batcher::new(config.limits.gossip_queue).into(),
         changed: tokio::sync::Notify::new(),
     });
     let (command_sender, commands) = mpsc::channel(MAX_COMMANDS);
-    let (listening_sender, listening) = watch::channel(Listening { pending, ..Default::default() });
+    let (listening_sender, listening) = watch::channel(Listening::default());
     let (lookup_sender, lookups) = mpsc::channel(MAX_COMMANDS);
     let now = Instant::now();
     let mut node = Node {
@@ -217,6 +226,7 @@ fn prepare(
         policy: Policy::new(id, config.limits.peers, random()),
         limits: config.limits,
         is_private: config.private.is_some(),
+        has_certificate: config.certificate.is_some(),
         book,
         exempt: BTreeSet::new(),
         has_unsaved_book: false,
@@ -237,8 +247,15 @@ fn prepare(
         new_peer_lists: 0,
         send_peers_at: now + PEERS_INTERVAL,
         listening: listening_sender,
+        identified: HashMap::new(),
+        changes: watch::Sender::default(),
+        journal: Journal::default(),
+        raw_streams,
         muxers,
     };
+    for address in config.listen {
+        node.listen(address, Origin::Configured)?;
+    }
     node.subscribe_to_beacons()?;
     node.exempt_wanted();
     let bridge = Bridge {
@@ -249,6 +266,8 @@ fn prepare(
         busy_poll: Arc::new(BusyPoll::new()),
         runtime: tokio::runtime::Handle::current(),
         listening,
+        changes: node.changes.subscribe(),
+        journal: node.journal.clone(),
         commands: command_sender,
     };
     Ok((bridge, node, commands, lookups))
@@ -256,14 +275,8 @@ fn prepare(
 
 /// Checks a configuration without using it.
 pub(crate) fn check(config: &Config) -> Result<(), Error> {
-    let quic = config.listen.iter().find(|address| transport::is_quic(address));
-    if let (Some(_), Some(quic)) = (config.private, quic) {
-        return Err(Error::QuicInPrivate(quic.clone()));
-    }
-    let secure = config.listen.iter().find(|address| websocket::is_secure(address));
-    if let (None, Some(address)) = (&config.certificate, secure) {
-        let why = "it takes a certificate: give --listen-cert and --listen-key".to_owned();
-        return Err(Error::Listen { address: address.clone(), why });
+    for address in &config.listen {
+        crate::listeners::check(address, config.private.is_some(), config.certificate.is_some())?;
     }
     let limits = &config.limits;
     let min_gossip_transmit = MAX_FRAME.max(SUBSCRIPTIONS_BYTES) + GOSSIP_OVERHEAD;
@@ -316,6 +329,7 @@ impl Node {
                 event = async { room.await; self.swarm.select_next_some().await } => {
                     self.handle_swarm_event(event);
                 }
+                Some(stream) = self.raw_streams.recv() => self.deliver.deliver(Event::Raw(stream)),
                 () = gossip.changed.notified() => {}
                 () = tokio::time::sleep_until(wake) => {}
             }
@@ -448,7 +462,7 @@ pub(crate) fn explain(error: &dyn std::error::Error) -> String {
     while let Some(cause) = source {
         let cause_text = cause.to_string();
         if !text.contains(&cause_text) {
-            text = format!("{text}: {cause_text}");
+            text = if text.is_empty() { cause_text } else { format!("{text}: {cause_text}") };
         }
         source = cause.source();
     }

@@ -2,6 +2,7 @@
 
 use super::Node;
 use crate::event::{Event, Refusal};
+use crate::journal::Kind;
 use crate::limits::MAX_REFUSALS;
 use crate::links::ip;
 use libp2p::{Multiaddr, PeerId};
@@ -60,6 +61,15 @@ impl Node {
         reason: Refusal,
     ) {
         self.counters.refuse(reason.name());
+        let why = match &reason {
+            Refusal::HandshakeFailed(why) if !self.is_private => {
+                format!(
+                    "no handshake, as when a peer has connected by another address first: {why}"
+                )
+            }
+            _ => reason.to_string(),
+        };
+        self.journal.add(Kind::Refused, peer, address.as_ref(), &why);
         // The port of an unauthenticated peer differs each time, so only its host identifies it.
         let host = if peer.is_none() { address.as_ref().and_then(ip) } else { None };
         if !self.refusals.is_new((peer, host, reason.name()), Instant::now()) {
@@ -88,6 +98,12 @@ impl Node {
     /// Logs and reports that two running processes have the same identity.
     pub(super) fn report_same_identity(&mut self, peer: PeerId, address: Option<Multiaddr>) {
         self.counters.refuse("same_identity");
+        self.journal.add(
+            Kind::Refused,
+            Some(peer),
+            address.as_ref(),
+            "two processes have this identity",
+        );
         let host = address.as_ref().and_then(ip);
         if !self.refusals.is_new((Some(peer), host, "same_identity"), Instant::now()) {
             return;

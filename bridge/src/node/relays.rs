@@ -2,9 +2,9 @@
 
 use super::dialing::Lookup;
 use super::{Node, explain, is_loopback};
-use crate::Error;
 use crate::book::{is_dialable, split_peer_id};
 use crate::links::is_relayed;
+use crate::{Error, Listener, Origin};
 use libp2p::Multiaddr;
 use libp2p::core::transport::ListenerId;
 use libp2p::multiaddr::Protocol;
@@ -39,6 +39,10 @@ impl Relays {
         Ok(Self { waiting, ..Self::default() })
     }
 
+    pub(super) fn waiting(&self) -> impl Iterator<Item = &Multiaddr> {
+        self.waiting.iter().map(|(_, relay)| relay)
+    }
+
     pub(super) fn due(&self) -> Option<Instant> {
         self.waiting.iter().map(|(at, _)| *at).min()
     }
@@ -60,7 +64,11 @@ impl Node {
         let address =
             addresses.into_iter().next().map(|address| address.with(Protocol::P2pCircuit));
         match address.map(|address| self.swarm.listen_on(address)) {
-            Some(Ok(listener)) => drop(self.relays.listeners.insert(listener, relay)),
+            Some(Ok(id)) => {
+                let listener = Listener::new(Some(id), relay.clone(), Origin::Relay);
+                self.listening.send_modify(|listening| listening.listeners.push(listener));
+                self.relays.listeners.insert(id, relay);
+            }
             failed => {
                 let why = failed.and_then(Result::err).map(|error| explain(&error));
                 let why = why.unwrap_or_else(|| "no such host".to_owned());

@@ -11,11 +11,11 @@ use crate::frame::{Hello, Kind};
 use crate::guests::Fault;
 use crate::handler::Report;
 use crate::links::LinkEvent;
-use crate::peer_exchange;
 use crate::policy::Target;
 use crate::router::RouterEvent;
 use crate::self_dial::End;
 use crate::upgrade::URGENT;
+use crate::{Identified, journal, peer_exchange};
 use libp2p::core::ConnectedPoint;
 use libp2p::kad;
 use libp2p::swarm::{ConnectionDenied, ConnectionId, ListenError, SwarmEvent};
@@ -35,16 +35,27 @@ impl Node {
             SwarmEvent::Behaviour(event) => self.handle_behaviour_event(event),
             SwarmEvent::ConnectionEstablished { peer_id, endpoint, .. } => {
                 self.counters.add(&self.counters.connected, 1);
+                let who = if endpoint.is_dialer() { "this node dialed" } else { "the peer dialed" };
+                self.add_to_journal(journal::Kind::Connected, peer_id, &endpoint, who);
                 if let ConnectedPoint::Dialer { address, .. } = &endpoint {
                     self.book.record_success(peer_id, Some(address), unix_time());
                     self.save_soon();
                 }
             }
             SwarmEvent::ConnectionClosed {
-                peer_id, connection_id, cause, num_established, ..
+                peer_id,
+                connection_id,
+                endpoint,
+                cause,
+                num_established,
             } => {
                 self.counters.add(&self.counters.disconnected, 1);
-                let why = cause.map_or_else(|| "closed".to_owned(), |cause| explain(&cause));
+                let why =
+                    cause.map_or_else(|| "closed by this node".to_owned(), |cause| explain(&cause));
+                self.add_to_journal(journal::Kind::Disconnected, peer_id, &endpoint, &why);
+                if self.identified.remove(&connection_id).is_some() && self.is_wanted(&peer_id) {
+                    self.changes.send_replace(());
+                }
                 tracing::debug!("a connection with {peer_id} ended: {why}");
                 self.handle_closed(peer_id, connection_id, &why);
                 self.guests.remove_connection(&peer_id, connection_id);
@@ -64,36 +75,27 @@ impl Node {
                 self.handle_incoming_error(peer_id, send_back_addr, error);
             }
             SwarmEvent::NewListenAddr { listener_id, address } => {
-                tracing::info!("listening on {address}");
-                self.listening.send_modify(|listening| {
-                    listening.pending.remove(&listener_id);
-                    if !listening.addresses.contains(&address) {
-                        listening.addresses.push(address);
-                    }
-                });
-                self.update_external_addresses();
+                self.add_listen_address(listener_id, address);
             }
-            SwarmEvent::ExpiredListenAddr { address, .. } => {
-                self.listening.send_modify(|all| all.addresses.retain(|one| *one != address));
-                self.update_external_addresses();
+            SwarmEvent::ExpiredListenAddr { listener_id, address } => {
+                self.remove_listen_address(listener_id, &address);
             }
             SwarmEvent::ListenerClosed { listener_id, addresses, reason } => {
-                self.listening.send_modify(|listening| {
-                    listening.pending.remove(&listener_id);
-                    listening.addresses.retain(|one| !addresses.contains(one));
-                });
-                self.update_external_addresses();
-                if !self.handle_lost_relay(listener_id, Instant::now())
-                    && let Err(error) = reason
-                {
-                    tracing::error!("no longer listening on {addresses:?}: {error}");
-                }
+                self.remove_listener(listener_id, &addresses, reason);
             }
             SwarmEvent::ListenerError { error, .. } => {
                 tracing::warn!("a listener failed to accept a connection: {error}");
             }
             _ => {}
         }
+    }
+
+    fn add_to_journal(&self, kind: journal::Kind, peer: PeerId, at: &ConnectedPoint, why: &str) {
+        let address = match at {
+            ConnectedPoint::Listener { local_addr, .. } if at.is_relayed() => local_addr,
+            _ => at.get_remote_address(),
+        };
+        self.journal.add(kind, Some(peer), Some(&split_peer_id(address).0), why);
     }
 
     fn handle_behaviour_event(&mut self, event: BehaviourEvent) {
@@ -108,6 +110,18 @@ impl Node {
             }) => {
                 if let Some(conn) = self.swarm.behaviour().links.conn(connection_id) {
                     conn.program.get_or_init(|| crate::guests::printable(&info.agent_version));
+                    let identified = Identified {
+                        peer: peer_id,
+                        address: conn.address.clone(),
+                        since: conn.since,
+                        wanted: self.is_wanted(&peer_id),
+                        protocols: info.protocols.as_slice().into(),
+                        observed: info.observed_addr.clone(),
+                    };
+                    if identified.wanted {
+                        self.changes.send_replace(());
+                    }
+                    self.identified.insert(connection_id, identified);
                 }
                 // Guests stay out of the address book, or nodes would dial them.
                 if !info.protocols.contains(&URGENT) {

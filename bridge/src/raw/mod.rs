@@ -2,7 +2,7 @@
 //! any libp2p program. A host is small, so that a process can have a thousand.
 
 mod driver;
-mod streams;
+pub(crate) mod streams;
 
 use crate::identity::without_copy;
 use crate::links::is_relayed;

@@ -3,6 +3,7 @@
 
 use crate::conn::lock;
 use crate::limits::SETUP_TIMEOUT;
+use crate::links::is_relayed;
 use libp2p::core::transport::PortUse;
 use libp2p::core::upgrade::{InboundUpgrade, ReadyUpgrade};
 use libp2p::core::{Endpoint, UpgradeInfo};
@@ -21,13 +22,15 @@ use std::sync::{Arc, Mutex};
 use std::task::{Context, Poll};
 use tokio::sync::{mpsc, oneshot};
 
-pub(super) type Reply = oneshot::Sender<Result<Stream, String>>;
+pub(crate) type Reply = oneshot::Sender<Result<Stream, String>>;
 
 /// A stream that a peer has opened.
 #[derive(Debug)]
 pub struct Incoming {
     /// The peer.
     pub peer: PeerId,
+    /// The address from which the peer is connected. If that is through a relay, the relay's.
+    pub origin: Multiaddr,
     /// The protocol that was agreed on.
     pub protocol: StreamProtocol,
     /// The stream. Dropping it resets it.
@@ -36,17 +39,17 @@ pub struct Incoming {
 
 /// The protocols whose streams are accepted.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Protocols(Arc<Mutex<Vec<StreamProtocol>>>);
+pub(crate) struct Protocols(Arc<Mutex<Vec<StreamProtocol>>>);
 
 impl Protocols {
-    pub(super) fn add(&self, protocol: StreamProtocol) {
+    pub(crate) fn add(&self, protocol: StreamProtocol) {
         let mut all = lock(&self.0);
         if !all.contains(&protocol) {
             all.push(protocol);
         }
     }
 
-    pub(super) fn remove(&self, protocol: &str) {
+    pub(crate) fn remove(&self, protocol: &str) {
         lock(&self.0).retain(|known| known.as_ref() != protocol);
     }
 }
@@ -70,7 +73,7 @@ impl InboundUpgrade<Stream> for Protocols {
     }
 }
 
-pub(super) struct Streams {
+pub(crate) struct Streams {
     protocols: Protocols,
     incoming: mpsc::Sender<Incoming>,
     /// The peer of each connection, and whether that is relayed.
@@ -79,12 +82,12 @@ pub(super) struct Streams {
 }
 
 impl Streams {
-    pub(super) fn new(protocols: Protocols, incoming: mpsc::Sender<Incoming>) -> Self {
+    pub(crate) fn new(protocols: Protocols, incoming: mpsc::Sender<Incoming>) -> Self {
         Self { protocols, incoming, connections: HashMap::new(), requests: VecDeque::new() }
     }
 
     /// Opens a stream, on a direct connection if there is one. The swarm has to be polled afterwards.
-    pub(super) fn open(&mut self, peer: PeerId, protocol: StreamProtocol, reply: Reply) {
+    pub(crate) fn open(&mut self, peer: PeerId, protocol: StreamProtocol, reply: Reply) {
         let with_peer = self.connections.iter().filter(|(_, (other, _))| *other == peer);
         if let Some((id, _)) = with_peer.min_by_key(|(_, (_, is_relayed))| *is_relayed) {
             let (handler, event) = (NotifyHandler::One(*id), (protocol, reply));
@@ -92,9 +95,9 @@ impl Streams {
         }
     }
 
-    fn handler(&self, peer: PeerId) -> Handler {
+    fn handler(&self, peer: PeerId, origin: &Multiaddr) -> Handler {
         let (protocols, incoming) = (self.protocols.clone(), self.incoming.clone());
-        Handler { peer, protocols, incoming, requests: VecDeque::new() }
+        Handler { peer, origin: origin.clone(), protocols, incoming, requests: VecDeque::new() }
     }
 }
 
@@ -106,21 +109,22 @@ impl NetworkBehaviour for Streams {
         &mut self,
         _: ConnectionId,
         peer: PeerId,
-        _: &Multiaddr,
-        _: &Multiaddr,
+        local: &Multiaddr,
+        remote: &Multiaddr,
     ) -> Result<Handler, ConnectionDenied> {
-        Ok(self.handler(peer))
+        // libp2p names the relay of an inbound connection in the local address.
+        Ok(self.handler(peer, if is_relayed(local) { local } else { remote }))
     }
 
     fn handle_established_outbound_connection(
         &mut self,
         _: ConnectionId,
         peer: PeerId,
-        _: &Multiaddr,
+        address: &Multiaddr,
         _: Endpoint,
         _: PortUse,
     ) -> Result<Handler, ConnectionDenied> {
-        Ok(self.handler(peer))
+        Ok(self.handler(peer, address))
     }
 
     fn on_swarm_event(&mut self, event: FromSwarm<'_>) {
@@ -145,8 +149,9 @@ impl NetworkBehaviour for Streams {
     }
 }
 
-pub(super) struct Handler {
+pub(crate) struct Handler {
     peer: PeerId,
+    origin: Multiaddr,
     protocols: Protocols,
     incoming: mpsc::Sender<Incoming>,
     requests: VecDeque<(StreamProtocol, Reply)>,
@@ -186,7 +191,10 @@ impl ConnectionHandler for Handler {
             ConnectionEvent::FullyNegotiatedInbound(FullyNegotiatedInbound {
                 protocol: (stream, protocol),
                 ..
-            }) => drop(self.incoming.try_send(Incoming { peer: self.peer, protocol, stream })),
+            }) => {
+                let (peer, origin) = (self.peer, self.origin.clone());
+                drop(self.incoming.try_send(Incoming { peer, origin, protocol, stream }));
+            }
             ConnectionEvent::FullyNegotiatedOutbound(FullyNegotiatedOutbound {
                 protocol,
                 info,

@@ -26,9 +26,9 @@ pub use facts::{FactInfo, Facts, FactsRequest, ForgetRequest, Forgotten};
 pub use log::{FactDiff, HandledEvent, Handler, Imported, LogEffect, LogEntry, LogPlace};
 pub use monitor::MonitorInfo;
 pub use peers::{
-    AddressRequest, ConnectionInfo, GuestInfo, KnownAddress, KnownPeer, MeInfo, NetInfo,
-    NodeRecord, PeerAnswer, PeerRequest, PeerStats, PublishTerm, PublishedLines, Ready,
-    RecordedAgent, TopicMessage,
+    AddressRequest, ConnectionInfo, GuestInfo, KnownAddress, KnownPeer, ListenerInfo,
+    ListenerOrigin, MeInfo, NetInfo, NodeRecord, OwnAddress, PeerAnswer, PeerEvent, PeerLogEntry,
+    PeerRequest, PeerStats, PublishTerm, PublishedLines, Ready, RecordedAgent, TopicMessage,
 };
 pub use rebuild::{FactsDifference, REBUILD_SUFFIX, RebuildInfo, RebuildOf, RebuildRequest};
 use serde::{Deserialize, Serialize};

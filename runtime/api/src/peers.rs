@@ -224,3 +224,76 @@ pub struct Ready {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub why: Vec<String>,
 }
+
+/// A listener of the node.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct ListenerInfo {
+    /// The address that was asked for, or that of the relay.
+    pub asked: String,
+    /// Why the node has it.
+    pub origin: ListenerOrigin,
+    /// Where it is reached.
+    pub addresses: Vec<String>,
+    /// Why it does not listen.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub problem: Option<String>,
+}
+
+/// Why a node has a listener.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum ListenerOrigin {
+    /// The node was started without `--listen`.
+    Default,
+    /// `--listen`.
+    Flag,
+    /// `synod peer listen`.
+    Verb,
+    /// A relay in `peers.json`.
+    Relay,
+}
+
+/// An address of this node.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct OwnAddress {
+    /// The address, with the node's id at its end.
+    pub address: String,
+    /// Whether the node listens there. If not, the address is only what peers say.
+    pub listening: bool,
+    /// The number of connected peers that say that they see the node there.
+    pub seen_by: u64,
+}
+
+/// An event of `synod peer log`.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[serde(tag = "event", rename_all = "snake_case")]
+pub enum PeerEvent {
+    /// A connection began.
+    Connected(PeerLogEntry),
+    /// A connection ended.
+    Disconnected(PeerLogEntry),
+    /// The node dialed in vain.
+    DialFailed(PeerLogEntry),
+    /// The node refused a peer.
+    Refused(PeerLogEntry),
+    /// Events were dropped, because the client read too slowly.
+    Missed {
+        /// How many.
+        count: u64,
+    },
+}
+
+/// When something happened with which peer, and why.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct PeerLogEntry {
+    /// When, by RFC 3339.
+    pub time: String,
+    /// The peer's id, if it is known.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub peer: Option<String>,
+    /// Its address.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub address: Option<String>,
+    /// Why.
+    pub reason: String,
+}

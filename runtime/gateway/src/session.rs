@@ -102,7 +102,7 @@ impl Session {
 
     pub(crate) async fn handle_event(&mut self, event: Event) {
         match event {
-            Event::Incoming(Incoming { peer, protocol, stream }) => {
+            Event::Incoming(Incoming { peer, protocol, stream, .. }) => {
                 let frames = self.listeners.get(protocol.as_ref()).copied();
                 let Some(frames) = frames.filter(|_| self.has_room()) else { return };
                 let (id, peer) = (self.next_id, &peer.to_string());

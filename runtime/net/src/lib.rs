@@ -11,7 +11,9 @@ mod incoming;
 mod join;
 mod keys;
 mod listen;
+mod listeners;
 mod observing;
+mod peer_log;
 pub mod peers;
 mod reach;
 mod reconnect;
@@ -31,6 +33,8 @@ pub use directory::{Agent, MAX_NAME_BYTES, Record, name};
 pub use incoming::{receive_json, send_json};
 pub use join::{Joined, follow, join};
 use listen::{save_addresses, saved_addresses};
+use listeners::Listeners;
+pub use listeners::has_kept_listeners;
 use observing::ObservedSpaces;
 pub use reach::Place;
 pub use rejoin::{Lost, rejoin};
@@ -43,7 +47,9 @@ use std::sync::atomic::AtomicU64;
 use std::sync::{Arc, Mutex, OnceLock, PoisonError, Weak};
 use std::time::{Duration, Instant};
 use synod_api::hex::hex;
-use synod_bridge::{Bridge, Config, Deliver, Event, Identity, Multiaddr, PeerId, PrivateKey};
+use synod_bridge::{
+    Bridge, Config, Deliver, Event, Identity, Multiaddr, PeerId, PrivateKey, peer_record,
+};
 use synod_core::group::observer::Request;
 use synod_space::{Done, Lane, Links, Offer, Space};
 use synod_store::folder::Folder;
@@ -108,6 +114,7 @@ pub struct Net {
     me: PeerId,
     identity: Identity,
     routes: Routes,
+    listeners: Listeners,
     /// The spaces that this node observes.
     observed: ObservedSpaces,
     runtime: tokio::runtime::Handle,
@@ -172,11 +179,13 @@ impl Net {
             |address: &Multiaddr| !(is_tcp_only && config.listen.is_empty() && is_udp(address));
         let allow =
             config.allow.iter().map(|id| peer_id(id)).collect::<Result<BTreeSet<_>, _>>()?;
+        let flags = listen.iter().cloned().zip(config.listen.iter().cloned()).collect();
         let files = config.certificate.as_ref();
         let bridge_config = Config {
             certificate: files.map(|(chain, key)| listen::certificate(chain, key)).transpose()?,
             relay: config.relay,
             guest_topics: AGENT_TOPICS.to_owned(),
+            raw_protocols: services.iter().flat_map(|service| service.raw_protocols()).collect(),
             listen: listen.into_iter().filter(is_supported).collect(),
             peers: addresses(&config.peers)?,
             private,
@@ -189,6 +198,7 @@ impl Net {
             me,
             identity: identity.clone(),
             routes: Routes::new(me),
+            listeners: Listeners::new(folder.root(), flags),
             observed: ObservedSpaces::default(),
             node: folder.name.clone(),
             services,
@@ -207,7 +217,8 @@ impl Net {
         let bridge = synod_bridge::start_with(bridge_config, handler)?;
         save_addresses(folder.root(), &asked, &bridge.listening().await);
         // It cannot fail: this is the only place that sets it.
-        drop(net.bridge.set(bridge));
+        drop(net.bridge.set(bridge.clone()));
+        net.listeners.reopen(&bridge).await;
         tokio::spawn(reconnect::run(Arc::downgrade(&net)));
         tokio::spawn(keys::run(Arc::downgrade(&net)));
         net.services.iter().for_each(|service| service.start(&net));
@@ -233,6 +244,11 @@ impl Net {
     /// This node's id in the network.
     pub fn me(&self) -> PeerId {
         self.me
+    }
+
+    /// Returns a libp2p peer record with these addresses, signed by this node.
+    pub fn sign_peer_record(&self, addresses: Vec<Multiaddr>) -> Option<Vec<u8>> {
+        peer_record::sign(&self.identity, addresses, peer_record::Format::Rust)
     }
 
     /// Adds a space that this node is a member of.
@@ -267,7 +283,11 @@ impl Net {
     /// The warnings that `synod status` shows.
     pub fn warnings(&self) -> Vec<String> {
         let peers = self.duplicate_ids.lock().unwrap_or_else(PoisonError::into_inner);
-        peers.iter().map(|peer| duplicate_id_warning(*peer)).collect()
+        peers
+            .iter()
+            .map(|peer| duplicate_id_warning(*peer))
+            .chain(self.listeners.warnings())
+            .collect()
     }
 
     /// Whether there is a connection to a peer.
@@ -327,6 +347,15 @@ impl Net {
                     None => &self.runtime,
                 };
                 runtime.spawn(async move { net.serve(peer, &name, service, stream).await });
+            }
+            Event::Raw(incoming) => {
+                let answers =
+                    |it: &&Arc<dyn Service>| it.raw_protocols().contains(&incoming.protocol);
+                if let Some(service) = self.services.iter().find(answers) {
+                    // What the service spawns is not to run on the bridge's thread.
+                    let _runtime = self.runtime.enter();
+                    Arc::clone(service).accept_raw(incoming);
+                }
             }
             Event::RejectedAsDuplicate { by, other } if self.routes.has_member(by) => {
                 let by = self.node_of(by).unwrap_or_else(|| by.to_string());

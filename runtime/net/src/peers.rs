@@ -8,16 +8,18 @@ use std::time::Duration;
 use synod_api::hex::hex;
 use synod_api::{
     ConnectionInfo, ErrorBody, GuestInfo, KnownAddress, KnownPeer, MeInfo, NetInfo, NodeRecord,
-    PeerStats, RecordedAgent, error, rfc3339,
+    OwnAddress, PeerStats, RecordedAgent, error, rfc3339,
 };
-use synod_bridge::book::{AddError, Known, Tries};
-use synod_bridge::{Bridge, Connection, Guest, Multiaddr, PeerId};
+use synod_bridge::book::{AddError, Known, Tries, split_peer_id};
+use synod_bridge::{Bridge, Connection, Guest, Multiaddr, PeerId, host};
 use tokio::time::{sleep, timeout};
 
 /// How long to wait for the bridge's listening addresses.
 const LISTENING_TIMEOUT: Duration = Duration::from_secs(1);
 /// The age from which on a connection is unlikely to be closed as a duplicate.
 const SETTLING_TIME: Duration = Duration::from_millis(500);
+/// The most addresses that are listed because peers see this node there.
+const MAX_OBSERVED: usize = 16;
 
 impl Net {
     /// This node's id, name and addresses.
@@ -35,6 +37,33 @@ impl Net {
             listening,
             relay: self.is_relay,
         }
+    }
+
+    /// The addresses that this node listens on, those that other hosts can dial first; then those at which peers say
+    /// that they see it.
+    pub async fn own_addresses(&self) -> Vec<OwnAddress> {
+        let Some(bridge) = self.bridge() else { return Vec::new() };
+        let mut seen: BTreeMap<Multiaddr, BTreeSet<PeerId>> = BTreeMap::new();
+        for it in bridge.identified().await.iter().filter(|it| host(&it.observed).is_some()) {
+            seen.entry(split_peer_id(&it.observed).0).or_default().insert(it.peer);
+        }
+        let own = |address: &Multiaddr, listening, seen_by: usize| OwnAddress {
+            address: printable(&format!("{address}/p2p/{}", self.me)),
+            listening,
+            seen_by: seen_by as u64,
+        };
+        let mut listening =
+            timeout(LISTENING_TIMEOUT, bridge.listening()).await.unwrap_or_default();
+        listening.sort_by_key(|address| host(address).is_some_and(|ip| ip.is_loopback()));
+        let listening = listening.iter().map(|address| split_peer_id(address).0);
+        let mut all: Vec<_> = listening
+            .map(|address| own(&address, true, seen.remove(&address).map_or(0, |by| by.len())))
+            .collect();
+        let mut seen: Vec<_> =
+            seen.iter().map(|(address, by)| own(address, false, by.len())).collect();
+        seen.sort_by_key(|own| std::cmp::Reverse(own.seen_by));
+        all.extend(seen.into_iter().take(MAX_OBSERVED));
+        all
     }
 
     /// The network's part of `synod status`.
@@ -241,10 +270,20 @@ fn known_address((address, tries): (&Multiaddr, &Tries)) -> KnownAddress {
     }
 }
 
-fn read_address(text: &str) -> Result<Multiaddr, ErrorBody> {
+/// Whether a character could control a terminal, or reverse the text behind it.
+pub fn is_unprintable(it: char) -> bool {
+    it.is_control() || matches!(it, '\u{2028}'..='\u{202e}' | '\u{2066}'..='\u{2069}')
+}
+
+/// Returns a peer's text with those characters replaced.
+pub fn printable(text: &str) -> String {
+    text.replace(is_unprintable, "\u{fffd}")
+}
+
+pub(super) fn read_address(text: &str) -> Result<Multiaddr, ErrorBody> {
     address(text).map_err(|e| error("address", e.to_string()))
 }
 
-fn stopping() -> ErrorBody {
+pub(super) fn stopping() -> ErrorBody {
     error("stopping", "the node is going down: ask again when it is up")
 }

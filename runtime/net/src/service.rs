@@ -5,7 +5,7 @@ use super::directory::Record;
 use std::io;
 use std::pin::Pin;
 use std::sync::Arc;
-use synod_bridge::{PeerId, Stream};
+use synod_bridge::{PeerId, Stream, raw};
 
 /// A stream that is being served.
 pub type Serving = Pin<Box<dyn Future<Output = io::Result<()>> + Send>>;
@@ -36,6 +36,14 @@ pub trait Service: Send + Sync {
     ) -> Serving {
         Box::pin(async { Ok(()) })
     }
+
+    /// The plain libp2p protocols that it answers, for nodes and guests. Asked once, when the network starts.
+    fn raw_protocols(&self) -> Vec<raw::StreamProtocol> {
+        Vec::new()
+    }
+
+    /// Takes a stream of one of those. It must not block, and has to bound how many it keeps.
+    fn accept_raw(self: Arc<Self>, _incoming: raw::Incoming) {}
 
     /// Handles a gossiped message. Returns `None` if the topic is not one of this service's, and an error if the
     /// message is invalid.

@@ -10,15 +10,21 @@ use axum::response::Response;
 use axum::routing::{get, post};
 use axum::{Extension, Json, Router};
 use serde::Deserialize;
+use serde_json::{Value, json};
 use synod_api::{
-    AddressRequest, ConnectionInfo, GoalRequest, KnownPeer, MeInfo, NodeRecord, PeerAnswer,
-    PeerRequest, PeerStats, Ready, Visitor,
+    AddressRequest, ConnectionInfo, GoalRequest, KnownPeer, ListenerInfo, MeInfo, NodeRecord,
+    OwnAddress, PeerAnswer, PeerRequest, PeerStats, Ready, Visitor,
 };
 use synod_capability::{ApiError, JsonBody};
 
 pub(super) fn router() -> Router<Node> {
     Router::new()
         .route("/v1/peers/id", get(id))
+        .route("/v1/peers/own", get(own))
+        .route("/v1/peers/servers", get(servers))
+        .route("/v1/peers/listen", post(listen))
+        .route("/v1/peers/listen/stop", post(stop_listening))
+        .route("/v1/peers/log", get(log))
         .route("/v1/peers/known", get(known))
         .route("/v1/peers/connections", get(connections))
         .route("/v1/peers/stats", get(stats))
@@ -36,6 +42,41 @@ pub(super) fn router() -> Router<Node> {
 
 async fn id(State(node): State<Node>) -> Reply<MeInfo> {
     Ok(Json(node.peer_id().await?))
+}
+
+async fn own(State(node): State<Node>) -> Reply<Vec<OwnAddress>> {
+    Ok(Json(node.net().await?.own_addresses().await))
+}
+
+async fn servers(State(node): State<Node>) -> Json<Vec<ListenerInfo>> {
+    Json(node.listeners().await)
+}
+
+async fn listen(
+    State(node): State<Node>,
+    JsonBody(request): JsonBody<AddressRequest>,
+) -> Reply<ListenerInfo> {
+    Ok(Json(node.net().await?.listen(&request.address).await?))
+}
+
+async fn stop_listening(
+    State(node): State<Node>,
+    JsonBody(request): JsonBody<AddressRequest>,
+) -> Reply<Value> {
+    node.net().await?.stop_listening(&request.address).await?;
+    Ok(Json(json!({})))
+}
+
+#[derive(Debug, Deserialize)]
+#[serde(deny_unknown_fields)]
+struct LogQuery {
+    #[serde(default)]
+    follow: bool,
+}
+
+async fn log(State(node): State<Node>, query: InQuery<LogQuery>) -> Result<Response, ApiError> {
+    let Query(LogQuery { follow }) = query?;
+    Ok(events_response(node.peer_log(follow), stopping(&node)))
 }
 
 async fn known(State(node): State<Node>) -> Json<Vec<KnownPeer>> {

@@ -2,14 +2,20 @@
 
 use super::{Inner, LOCAL, Node, copies};
 use std::sync::Arc;
+use std::time::Duration;
 use synod_api::{
-    ConnectionInfo, ErrorBody, GoalEvent, GoalRequest, KnownPeer, MeInfo, NetInfo, NodeRecord,
-    PeerStats, Ready, SpaceInfo, TopicMessage, error,
+    ConnectionInfo, ErrorBody, GoalEvent, GoalRequest, KnownPeer, ListenerInfo, MeInfo, NetInfo,
+    NodeRecord, PeerEvent, PeerStats, Ready, SpaceInfo, TopicMessage, error,
 };
 use synod_core::apply::{Member, MemberRole};
 use synod_net::{Net, NetError, Service};
 use synod_space::{Reading, Space};
 use tokio::sync::mpsc;
+
+/// The entries of the peer log that may wait for a client. The journal holds the others.
+const MAX_WAITING_ENTRIES: usize = 64;
+/// How often a client that follows the peer log looks whether the node has joined the network.
+const JOIN_CHECK_INTERVAL: Duration = Duration::from_millis(200);
 
 impl Node {
     /// Returns the network. The first call joins it.
@@ -38,6 +44,30 @@ impl Node {
             Some(net) => net.known_peers().await,
             None => Vec::new(),
         }
+    }
+
+    /// Returns the listeners, of which there are none until the node joins the network.
+    pub async fn listeners(&self) -> Vec<ListenerInfo> {
+        match self.0.net.get() {
+            Some(net) => net.listeners().await,
+            None => Vec::new(),
+        }
+    }
+
+    /// Returns what has happened with peers, and what happens if it is to follow. Reading it opens no port.
+    pub fn peer_log(&self, follow: bool) -> mpsc::Receiver<PeerEvent> {
+        let (sender, events) = mpsc::channel(MAX_WAITING_ENTRIES);
+        let node = Arc::downgrade(&self.0);
+        tokio::spawn(async move {
+            while let Some(net) = node.upgrade().map(|node| node.net.get().cloned()) {
+                match net {
+                    Some(net) => return net.send_log(sender, follow),
+                    None if !follow || sender.is_closed() => return,
+                    None => tokio::time::sleep(JOIN_CHECK_INTERVAL).await,
+                }
+            }
+        });
+        events
     }
 
     /// Returns the open connections.

@@ -22,6 +22,16 @@ pub const EXAMPLES: Examples = &[
     ("publish", &["synod publish news 'hello'", "synod publish numbers -"]),
     ("subscribe", &["synod subscribe news", "synod subscribe news --count 1 --json"]),
     ("peer id", &["synod peer id"]),
+    ("peer own", &["synod peer own"]),
+    (
+        "peer listen",
+        &[
+            "synod peer listen /ip4/0.0.0.0/tcp/4002/ws",
+            "synod peer listen --stop /ip4/0.0.0.0/tcp/4002/ws",
+        ],
+    ),
+    ("peer servers", &["synod peer servers"]),
+    ("peer log", &["synod peer log", "synod peer log --no-follow --json"]),
     ("peer known", &["synod peer known"]),
     ("peer connections", &["synod peer connections"]),
     ("peer nodes", &["synod peer nodes"]),

@@ -18,6 +18,8 @@ mod module;
 mod outcome;
 mod peer;
 mod peer_files;
+mod peer_listen;
+mod peer_log;
 mod publish;
 mod query;
 mod rebuild;

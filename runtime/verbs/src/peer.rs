@@ -1,5 +1,6 @@
-//! `synod peer id|known|connections|nodes|connect|disconnect|add|rm|stats|key|files`.
+//! `synod peer`, and those of its verbs that have no file of their own.
 
+use super::{peer_listen, peer_log};
 use clap::{Args, Subcommand};
 use serde_json::json;
 use std::path::{Path, PathBuf};
@@ -18,6 +19,12 @@ use synod_cli::{
 pub(crate) enum Peer {
     /// Print this node's id in the network, whether the node runs or not
     Id,
+    /// Print this node's addresses, ready for --peer, and those at which peers say that they see it
+    Own,
+    Listen(peer_listen::Listen),
+    /// List the listeners: what was asked for, by whom, and their addresses
+    Servers,
+    Log(peer_log::Log),
     /// List the address book: peers, their addresses, and how often dialing succeeded
     Known,
     /// List the open connections
@@ -65,6 +72,10 @@ impl Peer {
         let client = global.client()?;
         match self {
             Self::Id => id(&client, global).await,
+            Self::Own => peer_listen::own(&client, global).await,
+            Self::Listen(listen) => listen.run(&client, global).await,
+            Self::Servers => peer_listen::servers(&client, global).await,
+            Self::Log(log) => log.run(&client, global).await,
             Self::Known => known(&client, global).await,
             Self::Connections => connections(&client, global).await,
             Self::Nodes => nodes(&client, global).await,

@@ -1,0 +1,219 @@
+//! Listeners that are added while the node runs, and kept in the data folder for its next start.
+
+use super::Net;
+use super::peers::{read_address, stopping};
+use serde::{Deserialize, Serialize};
+use std::io::ErrorKind;
+use std::path::{Path, PathBuf};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use synod_api::{ErrorBody, ListenerInfo, ListenerOrigin, error};
+use synod_bridge::book::split_peer_id;
+use synod_bridge::{Bridge, Listener, Multiaddr, Origin};
+use synod_store::folder::replace_file;
+
+const KEPT_FILE: &str = "listeners.json";
+/// The most listeners that may be added.
+const MAX_KEPT: usize = 16;
+
+#[derive(Debug, Default, Serialize, Deserialize)]
+struct KeptFile {
+    listeners: Vec<Kept>,
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize)]
+struct Kept {
+    /// What the user gave.
+    asked: Multiaddr,
+    /// The same with the port that the system assigned.
+    address: Multiaddr,
+    /// Why it could not be opened when the node started.
+    #[serde(skip)]
+    problem: Option<String>,
+}
+
+#[derive(Debug)]
+pub(super) struct Listeners {
+    file: PathBuf,
+    /// The addresses that the bridge was started with, each with what `--listen` said; empty for the defaults.
+    flags: Vec<(Multiaddr, String)>,
+    kept: Mutex<Vec<Kept>>,
+    /// Held during a change, so that the file and the bridge agree.
+    changing: tokio::sync::Mutex<()>,
+}
+
+/// Whether the node of a data folder has added listeners, for which it joins the network when it starts.
+pub fn has_kept_listeners(root: &Path) -> bool {
+    !read(&root.join(KEPT_FILE)).is_ok_and(|kept| kept.is_empty())
+}
+
+fn read(file: &Path) -> Result<Vec<Kept>, String> {
+    match std::fs::read(file) {
+        Ok(bytes) => {
+            let file: KeptFile = serde_json::from_slice(&bytes).map_err(|e| e.to_string())?;
+            Ok(file.listeners.into_iter().take(MAX_KEPT).collect())
+        }
+        Err(e) if e.kind() == ErrorKind::NotFound => Ok(Vec::new()),
+        Err(e) => Err(e.to_string()),
+    }
+}
+
+impl Listeners {
+    pub(super) fn new(root: &Path, flags: Vec<(Multiaddr, String)>) -> Self {
+        let file = root.join(KEPT_FILE);
+        let kept = read(&file).unwrap_or_else(|why| {
+            let file = file.display();
+            tracing::warn!("{file}: {why}; add its listeners again with `synod peer listen`");
+            Vec::new()
+        });
+        Self { file, flags, kept: Mutex::new(kept), changing: tokio::sync::Mutex::default() }
+    }
+
+    fn kept(&self) -> MutexGuard<'_, Vec<Kept>> {
+        self.kept.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Opens the listeners that were kept. The node starts without those that cannot be opened.
+    pub(super) async fn reopen(&self, bridge: &Bridge) {
+        let _changing = self.changing.lock().await;
+        let mut all = self.kept().clone();
+        for kept in &mut all {
+            // The user may have made a flag of it meanwhile.
+            if self.flags.iter().all(|(address, _)| *address != kept.address) {
+                let opened = bridge.listen(kept.address.clone()).await;
+                kept.problem = opened.err().map(|e| e.to_string());
+            }
+        }
+        *self.kept() = all;
+        self.warnings().iter().for_each(|warning| tracing::warn!("{warning}"));
+    }
+
+    pub(super) fn warnings(&self) -> Vec<String> {
+        let warning = |Kept { address, problem, .. }: &Kept| {
+            let problem = problem.as_ref()?;
+            Some(format!(
+                "{problem}; `synod peer listen {address}` tries again, and with --stop gives it up"
+            ))
+        };
+        self.kept().iter().filter_map(warning).collect()
+    }
+
+    async fn save(&self, listeners: Vec<Kept>) -> Result<(), ErrorBody> {
+        let (file, kept) = (self.file.clone(), KeptFile { listeners: listeners.clone() });
+        let write = move || replace_file(&file, &serde_json::to_vec_pretty(&kept)?);
+        let written = tokio::task::spawn_blocking(write).await.map_err(|_| stopping())?;
+        written.map_err(|e| error("disk", format!("{}: {e}", self.file.display())))?;
+        *self.kept() = listeners;
+        Ok(())
+    }
+
+    async fn add(&self, bridge: &Bridge, asked: Multiaddr) -> Result<ListenerInfo, ErrorBody> {
+        let _changing = self.changing.lock().await;
+        let is_it = |open: &Listener| open.origin == Origin::Added && open.with_port() == asked;
+        if let Some(open) = bridge.listeners().await.into_iter().find(is_it) {
+            return Ok(self.info(&open));
+        }
+        let mut kept = self.kept().clone();
+        kept.retain(|kept| kept.address != asked);
+        if kept.len() >= MAX_KEPT {
+            let why = format!(
+                "{MAX_KEPT} listeners were added already: end one with `synod peer listen --stop`"
+            );
+            return Err(error("busy", why));
+        }
+        let opened = bridge.listen(asked.clone()).await;
+        let listener = opened.map_err(|e| error("address", e.to_string()))?;
+        kept.push(Kept { asked, address: listener.with_port(), problem: None });
+        if let Err(e) = self.save(kept).await {
+            bridge.stop_listening(&listener).await;
+            return Err(e);
+        }
+        Ok(self.info(&listener))
+    }
+
+    /// Ends the added listeners that were asked for at an address, or are reached there.
+    async fn remove(&self, bridge: &Bridge, address: Multiaddr) -> Result<(), ErrorBody> {
+        let _changing = self.changing.lock().await;
+        let open = bridge.listeners().await;
+        let at = open.iter().find(|open| open.addresses.contains(&address));
+        let is_meant = |kept: &Kept| {
+            [&kept.asked, &kept.address].contains(&&address)
+                || at.is_some_and(|open| open.with_port() == kept.address)
+        };
+        let (ended, kept): (Vec<_>, Vec<_>) = self.kept().iter().cloned().partition(is_meant);
+        if ended.is_empty() {
+            let why = match at {
+                Some(_) => "comes with the node's start: start it with another --listen",
+                None => "was not added by `synod peer listen`: `synod peer servers` lists those",
+            };
+            return Err(error("not_found", format!("a listener on {address} {why}")));
+        }
+        self.save(kept).await?;
+        for listener in open.iter().filter(|open| open.origin == Origin::Added) {
+            if ended.iter().any(|kept| kept.address == listener.with_port()) {
+                bridge.stop_listening(listener).await;
+            }
+        }
+        Ok(())
+    }
+
+    fn info(&self, listener: &Listener) -> ListenerInfo {
+        let flag = self.flags.iter().find(|(address, _)| *address == listener.asked);
+        let (origin, asked) = match (listener.origin, flag) {
+            (Origin::Configured, Some((_, asked))) => (ListenerOrigin::Flag, Some(asked.clone())),
+            (Origin::Configured, None) => (ListenerOrigin::Default, None),
+            (Origin::Relay, _) => (ListenerOrigin::Relay, None),
+            (Origin::Added, _) => {
+                let (kept, address) = (self.kept(), listener.with_port());
+                let kept = kept.iter().find(|kept| kept.address == address);
+                (ListenerOrigin::Verb, kept.map(|kept| kept.asked.to_string()))
+            }
+        };
+        let is_unanswered = origin == ListenerOrigin::Relay && listener.addresses.is_empty();
+        ListenerInfo {
+            asked: asked.unwrap_or_else(|| listener.asked.to_string()),
+            origin,
+            addresses: listener.addresses.iter().map(ToString::to_string).collect(),
+            problem: is_unanswered.then(|| "the relay has not agreed yet".to_owned()),
+        }
+    }
+}
+
+impl Net {
+    /// The listeners, and those that were kept and could not be opened.
+    pub async fn listeners(&self) -> Vec<ListenerInfo> {
+        let Some(bridge) = self.bridge() else { return Vec::new() };
+        let open = bridge.listeners().await;
+        let mut all: Vec<_> = open.iter().map(|listener| self.listeners.info(listener)).collect();
+        let kept = self.listeners.kept();
+        all.extend(kept.iter().filter(|kept| kept.problem.is_some()).map(|kept| ListenerInfo {
+            asked: kept.asked.to_string(),
+            origin: ListenerOrigin::Verb,
+            addresses: Vec::new(),
+            problem: kept.problem.clone(),
+        }));
+        all
+    }
+
+    /// Listens on a further address, now and at each start.
+    pub async fn listen(self: Arc<Self>, text: &str) -> Result<ListenerInfo, ErrorBody> {
+        let address = read_address(text)?;
+        // On a task of its own, so that a client that leaves does not leave it half done.
+        let added = tokio::spawn(async move {
+            let added = self.listeners.add(self.bridge().ok_or_else(stopping)?, address).await;
+            self.announce();
+            added
+        });
+        added.await.map_err(|_| stopping())?
+    }
+
+    /// Ends a listener of [`listen`](Self::listen).
+    pub async fn stop_listening(self: Arc<Self>, text: &str) -> Result<(), ErrorBody> {
+        let address = split_peer_id(&read_address(text)?).0;
+        let removed = tokio::spawn(async move {
+            let removed = self.listeners.remove(self.bridge().ok_or_else(stopping)?, address).await;
+            self.announce();
+            removed
+        });
+        removed.await.map_err(|_| stopping())?
+    }
+}
