@@ -1,12 +1,38 @@
-//! An introducer by libp2p's rendezvous protocol, with its registrations in SQLite.
+//! An introducer by libp2p's rendezvous protocol, with its registrations in SQLite; and the part of every node that
+//! registers with one.
+//!
+//! `wire` has the messages. `rules`, `slots` and `schedule` decide without I/O: what is accepted, how many streams a
+//! peer may have, and when a node asks its introducers. `server` answers streams from the `registry`, whose thread owns
+//! the `store`. `registrar` is a node's side, and sends its requests by `client`.
 
-use std::sync::Arc;
-use synod_capability::{Capability, Checks, Part};
+mod bench;
+mod client;
+mod listing;
+mod part;
+mod registrar;
+mod registry;
+mod rules;
+mod schedule;
+mod server;
+mod slots;
+mod store;
+mod wire;
 
-struct Empty;
-impl synod_net::Service for Empty {}
-impl Part for Empty {}
+pub use part::CAPABILITY;
 
-/// For the node's list of capabilities.
-pub const CAPABILITY: Capability =
-    Capability { part: |_, _| Arc::new(Empty), flags: &[], verbs: &[], checks: Checks::NONE };
+use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::time::SystemTime;
+
+/// The namespace under which nodes register.
+const NAMESPACE: &str = "synod";
+
+/// Returns the seconds since 1970.
+fn unix_time() -> i64 {
+    let since = SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default();
+    i64::try_from(since.as_secs()).unwrap_or_default()
+}
+
+/// Locks a mutex, even after a panic: no update in this crate can be left half done.
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}
