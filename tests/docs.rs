@@ -124,6 +124,7 @@ fn the_page_of_the_api_names_every_route() {
         "runtime/node/control",
         "runtime/backup/src",
         "runtime/erasure/src",
+        "runtime/files/src",
         "runtime/mesh/src",
         "runtime/tunnels/src",
         "runtime/web/src",

@@ -45,6 +45,7 @@ fn routes() -> Vec<(&'static str, &'static str)> {
         // These take hosts of their own: `tests/node/mesh.rs` has them.
         !route.contains("/networks")
             && (cfg!(feature = "tunnels") || !route.contains("/tunnels"))
+            && (cfg!(feature = "files") || !route.contains("/files"))
             && (cfg!(feature = "web") || !route.contains("/web"))
             && (cfg!(feature = "erasure") || !route.ends_with("/forget"))
             && (cfg!(feature = "backup")

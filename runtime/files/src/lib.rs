@@ -1,12 +1,30 @@
 //! Files by their hash, fetched from several peers.
+//!
+//! A file is named by its BLAKE3 hash, and travels in [`pieces`] that each prove that they belong to it. A node keeps
+//! what it shares or has fetched in its `store`, and `serve`s it to the audience that it was given to (`access`).
+//! `find` asks who has a file, and `fetch` gets its pieces from several of them at once, by one protocol ([`wire`]).
+//! A folder is a [`manifest`] of files. A blob is a file without a name that stays while a fact has its hash (`sweep`).
 
-use std::sync::Arc;
-use synod_capability::{Capability, Checks, Part};
+mod access;
+mod bench;
+mod blobs;
+mod cli;
+mod fetch;
+mod find;
+mod locks;
+pub mod manifest;
+mod metrics;
+mod names;
+mod pace;
+mod part;
+pub mod pieces;
+mod routes;
+mod serve;
+mod share;
+mod store;
+mod sweep;
+mod types;
+pub mod wire;
 
-struct Empty;
-impl synod_net::Service for Empty {}
-impl Part for Empty {}
-
-/// For the node's list of capabilities.
-pub const CAPABILITY: Capability =
-    Capability { part: |_, _| Arc::new(Empty), flags: &[], verbs: &[], checks: Checks::NONE };
+pub use part::{CAPABILITY, Files};
+pub use types::{Audience, Hash, Kind, Offer};

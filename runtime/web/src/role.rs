@@ -39,6 +39,9 @@ const READ: &[&str] = &[
     "/v1/agents/*/predicates",
     "/v1/agents/*/rebuild",
     "/v1/changes",
+    "/v1/files",
+    "/v1/files/limits",
+    "/v1/files/search",
     // Each request in it is judged by itself.
     "/v1/live",
     "/v1/log",

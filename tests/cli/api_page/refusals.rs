@@ -249,6 +249,13 @@ pub(super) const REFUSALS: &[Refusal] = &[
         r#"{"understood": "recover news and lose what others have"}"#,
         "quorum",
     ),
+    ("POST /v1/files", "/v1/files?name=..&open=true", "", "name"),
+    ("POST /v1/files", "/v1/files?name=a&open=true&group=b", "", "bad_request"),
+    ("POST /v1/files", "/v1/files?name=a&space=x", "", "not_found"),
+    ("POST /v1/files/fetch", "", r#"{"file": "x"}"#, "not_found"),
+    ("GET /v1/files/content/{hash}", "/v1/files/content/x", "", "bad_request"),
+    ("POST /v1/files/remove", "", r#"{"file": "x"}"#, "not_found"),
+    ("POST /v1/files/limits", "", r#"{"rate": 1}"#, "bad_request"),
 ];
 
 /// A ticket of a space that does not exist, whose member cannot be reached.
@@ -261,6 +268,12 @@ const NOBODY: &str = r#"{"peer": "12D3KooWLm8DkVjY6cntUAKAL92W4h7BRe5sjq5NJjSFfz
 
 /// Errors that take a full disk, a busy or broken machine, many nodes or many megabytes. Other tests cover them.
 pub(super) const ELSEWHERE: &[(&str, &[&str])] = &[
+    ("POST /v1/files", &["full", "too_large", "disk", "net"]),
+    ("GET /v1/files/search", &["net"]),
+    ("POST /v1/files/fetch", &["ambiguous", "busy", "net"]),
+    ("GET /v1/files/content/{hash}", &["not_found"]),
+    ("POST /v1/files/remove", &["ambiguous", "disk"]),
+    ("POST /v1/files/limits", &["disk"]),
     ("POST /v1/run", &["not_claimed"]),
     ("GET /v1/agents/{name}/predicates", &["engine"]),
     ("POST /v1/agents/{name}/reload", &["engine", "not_claimed"]),

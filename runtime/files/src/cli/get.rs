@@ -1,0 +1,199 @@
+//! `synod file get`: having the node fetch, and copying out of its store.
+
+use super::output::Folder;
+use super::share::failed;
+use crate::manifest::{self, Member};
+use crate::names::check_name;
+use crate::types::{Fetched, Fetching, FileRequest, Hash, Kind};
+use clap::Args;
+use http_body_util::BodyExt;
+use serde_json::json;
+use std::ffi::OsStr;
+use std::fs::File;
+use std::io::{self, ErrorKind, Read, Write};
+use std::path::{Path, PathBuf};
+use std::time::Instant;
+use synod_cli::table::bytes;
+use synod_cli::{CallError, Client, Failure, Global, Progress, Signals, Verdict, units};
+
+/// The bytes that are copied between two looks at the signals.
+const STEP_BYTES: u64 = 32 << 20;
+
+/// Fetch a file or a folder from the nodes that have it
+///
+/// Each piece is checked as it comes. After a break, the same command goes on where it was. This node keeps a copy and
+/// serves it to the same audience, until `synod file rm`.
+#[derive(Debug, Args)]
+pub(crate) struct Get {
+    #[arg(value_name = "NAME|HASH")]
+    pub(crate) file: String,
+    /// Where to write it; with a `/` at the end, the folder to put it in [default: NAME or HASH]
+    #[arg(long, env = "SYNOD_FILE_OUT", value_name = "PATH", hide_env = true)]
+    pub(crate) out: Option<PathBuf>,
+    /// Replace files that exist
+    #[arg(long, env = "SYNOD_FILE_FORCE", hide_env = true, value_parser = units::switch())]
+    pub(crate) force: bool,
+}
+
+/// Has the node fetch a file. `watch` gets the bytes that are there, those of the file, and those that were fetched,
+/// and says whether to go on.
+pub(crate) async fn fetch(
+    client: &Client,
+    file: &str,
+    mut watch: impl FnMut(u64, u64, u64) -> bool,
+) -> Result<Option<Fetched>, CallError> {
+    let request = FileRequest { file: file.to_owned() };
+    let mut events = client.post_events("/v1/files/fetch", &request).await?;
+    loop {
+        match events.next().await? {
+            Some(Fetching::Progress { stored, bytes, fetched })
+                if watch(stored, bytes, fetched) => {}
+            Some(Fetching::Progress { .. }) => return Ok(None),
+            Some(Fetching::Done(fetched)) => return Ok(Some(fetched)),
+            Some(Fetching::Failed(e)) => return Err(CallError::ErrorReply(e)),
+            None => return Err(CallError::NoReply("the node broke off".to_owned())),
+        }
+    }
+}
+
+fn write_error(path: &Path, e: &io::Error) -> Failure {
+    match e.kind() {
+        ErrorKind::AlreadyExists => {
+            failed(path, "it exists: replace it with --force, or name another with --out")
+        }
+        ErrorKind::StorageFull | ErrorKind::QuotaExceeded => {
+            failed(path, "the disk is full: make room; the node keeps what it has fetched")
+        }
+        _ => failed(path, e),
+    }
+}
+
+impl Get {
+    /// Where it goes. Only what the user has typed decides that, and no name that a peer gives.
+    fn target(&self) -> Result<PathBuf, Failure> {
+        let is_folder = |out: &Path| {
+            out.file_name().is_none() || out.as_os_str().as_encoded_bytes().ends_with(b"/")
+        };
+        let invalid = |why| Failure::error(format!("{:?}: {why}", self.file));
+        check_name(&self.file).map_err(invalid)?;
+        Ok(match &self.out {
+            Some(out) if is_folder(out) => out.join(&self.file),
+            Some(out) => out.clone(),
+            None => PathBuf::from(&self.file),
+        })
+    }
+
+    pub(super) async fn run(self, global: &Global) -> Result<Verdict, Failure> {
+        let (client, mut signals, started) = (global.client()?, Signals::new()?, Instant::now());
+        let saved = tokio::select! {
+            saved = self.save(&client, !global.is_remote()) => saved?,
+            () = signals.next() => {
+                return Err(Failure::error("stopped; the same command goes on where it was"));
+            }
+        };
+        let Some((Fetched { file, fetched, peers, .. }, path)) = saved else {
+            return Ok(Verdict::No);
+        };
+        let mut out = global.out();
+        if out.is_json() {
+            let path = path.to_string_lossy();
+            out.json(&json!({"file": file, "path": path, "fetched": fetched, "peers": peers}))?;
+            return Ok(Verdict::Yes);
+        }
+        let (size, seconds) = (bytes(file.bytes), started.elapsed().as_secs_f64());
+        let how = match peers {
+            0 => "this node had it".to_owned(),
+            1 => format!("{} came from 1 peer in {seconds:.1} s", bytes(fetched)),
+            _ => format!("{} came from {peers} peers in {seconds:.1} s", bytes(fetched)),
+        };
+        out.line(format_args!("{} ({size}): {how}", path.display()))?;
+        Ok(Verdict::Yes)
+    }
+
+    /// Fetches and writes it. `None` if nobody has it, which is said.
+    pub(crate) async fn save(
+        &self,
+        client: &Client,
+        is_local: bool,
+    ) -> Result<Option<(Fetched, PathBuf)>, Failure> {
+        let path = self.target()?;
+        let io_error = |e: io::Error| write_error(&path, &e);
+        let (name, parent) = (path.file_name().unwrap_or_default(), path.parent());
+        let parent = parent.filter(|it| !it.as_os_str().is_empty()).unwrap_or(Path::new("."));
+        let folder = Folder::open(parent).map_err(|e| failed(parent, e))?;
+        if !self.force && path.symlink_metadata().is_ok() {
+            return Err(io_error(ErrorKind::AlreadyExists.into()));
+        }
+        let (mut progress, started) = (Progress::new("fetching"), Instant::now());
+        let show = move |stored: u64, bytes: u64, fetched: u64| {
+            let left = bytes.saturating_sub(stored) as f64 / fetched.max(1) as f64;
+            let seconds = (fetched > 0).then(|| (left * started.elapsed().as_secs_f64()) as u64);
+            progress.share((stored as f64 / bytes.max(1) as f64).min(1.0), seconds);
+            true
+        };
+        let fetched = match fetch(client, &self.file, show).await {
+            Ok(Some(fetched)) => fetched,
+            Ok(None) => return Ok(None),
+            Err(e) => return e.into_verdict().map(|_| None),
+        };
+        let store = Reader { client, folder: is_local.then_some(&fetched.store) };
+        if fetched.file.kind == Kind::Folder {
+            let mut bytes = Vec::new();
+            store.copy(fetched.file.hash, &mut bytes).await.map_err(io_error)?;
+            let members = manifest::decode(&bytes).map_err(|why| failed(&path, why))?;
+            let root = folder.create(name, self.force).map_err(io_error)?;
+            for member in &members {
+                let written = self.write_member(&store, &root, member).await;
+                written.map_err(|e| write_error(&path.join(&member.path), &e))?;
+            }
+        } else {
+            let mut draft = folder.draft(false).map_err(io_error)?;
+            store.copy(fetched.file.hash, &mut draft.file).await.map_err(io_error)?;
+            draft.keep(name, self.force).map_err(io_error)?;
+        }
+        Ok(Some((fetched, path)))
+    }
+
+    async fn write_member(
+        &self,
+        store: &Reader<'_>,
+        root: &Folder,
+        member: &Member,
+    ) -> io::Result<()> {
+        let Some(hash) = member.hash else { return root.descend(&member.path).map(drop) };
+        let (parent, name) = member.path.rsplit_once('/').unwrap_or(("", &member.path));
+        let folder = root.descend(parent)?;
+        let mut draft = folder.draft(member.executable)?;
+        store.copy(hash, &mut draft.file).await?;
+        draft.keep(OsStr::new(name), self.force)
+    }
+}
+
+/// Reads from the node's store.
+struct Reader<'a> {
+    client: &'a Client,
+    /// Its folder, if that is on this host. From there the kernel copies, or shares the blocks.
+    folder: Option<&'a PathBuf>,
+}
+
+impl Reader<'_> {
+    async fn copy(&self, hash: Hash, to: &mut impl Write) -> io::Result<()> {
+        if let Some(Ok(file)) = self.folder.map(|folder| File::open(folder.join(hash.to_string())))
+        {
+            while io::copy(&mut (&file).take(STEP_BYTES), to)? > 0 {
+                tokio::task::yield_now().await;
+            }
+            return Ok(());
+        }
+        let path = format!("/v1/files/content/{hash}");
+        let body = self.client.get_body(&path, "application/octet-stream").await;
+        let mut body = body.map_err(|e| match e {
+            CallError::ErrorReply(e) => io::Error::other(e.message),
+            _ => io::Error::other("the node does not answer"),
+        })?;
+        while let Some(frame) = body.frame().await {
+            to.write_all(&frame.map_err(io::Error::other)?.into_data().unwrap_or_default())?;
+        }
+        Ok(())
+    }
+}

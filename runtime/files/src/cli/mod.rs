@@ -1,0 +1,168 @@
+//! The verb `synod file`. The command line opens the user's files itself, since the node may run as another user or on
+//! another host.
+
+mod get;
+mod output;
+mod share;
+
+use crate::types::{FileInfo, FileRequest, Kind, LimitsChange, LimitsInfo};
+use clap::{Args, Subcommand};
+pub(crate) use get::{Get, fetch};
+pub(crate) use share::Share;
+use synod_cli::client::block_on;
+use synod_cli::table::{Table, bytes};
+use synod_cli::{Failure, Global, Out, Verb, Verdict, encode, say, units};
+
+pub(crate) const FILE: Verb = Verb {
+    path: &["file"],
+    command: || File::augment_subcommands(Verb::with_subcommands("file")),
+    run: |given, global| block_on(Verb::parse::<File>(given)?.run(global)),
+    examples: &[
+        ("file share", &["synod file share report.pdf", "synod file share photos --group chat"]),
+        ("file list", &["synod file list"]),
+        ("file search", &["synod file search report"]),
+        ("file get", &["synod file get report.pdf", "synod file get photos --out /tmp/photos"]),
+        ("file rm", &["synod file rm report.pdf"]),
+        ("file serve", &["synod file serve", "synod file serve --rate 100Mbit --disk 50GiB"]),
+    ],
+    summary: "file ...           share, search, get: files from several peers",
+};
+
+/// Share files and folders, find them by name or hash, and fetch them from several peers at once
+#[derive(Debug, Subcommand)]
+enum File {
+    Share(Share),
+    /// List the files, folders and blobs that this node has
+    List,
+    /// Find files whose names contain a word, on all nodes that offer them to this one
+    Search {
+        /// Part of a name, in any case; or a hash
+        word: String,
+    },
+    Get(Get),
+    /// Remove a file from this node. Nodes that have fetched it keep it
+    Rm {
+        #[arg(value_name = "NAME|HASH")]
+        file: String,
+    },
+    Serve(Serve),
+}
+
+/// Show or set how fast this node sends files, and how much of the disk they may take
+#[derive(Debug, Args)]
+struct Serve {
+    /// Bits a second to all peers together, as in 100Mbit or 1Gbit; 0 for no limit
+    #[arg(long, env = "SYNOD_FILE_RATE", value_name = "RATE", value_parser = rate, hide_env = true)]
+    rate: Option<u64>,
+    /// The size of the store, as in 50GiB; 0 for no limit
+    #[arg(long, env = "SYNOD_FILE_DISK", value_name = "SIZE", value_parser = units::bytes, hide_env = true)]
+    disk: Option<u64>,
+}
+
+/// Parses bits a second. The unit is required, since bytes would be as likely.
+fn rate(text: &str) -> Result<u64, String> {
+    let lower = text.to_ascii_lowercase();
+    let number = lower.trim_end_matches("/s").strip_suffix("bit").or((text == "0").then_some("0"));
+    let rate = number.and_then(|number| units::count(number).ok());
+    rate.ok_or_else(|| "as in 100Mbit or 1.5Gbit; 0 for no limit".to_owned())
+}
+
+impl File {
+    async fn run(self, global: &Global) -> Result<Verdict, Failure> {
+        let (client, mut out) = (global.client()?, global.out());
+        match self {
+            Self::Share(share) => {
+                let file = share.send(&client).await?;
+                if out.is_json() {
+                    out.json(&file)?;
+                } else {
+                    out.line(file.hash)?;
+                    say(format_args!(
+                        "shared {} ({}): {}",
+                        file.name,
+                        bytes(file.bytes),
+                        file.audience
+                    ));
+                }
+            }
+            Self::List => {
+                print(&client.get::<Vec<FileInfo>>("/v1/files").await?, "HERE", &mut out)?
+            }
+            Self::Search { word } => {
+                let path = format!("/v1/files/search?word={}", encode(&word));
+                let files: Vec<FileInfo> = client.get(&path).await?;
+                print(&files, "NODES", &mut out)?;
+                if files.is_empty() {
+                    say(format_args!("synod: no node that answers offers this one such a file"));
+                    return Ok(Verdict::No);
+                }
+            }
+            Self::Get(get) => return get.run(global).await,
+            Self::Rm { file } => {
+                let removed =
+                    client.post::<Vec<FileInfo>>("/v1/files/remove", &FileRequest { file }).await;
+                match removed {
+                    Ok(files) if out.is_json() => files.iter().try_for_each(|it| out.json(it))?,
+                    Ok(_) => {}
+                    Err(e) => return e.into_verdict(),
+                }
+            }
+            Self::Serve(Serve { rate, disk }) => {
+                let limits = match rate.or(disk) {
+                    Some(_) => {
+                        client.post("/v1/files/limits", &LimitsChange { rate, disk }).await?
+                    }
+                    None => client.get("/v1/files/limits").await?,
+                };
+                print_limits(limits, &mut out)?;
+            }
+        }
+        Ok(Verdict::Yes)
+    }
+}
+
+fn print(files: &[FileInfo], last: &str, out: &mut Out) -> Result<(), Failure> {
+    if out.is_json() {
+        return files.iter().try_for_each(|file| out.json(file));
+    }
+    let mut table = Table::new(["NAME", "SIZE", "FOR", last, "HASH"]);
+    for file in files {
+        let name = match file.kind {
+            Kind::Folder => format!("{}/", file.name),
+            Kind::File => file.name.clone(),
+            Kind::Blob => "(blob)".to_owned(),
+        };
+        let place = match file.stored {
+            Some(stored) if stored >= file.bytes => "all".to_owned(),
+            Some(stored) => format!("{} %", u128::from(stored) * 100 / u128::from(file.bytes)),
+            None => file.nodes.join(", "),
+        };
+        table.row([name, bytes(file.bytes), file.audience.clone(), place, file.hash.to_string()]);
+    }
+    table.print(out)
+}
+
+fn print_limits(limits: LimitsInfo, out: &mut Out) -> Result<(), Failure> {
+    if out.is_json() {
+        return out.json(&limits);
+    }
+    let shown = |limit: u64, text: String| if limit == 0 { "no limit".to_owned() } else { text };
+    let rate = shown(limits.rate, format!("{} Mbit/s", limits.rate as f64 / 1e6));
+    out.line(format_args!("rate  {rate}"))?;
+    let disk = shown(limits.disk, bytes(limits.disk));
+    out.line(format_args!("disk  {disk}; {} used", bytes(limits.stored)))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn rates_are_bits() {
+        assert_eq!(
+            [rate("100Mbit"), rate("1.5gbit/s"), rate("0")],
+            [100_000_000, 1_500_000_000, 0].map(Ok)
+        );
+        assert!(["100", "100MB", "bit", "-1Mbit"].iter().all(|text| rate(text).is_err()));
+    }
+}

@@ -1,0 +1,193 @@
+//! `synod file share`: sending a file or a folder to the node.
+
+use crate::manifest::MAX_MEMBERS;
+use crate::names::check_path;
+use crate::types::{FileInfo, Item};
+use clap::Args;
+use rustix::fs::OFlags;
+use std::fs::{self, File};
+use std::io::{self, Cursor, Read};
+use std::os::unix::fs::{OpenOptionsExt, PermissionsExt};
+use std::path::{Path, PathBuf};
+use synod_cli::client::parse_json;
+use synod_cli::{Client, Failure, Progress, encode, say, units, upload};
+
+/// Share a file or a folder, and print its hash
+///
+/// The node takes a copy, so later changes of the original are not shared. Without --space, --group or --open it is for
+/// the members of the node's shared space, if it has exactly one. Symbolic links in a folder are left out.
+#[derive(Debug, Default, Args)]
+pub(crate) struct Share {
+    /// The file or the folder
+    pub(crate) path: PathBuf,
+    /// For the members of this space
+    #[arg(
+        long,
+        env = "SYNOD_FILE_SPACE",
+        value_name = "NAME",
+        hide_env = true,
+        group = "audience"
+    )]
+    pub(crate) space: Option<String>,
+    /// For the members of this group, which any node may join
+    #[arg(
+        long,
+        env = "SYNOD_FILE_GROUP",
+        value_name = "NAME",
+        hide_env = true,
+        group = "audience"
+    )]
+    pub(crate) group: Option<String>,
+    /// For anyone on the network
+    #[arg(long, env = "SYNOD_FILE_OPEN", hide_env = true, group = "audience", value_parser = units::switch())]
+    pub(crate) open: bool,
+    /// The name by which others find it [default: the last part of the path]
+    #[arg(long, env = "SYNOD_FILE_NAME", value_name = "NAME", hide_env = true)]
+    pub(crate) name: Option<String>,
+}
+
+pub(super) fn failed(path: &Path, why: impl std::fmt::Display) -> Failure {
+    Failure::error(format!("{}: {why}", crate::names::printable(&path.to_string_lossy())))
+}
+
+impl Share {
+    pub(crate) async fn send(self, client: &Client) -> Result<FileInfo, Failure> {
+        let path = &self.path;
+        let found = fs::metadata(path).map_err(|e| failed(path, e))?;
+        let own_name = || {
+            let named =
+                if path.file_name().is_some() { path.clone() } else { path.canonicalize().ok()? };
+            Some(named.file_name()?.to_str()?.to_owned())
+        };
+        let name = self.name.clone().or_else(own_name);
+        let name = name.ok_or_else(|| failed(path, "give it a name with --name"))?;
+        let mut url = format!("/v1/files?name={}&open={}", encode(&name), self.open);
+        for (flag, value) in [("space", &self.space), ("group", &self.group)] {
+            url.extend(value.iter().map(|value| format!("&{flag}={}", encode(value))));
+        }
+        let (source, total): (Box<dyn Read + Send>, u64) = if found.is_dir() {
+            let items = walk(path)?;
+            let total = items.iter().filter_map(|item| item.size).sum();
+            url.push_str("&folder=true");
+            let (root, items, current) =
+                (path.clone(), Some(items.into_iter()), Box::new(io::empty()));
+            (Box::new(FolderBody { root, items, current }), total)
+        } else if found.is_file() {
+            url.push_str(&format!("&size={}", found.len()));
+            (Box::new(File::open(path).map_err(|e| failed(path, e))?), found.len())
+        } else {
+            return Err(failed(path, "it is neither a regular file nor a folder"));
+        };
+        let (body, reader) =
+            upload(Shown { source, progress: Progress::new("sharing"), read: 0, total });
+        let reply = client.post_stream(&url, body).await;
+        // If a file could not be read, the node only sees that the body is short.
+        if reply.is_ok()
+            || matches!(&reply, Err(synod_cli::CallError::ErrorReply(e)) if e.code == "bad_request")
+        {
+            reader.finish(|why| format!("{}: {why}", path.display())).await?;
+        }
+        Ok(parse_json(reply?.into_body()).await?)
+    }
+}
+
+/// Lists the files and the empty folders below a folder.
+fn walk(root: &Path) -> Result<Vec<Item>, Failure> {
+    let (mut items, mut folders) = (Vec::new(), vec![String::new()]);
+    while let Some(folder) = folders.pop() {
+        let (before, at) = (items.len() + folders.len(), root.join(&folder));
+        for entry in fs::read_dir(&at).map_err(|e| failed(&at, e))? {
+            let entry = entry.map_err(|e| failed(&at, e))?;
+            let (at, name) = (entry.path(), entry.file_name());
+            let found = entry.metadata().map_err(|e| failed(&at, e))?;
+            if !found.is_dir() && !found.is_file() {
+                say(format_args!("synod: {at:?} is left out: it is no regular file"));
+                continue;
+            }
+            let name = name.to_str().ok_or_else(|| failed(&at, "a name is UTF-8; rename it"))?;
+            let path = if folder.is_empty() { name.to_owned() } else { format!("{folder}/{name}") };
+            check_path(&path).map_err(|why| failed(&at, format!("{why}; rename it")))?;
+            let executable = found.permissions().mode() & 0o100 != 0;
+            match found.is_dir() {
+                true => folders.push(path),
+                false => items.push(Item { path, size: Some(found.len()), executable }),
+            }
+            if items.len() + folders.len() > MAX_MEMBERS {
+                let why =
+                    format!("it has more than {MAX_MEMBERS} files: share its parts, or an archive");
+                return Err(failed(root, why));
+            }
+        }
+        if items.len() + folders.len() == before && !folder.is_empty() {
+            items.push(Item { path: folder, size: None, executable: false });
+        }
+    }
+    Ok(items)
+}
+
+/// The body that shares a folder. It opens one file at a time.
+struct FolderBody {
+    root: PathBuf,
+    /// None once the end is marked.
+    items: Option<std::vec::IntoIter<Item>>,
+    current: Box<dyn Read + Send>,
+}
+
+impl FolderBody {
+    fn open(&self, item: &Item) -> io::Result<Box<dyn Read + Send>> {
+        let json = serde_json::to_vec(item)?;
+        let head = Cursor::new([&(json.len() as u32).to_be_bytes()[..], &json].concat());
+        let Some(size) = item.size else { return Ok(Box::new(head)) };
+        let flags = (OFlags::NOFOLLOW | OFlags::NONBLOCK).bits().cast_signed();
+        let file =
+            File::options().read(true).custom_flags(flags).open(self.root.join(&item.path))?;
+        Ok(Box::new(head.chain(Exactly(file.take(size)))))
+    }
+}
+
+impl Read for FolderBody {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        loop {
+            let len = self.current.read(buffer)?;
+            let Some(items) = self.items.as_mut().filter(|_| len == 0) else { return Ok(len) };
+            self.current = match items.next() {
+                Some(item) => {
+                    self.open(&item).map_err(|e| io::Error::other(format!("{}: {e}", item.path)))?
+                }
+                None => {
+                    self.items = None;
+                    Box::new(&[0u8; 4][..])
+                }
+            };
+        }
+    }
+}
+
+/// A file that has to have the size that was announced.
+struct Exactly(io::Take<File>);
+
+impl Read for Exactly {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        match self.0.read(buffer)? {
+            0 if self.0.limit() > 0 => Err(io::Error::other("a file has shrunk while it was read")),
+            len => Ok(len),
+        }
+    }
+}
+
+/// A source with a progress bar.
+struct Shown {
+    source: Box<dyn Read + Send>,
+    progress: Progress,
+    read: u64,
+    total: u64,
+}
+
+impl Read for Shown {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        let len = self.source.read(buffer)?;
+        self.read += len as u64;
+        self.progress.share((self.read as f64 / self.total.max(1) as f64).min(1.0), None);
+        Ok(len)
+    }
+}

@@ -1,0 +1,110 @@
+//! Asking other nodes what they have.
+
+use crate::access::may_offer;
+use crate::metrics::Fault;
+use crate::names::printable;
+use crate::part::Files;
+use crate::types::{Offer, Wanted};
+use crate::wire::{self, MAX_OFFERS, MAX_OFFERS_BYTES, Request, STREAM};
+use futures_util::{StreamExt, stream};
+use std::collections::BTreeSet;
+use std::time::Duration;
+use synod_bridge::PeerId;
+use synod_net::framing::read_message;
+use synod_net::{Net, Place, send_json};
+use synod_space::Space;
+use tokio::time::{Instant, timeout, timeout_at};
+
+/// How a node that has files marks its record, among the names of tunnels, none of which has a slash.
+pub(crate) const MARK: &str = "/files";
+/// The nodes that are asked at once.
+const MAX_ASKED: usize = 32;
+/// The offers of all nodes that are kept.
+const MAX_FOUND: usize = 16_384;
+/// How long one node may take to answer.
+const ANSWER_TIMEOUT: Duration = Duration::from_secs(3);
+/// How long all may take.
+const SEARCH_TIMEOUT: Duration = Duration::from_secs(15);
+/// How long a hasty search waits for further nodes after the first that has the file.
+const STRAGGLER_TIME: Duration = Duration::from_millis(300);
+
+/// A search.
+#[derive(Clone)]
+pub(crate) struct Search {
+    pub(crate) wanted: Wanted,
+    /// The only space whose members are asked.
+    pub(crate) space: Option<Space>,
+    /// Whether it ends soon after the first offer, so that a silent node does not hold it up.
+    pub(crate) is_hasty: bool,
+}
+
+#[derive(Debug, Default)]
+pub(crate) struct Found {
+    pub(crate) offers: Vec<(Place, Offer)>,
+    /// Whether a hasty search has left out nodes.
+    pub(crate) is_partial: bool,
+}
+
+impl Search {
+    /// The nodes to ask. Connected ones are among them, since a record can be two seconds old.
+    fn places(&self, net: &Net) -> Vec<Place> {
+        let connections = net.bridge().map(|bridge| bridge.connections()).unwrap_or_default();
+        let marked = net.nodes_where(|record| record.tunnels.iter().any(|name| name == MARK));
+        let connected = connections.iter().map(|connection| connection.peer);
+        let mut seen = BTreeSet::from([net.me()]);
+        let is_member = |peer: &PeerId| {
+            self.space.as_ref().is_none_or(|it| it.membership().of_peer(&peer.to_bytes()).is_some())
+        };
+        let place = |peer: PeerId| {
+            let node = net.node_of(peer).map_or_else(|| peer.to_string(), |node| printable(&node));
+            Place { peer, node }
+        };
+        let all = marked.iter().map(|place| place.peer).chain(connected);
+        all.filter(|peer| seen.insert(*peer)).filter(is_member).map(place).collect()
+    }
+
+    /// Returns the answer of a node. One that has no files capability closes the stream.
+    async fn ask(&self, net: &Net, place: &Place) -> Option<Vec<u8>> {
+        let is_asked = |space: &Space| self.space.as_ref().is_none_or(|it| it.id() == space.id());
+        let tokens = net.tokens_for(place.peer, is_asked);
+        let mut stream = net.open_to(place, STREAM).await.ok()?;
+        send_json(&mut stream, &Request::Find { wanted: self.wanted.clone(), tokens })
+            .await
+            .ok()?;
+        read_message(&mut stream, MAX_OFFERS_BYTES).await.ok()
+    }
+}
+
+impl Files {
+    pub(crate) async fn find(&self, net: &Net, search: &Search) -> Found {
+        let ask = |place: Place| async move {
+            let answer = timeout(ANSWER_TIMEOUT, search.ask(net, &place)).await;
+            (place, answer.ok().flatten())
+        };
+        let mut answers = stream::iter(search.places(net)).map(ask).buffer_unordered(MAX_ASKED);
+        let (mut found, mut deadline) = (Found::default(), Instant::now() + SEARCH_TIMEOUT);
+        while found.offers.len() < MAX_FOUND {
+            let Ok(next) = timeout_at(deadline, answers.next()).await else {
+                found.is_partial = search.is_hasty;
+                break;
+            };
+            let Some((place, answer)) = next else { break };
+            let Some(answer) = answer else { continue };
+            let is_valid = |offer: &Offer| wire::is_valid(offer) && search.wanted.matches(offer);
+            let offers = serde_json::from_slice::<Vec<Offer>>(&answer).ok();
+            let Some(offers) =
+                offers.filter(|all| all.len() <= MAX_OFFERS && all.iter().all(is_valid))
+            else {
+                self.counters.count(Fault::Invalid);
+                tracing::debug!("{} has made invalid offers of files", place.node);
+                continue;
+            };
+            let offers = offers.into_iter().filter(|it| may_offer(net, place.peer, &it.audience));
+            found.offers.extend(offers.map(|offer| (place.clone(), offer)));
+            if search.is_hasty && !found.offers.is_empty() {
+                deadline = deadline.min(Instant::now() + STRAGGLER_TIME);
+            }
+        }
+        found
+    }
+}

@@ -1,0 +1,28 @@
+//! A lock for each hash.
+
+use crate::types::Hash;
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
+use tokio::sync::{Mutex as AsyncMutex, OwnedMutexGuard};
+
+/// Locks a mutex, also after a panic of a thread that held it.
+pub(crate) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+/// The locks that are held or waited for.
+#[derive(Debug, Default)]
+pub(crate) struct Locks(Mutex<BTreeMap<Hash, Weak<AsyncMutex<()>>>>);
+
+impl Locks {
+    pub(crate) async fn lock(&self, hash: Hash) -> OwnedMutexGuard<()> {
+        let mutex = {
+            let mut all = lock(&self.0);
+            all.retain(|_, mutex| mutex.strong_count() > 0);
+            let mutex = all.get(&hash).and_then(Weak::upgrade).unwrap_or_default();
+            all.insert(hash, Arc::downgrade(&mutex));
+            mutex
+        };
+        mutex.lock_owned().await
+    }
+}

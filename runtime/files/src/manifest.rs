@@ -1,0 +1,120 @@
+//! The manifest of a folder: JSON that lists its files. A folder's hash is that of its manifest.
+
+use crate::names::check_path;
+use crate::pieces::MAX_FILE_BYTES;
+use crate::types::Hash;
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeSet;
+
+const VERSION: u32 = 1;
+/// The most files and empty folders in a folder.
+pub const MAX_MEMBERS: usize = 65_536;
+/// The largest manifest.
+pub const MAX_MANIFEST_BYTES: u64 = 16 << 20;
+
+/// A file of a folder, or an empty folder in it.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Member {
+    /// Its path below the folder, with slashes.
+    pub path: String,
+    /// Its hash; none for a folder.
+    pub hash: Option<Hash>,
+    /// Its size.
+    pub size: u64,
+    /// Whether it may be run.
+    pub executable: bool,
+}
+
+#[derive(Serialize, Deserialize)]
+struct Manifest {
+    version: u32,
+    members: Vec<Member>,
+}
+
+/// Returns the manifest of these members, which is the same in whichever order they come. It is not checked.
+pub fn encode(mut members: Vec<Member>) -> Vec<u8> {
+    members.sort_by(|a, b| a.path.cmp(&b.path));
+    // Strings and numbers always have a JSON form.
+    serde_json::to_vec(&Manifest { version: VERSION, members }).unwrap_or_default()
+}
+
+/// Reads a manifest. All its paths stay below the folder, and none is in the way of another.
+pub fn decode(bytes: &[u8]) -> Result<Vec<Member>, String> {
+    if bytes.len() as u64 > MAX_MANIFEST_BYTES {
+        return Err("the list of its files has more than 16 MiB".to_owned());
+    }
+    let Ok(Manifest { version: VERSION, members }) = serde_json::from_slice(bytes) else {
+        return Err("the list of its files is malformed, or of a newer Synod".to_owned());
+    };
+    if members.len() > MAX_MEMBERS {
+        return Err(format!("it has more than {MAX_MEMBERS} files"));
+    }
+    let mut paths = BTreeSet::new();
+    for Member { path, size, hash, .. } in &members {
+        check_path(path).map_err(|why| format!("{}: {why}", excerpt(path)))?;
+        if *size > hash.map_or(0, |_| MAX_FILE_BYTES) {
+            return Err(format!("{} is too large", excerpt(path)));
+        }
+        if !paths.insert(path.as_str()) {
+            return Err(format!("{} is there twice", excerpt(path)));
+        }
+    }
+    for path in &paths {
+        if path.match_indices('/').any(|(end, _)| paths.contains(&path[..end])) {
+            return Err(format!("{} is below a file", excerpt(path)));
+        }
+    }
+    Ok(members)
+}
+
+/// The hashes of the files, each once, with their sizes.
+pub(crate) fn contents(members: &[Member]) -> BTreeSet<(Hash, u64)> {
+    members.iter().filter_map(|member| Some((member.hash?, member.size))).collect()
+}
+
+/// The beginning of a path, quoted and escaped.
+fn excerpt(path: &str) -> String {
+    format!("{:?}", path.chars().take(100).collect::<String>())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use proptest::prelude::*;
+
+    fn of(paths: &[&str]) -> Vec<u8> {
+        let member = |path: &&str| Member {
+            path: (*path).to_owned(),
+            hash: Some(Hash::of(b"x")),
+            size: 1,
+            executable: false,
+        };
+        encode(paths.iter().map(member).collect())
+    }
+
+    #[test]
+    fn paths_that_leave_or_collide_are_refused() {
+        assert_eq!(of(&["b", "a/c"]), of(&["a/c", "b"]));
+        assert_eq!(decode(&of(&["b", "a/c"])).unwrap().len(), 2);
+        for (paths, why) in [
+            (&["../x"][..], "reserved"),
+            (&["/x"], "1 to 255"),
+            (&["a", "a"], "twice"),
+            (&["a", "a.b", "a/b"], "below a file"),
+            (&["\x1b[2J"], "\\u{1b}"),
+        ] {
+            assert!(decode(&of(paths)).unwrap_err().contains(why), "{paths:?}");
+        }
+    }
+
+    proptest! {
+        #[test]
+        fn a_damaged_manifest_is_refused_or_harmless(at in 0..200usize, byte in any::<u8>()) {
+            let mut bytes = of(&["a/.b", "c"]);
+            bytes[at] = byte;
+            for member in decode(&bytes).unwrap_or_default() {
+                prop_assert!(check_path(&member.path).is_ok());
+            }
+        }
+    }
+}

@@ -1,0 +1,212 @@
+//! The control API's routes.
+
+use crate::fetch::{Job, only_hash};
+use crate::find::Search;
+use crate::locks::lock;
+use crate::names::MAX_NAME_BYTES;
+use crate::pace::MIN_RATE;
+use crate::part::{Files, describer};
+use crate::types::{
+    Fetched, Fetching, FileInfo, FileRequest, Hash, Limits, LimitsChange, LimitsInfo, Offer,
+    ShareQuery, Wanted,
+};
+use axum::body::Body;
+use axum::extract::rejection::{PathRejection, QueryRejection};
+use axum::extract::{Path, Query, State};
+use axum::http::header::{CONTENT_LENGTH, CONTENT_TYPE};
+use axum::response::sse::{Event, Sse};
+use axum::response::{IntoResponse, Response};
+use axum::routing::{get, post};
+use axum::{Json, Router};
+use futures_util::stream;
+use serde::Deserialize;
+use std::collections::BTreeMap;
+use std::fs::File;
+use std::io::{self, Read};
+use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
+use std::time::Duration;
+use synod_api::error;
+use synod_capability::{ApiError, Host, JsonBody};
+use tokio::task::spawn_blocking;
+use tokio::time::timeout;
+
+const PROGRESS_INTERVAL: Duration = Duration::from_millis(100);
+const CHUNK_BYTES: u64 = 512 << 10;
+/// The most files of this node that a search shows.
+const MAX_OWN: usize = 4096;
+
+type Answer<T> = Result<Json<T>, ApiError>;
+type Node = (Arc<Files>, Arc<dyn Host>);
+
+pub(crate) fn router(files: Arc<Files>, host: Arc<dyn Host>) -> Router {
+    Router::new()
+        .route("/v1/files", get(list).post(share))
+        .route("/v1/files/search", get(search))
+        .route("/v1/files/fetch", post(fetch))
+        .route("/v1/files/content/{hash}", get(content))
+        .route("/v1/files/remove", post(remove))
+        .route("/v1/files/limits", get(limits).post(set_limits))
+        .with_state((files, host))
+}
+
+fn sorted(mut files: Vec<FileInfo>) -> Json<Vec<FileInfo>> {
+    files.sort_by(|a, b| (a.name.is_empty(), &a.name).cmp(&(b.name.is_empty(), &b.name)));
+    Json(files)
+}
+
+/// Checks that a text can be part of a name, since it is sent to peers.
+fn bounded(text: &str) -> Result<&str, ApiError> {
+    match text.len() {
+        0..=MAX_NAME_BYTES => Ok(text),
+        _ => Err(ApiError::new("bad_request", "the name of a file has up to 255 bytes")),
+    }
+}
+
+async fn list(State((files, host)): State<Node>) -> Answer<Vec<FileInfo>> {
+    let held = files.in_store(|store| Ok(store.select(None, usize::MAX, |_| true))).await?;
+    let describe = describer(&*host);
+    Ok(sorted(held.into_iter().map(|held| describe(held.offer, Some(held.stored))).collect()))
+}
+
+async fn share(
+    State((files, host)): State<Node>,
+    query: Result<Query<ShareQuery>, QueryRejection>,
+    body: Body,
+) -> Answer<FileInfo> {
+    let offer = files.share(&*host, query?.0, body).await?;
+    let stored = Some(offer.total);
+    Ok(Json(describer(&*host)(offer, stored)))
+}
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct SearchQuery {
+    #[serde(default)]
+    word: String,
+}
+
+async fn search(
+    State((files, host)): State<Node>,
+    query: Result<Query<SearchQuery>, QueryRejection>,
+) -> Answer<Vec<FileInfo>> {
+    let wanted = Wanted::Word(bounded(&query?.word)?.to_owned());
+    let (net, own) = (host.net().await?, wanted.clone());
+    let own = files.in_store(move |store| Ok(store.select(Some(&own), MAX_OWN, |_| true))).await?;
+    let found = files.find(&net, &Search { wanted, space: None, is_hasty: false }).await;
+    let own = own.into_iter().filter(|it| it.is_whole).map(|it| (net.node().to_owned(), it.offer));
+    let mut holders = BTreeMap::<Offer, Vec<String>>::new();
+    for (node, offer) in own.chain(found.offers.into_iter().map(|(at, offer)| (at.node, offer))) {
+        holders.entry(offer).or_default().push(node);
+    }
+    let describe = describer(&*host);
+    let info = |(offer, mut nodes): (Offer, Vec<String>)| {
+        nodes.sort();
+        FileInfo { nodes, ..describe(offer, None) }
+    };
+    Ok(sorted(holders.into_iter().map(info).collect()))
+}
+
+/// Stops a fetch when its client has gone.
+struct Watched(Arc<Job>);
+
+impl Drop for Watched {
+    fn drop(&mut self) {
+        self.0.stop();
+    }
+}
+
+async fn fetch(
+    State((files, host)): State<Node>,
+    JsonBody(request): JsonBody<FileRequest>,
+) -> Result<Response, ApiError> {
+    let wanted = Wanted::parse(bounded(&request.file)?);
+    // Only the answers of all show whether a name is ambiguous.
+    let is_hasty = matches!(wanted, Wanted::Hash(_));
+    let located = files.locate(&*host, Search { wanted, space: None, is_hasty }).await?;
+    let job = files.jobs.begin(located.hash)?;
+    let watched = Watched(Arc::clone(&job));
+    // A task of its own records its pieces when it is stopped.
+    let task = tokio::spawn(async move {
+        let offer = files.fetch(&*host, located, &job).await?;
+        let (store, stored) = (files.store.folder(&offer.audience), Some(offer.total));
+        let (fetched, peers) = (job.fetched.load(Relaxed), lock(&job.peers).len());
+        Ok(Fetched { file: describer(&*host)(offer, stored), fetched, peers, store })
+    });
+    let events = stream::unfold(Some((task, watched)), |state| async {
+        let (mut task, watched) = state?;
+        let (event, next) = match timeout(PROGRESS_INTERVAL, &mut task).await {
+            Ok(Ok(ended)) => (ended.map_or_else(Fetching::Failed, Fetching::Done), None),
+            Ok(Err(e)) => (Fetching::Failed(error("internal", e.to_string())), None),
+            Err(_) => {
+                let job = &watched.0;
+                let [stored, bytes, fetched] =
+                    [&job.stored, &job.total, &job.fetched].map(|count| count.load(Relaxed));
+                (Fetching::Progress { stored, bytes, fetched }, Some((task, watched)))
+            }
+        };
+        Some((Event::default().json_data(event), next))
+    });
+    Ok(Sse::new(events).into_response())
+}
+
+async fn content(
+    State((files, _)): State<Node>,
+    hash: Result<Path<Hash>, PathRejection>,
+) -> Result<Response, ApiError> {
+    let Path(hash) = hash?;
+    let absent = || error("not_found", format!("{hash} is not whole on this node: fetch it first"));
+    let opened = files.in_store(move |store| Ok(store.open_any(hash))).await?.ok_or_else(absent)?;
+    let read = |file: File| {
+        let mut chunk = Vec::with_capacity(CHUNK_BYTES as usize);
+        let len = (&file).take(CHUNK_BYTES).read_to_end(&mut chunk)?;
+        io::Result::Ok((len > 0).then_some((chunk, file)))
+    };
+    let chunks = stream::try_unfold(opened.data, move |file| async move {
+        spawn_blocking(move || read(file)).await?
+    });
+    let (kind, size) = ("application/octet-stream".to_owned(), opened.content.size.to_string());
+    Ok(([(CONTENT_TYPE, kind), (CONTENT_LENGTH, size)], Body::from_stream(chunks)).into_response())
+}
+
+async fn remove(
+    State((files, host)): State<Node>,
+    JsonBody(request): JsonBody<FileRequest>,
+) -> Answer<Vec<FileInfo>> {
+    let wanted = Wanted::parse(bounded(&request.file)?);
+    let select = |wanted: Wanted| {
+        files.in_store(move |store| Ok(store.select(Some(&wanted), usize::MAX, |_| true)))
+    };
+    let held = select(wanted.clone()).await?;
+    let hash = only_hash(&wanted, held.iter().map(|held| &held.offer))?.ok_or_else(|| {
+        error(
+            "not_found",
+            format!("this node has no {wanted}: `synod file list` shows what it has"),
+        )
+    })?;
+    let _turn = files.jobs.stop(hash).await;
+    let offers: Vec<Offer> = held.into_iter().map(|held| held.offer).collect();
+    let removed =
+        files.in_store(|store| offers.iter().try_for_each(|it| store.remove(it)).map(|()| offers));
+    let (removed, describe) = (removed.await?, describer(&*host));
+    Ok(sorted(removed.into_iter().map(|offer| describe(offer, None)).collect()))
+}
+
+async fn limits(State((files, _)): State<Node>) -> Json<LimitsInfo> {
+    let Limits { rate, disk } = files.store.room.limits();
+    Json(LimitsInfo { rate, disk, stored: files.store.room.used() })
+}
+
+async fn set_limits(
+    State(node): State<Node>,
+    JsonBody(LimitsChange { rate, disk }): JsonBody<LimitsChange>,
+) -> Answer<LimitsInfo> {
+    if rate.is_some_and(|rate| (1..MIN_RATE).contains(&rate)) {
+        return Err(ApiError::new("bad_request", "the rate is at least 1Mbit, or 0 for no limit"));
+    }
+    let change = move |limits: &mut Limits| {
+        *limits = Limits { rate: rate.unwrap_or(limits.rate), disk: disk.unwrap_or(limits.disk) };
+    };
+    node.0.in_store(move |store| store.room.change(change)).await?;
+    Ok(limits(State(node)).await)
+}

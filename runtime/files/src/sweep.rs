@@ -1,0 +1,177 @@
+//! Removing the blobs that no fact has named for as long as their space keeps its past.
+
+use crate::part::{Files, blocking};
+use crate::types::{Audience, Hash, Kind, Offer};
+use bytes::Bytes;
+use serde::{Deserialize, Serialize};
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::Path;
+use std::sync::{Arc, Weak};
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use synod_api::ErrorBody;
+use synod_capability::Host;
+use synod_core::apply::State;
+use synod_core::retention::{MIN_AGE, Retention};
+use synod_core::subject::Opened;
+use synod_space::Space;
+use synod_store::folder::genesis_id;
+
+const INTERVAL: Duration = Duration::from_secs(60);
+/// How CBOR begins a text of 64 bytes, be it a string or the name of an atom.
+const TEXT_HEAD: [u8; 2] = [0x78, 64];
+const DIGITS: usize = 64;
+
+/// Since when no fact is known to have a blob's hash.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Unnamed {
+    /// Seconds since 1970.
+    since: u64,
+    /// The index of the space then.
+    index: u64,
+}
+
+/// What a sweep has found of a space.
+#[derive(Clone, Copy, Debug)]
+struct Standing {
+    now: Unnamed,
+    retention: Retention,
+    /// The first index that the log still has.
+    first: u64,
+}
+
+/// Returns what is noted of a blob from now on, or `None` if it goes. It stays for at least the shortest retention,
+/// since its fact may not be committed yet.
+fn judge(noted: Option<Unnamed>, is_named: bool, space: Standing) -> Option<Option<Unnamed>> {
+    if is_named {
+        return Some(None);
+    }
+    let Some(unnamed) = noted else { return Some(Some(space.now)) };
+    let age = Duration::from_secs(space.now.since.saturating_sub(unnamed.since));
+    let is_past = match space.retention {
+        Retention::Everything => false,
+        Retention::Age(kept) => age >= kept,
+        Retention::Bytes(_) => space.first > unnamed.index,
+    };
+    (!is_past || age < MIN_AGE).then_some(noted)
+}
+
+/// The hashes in an encoded term.
+fn hashes_in(term: &[u8]) -> impl Iterator<Item = Hash> {
+    let texts = term.windows(TEXT_HEAD.len() + DIGITS).filter_map(|it| it.strip_prefix(&TEXT_HEAD));
+    texts.filter_map(Hash::parse)
+}
+
+/// Sweeps when the node starts, and then at intervals.
+pub(crate) async fn run(files: Weak<Files>, host: Arc<dyn Host>) {
+    while let Some(files) = files.upgrade() {
+        if files.store.is_used()
+            && let Err(e) = sweep(&files, &*host).await
+        {
+            tracing::warn!("old blobs were not removed: {e}");
+        }
+        drop(files);
+        tokio::time::sleep(INTERVAL).await;
+    }
+}
+
+async fn sweep(files: &Files, host: &dyn Host) -> Result<(), ErrorBody> {
+    let is_blob = |offer: &Offer| offer.kind == Kind::Blob;
+    let mut blobs = BTreeMap::<Hash, Vec<Offer>>::new();
+    for held in files.in_store(move |store| Ok(store.select(None, usize::MAX, is_blob))).await? {
+        if let Audience::Space(id) = held.offer.audience {
+            blobs.entry(id).or_default().push(held.offer);
+        }
+    }
+    for (id, blobs) in blobs {
+        let since = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().as_secs();
+        let found = match host.spaces().into_iter().find(|space| space.id() == id.0) {
+            Some(space) => survey(space, &blobs, since).await,
+            None => {
+                let is_left = files.in_store(move |store| Ok(is_left(&store.data, id))).await?;
+                let (now, retention) = (Unnamed { since, index: 0 }, Retention::Age(MIN_AGE));
+                is_left.then(|| (Standing { now, retention, first: 0 }, BTreeSet::new()))
+            }
+        };
+        let Some((standing, named)) = found else { continue };
+        let reviewed = files.in_store(move |store| {
+            blobs.iter().try_for_each(|blob| {
+                store.review(blob, |noted| judge(noted, named.contains(&blob.hash), standing))
+            })
+        });
+        reviewed.await?;
+    }
+    Ok(())
+}
+
+/// Whether the data folder certainly has no such space. One that is merely closed keeps its blobs.
+fn is_left(data: &Path, id: Hash) -> bool {
+    let Ok(mut spaces) = std::fs::read_dir(data.join("spaces")) else { return false };
+    spaces
+        .all(|space| space.is_ok_and(|it| genesis_id(&it.path()).is_ok_and(|other| other != id.0)))
+}
+
+/// Returns which of the blobs the facts of a space name. `None` if that is not known, or of no consequence.
+async fn survey(space: Space, blobs: &[Offer], since: u64) -> Option<(Standing, BTreeSet<Hash>)> {
+    let retention = space.retention();
+    if retention == Retention::Everything || space.subjects().lacks_keys() {
+        return None;
+    }
+    // A node that is behind does not know all facts.
+    space.read_index().await?;
+    let first = space.info().await?.first;
+    // In one step, or a hash that moves between facts could be missed. Only references are taken here, and only to
+    // facts that are long enough.
+    let long_facts = |state: &State| {
+        let facts = state.kb().predicates().flat_map(|(_, predicate)| predicate.facts_after(None));
+        let long = facts.map(|(_, fact)| &fact.bytes).filter(|bytes| bytes.len() > DIGITS);
+        (state.index(), long.cloned().collect::<Vec<Bytes>>())
+    };
+    let (index, facts) = space.read_state(long_facts).await?;
+    let blobs: BTreeSet<Hash> = blobs.iter().map(|blob| blob.hash).collect();
+    let named = blocking(move || {
+        let (mut named, is_sealed) = (BTreeSet::new(), space.subjects().is_used());
+        for fact in facts {
+            let fact = match is_sealed.then(|| space.subjects().open_term(&fact)) {
+                Some(Opened::As(opened)) => opened,
+                _ => fact,
+            };
+            named.extend(hashes_in(&fact).filter(|hash| blobs.contains(hash)));
+        }
+        Ok(named)
+    });
+    Some((Standing { now: Unnamed { since, index }, retention, first }, named.await.ok()?))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_blob_stays_while_it_is_named_and_for_the_retention_after() {
+        let noted = Some(Unnamed { since: 1000, index: 50 });
+        let at = |since, retention, first| Standing {
+            now: Unnamed { since, index: 90 },
+            retention,
+            first,
+        };
+        let stays = |space| judge(noted, false, space) == Some(noted);
+        let (hour, size) = (Retention::Age(Duration::from_secs(3600)), Retention::Bytes(1 << 20));
+        assert_eq!(judge(noted, true, at(9999, hour, 80)), Some(None));
+        assert_eq!(judge(None, false, at(9999, hour, 80)), Some(Some(at(9999, hour, 80).now)));
+        assert!(stays(at(u64::MAX, Retention::Everything, 80)));
+        assert!(stays(at(4599, hour, 80)) && stays(at(0, hour, 80)));
+        assert_eq!(judge(noted, false, at(4600, hour, 1)), None);
+        assert!(stays(at(9999, size, 50)), "the log still has the command that retracted it");
+        assert!(stays(at(1059, size, 51)), "its fact may be on its way");
+        assert_eq!(judge(noted, false, at(1060, size, 51)), None);
+    }
+
+    #[test]
+    fn hashes_are_texts_of_64_digits() {
+        let hash = Hash::of(b"x");
+        let term =
+            [b"\x82\x78\x40", hash.to_string().as_bytes(), b"\x78\x40", &[b'z'; 64]].concat();
+        assert_eq!(hashes_in(&term).collect::<Vec<_>>(), [hash]);
+        assert_eq!(hashes_in(&term[..66]).count(), 0);
+    }
+}

@@ -1,0 +1,104 @@
+//! Fetches that are broken off: by a crash, a signal, a limit, or a full disk.
+
+use crate::support::skip;
+use crate::world::{Process, RunOutput, World, wait_for};
+use crate::{MIB, Peer, noise};
+use rustix::process::Signal;
+use std::fs;
+use std::process::Command;
+
+const SIZE: usize = 10 * MIB;
+
+/// Returns a node that sends the file `big` slowly to the other one.
+fn slow_giver(taker: &Peer) -> Peer {
+    let giver = Peer::new("giver");
+    giver.share("big", &noise(SIZE), "--open");
+    giver.ok("serve --rate 16Mbit");
+    taker.connect(&giver.address());
+    giver
+}
+
+/// Begins to fetch, and returns when this much is there.
+fn begin(taker: &Peer, bytes: usize) -> Process {
+    let get = Process::start(taker.command("get big"), true);
+    wait_for("a part of the file", || taker.stored() >= bytes as u64);
+    get
+}
+
+/// Checks that only what is missing is fetched.
+fn finish(giver: &Peer, taker: &Peer) {
+    let kept = taker.stored();
+    assert!(kept > 0 && kept < SIZE as u64 && !taker.path("big").exists(), "{kept}");
+    assert!(taker.ok("list").contains(" %"));
+    giver.ok("serve --rate 0");
+    assert_eq!(taker.json("get big")["fetched"], SIZE as u64 - kept);
+    assert!(taker.read("big") == noise(SIZE));
+    assert_eq!(taker.stored(), SIZE as u64);
+}
+
+#[test]
+fn a_fetch_goes_on_after_a_signal_and_after_a_crash() {
+    let taker = Peer::new("taker");
+    let giver = slow_giver(&taker);
+    let mut get = begin(&taker, MIB);
+    get.signal(Signal::INT);
+    get.until("goes on where it was");
+    let mut get = begin(&taker, 4 * MIB);
+    let record = taker.world.data.join(format!("files/open/{}.pieces", blake3::hash(&noise(SIZE))));
+    wait_for("a record of pieces", || record.exists());
+    let taker = taker.crash();
+    assert_eq!(get.wait(), 2);
+    taker.connect(&giver.address());
+    finish(&giver, &taker);
+}
+
+#[test]
+fn the_limit_of_the_disk_ends_a_fetch_and_its_part_is_kept() {
+    let taker = Peer::new("taker");
+    let giver = slow_giver(&taker);
+    let mut get = begin(&taker, MIB);
+    taker.ok("serve --disk 2MiB");
+    assert!(get.until("synod file serve --disk").contains("what has come is kept"));
+    taker.write("other", &noise(2 * MIB));
+    taker.fails("share other --open", 2, "the limit is 2");
+    taker.ok("serve --disk 0");
+    finish(&giver, &taker);
+}
+
+#[test]
+fn a_full_disk_ends_a_fetch_and_leaves_room_for_the_log() {
+    const TEST: &str = "breaks::a_full_disk_ends_a_fetch_and_leaves_room_for_the_log";
+    const INSIDE: &str = "SYNOD_TEST_MOUNTS";
+    let unshare = || {
+        let mut unshare = Command::new("unshare");
+        unshare.args(["--mount", "--map-root-user", "--kill-child", "--"]);
+        unshare
+    };
+    if std::env::var_os(INSIDE).is_none() {
+        let trial = unshare().args(["mount", "-t", "tmpfs", "none", "/mnt"]).output();
+        if !trial.is_ok_and(|trial| trial.status.success()) {
+            return skip(TEST, "this user may mount nothing");
+        }
+        let mut inside = unshare();
+        inside.arg(std::env::current_exe().unwrap()).env(INSIDE, "1");
+        let ran: RunOutput = inside.args(["--exact", TEST, "--nocapture"]).output().unwrap().into();
+        return assert!(ran.code == 0 && ran.stdout.contains("1 passed"), "{ran:#?}");
+    }
+    let world = World::on_loopback();
+    fs::create_dir(&world.data).unwrap();
+    let mut mount = Command::new("mount");
+    mount.args(["-t", "tmpfs", "-o", "size=80m,mode=700", "none"]).arg(&world.data);
+    assert!(mount.status().unwrap().success());
+    let taker = Peer::start(world, &["--min-free", "16MiB"]);
+    let giver = slow_giver(&taker);
+    let mut get = begin(&taker, MIB);
+    // The store leaves --min-free and 32 MiB.
+    let (stat, filler) =
+        (rustix::fs::statvfs(&taker.world.data).unwrap(), taker.world.data.join("filler"));
+    fs::write(&filler, vec![0; (stat.f_bavail * stat.f_frsize) as usize - 49 * MIB]).unwrap();
+    get.until("the disk is full");
+    assert_eq!(get.wait(), 2);
+    taker.node.broadcast("still(written)");
+    fs::remove_file(filler).unwrap();
+    finish(&giver, &taker);
+}

@@ -1,0 +1,128 @@
+//! Sharing, finding and fetching between nodes that behave.
+
+use crate::mock::Mock;
+use crate::{MIB, Peer, noise};
+use serde_json::json;
+use std::fs;
+use std::os::unix::fs::{PermissionsExt, symlink};
+use std::time::Instant;
+use synod_files::wire::{Answer, Request};
+use synod_files::{Audience, Hash};
+
+#[test]
+fn a_file_is_found_fetched_served_on_and_removed() {
+    let (a, b, c) = (Peer::new("a"), Peer::new("b"), Peer::new("c"));
+    let bytes = noise(3 * MIB + 17);
+    a.write("Report.pdf", &bytes);
+    a.fails("share Report.pdf", 2, "--space NAME, --group NAME and --open");
+    a.fails("share Report.pdf --open --name ..", 2, "reserved");
+    let hash = a.ok("share Report.pdf --open");
+    assert_eq!(hash, blake3::hash(&bytes).to_string());
+    a.write("Report.pdf", b"changed afterwards");
+    let a = a.crash();
+    b.connect(&a.address());
+    let found = b.json("search report");
+    assert_eq!((&found["hash"], &found["bytes"]), (&json!(hash), &json!(bytes.len())));
+    b.fails("search nothing", 1, "no node");
+    b.fails("get nothing", 1, "no node");
+    assert_eq!(b.json("get Report.pdf")["fetched"], bytes.len());
+    assert!(b.read("Report.pdf") == bytes);
+
+    b.write("mine", b"mine");
+    b.fails("get Report.pdf --out mine", 2, "--force");
+    assert_eq!(b.read("mine"), b"mine");
+    assert_eq!(b.json("get Report.pdf --out mine --force")["fetched"], 0);
+    assert!(b.read("mine") == bytes);
+
+    a.ok("rm Report.pdf");
+    a.fails("rm Report.pdf", 1, "has no");
+    assert_eq!((a.ok("list"), a.stored()), (String::new(), 0));
+    assert_eq!(fs::read_dir(a.world.data.join("files/open")).unwrap().count(), 0);
+    c.connect(&b.address());
+    c.ok(&format!("get {hash}"));
+    assert!(c.read(&hash) == bytes);
+
+    let other = c.share("Report.pdf", b"another", "--open");
+    b.fails("get Report.pdf --force", 2, &other);
+}
+
+#[test]
+fn a_folder_comes_whole_and_no_link_is_followed() {
+    let (a, b) = (Peer::new("a"), Peer::new("b"));
+    let mut files =
+        vec![("big".to_owned(), noise(MIB + 1)), ("sub/deep/отчёт".to_owned(), Vec::new())];
+    files.extend((0..30).map(|n| (format!("sub/{n}"), noise(n / 2 * 2000))));
+    files.iter().for_each(|(name, bytes)| a.write(&format!("tree/{name}"), bytes));
+    fs::set_permissions(a.path("tree/big"), fs::Permissions::from_mode(0o755)).unwrap();
+    fs::create_dir(a.path("tree/empty")).unwrap();
+    a.write("secret", b"secret");
+    symlink(a.path("secret"), a.path("tree/link")).unwrap();
+    a.fails("share tree --open", 0, "left out");
+    let a = a.crash();
+    b.connect(&a.address());
+    b.ok("get tree");
+    assert!(files.iter().all(|(name, bytes)| b.read(&format!("tree/{name}")) == *bytes));
+    let is_executable =
+        |name| fs::metadata(b.path(name)).unwrap().permissions().mode() & 0o100 != 0;
+    assert!(is_executable("tree/big") && !is_executable("tree/sub/3"));
+    assert!(b.path("tree/empty").is_dir() && !b.path("tree/link").exists());
+    assert_eq!(b.json("list"), a.json("list"));
+    b.fails("get tree", 2, "--force");
+
+    b.write("outside/big", b"mine");
+    fs::create_dir(b.path("trap")).unwrap();
+    symlink(b.path("outside/big"), b.path("trap/big")).unwrap();
+    symlink(b.path("outside"), b.path("trap/sub")).unwrap();
+    b.fails("get tree --out trap --force", 2, "symbolic link");
+    assert_eq!(b.read("outside/big"), b"mine");
+    assert_eq!(fs::read_dir(b.path("outside")).unwrap().count(), 1);
+    b.ok("rm tree");
+    assert_eq!(b.stored(), 0);
+}
+
+#[test]
+fn only_members_find_and_fetch_what_is_for_a_space() {
+    let (a, b, stranger) = (Peer::new("a"), Peer::new("b"), Peer::new("c"));
+    a.found_with(&b);
+    let hash = a.share("plan", b"for the team", "");
+    a.share("diary", b"for nobody", "--space local");
+    let chat = a.share("chat", b"for a group", "--group chat");
+    assert_eq!(b.json("get plan")["file"]["audience"], "space team");
+    for node in [&a, &b] {
+        stranger.connect(&node.address());
+    }
+    stranger.fails("search a", 1, "no node");
+    stranger.fails(&format!("get {hash}"), 1, "no node");
+    b.fails("get diary", 1, "no node");
+
+    let mock = Mock::silent();
+    let space = Hash::parse(a.node.space("team")["id"].as_str().unwrap()).unwrap();
+    for (audience, hash) in [
+        (Audience::Space(space), &hash),
+        (Audience::Open, &hash),
+        (Audience::Group("chat".into()), &chat),
+    ] {
+        let request =
+            Request::Read { audience, hash: Hash::parse(hash).unwrap(), tokens: vec![[0; 16]] };
+        assert_eq!(mock.read(&a, &request, 1), [Answer::No]);
+    }
+}
+
+#[test]
+fn several_peers_send_at_once_each_at_its_rate() {
+    let (givers, taker) = (["a", "b", "c"].map(Peer::new), Peer::new("d"));
+    let bytes = noise(12 * MIB);
+    for giver in &givers {
+        assert_eq!(giver.json("serve --rate 40Mbit")["rate"], 40_000_000);
+        giver.share("big", &bytes, "--open");
+        taker.connect(&giver.address());
+    }
+    let started = Instant::now();
+    let got = taker.json("get big");
+    assert!(started.elapsed().as_secs_f64() > 0.75, "12 MiB take 0.84 s at 120 Mbit/s");
+    assert_eq!((&got["peers"], &got["fetched"]), (&json!(3), &json!(bytes.len())));
+    assert!(taker.read("big") == bytes);
+    taker.fails("serve --rate 1kbit", 2, "at least 1Mbit");
+    let [first, ..] = givers;
+    assert!(first.crash().ok("serve").contains("40 Mbit/s"));
+}
