@@ -47,6 +47,7 @@ fn routes() -> Vec<(&'static str, &'static str)> {
             && (cfg!(feature = "tunnels") || !route.contains("/tunnels"))
             && (cfg!(feature = "groups") || !route.contains("/groups"))
             && (cfg!(feature = "introducer") || !route.ends_with("/registered"))
+            && (cfg!(feature = "files") || !route.contains("/files"))
             && (cfg!(feature = "web") || !route.contains("/web"))
             && (cfg!(feature = "erasure") || !route.ends_with("/forget"))
             && (cfg!(feature = "backup")

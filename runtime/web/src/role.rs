@@ -42,6 +42,9 @@ const READ: &[&str] = &[
     "/v1/groups",
     "/v1/groups/members",
     "/v1/groups/watch",
+    "/v1/files",
+    "/v1/files/limits",
+    "/v1/files/search",
     // Each request in it is judged by itself.
     "/v1/live",
     "/v1/log",
