@@ -1,7 +1,7 @@
-//! How long blobs stay.
+//! Blobs in programs, and how long they stay.
 
-use crate::Peer;
 use crate::world::wait_for;
+use crate::{MIB, Peer, noise};
 use serde_json::{Value, json};
 use std::fs;
 
@@ -10,6 +10,58 @@ const PROGRAM: &str = "
 :- replicated(has/1).
 on(event(_, _, keep(X))) :- assertz(has(X)).
 ";
+
+const MAKER: &str = "on(event(_, _, scanned(File))) :- blob(File, Hash), assertz(scan(Hash)).";
+const SCANS: &str = "
+:- use_module(library(synod)).
+:- replicated(scan/1).
+first_byte(Byte) :-
+    scan(Hash), blob_file(Hash, File),
+    setup_call_cleanup(open(File, read, In, [type(binary)]), get_byte(In, Byte), close(In)).
+overwrite :- scan(Hash), blob_file(Hash, File), open(File, write, _).
+refused(Goal, Kind) :- catch(Goal, error(Error, _), true), nonvar(Error), functor(Error, Kind, _).
+";
+
+#[test]
+fn a_fact_holds_the_hash_and_the_bytes_come_to_the_node_that_needs_them() {
+    let (a, b) = (Peer::new("a"), Peer::new("b"));
+    a.found_with(&b);
+    let bytes = noise(4 * MIB + 1);
+    a.write("scans/1", &bytes);
+    a.write("secret", b"secret");
+    let scans = a.path("scans");
+    // A program may read its own folder, which therefore has nothing else.
+    let program = |peer: &Peer, text: &str| {
+        peer.write("code/scans.pl", text.as_bytes());
+        peer.path("code/scans.pl").to_str().unwrap().to_owned()
+    };
+    let maker = program(&a, &format!("{SCANS}{MAKER}"));
+    let allowed = ["--allow-read", scans.to_str().unwrap()];
+    a.world.run_ok(["run", &maker, "--detach", "--agent", "maker"].iter().chain(&allowed));
+    a.node.broadcast(&format!("scanned({:?})", scans.join("1")));
+    let hash = blake3::hash(&bytes).to_string();
+    assert!(a.node.wait_query("maker", "scan(Hash)")[0].contains(&hash));
+
+    b.node.run_agent(&program(&b, SCANS), "reader", json!({}));
+    b.node.wait_query("reader", "scan(Hash)");
+    assert_eq!(b.stored(), 0);
+    assert_eq!(b.node.query("reader", "first_byte(B)"), [format!("B = {}", bytes[0])]);
+    assert_eq!(b.stored(), bytes.len() as u64);
+
+    for (goal, kind) in [
+        (format!("blob({:?}, _)", a.path("secret")), "permission_error"),
+        (format!("blob({:?}, _)", scans.join("../secret")), "permission_error"),
+        (format!("blob({:?}, _)", scans.join("2")), "existence_error"),
+        (format!("blob_file('{}', _)", "0".repeat(64)), "existence_error"),
+        ("blob_file('../../key', _)".to_owned(), "domain_error"),
+        ("overwrite".to_owned(), "permission_error"),
+    ] {
+        let answers = a.node.query("maker", &format!("refused({goal}, K)"));
+        assert_eq!(answers, [format!("K = {kind}")], "{goal}");
+    }
+    a.node.kill();
+    assert_eq!(b.node.query("reader", "first_byte(B)"), [format!("B = {}", bytes[0])]);
+}
 
 #[test]
 fn a_sweep_removes_the_blobs_that_no_fact_has_named_for_the_retention() {

@@ -40,7 +40,7 @@ fn a_peer_that_stalls_is_dropped() {
 #[test]
 fn names_of_others_leave_no_folder_and_control_no_terminal() {
     let taker = Peer::new("taker");
-    for (n, name) in ["../x", "/x", "x\x1b[2J", "CON.x", &"x".repeat(256)].into_iter().enumerate() {
+    for (n, name) in ["../x", "/x", "x\x1b[2J", "CON", &"x".repeat(256)].into_iter().enumerate() {
         let _mock = Mock::new(vec![offer(name, b"a")], b"a", Manner::Honest).meet(&taker);
         let ran = taker.file("search x");
         assert!(

@@ -1,6 +1,7 @@
 //! Sharing, finding and fetching between nodes that behave.
 
 use crate::mock::Mock;
+use crate::world::wait_for;
 use crate::{MIB, Peer, noise};
 use serde_json::json;
 use std::fs;
@@ -125,4 +126,20 @@ fn several_peers_send_at_once_each_at_its_rate() {
     taker.fails("serve --rate 1kbit", 2, "at least 1Mbit");
     let [first, ..] = givers;
     assert!(first.crash().ok("serve").contains("40 Mbit/s"));
+}
+
+#[test]
+fn a_file_of_a_group_is_for_its_members_while_they_are() {
+    let (a, b) = (Peer::new("a"), Peer::new("b"));
+    b.connect(&a.address());
+    let [first, second] = ["1", "2"].map(|name| a.share(name, name.as_bytes(), "--group chat"));
+    b.fails(&format!("get {first}"), 1, "no node");
+    let members = || a.world.run(["group", "search", "chat", "--json"]).stdout.lines().count();
+    b.world.run_ok(["group", "join", "chat"]);
+    wait_for("the member", || members() == 1);
+    b.ok("get 1");
+    assert_eq!(b.read("1"), b"1");
+    b.world.run_ok(["group", "part", "chat"]);
+    wait_for("it to have left", || members() == 0);
+    b.fails(&format!("get {second}"), 1, "no node");
 }

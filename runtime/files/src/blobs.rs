@@ -13,7 +13,8 @@ use std::io::Seek;
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex};
 use synod_api::{ErrorBody, error};
-use synod_capability::Host;
+use synod_capability::{Call, Host, text_of};
+use synod_core::term::Term;
 use synod_space::Space;
 use synod_store::folder::LOCAL;
 
@@ -21,14 +22,32 @@ type Fetch = Shared<BoxFuture<'static, Result<PathBuf, ErrorBody>>>;
 /// The blobs that are being fetched, by space and hash. Each has a job, which bounds their number.
 pub(crate) type BlobFetches = Mutex<BTreeMap<(Hash, Hash), Fetch>>;
 
+/// What `blob/2` and `blob_file/2` of programs ask for.
+pub(crate) const PREDICATES: &[&str] = &["blob", "blob_file"];
+
 impl Files {
+    /// Solves one of [`PREDICATES`].
+    pub(crate) async fn solve_blob(
+        self: Arc<Self>,
+        host: Arc<dyn Host>,
+        call: Call,
+    ) -> Result<Term, ErrorBody> {
+        if let Some(file) = call.file {
+            return Ok(Term::string(self.add_blob(&call.space, file).await?.to_string()));
+        }
+        let named = if let Term::Compound(_, args) = &call.goal { args.first() } else { None };
+        let Some(hash) = named.and_then(|hash| Hash::parse(&text_of(hash))) else {
+            return Ok(Term::atom("invalid"));
+        };
+        match self.blob_path(&host, &call.space, hash).await {
+            Ok(path) => Ok(Term::structure("file", [Term::string(path.to_string_lossy())])),
+            Err(why) if why.code == "not_found" => Ok(Term::EMPTY),
+            Err(why) => Err(why),
+        }
+    }
+
     /// Copies a regular file into the store as a blob of a space, whose members may fetch it. Returns its hash.
-    pub async fn add_blob(
-        self: &Arc<Self>,
-        _host: &Arc<dyn Host>,
-        space: &Space,
-        mut file: File,
-    ) -> Result<[u8; 32], ErrorBody> {
+    async fn add_blob(&self, space: &Space, mut file: File) -> Result<Hash, ErrorBody> {
         let space = Hash(space.id());
         self.in_store(move |store| {
             let found =
@@ -41,20 +60,20 @@ impl Files {
             let hash = intake.take(file, None)?.hash;
             store.sync(&audience)?;
             store.link(space, hash)?;
-            Ok(hash.0)
+            Ok(hash)
         })
         .await
     }
 
     /// Returns `DATA/blobs/SPACE/HASH`, a file that must only be read. If it is not here it is fetched from the space's
     /// members, which goes on if the caller is dropped. The code is `not_found` if none that answers has it.
-    pub async fn blob_path(
+    async fn blob_path(
         self: &Arc<Self>,
         host: &Arc<dyn Host>,
         space: &Space,
-        hash: [u8; 32],
+        hash: Hash,
     ) -> Result<PathBuf, ErrorBody> {
-        let key @ (id, hash) = (Hash(space.id()), Hash(hash));
+        let key @ (id, hash) = (Hash(space.id()), hash);
         if let Some(path) = self.in_store(move |store| store.link(id, hash)).await? {
             return Ok(path);
         }

@@ -26,5 +26,5 @@ mod sweep;
 mod types;
 pub mod wire;
 
-pub use part::{CAPABILITY, Files};
+pub use part::CAPABILITY;
 pub use types::{Audience, Hash, Kind, Offer};

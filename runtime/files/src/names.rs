@@ -15,9 +15,10 @@ fn is_hidden(c: char) -> bool {
         || matches!(c, '\u{2028}'..='\u{202e}' | '\u{2060}'..='\u{206f}')
 }
 
-/// Whether Windows, or a disk that is shared with it, takes a name for a device.
+/// Whether Windows, or a disk that is shared with it, takes a name for a device. With an extension it is a file since
+/// Windows 11, and source trees have such names as `aux.c`.
 fn is_device(name: &str) -> bool {
-    let stem = name.split('.').next().unwrap_or(name).trim_end().to_ascii_uppercase();
+    let stem = name.trim_end_matches(['.', ' ']).to_ascii_uppercase();
     let number = stem.strip_prefix("COM").or_else(|| stem.strip_prefix("LPT"));
     matches!(stem.as_str(), "CON" | "PRN" | "AUX" | "NUL")
         || number.is_some_and(|number| matches!(number.as_bytes(), [b'1'..=b'9']))
@@ -59,13 +60,13 @@ mod tests {
 
     #[test]
     fn names_of_any_script_pass_and_dangerous_ones_do_not() {
-        for path in ["report.pdf", ".profile", "a/b c/отчёт", "报告", "می\u{200c}خواهم", "com10"]
+        for path in ["aux.c", ".profile", "a/b c/отчёт", "报告", "می\u{200c}خواهم", "com10"]
         {
             assert_eq!(check_path(path), Ok(()), "{path}");
         }
         let (long, deep) = ("x".repeat(256), "x/".repeat(64) + "x");
         let ways_out = ["", ".", "..", ".. ", "../../x", "/etc/x", "a//b", "a/", "a\\b"];
-        let others = ["a\0", "\x1b[2J", "\u{9b}m", "\u{202e}fdp.exe", "CON", "a/nul.txt", "Lpt1"];
+        let others = ["a\0", "\x1b[2J", "\u{9b}m", "\u{202e}fdp.exe", "CON", "a/nul. ", "Lpt1"];
         for path in ways_out.into_iter().chain(others).chain([&*long, &*deep]) {
             assert!(check_path(path).is_err(), "{path:?}");
         }

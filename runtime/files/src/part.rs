@@ -8,7 +8,7 @@ use crate::names::printable;
 use crate::serve::Server;
 use crate::store::Store;
 use crate::types::{Audience, FileInfo, Kind, Offer};
-use crate::{bench, cli, find, routes, sweep, wire};
+use crate::{bench, blobs, cli, find, routes, sweep, wire};
 use axum::Router;
 use futures_util::future::BoxFuture;
 use std::fmt;
@@ -17,7 +17,8 @@ use std::sync::atomic::Ordering::Relaxed;
 use std::sync::{Arc, Mutex, Weak};
 use synod_api::{ErrorBody, error};
 use synod_bridge::{PeerId, Stream};
-use synod_capability::{Capability, Checks, Host, Metrics, Part, Settings, Tab};
+use synod_capability::{Call, Capability, Checks, Host, Metrics, Part, Settings, Tab};
+use synod_core::term::Term;
 use synod_net::{Net, Record, Service, Serving};
 use synod_store::folder::LOCAL;
 
@@ -30,7 +31,7 @@ pub const CAPABILITY: Capability = Capability {
 };
 
 /// The files of a node.
-pub struct Files {
+pub(crate) struct Files {
     pub(crate) store: Arc<Store>,
     pub(crate) server: Server,
     pub(crate) counters: Counters,
@@ -151,6 +152,18 @@ impl Part for Files {
 
     fn routes(self: Arc<Self>, host: Arc<dyn Host>) -> Router {
         routes::router(self, host)
+    }
+
+    fn predicates(&self) -> &'static [&'static str] {
+        blobs::PREDICATES
+    }
+
+    fn solve(
+        self: Arc<Self>,
+        host: Arc<dyn Host>,
+        call: Call,
+    ) -> BoxFuture<'static, Result<Term, ErrorBody>> {
+        Box::pin(self.solve_blob(host, call))
     }
 
     fn write_metrics(&self, metrics: &mut Metrics) {
