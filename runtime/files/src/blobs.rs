@@ -36,7 +36,7 @@ impl Files {
             return Ok(Term::string(self.add_blob(&call.space, file).await?.to_string()));
         }
         let named = if let Term::Compound(_, args) = &call.goal { args.first() } else { None };
-        let Some(hash) = named.and_then(|hash| Hash::parse(&text_of(hash))) else {
+        let Some(hash) = named.and_then(|hash| Hash::parse(text_of(hash))) else {
             return Ok(Term::atom("invalid"));
         };
         match self.blob_path(&host, &call.space, hash).await {
