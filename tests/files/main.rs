@@ -1,7 +1,6 @@
 //! Tests of files between real nodes on loopback, and with peers that break the protocol.
 #![allow(clippy::panic, clippy::unwrap_used, reason = "a test that cannot go on has failed")]
 
-#[allow(dead_code, reason = "these tests need a part of it")]
 #[path = "../support/mod.rs"]
 mod support;
 #[allow(dead_code, reason = "these tests need a part of it")]
