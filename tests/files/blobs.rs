@@ -64,6 +64,27 @@ fn a_fact_holds_the_hash_and_the_bytes_come_to_the_node_that_needs_them() {
 }
 
 #[test]
+fn the_manuals_keeper_fetches_what_was_made_before_it_and_what_it_could_not_get_at_first() {
+    let manual = include_str!("../../docs/files.md");
+    let keeper = manual.split("```prolog").nth(2).unwrap().split("```").next().unwrap();
+    let (a, b) = (Peer::new("a"), Peer::new("b"));
+    a.found_with(&b);
+    let early = a.share("early", b"early", "--space team");
+    let late = blake3::hash(b"late").to_string();
+    let namer = ":- use_module(library(synod)).\n:- replicated(scan/2).
+        on(event(_, _, name(Hash))) :- assertz(scan(x, Hash)).";
+    a.node.run_agent(&a.world.program("namer.pl", namer), "namer", json!({}));
+    for hash in [&late, &early] {
+        a.node.broadcast(&format!("name({hash:?})"));
+    }
+    wait_for("the facts", || a.node.query("namer", "scan(_, H)").len() == 2);
+    b.node.run_agent(&b.world.program("keeper.pl", keeper), "keeper", json!({}));
+    wait_for("the early blob", || b.stored() == 5);
+    a.share("late", b"late", "--space team");
+    wait_for("the late blob", || b.stored() == 9);
+}
+
+#[test]
 fn a_sweep_removes_the_blobs_that_no_fact_has_named_for_the_retention() {
     let node = Peer::new("a");
     node.node.run_agent(&node.world.program("a.pl", PROGRAM), "a", json!({}));

@@ -6,6 +6,7 @@ use crate::{MIB, Peer, noise};
 use serde_json::json;
 use std::fs;
 use std::os::unix::fs::{PermissionsExt, symlink};
+use std::process::Stdio;
 use std::time::Instant;
 use synod_files::wire::{Answer, Request};
 use synod_files::{Audience, Hash};
@@ -142,4 +143,36 @@ fn a_file_of_a_group_is_for_its_members_while_they_are() {
     b.world.run_ok(["group", "part", "chat"]);
     wait_for("it to have left", || members() == 0);
     b.fails(&format!("get {second}"), 1, "no node");
+}
+
+#[test]
+fn a_node_that_has_just_started_finds_what_its_peers_have() {
+    let (a, b) = (Peer::new("a"), Peer::new("b"));
+    a.share("late", b"late", "--open");
+    let getting = b.command("get late --out -").stdout(Stdio::piped()).spawn().unwrap();
+    b.connect(&a.address());
+    assert_eq!(getting.wait_with_output().unwrap().stdout, b"late");
+}
+
+#[test]
+fn what_stays_shared_under_a_name_is_told_and_can_be_withdrawn_alone() {
+    let a = Peer::new("a");
+    let old = a.share("oops", b"old", "--open");
+    let said = a.file("share oops --group chat").stderr;
+    assert!(said.contains(&format!("also shared (open); `synod file rm {old} --open`")), "{said}");
+    assert_eq!(a.file("rm oops --open").stderr, "removed oops (3 B): open\n");
+    a.fails("rm oops --open", 1, "has no \"oops\" for \"open\"");
+    a.write("oops", b"new");
+    let said = a.file("share oops --group chat").stderr;
+    assert!(said.contains("another oops is still shared (group chat)"), "{said}");
+    a.ok(&format!("rm {old} --group chat"));
+    assert_eq!(a.ok("get oops --out -"), "new");
+
+    a.ok("get oops --out made/here/");
+    assert_eq!(a.read("made/here/oops"), b"new");
+    a.fails("get oops --out made", 2, "with a / at the end");
+    a.fails("get oops --out made --force", 2, "with a / at the end");
+    a.ok("share made --open");
+    a.fails("get made/ --out -", 2, "a folder cannot go to stdout");
+    a.ok("rm made/");
 }

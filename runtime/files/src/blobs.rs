@@ -41,7 +41,7 @@ impl Files {
         };
         match self.blob_path(&host, &call.space, hash).await {
             Ok(path) => Ok(Term::structure("file", [Term::string(path.to_string_lossy())])),
-            Err(why) if why.code == "not_found" => Ok(Term::EMPTY),
+            Err(why) if matches!(why.code.as_str(), "not_found" | "unreachable") => Ok(Term::EMPTY),
             Err(why) => Err(why),
         }
     }

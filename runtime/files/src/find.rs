@@ -13,7 +13,7 @@ use synod_bridge::PeerId;
 use synod_net::framing::read_message;
 use synod_net::{Net, Place, send_json};
 use synod_space::Space;
-use tokio::time::{Instant, timeout, timeout_at};
+use tokio::time::{Instant, sleep, timeout, timeout_at};
 
 /// How a node that has files marks its record, among the names of tunnels, none of which has a slash.
 pub(crate) const MARK: &str = "/files";
@@ -27,6 +27,10 @@ const ANSWER_TIMEOUT: Duration = Duration::from_secs(3);
 const SEARCH_TIMEOUT: Duration = Duration::from_secs(15);
 /// How long a hasty search waits for further nodes after the first that has the file.
 const STRAGGLER_TIME: Duration = Duration::from_millis(300);
+/// How long a node that has just come to the network takes to meet its peers and to hear of the others.
+const ARRIVAL_TIME: Duration = Duration::from_millis(2500);
+/// How often it searches again in that time.
+const RETRY_INTERVAL: Duration = Duration::from_millis(200);
 
 /// A search.
 #[derive(Clone)]
@@ -76,7 +80,20 @@ impl Search {
 }
 
 impl Files {
+    /// Asks all who may have it. A node that has just come to the network does not take their silence for an answer.
     pub(crate) async fn find(&self, net: &Net, search: &Search) -> Found {
+        loop {
+            let is_new = self.joined_at.get().is_some_and(|at| at.elapsed() < ARRIVAL_TIME);
+            let found = self.find_now(net, search).await;
+            if !found.offers.is_empty() || !is_new {
+                return found;
+            }
+            sleep(RETRY_INTERVAL).await;
+        }
+    }
+
+    /// Asks those who are known at the moment.
+    pub(crate) async fn find_now(&self, net: &Net, search: &Search) -> Found {
         let ask = |place: Place| async move {
             let answer = timeout(ANSWER_TIMEOUT, search.ask(net, &place)).await;
             (place, answer.ok().flatten())

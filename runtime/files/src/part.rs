@@ -14,7 +14,8 @@ use futures_util::future::BoxFuture;
 use std::fmt;
 use std::path::Path;
 use std::sync::atomic::Ordering::Relaxed;
-use std::sync::{Arc, Mutex, Weak};
+use std::sync::{Arc, Mutex, OnceLock, Weak};
+use std::time::Instant;
 use synod_api::{ErrorBody, error};
 use synod_bridge::{PeerId, Stream};
 use synod_capability::{Call, Capability, Checks, Host, Metrics, Part, Settings, Tab};
@@ -40,6 +41,8 @@ pub(crate) struct Files {
     pub(crate) writers: Locks,
     pub(crate) blob_fetches: BlobFetches,
     net: Mutex<Weak<Net>>,
+    /// When the node came to the network.
+    pub(crate) joined_at: OnceLock<Instant>,
 }
 
 impl fmt::Debug for Files {
@@ -65,6 +68,7 @@ impl Files {
             writers: Locks::default(),
             blob_fetches: BlobFetches::default(),
             net: Mutex::default(),
+            joined_at: OnceLock::new(),
         }
     }
 
@@ -107,6 +111,7 @@ pub(crate) fn describer(host: &dyn Host) -> impl Fn(Offer, Option<u64>) -> FileI
 impl Service for Files {
     fn start(&self, net: &Arc<Net>) {
         *lock(&self.net) = Arc::downgrade(net);
+        self.joined_at.get_or_init(Instant::now);
     }
 
     fn protocols(&self) -> &'static [&'static str] {

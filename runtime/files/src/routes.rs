@@ -8,7 +8,7 @@ use crate::pace::MIN_RATE;
 use crate::part::{Files, describer};
 use crate::types::{
     Fetched, Fetching, FileInfo, FileRequest, Hash, Limits, LimitsChange, LimitsInfo, Offer,
-    ShareQuery, Wanted,
+    Removal, ShareQuery, Wanted,
 };
 use axum::body::Body;
 use axum::extract::rejection::{PathRejection, QueryRejection};
@@ -63,8 +63,19 @@ fn bounded(text: &str) -> Result<&str, ApiError> {
     }
 }
 
-async fn list(State((files, host)): State<Node>) -> Answer<Vec<FileInfo>> {
-    let held = files.in_store(|store| Ok(store.select(None, usize::MAX, |_| true))).await?;
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct ListQuery {
+    name: Option<String>,
+}
+
+async fn list(
+    State((files, host)): State<Node>,
+    query: Result<Query<ListQuery>, QueryRejection>,
+) -> Answer<Vec<FileInfo>> {
+    let wanted = query?.0.name.map(Wanted::Name);
+    let held = files.in_store(move |store| Ok(store.select(wanted.as_ref(), usize::MAX, |_| true)));
+    let held = held.await?;
     let describe = describer(&*host);
     Ok(sorted(held.into_iter().map(|held| describe(held.offer, Some(held.stored))).collect()))
 }
@@ -93,7 +104,8 @@ async fn search(
     let wanted = Wanted::Word(bounded(&query?.word)?.to_owned());
     let (net, own) = (host.net().await?, wanted.clone());
     let own = files.in_store(move |store| Ok(store.select(Some(&own), MAX_OWN, |_| true))).await?;
-    let found = files.find(&net, &Search { wanted, space: None, is_hasty: false }).await;
+    let search = Search { wanted, space: None, is_hasty: false };
+    let found = files.find(&net, &search).await;
     let own = own.into_iter().filter(|it| it.is_whole).map(|it| (net.node().to_owned(), it.offer));
     let mut holders = BTreeMap::<Offer, Vec<String>>::new();
     for (node, offer) in own.chain(found.offers.into_iter().map(|(at, offer)| (at.node, offer))) {
@@ -171,25 +183,25 @@ async fn content(
 
 async fn remove(
     State((files, host)): State<Node>,
-    JsonBody(request): JsonBody<FileRequest>,
+    JsonBody(Removal { file, audience }): JsonBody<Removal>,
 ) -> Answer<Vec<FileInfo>> {
-    let wanted = Wanted::parse(bounded(&request.file)?);
-    let select = |wanted: Wanted| {
-        files.in_store(move |store| Ok(store.select(Some(&wanted), usize::MAX, |_| true)))
-    };
-    let held = select(wanted.clone()).await?;
+    let (wanted, describe) = (Wanted::parse(bounded(&file)?), describer(&*host));
+    let selected = wanted.clone();
+    let held = files.in_store(move |store| Ok(store.select(Some(&selected), usize::MAX, |_| true)));
+    let mut held = held.await?;
+    if let Some(audience) = &audience {
+        held.retain(|held| describe(held.offer.clone(), None).audience == *audience);
+    }
     let hash = only_hash(&wanted, held.iter().map(|held| &held.offer))?.ok_or_else(|| {
-        error(
-            "not_found",
-            format!("this node has no {wanted}: `synod file list` shows what it has"),
-        )
+        let of = audience.map(|it| format!(" for {it:?}")).unwrap_or_default();
+        let how = "`synod file list` shows what it has";
+        error("not_found", format!("this node has no {wanted}{of}: {how}"))
     })?;
     let _turn = files.jobs.stop(hash).await;
     let offers: Vec<Offer> = held.into_iter().map(|held| held.offer).collect();
     let removed =
         files.in_store(|store| offers.iter().try_for_each(|it| store.remove(it)).map(|()| offers));
-    let (removed, describe) = (removed.await?, describer(&*host));
-    Ok(sorted(removed.into_iter().map(|offer| describe(offer, None)).collect()))
+    Ok(sorted(removed.await?.into_iter().map(|offer| describe(offer, None)).collect()))
 }
 
 async fn limits(State((files, _)): State<Node>) -> Json<LimitsInfo> {

@@ -183,6 +183,15 @@ pub(crate) struct FileRequest {
     pub(crate) file: String,
 }
 
+/// A request to remove a name or a hash.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct Removal {
+    pub(crate) file: String,
+    /// The only audience that loses it, as [`FileInfo`] has it.
+    pub(crate) audience: Option<String>,
+}
+
 /// An event of a fetch. The last one is `done` or `failed`.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]

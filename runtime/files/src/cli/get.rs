@@ -25,9 +25,9 @@ const STEP_BYTES: u64 = 32 << 20;
 /// serves it to the same audience, until `synod file rm`.
 #[derive(Debug, Args)]
 pub(crate) struct Get {
-    #[arg(value_name = "NAME|HASH")]
+    #[arg(value_name = "NAME|HASH", value_parser = super::name_or_hash)]
     pub(crate) file: String,
-    /// Where to write it; with a `/` at the end, the folder to put it in [default: NAME or HASH]
+    /// Where to write it; with a `/` at the end, the folder to put it in; `-` for stdout [default: NAME or HASH]
     #[arg(long, env = "SYNOD_FILE_OUT", value_name = "PATH", hide_env = true)]
     pub(crate) out: Option<PathBuf>,
     /// Replace files that exist
@@ -58,6 +58,10 @@ pub(crate) async fn fetch(
 
 fn write_error(path: &Path, e: &io::Error) -> Failure {
     match e.kind() {
+        ErrorKind::AlreadyExists | ErrorKind::IsADirectory if path.is_dir() => {
+            let how = "put it in there by --out with a / at the end, or write a folder over it by --force";
+            failed(path, format!("it is a folder that exists: {how}"))
+        }
         ErrorKind::AlreadyExists => {
             failed(path, "it exists: replace it with --force, or name another with --out")
         }
@@ -77,7 +81,10 @@ impl Get {
         let invalid = |why| Failure::error(format!("{:?}: {why}", self.file));
         check_name(&self.file).map_err(invalid)?;
         Ok(match &self.out {
-            Some(out) if is_folder(out) => out.join(&self.file),
+            Some(out) if is_folder(out) => {
+                std::fs::create_dir_all(out).map_err(|e| failed(out, e))?;
+                out.join(&self.file)
+            }
             Some(out) => out.clone(),
             None => PathBuf::from(&self.file),
         })
@@ -85,11 +92,16 @@ impl Get {
 
     pub(super) async fn run(self, global: &Global) -> Result<Verdict, Failure> {
         let (client, mut signals, started) = (global.client()?, Signals::new()?, Instant::now());
+        let stopped = || Failure::error("stopped; the same command goes on where it was");
+        if self.out.as_deref() == Some(Path::new("-")) {
+            return tokio::select! {
+                printed = self.print(&client, !global.is_remote()) => printed,
+                () = signals.next() => Err(stopped()),
+            };
+        }
         let saved = tokio::select! {
             saved = self.save(&client, !global.is_remote()) => saved?,
-            () = signals.next() => {
-                return Err(Failure::error("stopped; the same command goes on where it was"));
-            }
+            () = signals.next() => return Err(stopped()),
         };
         let Some((Fetched { file, fetched, peers, .. }, path)) = saved else {
             return Ok(Verdict::No);
@@ -110,6 +122,34 @@ impl Get {
         Ok(Verdict::Yes)
     }
 
+    /// Has the node fetch it, with a progress bar. `None` if nobody has it, which is said.
+    async fn fetch(&self, client: &Client) -> Result<Option<Fetched>, Failure> {
+        let (mut progress, started) = (Progress::new("fetching"), Instant::now());
+        let show = move |stored: u64, bytes: u64, fetched: u64| {
+            let left = bytes.saturating_sub(stored) as f64 / fetched.max(1) as f64;
+            let seconds = (fetched > 0).then(|| (left * started.elapsed().as_secs_f64()) as u64);
+            progress.share((stored as f64 / bytes.max(1) as f64).min(1.0), seconds);
+            true
+        };
+        fetch(client, &self.file, show).await.or_else(|e| e.into_verdict().map(|_| None))
+    }
+
+    /// Fetches it, and writes it to stdout.
+    async fn print(&self, client: &Client, is_local: bool) -> Result<Verdict, Failure> {
+        let Some(Fetched { file, store, .. }) = self.fetch(client).await? else {
+            return Ok(Verdict::No);
+        };
+        if file.kind == Kind::Folder {
+            return Err(Failure::error("a folder cannot go to stdout: name a path with --out"));
+        }
+        let (store, mut out) =
+            (Reader { client, folder: is_local.then_some(&store) }, io::stdout());
+        match store.copy(file.hash, &mut out).await.and_then(|()| out.flush()) {
+            Err(e) if e.kind() != ErrorKind::BrokenPipe => Err(failed(Path::new("stdout"), e)),
+            _ => Ok(Verdict::Yes),
+        }
+    }
+
     /// Fetches and writes it. `None` if nobody has it, which is said.
     pub(crate) async fn save(
         &self,
@@ -124,18 +164,7 @@ impl Get {
         if !self.force && path.symlink_metadata().is_ok() {
             return Err(io_error(ErrorKind::AlreadyExists.into()));
         }
-        let (mut progress, started) = (Progress::new("fetching"), Instant::now());
-        let show = move |stored: u64, bytes: u64, fetched: u64| {
-            let left = bytes.saturating_sub(stored) as f64 / fetched.max(1) as f64;
-            let seconds = (fetched > 0).then(|| (left * started.elapsed().as_secs_f64()) as u64);
-            progress.share((stored as f64 / bytes.max(1) as f64).min(1.0), seconds);
-            true
-        };
-        let fetched = match fetch(client, &self.file, show).await {
-            Ok(Some(fetched)) => fetched,
-            Ok(None) => return Ok(None),
-            Err(e) => return e.into_verdict().map(|_| None),
-        };
+        let Some(fetched) = self.fetch(client).await? else { return Ok(None) };
         let store = Reader { client, folder: is_local.then_some(&fetched.store) };
         if fetched.file.kind == Kind::Folder {
             let mut bytes = Vec::new();

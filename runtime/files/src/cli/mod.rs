@@ -3,15 +3,18 @@
 
 mod get;
 mod output;
+mod remove;
 mod share;
 
-use crate::types::{FileInfo, FileRequest, Kind, LimitsChange, LimitsInfo};
+use crate::types::{FileInfo, Kind, LimitsChange, LimitsInfo};
 use clap::{Args, Subcommand};
 pub(crate) use get::{Get, fetch};
+use remove::Remove;
 pub(crate) use share::Share;
+use std::convert::Infallible;
 use synod_cli::client::block_on;
 use synod_cli::table::{Table, bytes};
-use synod_cli::{Failure, Global, Out, Verb, Verdict, encode, say, units};
+use synod_cli::{Client, Failure, Global, Out, Verb, Verdict, encode, say, units};
 
 pub(crate) const FILE: Verb = Verb {
     path: &["file"],
@@ -22,7 +25,7 @@ pub(crate) const FILE: Verb = Verb {
         ("file list", &["synod file list"]),
         ("file search", &["synod file search report"]),
         ("file get", &["synod file get report.pdf", "synod file get photos --out /tmp/photos"]),
-        ("file rm", &["synod file rm report.pdf"]),
+        ("file rm", &["synod file rm report.pdf", "synod file rm report.pdf --open"]),
         ("file serve", &["synod file serve", "synod file serve --rate 100Mbit --disk 50GiB"]),
     ],
     summary: "file ...           share, search, get: files from several peers",
@@ -40,11 +43,7 @@ enum File {
         word: String,
     },
     Get(Get),
-    /// Remove a file from this node. Nodes that have fetched it keep it
-    Rm {
-        #[arg(value_name = "NAME|HASH")]
-        file: String,
-    },
+    Rm(Remove),
     Serve(Serve),
 }
 
@@ -77,13 +76,10 @@ impl File {
                     out.json(&file)?;
                 } else {
                     out.line(file.hash)?;
-                    say(format_args!(
-                        "shared {} ({}): {}",
-                        file.name,
-                        bytes(file.bytes),
-                        file.audience
-                    ));
+                    let (name, size) = (&file.name, bytes(file.bytes));
+                    say(format_args!("shared {name} ({size}): {}", file.audience));
                 }
+                remark_namesakes(&client, &file).await?;
             }
             Self::List => {
                 print(&client.get::<Vec<FileInfo>>("/v1/files").await?, "HERE", &mut out)?
@@ -93,20 +89,12 @@ impl File {
                 let files: Vec<FileInfo> = client.get(&path).await?;
                 print(&files, "NODES", &mut out)?;
                 if files.is_empty() {
-                    say(format_args!("synod: no node that answers offers this one such a file"));
+                    say(format_args!("synod: no node offers a file with {word:?} in its name"));
                     return Ok(Verdict::No);
                 }
             }
             Self::Get(get) => return get.run(global).await,
-            Self::Rm { file } => {
-                let removed =
-                    client.post::<Vec<FileInfo>>("/v1/files/remove", &FileRequest { file }).await;
-                match removed {
-                    Ok(files) if out.is_json() => files.iter().try_for_each(|it| out.json(it))?,
-                    Ok(_) => {}
-                    Err(e) => return e.into_verdict(),
-                }
-            }
+            Self::Rm(remove) => return remove.run(&client, &mut out).await,
             Self::Serve(Serve { rate, disk }) => {
                 let limits = match rate.or(disk) {
                     Some(_) => {
@@ -119,6 +107,25 @@ impl File {
         }
         Ok(Verdict::Yes)
     }
+}
+
+/// Says what else this node shares under a file's name, since sharing replaces nothing.
+async fn remark_namesakes(client: &Client, file: &FileInfo) -> Result<(), Failure> {
+    let path = format!("/v1/files?name={}", encode(&file.name));
+    for FileInfo { hash, audience, .. } in client.get::<Vec<FileInfo>>(&path).await? {
+        let end = format!("`synod file rm {hash} --{audience}` ends that");
+        if hash != file.hash {
+            say(format_args!("synod: another {} is still shared ({audience}); {end}", file.name));
+        } else if audience != file.audience {
+            say(format_args!("synod: it is also shared ({audience}); {end}"));
+        }
+    }
+    Ok(())
+}
+
+/// Reads `NAME|HASH`. A folder may be named as it is listed, with a slash at its end.
+fn name_or_hash(text: &str) -> Result<String, Infallible> {
+    Ok(text.strip_suffix('/').unwrap_or(text).to_owned())
 }
 
 fn print(files: &[FileInfo], last: &str, out: &mut Out) -> Result<(), Failure> {

@@ -100,12 +100,14 @@ impl Files {
         let held =
             self.in_store(move |store| Ok(store.select(Some(&wanted), usize::MAX, is_meant)));
         let held = held.await?;
-        let net = match (held.iter().any(|held| held.is_whole), &search.wanted) {
+        let is_here = held.iter().any(|held| held.is_whole);
+        let net = match (is_here, &search.wanted) {
             (true, Wanted::Hash(_)) => None,
             (true, _) => self.joined(),
             (false, _) => Some(host.net().await?),
         };
         let mut found = match net {
+            Some(net) if is_here => self.find_now(&net, &search).await,
             Some(net) => self.find(&net, &search).await,
             None => Found::default(),
         };
@@ -113,12 +115,8 @@ impl Files {
         let whole = held.iter().filter(|held| held.is_whole).map(|held| &held.offer);
         let hash = only_hash(&search.wanted, whole.chain(found.offers.iter().map(|(_, it)| it)))?;
         let hash = hash.ok_or_else(|| {
-            let how =
-                "`synod file search` shows what is offered, `synod peer connections` who is asked";
-            error(
-                "not_found",
-                format!("no node that answers has {} for this one; {how}", search.wanted),
-            )
+            let how = "give the exact name or the whole hash, which `synod file search WORD` shows";
+            error("not_found", format!("no node offers {}; {how}", search.wanted))
         })?;
         let held = held.into_iter().filter(|held| held.offer.hash == hash).collect();
         Ok(Located { hash, search, held, found })

@@ -1,0 +1,58 @@
+//! `synod file rm`.
+
+use super::name_or_hash;
+use crate::types::{FileInfo, Kind, Removal};
+use clap::Args;
+use synod_cli::table::bytes;
+use synod_cli::{Client, Failure, Out, Verdict, say, units};
+
+/// Remove a file from this node, for all its audiences or for one. Nodes that have fetched it keep it
+#[derive(Debug, Args)]
+pub(super) struct Remove {
+    /// The file; a hash stands for all names that it has
+    #[arg(value_name = "NAME|HASH", value_parser = name_or_hash)]
+    file: String,
+    /// Only for the members of this space
+    #[arg(
+        long,
+        env = "SYNOD_FILE_SPACE",
+        value_name = "NAME",
+        hide_env = true,
+        group = "audience"
+    )]
+    space: Option<String>,
+    /// Only for the members of this group
+    #[arg(
+        long,
+        env = "SYNOD_FILE_GROUP",
+        value_name = "NAME",
+        hide_env = true,
+        group = "audience"
+    )]
+    group: Option<String>,
+    /// Only what is shared with anyone on the network
+    #[arg(long, env = "SYNOD_FILE_OPEN", hide_env = true, group = "audience", value_parser = units::switch())]
+    open: bool,
+}
+
+impl Remove {
+    pub(super) async fn run(self, client: &Client, out: &mut Out) -> Result<Verdict, Failure> {
+        let audience = (self.space.map(|name| format!("space {name}")))
+            .or(self.group.map(|name| format!("group {name}")))
+            .or(self.open.then(|| "open".to_owned()));
+        let removal = Removal { file: self.file, audience };
+        let removed = match client.post::<Vec<FileInfo>>("/v1/files/remove", &removal).await {
+            Ok(removed) => removed,
+            Err(e) => return e.into_verdict(),
+        };
+        for file in removed {
+            if out.is_json() {
+                out.json(&file)?;
+            } else {
+                let name = if file.kind == Kind::Blob { "a blob" } else { &file.name };
+                say(format_args!("removed {name} ({}): {}", bytes(file.bytes), file.audience));
+            }
+        }
+        Ok(Verdict::Yes)
+    }
+}
