@@ -39,7 +39,7 @@ pub(crate) struct Options {
     /// Only print the link
     #[arg(long, env = "SYNOD_GATEWAY_NOBROWSE", hide_env = true, value_parser = units::switch())]
     pub(crate) nobrowse: bool,
-    /// Pages from here may connect, too: https://app.example.org; may be repeated
+    /// Pages from here may connect, too: `https://app.example.org`; may be repeated
     #[arg(long, env = "SYNOD_GATEWAY_ORIGIN", value_name = "URL", hide_env = true)]
     pub(crate) origin: Vec<String>,
     /// The hosts of pages listen here; a port that is taken is replaced by a free one; may be repeated [default: any
