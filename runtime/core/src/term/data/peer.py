@@ -36,10 +36,15 @@ def key(rng: random.Random) -> Any:
     return rng.choice([rng.randrange(-500, 500), str(rng.random()), rng.randbytes(3), "a" * rng.randrange(9)])
 
 
+def encode(v: Any) -> bytes:
+    """Has a type even where cbor2 is not installed while types are checked."""
+    return bytes(cbor2.dumps(v))
+
+
 def loose(rng: random.Random, v: Any) -> bytes:
     """Encodes v, sometimes with long heads or indefinite lengths."""
     if isinstance(v, bool) or v is None:
-        return cbor2.dumps(v)
+        return encode(v)
     if isinstance(v, int) and 0 <= v < 2**64 and rng.random() < 0.3:
         return b"\x1b" + struct.pack(">Q", v)
     if isinstance(v, list) and rng.random() < 0.5:
@@ -48,11 +53,11 @@ def loose(rng: random.Random, v: Any) -> bytes:
         return b"\xbf" + b"".join(loose(rng, k) + loose(rng, x) for k, x in v.items()) + b"\xff"
     if isinstance(v, bytes) and rng.random() < 0.5:
         cut = rng.randrange(len(v) + 1)
-        return b"\x5f" + cbor2.dumps(v[:cut]) + cbor2.dumps(v[cut:]) + b"\xff"
+        return b"\x5f" + encode(v[:cut]) + encode(v[cut:]) + b"\xff"
     if isinstance(v, str) and rng.random() < 0.5:
         cut = rng.randrange(len(v) + 1)
-        return b"\x7f" + cbor2.dumps(v[:cut]) + cbor2.dumps(v[cut:]) + b"\xff"
-    return cbor2.dumps(v)
+        return b"\x7f" + encode(v[:cut]) + encode(v[cut:]) + b"\xff"
+    return encode(v)
 
 
 def same(a: Any, b: Any) -> bool:
