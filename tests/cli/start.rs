@@ -140,8 +140,8 @@ fn the_examples_are_in_the_program() {
     for entry in std::fs::read_dir(folder).unwrap() {
         let path = entry.unwrap().path();
         let name = path.file_stem().unwrap().to_str().unwrap().to_owned();
-        // The cluster is the bank on three nodes, alerts are no program, and pages run those for browsers.
-        let is_other = matches!(&*name, "browser" | "cluster" | "monitoring");
+        // The cluster is the bank on three nodes, alerts are no program, and the others are pages.
+        let is_other = matches!(&*name, "browser" | "cluster" | "gateway" | "monitoring");
         assert!(names.contains(&&*name) || is_other, "{name} is missing in {listed}");
     }
     for name in names {
