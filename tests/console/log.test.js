@@ -4,8 +4,11 @@ import { test } from 'node:test';
 import { answered, node, openTab } from './shared.js';
 
 test('the slider shows the facts as of then', async (t) => {
-  for (const balance of [1, 2, 3]) await node.broadcast(`set(slid, ${balance})`);
-  await answered('account(slid, 3)');
+  // Events that wait together are handled in one transaction, which the log shows as one change.
+  for (const balance of [1, 2, 3]) {
+    await node.broadcast(`set(slid, ${balance})`);
+    await answered(`account(slid, ${balance})`);
+  }
   const changes = await node.ask('/v1/log?fact=account(slid,_)');
   assert.equal(changes.length, 3);
   const page = await openTab(t, 'Log');
