@@ -5,6 +5,8 @@
 //! this file follows the rules, too.
 #![allow(clippy::panic, clippy::unwrap_used, reason = "a test that cannot go on has failed")]
 
+#[path = "architecture/modules.rs"]
+mod modules;
 #[path = "architecture/source.rs"]
 mod source;
 mod support;
@@ -275,6 +277,11 @@ fn every_member_of_the_workspace_has_its_arrows() {
         .filter(|member| !PACKAGES.iter().any(|(_, folder, _)| folder == member))
         .collect();
     assert_none("members of the workspace that are not among PACKAGES", &unknown);
+}
+
+#[test]
+fn no_modules_use_each_other_in_a_circle() {
+    assert_none("modules in circles", &modules::in_circles(&rust()));
 }
 
 #[test]
