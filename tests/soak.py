@@ -1,0 +1,184 @@
+#!/usr/bin/env python3
+"""Checks that memory and descriptors stay flat while two nodes with all capabilities handle events.
+
+    sudo tests/soak.py target/release/synod [EVENTS]        10,000,000 unless told
+
+The events come in rounds, and each round also uses every capability. The script prints what the nodes and their engines
+hold after each. Its exit status is 1 if the last quarter of the rounds needs more than the second, or if a count is wrong.
+"""
+
+import os
+import statistics
+import subprocess
+import sys
+import tempfile
+import time
+from collections.abc import Callable
+from contextlib import ExitStack
+from pathlib import Path
+
+ROUNDS = 40
+KEYS = 10_000
+DATAGRAMS = 200
+TIMEOUT_SECONDS = 300
+# Allocators and snapshots make the figures waver by so much.
+SPARE_SHARE, SPARE_MIB, SPARE_DESCRIPTORS = 0.1, 8, 8
+
+PROGRAM = """
+:- use_module(library(synod)).
+:- replicated([sum/2, total/2, person/2+subject(1)]).
+on(event(_, _, add(K))) :- ( retract(sum(K, S0)) -> true ; S0 = 0 ), S is S0+1, assertz(sum(K, S)), count(events).
+on(datagram(_, _, _, _)) :- count(datagrams).
+count(What) :- ( retract(total(What, N0)) -> true ; N0 = 0 ), N is N0+1, assertz(total(What, N)).
+"""
+
+SENSOR = f"""
+import socket
+sensor = socket.socket(socket.AF_INET, socket.SOCK_DGRAM)
+for _ in range({DATAGRAMS}):
+    sensor.sendto(b"reading", ("239.0.0.2", 20005))
+"""
+
+WEB = "127.0.0.1:7600"
+
+
+def run(*command: str) -> str:
+    """Runs a command that must succeed, and returns its output."""
+    done = subprocess.run(command, capture_output=True, text=True, timeout=TIMEOUT_SECONDS, check=False)
+    if done.returncode != 0:
+        sys.exit(f"{' '.join(command)}: {done.stdout}{done.stderr}")
+    return done.stdout.strip()
+
+
+def wait_for(what: str, is_so: Callable[[], bool]) -> None:
+    until = time.monotonic() + TIMEOUT_SECONDS
+    while not is_so():
+        if time.monotonic() > until:
+            sys.exit(f"waited too long for {what}")
+        time.sleep(0.1)
+
+
+class Host:
+    """A network namespace with a node."""
+
+    def __init__(self, stack: ExitStack, binary: str, folder: Path, name: str) -> None:
+        self.stack, self.name, self.namespace = stack, name, f"soak{os.getpid()}{name}"
+        self.inside = ["ip", "netns", "exec", self.namespace]
+        self.program = [*self.inside, "env", f"SYNOD_DATA={folder / name}", binary]
+        self.pid = 0
+        run("ip", "netns", "add", self.namespace)
+        stack.callback(run, "ip", "netns", "del", self.namespace)
+
+    def ip(self, arguments: str) -> None:
+        run("ip", "-n", self.namespace, *arguments.split())
+
+    def synod(self, *arguments: str) -> str:
+        return run(*self.program, *arguments)
+
+    def succeeds(self, *arguments: str) -> bool:
+        return subprocess.run([*self.program, *arguments], capture_output=True, check=False).returncode == 0
+
+    def start(self, *arguments: str) -> int:
+        """Starts a command that runs until the end, and returns its process."""
+        process = subprocess.Popen([*self.program, *arguments], stdout=subprocess.DEVNULL)
+        self.stack.callback(process.wait)
+        self.stack.callback(process.terminate)
+        return process.pid
+
+    def up(self, *options: str) -> None:
+        self.pid = self.start("up", "--no-mdns", "--node", self.name, "--listen", "/ip4/0.0.0.0/tcp/4001", *options)
+        wait_for(f"the node {self.name}", lambda: self.succeeds("status"))
+
+
+def holdings(pid: int) -> tuple[float, int]:
+    """Returns the anonymous memory, in MiB, and the descriptors of a process and its descendants."""
+    process = Path(f"/proc/{pid}")
+    try:
+        fields = dict(line.split(":", 1) for line in (process / "status").read_text().splitlines())
+        own = int(fields.get("RssAnon", "0").split()[0]) / 1024, len(os.listdir(process / "fd"))
+        children = [child for task in process.glob("task/*/children") for child in task.read_text().split()]
+    except OSError:
+        return 0, 0
+    every = [own, *(holdings(int(child)) for child in children)]
+    return sum(memory for memory, _ in every), sum(descriptors for _, descriptors in every)
+
+
+def set_up(a: Host, b: Host, folder: Path) -> str:
+    """Connects the hosts and turns everything on. Returns a token for the web."""
+    a.ip(f"link add eth type veth peer name eth netns {b.namespace}")
+    for host, own, other in (a, 1, 2), (b, 2, 1):
+        for change in "link set lo up", f"addr add 10.79.0.{own}/24 dev eth", "link set eth up":
+            host.ip(change)
+        host.ip(f"route add default via 10.79.0.{other}")
+    a.up("--web", WEB, "--gateway", "--introducer", "--relay")
+    b.up("--peer", "/ip4/10.79.0.1/tcp/4001")
+    a.synod("space", "create", "soak")
+    b.synod("space", "join", a.synod("space", "ticket"))
+    (folder / "sums.pl").write_text(PROGRAM)
+    for host, address in (a, "10.10.10.1/24"), (b, "10.10.10.2/24"):
+        host.synod("space", "retain", "soak", "32MiB")
+        host.synod("run", "--detach", str(folder / "sums.pl"))
+        host.synod("tunnel", "add", "t", "--group", "239.0.0.2", "--port", "20005", "--order", "soak")
+        host.synod("net", "add", "office", "--ip", address)
+    wait_for("the private network", lambda: b.succeeds("net", "ping", "a"))
+    token = a.synod("web", "token", "--role", "write")
+    a.start("--node", f"http://{WEB}", "--token", token, "query", "--live", "total(What, N)")
+    b.start("group", "watch", "soak")
+    return token
+
+
+def use_capabilities(a: Host, b: Host, folder: Path, token: str, number: int) -> None:
+    run(*b.inside, sys.executable, "-c", SENSOR)
+    b.synod("net", "ping", "a")
+    a.synod("group", "join", "soak")
+    a.synod("group", "part", "soak")
+    (folder / "file").write_bytes(os.urandom(1 << 20))
+    a.synod("file", "share", str(folder / "file"), "--name", f"file{number}")
+    b.synod("file", "get", f"file{number}", "--out", str(folder / "copy"), "--force")
+    for host in a, b:
+        host.synod("file", "rm", f"file{number}")
+    a.synod("transact", f"assertz(person(p{number}, secret))")
+    a.synod("forget", f"p{number}")
+    a.synod("backup", str(folder / "backup.synod"))
+    b.synod("query", "--agent", "sums", "sum(0, _)")
+    curl = [*a.inside, "curl", "--silent", "--fail", "--header", f"Authorization: Bearer {token}"]
+    run(*curl, f"http://{WEB}/metrics")
+    run(*curl, f"http://{WEB}/pengine/create", "--json", '{"ask": "sum(0, N)", "format": "json"}')
+
+
+def is_flat(name: str, samples: list[tuple[float, int]]) -> bool:
+    quarter = len(samples) // 4
+    early, late = samples[quarter : 2 * quarter], samples[-quarter:]
+    memory = [statistics.median(sample[0] for sample in part) for part in (early, late)]
+    descriptors = [statistics.median(sample[1] for sample in part) for part in (early, late)]
+    print(f"{name}: {memory[0]:.0f} to {memory[1]:.0f} MiB, {descriptors[0]:.0f} to {descriptors[1]:.0f} descriptors")
+    return memory[1] <= memory[0] * (1 + SPARE_SHARE) + SPARE_MIB and descriptors[1] <= descriptors[0] + SPARE_DESCRIPTORS
+
+
+def main() -> int:
+    if len(sys.argv) not in (2, 3) or os.geteuid() != 0:
+        sys.exit(__doc__)
+    binary = str(Path(sys.argv[1]).resolve())
+    each = (int(sys.argv[2]) if len(sys.argv) == 3 else 10_000_000) // ROUNDS
+    with ExitStack() as stack:
+        folder = Path(stack.enter_context(tempfile.TemporaryDirectory()))
+        a, b = hosts = [Host(stack, binary, folder, name) for name in "ab"]
+        token = set_up(a, b, folder)
+        (folder / "events").write_text("".join(f"add({n % KEYS})\n" for n in range(each)))
+        samples: dict[str, list[tuple[float, int]]] = {host.name: [] for host in hosts}
+        for number in range(1, ROUNDS + 1):
+            hosts[number % 2].synod("broadcast", "--lines", str(folder / "events"))
+            wait_for("the events to be handled", lambda: b.succeeds("facts", f"total(events, {number * each})"))
+            use_capabilities(a, b, folder, token, number)
+            wait_for("the datagrams", lambda: b.succeeds("facts", f"total(datagrams, {number * DATAGRAMS})"))
+            line = f"{number * each:>10} events"
+            for host in hosts:
+                memory, descriptors = holdings(host.pid)
+                samples[host.name].append((memory, descriptors))
+                line += f"   {host.name}: {memory:4.0f} MiB {descriptors:3} descriptors"
+            print(line, flush=True)
+        return 0 if all([is_flat(name, held) for name, held in samples.items()]) else 1
+
+
+if __name__ == "__main__":
+    sys.exit(main())
