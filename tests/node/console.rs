@@ -35,20 +35,28 @@ fn pages_speak_libp2p_through_the_gateway() {
 const NETWORK: &str = "ip link add lan type veth peer name end; ip address add 10.9.0.1/24 dev lan
     ip link set end up; ip link set lan up; ip route add default dev lan";
 
-/// Runs tests that are written in JavaScript and need these packages.
-fn run(test: &str, main: &str, packages: &[&str]) {
-    for program in ["node", "chromium"] {
-        if !installed(program) {
-            return skip(test, &format!("{program} is not installed"));
-        }
-    }
-    for package in packages {
+/// Whether Node, Chromium and these packages are installed. Skips the test if not.
+pub(crate) fn has_browser(test: &str, packages: &[&str]) -> bool {
+    let lacks = |package: &&&str| {
         let mut find = Command::new("node");
         find.args(["-e", &format!("require('{package}')")]).stderr(Stdio::null());
-        if !find.status().unwrap().success() {
-            let name = package.split('/').next().unwrap_or_default();
-            return skip(test, &format!("NODE_PATH leads to no {name}, which tests/run installs"));
-        }
+        !find.status().unwrap().success()
+    };
+    if let Some(program) = ["node", "chromium"].into_iter().find(|program| !installed(program)) {
+        skip(test, &format!("{program} is not installed"));
+    } else if let Some(package) = packages.iter().find(lacks) {
+        let name = package.split('/').next().unwrap_or_default();
+        skip(test, &format!("NODE_PATH leads to no {name}, which tests/run installs"));
+    } else {
+        return true;
+    }
+    false
+}
+
+/// Runs tests that are written in JavaScript and need these packages.
+fn run(test: &str, main: &str, packages: &[&str]) {
+    if !has_browser(test, packages) {
+        return;
     }
     in_namespace(test, NETWORK, || {
         let tests = Path::new(env!("CARGO_MANIFEST_DIR")).join(main);

@@ -76,6 +76,14 @@ mod reload;
 mod replay;
 mod retention;
 mod rights;
+#[cfg(all(
+    feature = "backup",
+    feature = "files",
+    feature = "mesh",
+    feature = "tunnels",
+    feature = "web"
+))]
+mod scenario;
 mod signed;
 #[cfg(feature = "tunnels")]
 mod stock_apps;

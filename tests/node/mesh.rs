@@ -9,12 +9,16 @@ use std::io::ErrorKind;
 use std::net::{Ipv4Addr, SocketAddr, SocketAddrV4, TcpStream, UdpSocket};
 use std::time::Duration;
 
+/// Whether network devices can be made. Skips the test if not.
+pub(crate) fn has_tun(test: &str) -> bool {
+    let tun = OpenOptions::new().read(true).write(true).open("/dev/net/tun");
+    tun.inspect_err(|e| skip(test, &format!("/dev/net/tun: {e}"))).is_ok()
+}
+
 impl Hosts {
     /// Hosts whose nodes are members of the space `home`.
     pub(crate) fn at_home(test: &str, count: usize) -> Option<Self> {
-        let tun = OpenOptions::new().read(true).write(true).open("/dev/net/tun");
-        if let Err(e) = tun {
-            skip(test, &format!("/dev/net/tun: {e}"));
+        if !has_tun(test) {
             return None;
         }
         let hosts = hosts(test, count)?;

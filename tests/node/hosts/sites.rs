@@ -100,6 +100,17 @@ impl Sites {
         ip(&format!("-n {} {arguments}", self.host_or_router(n))).unwrap();
     }
 
+    /// Connects two hosts by a cable of their own, in a network of which they have the addresses 1 and 2.
+    #[cfg(all(feature = "backup", feature = "files", feature = "mesh", feature = "web"))]
+    pub(crate) fn link(&self, first: usize, second: usize, network: &str) {
+        let other = self.host(second);
+        self.change(first, &format!("link add lan type veth peer name lan netns {other}"));
+        for (n, last) in [(first, 1), (second, 2)] {
+            self.change(n, &format!("addr add {network}.{last}/24 dev lan"));
+            self.change(n, "link set lan up");
+        }
+    }
+
     fn host_or_router(&self, n: usize) -> String {
         if n < self.count { self.host(n) } else { self.router() }
     }

@@ -1,0 +1,4 @@
+:- use_module(library(synod)).
+:- agent(each).
+
+scan(File) :- blob(File, Hash), broadcast(scanned(Hash)).
