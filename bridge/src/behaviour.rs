@@ -6,10 +6,10 @@ use crate::identity::Identity;
 use crate::limits::{Limits, MAX_GOSSIP_IDS, MAX_TOPICS, SUBSCRIPTIONS_BYTES};
 use crate::links::Links;
 use crate::raw::streams::Streams;
-use crate::router::Router;
+use crate::router::{Gossip, Router};
+use libp2p::gossipsub;
 use libp2p::gossipsub::{
-    self, AllowAllSubscriptionFilter, IdentityTransform, MaxCountSubscriptionFilter,
-    MessageAuthenticity,
+    AllowAllSubscriptionFilter, MaxCountSubscriptionFilter, MessageAuthenticity,
 };
 use libp2p::kad::store::MemoryStore;
 use libp2p::swarm::NetworkBehaviour;
@@ -19,9 +19,6 @@ use libp2p::{
     memory_connection_limits, ping, relay,
 };
 use std::time::Duration;
-
-pub(crate) type Gossip = gossipsub::Behaviour<IdentityTransform, Filter>;
-type Filter = MaxCountSubscriptionFilter<AllowAllSubscriptionFilter>;
 
 const KADEMLIA: StreamProtocol = StreamProtocol::new("/synod/kad/1");
 /// How often a connection is checked and its round trip measured.

@@ -3,22 +3,23 @@
 use crate::batch::{Batcher, PushError};
 use crate::book::{AddError, Book};
 use crate::busy_poll::BusyPoll;
-use crate::conn::{Connection, OpenError, Peers, SendError, lock};
-use crate::event::Lane;
-use crate::frame::Kind;
+use crate::conn::{Connection, OpenError, Peers, SendError};
+use crate::frame::{Kind, Lane};
 use crate::guests::Guest;
 use crate::limits::{MAX_GOSSIP, MAX_NAME, MAX_TOPICS};
+use crate::listeners::Listening;
+use crate::lock::lock;
 use crate::stats::{Counters, Stats};
 use crate::stream::Stream;
 use crate::{Error, Identified, Listener, journal, raw};
 use libp2p::core::transport::ListenerId;
-use libp2p::{Multiaddr, PeerId};
-use std::collections::HashSet;
+use libp2p::{Multiaddr, PeerId, StreamProtocol};
 use std::fmt;
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 use tokio::runtime::Handle;
 use tokio::sync::{Notify, mpsc, oneshot, watch};
+use tokio::time::timeout;
 
 /// A running bridge. Clones share it.
 #[derive(Clone)]
@@ -33,15 +34,6 @@ pub struct Bridge {
     pub(crate) changes: watch::Receiver<()>,
     pub(crate) journal: journal::Journal,
     pub(crate) commands: mpsc::Sender<Command>,
-}
-
-/// What a bridge listens on.
-#[derive(Debug, Default)]
-pub(crate) struct Listening {
-    pub(crate) addresses: Vec<Multiaddr>,
-    /// The configured listeners that have reported no address yet.
-    pub(crate) pending: HashSet<ListenerId>,
-    pub(crate) listeners: Vec<Listener>,
 }
 
 /// Gossip that waits to be sent.
@@ -70,7 +62,7 @@ pub(crate) enum Command {
     StopListening(ListenerId),
     Listeners(Reply<Vec<Listener>>),
     Identified(Reply<Vec<Identified>>),
-    OpenRaw(PeerId, raw::StreamProtocol, raw::streams::Reply),
+    OpenRaw(PeerId, StreamProtocol, raw::streams::Reply),
     Learn(Vec<(PeerId, Multiaddr)>),
     /// The author of a message, its topic, and what is wrong with it.
     Reject(PeerId, String, String),
@@ -345,5 +337,83 @@ impl Bridge {
 impl fmt::Debug for Bridge {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Bridge").field("id", &self.id).finish_non_exhaustive()
+    }
+}
+
+/// How long a listener may take to report its first address, or its end.
+const REPORT_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// A listener on all interfaces reports their addresses one by one, and does not say which is the last.
+const FURTHER_ADDRESSES_DELAY: Duration = Duration::from_millis(50);
+
+impl Bridge {
+    /// Returns the listeners, and the relays that are still to be asked.
+    pub async fn listeners(&self) -> Vec<Listener> {
+        self.request(Command::Listeners).await.unwrap_or_default()
+    }
+
+    /// Listens on a further address. Returns the listener once it has its addresses.
+    ///
+    /// # Errors
+    /// If the address is taken, is not one of this host, or no transport listens on such addresses.
+    pub async fn listen(&self, address: Multiaddr) -> Result<Listener, Error> {
+        let failed = |why: &str| Error::Listen { address: address.clone(), why: why.to_owned() };
+        let opened = self.request(|reply| Command::Listen(address.clone(), reply)).await;
+        let opened = opened.ok_or_else(|| failed("the bridge has ended"))??;
+        let mut listening = self.listening.clone();
+        let has_reported =
+            |all: &Listening| all.get(opened.id).is_none_or(|it| !it.addresses.is_empty());
+        let _ = timeout(REPORT_TIMEOUT, listening.wait_for(has_reported)).await;
+        if crate::address::ip(&address).is_some_and(|ip| ip.is_unspecified()) {
+            tokio::time::sleep(FURTHER_ADDRESSES_DELAY).await;
+        }
+        let listener = listening.borrow().get(opened.id).cloned();
+        if let Some(listener) = listener.filter(|listener| !listener.addresses.is_empty()) {
+            return Ok(listener);
+        }
+        self.stop_listening(&opened).await;
+        Err(failed("this host has no such address"))
+    }
+
+    /// Closes a listener, and waits until its addresses are gone.
+    pub async fn stop_listening(&self, listener: &Listener) {
+        let Some(id) = listener.id else { return };
+        if self.commands.send(Command::StopListening(id)).await.is_ok() {
+            let mut listening = self.listening.clone();
+            let closed = listening.wait_for(|all| all.get(listener.id).is_none());
+            let _ = timeout(REPORT_TIMEOUT, closed).await;
+        }
+    }
+}
+
+impl Bridge {
+    /// Returns the connections whose peers have identified themselves.
+    pub async fn identified(&self) -> Vec<Identified> {
+        self.request(Command::Identified).await.unwrap_or_default()
+    }
+
+    /// Returns a receiver that is notified when the listen addresses change, or what [`identified`](Self::identified)
+    /// says of a wanted peer. It is closed when the bridge ends.
+    pub fn changes(&self) -> watch::Receiver<()> {
+        self.changes.clone()
+    }
+
+    /// Opens a stream of a plain libp2p protocol to a connected node or guest.
+    ///
+    /// # Errors
+    /// If the peer is not connected, or does not accept the protocol.
+    pub async fn open_raw(
+        &self,
+        peer: PeerId,
+        protocol: StreamProtocol,
+    ) -> Result<libp2p::Stream, String> {
+        let opened = self.request(|reply| Command::OpenRaw(peer, protocol, reply)).await;
+        opened.unwrap_or_else(|| Err("it is not connected".to_owned()))
+    }
+
+    /// Adds addresses that others have told of to the address book. They are dialed if the node lacks connections,
+    /// and never displace what the user added or what has been reached.
+    pub async fn learn(&self, addresses: Vec<(PeerId, Multiaddr)>) {
+        drop(self.commands.send(Command::Learn(addresses)).await);
     }
 }

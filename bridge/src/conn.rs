@@ -1,10 +1,11 @@
 //! The state that a connection's tasks, the swarm and the user share.
 
-use crate::event::{Budget, Lane, Permit};
-use crate::frame::{HEADER_BYTES, Header, Kind};
-use crate::lane_task::Exchange;
+use crate::address;
+use crate::budget::{Budget, Permit};
+use crate::frame::{HEADER_BYTES, Header, Kind, Lane};
 use crate::limits::{Limits, MAX_STREAM_REQUESTS};
-use crate::links;
+use crate::lock::lock;
+use crate::stats::Traffic;
 use crate::stream::Stream;
 use libp2p::futures::task::AtomicWaker;
 use libp2p::swarm::ConnectionId;
@@ -12,7 +13,7 @@ use libp2p::{Multiaddr, PeerId};
 use std::collections::{HashMap, VecDeque};
 use std::net::IpAddr;
 use std::sync::atomic::{AtomicU8, AtomicU16, AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError, RwLock};
+use std::sync::{Arc, Mutex, OnceLock, PoisonError, RwLock};
 use std::time::{Duration, Instant};
 use tokio::sync::{Notify, oneshot};
 
@@ -99,7 +100,6 @@ pub(crate) struct Conn {
     pub(crate) waker: AtomicWaker,
     /// Wakes the task of the lanes, which moves messages.
     pub(crate) lanes_waker: AtomicWaker,
-    pub(crate) exchange: Exchange,
     state: AtomicU8,
     pub(crate) boot: AtomicU64,
     /// The highest version of the protocol that the peer speaks; 0 until it has said so.
@@ -108,8 +108,7 @@ pub(crate) struct Conn {
     pub(crate) program: OnceLock<String>,
     /// The last round trip in microseconds; 0 if none was measured.
     pub(crate) rtt: AtomicU64,
-    pub(crate) bytes_in: AtomicU64,
-    pub(crate) bytes_out: AtomicU64,
+    pub(crate) traffic: Arc<Traffic>,
 }
 
 impl Conn {
@@ -133,14 +132,12 @@ impl Conn {
             stream_requests: Mutex::default(),
             waker: AtomicWaker::new(),
             lanes_waker: AtomicWaker::new(),
-            exchange: Exchange::default(),
             state: AtomicU8::new(ConnState::Pending as u8),
             boot: AtomicU64::new(0),
             version: AtomicU16::new(0),
             program: OnceLock::new(),
             rtt: AtomicU64::new(0),
-            bytes_in: AtomicU64::new(0),
-            bytes_out: AtomicU64::new(0),
+            traffic: Arc::default(),
         })
     }
 
@@ -168,6 +165,10 @@ impl Conn {
         drop(requests);
         self.waker.wake();
         Ok(())
+    }
+
+    pub(crate) fn stream(&self, inner: libp2p::Stream, permit: Permit) -> Stream {
+        Stream::new(inner, self.peer, Arc::clone(&self.traffic), permit)
     }
 
     pub(crate) fn next_stream_request(&self) -> Option<StreamRequest> {
@@ -370,7 +371,7 @@ pub struct Connection {
 impl Connection {
     /// Returns the IP address of the peer, or `None` if the connection goes through a relay.
     pub fn host(&self) -> Option<IpAddr> {
-        links::host(&self.address)
+        address::host(&self.address)
     }
 }
 
@@ -384,15 +385,10 @@ impl From<&Conn> for Connection {
             since: conn.since,
             rtt: (rtt > 0).then(|| Duration::from_micros(rtt)),
             version: conn.version.load(Ordering::Acquire),
-            bytes_in: conn.bytes_in.load(Ordering::Relaxed),
-            bytes_out: conn.bytes_out.load(Ordering::Relaxed),
+            bytes_in: conn.traffic.bytes_in.load(Ordering::Relaxed),
+            bytes_out: conn.traffic.bytes_out.load(Ordering::Relaxed),
         }
     }
-}
-
-/// Locks a mutex, even if a thread has panicked while it held it: no update in this crate can be left half done.
-pub(crate) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 #[cfg(test)]

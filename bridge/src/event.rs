@@ -1,37 +1,15 @@
-//! Events for the user of a bridge, the channel that carries them, and the budgets that bound them.
+//! Events for the user of a bridge, and the channel that carries them.
 
+use crate::budget::{Budget, Permit};
+use crate::frame::Lane;
 use crate::limits::MAX_EVENTS;
 use crate::stats::Counters;
 use crate::stream::Stream;
-use libp2p::futures::task::AtomicWaker;
 use libp2p::{Multiaddr, PeerId};
 use std::fmt;
 use std::ops::{Deref, RangeInclusive};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicUsize, Ordering};
 use tokio::sync::mpsc;
-
-/// One of the two message streams of every connection.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub enum Lane {
-    /// For heartbeats, votes and acknowledgements: small messages that never wait behind others.
-    Urgent,
-    /// For all other messages. Larger data needs a [stream](crate::Bridge::open).
-    Normal,
-}
-
-impl Lane {
-    /// Both lanes, the urgent one first.
-    pub const ALL: [Self; 2] = [Self::Urgent, Self::Normal];
-
-    /// Returns the size of the largest message.
-    pub const fn max_message(self) -> usize {
-        match self {
-            Self::Urgent => crate::limits::MAX_URGENT,
-            Self::Normal => crate::limits::MAX_NORMAL,
-        }
-    }
-}
 
 /// An event of a bridge.
 #[derive(Debug)]
@@ -215,61 +193,6 @@ impl Deref for Payload {
 
     fn deref(&self) -> &[u8] {
         &self.bytes
-    }
-}
-
-/// A budget of bytes or items that may be in use at a time.
-#[derive(Debug)]
-pub(crate) struct Budget {
-    used: AtomicUsize,
-    max: usize,
-    waker: AtomicWaker,
-}
-
-/// A share of a [`Budget`], released when dropped.
-#[derive(Debug)]
-pub(crate) struct Permit {
-    budget: Arc<Budget>,
-    amount: usize,
-}
-
-impl Budget {
-    pub(crate) fn new(max: usize) -> Arc<Self> {
-        Arc::new(Self { used: AtomicUsize::new(0), max, waker: AtomicWaker::new() })
-    }
-
-    /// Takes a share for something that is already in memory, even if it exceeds the budget.
-    pub(crate) fn acquire(self: &Arc<Self>, amount: usize) -> Permit {
-        self.used.fetch_add(amount, Ordering::AcqRel);
-        Permit { budget: Arc::clone(self), amount }
-    }
-
-    pub(crate) fn try_acquire(self: &Arc<Self>, amount: usize) -> Option<Permit> {
-        let permit = self.acquire(amount);
-        // If it exceeds the budget, it is dropped here and thereby released.
-        (self.used.load(Ordering::Acquire) <= self.max).then_some(permit)
-    }
-
-    pub(crate) fn is_unused(&self) -> bool {
-        self.used.load(Ordering::Acquire) == 0
-    }
-
-    /// Returns whether there is room. If not, wakes the waker once there is.
-    pub(crate) fn has_room(&self, waker: &std::task::Waker) -> bool {
-        let has_room = || self.used.load(Ordering::Acquire) < self.max;
-        has_room() || {
-            self.waker.register(waker);
-            has_room()
-        }
-    }
-}
-
-impl Drop for Permit {
-    fn drop(&mut self) {
-        let before = self.budget.used.fetch_sub(self.amount, Ordering::AcqRel);
-        if before >= self.budget.max {
-            self.budget.waker.wake();
-        }
     }
 }
 

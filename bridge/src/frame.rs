@@ -172,6 +172,28 @@ impl FrameDecoder {
     }
 }
 
+/// One of the two message streams of every connection.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub enum Lane {
+    /// For heartbeats, votes and acknowledgements: small messages that never wait behind others.
+    Urgent,
+    /// For all other messages. Larger data needs a [stream](crate::Bridge::open).
+    Normal,
+}
+
+impl Lane {
+    /// Both lanes, the urgent one first.
+    pub const ALL: [Self; 2] = [Self::Urgent, Self::Normal];
+
+    /// Returns the size of the largest message.
+    pub const fn max_message(self) -> usize {
+        match self {
+            Self::Urgent => crate::limits::MAX_URGENT,
+            Self::Normal => crate::limits::MAX_NORMAL,
+        }
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -1,12 +1,13 @@
 //! The handler of a connection, which sets up its lanes and streams. [`LaneTask`] moves the messages.
 
+use crate::budget::Permit;
 use crate::conn::{Conn, ConnState, OpenError, StreamRequest};
-use crate::event::{Deliver, Event, Lane, Permit, Refusal};
-use crate::frame::{BadFrame, Hello};
-use crate::lane::{LaneError, Reader, Writer};
+use crate::event::{Event, Refusal};
+use crate::frame::Lane;
+use crate::lane::{Reader, Writer};
 use crate::lane_task::LaneTask;
 use crate::limits::SETUP_TIMEOUT;
-use crate::stats::Counters;
+use crate::report::{Report, Shared};
 use crate::stream::Stream;
 use crate::upgrade::{Accept, Accepted, Open, Opened, SetupError};
 use libp2p::swarm::handler::{
@@ -21,34 +22,6 @@ use std::sync::Arc;
 use std::task::{Context, Poll};
 use tokio::sync::oneshot;
 
-/// What the handlers of all connections share.
-pub(crate) struct Shared {
-    pub(crate) hello: Hello,
-    pub(crate) deliver: Arc<dyn Deliver>,
-    pub(crate) counters: Arc<Counters>,
-}
-
-/// A report of a connection's handler to the swarm.
-#[derive(Debug)]
-pub(crate) enum Report {
-    /// The connection is established.
-    Established(Arc<Conn>),
-    /// Both outbound lanes are set up.
-    Ready(Hello),
-    /// The peer broke the protocol or has no common version.
-    Refused(Refusal),
-    /// The peer speaks libp2p, but not Synod's protocol.
-    NotSynod,
-    /// A lane has ended, so the connection has to.
-    Broken(String),
-    /// The peer has acknowledged a gossip beacon.
-    BeaconAck,
-    /// The peer has sent a list of peers.
-    Peers(Vec<u8>),
-    /// The peer rejects this process, because another one with its identity is connected: the address of that one.
-    Duplicate(Vec<u8>),
-}
-
 /// What an outbound stream is for.
 pub(crate) enum Purpose {
     Lane,
@@ -61,7 +34,7 @@ pub(crate) struct Handler {
     lanes_to_open: VecDeque<Lane>,
     has_outbound: [bool; 2],
     has_inbound: [bool; 2],
-    _lanes: LaneTask,
+    lanes: LaneTask,
     incoming: VecDeque<(String, libp2p::Stream, Permit)>,
     reports: VecDeque<Report>,
     /// False once a lane could not be opened, so that libp2p closes the connection when it is idle. That of a guest
@@ -73,7 +46,7 @@ impl Handler {
     pub(crate) fn new(conn: Arc<Conn>, shared: Arc<Shared>) -> Self {
         let established = Report::Established(Arc::clone(&conn));
         Self {
-            _lanes: LaneTask::start(&conn, &shared),
+            lanes: LaneTask::start(&conn, &shared),
             conn,
             shared,
             lanes_to_open: Lane::ALL.into(),
@@ -89,7 +62,7 @@ impl Handler {
         for (name, stream, permit) in self.incoming.drain(..) {
             let counters = &self.shared.counters;
             counters.add(&counters.streams_in, 1);
-            let stream = Stream::new(stream, Arc::clone(&self.conn), permit);
+            let stream = self.conn.stream(stream, permit);
             self.shared.deliver.deliver(Event::Incoming { peer: self.conn.peer, name, stream });
         }
     }
@@ -98,7 +71,7 @@ impl Handler {
         match (opened, purpose) {
             (Opened::Lane(lane, stream, hello), _) => {
                 self.has_outbound[lane as usize] = true;
-                self.conn.exchange.add_writer(Writer::new(stream, lane));
+                self.lanes.add_writer(Writer::new(stream, lane));
                 self.conn.lanes_waker.wake();
                 if self.has_outbound == [true; 2] {
                     self.reports.push_back(Report::Ready(hello));
@@ -108,7 +81,7 @@ impl Handler {
                 let counters = &self.shared.counters;
                 counters.add(&counters.streams_out, 1);
                 // If the caller no longer waits, this drops the stream.
-                let _ = reply.send(Ok(Stream::new(stream, Arc::clone(&self.conn), permit)));
+                let _ = reply.send(Ok(self.conn.stream(stream, permit)));
             }
             (Opened::Named(_), Purpose::Lane) => {}
         }
@@ -156,19 +129,6 @@ impl Handler {
     }
 }
 
-impl From<LaneError> for Report {
-    fn from(error: LaneError) -> Self {
-        match error {
-            LaneError::Ended => Self::Broken("the peer closed a lane".into()),
-            LaneError::Io(error) => Self::Broken(error.to_string()),
-            LaneError::Frame(BadFrame::Malformed) => Self::Refused(Refusal::Malformed),
-            LaneError::Frame(BadFrame::Oversized(length)) => {
-                Self::Refused(Refusal::Oversized(length))
-            }
-        }
-    }
-}
-
 impl ConnectionHandler for Handler {
     type FromBehaviour = Infallible;
     type ToBehaviour = Report;
@@ -194,7 +154,7 @@ impl ConnectionHandler for Handler {
         if self.conn.state() == ConnState::Open {
             self.deliver_streams();
         }
-        self.reports.extend(self.conn.exchange.take_reports());
+        self.reports.extend(self.lanes.take_reports());
         if let Some(report) = self.reports.pop_front() {
             return Poll::Ready(ConnectionHandlerEvent::NotifyBehaviour(report));
         }
@@ -224,7 +184,7 @@ impl ConnectionHandler for Handler {
                     if std::mem::replace(&mut self.has_inbound[lane as usize], true) {
                         self.reports.push_back(Report::Refused(Refusal::Malformed));
                     } else {
-                        self.conn.exchange.add_reader(Reader::new(stream, lane));
+                        self.lanes.add_reader(Reader::new(stream, lane));
                         self.conn.lanes_waker.wake();
                     }
                 }

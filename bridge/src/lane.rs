@@ -1,9 +1,8 @@
 //! The writer and the reader of a lane.
 
 use crate::conn::Conn;
-use crate::event::{Deliver, Event, Lane, Payload};
-use crate::frame::{BadFrame, FrameDecoder, HEADER_BYTES, Kind};
-use crate::lane_task::LaneReports;
+use crate::event::{Deliver, Event, Payload};
+use crate::frame::{BadFrame, FrameDecoder, HEADER_BYTES, Kind, Lane};
 use crate::stats::Counters;
 use libp2p::Stream;
 use libp2p::futures::{AsyncRead as _, AsyncWrite as _};
@@ -72,7 +71,7 @@ impl Writer {
                 }
                 counters.add(&counters.messages_out, messages);
                 counters.add(&counters.message_bytes_out, self.buffer.len() as u64);
-                conn.bytes_out.fetch_add(self.buffer.len() as u64, Ordering::Relaxed);
+                conn.traffic.bytes_out.fetch_add(self.buffer.len() as u64, Ordering::Relaxed);
             }
             match Pin::new(&mut self.stream).poll_write(cx, &self.buffer[self.written..])? {
                 Poll::Ready(0) => return Err(LaneError::Ended),
@@ -151,7 +150,20 @@ impl Reader {
             }
         }
         counters.add(&counters.message_bytes_in, total as u64);
-        conn.bytes_in.fetch_add(total as u64, Ordering::Relaxed);
+        conn.traffic.bytes_in.fetch_add(total as u64, Ordering::Relaxed);
         Ok(())
     }
+}
+
+/// What the lanes have to report to the handler. Only the newest of each kind is kept, which bounds it.
+#[derive(Debug, Default)]
+pub(crate) struct LaneReports {
+    /// Whether the peer has acknowledged a beacon.
+    pub(crate) has_beacon_ack: bool,
+    /// A list of peers.
+    pub(crate) peers: Option<Vec<u8>>,
+    /// The address of another process that has this node's identity.
+    pub(crate) duplicate: Option<Vec<u8>>,
+    /// Why a lane ended. The task ends with it.
+    pub(crate) error: Option<LaneError>,
 }

@@ -3,9 +3,10 @@
 //! libp2p's connection task could do it, but each time that it is woken it polls the handlers of all protocols and
 //! compares the protocols that they support, which costs more than a message does.
 
-use crate::conn::{Conn, ConnState, lock};
-use crate::handler::{Report, Shared};
-use crate::lane::{LaneError, Reader, Writer};
+use crate::conn::{Conn, ConnState};
+use crate::lane::{LaneError, LaneReports, Reader, Writer};
+use crate::lock::lock;
+use crate::report::{Report, Shared};
 use std::future::poll_fn;
 use std::sync::{Arc, Mutex};
 use std::task::{Context, Poll};
@@ -16,40 +17,45 @@ const READ_BYTES: usize = 16 << 10;
 
 /// What a connection's handler and the task of its lanes pass to each other.
 #[derive(Debug, Default)]
-pub(crate) struct Exchange(Mutex<Inner>);
-
-#[derive(Debug, Default)]
-struct Inner {
+struct Exchange {
     /// Lanes that have been set up and that the task has yet to take.
     writers: Vec<Writer>,
     readers: Vec<Reader>,
     reports: LaneReports,
 }
 
-/// What the lanes have to report to the handler. Only the newest of each kind is kept, which bounds it.
-#[derive(Debug, Default)]
-pub(crate) struct LaneReports {
-    /// Whether the peer has acknowledged a beacon.
-    pub(crate) has_beacon_ack: bool,
-    /// A list of peers.
-    pub(crate) peers: Option<Vec<u8>>,
-    /// The address of another process that has this node's identity.
-    pub(crate) duplicate: Option<Vec<u8>>,
-    /// Why a lane ended. The task ends with it.
-    error: Option<LaneError>,
+/// The task of a connection's lanes. Dropping this ends it.
+#[derive(Debug)]
+pub(crate) struct LaneTask {
+    task: AbortHandle,
+    exchange: Arc<Mutex<Exchange>>,
 }
 
-impl Exchange {
+impl LaneTask {
+    /// Starts the task. Needs a runtime.
+    pub(crate) fn start(conn: &Arc<Conn>, shared: &Arc<Shared>) -> Self {
+        let exchange = Arc::default();
+        let mut driver = LaneDriver {
+            exchange: Arc::clone(&exchange),
+            conn: Arc::clone(conn),
+            shared: Arc::clone(shared),
+            writers: Vec::new(),
+            readers: Vec::new(),
+            buffer: vec![0; READ_BYTES].into_boxed_slice(),
+        };
+        Self { task: tokio::spawn(poll_fn(move |cx| driver.poll(cx))).abort_handle(), exchange }
+    }
+
     pub(crate) fn add_writer(&self, writer: Writer) {
-        lock(&self.0).writers.push(writer);
+        lock(&self.exchange).writers.push(writer);
     }
 
     pub(crate) fn add_reader(&self, reader: Reader) {
-        lock(&self.0).readers.push(reader);
+        lock(&self.exchange).readers.push(reader);
     }
 
     pub(crate) fn take_reports(&self) -> impl Iterator<Item = Report> {
-        let reports = std::mem::take(&mut lock(&self.0).reports);
+        let reports = std::mem::take(&mut lock(&self.exchange).reports);
         let ack = reports.has_beacon_ack.then_some(Report::BeaconAck);
         let peers = reports.peers.map(Report::Peers);
         let duplicate = reports.duplicate.map(Report::Duplicate);
@@ -57,31 +63,14 @@ impl Exchange {
     }
 }
 
-/// The task of a connection's lanes. Dropping this ends it.
-#[derive(Debug)]
-pub(crate) struct LaneTask(AbortHandle);
-
-impl LaneTask {
-    /// Starts the task. Needs a runtime.
-    pub(crate) fn start(conn: &Arc<Conn>, shared: &Arc<Shared>) -> Self {
-        let mut driver = LaneDriver {
-            conn: Arc::clone(conn),
-            shared: Arc::clone(shared),
-            writers: Vec::new(),
-            readers: Vec::new(),
-            buffer: vec![0; READ_BYTES].into_boxed_slice(),
-        };
-        Self(tokio::spawn(poll_fn(move |cx| driver.poll(cx))).abort_handle())
-    }
-}
-
 impl Drop for LaneTask {
     fn drop(&mut self) {
-        self.0.abort();
+        self.task.abort();
     }
 }
 
 struct LaneDriver {
+    exchange: Arc<Mutex<Exchange>>,
     conn: Arc<Conn>,
     shared: Arc<Shared>,
     writers: Vec<Writer>,
@@ -93,7 +82,7 @@ impl LaneDriver {
     fn poll(&mut self, cx: &mut Context<'_>) -> Poll<()> {
         self.conn.lanes_waker.register(cx.waker());
         {
-            let mut inner = lock(&self.conn.exchange.0);
+            let mut inner = lock(&self.exchange);
             self.writers.append(&mut inner.writers);
             self.readers.append(&mut inner.readers);
         }
@@ -105,7 +94,7 @@ impl LaneDriver {
         new.error = self.move_messages(cx, &mut new).err();
         let has_ended = new.error.is_some();
         if has_ended || new.has_beacon_ack || new.peers.is_some() || new.duplicate.is_some() {
-            let mut inner = lock(&self.conn.exchange.0);
+            let mut inner = lock(&self.exchange);
             let reports = &mut inner.reports;
             reports.has_beacon_ack |= new.has_beacon_ack;
             reports.peers = new.peers.or(reports.peers.take());

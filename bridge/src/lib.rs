@@ -39,13 +39,16 @@
 //! the user share; `handler`, `lane`, `lane_task` and `upgrade` run on those tasks; `links`, `behaviour` and `transport`
 //! configure libp2p, and `node` drives it.
 
+mod address;
 mod batch;
 mod behaviour;
 pub mod book;
 mod bridge;
+mod budget;
 mod busy_poll;
 mod conn;
 mod event;
+mod explain;
 mod files;
 mod frame;
 mod gate;
@@ -59,6 +62,7 @@ mod lane_task;
 pub mod limits;
 mod links;
 mod listeners;
+mod lock;
 mod muxer;
 mod node;
 mod peer_exchange;
@@ -67,19 +71,24 @@ mod policy;
 mod psk;
 pub mod raw;
 mod relaying;
+mod report;
 mod router;
 mod self_dial;
 mod stats;
 mod stream;
 mod stream_tracker;
+mod tcp;
 mod transport;
 mod upgrade;
 mod websocket;
 
+pub use address::is_websocket;
+pub use address::{host, ip};
 pub use bridge::{Bridge, ConnectError, PublishError, SubscribeError};
 pub use conn::{Connection, OpenError, SendError};
-pub use event::{Deliver, Event, Events, Lane, Payload, Refusal};
+pub use event::{Deliver, Event, Events, Payload, Refusal};
 pub use files::{BOOK_FILE, SEEDS_FILE};
+pub use frame::Lane;
 pub use frame::VERSIONS;
 pub use guests::Guest;
 pub use identified::Identified;
@@ -87,12 +96,11 @@ pub use identity::{IDENTITY_FILE, Identity, IdentityError, is_signed_by};
 pub use libp2p::multiaddr::Protocol;
 pub use libp2p::{Multiaddr, PeerId};
 pub use limits::Limits;
-pub use links::{host, ip};
 pub use listeners::{Listener, Origin};
 pub use psk::{KeyError, PrivateKey};
 pub use stats::Stats;
 pub use stream::Stream;
-pub use websocket::{Certificate, is_websocket};
+pub use websocket::Certificate;
 
 use std::collections::BTreeSet;
 use std::ops::RangeInclusive;

@@ -1,10 +1,11 @@
 //! The libp2p behaviour that admits connections and gives each a handler for lanes and streams.
 
+use crate::address::{host, is_websocket};
 use crate::conn::Conn;
 use crate::gate::Gate;
-use crate::handler::{Handler, Report, Shared};
+use crate::handler::Handler;
 use crate::limits::Limits;
-use crate::websocket::is_websocket;
+use crate::report::{Report, Shared};
 use libp2p::core::Endpoint;
 use libp2p::core::transport::PortUse;
 use libp2p::multiaddr::Protocol;
@@ -14,7 +15,6 @@ use libp2p::swarm::{
 };
 use libp2p::{Multiaddr, PeerId};
 use std::collections::{BTreeSet, HashMap, VecDeque};
-use std::net::IpAddr;
 use std::sync::Arc;
 use std::task::{Context, Poll, Waker};
 use std::time::Instant;
@@ -93,24 +93,6 @@ fn relay_of(address: &Multiaddr) -> Option<PeerId> {
         }
     }
     None
-}
-
-/// Returns the IP address of a peer's address, or `None` if that is relayed: then it would be the relay's.
-pub fn host(address: &Multiaddr) -> Option<IpAddr> {
-    if is_relayed(address) { None } else { ip(address) }
-}
-
-pub(crate) fn is_relayed(address: &Multiaddr) -> bool {
-    address.iter().any(|part| part == Protocol::P2pCircuit)
-}
-
-/// Returns the first IP address of an address. If it is relayed, that is the relay's.
-pub fn ip(address: &Multiaddr) -> Option<IpAddr> {
-    address.iter().find_map(|part| match part {
-        Protocol::Ip4(ip) => Some(IpAddr::V4(ip)),
-        Protocol::Ip6(ip) => Some(IpAddr::V6(ip)),
-        _ => None,
-    })
 }
 
 impl NetworkBehaviour for Links {

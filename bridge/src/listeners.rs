@@ -1,17 +1,11 @@
 //! The listeners of a running bridge, as its user lists, adds and removes them.
 
-use crate::bridge::{Bridge, Command, Listening};
-use crate::{Error, transport, websocket};
+use crate::address::is_quic;
+use crate::{Error, websocket};
 use libp2p::Multiaddr;
 use libp2p::core::transport::ListenerId;
 use libp2p::multiaddr::Protocol;
-use std::time::Duration;
-use tokio::time::timeout;
-
-/// How long a listener may take to report its first address, or its end.
-const REPORT_TIMEOUT: Duration = Duration::from_secs(5);
-/// A listener on all interfaces reports their addresses one by one, and does not say which is the last.
-const FURTHER_ADDRESSES_DELAY: Duration = Duration::from_millis(50);
+use std::collections::HashSet;
 
 /// Why a bridge has a listener.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -56,7 +50,7 @@ impl Listening {
         self.listeners.iter_mut().find(|listener| listener.id == Some(id))
     }
 
-    fn get(&self, id: Option<ListenerId>) -> Option<&Listener> {
+    pub(crate) fn get(&self, id: Option<ListenerId>) -> Option<&Listener> {
         self.listeners.iter().find(|listener| listener.id == id)
     }
 }
@@ -67,7 +61,7 @@ pub(crate) fn check(
     is_private: bool,
     has_certificate: bool,
 ) -> Result<(), Error> {
-    if is_private && transport::is_quic(address) {
+    if is_private && is_quic(address) {
         return Err(Error::QuicInPrivate(address.clone()));
     }
     if !has_certificate && websocket::is_secure(address) {
@@ -77,42 +71,11 @@ pub(crate) fn check(
     Ok(())
 }
 
-impl Bridge {
-    /// Returns the listeners, and the relays that are still to be asked.
-    pub async fn listeners(&self) -> Vec<Listener> {
-        self.request(Command::Listeners).await.unwrap_or_default()
-    }
-
-    /// Listens on a further address. Returns the listener once it has its addresses.
-    ///
-    /// # Errors
-    /// If the address is taken, is not one of this host, or no transport listens on such addresses.
-    pub async fn listen(&self, address: Multiaddr) -> Result<Listener, Error> {
-        let failed = |why: &str| Error::Listen { address: address.clone(), why: why.to_owned() };
-        let opened = self.request(|reply| Command::Listen(address.clone(), reply)).await;
-        let opened = opened.ok_or_else(|| failed("the bridge has ended"))??;
-        let mut listening = self.listening.clone();
-        let has_reported =
-            |all: &Listening| all.get(opened.id).is_none_or(|it| !it.addresses.is_empty());
-        let _ = timeout(REPORT_TIMEOUT, listening.wait_for(has_reported)).await;
-        if crate::links::ip(&address).is_some_and(|ip| ip.is_unspecified()) {
-            tokio::time::sleep(FURTHER_ADDRESSES_DELAY).await;
-        }
-        let listener = listening.borrow().get(opened.id).cloned();
-        if let Some(listener) = listener.filter(|listener| !listener.addresses.is_empty()) {
-            return Ok(listener);
-        }
-        self.stop_listening(&opened).await;
-        Err(failed("this host has no such address"))
-    }
-
-    /// Closes a listener, and waits until its addresses are gone.
-    pub async fn stop_listening(&self, listener: &Listener) {
-        let Some(id) = listener.id else { return };
-        if self.commands.send(Command::StopListening(id)).await.is_ok() {
-            let mut listening = self.listening.clone();
-            let closed = listening.wait_for(|all| all.get(listener.id).is_none());
-            let _ = timeout(REPORT_TIMEOUT, closed).await;
-        }
-    }
+/// What a bridge listens on.
+#[derive(Debug, Default)]
+pub(crate) struct Listening {
+    pub(crate) addresses: Vec<Multiaddr>,
+    /// The configured listeners that have reported no address yet.
+    pub(crate) pending: HashSet<ListenerId>,
+    pub(crate) listeners: Vec<Listener>,
 }

@@ -6,7 +6,7 @@
 //!
 //! Closing returns at once. The task then has a second to send what is left.
 
-use crate::conn::lock;
+use crate::lock::lock;
 use crate::stream_tracker::{StreamTracker, Tracked};
 use libp2p::core::muxing::{StreamMuxer, StreamMuxerEvent};
 use libp2p::futures::task::AtomicWaker;

@@ -1,9 +1,9 @@
 //! The limits of this node as a relay. Peers that come by WebSocket have limits of their own, so that browsers leave
 //! room for nodes.
 
-use crate::conn::lock;
+use crate::address::is_websocket;
 use crate::limits::Limits;
-use crate::websocket::is_websocket;
+use crate::lock::lock;
 use libp2p::relay::{Config, RateLimiter};
 use libp2p::{Multiaddr, PeerId};
 use std::collections::HashMap;

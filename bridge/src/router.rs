@@ -1,9 +1,11 @@
 //! libp2p's gossip router, which also reports the peers whose messages it drops for their signatures.
 
-use crate::behaviour::Gossip;
 use libp2p::core::Endpoint;
 use libp2p::core::transport::PortUse;
 use libp2p::gossipsub::{self, ValidationError};
+use libp2p::gossipsub::{
+    AllowAllSubscriptionFilter, IdentityTransform, MaxCountSubscriptionFilter,
+};
 use libp2p::swarm::{
     ConnectionDenied, ConnectionId, FromSwarm, NetworkBehaviour, THandler, THandlerInEvent,
     THandlerOutEvent, ToSwarm,
@@ -94,3 +96,7 @@ impl NetworkBehaviour for Router {
         }
     }
 }
+
+pub(crate) type Gossip = gossipsub::Behaviour<IdentityTransform, Filter>;
+
+type Filter = MaxCountSubscriptionFilter<AllowAllSubscriptionFilter>;

@@ -1,6 +1,6 @@
 //! Counters.
 
-use crate::conn::lock;
+use crate::lock::lock;
 use std::collections::BTreeMap;
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -99,4 +99,11 @@ impl Counters {
     pub(crate) fn refuse(&self, reason: &'static str) {
         *lock(&self.refusals).entry(reason).or_default() += 1;
     }
+}
+
+/// The bytes of a connection's messages and streams.
+#[derive(Debug, Default)]
+pub(crate) struct Traffic {
+    pub(crate) bytes_in: AtomicU64,
+    pub(crate) bytes_out: AtomicU64,
 }

@@ -1,8 +1,9 @@
 //! Streams for bulk data and dialogues, such as fetches, calls and snapshots. Each has its own flow control, so it can
 //! neither flood its receiver nor delay a lane.
 
-use crate::conn::Conn;
-use crate::event::Permit;
+use crate::budget::Permit;
+use crate::stats::Traffic;
+use libp2p::PeerId;
 use libp2p::futures::{AsyncRead as _, AsyncWrite as _};
 use std::fmt;
 use std::io;
@@ -17,19 +18,25 @@ use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 /// [`shutdown`]: tokio::io::AsyncWriteExt::shutdown
 pub struct Stream {
     inner: libp2p::Stream,
-    conn: Arc<Conn>,
+    peer: PeerId,
+    traffic: Arc<Traffic>,
     _permit: Permit,
 }
 
 impl Stream {
-    pub(crate) fn new(inner: libp2p::Stream, conn: Arc<Conn>, permit: Permit) -> Self {
-        Self { inner, conn, _permit: permit }
+    pub(crate) fn new(
+        inner: libp2p::Stream,
+        peer: PeerId,
+        traffic: Arc<Traffic>,
+        permit: Permit,
+    ) -> Self {
+        Self { inner, peer, traffic, _permit: permit }
     }
 }
 
 impl fmt::Debug for Stream {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Stream").field("peer", &self.conn.peer).finish_non_exhaustive()
+        f.debug_struct("Stream").field("peer", &self.peer).finish_non_exhaustive()
     }
 }
 
@@ -41,7 +48,7 @@ impl AsyncRead for Stream {
     ) -> Poll<io::Result<()>> {
         let read = ready!(Pin::new(&mut self.inner).poll_read(cx, buf.initialize_unfilled()))?;
         buf.advance(read);
-        self.conn.bytes_in.fetch_add(read as u64, Ordering::Relaxed);
+        self.traffic.bytes_in.fetch_add(read as u64, Ordering::Relaxed);
         Poll::Ready(Ok(()))
     }
 }
@@ -53,7 +60,7 @@ impl AsyncWrite for Stream {
         bytes: &[u8],
     ) -> Poll<io::Result<usize>> {
         let written = ready!(Pin::new(&mut self.inner).poll_write(cx, bytes))?;
-        self.conn.bytes_out.fetch_add(written as u64, Ordering::Relaxed);
+        self.traffic.bytes_out.fetch_add(written as u64, Ordering::Relaxed);
         Poll::Ready(Ok(written))
     }
 

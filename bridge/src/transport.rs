@@ -4,17 +4,16 @@ use crate::Error;
 use crate::limits::SETUP_TIMEOUT;
 use crate::muxer::{MuxerGuard, SpawnedMuxer};
 use crate::psk::PrivateKey;
-use crate::websocket::{self, Certificate, is_websocket};
+use crate::websocket;
+use crate::websocket::Certificate;
 use libp2p::core::ConnectedPoint;
 use libp2p::core::muxing::{StreamMuxer, StreamMuxerBox};
 use libp2p::core::transport::{Boxed, OrTransport, Transport as _};
 use libp2p::core::upgrade::Version;
 use libp2p::futures::{AsyncRead, AsyncWrite};
 use libp2p::identity::Keypair;
-use libp2p::multiaddr::Protocol;
 use libp2p::pnet::PnetConfig;
-use libp2p::{Multiaddr, PeerId, noise, quic, relay, tcp, yamux};
-use std::net::IpAddr;
+use libp2p::{PeerId, noise, quic, relay, yamux};
 
 pub(crate) type Transport = Boxed<(PeerId, StreamMuxerBox)>;
 
@@ -33,7 +32,7 @@ pub(crate) fn build(
         .multiplex(yamux::Config::default())
         .timeout(SETUP_TIMEOUT)
         .map(spawn_muxer(guard));
-    let tcp = OrTransport::new(tcp(), websocket::transport(certificate)?);
+    let tcp = OrTransport::new(crate::tcp::transport(), websocket::transport(certificate)?);
     let boxed = if let Some(key) = private {
         let key = key.shared();
         // The key covers TCP and WebSockets only, so there is no QUIC.
@@ -60,10 +59,6 @@ pub(crate) fn build(
     Ok((boxed, relay))
 }
 
-pub(crate) fn tcp() -> tcp::tokio::Transport {
-    tcp::tokio::Transport::new(tcp::Config::default().nodelay(true))
-}
-
 /// Returns a function that moves a muxer to a task of its own.
 fn spawn_muxer<M>(
     guard: &MuxerGuard,
@@ -75,70 +70,4 @@ where
 {
     let guard = guard.clone();
     move |(peer, muxer), _| (peer, StreamMuxerBox::new(SpawnedMuxer::start(muxer, guard)))
-}
-
-pub(crate) fn is_quic(address: &Multiaddr) -> bool {
-    address.iter().any(|part| matches!(part, Protocol::Quic | Protocol::QuicV1 | Protocol::Udp(_)))
-}
-
-/// Fails if a TCP address is in use. libp2p would not: its sockets set `SO_REUSEPORT`, so two nodes on one port would
-/// each get some of the connections.
-pub(crate) fn check_free(address: &Multiaddr) -> std::io::Result<()> {
-    let mut host = None;
-    for part in address {
-        match (part, host) {
-            (Protocol::Ip4(ip), _) => host = Some(IpAddr::V4(ip)),
-            (Protocol::Ip6(ip), _) => host = Some(IpAddr::V6(ip)),
-            (Protocol::Tcp(port), Some(host)) if port != 0 => {
-                return std::net::TcpListener::bind((host, port)).map(drop);
-            }
-            _ => {}
-        }
-    }
-    Ok(())
-}
-
-/// Replaces a DNS name by its IP addresses, as the system resolves them. Returns nothing if it does not.
-pub(crate) async fn resolve(address: Multiaddr) -> Vec<Multiaddr> {
-    // Its handshakes need the name. The transport below them resolves it.
-    if is_websocket(&address) {
-        return vec![address];
-    }
-    let named = address.iter().enumerate().find_map(|(at, part)| match part {
-        Protocol::Dns(name) | Protocol::Dns4(name) | Protocol::Dns6(name) => {
-            Some((at, name.to_string()))
-        }
-        _ => None,
-    });
-    let Some((at, name)) = named else {
-        return vec![address];
-    };
-    let Ok(found) = tokio::net::lookup_host((name.as_str(), 0)).await else {
-        return Vec::new();
-    };
-    let (four, six) = match address.iter().nth(at) {
-        Some(Protocol::Dns4(_)) => (true, false),
-        Some(Protocol::Dns6(_)) => (false, true),
-        _ => (true, true),
-    };
-    found
-        .map(|found| found.ip())
-        .filter(|ip| if ip.is_ipv4() { four } else { six })
-        .filter_map(|ip| address.replace(at, |_| Some(Protocol::from(ip))))
-        .collect()
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[tokio::test]
-    async fn a_name_becomes_its_addresses() {
-        let address = |text: &str| text.parse::<Multiaddr>().unwrap();
-        let found = resolve(address("/dns4/localhost/tcp/4001")).await;
-        assert_eq!(found, [address("/ip4/127.0.0.1/tcp/4001")]);
-        let plain = address("/ip4/10.0.0.1/tcp/1");
-        assert_eq!(resolve(plain.clone()).await, [plain]);
-        assert!(resolve(address("/dns4/nobody.invalid/tcp/1")).await.is_empty());
-    }
 }

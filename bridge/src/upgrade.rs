@@ -2,9 +2,9 @@
 //!
 //! libp2p bounds their number and duration.
 
+use crate::budget::Permit;
 use crate::conn::Conn;
-use crate::event::{Lane, Permit};
-use crate::frame::{HELLO_BYTES, Hello};
+use crate::frame::{HELLO_BYTES, Hello, Lane};
 use libp2p::core::UpgradeInfo;
 use libp2p::core::upgrade::{InboundUpgrade, OutboundUpgrade};
 use libp2p::futures::future::BoxFuture;

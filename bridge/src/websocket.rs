@@ -1,10 +1,11 @@
 //! The WebSocket transport, by which browsers reach a node.
 
-use crate::{Error, transport};
+use crate::address::resolve;
+use crate::{Error, tcp};
 use libp2p::core::transport::{DialOpts, ListenerId, PortUse, TransportError, TransportEvent};
 use libp2p::futures::future::BoxFuture;
 use libp2p::multiaddr::Protocol;
-use libp2p::{Multiaddr, Transport, tcp};
+use libp2p::{Multiaddr, Transport};
 use libp2p_websocket::tls;
 use std::pin::Pin;
 use std::task::{Context, Poll};
@@ -28,11 +29,6 @@ impl fmt::Debug for Certificate {
     }
 }
 
-/// Whether an address, or that of its relay, is one of a WebSocket.
-pub fn is_websocket(address: &Multiaddr) -> bool {
-    address.iter().any(|part| matches!(part, Protocol::Ws(_) | Protocol::Wss(_)))
-}
-
 pub(crate) fn is_secure(address: &Multiaddr) -> bool {
     address.iter().any(|part| matches!(part, Protocol::Tls | Protocol::Wss(_)))
 }
@@ -40,7 +36,7 @@ pub(crate) fn is_secure(address: &Multiaddr) -> bool {
 pub(crate) fn transport(
     certificate: Option<&Certificate>,
 ) -> Result<libp2p_websocket::Config<NamedTcp>, Error> {
-    let mut transport = libp2p_websocket::Config::new(NamedTcp(transport::tcp()));
+    let mut transport = libp2p_websocket::Config::new(NamedTcp(tcp::transport()));
     transport.set_max_data_size(MAX_MESSAGE);
     if let Some(certificate) = certificate {
         let config = tls(certificate).map_err(|error| Error::Certificate(error.to_string()))?;
@@ -60,12 +56,12 @@ fn tls(Certificate { chain, key }: &Certificate) -> Result<tls::Config, tls::Err
 }
 
 /// TCP that also dials DNS names. libp2p's own would bring a resolver that does not ask the system's.
-pub(crate) struct NamedTcp(tcp::tokio::Transport);
+pub(crate) struct NamedTcp(libp2p::tcp::tokio::Transport);
 
 impl Transport for NamedTcp {
-    type Output = tcp::tokio::TcpStream;
+    type Output = libp2p::tcp::tokio::TcpStream;
     type Error = io::Error;
-    type ListenerUpgrade = <tcp::tokio::Transport as Transport>::ListenerUpgrade;
+    type ListenerUpgrade = <libp2p::tcp::tokio::Transport as Transport>::ListenerUpgrade;
     type Dial = BoxFuture<'static, io::Result<Self::Output>>;
 
     fn listen_on(
@@ -88,8 +84,8 @@ impl Transport for NamedTcp {
         let options = DialOpts { port_use: PortUse::New, ..options };
         Ok(Box::pin(async move {
             let mut dialed = Err(io::Error::new(io::ErrorKind::NotFound, "no such host"));
-            for address in transport::resolve(address).await {
-                dialed = transport::tcp().dial(address, options).map_err(io::Error::other)?.await;
+            for address in resolve(address).await {
+                dialed = tcp::transport().dial(address, options).map_err(io::Error::other)?.await;
                 if dialed.is_ok() {
                     break;
                 }

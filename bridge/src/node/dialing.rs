@@ -1,14 +1,15 @@
 //! Outbound connections, for the policy and for the user, and their results.
 
 use super::swarm_events::refusal_of;
-use super::{Node, explain, unix_time};
+use super::{Node, unix_time};
+use crate::address::{is_quic, resolve};
 use crate::book::split_peer_id;
 use crate::bridge::ConnectError;
 use crate::event::Refusal;
+use crate::explain::explain;
 use crate::journal::Kind;
 use crate::policy::Target;
 use crate::self_dial::End;
-use crate::transport;
 use libp2p::swarm::dial_opts::{DialOpts, PeerCondition};
 use libp2p::swarm::{ConnectionId, DialError};
 use libp2p::{Multiaddr, PeerId};
@@ -71,7 +72,7 @@ impl Node {
         tokio::spawn(async move {
             let mut resolved = Vec::new();
             for address in addresses {
-                resolved.extend(transport::resolve(address).await);
+                resolved.extend(resolve(address).await);
             }
             // This fails only if the node has ended.
             let _ = lookups.send((lookup, resolved)).await;
@@ -87,7 +88,7 @@ impl Node {
 
     fn dial(&mut self, dial: Dial, mut addresses: Vec<Multiaddr>) {
         if self.is_private {
-            addresses.retain(|address| !transport::is_quic(address));
+            addresses.retain(|address| !is_quic(address));
         }
         let peer = match &dial {
             Dial::Target(Target::Peer(peer)) => Some(*peer),

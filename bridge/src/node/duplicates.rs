@@ -3,8 +3,8 @@
 
 use super::{DISCONNECT_DELAY, Node};
 use crate::conn::{Conn, ConnState, OpenError};
-use crate::event::{Event, Lane};
-use crate::frame::{Hello, Kind};
+use crate::event::Event;
+use crate::frame::{Hello, Kind, Lane};
 use crate::stream::Stream;
 use libp2p::Multiaddr;
 use libp2p::swarm::ConnectionId;

@@ -2,11 +2,12 @@
 
 use super::Node;
 use crate::batch;
-use crate::conn::lock;
-use crate::event::{Budget, Event, Lane, Payload, Refusal};
-use crate::frame::Kind;
+use crate::budget::Budget;
+use crate::event::{Event, Payload, Refusal};
+use crate::frame::{Kind, Lane};
 use crate::guests::{Fault, NOTICE};
 use crate::limits::MAX_TOPICS;
+use crate::lock::lock;
 use crate::{Error, SubscribeError};
 use libp2p::PeerId;
 use libp2p::gossipsub::{IdentTopic, Message, PublishError};

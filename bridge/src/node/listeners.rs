@@ -1,10 +1,10 @@
 //! Opens the listeners of the swarm, and keeps track of their addresses.
 
-use super::{Node, explain};
-use crate::Error;
-use crate::bridge::Listening;
+use super::Node;
+use crate::explain::explain;
+use crate::listeners::Listening;
 use crate::listeners::{self, Listener, Origin};
-use crate::transport;
+use crate::{Error, tcp};
 use libp2p::core::transport::ListenerId;
 use libp2p::multiaddr::Protocol;
 use libp2p::{Multiaddr, TransportError};
@@ -20,7 +20,7 @@ impl Node {
             let why = "give it without /p2p; relays are named in peers.json";
             return Err(failed(why.to_owned()));
         }
-        transport::check_free(&address).map_err(|error| failed(error.to_string()))?;
+        tcp::check_free(&address).map_err(|error| failed(error.to_string()))?;
         let id = self.swarm.listen_on(address.clone()).map_err(|error| match error {
             TransportError::MultiaddrNotSupported(_) => failed(
                 "give an address like /ip4/0.0.0.0/tcp/4001, /ip4/0.0.0.0/tcp/4002/ws or \

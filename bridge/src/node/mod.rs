@@ -16,22 +16,25 @@ mod tests;
 use crate::batch::{Batcher, MAX_FRAME};
 use crate::behaviour::Behaviour;
 use crate::book::Book;
-use crate::bridge::{Bridge, Command, GossipQueue, Listening};
+use crate::bridge::{Bridge, Command, GossipQueue};
+use crate::budget::Budget;
 use crate::busy_poll::BusyPoll;
-use crate::conn::{Peers, lock};
-use crate::event::{Budget, Deliver, Event};
+use crate::conn::Peers;
+use crate::event::{Deliver, Event};
 use crate::frame::Hello;
 use crate::gate::Gate;
 use crate::guests::Guests;
-use crate::handler::Shared;
 use crate::journal::Journal;
 use crate::limits::{
     Limits, MAX_COMMANDS, MAX_NORMAL, MAX_RAW_STREAMS, MAX_URGENT, SUBSCRIPTIONS_BYTES,
 };
 use crate::links::Links;
+use crate::listeners::Listening;
+use crate::lock::lock;
 use crate::policy::Policy;
 use crate::raw::streams::{Incoming, Protocols, Streams};
 use crate::relaying::{self, Circuits};
+use crate::report::Shared;
 use crate::self_dial::SelfDials;
 use crate::stats::Counters;
 use crate::{Config, Error, Identified, Origin, files, transport};
@@ -39,7 +42,6 @@ use dialing::{Dial, Lookup};
 use duplicates::Duplicates;
 use gossip_liveness::GossipLiveness;
 use libp2p::futures::StreamExt as _;
-use libp2p::multiaddr::Protocol;
 use libp2p::swarm::{ConnectionId, Swarm};
 use libp2p::{Multiaddr, PeerId};
 use refusals::ReportedRefusals;
@@ -445,26 +447,4 @@ fn save(folder: &std::path::Path, book: &Book) {
 /// Returns the seconds since 1970.
 fn unix_time() -> u64 {
     SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).map_or(0, |since| since.as_secs())
-}
-
-fn is_loopback(address: &Multiaddr) -> bool {
-    address.iter().any(|part| match part {
-        Protocol::Ip4(ip) => ip.is_loopback(),
-        Protocol::Ip6(ip) => ip.is_loopback(),
-        _ => false,
-    })
-}
-
-/// Returns an error and its causes on one line.
-pub(crate) fn explain(error: &dyn std::error::Error) -> String {
-    let mut text = error.to_string();
-    let mut source = error.source();
-    while let Some(cause) = source {
-        let cause_text = cause.to_string();
-        if !text.contains(&cause_text) {
-            text = if text.is_empty() { cause_text } else { format!("{text}: {cause_text}") };
-        }
-        source = cause.source();
-    }
-    text.split_whitespace().collect::<Vec<_>>().join(" ")
 }

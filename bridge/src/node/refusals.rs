@@ -1,10 +1,10 @@
 //! Refusals of peers. Each is counted, but each reason is logged and reported only once for a peer.
 
 use super::Node;
+use crate::address::ip;
 use crate::event::{Event, Refusal};
 use crate::journal::Kind;
 use crate::limits::MAX_REFUSALS;
-use crate::links::ip;
 use libp2p::{Multiaddr, PeerId};
 use std::collections::{BTreeSet, VecDeque};
 use std::net::IpAddr;

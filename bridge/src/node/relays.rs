@@ -1,9 +1,10 @@
 //! Relays: those through which peers reach this node, and the addresses at which this node serves as one.
 
+use super::Node;
 use super::dialing::Lookup;
-use super::{Node, explain, is_loopback};
+use crate::address::{is_loopback, is_relayed};
 use crate::book::{is_dialable, split_peer_id};
-use crate::links::is_relayed;
+use crate::explain::explain;
 use crate::{Error, Listener, Origin};
 use libp2p::Multiaddr;
 use libp2p::core::transport::ListenerId;

@@ -1,17 +1,17 @@
 //! The handling of swarm events: connections that begin and end, and their reports.
 
-use super::{
-    DISCONNECT_DELAY, MAX_NEW_PEER_LISTS, NEW_PEER_INTERVAL, Node, explain, is_loopback, unix_time,
-};
+use super::{DISCONNECT_DELAY, MAX_NEW_PEER_LISTS, NEW_PEER_INTERVAL, Node, unix_time};
+use crate::address::is_loopback;
 use crate::behaviour::BehaviourEvent;
 use crate::book::split_peer_id;
 use crate::conn::{Conn, ConnState};
-use crate::event::{Event, Lane, Refusal};
-use crate::frame::{Hello, Kind};
+use crate::event::{Event, Refusal};
+use crate::explain::explain;
+use crate::frame::{Hello, Kind, Lane};
 use crate::guests::Fault;
-use crate::handler::Report;
 use crate::links::LinkEvent;
 use crate::policy::Target;
+use crate::report::Report;
 use crate::router::RouterEvent;
 use crate::self_dial::End;
 use crate::upgrade::URGENT;

@@ -2,10 +2,11 @@
 
 use super::streams::{self, Incoming, Protocols, Streams};
 use super::{Listen, circuit};
+use crate::address::resolve;
 use crate::book::split_peer_id;
-use crate::bridge::Listening;
-use crate::node::explain;
-use crate::{Error, transport};
+use crate::explain::explain;
+use crate::listeners::Listening;
+use crate::{Error, tcp, transport};
 use libp2p::core::transport::ListenerId;
 use libp2p::futures::StreamExt as _;
 use libp2p::identity::Keypair;
@@ -96,7 +97,7 @@ impl Driver {
     }
 
     pub(super) fn listen(&mut self, Listen { address, may_move }: &Listen) -> Result<(), Error> {
-        let free = transport::check_free(address).map_err(|error| error.to_string());
+        let free = tcp::check_free(address).map_err(|error| error.to_string());
         let mut listened = free.and_then(|()| self.add_listener(address.clone(), None));
         if listened.is_err() && *may_move {
             let any_port = address.iter().map(|part| match part {
@@ -123,7 +124,7 @@ impl Driver {
     ) {
         let mut circuits = Vec::new();
         for (relay, address) in relays.iter().cloned() {
-            let first = transport::resolve(address).await.into_iter().next();
+            let first = resolve(address).await.into_iter().next();
             circuits.extend(first.map(|address| (relay, circuit(relay, address))));
         }
         let mut ticks = interval(RELAY_INTERVAL);

@@ -4,9 +4,9 @@
 mod driver;
 pub(crate) mod streams;
 
+use crate::Error;
+use crate::address::{is_relayed, resolve};
 use crate::identity::without_copy;
-use crate::links::is_relayed;
-use crate::{Error, transport};
 use data_encoding::BASE64;
 use driver::{Command, Driver};
 use libp2p::identity::Keypair;
@@ -90,7 +90,7 @@ pub struct Host {
     id: PeerId,
     relays: Arc<[(PeerId, Multiaddr)]>,
     protocols: Protocols,
-    listening: watch::Receiver<crate::bridge::Listening>,
+    listening: watch::Receiver<crate::listeners::Listening>,
     commands: mpsc::Sender<Command>,
 }
 
@@ -187,7 +187,7 @@ impl Host {
     async fn dial(&self, peer: PeerId, addresses: Vec<Multiaddr>) -> Result<(), String> {
         let mut resolved = Vec::new();
         for address in addresses {
-            resolved.extend(transport::resolve(address).await);
+            resolved.extend(resolve(address).await);
         }
         self.request(|reply| Command::Dial(peer, resolved, reply)).await?
     }

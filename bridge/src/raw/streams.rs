@@ -1,9 +1,9 @@
 //! The libp2p behaviour for streams of any protocol. The crate `libp2p-stream` drops inbound streams that come in a
 //! burst, and chooses among a peer's connections at random, relayed or not.
 
-use crate::conn::lock;
+use crate::address::is_relayed;
 use crate::limits::SETUP_TIMEOUT;
-use crate::links::is_relayed;
+use crate::lock::lock;
 use libp2p::core::transport::PortUse;
 use libp2p::core::upgrade::{InboundUpgrade, ReadyUpgrade};
 use libp2p::core::{Endpoint, UpgradeInfo};
