@@ -5,7 +5,7 @@
 //! A [monitor](super::monitor) claims for its node, and its process is named `synod:NODE`. If that node was killed, the
 //! monitor is about to remove the kernel's configuration, and others wait for that.
 
-use super::monitor::NAME;
+use super::NetworkError;
 use crate::sys;
 use crate::tunnel::{GroupRange, Groups, Ports};
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
@@ -229,6 +229,33 @@ impl Claimed {
         self.captured.iter().any(|one| one.groups.contains(group))
     }
 }
+
+/// How long to wait until a killed node's configuration is removed.
+pub(super) const CLEANUP_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// Explains why something could not be claimed.
+pub(super) fn claim_error(what: &str, error: ClaimError) -> NetworkError {
+    match error {
+        ClaimError::Taken(holder) => {
+            let who = holder.map_or("another process".to_owned(), |(process, command)| {
+                format!("process {process} ({command})")
+            });
+            NetworkError::Cannot(format!(
+                "{what} is carried on this host already, by {who}: one node of a host carries a group \
+                 and port, or it would be carried twice; `synod tunnel rm` takes it off the other"
+            ))
+        }
+        ClaimError::Releasing(process) => NetworkError::Cannot(format!(
+            "{what} is still being taken out of the kernel for a node that was killed, by process {process}: \
+             try again; if that process hangs, end it, and then `synod doctor --fix-network`"
+        )),
+        ClaimError::Kernel(why) => NetworkError::Kernel { what: format!("claiming {what}"), why },
+    }
+}
+
+/// The prefix of a monitor's process name, before its node's process id. `ps` shows it, and other processes read it to
+/// find out which node has claimed a group.
+pub(super) const NAME: &str = "synod:";
 
 #[cfg(test)]
 mod tests {

@@ -3,17 +3,16 @@
 //! The device, its addresses and its routes are gone as soon as nobody has its file open. So a killed node leaves nothing
 //! in the kernel, and no state file is needed.
 
-use super::kernel_config::run;
 use super::netlink;
+use super::prefix::Prefix;
+use super::programs::run;
 use super::rules::Step;
 use crate::interface::Interfaces;
 use crate::sys;
-use std::fmt;
 use std::io;
-use std::net::{IpAddr, Ipv4Addr};
+use std::net::Ipv4Addr;
 use std::os::fd::OwnedFd;
 use std::path::Path;
-use std::str::FromStr;
 use std::thread;
 
 /// What the names of devices begin with, so that people recognize them and nobody else's is taken.
@@ -28,98 +27,6 @@ const DOMAIN: &str = ".synod";
 const RESOLVED: &str = "/run/systemd/resolve";
 /// Addresses of a device, at most.
 const MAX_ADDRESSES: usize = 256;
-
-/// A range of addresses, written as `10.10.10.0/24`.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct Prefix {
-    /// An address in it.
-    pub address: IpAddr,
-    /// How many bits all its addresses have in common.
-    pub bits: u8,
-}
-
-impl Prefix {
-    /// The range that has only this address.
-    pub fn of(address: IpAddr) -> Self {
-        Self { address, bits: width(address) }
-    }
-
-    /// Whether the ranges have an address in common.
-    pub fn overlaps(&self, other: &Self) -> bool {
-        let bits = u32::from(self.bits.min(other.bits));
-        let (a, b, width) = match (self.address, other.address) {
-            (IpAddr::V4(a), IpAddr::V4(b)) => (a.to_bits().into(), b.to_bits().into(), 32),
-            (IpAddr::V6(a), IpAddr::V6(b)) => (a.to_bits(), b.to_bits(), 128),
-            _ => return false,
-        };
-        bits == 0 || (a ^ b) >> (width - bits) == 0u128
-    }
-
-    /// Whether an address is in the range.
-    pub fn contains(&self, address: IpAddr) -> bool {
-        self.overlaps(&Self::of(address))
-    }
-
-    /// The range without what follows its bits: 10.10.10.0/24 for 10.10.10.1/24.
-    pub fn masked(self) -> Self {
-        let address = match self.address {
-            IpAddr::V4(ip) => {
-                let hosts = u32::MAX.checked_shr(self.bits.into()).unwrap_or(0);
-                IpAddr::from((ip.to_bits() & !hosts).to_be_bytes())
-            }
-            IpAddr::V6(ip) => {
-                let hosts = u128::MAX.checked_shr(self.bits.into()).unwrap_or(0);
-                IpAddr::from((ip.to_bits() & !hosts).to_be_bytes())
-            }
-        };
-        Self { address, ..self }
-    }
-
-    /// Whether a private network may lead there: a range of IPv4 for private use.
-    pub fn is_route(&self) -> bool {
-        self.address.is_ipv4() && self.is_private() && self.masked() == *self
-    }
-
-    /// Whether all its addresses are for private use (RFC 1918, RFC 4193, RFC 6598).
-    pub fn is_private(&self) -> bool {
-        let within = |range: &str| {
-            let range: Result<Self, _> = range.parse();
-            range.is_ok_and(|range| range.bits <= self.bits && range.overlaps(self))
-        };
-        ["10.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16", "100.64.0.0/10", "fc00::/7"]
-            .into_iter()
-            .any(within)
-    }
-}
-
-fn width(address: IpAddr) -> u8 {
-    if address.is_ipv4() { 32 } else { 128 }
-}
-
-impl fmt::Display for Prefix {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}/{}", self.address, self.bits)
-    }
-}
-
-/// The text is not a range of addresses.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("a range of addresses is written as in 10.10.10.0/24")]
-pub struct ParsePrefixError;
-
-impl FromStr for Prefix {
-    type Err = ParsePrefixError;
-
-    fn from_str(text: &str) -> Result<Self, ParsePrefixError> {
-        let (address, bits) = text.split_once('/').ok_or(ParsePrefixError)?;
-        let address: IpAddr = address.parse().map_err(|_| ParsePrefixError)?;
-        let bits: u8 = bits.parse().map_err(|_| ParsePrefixError)?;
-        if bits > width(address) {
-            return Err(ParsePrefixError);
-        }
-        Ok(Self { address, bits })
-    }
-}
 
 /// Who answers for the names of a network's members.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -219,28 +126,6 @@ mod tests {
 
     fn prefix(text: &str) -> Prefix {
         text.parse().unwrap()
-    }
-
-    #[test]
-    fn ranges_are_read_written_and_compared() {
-        for text in ["10.10.10.0/24", "fd00::1/64", "0.0.0.0/0"] {
-            assert_eq!(prefix(text).to_string(), text);
-        }
-        for wrong in ["10.0.0.1", "10.0.0.0/33", "x/8", "fd00::/129", "/8"] {
-            assert_eq!(wrong.parse::<Prefix>(), Err(ParsePrefixError), "{wrong}");
-        }
-        for (a, b, overlap) in [
-            ("10.1.0.0/16", "10.1.2.0/24", true),
-            ("10.1.0.0/16", "10.2.0.0/16", false),
-            ("0.0.0.0/0", "10.2.0.0/16", true),
-            ("fd00::/8", "10.2.0.0/16", false),
-            ("fd00::/64", "fd00::1/128", true),
-        ] {
-            assert_eq!(prefix(a).overlaps(&prefix(b)), overlap, "{a} {b}");
-            assert_eq!(prefix(b).overlaps(&prefix(a)), overlap, "{b} {a}");
-        }
-        assert!(prefix("192.168.5.0/24").is_private() && !prefix("192.168.0.0/15").is_private());
-        assert!(!prefix("0.0.0.0/0").is_private() && !prefix("8.8.8.0/24").is_private());
     }
 
     #[test]

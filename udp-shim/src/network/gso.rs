@@ -5,11 +5,9 @@
 //! then not use. So one UDP socket, on a port that the kernel chose, sends all batches, and a rule sets their ports.
 //! The source port arrives as the destination port, and the destination port as a number in the traffic class.
 
-use super::inject::{MAX_GSO_DATAGRAMS, gso_run};
-use super::interface_sender::Foreign;
 use super::rules::MARK;
 use super::set_transparent;
-use crate::join::RECEIVE_BUFFER_BYTES;
+use crate::join::{MAX_DATAGRAM_BYTES, RECEIVE_BUFFER_BYTES};
 use crate::sys::{self, GsoBatch};
 use crate::tunnel::{Family, Groups};
 use socket2::{Domain, Protocol, Socket, Type};
@@ -97,5 +95,57 @@ impl GsoSender {
             traffic_class: number << 2,
         };
         sys::send_gso(self.socket.as_fd(), &batch)
+    }
+}
+
+/// Datagrams in one GSO packet, at most (`UDP_MAX_SEGMENTS`).
+pub(super) const MAX_GSO_DATAGRAMS: usize = 64;
+
+/// The number of datagrams, from the first on, that fit in one GSO packet. They have equal lengths; only the last may
+/// be shorter.
+pub(super) fn gso_run(datagrams: &[&[u8]]) -> usize {
+    let Some(len) = datagrams.first().map(|bytes| bytes.len()).filter(|len| *len > 0) else {
+        return datagrams.len().min(1);
+    };
+    let most = (MAX_DATAGRAM_BYTES / len).clamp(1, MAX_GSO_DATAGRAMS).min(datagrams.len());
+    let same = datagrams[..most].iter().take_while(|bytes| bytes.len() == len).count();
+    let ends_shorter =
+        datagrams[..most].get(same).is_some_and(|bytes| (1..len).contains(&bytes.len()));
+    same + usize::from(ends_shorter)
+}
+
+/// A datagram of another host.
+#[derive(Clone, Copy, Debug)]
+pub struct Foreign<'a> {
+    /// The source.
+    pub source: SocketAddr,
+    /// The destination: a group, or an application of this host.
+    pub to: SocketAddr,
+    /// The payload.
+    pub bytes: &'a [u8],
+    /// Whether to capture what applications here send to its source.
+    pub is_led: bool,
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn datagrams_of_one_length_are_one_piece() {
+        let piece = |lens: &[usize]| {
+            let all: Vec<Vec<u8>> = lens.iter().map(|len| vec![0; *len]).collect();
+            gso_run(&all.iter().map(|bytes| &bytes[..]).collect::<Vec<_>>())
+        };
+        assert_eq!(piece(&[]), 0);
+        assert_eq!(piece(&[0, 0]), 1, "there is no piece of nothing");
+        assert_eq!(piece(&[5, 5, 5, 6]), 3);
+        assert_eq!(piece(&[5, 5, 2, 5]), 3, "the last may be shorter");
+        assert_eq!(piece(&[5, 5, 0]), 2);
+        assert_eq!(piece(&[5, 6]), 1);
+        assert_eq!(piece(&[1400; 100]), 46, "no more than a datagram has bytes");
+        assert_eq!(piece(&[100; 100]), MAX_GSO_DATAGRAMS);
+        assert_eq!(piece(&[65_507, 65_507]), 1);
+        assert_eq!(piece(&[40_000, 30_000]), 1);
     }
 }

@@ -5,30 +5,24 @@
 //! long as any socket of this host is a member on `lo`, applications that have joined on another interface receive it
 //! too, since `IP_MULTICAST_ALL` is on by default. The memberships that are held here serve this purpose.
 
-use super::interface_sender::{Foreign, InterfaceSender};
+use super::gso::{Foreign, gso_run};
+use super::interface_sender::InterfaceSender;
 use super::listeners::Listeners;
 use super::monitor::PortBinder;
-use super::rules::MARK;
+use super::sockets::send_all;
 use crate::join::{MAX_DATAGRAM_BYTES, RECEIVE_BUFFER_BYTES};
 use crate::lock;
 use crate::sys::{self, GsoBatch, Outgoing};
-use socket2::{Domain, InterfaceIndexOrAddress, Protocol, Socket, Type};
+use socket2::{Domain, Protocol, Socket, Type};
 use std::io::{self, IoSlice};
-use std::net::{IpAddr, Ipv4Addr, SocketAddr, SocketAddrV4, UdpSocket};
-use std::os::fd::{AsFd, BorrowedFd};
+use std::net::{Ipv4Addr, SocketAddr, SocketAddrV4, UdpSocket};
+use std::os::fd::AsFd;
 use std::sync::{Arc, Mutex};
 
-/// The index of `lo`, which is the first interface of every network namespace.
-pub(super) const LO: u32 = 1;
 /// Bytes of the IPv4 header and of the UDP header.
 const IP_HEADER_BYTES: usize = 20;
 const UDP_HEADER_BYTES: usize = 8;
 const UDP: u8 = 17;
-/// Datagrams in one GSO packet, at most (`UDP_MAX_SEGMENTS`).
-pub(super) const MAX_GSO_DATAGRAMS: usize = 64;
-
-/// Memberships of one socket, at most (`igmp_max_memberships`).
-const MAX_MEMBERSHIPS: usize = 20;
 
 /// Sends datagrams to the applications of this host.
 #[derive(Debug)]
@@ -44,40 +38,6 @@ pub struct Injector {
     /// None if the kernel does not support the lookup.
     listeners: Option<Listeners>,
     ttl: u8,
-}
-
-/// Opens a socket that can send on `lo` with any source. A process without CAP_NET_RAW cannot remove its mark, and the
-/// tunnel's rules let nothing with the mark leave by another interface.
-pub(super) fn raw_sender() -> io::Result<Socket> {
-    let socket = Socket::new(Domain::IPV4, Type::RAW, Some(Protocol::from(libc::IPPROTO_RAW)))?;
-    socket.bind_device(Some(b"lo"))?;
-    socket.set_multicast_if_v4(&Ipv4Addr::LOCALHOST)?;
-    socket.set_mark(MARK)?;
-    socket.set_send_buffer_size(RECEIVE_BUFFER_BYTES)?;
-    Ok(socket)
-}
-
-/// Joins groups on an interface. On `lo` this happens before any datagram is sent, so that all applications receive it.
-pub(super) fn join_groups(groups: &[IpAddr], interface: u32) -> io::Result<Vec<Socket>> {
-    let is_same = |a: &IpAddr, b: &IpAddr| a.is_ipv4() == b.is_ipv4();
-    let groups = groups.chunk_by(is_same).flat_map(|groups| groups.chunks(MAX_MEMBERSHIPS));
-    groups.map(|groups| join_family(groups, interface)).collect()
-}
-
-/// Joins groups of one family.
-fn join_family(groups: &[IpAddr], interface: u32) -> io::Result<Socket> {
-    let is_ipv6 = groups.first().is_some_and(IpAddr::is_ipv6);
-    let domain = if is_ipv6 { Domain::IPV6 } else { Domain::IPV4 };
-    let socket = Socket::new(domain, Type::DGRAM, Some(Protocol::UDP))?;
-    for group in groups {
-        match group {
-            IpAddr::V4(group) => {
-                socket.join_multicast_v4_n(group, &InterfaceIndexOrAddress::Index(interface))?;
-            }
-            IpAddr::V6(group) => socket.join_multicast_v6(group, interface)?,
-        }
-    }
-    Ok(socket)
 }
 
 impl Injector {
@@ -195,36 +155,6 @@ impl Injector {
     }
 }
 
-/// The number of datagrams, from the first on, that fit in one GSO packet. They have equal lengths; only the last may
-/// be shorter.
-pub(super) fn gso_run(datagrams: &[&[u8]]) -> usize {
-    let Some(len) = datagrams.first().map(|bytes| bytes.len()).filter(|len| *len > 0) else {
-        return datagrams.len().min(1);
-    };
-    let most = (MAX_DATAGRAM_BYTES / len).clamp(1, MAX_GSO_DATAGRAMS).min(datagrams.len());
-    let same = datagrams[..most].iter().take_while(|bytes| bytes.len() == len).count();
-    let ends_shorter =
-        datagrams[..most].get(same).is_some_and(|bytes| (1..len).contains(&bytes.len()));
-    same + usize::from(ends_shorter)
-}
-
-/// Sends datagrams, and returns how many the kernel did not accept. Each is tried twice: the first attempt may fail
-/// with the error of an earlier datagram, which no socket received.
-pub(super) fn send_all(socket: BorrowedFd<'_>, datagrams: &[Outgoing<'_>]) -> u64 {
-    let (mut next, mut failed) = (0, 0);
-    let mut is_retry = false;
-    while next < datagrams.len() {
-        let sent = sys::send_many(socket, &datagrams[next..]);
-        next += sent;
-        if sent > 0 {
-            is_retry = false;
-        } else if std::mem::replace(&mut is_retry, true) {
-            (next, failed, is_retry) = (next + 1, failed + 1, false);
-        }
-    }
-    failed
-}
-
 /// The IPv4 header, whose checksum the kernel fills in, and the UDP header, which has none.
 fn headers(
     source: SocketAddrV4,
@@ -249,24 +179,6 @@ fn headers(
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn datagrams_of_one_length_are_one_piece() {
-        let piece = |lens: &[usize]| {
-            let all: Vec<Vec<u8>> = lens.iter().map(|len| vec![0; *len]).collect();
-            gso_run(&all.iter().map(|bytes| &bytes[..]).collect::<Vec<_>>())
-        };
-        assert_eq!(piece(&[]), 0);
-        assert_eq!(piece(&[0, 0]), 1, "there is no piece of nothing");
-        assert_eq!(piece(&[5, 5, 5, 6]), 3);
-        assert_eq!(piece(&[5, 5, 2, 5]), 3, "the last may be shorter");
-        assert_eq!(piece(&[5, 5, 0]), 2);
-        assert_eq!(piece(&[5, 6]), 1);
-        assert_eq!(piece(&[1400; 100]), 46, "no more than a datagram has bytes");
-        assert_eq!(piece(&[100; 100]), MAX_GSO_DATAGRAMS);
-        assert_eq!(piece(&[65_507, 65_507]), 1);
-        assert_eq!(piece(&[40_000, 30_000]), 1);
-    }
 
     #[test]
     fn the_headers_are_those_of_a_datagram() {

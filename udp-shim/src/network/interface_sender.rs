@@ -5,11 +5,13 @@
 //! address would keep applications here from binding its port. So these are bound to the node's virtual address, or to
 //! one that no host has, and receive nothing.
 
+use super::gso::Foreign;
 use super::gso::{self, GsoSender};
 use super::mirror::CAPTURE_REPLIES;
 use super::multicast_interface::MulticastInterface;
 use super::rules::MARK;
-use super::{NetworkError, inject, kernel, set_transparent};
+use super::sockets::{join_groups, send_all};
+use super::{NetworkError, kernel, set_transparent};
 use crate::interface::Interfaces;
 use crate::join::{MAX_DATAGRAM_BYTES, RECEIVE_BUFFER_BYTES};
 use crate::lock;
@@ -49,19 +51,6 @@ struct Target {
     own: Vec<(Ipv6Addr, u32)>,
     /// Sockets that are members there. Without a member, the kernel only transmits what is sent to the groups.
     _members: Vec<Socket>,
-}
-
-/// A datagram of another host.
-#[derive(Clone, Copy, Debug)]
-pub struct Foreign<'a> {
-    /// The source.
-    pub source: SocketAddr,
-    /// The destination: a group, or an application of this host.
-    pub to: SocketAddr,
-    /// The payload.
-    pub bytes: &'a [u8],
-    /// Whether to capture what applications here send to its source.
-    pub is_led: bool,
 }
 
 /// Opens the raw socket and the one for batches, and returns the port of the latter.
@@ -169,7 +158,7 @@ impl InterfaceSender {
         });
         let all = all.collect::<Vec<_>>();
         drop(target);
-        inject::send_all(raw.as_fd(), &all)
+        send_all(raw.as_fd(), &all)
     }
 
     /// Stops capturing what applications here send to this source.
@@ -183,7 +172,7 @@ impl InterfaceSender {
         header[4..6].copy_from_slice(&1_u16.to_be_bytes());
         let from = Some((lock(&self.target).interface.index, source.ip()));
         let parts = [IoSlice::new(&header)];
-        inject::send_all(sender.raw.as_fd(), &[Outgoing { parts: &parts, to, from }]);
+        send_all(sender.raw.as_fd(), &[Outgoing { parts: &parts, to, from }]);
     }
 
     /// Moves to the interface where the route to the groups leads now. Returns its name if it has changed.
@@ -202,7 +191,7 @@ impl InterfaceSender {
 
 impl Target {
     fn new(interface: MulticastInterface, groups: &[IpAddr]) -> Result<Self, NetworkError> {
-        let members = inject::join_groups(groups, interface.index);
+        let members = join_groups(groups, interface.index);
         let _members = members.map_err(kernel(format!("joining on {}", interface.name)))?;
         Ok(Self { interface, own: own_addresses()?, _members })
     }

@@ -1,21 +1,19 @@
 //! The kernel's configuration for a tunnel that redirects or mirrors: its installation, repair and removal. The state
 //! file is written first, then come routes and rules.
 
-use super::claim::Claim;
+use super::claim::{CLEANUP_TIMEOUT, Claim, claim_error};
 use super::mirror::{self, Mirror, ScriptInterfaces};
 use super::multicast_interface::MulticastInterface;
-use super::open::{CLEANUP_TIMEOUT, claim_error};
+use super::programs::{execute, run};
 use super::rule_watch::RuleWatch;
-use super::rules::{Step, nft};
+use super::rules::nft;
 use super::{NetworkError, NetworkState, interface_sender, kernel, lo, netlink, probe};
 use crate::interface::Interfaces;
 use crate::lock;
-use crate::privileges::{NEEDED, spawn_with};
 use std::io::{self, Write};
 use std::net::{Ipv4Addr, SocketAddrV4};
 use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
-use std::process::{Command, Stdio};
 use std::sync::Mutex;
 use std::time::Instant;
 
@@ -272,32 +270,6 @@ fn shared_routes(path: &Path, table: &str) -> Vec<Ipv4Addr> {
     let texts = others.filter_map(|file| std::fs::read_to_string(file).ok());
     let states = texts.filter_map(|text| NetworkState::parse(&text));
     states.filter(|state| state.table != table).flat_map(|state| state.routes).collect()
-}
-
-pub(super) fn execute(step: &Step) -> Result<(), NetworkError> {
-    run(step).map(drop)
-}
-
-/// Runs a command, and returns its output.
-pub(super) fn run(step: &Step) -> Result<String, NetworkError> {
-    let command = || [&[step.program.to_owned()][..], &step.arguments].concat().join(" ");
-    let failed = |stderr: String| NetworkError::Command { command: command(), stderr };
-    let mut command_line = Command::new(step.program);
-    command_line
-        .args(&step.arguments)
-        .stdin(Stdio::piped())
-        .stdout(Stdio::piped())
-        .stderr(Stdio::piped());
-    let mut child = spawn_with(NEEDED, &mut command_line).map_err(|e| failed(e.to_string()))?;
-    if let Some(mut stdin) = child.stdin.take() {
-        // A program that does not read its input fails, and reports the reason.
-        let _ = stdin.write_all(step.input.as_bytes());
-    }
-    let output = child.wait_with_output().map_err(|e| failed(e.to_string()))?;
-    if output.status.success() || step.may_fail {
-        return Ok(String::from_utf8_lossy(&output.stdout).into_owned());
-    }
-    Err(failed(String::from_utf8_lossy(&output.stderr).trim().to_owned()))
 }
 
 fn write_durably(path: &Path, text: &str) -> io::Result<()> {

@@ -2,9 +2,10 @@
 //! does if the node has another folder now.
 
 use super::claim::Claimed;
-use super::kernel_config::{execute, forget_flows, remove, run};
+use super::kernel_config::{forget_flows, remove};
 use super::namespace::Location;
 use super::open::find_tool;
+use super::programs::{execute, run};
 use super::rules::Tool;
 use super::state::is_synod_table;
 use super::{NetworkError, NetworkState, kernel, netlink};

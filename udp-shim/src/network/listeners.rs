@@ -4,8 +4,8 @@
 //! The kernel looks up the socket that a datagram would find, in its own table (sock_diag(7)). So a program that has
 //! just bound its port is found.
 
-use super::inject::LO;
 use super::netlink;
+use super::netlink::LO;
 use crate::lock;
 use rustix::fd::OwnedFd;
 use std::collections::BTreeMap;

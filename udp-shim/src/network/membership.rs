@@ -1,8 +1,7 @@
 //! A multicast membership that moves when the route to its group changes. The kernel ties a membership to one
 //! interface, and ends it when that interface is removed.
 
-use super::inject::LO;
-use super::netlink::interface_to;
+use super::netlink::{LO, interface_to};
 use socket2::{InterfaceIndexOrAddress, Socket};
 use std::io;
 use std::net::Ipv4Addr;

@@ -42,28 +42,30 @@ mod multicast_interface;
 mod namespace;
 mod netlink;
 mod open;
+mod prefix;
 mod probe;
+mod programs;
 mod retained;
 mod rule_watch;
 mod rules;
+mod sockets;
 mod state;
 mod upkeep;
 
 pub use beacon::{BEACON_PORT, BeaconSocket};
 pub use capture::{Capture, Captured};
-pub use device::{
-    DEVICE_MTU, DEVICE_PREFIX, DeviceSpec, MAX_DEVICE_NAME, OpenDevice, ParsePrefixError, Prefix,
-    Resolver,
-};
+pub use device::{DEVICE_MTU, DEVICE_PREFIX, DeviceSpec, MAX_DEVICE_NAME, OpenDevice, Resolver};
 pub use files::raise_open_files;
 pub use firewall::loopback_problem;
 pub use gateway::{Gateway, Gateways, forwards};
+pub use gso::Foreign;
 pub use inject::Injector;
-pub use interface_sender::Foreign;
 pub use leftovers::{Leftovers, left_over, remove_leftovers, restore};
 pub use mode::Mode;
 pub use namespace::Namespace;
 pub use netlink::routed;
+pub use prefix::ParsePrefixError;
+pub use prefix::Prefix;
 pub use retained::Kept;
 pub use rules::{MARK, Tcp, Tool};
 pub use state::NetworkState;
@@ -280,7 +282,7 @@ fn join_on_lo(spec: &NetworkSpec) -> Result<Vec<Socket>, NetworkError> {
     {
         return Err(NetworkError::Cannot(why));
     }
-    let members = inject::join_groups(spec.groups.groups(), lo()?);
+    let members = sockets::join_groups(spec.groups.groups(), lo()?);
     members.map_err(kernel("opening the sockets that send"))
 }
 

@@ -1,8 +1,7 @@
 //! The network interface on which applications receive a tunnel's groups, and on which the tunnel delivers what other
 //! hosts have sent.
 
-use super::inject::LO;
-use super::netlink::interface_to;
+use super::netlink::{LO, interface_to};
 use super::{NetworkError, kernel};
 use crate::interface::Interfaces;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};

@@ -3,7 +3,7 @@
 //! The messages are encoded here. `netlink-packet-route` knows only those of routes, and its parser refuses a route
 //! that has a congestion control algorithm (`RTAX_CC_ALGO`).
 
-use super::device::Prefix;
+use super::prefix::Prefix;
 use libc::{
     AF_INET, AF_INET6, NLA_F_NESTED, NLA_TYPE_MASK, NLM_F_ACK, NLM_F_CREATE, NLM_F_DUMP,
     NLM_F_EXCL, NLM_F_REQUEST, NLMSG_DONE, NLMSG_ERROR, RT_SCOPE_LINK, RT_TABLE_MAIN, RTA_DST,
@@ -387,6 +387,9 @@ fn status(body: &[u8]) -> io::Result<()> {
 fn malformed() -> io::Error {
     io::Error::new(io::ErrorKind::InvalidData, "malformed reply over netlink")
 }
+
+/// The index of `lo`, which is the first interface of every network namespace.
+pub(super) const LO: u32 = 1;
 
 #[cfg(test)]
 mod tests {

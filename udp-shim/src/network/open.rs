@@ -1,9 +1,9 @@
 //! Opens what a tunnel needs privileges for: the sockets that capture and send, routes, rules and claims.
 
-use super::claim::{Claim, ClaimError};
-use super::inject::raw_sender;
+use super::claim::{CLEANUP_TIMEOUT, Claim, claim_error};
 use super::kernel_config::{KernelConfig, Rules};
 use super::mirror::Mirror;
+use super::sockets::raw_sender;
 use super::{
     Capture, Mode, Namespace, NetworkError, NetworkSpec, NetworkState, Tool, interface_sender,
     kernel, netlink, remove_leftovers,
@@ -15,10 +15,7 @@ use crate::tunnel::GroupsError;
 use socket2::Socket;
 use std::net::{Ipv4Addr, SocketAddrV4};
 use std::sync::Mutex;
-use std::time::{Duration, Instant};
-
-/// How long to wait until a killed node's configuration is removed.
-pub(super) const CLEANUP_TIMEOUT: Duration = Duration::from_secs(10);
+use std::time::Instant;
 
 /// The open sockets and their configuration. Dropping it removes the configuration.
 #[derive(Debug)]
@@ -235,24 +232,4 @@ pub(super) fn find_tool() -> Result<Tool, String> {
     tools.into_iter().find(is_there).ok_or_else(|| {
         "it needs `nft` or `iptables`, and neither is here: `apt-get install nftables`".to_owned()
     })
-}
-
-/// Explains why something could not be claimed.
-pub(super) fn claim_error(what: &str, error: ClaimError) -> NetworkError {
-    match error {
-        ClaimError::Taken(holder) => {
-            let who = holder.map_or("another process".to_owned(), |(process, command)| {
-                format!("process {process} ({command})")
-            });
-            NetworkError::Cannot(format!(
-                "{what} is carried on this host already, by {who}: one node of a host carries a group \
-                 and port, or it would be carried twice; `synod tunnel rm` takes it off the other"
-            ))
-        }
-        ClaimError::Releasing(process) => NetworkError::Cannot(format!(
-            "{what} is still being taken out of the kernel for a node that was killed, by process {process}: \
-             try again; if that process hangs, end it, and then `synod doctor --fix-network`"
-        )),
-        ClaimError::Kernel(why) => NetworkError::Kernel { what: format!("claiming {what}"), why },
-    }
 }

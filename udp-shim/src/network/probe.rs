@@ -3,10 +3,10 @@
 //! It sends packets that no application receives, since their UDP header is invalid, and counts them after all rules
 //! have accepted them.
 
-use super::kernel_config::{execute, run};
 use super::multicast_interface::MulticastInterface;
+use super::programs::{execute, run};
 use super::rules::{MARK, Step, nft};
-use super::{NetworkError, inject, kernel};
+use super::{NetworkError, kernel, sockets};
 use crate::interface::Interfaces;
 use crate::sys::Outgoing;
 use crate::tunnel::{Family, Groups};
@@ -45,7 +45,7 @@ pub(super) fn blocked(
         Family::V6 => format!("ip6 {table}"),
     };
     let interface = MulticastInterface::of(&[*group])?;
-    let member = inject::join_groups(&[*group], interface.index);
+    let member = sockets::join_groups(&[*group], interface.index);
     let _member = member.map_err(kernel("joining a group"))?;
     let ports: Vec<u16> =
         groups.ports().iter().take(MAX_PORTS).map(|ports| ports.first()).collect();
@@ -81,7 +81,7 @@ fn uncounted(
         let header = [high, low, high, low, 0, 1, 0, 0];
         let (parts, to) = ([IoSlice::new(&header)], SocketAddr::new(group, *port));
         // If rules reject it when it is sent, it is not counted either.
-        inject::send_all(raw.as_fd(), &[Outgoing { parts: &parts, to, from: Some(from) }]);
+        sockets::send_all(raw.as_fd(), &[Outgoing { parts: &parts, to, from: Some(from) }]);
     }
     let mut missing = ports.to_vec();
     for n in 0..READS {

@@ -1,7 +1,7 @@
 //! Detects changes that other programs make to the nftables rules: a firewall that starts after a tunnel may block what
 //! the tunnel delivers.
 
-use super::kernel_config::run;
+use super::programs::run;
 use super::rules::Step;
 use super::state::is_synod_table;
 use super::{NetworkError, kernel, netlink};

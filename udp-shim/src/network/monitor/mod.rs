@@ -28,9 +28,6 @@ pub use client::{Lease, MONITOR_CAPABILITIES, Monitor};
 pub use message::{Answer, MAX_MESSAGE_BYTES, Message, Open, Refused, Request, Restored, VERSION};
 pub use serve::serve;
 
-/// The prefix of a monitor's process name, before its node's process id. `ps` shows it, and other processes read it to
-/// find out which node has claimed a group.
-pub(super) const NAME: &str = "synod:";
 /// Open networks, at most.
 const MAX_OPEN: usize = 64;
 /// The first port that needs no privilege.

@@ -2,9 +2,10 @@
 
 use super::message::{Answer, Message, Open, Request, Restored};
 use super::transport::{MAX_FDS, receive, send};
-use super::{MAX_OPEN, NAME, PRIVILEGED_PORTS};
+use super::{MAX_OPEN, PRIVILEGED_PORTS};
 use crate::join::Join;
-use crate::network::open::{CLEANUP_TIMEOUT, Opened};
+use crate::network::claim::{CLEANUP_TIMEOUT, NAME};
+use crate::network::open::Opened;
 use crate::network::upkeep::{Rounds, UPKEEP_INTERVAL};
 use crate::network::{Capture, Gateways, NetworkSpec, OpenDevice, raise_open_files, restore};
 use crate::privileges::{self, NEEDED};

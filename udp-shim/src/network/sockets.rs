@@ -1,0 +1,64 @@
+//! Sockets that deliver: raw ones that send from any address, and those that only hold memberships.
+
+use super::rules::MARK;
+use crate::join::RECEIVE_BUFFER_BYTES;
+use crate::sys;
+use crate::sys::Outgoing;
+use socket2::{Domain, InterfaceIndexOrAddress, Protocol, Socket, Type};
+use std::io;
+use std::net::{IpAddr, Ipv4Addr};
+use std::os::fd::BorrowedFd;
+
+/// Opens a socket that can send on `lo` with any source. A process without CAP_NET_RAW cannot remove its mark, and the
+/// tunnel's rules let nothing with the mark leave by another interface.
+pub(super) fn raw_sender() -> io::Result<Socket> {
+    let socket = Socket::new(Domain::IPV4, Type::RAW, Some(Protocol::from(libc::IPPROTO_RAW)))?;
+    socket.bind_device(Some(b"lo"))?;
+    socket.set_multicast_if_v4(&Ipv4Addr::LOCALHOST)?;
+    socket.set_mark(MARK)?;
+    socket.set_send_buffer_size(RECEIVE_BUFFER_BYTES)?;
+    Ok(socket)
+}
+
+/// Sends datagrams, and returns how many the kernel did not accept. Each is tried twice: the first attempt may fail
+/// with the error of an earlier datagram, which no socket received.
+pub(super) fn send_all(socket: BorrowedFd<'_>, datagrams: &[Outgoing<'_>]) -> u64 {
+    let (mut next, mut failed) = (0, 0);
+    let mut is_retry = false;
+    while next < datagrams.len() {
+        let sent = sys::send_many(socket, &datagrams[next..]);
+        next += sent;
+        if sent > 0 {
+            is_retry = false;
+        } else if std::mem::replace(&mut is_retry, true) {
+            (next, failed, is_retry) = (next + 1, failed + 1, false);
+        }
+    }
+    failed
+}
+
+/// Joins groups on an interface. On `lo` this happens before any datagram is sent, so that all applications receive it.
+pub(super) fn join_groups(groups: &[IpAddr], interface: u32) -> io::Result<Vec<Socket>> {
+    let is_same = |a: &IpAddr, b: &IpAddr| a.is_ipv4() == b.is_ipv4();
+    let groups = groups.chunk_by(is_same).flat_map(|groups| groups.chunks(MAX_MEMBERSHIPS));
+    groups.map(|groups| join_family(groups, interface)).collect()
+}
+
+/// Memberships of one socket, at most (`igmp_max_memberships`).
+const MAX_MEMBERSHIPS: usize = 20;
+
+/// Joins groups of one family.
+fn join_family(groups: &[IpAddr], interface: u32) -> io::Result<Socket> {
+    let is_ipv6 = groups.first().is_some_and(IpAddr::is_ipv6);
+    let domain = if is_ipv6 { Domain::IPV6 } else { Domain::IPV4 };
+    let socket = Socket::new(domain, Type::DGRAM, Some(Protocol::UDP))?;
+    for group in groups {
+        match group {
+            IpAddr::V4(group) => {
+                socket.join_multicast_v4_n(group, &InterfaceIndexOrAddress::Index(interface))?;
+            }
+            IpAddr::V6(group) => socket.join_multicast_v6(group, interface)?,
+        }
+    }
+    Ok(socket)
+}
