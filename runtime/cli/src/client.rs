@@ -3,10 +3,10 @@
 //! A [`Client`] opens a connection for each request, which takes 0.1 ms on a Unix socket. A [`Connection`] serves many
 //! requests.
 
+use crate::Failure;
+use crate::call_error::{CallError, bad_json, no_reply};
 use crate::events::Events;
 use crate::remote::Remote;
-use crate::stderr::say;
-use crate::{Failure, Verdict};
 use bytes::Bytes;
 use http_body_util::{BodyExt, Full};
 use hyper::body::{Body, Incoming};
@@ -21,7 +21,6 @@ use std::convert::Infallible;
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use synod_api::ErrorBody;
 use synod_api::socket_path;
 use synod_store::process::is_ending;
 use tokio::net::UnixStream;
@@ -52,38 +51,6 @@ enum Target {
 struct Head {
     host: String,
     authorization: Option<String>,
-}
-
-/// The reason why a request failed.
-#[derive(Debug)]
-pub enum CallError {
-    /// The node cannot be connected to.
-    NoNode(Failure),
-    /// The node replied with an error.
-    ErrorReply(ErrorBody),
-    /// No reply was received, or none that can be parsed. The request may have been carried out.
-    NoReply(String),
-}
-
-impl CallError {
-    /// Converts `not_found` to exit status 1, and all other errors to failures.
-    pub fn into_verdict(self) -> Result<Verdict, Failure> {
-        match self {
-            Self::ErrorReply(error) if error.code == "not_found" => {
-                say(format_args!("synod: {}", error.message));
-                Ok(Verdict::No)
-            }
-            error => Err(error.into()),
-        }
-    }
-
-    /// Converts the error of a request that proposes the transaction `id`.
-    pub fn for_proposal(self, id: &str) -> Failure {
-        match self {
-            Self::NoReply(why) => Failure::unknown(&why, id),
-            error => error.into(),
-        }
-    }
 }
 
 impl From<CallError> for Failure {
@@ -333,14 +300,6 @@ pub async fn parse_json<T: DeserializeOwned>(body: Incoming) -> Result<T, CallEr
 
 fn json(value: &impl Serialize) -> Result<Bytes, CallError> {
     serde_json::to_vec(value).map(Bytes::from).map_err(bad_json)
-}
-
-pub(crate) fn no_reply(error: hyper::Error) -> CallError {
-    CallError::NoReply(format!("the node did not answer ({error})"))
-}
-
-pub(crate) fn bad_json(error: serde_json::Error) -> CallError {
-    CallError::NoReply(format!("the node and this command use different formats ({error})"))
 }
 
 /// Percent-encodes a name for a path segment or a query value (RFC 3986 §2.1).

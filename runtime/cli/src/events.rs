@@ -1,7 +1,7 @@
 //! Server-sent events, each with one JSON value.
 
 use crate::CallError;
-use crate::client::{bad_json, no_reply};
+use crate::call_error::{bad_json, no_reply};
 use bytes::{Buf, BytesMut};
 use http_body_util::BodyExt;
 use hyper::body::Incoming;

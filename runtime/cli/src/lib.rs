@@ -4,6 +4,7 @@
 //! **Data goes to stdout, everything else to stderr.** Exit status 0 is yes, 1 is no (a goal failed, nothing was
 //! found), 2 is an error, reported in one line that says what to do. A reader that has closed the pipe is no error.
 
+mod call_error;
 pub mod client;
 mod events;
 mod failure;
@@ -19,7 +20,8 @@ pub mod units;
 mod upload;
 mod verb;
 
-pub use client::{CallError, Client, encode};
+pub use call_error::CallError;
+pub use client::{Client, encode};
 pub use events::{EventBuffer, Events};
 pub use failure::{Failure, format_problem};
 pub use global::{Global, Verdict};

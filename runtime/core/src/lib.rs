@@ -3,6 +3,7 @@
 
 pub mod apply;
 pub mod cbor;
+mod change;
 pub mod command;
 pub mod datagrams;
 pub mod export;

@@ -7,7 +7,8 @@ use super::types::{
 use clap::{Args, Subcommand};
 use serde_json::{Value, json};
 use std::time::Duration;
-use synod_cli::client::{CallError, Client, block_on, encode};
+use synod_cli::CallError;
+use synod_cli::client::{Client, block_on, encode};
 use synod_cli::table::{Table, bytes, seconds};
 use synod_cli::{Failure, Global, Out, Verb, Verdict, say, units};
 use tokio::time::sleep;

@@ -1,7 +1,11 @@
 //! Length-delimited messages on a stream: four bytes of length, big-endian, then the message. Nothing is read ahead,
 //! since other bytes follow the messages on some streams.
 
+use serde::Serialize;
+use serde::de::DeserializeOwned;
 use std::io;
+use std::time::Duration;
+use synod_bridge::Stream;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 
 /// Writes a message.
@@ -27,6 +31,31 @@ pub async fn read_message(
     let read = stream.take(len as u64).read_to_end(&mut bytes).await?;
     if read < len { Err(io::ErrorKind::UnexpectedEof.into()) } else { Ok(bytes) }
 }
+
+/// Receives a value of [`send_json`].
+pub async fn receive_json<T: DeserializeOwned>(stream: &mut Stream) -> io::Result<T> {
+    let json = with_timeout(read_message(stream, MAX_JSON_BYTES)).await?;
+    Ok(serde_json::from_slice(&json)?)
+}
+
+/// Sends a value as JSON, in one message.
+pub async fn send_json(stream: &mut Stream, value: &impl Serialize) -> io::Result<()> {
+    let json = serde_json::to_vec(value)?;
+    with_timeout(write_message(stream, &json)).await
+}
+
+/// Fails if reading or writing takes longer than [`IO_TIMEOUT`].
+pub(super) async fn with_timeout<T>(io: impl Future<Output = io::Result<T>>) -> io::Result<T> {
+    match tokio::time::timeout(IO_TIMEOUT, io).await {
+        Ok(done) => done,
+        Err(_) => Err(io::Error::new(io::ErrorKind::TimedOut, "the peer is silent")),
+    }
+}
+
+/// How long a peer may take to read or write one message.
+const IO_TIMEOUT: Duration = Duration::from_secs(10);
+
+const MAX_JSON_BYTES: usize = 1 << 20;
 
 #[cfg(test)]
 mod tests {

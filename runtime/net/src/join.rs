@@ -4,9 +4,9 @@
 //! an open ticket with the hash of the request's secret. A node that only wants to observe the space sends the same
 //! request on a stream of another protocol, and the log says nothing about it.
 
-use super::incoming::{receive_json, send_json};
 use super::ticket::Ticket;
 use super::{Net, peer_address};
+use crate::framing::{receive_json, send_json};
 use bytes::Bytes;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};

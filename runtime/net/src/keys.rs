@@ -5,7 +5,7 @@
 
 use super::Net;
 use super::framing::{read_message, write_message};
-use super::incoming::{receive_json, send_json, with_timeout};
+use crate::framing::{receive_json, send_json, with_timeout};
 use serde::{Deserialize, Serialize};
 use std::io;
 use std::sync::Weak;

@@ -30,7 +30,7 @@ use crate::signature::is_signed_by;
 use bytes::Bytes;
 use directory::Directory;
 pub use directory::{Agent, MAX_NAME_BYTES, Record, name};
-pub use incoming::{receive_json, send_json};
+pub use framing::{receive_json, send_json};
 pub use join::{Joined, follow, join};
 use listen::{save_addresses, saved_addresses};
 use listeners::Listeners;

@@ -4,8 +4,8 @@
 //! are served at once is limited, in total and for each peer. The others are answered with [`Answer::Busy`].
 
 use super::framing::{read_message, write_message};
-use super::incoming::with_timeout;
 use super::{Net, gossip, snapshot};
+use crate::framing::with_timeout;
 use bytes::Bytes;
 use std::collections::BTreeMap;
 use std::io;

@@ -3,8 +3,8 @@
 //! The stream carries a header as JSON, the file, and a frame between members. The receiver answers with one byte when
 //! the file is complete, verified and on its disk.
 
-use super::incoming::{receive_json, send_json, with_timeout};
 use super::routes::Routes;
+use crate::framing::{receive_json, send_json, with_timeout};
 use serde::{Deserialize, Serialize};
 use std::io;
 use std::path::Path;

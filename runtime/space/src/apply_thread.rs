@@ -9,7 +9,7 @@ mod inline;
 use super::clock;
 use super::fatal::fatal;
 use super::mailbox::{Receiver, Sender};
-pub(super) use driver::ApplyDriver;
+pub(super) use driver::{ApplyDriver, Report};
 pub(super) use inline::try_apply;
 use std::sync::mpsc::{RecvTimeoutError, TryRecvError};
 use std::sync::{Arc, Mutex, MutexGuard};

@@ -18,7 +18,6 @@ mod feed;
 mod history;
 mod latency;
 mod links;
-mod log_writer;
 mod mailbox;
 mod observing;
 mod open;
@@ -43,13 +42,14 @@ pub use availability::{Reading, Restrictions, Unavailable};
 use bytes::Bytes;
 pub use feed::{Changes, Feed};
 pub use history::History;
+pub use links::Answered;
 pub use links::{Done, Lane, Links, NoLinks, Offer};
-pub use log_writer::closed_index;
 use mailbox::Sender;
 use observing::ObserverShared;
-pub use observing::{Answered, ServedEntries};
+pub use observing::ServedEntries;
 pub use open::{FOUNDER, LocalMember, OpenSpace, OpenSpaceError};
 use order_thread::OrderInput;
+pub use order_thread::closed_index;
 pub use polling::BUSY_POLL;
 use proposal::Pending;
 pub use proposal::{Ended, MAX_PROPOSAL_BYTES, MAX_PROPOSALS, NotProposed, Reply, unknown_outcome};
@@ -157,7 +157,7 @@ impl Space {
         if command.len() > synod_core::command::MAX_COMMAND_BYTES {
             return Err(NotProposed::TooLarge);
         }
-        let pending = Pending::try_new(&self.inner.shared, command.len(), reply);
+        let pending = Pending::try_new(&self.inner.shared.pending, command.len(), reply);
         let pending = pending.ok_or(NotProposed::Busy)?;
         self.inner.order.send(Input::Propose(command, pending).into()).map_err(|e| {
             if let SendError(OrderInput::Member(Input::Propose(_, pending))) = e {

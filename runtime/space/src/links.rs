@@ -1,12 +1,12 @@
 //! The transport of frames and snapshots between the members of a space. The space names the receiver by its peer id,
 //! and the transport authenticates the sender.
 
-use super::observing::Answered;
 use bytes::Bytes;
 use std::fmt::Debug;
 use std::path::PathBuf;
 use std::time::Duration;
 use synod_core::group::observer::{Fetched, Request};
+use synod_core::order::Members;
 
 /// The stream of messages in which a frame is sent.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -95,3 +95,9 @@ impl Links for NoLinks {
         (offer.done)(false);
     }
 }
+
+/// The result of an observer's request.
+pub type Answered = Fetched<FetchedSnapshot>;
+
+/// The file of a snapshot, and Raft's members at its position.
+pub(crate) type FetchedSnapshot = (PathBuf, Members);

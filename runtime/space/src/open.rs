@@ -4,14 +4,15 @@ use super::apply_thread::{ApplyDriver, ApplyInput, ApplyThread, Replica};
 use super::clock;
 use super::fatal::exit_on_panic;
 use super::links::Links;
-use super::log_writer::{LogWriter, closed_index};
 use super::mailbox::{Receiver, mailbox};
 use super::observing::{ObserverShared, ObserverThread};
+use super::order_thread::{LogWriter, closed_index};
 use super::order_thread::{OrderDriver, OrderInput, OrderThread};
 use super::polling::Polling;
 use super::session::NodeSession;
 use super::subjects::SpaceSubjects;
 use super::{Feed, Inner, Leader, MarkSchedule, Shared, Space};
+use crate::order_thread::reporter;
 use bytes::Bytes;
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -366,7 +367,7 @@ impl OpenSpace {
             Applier::new(ReplicaId { space, member, boot, schedule }, state, through, members);
         shared.set_agreed(applier.agreed());
         let driver = ApplyDriver {
-            to_order: order.clone(),
+            to_order: reporter(order.clone()),
             feed: Arc::clone(&feed),
             subjects: Arc::clone(&subjects),
             snapshots: Arc::clone(&snapshots),

@@ -4,12 +4,18 @@
 //! each write. A leader's entries and heartbeats are sent before the sync.
 
 mod driver;
+mod log_writer;
 
 use super::apply_thread::ApplyInput;
 use super::clock;
-use super::observing::Answered;
+use crate::apply_thread::Report;
+use crate::links::Answered;
+use crate::mailbox::Sender;
 use bytes::Bytes;
 pub(super) use driver::{OrderDriver, publish_kept};
+pub(super) use log_writer::LogWriter;
+pub use log_writer::closed_index;
+use std::sync::Arc;
 use std::sync::mpsc::RecvTimeoutError;
 use std::time::{Duration, Instant};
 use synod_core::log::Reader;
@@ -40,6 +46,22 @@ pub(super) enum OrderInput {
 
 /// Receives the result of a request.
 pub(super) type ResultSender = oneshot::Sender<Result<(), String>>;
+
+/// Returns the function by which the apply thread reports to the order thread.
+pub(super) fn reporter(order: Sender<OrderInput>) -> Arc<dyn Fn(Report) + Send + Sync> {
+    Arc::new(move |report| {
+        let input = match report {
+            Report::Event(event) => event.for_sequencer().map(OrderInput::Member),
+            Report::SnapshotSaved { meta, file, kept } => {
+                Some(Input::SnapshotSaved { meta, file, kept }.into())
+            }
+            Report::NeedsReader(reply) => Some(OrderInput::Reader(reply)),
+        };
+        if let Some(input) = input {
+            drop(order.send(input));
+        }
+    })
+}
 
 impl From<Input<OrderDriver>> for OrderInput {
     fn from(input: Input<OrderDriver>) -> Self {

@@ -1,7 +1,6 @@
 //! Commands that this node has proposed, and how they end.
 
 use super::availability::Unavailable;
-use super::shared::Shared;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use synod_api::{ErrorBody, error};
@@ -27,17 +26,17 @@ pub enum Reply {
 pub(super) struct Pending {
     reply: Option<Reply>,
     bytes: usize,
-    shared: Arc<Shared>,
+    counts: Arc<PendingCounts>,
 }
 
 impl Pending {
     /// Counts a new proposal. `None` if too many are pending.
-    pub(super) fn try_new(shared: &Arc<Shared>, bytes: usize, reply: Reply) -> Option<Self> {
-        let PendingCounts { proposals, bytes: total } = &shared.pending;
+    pub(super) fn try_new(counts: &Arc<PendingCounts>, bytes: usize, reply: Reply) -> Option<Self> {
+        let PendingCounts { proposals, bytes: total } = &**counts;
         let (before, bytes_before) =
             (proposals.fetch_add(1, Ordering::Relaxed), total.fetch_add(bytes, Ordering::Relaxed));
         let fits = bytes_before == 0 || bytes_before + bytes <= MAX_PROPOSAL_BYTES;
-        let pending = Self { reply: Some(reply), bytes, shared: Arc::clone(shared) };
+        let pending = Self { reply: Some(reply), bytes, counts: Arc::clone(counts) };
         if before < MAX_PROPOSALS && fits {
             return Some(pending);
         }
@@ -63,7 +62,7 @@ impl Pending {
 
 impl Drop for Pending {
     fn drop(&mut self) {
-        let PendingCounts { proposals, bytes } = &self.shared.pending;
+        let PendingCounts { proposals, bytes } = &*self.counts;
         proposals.fetch_sub(1, Ordering::Relaxed);
         bytes.fetch_sub(self.bytes, Ordering::Relaxed);
         if let Some(Reply::Stream(sender, number)) = self.reply.take() {
@@ -131,15 +130,12 @@ pub fn unknown_outcome() -> ErrorBody {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use synod_store::FsDisk;
 
     #[test]
     fn what_is_under_way_is_bounded_and_always_told_or_unknown() {
-        let folder = tempfile::tempdir().unwrap();
-        let shared =
-            Arc::new(Shared::new(FsDisk::new(folder.path()), 0, Default::default(), (0, 0)));
+        let counts = Arc::default();
         let (sender, mut replies) = mpsc::unbounded_channel();
-        let propose = |n, bytes| Pending::try_new(&shared, bytes, Reply::Stream(sender.clone(), n));
+        let propose = |n, bytes| Pending::try_new(&counts, bytes, Reply::Stream(sender.clone(), n));
         let large = propose(1, MAX_PROPOSAL_BYTES + 1).unwrap();
         assert!(propose(2, 1).is_none(), "nothing beside a larger one");
         drop(large);

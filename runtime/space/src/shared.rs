@@ -84,7 +84,7 @@ pub(super) struct Shared {
     inbox_bytes: AtomicUsize,
     applied_entry: AtomicU64,
     applied_index: AtomicU64,
-    pub(super) pending: PendingCounts,
+    pub(super) pending: Arc<PendingCounts>,
 }
 
 impl Shared {
@@ -122,7 +122,7 @@ impl Shared {
             inbox_bytes: AtomicUsize::new(0),
             applied_entry: AtomicU64::new(0),
             applied_index: AtomicU64::new(0),
-            pending: PendingCounts::default(),
+            pending: Arc::default(),
         }
     }
 

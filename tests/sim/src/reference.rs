@@ -14,17 +14,19 @@ mod members;
 mod origins;
 mod space;
 mod unify;
+mod verdict;
 
 pub use goal::{Goal, Write};
 pub use members::{Issued, Joining, Members};
 pub use origins::{Agent, Session};
-pub use space::{Attempt, Call, Reason, Space, Verdict};
+pub use space::{Attempt, Call, Space};
 use std::collections::BTreeMap;
 use std::rc::Rc;
 use synod_core::command::Declaration;
 use synod_core::kb::{End, Indicator, Position};
 use synod_core::term::Term;
 pub use unify::unifies;
+pub use verdict::{Reason, Verdict};
 
 /// A fact.
 #[derive(Clone, Debug, PartialEq)]

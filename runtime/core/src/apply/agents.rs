@@ -1,15 +1,13 @@
 //! The state of agents in a space: their holders, cursors and dead letters.
 
 use super::Outcome;
-use crate::command::{Claim, Declaration, Mode};
+use crate::command::{Claim, Declaration, MAX_LETTERS, Mode};
 use crate::kb::Position;
 use bytes::Bytes;
 use std::collections::BTreeMap;
 
 /// The maximum number of agents in a space.
 pub const MAX_AGENTS: usize = 4096;
-/// The maximum number of letters of an agent. A further one replaces the oldest, whose event remains in the log.
-pub const MAX_LETTERS: usize = 1024;
 /// The maximum total size of the events of an agent's letters, in bytes. The newest letter is always kept.
 pub const MAX_LETTER_BYTES: usize = 4 << 20;
 

@@ -6,13 +6,11 @@
 use super::outcome::bound;
 use super::{Outcome, Refusal, State};
 use crate::cbor::{Error, Reader, Writer};
+use crate::command::MAX_ADMITTED;
 use crate::command::{Admit, Checkpoint, Configure, IssueTicket, Recover, Signature, codec};
-use crate::order::{MAX_LEARNERS, MAX_VOTERS};
 use bytes::Bytes;
 use std::collections::BTreeMap;
 
-/// The maximum number of members, including those that are admitted but not yet learners.
-pub const MAX_ADMITTED: usize = MAX_VOTERS + MAX_LEARNERS;
 /// The maximum number of open tickets.
 pub const MAX_TICKETS: usize = 1024;
 /// The maximum number of removed members that are remembered. When one is forgotten, all older commands to admit a node

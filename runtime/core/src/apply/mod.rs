@@ -12,7 +12,6 @@
 
 mod agents;
 mod chain;
-mod change;
 mod history;
 mod items;
 mod key_versions;
@@ -25,17 +24,19 @@ mod snapshot;
 #[cfg(test)]
 mod tests;
 
+pub use crate::change::{Change, Effect};
+pub use crate::command::MAX_ADMITTED;
+pub use crate::command::MAX_LETTERS;
 use crate::command::{Claim, ClientNumber, Command, Declaration, Letter, Op, Origin, Transaction};
 use crate::kb::key::{self, Key, Keyer};
 use crate::kb::{Fact, Indicator, Kb, MAX_KEYS, MAX_PREDICATES, Position};
 use crate::term::shape;
-pub use agents::{Agent, DeadLetter, MAX_AGENTS, MAX_LETTER_BYTES, MAX_LETTERS};
+pub use agents::{Agent, DeadLetter, MAX_AGENTS, MAX_LETTER_BYTES};
 use bytes::Bytes;
 pub use chain::{Chain, link};
-pub use change::{Change, Effect};
 use key_versions::KeyVersions;
 pub use key_versions::MAX_KEY_VERSIONS;
-pub use membership::{MAX_ADMITTED, MAX_TICKETS, Member, MemberRole, Membership, Recovery, Ticket};
+pub use membership::{MAX_TICKETS, Member, MemberRole, Membership, Recovery, Ticket};
 use outcome::bound;
 pub use outcome::{Outcome, Refusal};
 pub use read::{Facts, Goal, MAX_SCANNED_FACTS, ReadError};

@@ -6,10 +6,11 @@ mod read;
 mod snapshots;
 
 use super::*;
+use crate::command::Draft;
 use crate::command::{Declaration, Mode};
 use crate::kb::End;
 use crate::term::Term;
-use crate::transaction::{Draft, View};
+use crate::transaction::View;
 
 /// A state with an open session.
 struct Space {

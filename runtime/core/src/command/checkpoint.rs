@@ -2,7 +2,6 @@
 
 use super::codec::{array_up_to, read_bytes, read_peer};
 use crate::cbor::{Error, Reader, Writer};
-use crate::group::Mark;
 use crate::order::MAX_VOTERS;
 use bytes::Bytes;
 
@@ -65,4 +64,15 @@ impl Checkpoint {
         }
         Ok(Self { generation, mark, signatures })
     }
+}
+
+/// The state of a replica at an index.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Mark {
+    /// The index.
+    pub index: u64,
+    /// The hash chain at this index.
+    pub chain: [u8; 32],
+    /// The digest of the state at this index.
+    pub digest: [u8; 32],
 }

@@ -1,15 +1,15 @@
 //! The encoding of commands. A command is a CBOR array that begins with its kind. A transaction lists the predicates
 //! that it retracts from in a table.
 
+use super::draft::Draft;
 use super::{Admit, Checkpoint, Configure, Exchange, IssueTicket, MAX_PEER_BYTES, MAX_REVOKED};
 use super::{Claim, Command, Declaration, Letter, MAX_DECLARATIONS, MAX_MODULE_BYTES};
 use super::{ClientNumber, MAX_NAME_BYTES, MAX_REASON_BYTES, MAX_RECORD_TERMS, MAX_TOGETHER};
+use super::{MAX_ADMITTED, MAX_LETTERS};
 use super::{Mode, Op, Origin, Record, Transaction};
 use super::{Recover, Rewind};
-use crate::apply::{MAX_ADMITTED, MAX_LETTERS};
 use crate::cbor::{Error, ErrorKind, Reader, Writer};
 use crate::kb::{End, Indicator, MAX_KEYS, MAX_PREDICATES, Position};
-use crate::transaction::Draft;
 use bytes::Bytes;
 use std::collections::{BTreeMap, BTreeSet};
 

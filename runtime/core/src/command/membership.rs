@@ -1,5 +1,6 @@
 //! Commands that change the membership of a space.
 
+use crate::order::{MAX_LEARNERS, MAX_VOTERS};
 use bytes::Bytes;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -60,3 +61,6 @@ pub struct Recover {
     /// The text that the user confirmed.
     pub words: String,
 }
+
+/// The maximum number of members, including those that are admitted but not yet learners.
+pub const MAX_ADMITTED: usize = MAX_VOTERS + MAX_LEARNERS;

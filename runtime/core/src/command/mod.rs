@@ -6,18 +6,25 @@
 mod batch;
 mod checkpoint;
 pub(crate) mod codec;
+mod draft;
 mod history;
 mod membership;
+/// The maximum number of letters of an agent. A further one replaces the oldest, whose event remains in the log.
+pub const MAX_LETTERS: usize = 1024;
+
 #[cfg(test)]
 mod tests;
 
 use crate::kb::{End, Indicator, Position};
 pub use batch::{Batch, MAX_TAGS, Tag};
 use bytes::Bytes;
-pub use checkpoint::{Checkpoint, MAX_SIGNATURE_BYTES, Signature};
+pub use checkpoint::{Checkpoint, MAX_SIGNATURE_BYTES, Mark, Signature};
 pub use codec::MAX_COMMAND_BYTES;
+pub use draft::Draft;
 pub use history::{Exchange, Rewind};
-pub use membership::{Admit, Configure, IssueTicket, MAX_PEER_BYTES, MAX_REVOKED, Recover};
+pub use membership::{
+    Admit, Configure, IssueTicket, MAX_ADMITTED, MAX_PEER_BYTES, MAX_REVOKED, Recover,
+};
 
 /// The maximum length of the name of an agent, a node, a session or a module, in bytes.
 pub const MAX_NAME_BYTES: usize = 255;

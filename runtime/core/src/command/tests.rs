@@ -1,4 +1,5 @@
 use super::batch::{Batch, Tag};
+use super::draft::Draft;
 use super::*;
 use crate::apply::{Change, Effect, MAX_LETTERS, Outcome, Refusal};
 use crate::cbor::{ErrorKind, Reader, Writer};
@@ -6,7 +7,6 @@ use crate::group::Mark;
 use crate::kb::{MAX_KEYS, MAX_ORDER, MAX_PREDICATES};
 use crate::term::Term;
 use crate::term::samples::{name, term};
-use crate::transaction::Draft;
 use proptest::collection::{btree_set, vec};
 use proptest::prelude::*;
 use std::collections::BTreeSet;

@@ -8,6 +8,7 @@
 
 use crate::apply::{MemberRole, Membership, State};
 use crate::cbor::Writer;
+use crate::command::Mark;
 use crate::command::{Batch, Checkpoint, Command, Signature};
 use bytes::Bytes;
 use std::collections::{BTreeMap, VecDeque};
@@ -23,24 +24,6 @@ const MAX_MARKS: usize = 64;
 const MAX_MARKS_PER_VOTER: usize = 16;
 /// The beginning of every signed statement, so that a signature for another purpose is never valid here.
 const PURPOSE: &str = "synod checkpoint 1";
-
-/// The state of a replica at an index.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Mark {
-    /// The index.
-    pub index: u64,
-    /// The hash chain at this index.
-    pub chain: [u8; 32],
-    /// The digest of the state at this index.
-    pub digest: [u8; 32],
-}
-
-impl Mark {
-    /// Returns the mark of a state as it is.
-    pub fn of(state: &State) -> Self {
-        Self { index: state.index(), chain: state.chain(), digest: state.digest() }
-    }
-}
 
 /// Whether to take a mark after a command of this length, which has led to `chain`.
 ///
@@ -204,6 +187,13 @@ impl Collector {
     /// Removes everything, because this node no longer leads.
     pub fn forget(&mut self) {
         *self = Self::default();
+    }
+}
+
+impl Mark {
+    /// Returns the mark of a state as it is.
+    pub fn of(state: &State) -> Self {
+        Self { index: state.index(), chain: state.chain(), digest: state.digest() }
     }
 }
 

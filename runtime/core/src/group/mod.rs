@@ -13,9 +13,8 @@ mod proposals;
 mod rebuilding;
 mod recovery;
 
-pub use checkpoints::{
-    Agreement, Collector, MARK_EVERY, Mark, Marks, Verdict, is_mark_due, statement,
-};
+pub use crate::command::Mark;
+pub use checkpoints::{Agreement, Collector, MARK_EVERY, Marks, Verdict, is_mark_due, statement};
 pub use coordinator::{
     Action, Context, Coordinator, Identity, Input, MAX_FORWARDED_BYTES, ProposalError, RaftStatus,
     ReceivedSnapshots,

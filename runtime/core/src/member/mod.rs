@@ -6,7 +6,6 @@
 //! thread; in the simulator, a seed decides on the order of events.
 
 mod applier;
-mod repair;
 mod resume;
 mod sequencer;
 

@@ -38,6 +38,7 @@ mod message;
 mod propose;
 mod reads;
 mod ready;
+mod recovered;
 mod start;
 mod store;
 mod types;
@@ -47,7 +48,8 @@ mod tests;
 
 pub use members::{MAX_CHANGES, MAX_LEARNERS, MAX_VOTERS, MemberChange, Members, MembersError};
 pub use message::peek;
-pub use start::{Config, Recovered, StartError};
+pub use recovered::{Recovered, StartError};
+pub use start::Config;
 pub use types::{
     Committed, Entry, EntryKind, HardState, Input, MessageError, Output, Persist, Position,
     Progress, RequestError, Role, SnapshotMeta,

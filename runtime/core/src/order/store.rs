@@ -5,7 +5,7 @@
 //! before the cache are requested from the driver. Raft sends them to other members from the *window*, which is then
 //! cleared.
 
-use super::start::{Recovered, StartError};
+use super::recovered::{Recovered, StartError};
 use super::types::{Entry, EntryKind, Position, SnapshotMeta};
 use raft::eraftpb::{self, EntryType, Snapshot};
 use raft::{GetEntriesContext, RaftState, Storage, StorageError};

@@ -1,25 +1,10 @@
 //! Sealing commands before they are proposed.
 
 use super::ring::KeyId;
-use super::seal::Subjects;
+use super::seal::{SealError, Subjects};
 use crate::command::{Command, MAX_REASON_BYTES, Op, Origin, Transaction};
-use crate::term::TermError;
 use bytes::Bytes;
 use std::collections::BTreeSet;
-
-/// Why a command cannot be sealed.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum SealError {
-    /// The keys are not known yet.
-    #[error(
-        "this node does not have the keys of the space's subjects yet, which it gets from the other members: \
-         `synod space members` shows who is connected"
-    )]
-    NoKeys,
-    /// A term is too long or too deep when it is sealed.
-    #[error("a term about a subject cannot be sealed: {0}")]
-    Term(#[from] TermError),
-}
 
 impl Subjects {
     /// Seals what a command says about subjects. `applied` is the index of the newest state, which these keys are of.

@@ -1,6 +1,6 @@
 //! The facts by which a space knows its subjects.
 
-use crate::apply::Effect;
+use crate::change::Effect;
 use crate::kb::{Indicator, Kb};
 use crate::term::Term;
 use std::collections::BTreeMap;

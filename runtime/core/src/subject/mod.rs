@@ -21,7 +21,7 @@ mod seal;
 #[cfg(test)]
 mod tests;
 
-pub use command::SealError;
 pub use declared::{DECLARED, Declared, FORGOTTEN, KEYS, forgotten, number_in};
 pub use ring::{KeyId, KeyRing};
+pub use seal::SealError;
 pub use seal::{Opened, Subjects, find_keys};

@@ -1,9 +1,8 @@
 //! Sealing the arguments of terms, and opening them.
 
-use super::command::SealError;
 use super::declared::{Declared, forgotten};
 use super::ring::{KeyId, KeyRing};
-use crate::apply::{Change, Effect};
+use crate::change::{Change, Effect};
 use crate::kb::Indicator;
 use crate::term::{Term, TermError};
 use aes_siv::aead::{Aead, KeyInit};
@@ -362,4 +361,18 @@ fn rewrite<E>(term: &mut Term, with: &mut impl FnMut(&mut Term) -> Result<(), E>
         }
     }
     Ok(())
+}
+
+/// Why a command cannot be sealed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum SealError {
+    /// The keys are not known yet.
+    #[error(
+        "this node does not have the keys of the space's subjects yet, which it gets from the other members: \
+         `synod space members` shows who is connected"
+    )]
+    NoKeys,
+    /// A term is too long or too deep when it is sealed.
+    #[error("a term about a subject cannot be sealed: {0}")]
+    Term(#[from] TermError),
 }

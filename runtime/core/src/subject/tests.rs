@@ -12,7 +12,7 @@ fn subjects() -> Subjects {
     for (name, arity, arguments) in [("person", 3, &[1][..]), ("paid", 3, &[1, 2])] {
         let fact = Declared::fact(&Indicator::new(name, arity), arguments).encode().unwrap();
         let predicate = Indicator::new(DECLARED, 3);
-        let effect = crate::apply::Effect::Asserted { predicate, order: 0, fact: fact.into() };
+        let effect = crate::change::Effect::Asserted { predicate, order: 0, fact: fact.into() };
         assert!(declared.follow(&effect) && !declared.follow(&effect));
     }
     Subjects { declared, keys: KeyRing::new([3; 32]) }

@@ -19,6 +19,7 @@ mod reads;
 mod tests;
 mod writes;
 
+pub use crate::command::Draft;
 use crate::command::Op;
 use crate::kb::{End, Indicator, Kb, Predicate, Reads};
 use bytes::Bytes;
@@ -74,17 +75,6 @@ enum Step {
 pub struct Savepoint {
     steps: usize,
     bytes: usize,
-}
-
-/// The reads and writes of a transaction, ready to be proposed.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Draft {
-    /// The index of the state that it read.
-    pub version: u64,
-    /// The keys that it read, ascending.
-    pub reads: Vec<u64>,
-    /// Its writes and events, in order.
-    pub ops: Vec<Op>,
 }
 
 impl View {

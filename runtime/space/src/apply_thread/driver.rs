@@ -3,8 +3,6 @@
 use crate::clock;
 use crate::fatal::fatal;
 use crate::feed::Feed;
-use crate::mailbox::Sender;
-use crate::order_thread::OrderInput;
 use crate::proposal::Ended;
 use crate::shared::Shared;
 use crate::subjects::SpaceSubjects;
@@ -14,7 +12,7 @@ use std::time::Instant;
 use synod_core::apply::{Applied, Membership, Outcome, State};
 use synod_core::command::{Batch, Checkpoint};
 use synod_core::log::Reader;
-use synod_core::member::{ApplierDriver, ApplierEvent, Input};
+use synod_core::member::{ApplierDriver, ApplierEvent};
 use synod_core::order::{Members, Position, SnapshotMeta};
 use synod_core::retention::KeptSnapshot;
 use synod_core::time::Time;
@@ -22,8 +20,15 @@ use synod_store::FsDisk;
 use synod_store::snapshots::{SnapshotError, Snapshots, Writing};
 use tokio::sync::oneshot;
 
+/// What the order thread hears from the apply thread.
+pub(crate) enum Report {
+    Event(ApplierEvent),
+    SnapshotSaved { meta: SnapshotMeta, file: PathBuf, kept: Vec<KeptSnapshot> },
+    NeedsReader(oneshot::Sender<Reader<FsDisk>>),
+}
+
 pub(crate) struct ApplyDriver {
-    pub(crate) to_order: Sender<OrderInput>,
+    pub(crate) to_order: Arc<dyn Fn(Report) + Send + Sync>,
     pub(crate) feed: Arc<Feed>,
     pub(crate) subjects: Arc<SpaceSubjects>,
     pub(crate) snapshots: Arc<Snapshots>,
@@ -148,19 +153,17 @@ impl ApplierDriver for ApplyDriver {
             | ApplierEvent::Diverged(_)
             | ApplierEvent::RequestState(_) => {}
         }
-        if let Some(input) = event.for_sequencer() {
-            drop(self.to_order.send(OrderInput::Member(input)));
-        }
+        (self.to_order)(Report::Event(event));
     }
 
     fn begin_snapshot(&mut self, state: &mut State, at: Position, members: &Members) {
         self.writing = None;
         self.snapshot_time = Some(state.time());
         let index = state.begin_snapshot();
-        let to_order = self.to_order.clone();
+        let to_order = Arc::clone(&self.to_order);
         let meta = SnapshotMeta { position: at, members: members.clone() };
         let saved = move |file: PathBuf, kept: Vec<KeptSnapshot>| {
-            drop(to_order.send(Input::SnapshotSaved { meta, file, kept }.into()));
+            to_order(Report::SnapshotSaved { meta, file, kept });
         };
         match self.snapshots.begin(index, state.chain(), (at, members), saved) {
             Ok(writing) => self.writing = Some(writing),
@@ -230,7 +233,7 @@ impl ApplierDriver for ApplyDriver {
 
     fn reader(&mut self) -> Result<Reader<FsDisk>, String> {
         let (sender, reader) = oneshot::channel();
-        drop(self.to_order.send(OrderInput::Reader(sender)));
+        (self.to_order)(Report::NeedsReader(sender));
         reader.blocking_recv().map_err(|_| "the space is being closed".to_owned())
     }
 }

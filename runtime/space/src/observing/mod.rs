@@ -10,13 +10,11 @@ use super::{OrderInput, READ_TIMEOUT, Space};
 use bytes::Bytes;
 pub use serving::ServedEntries;
 use std::collections::BTreeSet;
-use std::path::PathBuf;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use synod_core::group::observer::{
     Anchor, Answer, Counts, Fetched, Heads, Request, Status, Trouble,
 };
-use synod_core::order::Members;
 use synod_core::time::Time;
 pub(super) use thread::ObserverThread;
 use tokio::sync::oneshot;
@@ -121,9 +119,3 @@ impl Space {
         None
     }
 }
-
-/// The result of an observer's request.
-pub type Answered = Fetched<FetchedSnapshot>;
-
-/// The file of a snapshot, and Raft's members at its position.
-pub(crate) type FetchedSnapshot = (PathBuf, Members);

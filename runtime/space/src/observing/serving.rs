@@ -3,7 +3,8 @@
 use super::super::apply_thread::ApplyInput;
 use super::super::order_thread::OrderInput;
 use super::super::{Reading, ReceivedSnapshot, Space};
-use super::{Answered, Fetched, FetchedSnapshot};
+use super::Fetched;
+use crate::links::{Answered, FetchedSnapshot};
 use std::io;
 use std::path::PathBuf;
 use std::sync::PoisonError;

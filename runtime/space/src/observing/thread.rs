@@ -4,11 +4,12 @@
 use super::super::apply_thread::ApplyInput;
 use super::super::clock;
 use super::super::fatal::fatal;
-use super::super::log_writer::LogWriter;
 use super::super::mailbox::{Receiver, Sender};
 use super::super::order_thread::{OrderDriver, OrderInput, publish_kept};
 use super::super::shared::Shared;
-use super::{Answered, FetchedSnapshot, ObserverShared, memory};
+use super::{ObserverShared, memory};
+use crate::links::{Answered, FetchedSnapshot};
+use crate::order_thread::LogWriter;
 use std::sync::Arc;
 use std::sync::mpsc::RecvTimeoutError;
 use std::time::{Duration, Instant};

@@ -1,12 +1,12 @@
 //! The I/O of the sequencer.
 
+use super::log_writer::LogWriter;
 use super::{OrderInput, ResultSender};
 use crate::apply_thread::{ApplyInput, Replica, try_apply};
 use crate::availability::Unavailable;
 use crate::clock;
 use crate::fatal::fatal;
 use crate::links::{Lane, Links, Offer};
-use crate::log_writer::LogWriter;
 use crate::mailbox::{Receiver, Sender};
 use crate::polling::Polling;
 use crate::proposal::{Ended, NotProposed, Pending};

@@ -1,12 +1,12 @@
 //! Writing the log: everything that has queued is written with a single `fdatasync`.
 
-use super::availability::Unavailable;
-use super::fatal::fatal;
-use super::mailbox::Receiver;
-use super::order_thread::OrderInput;
-use super::proposal::Ended;
-use super::replace_file::replace_file;
-use super::shared::Shared;
+use super::OrderInput;
+use crate::availability::Unavailable;
+use crate::fatal::fatal;
+use crate::mailbox::Receiver;
+use crate::proposal::Ended;
+use crate::replace_file::replace_file;
+use crate::shared::Shared;
 use std::path::Path;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -32,22 +32,22 @@ pub fn closed_index(folder: &Path) -> u64 {
 }
 
 /// The log of a space on this node's disk.
-pub(super) struct LogWriter {
-    pub(super) log: Log<FsDisk>,
+pub(crate) struct LogWriter {
+    pub(crate) log: Log<FsDisk>,
     shared: Arc<Shared>,
     /// The number of bytes written since the free space was last checked.
     unchecked_bytes: usize,
 }
 
 impl LogWriter {
-    pub(super) fn new(log: Log<FsDisk>, shared: Arc<Shared>) -> Self {
+    pub(crate) fn new(log: Log<FsDisk>, shared: Arc<Shared>) -> Self {
         shared.check_disk();
         shared.set_log_bytes(log.bytes());
         Self { log, shared, unchecked_bytes: 0 }
     }
 
     /// Closes the log, and records its end, so that it is noticed if the log is shorter when it is opened again.
-    pub(super) fn close(self, disk: &FsDisk) {
+    pub(crate) fn close(self, disk: &FsDisk) {
         let last = self.log.last().index;
         if let Err(e) = self.log.close() {
             return tracing::error!("the log was not closed in order: {e}");
@@ -58,7 +58,7 @@ impl LogWriter {
     }
 
     /// Appends to the log, without syncing it. Returns false if the space is being closed.
-    pub(super) fn append(&mut self, persist: Persist, inputs: &mut Receiver<OrderInput>) -> bool {
+    pub(crate) fn append(&mut self, persist: Persist, inputs: &mut Receiver<OrderInput>) -> bool {
         let entries: Vec<log::Entry> = persist.entries.into_iter().map(to_log).collect();
         let hard_state = persist.hard_state.map(state_to_log);
         self.unchecked_bytes += entries.iter().map(|entry| entry.data.len() + 32).sum::<usize>();
@@ -78,7 +78,7 @@ impl LogWriter {
     /// Syncs the log. Waits while the disk is full, because nothing of this was acknowledged. Ends the process if
     /// `fdatasync` fails, because it is then unknown what is on disk. Returns false if the space is being closed on a
     /// full disk. `inputs` are those of the calling thread: requests that need no disk are answered meanwhile.
-    pub(super) fn sync(&mut self, inputs: &mut Receiver<OrderInput>) -> bool {
+    pub(crate) fn sync(&mut self, inputs: &mut Receiver<OrderInput>) -> bool {
         let started = Instant::now();
         loop {
             match self.log.sync() {

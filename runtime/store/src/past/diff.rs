@@ -1,7 +1,7 @@
 //! What changed in the facts between two points of the history.
 
-use super::entry::shown;
 use super::filter::written;
+use super::opener::shown;
 use super::{At, FactGoal, Past, PastError};
 use bytes::Bytes;
 use std::collections::BTreeMap;

@@ -10,7 +10,7 @@ use synod_core::apply::{Applied, Effect, Outcome, State};
 use synod_core::command::{Command, Mode, Origin};
 use synod_core::kb::Indicator;
 use synod_core::subject::Subjects;
-use synod_core::term::{Term, shape};
+use synod_core::term::shape;
 
 /// Applies commands and describes them.
 #[derive(Debug)]
@@ -231,13 +231,4 @@ pub(super) fn describe_command(
 fn of_agent(entry: &mut LogEntry, agent: String) {
     entry.by.clone_from(&agent);
     entry.agent = Some(agent);
-}
-
-/// A term in one line, for people.
-pub(super) fn shown(bytes: &[u8]) -> String {
-    match Term::decode(bytes) {
-        Ok(term) => term.to_string(),
-        // Leaders check terms, so this should not happen.
-        Err(e) => format!("<no term: {e}>"),
-    }
 }

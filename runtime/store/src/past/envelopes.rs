@@ -1,6 +1,5 @@
 //! Writing an export's envelopes on a separate thread, ahead of the caller that completes them with the chain.
 
-use super::export::PIECE;
 use super::{Commands, Past, PastError, Span};
 use bytes::Bytes;
 use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
@@ -150,3 +149,6 @@ impl Drop for EnvelopeThread {
         drop(self.stop());
     }
 }
+
+/// The size of a piece, in bytes.
+pub const PIECE: usize = 256 << 10;

@@ -8,8 +8,7 @@ use super::{At, Past, PastError, Span};
 use synod_core::apply::Chain;
 use synod_core::export::{Envelopes, Writer};
 
-/// The size of a piece, in bytes.
-pub const PIECE: usize = 256 << 10;
+pub use super::envelopes::PIECE;
 
 /// An export of the commands of a span.
 #[derive(Debug)]

@@ -1,6 +1,5 @@
 //! Opens what a space's history says of subjects, for people who read it.
 
-use super::entry::shown;
 use crate::files::SUBJECT_KEYS;
 use bytes::Bytes;
 use std::path::Path;
@@ -57,5 +56,14 @@ impl Opener {
             subjects.seal_call(&call)?.encode().ok()
         });
         sealed.map_or_else(|| call.clone(), Bytes::from)
+    }
+}
+
+/// A term in one line, for people.
+pub(super) fn shown(bytes: &[u8]) -> String {
+    match Term::decode(bytes) {
+        Ok(term) => term.to_string(),
+        // Leaders check terms, so this should not happen.
+        Err(e) => format!("<no term: {e}>"),
     }
 }

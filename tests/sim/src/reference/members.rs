@@ -1,7 +1,7 @@
 //! Reference model of a space's membership: all admissions in order, so that a member's id is its place in the list,
 //! and all tickets, the newest for each secret last.
 
-use super::space::Reason;
+use super::verdict::Reason;
 use bytes::Bytes;
 use synod_core::apply::{MAX_ADMITTED, MemberRole};
 use synod_core::command::{Admit, Checkpoint, Configure, IssueTicket, Recover};

@@ -1,7 +1,7 @@
 //! Reference model of sessions and agents: which of their transactions are new, repeated or refused. All results are
 //! kept; the rules say which of them a repeated transaction may return.
 
-use super::space::{Reason, Verdict};
+use super::verdict::{Reason, Verdict};
 use std::collections::BTreeMap;
 use synod_core::apply::MAX_IN_FLIGHT;
 use synod_core::command::{Claim, Letter};

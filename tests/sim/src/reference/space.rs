@@ -2,10 +2,10 @@
 
 use super::members::Members;
 use super::origins::{Admission, Agent, Session, Turn};
+use super::verdict::{Reason, Verdict};
 use super::{Facts, Write, indicator};
 use std::collections::BTreeMap;
 use std::rc::Rc;
-use synod_core::apply::{Outcome, Refusal};
 use synod_core::command::{Claim, ClientNumber, Command, Letter, Origin};
 use synod_core::kb::{Indicator, Position};
 use synod_core::term::Term;
@@ -49,59 +49,6 @@ pub struct Attempt {
     pub calls: Vec<Call>,
     /// Its writes.
     pub writes: Vec<Write>,
-}
-
-/// The result of a command.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Verdict {
-    /// Committed at this index, now or before.
-    Committed(u64),
-    /// Refused at this index, now or before.
-    Refused(u64, Reason),
-}
-
-/// Why a command is refused.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[expect(missing_docs, reason = "as in `synod_core::apply::Refusal`")]
-pub enum Reason {
-    Conflict,
-    TooOld,
-    NoSession,
-    NoLetter,
-    NoTicket,
-    NameTaken,
-    StaleModule,
-    Removed,
-    OutOfWindow,
-    StaleEpoch,
-    StaleCursor,
-    Full,
-    Malformed,
-}
-
-impl From<&Outcome> for Verdict {
-    fn from(outcome: &Outcome) -> Self {
-        let (index, refusal) = match outcome {
-            Outcome::Committed(index) => return Self::Committed(*index),
-            Outcome::Refused(index, refusal) => (*index, refusal),
-        };
-        let reason = match refusal {
-            Refusal::Conflict(_) => Reason::Conflict,
-            Refusal::TooOld => Reason::TooOld,
-            Refusal::NoSession => Reason::NoSession,
-            Refusal::OutOfWindow => Reason::OutOfWindow,
-            Refusal::StaleEpoch => Reason::StaleEpoch,
-            Refusal::StaleCursor => Reason::StaleCursor,
-            Refusal::Full(_) => Reason::Full,
-            Refusal::Malformed => Reason::Malformed,
-            Refusal::NoLetter => Reason::NoLetter,
-            Refusal::NoTicket => Reason::NoTicket,
-            Refusal::NameTaken => Reason::NameTaken,
-            Refusal::StaleModule => Reason::StaleModule,
-            Refusal::Removed => Reason::Removed,
-        };
-        Self::Refused(index, reason)
-    }
 }
 
 impl Default for Space {

@@ -3,7 +3,8 @@
 //! The driver passes committed entries to [`Applier::handle`], then calls [`Applier::applied`] once for all of them,
 //! and calls [`Applier::tick`] at the time that [`Applier::poll_timeout`] returns.
 
-use super::repair::Repair;
+mod repair;
+
 use super::sequencer;
 use crate::apply::{Applied, Membership, Outcome, State};
 use crate::command::{Batch, Checkpoint, Tag};
@@ -13,6 +14,7 @@ use crate::log::{self, Reader};
 use crate::order::{self, Members, Position};
 use crate::time::Time;
 use bytes::Bytes;
+use repair::Repair;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -184,24 +186,24 @@ pub struct ReplicaId {
 /// The state machine. The module describes how to drive it.
 #[derive(Debug)]
 pub struct Applier {
-    pub(super) me: ReplicaId,
-    pub(super) state: State,
+    me: ReplicaId,
+    state: State,
     /// The last entry that was applied, and Raft's members at that position.
-    pub(super) through: Position,
-    pub(super) members: Members,
+    through: Position,
+    members: Members,
     /// This replica's own marks.
     marks: Marks,
     /// When commands other than checkpoints were last applied, if no mark was taken since.
     unmarked_since: Option<Time>,
     /// The index of the last checkpoint, and of the last one that the state agreed with.
     checked: u64,
-    pub(super) agreed: u64,
+    agreed: u64,
     /// Set while the state is wrong.
-    pub(super) repair: Option<Repair>,
+    repair: Option<Repair>,
     /// The size of the commands since the last snapshot was begun, in bytes.
     since_snapshot: usize,
     /// The last change of the membership that was published, and the last for which the sequencer was woken.
-    pub(super) reported_membership: u64,
+    reported_membership: u64,
     woken_membership: u64,
     /// The size of the commands since the sequencer was last woken, in bytes.
     unreported: usize,
@@ -433,7 +435,7 @@ impl Applier {
     }
 
     /// Publishes a state that was not reached by applying commands.
-    pub(super) fn state_replaced<D: ApplierDriver>(&mut self, driver: &mut D) {
+    fn state_replaced<D: ApplierDriver>(&mut self, driver: &mut D) {
         self.since_snapshot = 0;
         self.reset_marks();
         let membership = self.state.membership();

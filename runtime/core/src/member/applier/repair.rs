@@ -1,13 +1,13 @@
 //! Rebuilds a state that differs from the majority's: from an earlier snapshot and the log, or, if these do not lead to
 //! the right state, from the snapshot of a member that has signed it.
 
-use super::applier::{Applier, ApplierDriver, ApplierEvent, ApplierInput};
-use super::from_log;
+use super::{Applier, ApplierDriver, ApplierEvent, ApplierInput};
 use crate::apply::State;
 use crate::command::{Batch, Checkpoint};
 use crate::group::{ReceivedState, Signers, replay};
 use crate::log::Reader;
 use crate::log::disk::Disk;
+use crate::member::from_log;
 use crate::order::{Committed, Entry, Members, Position};
 use crate::time::Time;
 use std::collections::VecDeque;

@@ -2,13 +2,14 @@
 
 use super::super::bytes::tag;
 use super::super::{BigInt, MAX_DEPTH, MAX_INTEGER_BYTES, Term};
+use super::bytes::bignum;
 use super::{
     INFINITY, MAX_DATA_BYTES, MAX_DATA_ITEMS, MAX_KEY_DEPTH, NAMED_SIMPLE, NEGATIVE_INFINITY,
     NOT_A_NUMBER, encode,
 };
 use crate::cbor::{Error, ErrorKind};
 use ciborium_ll::{Decoder, Header};
-use num_bigint::{BigUint, Sign};
+use num_bigint::Sign;
 use std::collections::BTreeSet;
 
 /// Decodes a single item.
@@ -291,20 +292,6 @@ fn tagged(at: usize, n: u64, parts: Vec<(Term, usize)>) -> Result<(Term, usize),
         return Ok((number, 0));
     }
     Ok((Term::structure("tag", [Term::integer(n), content]), depth + 1))
-}
-
-/// The integer that tag `n` with this content encodes, if any.
-pub(super) fn bignum(n: u64, content: &Term) -> Option<BigInt> {
-    if n != tag::POSITIVE_BIGNUM && n != tag::NEGATIVE_BIGNUM {
-        return None;
-    }
-    let Term::Compound(name, args) = content else { return None };
-    let bytes = match (&**name, &args[..]) {
-        ("bytes", [cs]) => encode::byte_string(cs)?,
-        _ => return None,
-    };
-    let magnitude = BigInt::from(BigUint::from_bytes_be(&bytes));
-    Some(if n == tag::POSITIVE_BIGNUM { magnitude } else { -1 - magnitude })
 }
 
 fn named(name: &str) -> Term {

@@ -3,7 +3,7 @@
 
 use super::super::bytes::{encode_integer, tag};
 use super::super::{Term, TermError};
-use super::decode::bignum;
+use super::bytes::{bignum, byte_string};
 use super::{INFINITY, MAX_DATA_BYTES, NAMED_SIMPLE, NEGATIVE_INFINITY, NOT_A_NUMBER};
 use crate::cbor::Writer;
 
@@ -202,21 +202,6 @@ impl<'a> Encoder<'a> {
             self.w = Writer::onto(out);
         }
         Ok(())
-    }
-}
-
-/// The bytes of `bytes(Cs)`, where `Cs` are characters 0 to 255 or integers.
-pub(super) fn byte_string(cs: &Term) -> Option<Vec<u8>> {
-    match cs {
-        Term::String(text) => text.chars().map(|c| u8::try_from(c).ok()).collect(),
-        Term::List(items) => items
-            .iter()
-            .map(|item| match item {
-                Term::Integer(n) => u8::try_from(*n).ok(),
-                _ => None,
-            })
-            .collect(),
-        _ => None,
     }
 }
 

@@ -24,6 +24,7 @@
 //!
 //! A map is nested as deep as it has pairs, so [`MAX_DEPTH`](super::MAX_DEPTH) also limits the number of pairs.
 
+mod bytes;
 mod decode;
 mod encode;
 #[cfg(test)]

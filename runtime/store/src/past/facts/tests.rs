@@ -177,7 +177,7 @@ fn a_diff_is_what_leads_from_one_state_to_the_other() {
         let state = past.state_at(at).unwrap();
         let all = state.kb().predicates().flat_map(|(_, predicate)| predicate.facts_after(None));
         let mut all: Vec<String> =
-            all.map(|(_, fact)| super::super::entry::shown(&fact.bytes)).collect();
+            all.map(|(_, fact)| super::super::opener::shown(&fact.bytes)).collect();
         all.sort();
         all
     };

@@ -1,0 +1,45 @@
+//! Why a request to a node has failed.
+
+use crate::stderr::say;
+use crate::{Failure, Verdict};
+use synod_api::ErrorBody;
+
+/// The reason why a request failed.
+#[derive(Debug)]
+pub enum CallError {
+    /// The node cannot be connected to.
+    NoNode(Failure),
+    /// The node replied with an error.
+    ErrorReply(ErrorBody),
+    /// No reply was received, or none that can be parsed. The request may have been carried out.
+    NoReply(String),
+}
+
+impl CallError {
+    /// Converts `not_found` to exit status 1, and all other errors to failures.
+    pub fn into_verdict(self) -> Result<Verdict, Failure> {
+        match self {
+            Self::ErrorReply(error) if error.code == "not_found" => {
+                say(format_args!("synod: {}", error.message));
+                Ok(Verdict::No)
+            }
+            error => Err(error.into()),
+        }
+    }
+
+    /// Converts the error of a request that proposes the transaction `id`.
+    pub fn for_proposal(self, id: &str) -> Failure {
+        match self {
+            Self::NoReply(why) => Failure::unknown(&why, id),
+            error => error.into(),
+        }
+    }
+}
+
+pub(crate) fn bad_json(error: serde_json::Error) -> CallError {
+    CallError::NoReply(format!("the node and this command use different formats ({error})"))
+}
+
+pub(crate) fn no_reply(error: hyper::Error) -> CallError {
+    CallError::NoReply(format!("the node did not answer ({error})"))
+}
