@@ -5,6 +5,7 @@
 //! such a file is read as if it were a data folder ([`disk`]). A restored space is one of its own ([`space`]).
 
 pub mod archive;
+mod backups;
 pub mod disk;
 mod error;
 pub mod format;

@@ -1,8 +1,8 @@
 //! The control API's routes: a backup as a stream, and a space from a backup.
 
 use super::archive::Archive;
+use super::backups::{Backups, MAX_BACKUPS};
 use super::index::{Base, SpaceEntry};
-use super::part::{Backups, MAX_BACKUPS};
 use super::producer::{Label, Producer};
 use super::source::{Source, SourceError, node_name};
 use super::space::{Founder, RestoreSpace, RestoreSpaceError};

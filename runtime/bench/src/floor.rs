@@ -36,11 +36,11 @@ impl Appends {
 }
 
 /// Measures the mean time of a lookup in a `BTreeMap`.
-pub(crate) fn lookup(facts: u64, lookups: u64) -> Duration {
+pub(crate) fn lookup(facts: u64, lookups: u64, key: impl Fn(u64, u64) -> u64) -> Duration {
     let map: BTreeMap<u64, Vec<u8>> = (0..facts).map(|n| (n, n.to_be_bytes().to_vec())).collect();
     let start = Instant::now();
     for n in 0..lookups {
-        std::hint::black_box(map.get(&std::hint::black_box(super::lookup::key(n, facts))));
+        std::hint::black_box(map.get(&std::hint::black_box(key(n, facts))));
     }
     start.elapsed() / u32::try_from(lookups.max(1)).unwrap_or(u32::MAX)
 }

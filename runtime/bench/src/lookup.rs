@@ -192,7 +192,7 @@ impl Lookup {
             each.push(all.saturating_sub(around).as_secs_f64() * 1e6 / self.facts as f64);
             report.progress("reading", n as u64 + 1, REPETITIONS as u64);
         }
-        let floor = floor::lookup(self.facts, lookups).as_secs_f64() * 1e6;
+        let floor = floor::lookup(self.facts, lookups, key).as_secs_f64() * 1e6;
         report.figure("floor: lookup in a BTreeMap", floor, "µs")?;
         report.figure("keyed lookup from Prolog", median(keyed), "µs")?;
         report.figure("enumeration from Prolog", median(each), "µs a fact")?;
@@ -240,7 +240,7 @@ fn atom(mut n: u64) -> String {
 }
 
 /// Returns the nth key that is looked up. Successive keys are far apart.
-pub(crate) fn key(n: u64, facts: u64) -> u64 {
+fn key(n: u64, facts: u64) -> u64 {
     n.wrapping_mul(2_654_435_761) % facts.max(1)
 }
 

@@ -1,6 +1,6 @@
 //! `synod space create`.
 
-use super::spaces::show;
+use super::members::show;
 use clap::Args;
 use serde_json::json;
 use std::path::{Path, PathBuf};

@@ -14,6 +14,7 @@ mod letters;
 pub mod lines;
 mod live;
 pub mod log;
+mod members;
 mod module;
 mod outcome;
 mod peer;

@@ -24,7 +24,7 @@ impl Recover {
         };
         let path = format!("/v1/spaces/{}/recover", encode(&name));
         let members: Members = client.post(&path, &RecoverSpace { understood }).await?;
-        super::spaces::show(&members, global)
+        crate::members::show(&members, global)
     }
 }
 

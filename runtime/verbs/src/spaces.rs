@@ -1,13 +1,14 @@
 //! `synod space create|ticket|join|leave|list|members|promote|remove|transfer|retain|recover`.
 
 use super::create::Create;
+use super::members::show;
 use super::recover::Recover;
 use super::space_arg::SpaceArg;
 use clap::{Args, Subcommand};
 use serde_json::Value;
 use synod_api::{
-    AgentBehind, JoinSpace, LeftSpace, MemberInfo, MemberRequest, Members, ObserverInfo, Recovered,
-    RetainRequest, Retained, SpaceInfo, TicketInfo, TicketRequest,
+    AgentBehind, JoinSpace, LeftSpace, MemberRequest, Members, RetainRequest, Retained, SpaceInfo,
+    TicketInfo, TicketRequest,
 };
 use synod_cli::{Client, Failure, Global, Table, Verdict, encode, say, units};
 use synod_core::retention::Retention;
@@ -229,79 +230,6 @@ async fn list(client: &Client, global: &Global) -> Result<Verdict, Failure> {
         let [term, index, facts] = [space.term, space.index, space.facts].map(|n| n.to_string());
         let (name, role, keeps) = (&space.name, &space.role, &space.retain);
         table.row([name.clone(), role.clone(), term, index, facts, keeps.clone(), id]);
-    }
-    table.print(&mut out)?;
-    Ok(Verdict::Yes)
-}
-
-/// Prints the members of a space.
-pub(super) fn show(members: &Members, global: &Global) -> Result<Verdict, Failure> {
-    let mut out = global.out();
-    if out.is_json() {
-        out.json(members)?;
-        return Ok(Verdict::Yes);
-    }
-    let Members { space, role, term, leader, index, .. } = members;
-    let node_of = |id: &u64| {
-        let leader = members.members.iter().find(|member| member.id == *id);
-        leader.map_or_else(|| format!("member {id}"), |member| member.node.clone())
-    };
-    let led = match leader {
-        Some(_) if role == "leader" => "led by this node".to_owned(),
-        Some(id) => format!("led by {}", node_of(id)),
-        None if role == "observer" => "observed by this node".to_owned(),
-        None => "without a leader: are most of its voters reachable?".to_owned(),
-    };
-    out.line(format_args!("{space}  {led}  term {term}  index {index}"))?;
-    if let Some(Recovered { index, time, node, dropped }) = &members.recovered {
-        let generation = members.generation;
-        let without = if dropped.is_empty() { "nobody".to_owned() } else { dropped.join(", ") };
-        out.line(format_args!(
-            "generation {generation}: recovered by {node} at {time}, index {index}, without {without}"
-        ))?;
-    }
-    if let Some(generation) = members.gone_on {
-        say(format_args!(
-            "this space was recovered at generation {generation}, without this node: leave it (synod space \
-             leave {space}) and join again by a new ticket"
-        ));
-    }
-    let here = members.observers.iter().find(|observer| observer.is_here);
-    if let Some(trouble) = here.and_then(|here| here.trouble.as_ref()) {
-        say(format_args!("{trouble}"));
-    } else if let Some(age) = here.and_then(|here| here.age_ms) {
-        let seconds = age as f64 / 1000.0;
-        out.line(format_args!("as a voter said {seconds:.1} s ago"))?;
-    }
-    let mut table = Table::new(["ID", "NODE", "PART", "STATE", "LAG", "PEER"]);
-    for member in &members.members {
-        let state = match member {
-            MemberInfo { is_leader: true, is_here: true, .. } => "leader, here",
-            MemberInfo { is_leader: true, .. } => "leader",
-            MemberInfo { is_here: true, .. } => "here",
-            MemberInfo { is_connected: true, .. } => "connected",
-            MemberInfo { .. } => "not connected",
-        };
-        let lag = member.lag.map_or_else(|| "-".to_owned(), |lag| lag.to_string());
-        let row = [
-            member.id.to_string(),
-            member.node.clone(),
-            member.part.clone(),
-            state.to_owned(),
-            lag,
-            member.peer.clone(),
-        ];
-        table.highlighted_row(!member.is_connected, row);
-    }
-    for observer in &members.observers {
-        let state = match observer {
-            ObserverInfo { is_here: true, .. } => "here",
-            ObserverInfo { is_connected: true, .. } => "connected",
-            ObserverInfo { .. } => "heard of",
-        };
-        let ObserverInfo { node, lag, peer, .. } = observer;
-        let row = ["-", node, "observer", state, &lag.to_string(), peer].map(str::to_owned);
-        table.row(row);
     }
     table.print(&mut out)?;
     Ok(Verdict::Yes)

@@ -1,7 +1,8 @@
 //! Lets requests through to the control API, or refuses them.
 
 use super::lists;
-use super::role::{GATEWAY, Role, is_open, needed};
+use super::permissions::{GATEWAY, is_open, needed};
+use super::role::Role;
 use super::scope::confine;
 use super::tokens::{Token, Tokens};
 use axum::body::Body;

@@ -11,6 +11,7 @@ mod guard;
 mod listener;
 mod lists;
 mod part;
+mod permissions;
 mod role;
 mod routes;
 mod scope;

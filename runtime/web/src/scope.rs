@@ -1,6 +1,6 @@
 //! Keeps a request within the space or the agent that its token is for.
 
-use super::role::matches;
+use super::permissions::matches;
 use super::tokens::Token;
 use super::{files, lists};
 use axum::body::Body;

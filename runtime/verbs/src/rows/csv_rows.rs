@@ -3,7 +3,7 @@
 use super::Template;
 use super::cell::{Cell, cell, has_thousands};
 use super::columns::{Maker, Target};
-use super::read::Row;
+use super::row::Row;
 use super::template::Kind;
 use csv::{ReaderBuilder, StringRecord};
 

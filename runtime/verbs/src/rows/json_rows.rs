@@ -2,7 +2,7 @@
 
 use super::cell::{Cell, number};
 use super::columns::{Maker, Target};
-use super::read::Row;
+use super::row::Row;
 use super::template::is_number;
 use serde_json::{Map, Value};
 use synod_core::term::Term;

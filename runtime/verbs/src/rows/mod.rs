@@ -10,16 +10,16 @@ mod csv_rows;
 mod decode;
 mod json_rows;
 mod read;
+mod row;
 mod template;
 #[cfg(test)]
 mod tests;
 mod write;
 
+use clap::ValueEnum;
 pub(crate) use read::{ReadError, Rows};
 pub(crate) use template::Template;
 pub(crate) use write::{EventRow, RowWriter};
-
-use clap::ValueEnum;
 
 /// The name of the column, or of the member, that holds a whole event as Prolog writes it.
 const TERM: &str = "term";

@@ -3,11 +3,9 @@
 use super::columns::Target;
 use super::csv_rows::Layout;
 use super::decode::decode;
+use super::row::Row;
 use super::{Format, Template, cell, json_rows};
 use synod_core::term::Term;
-
-/// The number of a row's line, and its event or what is wrong with it.
-pub(super) type Row = (usize, Result<Term, String>);
 
 /// What is wrong in a line.
 #[derive(Clone, Debug, PartialEq, Eq)]
