@@ -4,6 +4,7 @@
 //! nodes ([`Service`]), routes of the control API, verbs of the command line, warnings, `doctor` checks and metrics.
 //! The node depends on it only in its list of capabilities.
 
+mod arrival;
 mod body;
 mod connection;
 mod error;
@@ -13,6 +14,7 @@ mod metrics;
 pub mod site;
 mod term;
 
+pub use arrival::ARRIVAL_TIME;
 use axum::Router;
 pub use body::{BODY_TIMEOUT, JsonBody, MAX_BODY_BYTES};
 pub use connection::{HEAD_TIMEOUT, MAX_HEAD_BYTES, serve_connection};

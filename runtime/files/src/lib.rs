@@ -7,10 +7,8 @@
 
 mod access;
 mod bench;
-mod blobs;
 mod cli;
-mod fetch;
-mod find;
+mod files;
 mod locks;
 pub mod manifest;
 mod metrics;
@@ -19,8 +17,6 @@ mod pace;
 mod part;
 pub mod pieces;
 mod routes;
-mod serve;
-mod share;
 mod store;
 mod sweep;
 mod types;

@@ -1,14 +1,14 @@
 //! The control API's routes.
 
-use crate::fetch::{Job, only_hash};
-use crate::find::Search;
+use crate::files::Files;
+use crate::files::fetch::{Job, only_hash};
+use crate::files::find::Search;
 use crate::locks::lock;
-use crate::names::MAX_NAME_BYTES;
+use crate::names::{MAX_NAME_BYTES, printable};
 use crate::pace::MIN_RATE;
-use crate::part::{Files, describer};
 use crate::types::{
-    Fetched, Fetching, FileInfo, FileRequest, Hash, Limits, LimitsChange, LimitsInfo, Offer,
-    Removal, ShareQuery, Wanted,
+    Audience, Fetched, Fetching, FileInfo, FileRequest, Hash, Kind, Limits, LimitsChange,
+    LimitsInfo, Offer, Removal, ShareQuery, Wanted,
 };
 use axum::body::Body;
 use axum::extract::rejection::{PathRejection, QueryRejection};
@@ -221,4 +221,25 @@ async fn set_limits(
     };
     node.0.in_store(move |store| store.room.change(change)).await?;
     Ok(limits(State(node)).await)
+}
+
+/// Returns the function that shows offers, with the names that their spaces have on this node.
+fn describer(host: &dyn Host) -> impl Fn(Offer, Option<u64>) -> FileInfo + use<> {
+    let spaces = host.spaces();
+    move |offer, stored| {
+        let audience = match &offer.audience {
+            Audience::Space(id) => match spaces.iter().find(|space| space.id() == id.0) {
+                Some(space) => format!("space {}", space.name()),
+                None => format!("space {id}"),
+            },
+            Audience::Group(name) => format!("group {}", printable(name)),
+            Audience::Open => "open".to_owned(),
+        };
+        let Offer { hash, name, kind, size, total, .. } = offer;
+        // People do not count the manifest.
+        let manifest = if kind == Kind::Folder { size } else { 0 };
+        let stored = stored.map(|stored| stored.saturating_sub(manifest));
+        let bytes = total.saturating_sub(manifest);
+        FileInfo { hash, name, kind, bytes, audience, stored, nodes: Vec::new() }
+    }
 }

@@ -1,9 +1,9 @@
 //! Removing the blobs that no fact has named for as long as their space keeps its past.
 
-use crate::part::{Files, blocking};
+use crate::files::{Files, blocking};
+use crate::store::Unnamed;
 use crate::types::{Audience, Hash, Kind, Offer};
 use bytes::Bytes;
-use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 use std::sync::{Arc, Weak};
@@ -20,15 +20,6 @@ const INTERVAL: Duration = Duration::from_secs(60);
 /// How CBOR begins a text of 64 bytes, be it a string or the name of an atom.
 const TEXT_HEAD: [u8; 2] = [0x78, 64];
 const DIGITS: usize = 64;
-
-/// Since when no fact is known to have a blob's hash.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Unnamed {
-    /// Seconds since 1970.
-    since: u64,
-    /// The index of the space then.
-    index: u64,
-}
 
 /// What a sweep has found of a space.
 #[derive(Clone, Copy, Debug)]

@@ -1,7 +1,7 @@
 //! The groups of a running node: it tells its own, and hears those of others.
 
+use crate::followers::Followers;
 use crate::kept;
-use crate::programs::Followers;
 use crate::record::{MAX_GROUPS, Memberships, Record, TOPIC, check};
 use crate::table::{Member, Table};
 use std::collections::HashMap;
@@ -10,6 +10,7 @@ use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError, Weak};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use synod_api::{ErrorBody, error};
 use synod_bridge::{Bridge, PeerId};
+use synod_capability::ARRIVAL_TIME;
 use synod_net::Net;
 use tokio::sync::watch;
 use tokio::task::spawn_blocking;
@@ -17,8 +18,6 @@ use tokio::time::{Instant, MissedTickBehavior, interval, sleep, sleep_until};
 
 /// How often a node with groups says so. Gossip may be lost, and who is silent counts as gone.
 pub(crate) const PUBLISH_INTERVAL: Duration = Duration::from_secs(2);
-/// How long a node that has just come to the network takes to hear of all members.
-const HEARING_TIME: Duration = Duration::from_millis(2500);
 /// How often a node says that it has left its last group.
 const FAREWELLS: u32 = 3;
 /// How long the bridge is given to send the last record.
@@ -173,7 +172,7 @@ impl Groups {
     /// Waits until a node that has just come to the network has heard of all members.
     pub(crate) async fn heard(&self) {
         if let Some((_, since)) = self.net.get() {
-            sleep_until(*since + HEARING_TIME).await;
+            sleep_until(*since + ARRIVAL_TIME).await;
         }
     }
 

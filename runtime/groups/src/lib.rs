@@ -5,6 +5,7 @@
 //! `programs` are the ways to them.
 
 mod bench;
+mod followers;
 mod groups;
 mod kept;
 mod part;

@@ -3,36 +3,12 @@
 use crate::groups::Groups;
 use crate::table::Member;
 use crate::watcher::{Change, Watcher};
-use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use synod_api::{ErrorBody, error};
 use synod_capability::{Call, Host, text_of};
 use synod_core::term::Term;
-use tokio::task::AbortHandle;
 
 pub(crate) const PREDICATES: &[&str] = &["group_join", "group_part", "group_members"];
-
-/// The tasks that tell agents of groups, by group and agent.
-#[derive(Debug, Default)]
-pub(crate) struct Followers(Mutex<BTreeMap<(String, String), AbortHandle>>);
-
-impl Followers {
-    fn add(&self, group: String, agent: String, task: AbortHandle) {
-        let mut all = self.lock();
-        all.retain(|_, task| !task.is_finished());
-        if let Some(earlier) = all.insert((group, agent), task) {
-            earlier.abort();
-        }
-    }
-
-    pub(crate) fn end(&self, group: &str) {
-        self.lock().extract_if(.., |(of, _), _| of == group).for_each(|(_, task)| task.abort());
-    }
-
-    fn lock(&self) -> MutexGuard<'_, BTreeMap<(String, String), AbortHandle>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-}
 
 pub(crate) async fn solve(
     groups: Arc<Groups>,

@@ -16,11 +16,11 @@ mod intake;
 mod load;
 mod partial;
 mod room;
+mod unnamed;
 
 use crate::locks::lock;
 use crate::manifest::{self, Member};
 use crate::pieces::Content;
-use crate::sweep::Unnamed;
 use crate::types::{Audience, Hash, Kind, Offer, Wanted};
 pub(crate) use intake::Intake;
 pub(crate) use partial::Partial;
@@ -32,9 +32,11 @@ use std::io::{self, ErrorKind};
 use std::os::unix::fs::{DirBuilderExt, PermissionsExt};
 use std::path::{Path, PathBuf};
 use std::sync::Mutex;
-use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
+use std::sync::atomic::AtomicBool;
+use std::sync::atomic::Ordering::Relaxed;
 use synod_api::{ErrorBody, error};
 use synod_store::folder::replace_file;
+pub(crate) use unnamed::Unnamed;
 
 /// The most files, folders and blobs of a node.
 const MAX_ENTRIES: usize = 100_000;

@@ -5,10 +5,10 @@ mod plan;
 mod sources;
 mod transfer;
 
-use crate::find::{Found, Search};
+use super::Files;
+use super::find::{Found, Search};
 use crate::locks::lock;
 use crate::metrics::Fault;
-use crate::part::Files;
 use crate::pieces::{Content, PIECE_BYTES};
 use crate::store::Held;
 use crate::types::{Audience, Hash, Kind, Offer, Wanted};

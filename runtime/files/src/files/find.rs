@@ -1,15 +1,16 @@
 //! Asking other nodes what they have.
 
+use super::Files;
 use crate::access::may_offer;
 use crate::metrics::Fault;
 use crate::names::printable;
-use crate::part::Files;
 use crate::types::{Offer, Wanted};
 use crate::wire::{self, MAX_OFFERS, MAX_OFFERS_BYTES, Request, STREAM};
 use futures_util::{StreamExt, stream};
 use std::collections::BTreeSet;
 use std::time::Duration;
 use synod_bridge::PeerId;
+use synod_capability::ARRIVAL_TIME;
 use synod_net::framing::read_message;
 use synod_net::{Net, Place, send_json};
 use synod_space::Space;
@@ -27,9 +28,7 @@ const ANSWER_TIMEOUT: Duration = Duration::from_secs(3);
 const SEARCH_TIMEOUT: Duration = Duration::from_secs(15);
 /// How long a hasty search waits for further nodes after the first that has the file.
 const STRAGGLER_TIME: Duration = Duration::from_millis(300);
-/// How long a node that has just come to the network takes to meet its peers and to hear of the others.
-const ARRIVAL_TIME: Duration = Duration::from_millis(2500);
-/// How often it searches again in that time.
+/// How often a node searches again in its [`ARRIVAL_TIME`].
 const RETRY_INTERVAL: Duration = Duration::from_millis(200);
 
 /// A search.

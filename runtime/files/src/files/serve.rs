@@ -1,9 +1,9 @@
 //! Answering peers.
 
+use super::Files;
 use crate::access::may_have;
 use crate::locks::lock;
 use crate::pace::Pace;
-use crate::part::Files;
 use crate::pieces::MAX_ENCODED_BYTES;
 use crate::store::Opened;
 use crate::types::{Audience, Hash, Offer, Wanted};

@@ -1,8 +1,8 @@
 //! Taking what a client shares into the store.
 
+use super::Files;
 use crate::manifest::{self, MAX_MANIFEST_BYTES, MAX_MEMBERS, Member};
 use crate::names::{MAX_NAME_BYTES, check_name, check_path, printable};
-use crate::part::Files;
 use crate::pieces::Content;
 use crate::store::{Intake, Store};
 use crate::types::{Audience, Hash, Item, Kind, Offer, ShareQuery};

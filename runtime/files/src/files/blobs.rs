@@ -1,8 +1,8 @@
 //! Blobs: files of a space that facts name by their hash.
 
-use crate::find::Search;
+use super::Files;
+use super::find::Search;
 use crate::locks::lock;
-use crate::part::Files;
 use crate::store::Intake;
 use crate::types::{Audience, Hash, Wanted};
 use futures_util::FutureExt;

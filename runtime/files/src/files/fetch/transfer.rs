@@ -2,9 +2,9 @@
 
 use super::Attempt;
 use super::plan::Plan;
+use crate::files::blocking;
 use crate::locks::lock;
 use crate::metrics::Fault;
-use crate::part::blocking;
 use crate::pieces::{Content, MAX_ENCODED_BYTES};
 use crate::store::Partial;
 use crate::types::Audience;

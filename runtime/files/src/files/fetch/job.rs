@@ -3,7 +3,8 @@
 use crate::locks::{Locks, lock};
 use crate::types::Hash;
 use std::collections::BTreeSet;
-use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+use std::sync::atomic::AtomicU64;
+use std::sync::atomic::Ordering::Relaxed;
 use std::sync::{Arc, Mutex, Weak};
 use std::time::Duration;
 use synod_api::{ErrorBody, error};

@@ -1,0 +1,76 @@
+//! The files of a running node. What it does with them is in the modules below.
+
+pub(crate) mod blobs;
+pub(crate) mod fetch;
+pub(crate) mod find;
+mod serve;
+mod share;
+
+use crate::locks::{Locks, lock};
+use crate::metrics::Counters;
+use crate::store::Store;
+use blobs::BlobFetches;
+use fetch::Jobs;
+use serve::Server;
+use std::fmt;
+use std::path::Path;
+use std::sync::{Arc, Mutex, OnceLock, Weak};
+use std::time::Instant;
+use synod_api::{ErrorBody, error};
+use synod_net::Net;
+
+/// The files of a node.
+pub(crate) struct Files {
+    pub(crate) store: Arc<Store>,
+    server: Server,
+    pub(crate) counters: Counters,
+    pub(crate) jobs: Jobs,
+    /// Held by whoever writes the pieces of a hash.
+    pub(crate) writers: Locks,
+    blob_fetches: BlobFetches,
+    pub(crate) net: Mutex<Weak<Net>>,
+    /// When the node came to the network.
+    pub(crate) joined_at: OnceLock<Instant>,
+}
+
+impl fmt::Debug for Files {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Files").field("data", &self.store.data).finish_non_exhaustive()
+    }
+}
+
+impl Files {
+    pub(crate) fn new(data: &Path) -> Self {
+        Self {
+            store: Arc::new(Store::new(data)),
+            server: Server::new(),
+            counters: Counters::default(),
+            jobs: Jobs::default(),
+            writers: Locks::default(),
+            blob_fetches: BlobFetches::default(),
+            net: Mutex::default(),
+            joined_at: OnceLock::new(),
+        }
+    }
+
+    /// Uses the store on a thread that may block.
+    pub(crate) async fn in_store<T: Send + 'static>(
+        &self,
+        work: impl FnOnce(&Store) -> Result<T, ErrorBody> + Send + 'static,
+    ) -> Result<T, ErrorBody> {
+        let store = Arc::clone(&self.store);
+        blocking(move || work(&store)).await
+    }
+
+    /// The network, if the node has joined it.
+    pub(crate) fn joined(&self) -> Option<Arc<Net>> {
+        lock(&self.net).upgrade()
+    }
+}
+
+/// Runs work for the disk on a thread that may block.
+pub(crate) async fn blocking<T: Send + 'static>(
+    work: impl FnOnce() -> Result<T, ErrorBody> + Send + 'static,
+) -> Result<T, ErrorBody> {
+    tokio::task::spawn_blocking(work).await.map_err(|e| error("internal", e.to_string()))?
+}
