@@ -2,11 +2,10 @@
 
 use super::claim::Claim;
 use super::plane::{Path, PeerStats};
-use super::running::Running;
+use super::running::{Running, shared};
 use super::types::{NetworkInfo, NetworkPeer};
 use std::net::SocketAddr;
 use std::time::Duration;
-use synod_udp_shim::network::Prefix;
 
 /// Describes a network that is open.
 pub(crate) fn info(running: &Running) -> NetworkInfo {
@@ -45,14 +44,6 @@ pub(crate) fn info(running: &Running) -> NetworkInfo {
         peers: members.iter().map(peer).collect(),
         remarks: running.trouble().into_iter().collect(),
     }
-}
-
-/// The ranges behind a member's host, without its guests, which are inside of the network.
-pub(crate) fn shared<'a>(
-    routes: &'a [Prefix],
-    running: &'a Running,
-) -> impl Iterator<Item = &'a Prefix> {
-    routes.iter().filter(|range| !range.overlaps(&running.address))
 }
 
 /// Returns the address of a direct path, or the name of the node that relays.

@@ -10,6 +10,7 @@
 //! with which key and address; without a quorum packets go on, and only new members wait.
 
 mod addresses;
+mod admission;
 mod bench;
 mod candidates;
 mod claim;
@@ -17,10 +18,10 @@ mod config;
 mod device;
 mod doctor;
 mod epochs;
-mod following;
 mod guests;
 mod info;
 mod join;
+mod lock;
 mod metrics;
 mod networks;
 pub mod offload;
@@ -31,7 +32,6 @@ mod rotation;
 mod routes;
 mod running;
 mod socket;
-mod streams;
 mod types;
 mod verbs;
 mod worker;

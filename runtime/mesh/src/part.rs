@@ -1,12 +1,12 @@
 //! The registration with the node.
 
 use super::networks::Networks;
-use super::{bench, doctor, metrics, rotation, routes, streams, verbs};
+use super::running::streams;
+use super::{bench, doctor, metrics, rotation, routes, verbs};
 use axum::Router;
 use futures_util::future::BoxFuture;
 use std::io;
 use std::sync::Arc;
-use synod_api::hex::fixed;
 use synod_bridge::{PeerId, Stream};
 use synod_capability::{Capability, Host, Metrics, Part, Tab};
 use synod_net::{Net, Service, Serving};
@@ -34,7 +34,8 @@ impl Service for Networks {
         Box::pin(async move {
             let find = |space, network: &str| {
                 let found = self.open_ones(Some(network)).pop();
-                found.filter(|running| running.space == space)
+                let found = found.filter(|running| running.space == space);
+                found.ok_or_else(|| io::Error::other("it is no network of this node"))
             };
             match protocol {
                 streams::STREAM => streams::serve(&net, peer, stream, find).await,
@@ -78,14 +79,4 @@ impl Part for Networks {
     fn shut_down(&self) -> BoxFuture<'_, ()> {
         Box::pin(Self::shut_down(self))
     }
-}
-
-/// Returns the id of a space that a peer names, if the peer is a member of it.
-pub(crate) fn space_shared_with(peer: PeerId, id: &str, net: &Net) -> io::Result<[u8; 32]> {
-    let id = fixed(id).ok_or_else(|| io::Error::other("a malformed id"))?;
-    let space = net.spaces().into_iter().find(|space| space.id() == id);
-    if space.is_none_or(|space| space.membership().of_peer(&peer.to_bytes()).is_none()) {
-        return Err(io::Error::other("it is no member of a space here"));
-    }
-    Ok(id)
 }

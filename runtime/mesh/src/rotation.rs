@@ -1,13 +1,12 @@
 //! Changing a network's shared key: one member makes the next one and gives it to the others, and when all who are there
 //! have it, the space says that it counts. Who was away asks for it when it is back.
 
+use super::admission::space_shared_with;
 use super::epochs::{
     Epoch, Secrets, Step, epochs_of, hash_of, missing, next_step, predicate, read_key, usable,
 };
 use super::join::commit;
-use super::part::space_shared_with;
 use super::plane::Key;
-use super::running::Running;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
@@ -286,17 +285,16 @@ impl Rotation {
 }
 
 /// Serves a stream of another member. `find` returns the keys of a network of a space.
-pub(crate) async fn serve(
+pub(crate) async fn serve<N: AsRef<Rotation>>(
     net: &Net,
     peer: PeerId,
     mut stream: Stream,
-    find: impl Fn([u8; 32], &str) -> Option<Arc<Running>>,
+    find: impl Fn([u8; 32], &str) -> io::Result<Arc<N>>,
 ) -> io::Result<()> {
     let request: Keys = receive_json(&mut stream).await?;
     let id = space_shared_with(peer, &request.space, net)?;
-    let network = find(id, &request.network);
-    let network = network.ok_or_else(|| io::Error::other("it is no network of this node"))?;
-    let answer = network.rotation.answer(&request);
+    let network = find(id, &request.network)?;
+    let answer = N::as_ref(&network).answer(&request);
     send_json(&mut stream, &answer).await
 }
 

@@ -1,21 +1,24 @@
 //! A network that runs: its device, its thread, and what is known of its members.
 
+mod following;
+pub(super) mod streams;
+
 use super::addresses::{ipv6, resolver};
 use super::claim::Claim;
 use super::config::{Config, Guest};
 use super::device::Device;
-use super::following::follow;
-use super::info::shared;
+use super::lock::lock;
 use super::plane::{Key, Plane};
 use super::rotation::Rotation;
 use super::socket::{Batch, bind};
-use super::streams::{Outgoing, carry, queue};
-use super::worker::{Siblings, Worker};
+use super::worker::{Outgoing, Siblings, Worker};
+use following::follow;
 use std::collections::BTreeSet;
 use std::net::IpAddr;
 use std::path::PathBuf;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
+use streams::{carry, queue};
 use synod_api::{ErrorBody, error};
 use synod_bridge::PeerId;
 use synod_capability::Host;
@@ -66,6 +69,12 @@ pub(crate) struct Running {
     /// Why this node does not take part as it should.
     pub(crate) trouble: Mutex<Option<String>>,
     task: Mutex<Option<AbortHandle>>,
+}
+
+impl AsRef<Rotation> for Running {
+    fn as_ref(&self) -> &Rotation {
+        &self.rotation
+    }
 }
 
 impl Running {
@@ -203,6 +212,10 @@ impl Running {
     }
 }
 
-pub(crate) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+/// The ranges behind a member's host, without its guests, which are inside of the network.
+pub(crate) fn shared<'a>(
+    routes: &'a [Prefix],
+    running: &'a Running,
+) -> impl Iterator<Item = &'a Prefix> {
+    routes.iter().filter(|range| !range.overlaps(&running.address))
 }

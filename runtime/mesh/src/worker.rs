@@ -1,11 +1,10 @@
 //! The thread of a network, which carries packets between its device and its socket.
 
 use super::device::Device;
+use super::lock::lock;
 use super::offload::{HEADER_BYTES, Header, Joiner, MAX_PACKET, split};
 use super::plane::{Key, Output, Plane};
-use super::running::lock;
 use super::socket::Batch;
-use super::streams::Outgoing;
 use bytes::BytesMut;
 use rustix::event::{EventfdFlags, PollFd, PollFlags, Timespec, eventfd, poll};
 use std::io;
@@ -312,3 +311,6 @@ impl Output for Sending<'_> {
         self.device.write(&[&[0; HEADER_BYTES], packet].concat());
     }
 }
+
+/// A datagram for a member.
+pub(crate) type Outgoing = (Key, Vec<u8>);

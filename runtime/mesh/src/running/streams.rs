@@ -1,8 +1,8 @@
 //! Where no UDP gets through, the datagrams of a network travel in the connection between the nodes.
 
-use super::part::space_shared_with;
-use super::plane::Key;
-use super::running::Running;
+use super::Running;
+use crate::admission::space_shared_with;
+use crate::worker::Outgoing;
 use serde::{Deserialize, Serialize};
 use std::collections::HashMap;
 use std::io;
@@ -24,9 +24,6 @@ const MAX_WAITING: usize = 256;
 const MAX_DATAGRAM: usize = 2048;
 /// A stream that nobody needs for so long is closed.
 const IDLE: Duration = Duration::from_secs(60);
-
-/// A datagram for a member.
-pub(crate) type Outgoing = (Key, Vec<u8>);
 
 /// What the sender says first.
 #[derive(Debug, Serialize, Deserialize)]
@@ -95,15 +92,13 @@ pub(crate) async fn serve(
     net: &Net,
     peer: PeerId,
     mut stream: Stream,
-    find: impl Fn([u8; 32], &str) -> Option<Arc<Running>>,
+    find: impl Fn([u8; 32], &str) -> io::Result<Arc<Running>>,
 ) -> io::Result<()> {
     let hello: Hello = receive_json(&mut stream).await?;
     let id = space_shared_with(peer, &hello.space, net)?;
     loop {
         let datagram = read_message(&mut stream, MAX_DATAGRAM).await?;
         // Looked up each time, so that a stream keeps no network open.
-        let network = find(id, &hello.network);
-        let network = network.ok_or_else(|| io::Error::other("it is no network of this node"))?;
-        network.worker.deliver(datagram);
+        find(id, &hello.network)?.worker.deliver(datagram);
     }
 }

@@ -1,13 +1,14 @@
 //! The task that follows a space for one of its networks: who takes part, where each may be reached, and which key counts.
 
-use super::addresses::{network, resolver};
-use super::candidates::candidates;
-use super::claim::{Claim, read_claims};
-use super::config::Guest;
-use super::join::claim;
-use super::plane::{Addresses, Key, Names, PeerConfig};
-use super::rotation::Group;
-use super::running::{Running, lock};
+use super::Running;
+use crate::addresses::{network, resolver};
+use crate::candidates::candidates;
+use crate::claim::{Claim, read_claims};
+use crate::config::Guest;
+use crate::join::claim;
+use crate::lock::lock;
+use crate::plane::{Addresses, Key, Names, PeerConfig};
+use crate::rotation::Group;
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::sync::{Arc, Weak};

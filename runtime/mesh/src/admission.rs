@@ -1,0 +1,16 @@
+//! Whose streams are served: those of the members of a space.
+
+use std::io;
+use synod_api::hex::fixed;
+use synod_bridge::PeerId;
+use synod_net::Net;
+
+/// Returns the id of a space that a peer names, if the peer is a member of it.
+pub(crate) fn space_shared_with(peer: PeerId, id: &str, net: &Net) -> io::Result<[u8; 32]> {
+    let id = fixed(id).ok_or_else(|| io::Error::other("a malformed id"))?;
+    let space = net.spaces().into_iter().find(|space| space.id() == id);
+    if space.is_none_or(|space| space.membership().of_peer(&peer.to_bytes()).is_none()) {
+        return Err(io::Error::other("it is no member of a space here"));
+    }
+    Ok(id)
+}
