@@ -1,7 +1,7 @@
 //! What a program exports: who may call which predicate, within which limits, and what the program says about it.
 
+use super::arguments::chars;
 use super::errors::{self, Ball};
-use super::host::chars;
 use crate::frame::Caller;
 use synod_core::term::Term;
 

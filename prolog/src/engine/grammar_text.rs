@@ -1,6 +1,6 @@
 //! Grammar rules as other systems take them. The machine's `library(dcgs)` refuses `\+`, and `->` without alternative.
 
-use super::source_text::SYMBOLS;
+use super::text::SYMBOLS;
 use synod_core::term::text::PieceKind;
 
 /// What becomes of a piece of text.

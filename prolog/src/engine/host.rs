@@ -1,21 +1,29 @@
 //! Host calls: the requests of the machine, and the replies to them. What a program writes to the same stream arrives
 //! here, too, and goes to the agent's log.
 
-mod arguments;
+mod answers;
 mod asking;
+mod batch;
 mod calls;
+mod evaluated;
+mod goals;
+mod group;
+mod loading;
 mod retract;
+mod solve;
+mod sources;
 mod transact;
 
 use super::alias::Alias;
-use super::batch::Batch;
+use super::arguments::{
+    arity_of, chars, encoded_within, index, indicators, is_true, may_be_cyclic, number, signed,
+    unknown, unreadable,
+};
 use super::char_lists::char_lists;
 use super::errors::{self, Ball};
 use super::evaluator::Evaluator;
 use super::facts::{Facts, Page, encoded};
-use super::goals::Goals;
 use super::link::Link;
-use super::loading::{Loading, indicators, program_output};
 use super::output::Output;
 use super::renewal::RenewalPolicy;
 use super::replica::Replica;
@@ -28,17 +36,16 @@ use crate::frame::{
     Ask, Effect, Export, FromEngine, Level, MAX_PUBLISHED_BYTES, MAX_SENT_BYTES, MAX_UDP_BYTES,
     Role, Run, Start,
 };
+use batch::Batch;
+use calls::Asked;
+use goals::Goals;
+use loading::{Loading, program_output};
 use std::collections::BTreeMap;
 use std::io::Write;
 use std::path::PathBuf;
 use synod_core::kb::{End, Indicator};
 use synod_core::term::Term;
 use synod_core::term::text::write_encoded;
-
-pub(super) use arguments::{arity_of, chars, decoded, number};
-use arguments::{encoded_within, index, is_true, may_be_cyclic, signed, unknown, unreadable};
-pub(super) use asking::ask_node;
-pub(super) use calls::{Asked, Question, SomeAnswers};
 
 /// The state behind the host calls.
 #[derive(Debug)]
@@ -49,9 +56,9 @@ pub(super) struct Host {
     pub(super) watchdog: Watchdog,
     pub(super) facts: Facts,
     pub(super) run: RunState,
-    pub(super) loading: Loading,
-    pub(super) batch: Batch,
-    pub(super) goals: Goals,
+    loading: Loading,
+    batch: Batch,
+    goals: Goals,
     pub(super) renewal: RenewalPolicy,
     /// Runs clauses without the machine, if the program allows it.
     pub(super) evaluator: Option<Evaluator>,
@@ -63,7 +70,7 @@ pub(super) struct Host {
     /// Whether the program reads `"…"` as something other than characters.
     pub(super) has_other_quotes: bool,
     next_call: u64,
-    pub(super) asked: Asked,
+    asked: Asked,
     /// The goals of open calls to other agents, if the machine is told only the values of their variables.
     called: BTreeMap<u64, Shape>,
 }
@@ -451,7 +458,7 @@ impl Host {
                 self.ask(Ask::DoneOutside { key, goal }).map(|_| Reply::Done)
             }
             ("capability", [goal, file]) => self.ask_capability(goal, Some(file)),
-            ("resolve", [file, path]) => Ok(Reply::Term(super::sources::resolve(file, path))),
+            ("resolve", [file, path]) => Ok(Reply::Term(sources::resolve(file, path))),
             ("problem", [severity, file, from, to, what]) => {
                 self.problem(severity, file, number(from)?, number(to)?, what)
             }

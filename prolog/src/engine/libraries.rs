@@ -1,9 +1,6 @@
 //! Which library has a predicate that a program calls and neither defines nor imports.
 
-use super::errors::Ball;
-use super::goals::text_file;
-use super::host::{Host, chars};
-use super::loading::indicators;
+use super::arguments::{chars, indicators};
 use std::collections::BTreeMap;
 use std::sync::LazyLock;
 use synod_core::term::Term;
@@ -25,7 +22,7 @@ const SWI: &str = concat!(
 );
 
 /// The libraries that are loaded when a program needs them.
-const TEXTS: [(&str, &str); 5] = [
+pub(super) const TEXTS: [(&str, &str); 5] = [
     ("swi", SWI),
     ("dcg_basics", include_str!("../../lib/dcg_basics.pl")),
     ("synod_grammar", include_str!("../../lib/synod_grammar.pl")),
@@ -142,18 +139,22 @@ fn indicator((name, arity): (String, u32)) -> Term {
     Term::structure("/", [Term::atom(name), Term::integer(arity)])
 }
 
-impl Host {
-    /// Returns the path of a library's text, for the machine to load; an empty string if the machine has it.
-    pub(super) fn library(&mut self, library: &Term) -> Result<Term, Ball> {
-        let name = chars(library);
-        let found = TEXTS.iter().find(|(known, _)| *known == name);
-        found.map_or(Ok(Term::EMPTY), |(_, text)| self.file_of(text))
-    }
-
-    /// Returns the path of a file with this text. It has to be opened before the next one is made.
-    pub(super) fn file_of(&mut self, text: &str) -> Result<Term, Ball> {
-        let (file, path) = text_file(text)?;
-        self.loading.text_file = Some(file);
-        Ok(Term::string(path))
-    }
-}
+/// The text of `library(synod)`. It is one module in several files, because a module of Scryer's cannot re-export.
+pub const SYNOD: &str = concat!(
+    include_str!("../../lib/synod/module.pl"),
+    include_str!("../../lib/synod/declarations.pl"),
+    include_str!("../../lib/synod/exports.pl"),
+    include_str!("../../lib/synod/facts.pl"),
+    include_str!("../../lib/synod/transactions.pl"),
+    include_str!("../../lib/synod/outside.pl"),
+    include_str!("../../lib/synod/events.pl"),
+    include_str!("../../lib/synod/remote.pl"),
+    include_str!("../../lib/synod/sources.pl"),
+    include_str!("../../lib/synod/udp.pl"),
+    include_str!("../../lib/synod/timers.pl"),
+    include_str!("../../lib/synod/places.pl"),
+    include_str!("../../lib/synod/networks.pl"),
+    include_str!("../../lib/synod/groups.pl"),
+    include_str!("../../lib/synod/blobs.pl"),
+    include_str!("../../lib/synod/hooks.pl"),
+);

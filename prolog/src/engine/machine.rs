@@ -2,6 +2,7 @@
 
 use super::exit;
 use super::host::Host;
+use super::libraries::SYNOD;
 use scryer_prolog::{LeafAnswer, MachineBuilder, OutputStreamConfig, StreamConfig};
 use std::io::{Read, Write};
 
@@ -28,26 +29,6 @@ const LIBRARIES: [(&str, &str); 18] = [
     ("synod_names", include_str!("../../lib/synod_names.pl")),
     ("synod", SYNOD),
 ];
-
-/// The text of `library(synod)`. It is one module in several files, because a module of Scryer's cannot re-export.
-pub const SYNOD: &str = concat!(
-    include_str!("../../lib/synod/module.pl"),
-    include_str!("../../lib/synod/declarations.pl"),
-    include_str!("../../lib/synod/exports.pl"),
-    include_str!("../../lib/synod/facts.pl"),
-    include_str!("../../lib/synod/transactions.pl"),
-    include_str!("../../lib/synod/outside.pl"),
-    include_str!("../../lib/synod/events.pl"),
-    include_str!("../../lib/synod/remote.pl"),
-    include_str!("../../lib/synod/sources.pl"),
-    include_str!("../../lib/synod/udp.pl"),
-    include_str!("../../lib/synod/timers.pl"),
-    include_str!("../../lib/synod/places.pl"),
-    include_str!("../../lib/synod/networks.pl"),
-    include_str!("../../lib/synod/groups.pl"),
-    include_str!("../../lib/synod/blobs.pl"),
-    include_str!("../../lib/synod/hooks.pl"),
-);
 
 /// The length of the host call's key. Atoms of up to 6 bytes need no entry in the machine's atom table.
 const KEY_LETTERS: usize = 6;

@@ -13,27 +13,23 @@
 //! everything outside of itself by host calls, which `host::Host` answers one at a time.
 
 mod alias;
-mod answers;
-mod batch;
+mod arguments;
+mod ask;
 mod cbor;
 mod char_lists;
 mod copies;
 mod descriptors;
 mod diagnostics;
 mod errors;
-mod evaluated;
 mod evaluator;
 pub mod exit;
 mod exports;
 mod facts;
 mod fork;
-mod goals;
 mod grammar_text;
-mod group;
 mod host;
 mod libraries;
 mod link;
-mod loading;
 mod machine;
 mod near;
 mod output;
@@ -45,9 +41,7 @@ mod reply;
 mod run;
 mod sandbox;
 mod simple_goal;
-mod solve;
 mod source_text;
-mod sources;
 mod subject_keys;
 mod syntax;
 mod template;
@@ -57,11 +51,9 @@ mod values;
 mod watchdog;
 mod watched;
 
-pub use machine::SYNOD as LIBRARY_SYNOD;
-pub use trigger::term as trigger_term;
-
 use crate::frame::{self, Frame, Start, ToEngine};
 use host::Host;
+pub use libraries::SYNOD as LIBRARY_SYNOD;
 use link::Link;
 use output::Output;
 use std::io;
@@ -69,6 +61,7 @@ use std::os::fd::{AsFd, BorrowedFd, OwnedFd, RawFd};
 use std::os::unix::net::UnixStream;
 use std::process::ExitCode;
 use std::thread;
+pub use trigger::term as trigger_term;
 use watchdog::Watchdog;
 
 /// The stack size of the machine's thread, most of which is never resident. The machine reads and copies terms

@@ -1,6 +1,6 @@
 //! The effects of a test's handlers, which are recorded as terms and not performed.
 
-use super::host::decoded;
+use super::arguments::decoded;
 use crate::frame::Effect;
 use synod_core::term::Term;
 

@@ -3,13 +3,11 @@
 //! Lines stay where they are, so that messages name the right ones. Only behind back-quoted codes the columns move.
 
 use super::grammar_text::{Change, GrammarText};
+use super::text::SYMBOLS;
 use std::borrow::Cow;
 use synod_core::plain_text::{TextError, decode, from_latin_1};
 use synod_core::term::Term;
 use synod_core::term::text::{self, Dialect, PieceKind, Pieces, escape_len};
-
-/// Characters of atoms such as `=..`. A full stop behind one of them ends no clause.
-pub(super) const SYMBOLS: &str = "+-*/\\^<>=~:.?@#&$";
 
 /// The names of ISO 8859-1 in `:- encoding(NAME).`
 const LATIN_1: [&str; 4] = ["iso_latin_1", "latin_1", "latin1", "iso-8859-1"];
@@ -142,6 +140,15 @@ fn codes(item: &str) -> Option<String> {
     };
     let codes: Vec<String> = text.chars().map(|code| u32::from(code).to_string()).collect();
     Some(format!("[{}]", codes.join(",")))
+}
+
+/// Returns the byte offset of a line and a column, which count from 1.
+pub(super) fn offset_of(text: &str, line: usize, column: usize) -> usize {
+    let before = text.split_inclusive('\n').take(line.saturating_sub(1));
+    let start: usize = before.map(str::len).sum();
+    let rest = text.get(start..).unwrap_or_default();
+    let columns = rest.char_indices().nth(column.saturating_sub(1));
+    start + columns.map_or(rest.len(), |(at, _)| at)
 }
 
 #[cfg(test)]

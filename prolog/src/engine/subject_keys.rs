@@ -1,7 +1,8 @@
 //! The keys by which the facts in a base are read that say something of subjects.
 
+use super::arguments::chars;
+use super::ask::ask_node;
 use super::errors::{self, Ball};
-use super::host::{ask_node, chars};
 use super::link::Link;
 use crate::frame::Ask;
 use std::collections::BTreeSet;

@@ -1,7 +1,7 @@
 //! Syntax errors in words. The machine's reader only says that a clause could not be read, and where it stopped.
 
-use super::loading::offset_of;
-use super::source_text::{SYMBOLS, ends_clause};
+use super::source_text::{ends_clause, offset_of};
+use super::text::SYMBOLS;
 use synod_core::term::text::{self, Dialect, Fault, PieceKind, Pieces};
 
 /// Returns the place and the cause of the syntax error in the clause that begins at `from`. `None` if Synod's own

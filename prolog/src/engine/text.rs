@@ -12,3 +12,6 @@ pub(super) fn read(text: &str) -> Result<Term, text::SyntaxError> {
 pub(super) fn write(term: &Term, out: &mut String) {
     text::write(term, out, WriteOptions::default());
 }
+
+/// Characters of atoms such as `=..`. A full stop behind one of them ends no clause.
+pub(super) const SYMBOLS: &str = "+-*/\\^<>=~:.?@#&$";

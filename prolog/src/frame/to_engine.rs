@@ -447,3 +447,52 @@ wire_enum! {
         4 => Live,
     }
 }
+
+impl Trigger {
+    /// Returns the position of the log's entry that it stands for. A gap stands for several.
+    pub fn position(&self) -> Option<&Position> {
+        match self {
+            Self::Event { position, .. }
+            | Self::Changed { position, .. }
+            | Self::OrderedDatagram { position, .. }
+            | Self::OrderedUdp { position, .. } => Some(position),
+            Self::Start
+            | Self::Engine
+            | Self::Message { .. }
+            | Self::Sent { .. }
+            | Self::Timer { .. }
+            | Self::Datagram { .. }
+            | Self::Udp { .. }
+            | Self::Gap { .. }
+            | Self::Recorded { .. }
+            | Self::Live { .. }
+            | Self::Capability { .. } => None,
+        }
+    }
+
+    /// Whether it has a place in the log, so that handling it moves the agent's cursor.
+    pub(crate) fn has_position(&self) -> bool {
+        self.position().is_some() || matches!(self, Self::Gap { .. })
+    }
+
+    /// Whether it becomes a letter if its handler throws or fails, in a program that wants letters.
+    pub(crate) fn makes_letter(&self) -> bool {
+        match self {
+            Self::Event { .. }
+            | Self::Changed { .. }
+            | Self::Timer { .. }
+            | Self::OrderedDatagram { .. }
+            | Self::OrderedUdp { .. } => true,
+            Self::Start
+            | Self::Engine
+            | Self::Message { .. }
+            | Self::Sent { .. }
+            | Self::Datagram { .. }
+            | Self::Udp { .. }
+            | Self::Gap { .. }
+            | Self::Recorded { .. }
+            | Self::Live { .. }
+            | Self::Capability { .. } => false,
+        }
+    }
+}

@@ -1,7 +1,7 @@
 //! Goals that a program has other agents solve.
 
-use super::arguments::{chars, decoded, number, renumber_variables};
 use super::{Host, Reply};
+use crate::engine::arguments::{chars, decoded, number, renumber_variables};
 use crate::engine::errors::Ball;
 use crate::engine::facts::encoded;
 use crate::engine::run::unexpected;
@@ -20,16 +20,16 @@ const MAX_KEPT_BYTES: usize = 4 << 20;
 /// What the running goal has asked other agents while it ran without the machine. If the machine takes it over, it asks
 /// the same from the beginning, and gets the same answers: nobody is called twice.
 #[derive(Debug, Default)]
-pub(in crate::engine) struct Asked {
+pub(super) struct Asked {
     answers: VecDeque<(Question, SomeAnswers)>,
     /// What they take.
     bytes: usize,
     /// Whether the goal still runs without the machine.
-    pub(in crate::engine) is_noted: bool,
+    pub(super) is_noted: bool,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(in crate::engine) enum Question {
+pub(super) enum Question {
     Call {
         agent: String,
         goal: Vec<u8>,
@@ -42,11 +42,11 @@ pub(in crate::engine) enum Question {
 
 /// Some answers of a call.
 #[derive(Clone, Debug)]
-pub(in crate::engine) struct SomeAnswers {
-    pub(in crate::engine) call: u64,
+pub(super) struct SomeAnswers {
+    pub(super) call: u64,
     /// Encoded `answer(Goal, Residuals)` terms.
-    pub(in crate::engine) answers: Vec<Vec<u8>>,
-    pub(in crate::engine) more: bool,
+    pub(super) answers: Vec<Vec<u8>>,
+    pub(super) more: bool,
     /// What the goal has thrown after them.
     error: Option<Vec<u8>>,
     output: Vec<u8>,
@@ -54,20 +54,20 @@ pub(in crate::engine) struct SomeAnswers {
 
 impl SomeAnswers {
     /// Whether there is more to do than to take the answers.
-    pub(in crate::engine) fn is_plain(&self) -> bool {
+    pub(super) fn is_plain(&self) -> bool {
         self.error.is_none() && self.output.is_empty()
     }
 }
 
 impl Asked {
     /// Forgets what earlier goals have asked.
-    pub(in crate::engine) fn begin(&mut self, is_noted: bool) {
+    pub(super) fn begin(&mut self, is_noted: bool) {
         self.answers.clear();
         (self.bytes, self.is_noted) = (0, is_noted);
     }
 
     /// Whether no more can be kept. A goal that asks so much goes on in the machine.
-    pub(in crate::engine) fn is_full(&self) -> bool {
+    pub(super) fn is_full(&self) -> bool {
         self.bytes >= MAX_KEPT_BYTES
     }
 
@@ -114,7 +114,7 @@ impl Host {
     }
 
     /// Asks another agent, unless the same was asked before the machine took the goal over.
-    pub(in crate::engine) fn ask_agent(&mut self, question: Question) -> SomeAnswers {
+    pub(super) fn ask_agent(&mut self, question: Question) -> SomeAnswers {
         if let Some(known) = self.asked.known(&question) {
             return known;
         }
@@ -138,7 +138,7 @@ impl Host {
     }
 
     /// Ends a call whose other answers nobody wants.
-    pub(in crate::engine) fn close_call(&mut self, call: u64) {
+    pub(super) fn close_call(&mut self, call: u64) {
         self.called.remove(&call);
         self.link.send(&FromEngine::CallClose { call });
     }

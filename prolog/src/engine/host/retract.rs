@@ -1,7 +1,7 @@
 //! `retract/1`, one fact after another.
 
-use super::arguments::{signed, unknown};
 use super::{Host, Page, Reply};
+use crate::engine::arguments::{signed, unknown};
 use crate::engine::errors::Ball;
 use crate::engine::facts::ToRetract;
 use synod_core::kb::Indicator;
@@ -15,10 +15,7 @@ impl Host {
     }
 
     /// Retracts the next fact of an enumeration. Each fact is written by itself, so that it alone can conflict.
-    pub(in crate::engine) fn retract_found(
-        &mut self,
-        number: u64,
-    ) -> Result<Option<ToRetract>, Ball> {
+    pub(super) fn retract_found(&mut self, number: u64) -> Result<Option<ToRetract>, Ball> {
         while let Some(next) = self.facts.next_to_retract(number)? {
             let (indicator, order) = (&next.indicator, next.found.order);
             let fact = Some(&*next.found.fact);

@@ -1,7 +1,7 @@
 //! Transactions, and reads of newer and older versions.
 
-use super::arguments::{chars, number};
 use super::{Host, Reply};
+use crate::engine::arguments::{chars, number};
 use crate::engine::errors::{self, Ball};
 use crate::engine::run::{Phase, Proposed, conflict, unexpected};
 use crate::engine::subject_keys::subject_keys;
@@ -11,7 +11,7 @@ use synod_core::term::Term;
 
 impl Host {
     /// Begins a transaction: a savepoint inside of another, else one of its own, on the newest version if `is_fresh`.
-    pub(in crate::engine) fn begin(&mut self, is_fresh: bool) -> Result<Reply, Ball> {
+    pub(super) fn begin(&mut self, is_fresh: bool) -> Result<Reply, Ball> {
         match self.run.phase {
             Phase::Handler | Phase::Transaction | Phase::Engine => {
                 let number = self.run.begin_nested(&self.facts) as i64;
@@ -36,7 +36,7 @@ impl Host {
     }
 
     /// Commits the transaction. Replies false if its goal has to run again.
-    pub(in crate::engine) fn commit(&mut self, run: Run) -> Result<Reply, Ball> {
+    pub(super) fn commit(&mut self, run: Run) -> Result<Reply, Ball> {
         if self.facts.is_read_only() {
             let effects = std::mem::take(&mut self.run.effects);
             if !effects.is_empty() {
@@ -75,7 +75,7 @@ impl Host {
     }
 
     /// Pulls changes until the replica has reached a version.
-    pub(in crate::engine) fn pull(&mut self, at_least: u64) {
+    pub(super) fn pull(&mut self, at_least: u64) {
         self.facts.finish_enumerations();
         loop {
             let since = self.facts.replica.version();

@@ -1,7 +1,7 @@
 //! The seccomp filter.
 
 use super::calls::{BY_LANDLOCK, FILES, FORK, OPEN, PROGRAMS, SOCKETS, SYSTEM};
-use super::supervisor::Permissions;
+use super::permissions::Permissions;
 use seccompiler::{
     BpfProgram, SeccompAction, SeccompCmpArgLen, SeccompCmpOp, SeccompCondition, SeccompFilter,
     SeccompRule, TargetArch,

@@ -9,6 +9,7 @@
 
 mod calls;
 mod filter;
+mod permissions;
 mod supervisor;
 
 use crate::engine::diagnostics::warn;
@@ -17,10 +18,11 @@ use landlock::{
     ABI, Access, AccessFs, CompatLevel, Compatible, Ruleset, RulesetAttr, RulesetCreatedAttr,
     RulesetStatus, path_beneath_rules,
 };
+use permissions::Permissions;
 use rustix::process::{Resource, Rlimit, setrlimit};
 use std::io;
 use std::path::{Path, PathBuf};
-use supervisor::{Permissions, Supervisor};
+use supervisor::Supervisor;
 
 /// The most open files, the engine's own included.
 const MAX_FILES: u64 = 256;

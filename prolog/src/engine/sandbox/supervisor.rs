@@ -6,28 +6,20 @@
 
 use super::calls::{AT, FILES, OPEN, PROGRAMS, SOCKETS};
 use super::filter::{self, Action};
+use super::permissions::Permissions;
 use crate::engine::diagnostics::warn;
 use seccompiler::BpfProgram;
 use std::ffi::OsString;
 use std::fs::File;
-use std::io;
 use std::os::fd::{AsRawFd, FromRawFd, OwnedFd};
 use std::os::unix::ffi::OsStringExt;
 use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
-use std::thread;
+use std::{io, thread};
 
 /// The size of the thread's stack. The thread only formats lines.
 const STACK_BYTES: usize = 256 << 10;
-
-/// What a program may do.
-#[derive(Clone, Debug)]
-pub(super) struct Permissions {
-    pub(super) readable: Vec<PathBuf>,
-    pub(super) writable: Vec<PathBuf>,
-    pub(super) net: bool,
-}
 
 /// The thread, which waits for a descriptor to listen to, and for whether there is landlock.
 pub(super) struct Supervisor {

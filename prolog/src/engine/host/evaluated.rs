@@ -1,10 +1,11 @@
 //! What runs without the machine: handlers, and goals whose answers are sent from here.
 
-use super::errors::Ball;
-use super::evaluator::{Answers, Beyond, Evaluator, Facts, World};
-use super::facts::{Page, encoded};
-use super::host::{Host, Question, Reply, SomeAnswers};
-use super::run::Phase;
+use super::calls::{Question, SomeAnswers};
+use super::{Host, Reply};
+use crate::engine::errors::Ball;
+use crate::engine::evaluator::{Answers, Beyond, Evaluator, Facts, World};
+use crate::engine::facts::{Page, encoded};
+use crate::engine::run::Phase;
 use crate::frame::Role;
 use bytes::Bytes;
 use synod_core::kb::End;

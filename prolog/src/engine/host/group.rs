@@ -1,10 +1,10 @@
 //! Transactions of several clients: they are run one after the other without the machine, and committed together.
 
-use super::errors::Ball;
-use super::evaluator::Evaluator;
-use super::exports::CallLimits;
-use super::host::{Host, Reply};
-use super::values::of_variables;
+use super::{Host, Reply};
+use crate::engine::errors::Ball;
+use crate::engine::evaluator::Evaluator;
+use crate::engine::exports::CallLimits;
+use crate::engine::values::of_variables;
 use crate::frame::{FromEngine, GoalKind, GroupGoal, GroupResult, Run};
 use synod_core::term::Term;
 

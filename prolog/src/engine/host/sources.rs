@@ -1,9 +1,12 @@
 //! The source files that a program uses.
 
-use super::errors::{self, Ball};
-use super::host::{Host, chars};
-use super::run::Phase;
-use super::source_text::{converted, decoded};
+use super::Host;
+use super::goals::text_file;
+use crate::engine::arguments::chars;
+use crate::engine::errors::{self, Ball};
+use crate::engine::libraries::TEXTS;
+use crate::engine::run::Phase;
+use crate::engine::source_text::{converted, decoded};
 use crate::frame::Ask;
 use std::path::Path;
 use synod_core::plain_text::TextError;
@@ -79,4 +82,20 @@ pub(super) fn resolve(user: &Term, path: &Term) -> Term {
     let with_extension = folder.join(format!("{path}.pl"));
     let found = [whole, with_extension].into_iter().find(|path| path.is_file());
     Term::string(found.map(|path| path.to_string_lossy().into_owned()).unwrap_or_default())
+}
+
+impl Host {
+    /// Returns the path of a library's text, for the machine to load; an empty string if the machine has it.
+    pub(super) fn library(&mut self, library: &Term) -> Result<Term, Ball> {
+        let name = chars(library);
+        let found = TEXTS.iter().find(|(known, _)| *known == name);
+        found.map_or(Ok(Term::EMPTY), |(_, text)| self.file_of(text))
+    }
+
+    /// Returns the path of a file with this text. It has to be opened before the next one is made.
+    pub(super) fn file_of(&mut self, text: &str) -> Result<Term, Ball> {
+        let (file, path) = text_file(text)?;
+        self.loading.text_file = Some(file);
+        Ok(Term::string(path))
+    }
 }

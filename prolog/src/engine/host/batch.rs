@@ -5,16 +5,14 @@
 //! what the list has done is proposed as one command. After a conflict, the first half of the list runs again.
 //!
 //! The outcome of an event must not depend on its neighbours. So a list ends before a handler that passes a limit which
-//! the list shares, or that hides a change from a watch ([`super::watched`]). That handler is undone and begins the
+//! the list shares, or that hides a change from a watch ([`crate::engine::watched`]). That handler is undone and begins the
 //! next list. If it passes the limit even then, it has failed.
 
-use super::descriptors::{Descriptors, Left};
-use super::diagnostics;
-use super::errors::{self, Ball};
-use super::exit;
-use super::host::{Host, Reply};
-use super::run::{CONFLICT_TIMEOUT, Mark, Phase, Proposed, conflict, unexpected};
-use super::trigger;
+use super::{Host, Reply};
+use crate::engine::descriptors::{Descriptors, Left};
+use crate::engine::errors::{self, Ball};
+use crate::engine::run::{CONFLICT_TIMEOUT, Mark, Phase, Proposed, conflict, unexpected};
+use crate::engine::{diagnostics, exit, trigger};
 use crate::frame::{Effect, Failed, FromEngine, Run, ToEngine, Trigger};
 use std::time::Duration;
 use synod_core::term::Term;
@@ -125,17 +123,7 @@ impl Host {
     /// passes a limit.
     fn makes_letter(&self) -> bool {
         let trigger = self.batch.items.get(self.batch.first + self.batch.ended);
-        self.loading.letters
-            && matches!(
-                trigger,
-                Some(
-                    Trigger::Event { .. }
-                        | Trigger::OrderedDatagram { .. }
-                        | Trigger::OrderedUdp { .. }
-                        | Trigger::Timer { .. }
-                        | Trigger::Changed { .. }
-                )
-            )
+        self.loading.letters && trigger.is_some_and(Trigger::makes_letter)
     }
 
     /// Rolls back the handler that has just ended, except its output, and notes that it has failed.
@@ -295,16 +283,7 @@ impl Host {
             failed: std::mem::take(&mut batch.failed),
         };
         let list = &batch.items[batch.first..batch.first + batch.len];
-        let has_position = list.iter().any(|item| {
-            matches!(
-                item,
-                Trigger::Event { .. }
-                    | Trigger::OrderedDatagram { .. }
-                    | Trigger::OrderedUdp { .. }
-                    | Trigger::Changed { .. }
-                    | Trigger::Gap { .. }
-            )
-        });
+        let has_position = list.iter().any(Trigger::has_position);
         // The space notes the first run of an epoch, even if it has written nothing.
         let is_start = matches!(list.first(), Some(Trigger::Start));
         if self.facts.is_read_only() && !has_position && !is_start && !has_passed_limit {

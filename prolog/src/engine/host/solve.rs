@@ -1,10 +1,10 @@
 //! Goals that only read, many of which are solved in one step without the machine.
 
-use super::evaluator::Evaluator;
-use super::exports::CallLimits;
+use super::Host;
 use super::goals::Variables;
-use super::host::Host;
-use super::values::{Shape, of_variables};
+use crate::engine::evaluator::Evaluator;
+use crate::engine::exports::CallLimits;
+use crate::engine::values::{Shape, of_variables};
 use crate::frame::{Answer, FromEngine, GoalKind, GoalText, SolveGoal, Solved};
 use synod_core::term::Term;
 

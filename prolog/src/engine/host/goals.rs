@@ -1,15 +1,14 @@
 //! The main loop of a side engine, on the host's side: goals and their answers.
 
-use super::errors::{self, Ball};
-use super::exit;
-use super::exports::CallLimits;
-use super::fork::{self, Process};
-use super::host::{Host, Reply};
-use super::link::Link;
-use super::run::{Phase, unexpected};
-use super::simple_goal;
-use super::source_text::converted;
-use super::values::{Shape, of_variables};
+use super::{Host, Reply};
+use crate::engine::errors::{self, Ball};
+use crate::engine::exports::CallLimits;
+use crate::engine::fork::{self, Process};
+use crate::engine::link::Link;
+use crate::engine::run::{Phase, unexpected};
+use crate::engine::source_text::converted;
+use crate::engine::values::{Shape, of_variables};
+use crate::engine::{exit, simple_goal};
 use crate::frame::{Caller, End, FromEngine, GoalKind, GoalText, Problem, ToEngine};
 use std::fs::File;
 use std::io::{self, Read, Seek, SeekFrom, Write};
@@ -316,7 +315,7 @@ impl Host {
 
     /// Replies whether only a full stop follows the offset up to which the machine has read the goal.
     pub(super) fn read_to(&mut self, to: &Term) -> Result<Reply, Ball> {
-        let to = super::host::number(to)?;
+        let to = crate::engine::arguments::number(to)?;
         if to >= self.goals.bytes {
             return Ok(true.into());
         }

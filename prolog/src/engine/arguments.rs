@@ -1,6 +1,6 @@
 //! Conversion and checks of the arguments of host calls.
 
-use crate::engine::errors::{self, Ball};
+use super::errors::{self, Ball};
 use synod_core::term::Term;
 
 /// Adds `first` to the numbers of a term's variables.
@@ -20,7 +20,7 @@ pub(super) fn renumber_variables(mut term: Term, first: u32) -> Term {
     term
 }
 
-pub(in crate::engine) fn decoded(bytes: &[u8]) -> Result<Term, Ball> {
+pub(super) fn decoded(bytes: &[u8]) -> Result<Term, Ball> {
     Term::decode(bytes).map_err(|error| errors::system(format!("no term from the node: {error}")))
 }
 
@@ -60,7 +60,7 @@ pub(super) fn unreadable(error: &synod_core::term::text::SyntaxError) -> Ball {
 }
 
 /// Returns the text of an atom or a string.
-pub(in crate::engine) fn chars(term: &Term) -> String {
+pub(super) fn chars(term: &Term) -> String {
     match term {
         Term::Atom(text) | Term::String(text) => text.to_string(),
         _ => String::new(),
@@ -68,7 +68,7 @@ pub(in crate::engine) fn chars(term: &Term) -> String {
 }
 
 /// Returns a number that came from the host, or that the library has checked.
-pub(in crate::engine) fn number(term: &Term) -> Result<u64, Ball> {
+pub(super) fn number(term: &Term) -> Result<u64, Ball> {
     match term {
         Term::Integer(n) => u64::try_from(*n).ok(),
         Term::Big(n) => u64::try_from(n).ok(),
@@ -88,7 +88,7 @@ pub(super) fn index(term: &Term) -> Result<usize, Ball> {
     number(term).map(|n| usize::try_from(n).unwrap_or(usize::MAX))
 }
 
-pub(in crate::engine) fn arity_of(term: &Term) -> Result<u32, Ball> {
+pub(super) fn arity_of(term: &Term) -> Result<u32, Ball> {
     number(term).map(|n| u32::try_from(n).unwrap_or(u32::MAX))
 }
 
@@ -100,4 +100,17 @@ pub(super) fn is_true(term: &Term) -> bool {
 pub(super) fn encoded_within(term: &Term, max: usize, limit: &str) -> Result<Vec<u8>, Ball> {
     let bytes = term.encode().map_err(errors::unencodable)?;
     if bytes.len() > max { Err(errors::resource(limit)) } else { Ok(bytes) }
+}
+
+/// Returns the predicates of a list of `Name/Arity`.
+pub(super) fn indicators(names: &Term) -> Vec<(String, u32)> {
+    let Term::List(names) = names else { return Vec::new() };
+    let pair = |term: &Term| match term {
+        Term::Compound(_, args) => match args.as_slice() {
+            [name, arity] => Some((chars(name), arity_of(arity).ok()?)),
+            _ => None,
+        },
+        _ => None,
+    };
+    names.iter().filter_map(pair).collect()
 }

@@ -1,13 +1,11 @@
 //! Answers to goals, on the host's side.
 
-use super::errors::{self, Ball};
-use super::exit;
 use super::goals::Variables;
-use super::host::{Host, Reply, chars};
-use super::loading::indicators;
-use super::near;
-use super::plain;
-use super::run::unexpected;
+use super::{Host, Reply};
+use crate::engine::arguments::{chars, indicators};
+use crate::engine::errors::{self, Ball};
+use crate::engine::run::unexpected;
+use crate::engine::{exit, near, plain};
 use crate::frame::{self, Binding, End, FromEngine, Role, ToEngine};
 use synod_core::term::Term;
 

@@ -1,13 +1,13 @@
 //! Loading a program: the problems that the check pass and the loader report, with lines and columns.
 
-use super::errors::Ball;
-use super::exports::{Exports, comment_of};
 use super::goals::seed;
-use super::host::{Host, Reply, arity_of, chars};
-use super::near;
-use super::run::Phase;
-use super::subject_keys::subject_keys;
-use super::{exit, sandbox, syntax};
+use super::{Host, Reply};
+use crate::engine::arguments::{arity_of, chars, indicators};
+use crate::engine::errors::Ball;
+use crate::engine::exports::{Exports, comment_of};
+use crate::engine::run::Phase;
+use crate::engine::subject_keys::subject_keys;
+use crate::engine::{exit, near, sandbox, syntax};
 use crate::frame::{Declaration, Export, FromEngine, Mode, Problem, Role, Severity};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::File;
@@ -109,15 +109,6 @@ impl Loading {
             None => (from, message(what)),
         }
     }
-}
-
-/// Returns the byte offset of a line and a column, which count from 1.
-pub(super) fn offset_of(text: &str, line: usize, column: usize) -> usize {
-    let before = text.split_inclusive('\n').take(line.saturating_sub(1));
-    let start: usize = before.map(str::len).sum();
-    let rest = text.get(start..).unwrap_or_default();
-    let columns = rest.char_indices().nth(column.saturating_sub(1));
-    start + columns.map_or(rest.len(), |(at, _)| at)
 }
 
 /// Returns whether Synod's own reader knows an operator.
@@ -326,7 +317,10 @@ impl Host {
 pub(super) fn program_output(output: &[u8]) -> Vec<u8> {
     let is_of_library = |line: &[u8]| {
         let rest = std::str::from_utf8(line.strip_prefix(b"% Warning: overwriting ")?).ok()?;
-        Some(super::machine::SYNOD.contains(&format!("\n    {},", rest.split_once(" because")?.0)))
+        Some(
+            crate::engine::libraries::SYNOD
+                .contains(&format!("\n    {},", rest.split_once(" because")?.0)),
+        )
     };
     let lines = output.split_inclusive(|byte| *byte == b'\n');
     let is_kept = |line: &&[u8]| {
@@ -343,19 +337,6 @@ fn line_and_column(text: &str, offset: u64) -> (u32, u32) {
     let column = before.rsplit('\n').next().unwrap_or_default().chars().count() + 1;
     let small = |n: usize| u32::try_from(n).unwrap_or(u32::MAX);
     (small(line), small(column))
-}
-
-/// Returns the predicates of a list of `Name/Arity`.
-pub(super) fn indicators(names: &Term) -> Vec<(String, u32)> {
-    let Term::List(names) = names else { return Vec::new() };
-    let pair = |term: &Term| match term {
-        Term::Compound(_, args) => match args.as_slice() {
-            [name, arity] => Some((chars(name), arity_of(arity).ok()?)),
-            _ => None,
-        },
-        _ => None,
-    };
-    names.iter().filter_map(pair).collect()
 }
 
 /// Returns whether a problem is a syntax error.
