@@ -1,22 +1,20 @@
 //! Answers what an engine requests in the middle of a run: of the space, its members, and other agents.
 
-use super::calls::{begin_call, open_call, open_udp_request, send_answers, system_error};
-use super::commit::resource_error_term;
+use super::calls::{begin_call, open_call, open_udp_request, send_answers};
 use super::context::Context;
 use super::engine::{Engine, EngineError};
-use super::gather;
+use super::errors::{error_term, existence_error, not_newest, system_error};
+use super::goal::Goal;
 use super::modules::{module_text, write_version};
 use super::offline::reply;
-use super::outside;
-use super::side::Goal;
-use crate::frames::{error_term, existence_error};
+use super::{gather, outside};
 use std::sync::Arc;
 use std::time::Duration;
 use synod_core::apply::{MemberRole, Outcome};
 use synod_core::subject::KeyId;
 use synod_core::term::Term;
 use synod_prolog::frame::{Ask, FromEngine, ToEngine};
-use synod_space::{Reading, Space};
+use synod_space::Space;
 use synod_store::past::PastError;
 
 /// Answers a frame with a request. Frames that have no meaning here are ignored.
@@ -176,14 +174,4 @@ fn members_of(space: &Space, context: &Context) -> Term {
     observers.sort();
     all.extend(observers.iter().map(|(node, ..)| member(node, "observer")));
     Term::list(all)
-}
-
-/// Returns the error for a space whose newest state cannot be read here.
-pub(super) fn not_newest(space: &Space) -> Term {
-    if let Err(why) = space.check_reads(Reading::Newest) {
-        return resource_error_term(&why.to_string());
-    }
-    let formal = Term::structure("resource_error", [Term::atom("quorum")]);
-    let why = "no quorum of the space's voters can be reached: `synod space members` shows who is missing";
-    Term::structure("error", [formal, Term::structure("synod", [Term::string(why)])])
 }

@@ -2,7 +2,7 @@
 //! what was missing may appear: another agent, a quorum, a network interface, the program's file.
 
 use super::context::AgentHandle;
-use super::definition::Definition;
+use super::definition::{DEFINITION_FILE, Definition};
 use super::log::AgentLog;
 use super::{Agents, MAX_TASK_REQUESTS, StartReason};
 use std::path::{Path, PathBuf};
@@ -14,8 +14,6 @@ use synod_store::folder::LOCAL;
 use tokio::sync::mpsc;
 use tokio::time::sleep;
 
-/// The file in an agent's folder that makes the agent start with the node.
-pub(super) const DEFINITION_FILE: &str = "agent.json";
 /// The shortest and the longest delay before a failed start is repeated.
 const RETRY_DELAY: (Duration, Duration) = (Duration::from_millis(500), Duration::from_secs(30));
 

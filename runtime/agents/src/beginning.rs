@@ -1,7 +1,7 @@
 //! Where in the log a new agent begins.
 
 use super::context::Context;
-use super::load::LoadError;
+use super::program::LoadError;
 use synod_api::{ErrorBody, error};
 use synod_core::apply::Outcome;
 use synod_core::command::{Command, Rewind};

@@ -2,16 +2,18 @@
 
 use super::capabilities::Capabilities;
 use super::definition::Definition;
-use super::live::Live;
-use super::log::AgentLog;
+use super::listeners::Listeners;
+use super::log::{AgentLog, level_name};
 use super::mailbox::Mailbox;
-use super::remote::{IdleStreams, KnownLocations, Outbox};
+use super::peers::lookup::KnownLocations;
+use super::peers::outbox::Outbox;
+use super::peers::stream::IdleStreams;
+use super::request::TaskRequest;
 use super::side_engines::SideEngines;
 use super::status::Status;
 use super::step::Steps;
-use super::task::TaskRequest;
-use super::topics::Listeners;
-use super::udp::{Group, Groups};
+use super::subscriptions::readers::Live;
+use super::udp_group::{Group, Groups};
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 use std::sync::atomic::AtomicBool;
@@ -19,7 +21,7 @@ use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError, Weak};
 use std::thread::available_parallelism;
 use synod_net::{Net, Rights};
 use synod_prolog::Template;
-use synod_prolog::frame::Trigger;
+use synod_prolog::frame::{Effect, Trigger};
 use synod_space::Space;
 use synod_udp_shim::network::monitor::Monitor;
 use tokio::sync::{Notify, Semaphore, mpsc, watch};
@@ -172,27 +174,6 @@ impl Context {
         true
     }
 
-    /// Sends a term to an agent of this node or another one.
-    pub(super) async fn send_anywhere(
-        &self,
-        to: &str,
-        from: &str,
-        term: &[u8],
-        rights: &Rights,
-    ) -> Result<(), String> {
-        if self.send(to, from, term, rights) {
-            return Ok(());
-        }
-        let Some((net, locations)) = self.locate(to, None, rights).await else {
-            return Err(format!("nothing was sent to {to}: no such agent is known"));
-        };
-        // There is at least one.
-        let sent = locations
-            .first()
-            .map_or(Ok(()), |location| self.outbox.send(&net, location, to, from, term));
-        sent.map_err(|why| format!("nothing was sent to {to}: {why}"))
-    }
-
     pub(super) fn lock(&self) -> MutexGuard<'_, BTreeMap<String, AgentHandle>> {
         self.agents.lock().unwrap_or_else(PoisonError::into_inner)
     }
@@ -269,5 +250,18 @@ impl AgentHandle {
 
     pub(super) fn topics(&self) -> MutexGuard<'_, BTreeSet<String>> {
         self.topics.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl AgentHandle {
+    /// Logs what an engine printed and logged while it loaded its program. Other effects are ignored.
+    pub(super) fn log_output(&self, effects: Vec<Effect>) {
+        for effect in effects {
+            match effect {
+                Effect::Output { bytes } => self.log.output(&bytes),
+                Effect::Log { level, text } => self.log.line(level_name(level), &text),
+                _ => self.log.line("warning", "a program may arm nothing while it is loaded"),
+            }
+        }
     }
 }

@@ -1,8 +1,8 @@
 //! The node's side of an engine: its process, its frames, and the changes for its replica.
 
-use super::calls::OpenCall;
+use super::goal::Goal;
 use super::log::AgentLog;
-use super::side::Goal;
+use super::open_call::OpenCall;
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::os::fd::OwnedFd;

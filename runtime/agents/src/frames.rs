@@ -1,5 +1,6 @@
-//! Converts what engines send into types of the control API, and makes errors for them.
+//! Converts what engines send into types of the control API.
 
+use crate::errors::error_term;
 use synod_api::{ErrorBody, Problem, error, json};
 use synod_core::term::Term;
 use synod_prolog::frame::{self, Severity};
@@ -24,16 +25,6 @@ pub(crate) fn answer_of(answer: frame::Answer) -> synod_api::Answer {
     let value = |binding: &frame::Binding| json::of_encoded(binding.term.as_deref(), &binding.text);
     let bindings = answer.bindings.iter().map(|b| (b.name.clone(), value(b))).collect();
     synod_api::Answer { text: answer.text, bindings, residuals: answer.residuals }
-}
-
-/// Returns an existence error (ISO 7.12.2).
-pub(crate) fn existence_error(kind: &str, culprit: Term) -> Term {
-    error_term(Term::structure("existence_error", [Term::atom(kind), culprit]))
-}
-
-/// Returns `error(Formal, synod)`.
-pub(crate) fn error_term(formal: Term) -> Term {
-    Term::structure("error", [formal, Term::atom("synod")])
 }
 
 /// Returns the error for writes to past facts.

@@ -1,9 +1,11 @@
 //! Goals that a program has several agents solve at the same time.
 
-use super::calls::{CALL_TIMEOUT, MAX_CALLS, OpenCall, TimedOut, limit_error, open_call, thrown};
+use super::calls::{CALL_TIMEOUT, MAX_CALLS, open_call};
 use super::context::Context;
 use super::engine::Engine;
-use super::side::{Goal, SideEvent};
+use super::errors::limit_error;
+use super::goal::{Goal, SideEvent};
+use super::open_call::{OpenCall, TimedOut, thrown};
 use futures_util::stream::{self, StreamExt};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -67,7 +69,7 @@ async fn one(
     let mut bytes = 0;
     loop {
         open.set_timeout(deadline.saturating_duration_since(Instant::now()));
-        let (answers, is_last) = match open.next(engine).await {
+        let (answers, is_last) = match open.next(|| engine.has_ended()).await {
             Err(TimedOut) => {
                 taken.lost = limit_error("call_time").encode().ok();
                 return taken;

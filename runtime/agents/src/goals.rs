@@ -1,8 +1,8 @@
 //! Goals of clients, solved by a side engine of an agent on this node or another one.
 
 use super::context::AgentHandle;
+use super::goal::{Goal, SideEvent};
 use super::remote::{self, RemoteGoal};
-use super::side::{Goal, SideEvent};
 use super::step::Step;
 use super::{Agents, MAX_QUEUED_EVENTS, SolveKind};
 use crate::frames::answer_of;

@@ -2,8 +2,8 @@
 
 use super::Agents;
 use super::context::AgentHandle;
-use super::dispatch::MAX_CURSOR_LAG;
 use super::mailbox::MAILBOX_BYTES;
+use super::task::dispatch::MAX_CURSOR_LAG;
 use std::sync::atomic::Ordering;
 use std::time::Instant;
 use synod_api::{AgentBehind, AgentInfo, near};

@@ -3,27 +3,28 @@
 //! Each agent is a task that owns an engine process. Other code reaches it through its `AgentHandle` in the
 //! context: a bounded mailbox, a log, a status, and side engines.
 
+mod alias;
 mod ask;
 mod autostart;
 mod beginning;
 mod calls;
 mod capabilities;
+mod capability_calls;
 pub mod check;
-mod commit;
+mod claim;
 mod context;
 mod definition;
-mod dispatch;
 mod draft;
-mod effects;
 mod engine;
-mod failures;
+mod errors;
 mod frames;
 mod gather;
-mod goal_run;
+mod goal;
 mod goals;
-mod group;
+mod group_member;
 mod info;
 mod letters;
+mod listeners;
 mod live;
 mod load;
 mod log;
@@ -32,60 +33,56 @@ mod messages;
 mod modules;
 mod multicast;
 mod offline;
+mod open_call;
 mod outside;
+mod peers;
 mod predicates;
+mod program;
 mod rebuild;
-mod reclaim;
+mod record;
 mod remote;
 pub mod replay;
+mod request;
 pub mod scratch;
 mod service;
 mod side;
 mod side_engines;
 pub mod sources;
-mod standby;
 mod status;
 mod step;
 mod subjects;
-mod takeover;
+mod subscriptions;
 mod task;
 mod term_goal;
-mod timers;
 mod together;
 mod topics;
 mod triggers;
 mod udp;
+mod udp_group;
 pub mod versions;
 
 pub use autostart::detached_since;
 pub use capabilities::{Capabilities, Solving};
-use commit::claim_after;
 use context::{AgentHandle, Context};
 use definition::{Definition, definition_of};
 pub use draft::{Committed, commit_draft};
-use engine::Engine;
-use failures::Failures;
 pub use info::resident;
-use load::{LoadError, Loaded};
 use log::AgentLog;
+use program::{LoadError, describe};
 pub use remote::only_observed;
-use standby::Holder;
+use request::{LoadReason, Release, TaskRequest};
 use std::path::PathBuf;
 use std::sync::Arc;
-use synod_api::{AgentInfo, ErrorBody, LogLine, Problem, Reloaded, RunRequest, error};
-use synod_core::command::Mode;
-use synod_core::kb::Position;
+use synod_api::{AgentInfo, ErrorBody, LogLine, Reloaded, RunRequest, error};
 use synod_prolog::Template;
 use synod_space::Space;
 use synod_store::folder::LOCAL;
 use synod_udp_shim::Join;
 use synod_udp_shim::network::monitor::Monitor;
-use takeover::LoadReason;
-use task::{HALTED, Release, Task, TaskRequest};
+use task::HALTED;
 pub use term_goal::TermGoal;
 use tokio::sync::{OwnedSemaphorePermit, broadcast, mpsc, oneshot};
 use tokio::task::spawn_blocking;
-use triggers::{Scan, Watches};
 
 /// Capacity of the queue of requests to an agent's task.
 const MAX_TASK_REQUESTS: usize = 16;
@@ -222,121 +219,6 @@ impl Agents {
         let (specs, monitor) = (specs.to_vec(), self.context.monitor.clone());
         let joined = spawn_blocking(move || multicast::open(&specs, monitor.as_deref())).await;
         joined.map_err(|e| error("internal", e.to_string()))?
-    }
-
-    async fn start(
-        &self,
-        definition: &Arc<Definition>,
-        space: &Space,
-        handle: &AgentHandle,
-        requests: mpsc::Receiver<TaskRequest>,
-        (reason, keep, begins_at): (StartReason, bool, Option<Position>),
-    ) -> Result<Vec<Problem>, LoadError> {
-        let (is_requested, permit) = match reason {
-            StartReason::Requested => (true, None),
-            StartReason::Autostart(permit) => (false, Some(permit)),
-        };
-        handle.status.set_next_index(self.context.cursor_index(&definition.name, space).await);
-        let (engine, loaded): (Engine, Loaded) = tokio::select! {
-            loaded = self.context.load(definition, space, handle, 0, None) => loaded?,
-            () = self.context.wait_for_stop() => {
-                return Err(LoadError::Died("was given up".to_owned()));
-            }
-        };
-        // The next agent may load its program.
-        drop(permit);
-        let agent = match loaded.mode {
-            Mode::One => definition.name.clone(),
-            Mode::Each => format!("{}@{}", definition.name, self.context.node),
-        };
-        let closed = || LoadError::NotClaimed("the space is closed".to_owned());
-        let is_autostart = self.has_autostart(&definition.name);
-        let mut refused: Option<(u64, LoadError)> = None;
-        let was_mended = loaded.letters && has_other_program(space, &agent, loaded.program).await;
-        let (epoch, cursor, is_standby) = loop {
-            let held = standby::holder(&self.context, space, &agent, loaded.mode).await;
-            let epoch = match held.ok_or_else(closed)? {
-                Holder::Node { node, program } if program != loaded.program && is_requested => {
-                    return Err(standby::other_program(&agent, &node));
-                }
-                Holder::Node { .. } => break (0, Position::default(), true),
-                Holder::Free { epoch }
-                    if epoch > 0 && begins_at.is_some() && definition.options.rebuild.is_none() =>
-                {
-                    return Err(LoadError::NotClaimed(format!(
-                        "{agent} has been here before and goes on where it was: run the program under another name \
-                         (--agent) to begin earlier, or rebuild the agent (synod rebuild)"
-                    )));
-                }
-                Holder::Free { epoch } => epoch,
-            };
-            // A claim may be refused because of another node's claim that is not applied here yet.
-            match refused.take_if(|(before, _)| *before == epoch) {
-                // It takes over once there is a quorum.
-                Some(_) if is_autostart => break (0, Position::default(), true),
-                Some((_, why)) => return Err(why),
-                None => {}
-            }
-            let node = &self.context.node;
-            match claim_after(space, node, &agent, &loaded, epoch).await {
-                Ok((epoch, cursor)) => break (epoch, cursor, false),
-                Err(why) => refused = Some((epoch, why)),
-            }
-        };
-        let warnings = loaded.warnings.clone();
-        let (cursor, seq) = match begins_at {
-            Some(to) if !is_standby => {
-                beginning::rewind(space, &agent, epoch, (cursor, to)).await?;
-                handle.status.begin_catch_up(to.index);
-                (to, 1)
-            }
-            _ => (cursor, 0),
-        };
-        let mut task = Task {
-            context: Arc::clone(&self.context),
-            definition: Arc::clone(definition),
-            space: space.clone(),
-            handle: handle.clone(),
-            requests,
-            failures: Failures::new(&definition.options, loaded.letters),
-            begins_with_letters: false,
-            watches: Watches::default(),
-            watched_goals: Default::default(),
-            timers: Default::default(),
-            scan: Scan::new(&agent, cursor),
-            agent,
-            epoch,
-            is_standby,
-            claimed: loaded,
-            seq,
-            cursor,
-            is_started: false,
-            batch: None,
-            batches: 0,
-            suspects: Default::default(),
-            retries: Default::default(),
-            retrying: None,
-            next_engine: None,
-            deferred: Default::default(),
-            engine_deaths: 0,
-            start_deaths: 0,
-            has_progressed: false,
-            is_used: false,
-            skips_engine: false,
-        };
-        if !is_standby {
-            handle.status.set_running(engine.pid);
-            if was_mended {
-                task.begin_with_letters().await;
-            }
-        }
-        // Done before the task can be stopped, which undoes it.
-        if keep {
-            self.enable_autostart(definition);
-        }
-        tokio::spawn(task.run(engine));
-        self.context.live.solve_again(&definition.name);
-        Ok(warnings)
     }
 
     /// Sets whether members of a space may start agents of it here.
@@ -548,15 +430,6 @@ impl Agents {
     }
 }
 
-/// Whether an agent was last claimed with another program.
-async fn has_other_program(space: &Space, agent: &str, program: [u8; 32]) -> bool {
-    let agent = agent.to_owned();
-    let look = space.read_state(move |state| {
-        state.agents().get(&agent).is_some_and(|known| known.program != program)
-    });
-    look.await.unwrap_or(false)
-}
-
 /// Whether other nodes can call an agent whose program does not say what they may call.
 fn is_open(agent: &AgentHandle) -> bool {
     let is_shared = agent.space.name() != LOCAL;
@@ -570,13 +443,6 @@ fn already_runs(name: &str, known: &AgentHandle) -> ErrorBody {
          this one another --agent"
     );
     error("exists", text)
-}
-
-fn describe(problem: &Problem) -> String {
-    match problem.line {
-        0 => format!("{}: {}", problem.file, problem.text),
-        line => format!("{}:{line}:{}: {}", problem.file, problem.column, problem.text),
-    }
 }
 
 fn stopping() -> ErrorBody {

@@ -1,122 +1,34 @@
 //! Starts an engine and waits until it has loaded its program.
 
+use super::alias::alias;
 use super::ask;
-use super::autostart::DEFINITION_FILE;
-use super::commit::resource_error;
 use super::context::{AgentHandle, Context};
-use super::definition::Definition;
+use super::definition::{COPY_AFTER, DEFINITION_FILE, Definition};
 use super::engine::{Engine, EngineError};
+use super::errors::resource_error;
+use super::program::{LoadError, Loaded, program_text};
+use super::subjects::sealed_of;
 use crate::frames::problems;
-use std::io::{self, Read};
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
-use synod_api::{ErrorBody, Problem, error};
+use synod_api::Letters;
 use synod_core::command::{Declaration, Mode};
 use synod_core::kb::Indicator;
-use synod_prolog::frame::{self, FromEngine, Outcome, Role, Start, ToEngine};
-use synod_space::{NotProposed, Space};
+use synod_prolog::frame::{self, FromEngine, Limits, Outcome, Role, Sandbox, Start, ToEngine};
+use synod_space::Space;
 use tokio::time::{sleep, timeout};
 
 /// How long loading may take beyond the program's own time limit.
 const LOAD_TIMEOUT: Duration = Duration::from_secs(30);
 /// Delay before an engine's base is written again, after that has failed.
 const BASE_RETRY_INTERVAL: Duration = Duration::from_secs(1);
-/// Bytes of a program's file, at most.
-const MAX_PROGRAM_BYTES: u64 = 16 << 20;
 /// Engines started for one load, at most. One that starts slowly can fall too far behind the space, and the program may
 /// be saved while it is loaded.
 const MAX_ATTEMPTS: usize = 3;
 /// How long a changed program must have been left alone before an engine takes it without being asked to. Whoever saves
 /// or copies a file may be in the middle of it, and half a program passes events over.
 const SAVE_TIME: Duration = Duration::from_millis(500);
-
-/// What a program declares.
-#[derive(Clone, Debug)]
-pub(super) struct Loaded {
-    pub(super) declared: Vec<Declaration>,
-    pub(super) mode: Mode,
-    /// Whether the log is to record all that the agent handles and sends.
-    pub(super) records: bool,
-    /// Whether an event becomes a letter if its handler throws or fails.
-    pub(super) letters: bool,
-    /// Whether the program may have a clause for ordered datagrams.
-    pub(super) datagrams: bool,
-    /// The facts and events whose arguments name subjects.
-    pub(super) subjects: Vec<frame::Declaration>,
-    /// BLAKE3 of the program's text.
-    pub(super) program: [u8; 32],
-    pub(super) warnings: Vec<Problem>,
-}
-
-impl Loaded {
-    /// Whether the claim of another program also describes this one.
-    pub(super) fn is_same_as(&self, claimed: &Self) -> bool {
-        (self.program, self.mode, &self.declared)
-            == (claimed.program, claimed.mode, &claimed.declared)
-    }
-}
-
-/// Why no engine has loaded the program.
-#[derive(Debug, thiserror::Error)]
-pub(super) enum LoadError {
-    /// The program is wrong.
-    #[error("{}", first_of(.0))]
-    Program(Vec<Problem>),
-    /// The program's file cannot be read.
-    #[error("{}: {why}", path.display())]
-    File { path: PathBuf, why: io::Error },
-    /// No process can be started.
-    #[error("an engine cannot be started: {0}; `ulimit -a` shows what this user may have")]
-    Spawn(io::Error),
-    /// The program's file was written to whenever an engine had loaded it.
-    #[error("{} changes while it is loaded: reload it when it is saved", .0.display())]
-    Changing(PathBuf),
-    /// There is no snapshot of the facts that it could start from.
-    #[error("no engine can be started, for the facts that it begins with cannot be written: {0}")]
-    NoBase(String),
-    /// The program is done: its directives have called halt(0).
-    #[error("the program calls halt while it is loaded")]
-    Halted,
-    /// The engine ended while it loaded.
-    #[error("the engine {0} while it loaded the program")]
-    Died(String),
-    /// It took too long.
-    #[error(
-        "the program was not loaded within {0:?}: raise --max-time if that is how long it takes"
-    )]
-    TooSlow(Duration),
-    /// The claim of the agent was refused.
-    #[error("the agent cannot be claimed: {0}")]
-    NotClaimed(String),
-    /// There is no quorum that could accept the claim.
-    #[error("the agent cannot be claimed: {}", NotProposed::NoQuorum)]
-    NoQuorum,
-}
-
-impl LoadError {
-    pub(super) fn body(&self) -> ErrorBody {
-        let (code, problems) = match self {
-            Self::Program(problems) => ("program", problems.clone()),
-            Self::File { .. } => ("not_found", Vec::new()),
-            Self::Spawn(_) | Self::NoBase(_) | Self::Halted | Self::Died(_) | Self::TooSlow(_) => {
-                ("engine", Vec::new())
-            }
-            Self::Changing(_) => ("program", Vec::new()),
-            Self::NotClaimed(_) => ("not_claimed", Vec::new()),
-            Self::NoQuorum => ("no_quorum", Vec::new()),
-        };
-        ErrorBody { problems, ..error(code, self.to_string()) }
-    }
-}
-
-fn first_of(problems: &[Problem]) -> String {
-    match problems.iter().find(|problem| problem.severity == "error") {
-        Some(p) if p.line > 0 => format!("{}:{}:{}: {}", p.file, p.line, p.column, p.text),
-        Some(problem) => format!("{}: {}", problem.file, problem.text),
-        None => "the program cannot be loaded".to_owned(),
-    }
-}
 
 impl Context {
     /// Starts an engine of an agent, and waits until it has loaded the program. `known` is the hash of the program that
@@ -314,29 +226,6 @@ async fn hash_of(path: &Path) -> Result<[u8; 32], LoadError> {
     Ok(*blake3::hash(read.map_err(gone)??.as_bytes()).as_bytes())
 }
 
-/// Reads a program's text.
-pub(super) fn program_text(path: &Path) -> Result<String, LoadError> {
-    let failed = |why| LoadError::File { path: path.to_path_buf(), why };
-    let refused = |why: String| failed(io::Error::new(io::ErrorKind::InvalidInput, why));
-    // Opening a named pipe would wait for its writer.
-    let metadata = std::fs::metadata(path).map_err(failed)?;
-    if !metadata.is_file() {
-        return Err(refused("it is no file".to_owned()));
-    }
-    let mut text = Vec::new();
-    let file = std::fs::File::open(path).map_err(failed)?;
-    file.take(MAX_PROGRAM_BYTES + 1).read_to_end(&mut text).map_err(failed)?;
-    if text.len() as u64 > MAX_PROGRAM_BYTES {
-        let bound = MAX_PROGRAM_BYTES >> 20;
-        return Err(refused(format!("a program has {bound} MiB at most; put data into facts")));
-    }
-    String::from_utf8(text).map_err(|e| {
-        let (at, text) = (e.utf8_error().valid_up_to(), e.into_bytes());
-        let line = text.iter().take(at).filter(|byte| **byte == b'\n').count() + 1;
-        refused(format!("it is not UTF-8: byte {at}, in line {line}; save it as UTF-8"))
-    })
-}
-
 enum LoadFailure {
     Behind,
     Other(LoadError),
@@ -351,5 +240,47 @@ fn mode_of(mode: frame::Mode) -> Mode {
     match mode {
         frame::Mode::One => Mode::One,
         frame::Mode::Each => Mode::Each,
+    }
+}
+
+impl Definition {
+    /// Returns the first frame for an engine of this agent.
+    pub(super) fn start(
+        &self,
+        role: Role,
+        context: &Context,
+        space: &Space,
+        base: Option<&Path>,
+        at: u64,
+    ) -> Start {
+        let text = |path: &Path| path.to_string_lossy().into_owned();
+        let (options, folder) = (&self.options, context.folder_of(&self.name));
+        let of_space = space.state_folders().into_iter().chain([text(&context.blobs_of(space))]);
+        Start {
+            version: frame::VERSION,
+            role,
+            node: context.node.clone(),
+            space: self.space.clone(),
+            program: text(&self.program),
+            modules: text(&folder.join("modules")),
+            base: base.map(text),
+            at,
+            limits: Limits {
+                time_ms: options.max_time_ms,
+                memory_bytes: options.max_memory,
+                inferences: options.max_inferences,
+            },
+            copy_after: if options.copies { COPY_AFTER } else { 0 },
+            evaluates: options.copies,
+            letters: options.letters == Letters::Errors,
+            alias: options.rebuild.as_ref().map(alias),
+            subjects: sealed_of(space.subjects()),
+            sandbox: Sandbox {
+                on: options.sandbox,
+                read: options.allow_read.iter().cloned().chain(of_space).collect(),
+                write: options.allow_write.clone(),
+                net: options.allow_net,
+            },
+        }
     }
 }

@@ -8,6 +8,7 @@ use std::path::{Path, PathBuf};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{SystemTime, UNIX_EPOCH};
 use synod_api::LogLine;
+use synod_prolog::frame;
 use tokio::sync::broadcast;
 
 /// Lines that are kept in memory.
@@ -25,10 +26,10 @@ const MAX_READER_LAG: usize = 1024;
 const LEVELS: [&str; 6] = ["output", "stderr", "debug", "info", "warning", "error"];
 
 /// Seals a text about the subjects of the events that are being handled.
-pub(super) type Seal = Box<dyn Fn(&str) -> String + Send>;
+pub(crate) type Seal = Box<dyn Fn(&str) -> String + Send>;
 
 /// The log of one agent. What was written about subjects is sealed in memory, too: it ends when they are forgotten.
-pub(super) struct AgentLog {
+pub(crate) struct AgentLog {
     inner: Mutex<Inner>,
 }
 
@@ -226,6 +227,15 @@ fn rotated(path: &Path) -> PathBuf {
 
 fn open(path: &Path) -> Option<File> {
     OpenOptions::new().create(true).append(true).open(path).ok()
+}
+
+pub(crate) fn level_name(level: frame::Level) -> &'static str {
+    match level {
+        frame::Level::Debug => "debug",
+        frame::Level::Info => "info",
+        frame::Level::Warning => "warning",
+        frame::Level::Error => "error",
+    }
 }
 
 #[cfg(test)]

@@ -8,7 +8,7 @@ use synod_prolog::frame::Trigger;
 use tokio::sync::Notify;
 
 /// Bytes of triggers that may wait, with the overhead of each.
-pub(super) const MAILBOX_BYTES: usize = 8 << 20;
+pub(crate) const MAILBOX_BYTES: usize = 8 << 20;
 /// The most bytes of a batch, unless its first trigger alone has more.
 const MAX_BATCH_BYTES: usize = 16 << 20;
 /// Bytes that a trigger counts besides its content.
@@ -16,7 +16,7 @@ const TRIGGER_OVERHEAD: usize = 96;
 
 /// A bounded queue of triggers.
 #[derive(Debug, Default)]
-pub(super) struct Mailbox {
+pub(crate) struct Mailbox {
     queue: Mutex<Queue>,
     dropped: AtomicU64,
     arrived: Notify,

@@ -1,7 +1,7 @@
 //! Answers engines that run without a node: on a past state, in a replay, or to check a program.
 
-use super::calls::no_answers;
-use crate::frames::existence_error;
+use super::errors::existence_error;
+use super::open_call::no_answers;
 use synod_core::subject::KeyRing;
 use synod_core::term::Term;
 use synod_prolog::frame::{Ask, CallResult, Called, FromEngine, ToEngine};

@@ -1,11 +1,9 @@
 //! Goals that call other systems, and are solved only once. Their answers are facts of the space, written at once and not
 //! with the handler's transaction, which may run again.
 
-use super::ask::not_newest;
-use super::calls::system_error;
-use super::commit::resource_error_term;
 use super::context::Context;
 use super::draft::{Committed, commit_draft};
+use super::errors::{not_newest, resource_error_term, system_error};
 use super::offline::no_outside;
 use std::fmt::Display;
 use std::time::Duration;

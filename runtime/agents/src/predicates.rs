@@ -1,6 +1,6 @@
 //! Lists the predicates that a program sees, for the completion of names.
 
-use super::side::{Goal, SideEvent};
+use super::goal::{Goal, SideEvent};
 use super::{Agents, stopping};
 use synod_api::{ErrorBody, PredicateInfo, error};
 use synod_core::term::Term;

@@ -3,7 +3,9 @@
 use super::Agents;
 use super::context::AgentHandle;
 use super::messages::{self, Message};
-use super::remote::{CALLS, PLACE, SEND};
+use super::peers::outbox::SEND;
+use super::peers::stream::CALLS;
+use super::remote::PLACE;
 use std::collections::BTreeSet;
 use std::sync::{Arc, Weak};
 use synod_bridge::{PeerId, Stream};

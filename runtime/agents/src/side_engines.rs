@@ -1,41 +1,30 @@
 //! The engines of an agent that solve goals. They are kept for the next ones, and many goals share a few of them: a goal
 //! waits a moment for an engine before another one is started.
 
-use super::context::AgentHandle;
 use super::engine::Engine;
-use super::group::Groups;
-use super::live::LiveGoals;
-use super::side::busy;
-use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError, Weak};
-use std::thread::available_parallelism;
+use super::group_member::Groups;
+use super::together::Together;
+use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize};
+use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
-use synod_api::ErrorBody;
+use synod_prolog::frame::{SolveGoal, Solved};
 use tokio::sync::Notify;
-use tokio::time::{Instant, sleep};
-
-/// How long an engine waits for a goal before it is ended.
-const WARM_TIMEOUT: Duration = Duration::from_secs(60);
-/// Side engines of one agent at once, at most.
-const MAX_ENGINES: usize = 64;
-/// If as many engines work as there are processors, another one is started only if none of them has solved its goal for
-/// this time. To start one takes longer than most goals, and slows down the others.
-const PATIENCE: Duration = Duration::from_millis(50);
+use tokio::time::Instant;
 
 /// An agent's side engines.
 pub(super) struct SideEngines {
     /// Loaded engines that wait for a goal.
     warm: Mutex<Vec<(Engine, Instant)>>,
     /// Whether a task ends those that wait for too long.
-    is_watched: AtomicBool,
+    pub(super) is_watched: AtomicBool,
     /// Engines that solve a goal.
-    working: AtomicUsize,
+    pub(super) working: AtomicUsize,
     /// Engines that are being started.
-    starting: AtomicUsize,
+    pub(super) starting: AtomicUsize,
     /// When an engine has last solved a goal, or was started.
     progress: Mutex<Instant>,
     /// Notified when an engine has solved its goal.
-    freed: Notify,
+    pub(super) freed: Notify,
     /// Held while a goal of a toplevel is solved: the next one needs the same engine.
     pub(super) turn: tokio::sync::Mutex<()>,
     /// Goals that are being solved or wait.
@@ -66,146 +55,22 @@ impl Default for SideEngines {
     }
 }
 
-/// The right to use one engine.
-pub(super) struct EngineTurn {
-    agent: AgentHandle,
-    is_starting: bool,
-}
-
-impl EngineTurn {
-    fn new(agent: &AgentHandle, is_starting: bool) -> Self {
-        if is_starting {
-            agent.side_engines.starting.fetch_add(1, Ordering::SeqCst);
-        }
-        Self { agent: agent.clone(), is_starting }
-    }
-
-    /// Notes that the engine has been started.
-    pub(super) fn started(&mut self) {
-        if std::mem::take(&mut self.is_starting) {
-            self.agent.side_engines.starting.fetch_sub(1, Ordering::SeqCst);
-            self.agent.side_engines.note_progress();
-        }
-    }
-
-    /// Gives it back, with the engine if that can solve another goal.
-    pub(super) fn end(self, engine: Option<Engine>) {
-        if let Some(engine) = engine {
-            self.agent.keep_warm(engine);
-        }
-    }
-}
-
-impl Drop for EngineTurn {
-    fn drop(&mut self) {
-        self.started();
-        let engines = &self.agent.side_engines;
-        engines.working.fetch_sub(1, Ordering::SeqCst);
-        engines.note_progress();
-        engines.freed.notify_one();
-    }
-}
-
-impl AgentHandle {
-    /// Waits for its turn. Returns an engine that is loaded, or `None` if one has to be started.
-    pub(super) async fn engine_for_goal(
-        &self,
-        may_be_warm: bool,
-    ) -> Result<(EngineTurn, Option<Engine>), ErrorBody> {
-        let engines = &self.side_engines;
-        loop {
-            let freed = engines.freed.notified();
-            if may_be_warm && let Some(engine) = self.take_warm().await {
-                engines.working.fetch_add(1, Ordering::SeqCst);
-                return Ok((EngineTurn::new(self, false), Some(engine)));
-            }
-            let idle = engines.idle_for();
-            let is_stuck = idle >= PATIENCE && engines.starting.load(Ordering::SeqCst) == 0;
-            let most = if is_stuck || !may_be_warm { MAX_ENGINES } else { most_warm() };
-            let more = |working: usize| (working < most).then_some(working + 1);
-            if engines.working.fetch_update(Ordering::SeqCst, Ordering::SeqCst, more).is_ok() {
-                return Ok((EngineTurn::new(self, true), None));
-            }
-            if is_stuck {
-                return Err(busy(MAX_ENGINES));
-            }
-            let wait = PATIENCE.saturating_sub(idle).max(PATIENCE / 10);
-            drop(tokio::time::timeout(wait, freed).await);
-        }
-    }
-
-    /// Ends all engines that wait for a goal.
-    pub(super) fn drop_warm(&self) {
-        self.warm().clear();
-    }
-
-    async fn take_warm(&self) -> Option<Engine> {
-        let is_toplevel = self.definition.options.toplevel;
-        let engine = {
-            let mut warm = self.warm();
-            // An engine may have ended while it waited.
-            let is_fresh = |since: &Instant| is_toplevel || since.elapsed() < WARM_TIMEOUT;
-            warm.retain(|(engine, since)| {
-                is_fresh(since) && !engine.has_ended() && !engine.has_old_subjects()
-            });
-            warm.pop().map(|(engine, _)| engine)
-        }?;
-        if is_toplevel {
-            return Some(engine);
-        }
-        engine.newer_module().await.is_none().then_some(engine)
-    }
-
-    fn keep_warm(&self, engine: Engine) {
-        let mut warm = self.warm();
-        if warm.len() >= most_warm() {
-            return;
-        }
-        warm.push((engine, Instant::now()));
-        drop(warm);
-        let is_lasting = self.definition.options.toplevel;
-        if !is_lasting && !self.side_engines.is_watched.swap(true, Ordering::SeqCst) {
-            tokio::spawn(drop_old(Arc::downgrade(&self.side_engines)));
-        }
-    }
-
-    fn warm(&self) -> MutexGuard<'_, Vec<(Engine, Instant)>> {
-        self.side_engines.warm()
-    }
-}
-
 impl SideEngines {
-    fn note_progress(&self) {
+    pub(super) fn note_progress(&self) {
         *self.progress.lock().unwrap_or_else(PoisonError::into_inner) = Instant::now();
     }
 
-    fn idle_for(&self) -> Duration {
+    pub(super) fn idle_for(&self) -> Duration {
         self.progress.lock().unwrap_or_else(PoisonError::into_inner).elapsed()
     }
 
-    fn warm(&self) -> MutexGuard<'_, Vec<(Engine, Instant)>> {
+    pub(super) fn warm(&self) -> MutexGuard<'_, Vec<(Engine, Instant)>> {
         self.warm.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
-/// Ends the engines that have waited for too long, until none waits.
-async fn drop_old(engines: Weak<SideEngines>) {
-    loop {
-        sleep(WARM_TIMEOUT).await;
-        let Some(engines) = engines.upgrade() else { return };
-        let mut warm = engines.warm();
-        warm.retain(|(_, since)| since.elapsed() < WARM_TIMEOUT);
-        if warm.is_empty() {
-            // While `warm` is locked, so that the next engine finds the task gone.
-            engines.is_watched.store(false, Ordering::SeqCst);
-            return;
-        }
-    }
-}
+/// An agent's live goals that wait. One that has to be solved alone is told `None`.
+pub(crate) type LiveGoals = Together<SolveGoal, Option<SolvedAt>>;
 
-/// Loaded engines that wait for a goal, at most; as many may work before another goal waits for one of them.
-fn most_warm() -> usize {
-    // The standard library reads several files for each answer.
-    static PROCESSORS: OnceLock<usize> = OnceLock::new();
-    *PROCESSORS.get_or_init(|| available_parallelism().map_or(2, usize::from).max(2))
-}
+/// What came of a goal, and the index of the facts.
+pub(crate) type SolvedAt = (Solved, u64);

@@ -1,6 +1,6 @@
 //! The files that a program loads, found in its text without running it.
 
-use super::load::program_text;
+use super::program::program_text;
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use synod_api::{ErrorBody, error};

@@ -13,7 +13,7 @@ const STARTING: &str = "starting";
 
 /// The status of an agent on this node.
 #[derive(Debug, Default)]
-pub(super) struct Status {
+pub(crate) struct Status {
     state: Mutex<RunState>,
     handled: AtomicU64,
     failed: AtomicU64,

@@ -11,11 +11,11 @@ const MAX_NAME: usize = 64;
 
 /// The named goals that are being solved.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Steps(Arc<Mutex<BTreeMap<String, Arc<Notify>>>>);
+pub(crate) struct Steps(Arc<Mutex<BTreeMap<String, Arc<Notify>>>>);
 
 /// A goal whose answers are requested one at a time. Dropping it frees its name.
 #[derive(Debug)]
-pub(super) struct Step {
+pub(crate) struct Step {
     steps: Steps,
     name: String,
     resumed: Arc<Notify>,

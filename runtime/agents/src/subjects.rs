@@ -3,7 +3,7 @@
 use super::beginning::check_members;
 use super::context::Context;
 use super::draft::{Committed, commit_draft};
-use super::load::LoadError;
+use super::program::LoadError;
 use std::time::Duration;
 use synod_core::command::Op;
 use synod_core::kb::{End, Fact, Indicator, key};

@@ -4,19 +4,30 @@
 //! commands of the current epoch are accepted. After the death of an engine, the triggers of its batch are sent
 //! again, one at a time. A trigger on which three engines die becomes a letter.
 
+mod commit;
+pub(super) mod dispatch;
+mod effects;
+mod failures;
+mod held_back;
+mod modules;
+mod reclaim;
+mod retries;
+mod standby;
+mod start;
+mod takeover;
+mod timers;
+
 use super::ask;
 use super::context::{AgentHandle, Context};
 use super::definition::Definition;
 use super::engine::{Engine, EngineError};
-use super::failures::Failures;
-use super::letters::Retry;
 use super::live::WatchedGoals;
-use super::load::Loaded;
 use super::log::Seal;
+use super::program::Loaded;
+use super::request::{LoadReason, Release, Retry, TaskRequest};
 use super::status::Status;
-use super::takeover::{LoadReason, LoadReply, NextEngine, await_next_engine, send_result};
-use super::timers::Timers;
 use super::triggers::{Item, Scan, Watches};
+use failures::Failures;
 use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::Duration;
@@ -24,6 +35,8 @@ use synod_core::kb::Position;
 use synod_prolog::frame::{FromEngine, ToEngine};
 use synod_prolog::{Death, trigger_term};
 use synod_space::Space;
+use takeover::{NextEngine, await_next_engine, send_result};
+use timers::Timers;
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::{Instant, sleep_until};
 
@@ -36,89 +49,66 @@ const LONG: Duration = Duration::from_secs(365 * 24 * 3600);
 /// How long beyond its time limit an engine may send nothing before it is killed.
 const SILENCE_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Which node may run an agent that ends on this one.
-pub(super) enum Release {
-    /// This one, when it is back.
-    No,
-    /// Any that stands by.
-    ToAny,
-    To(String),
-}
-
-/// A request to an agent's task.
-pub(super) enum TaskRequest {
-    /// Ends the agent.
-    Stop { release: Release, done: oneshot::Sender<()> },
-    /// Loads the program again. If that fails, nothing changes.
-    Load { reason: LoadReason, done: LoadReply },
-    /// Hands letters to the handler again.
-    Retry(Vec<Retry>),
-    /// Has the agent handle no event after an index.
-    StopAfter(u64),
-    /// Checks whether this node still holds the agent.
-    CheckHeld,
-}
-
 /// One agent on this node.
-pub(super) struct Task {
-    pub(super) context: Arc<Context>,
-    pub(super) definition: Arc<Definition>,
-    pub(super) space: Space,
-    pub(super) handle: AgentHandle,
-    pub(super) requests: mpsc::Receiver<TaskRequest>,
+struct Task {
+    context: Arc<Context>,
+    definition: Arc<Definition>,
+    space: Space,
+    handle: AgentHandle,
+    requests: mpsc::Receiver<TaskRequest>,
     /// Requests that arrived during a commit and are not handled yet.
-    pub(super) deferred: VecDeque<TaskRequest>,
-    pub(super) watches: Watches,
-    pub(super) watched_goals: WatchedGoals,
-    pub(super) timers: Timers,
+    deferred: VecDeque<TaskRequest>,
+    watches: Watches,
+    watched_goals: WatchedGoals,
+    timers: Timers,
     /// The agent's name in the space: `NAME@NODE` if each node runs an instance.
-    pub(super) agent: String,
-    pub(super) epoch: u64,
+    agent: String,
+    epoch: u64,
     /// Whether another node runs the agent.
-    pub(super) is_standby: bool,
+    is_standby: bool,
     /// The program that the claim of the epoch describes.
-    pub(super) claimed: Loaded,
-    pub(super) seq: u64,
-    pub(super) cursor: Position,
-    pub(super) scan: Scan,
+    claimed: Loaded,
+    seq: u64,
+    cursor: Position,
+    scan: Scan,
     /// Whether `on(start)` has been handled in this epoch.
-    pub(super) is_started: bool,
-    pub(super) batch: Option<Batch>,
-    pub(super) batches: u64,
+    is_started: bool,
+    batch: Option<Batch>,
+    batches: u64,
     /// Items of batches in which an engine died, to be sent one at a time.
-    pub(super) suspects: VecDeque<Item>,
+    suspects: VecDeque<Item>,
     /// Letters to be retried.
-    pub(super) retries: VecDeque<Retry>,
+    retries: VecDeque<Retry>,
     /// The letter that the engine has now, as the only item of its batch.
-    pub(super) retrying: Option<Retry>,
+    retrying: Option<Retry>,
     /// Whether the program was mended, and has its letters to handle before anything else.
-    pub(super) begins_with_letters: bool,
-    pub(super) failures: Failures,
+    begins_with_letters: bool,
+    failures: Failures,
     /// An engine that loads the program while another one runs.
-    pub(super) next_engine: Option<NextEngine>,
+    next_engine: Option<NextEngine>,
     /// Engines that died on `on(engine)` in a row.
-    pub(super) engine_deaths: u32,
+    engine_deaths: u32,
     /// Engines that died on `on(start)` in this epoch.
-    pub(super) start_deaths: u32,
+    start_deaths: u32,
     /// Whether anything but `on(engine)` was handled since the last death of an engine.
-    pub(super) has_progressed: bool,
+    has_progressed: bool,
     /// Whether the current engine has handled anything but `on(engine)`.
-    pub(super) is_used: bool,
+    is_used: bool,
     /// Whether `on(engine)` is skipped, because too many engines died on it.
-    pub(super) skips_engine: bool,
+    skips_engine: bool,
 }
 
 /// Triggers that were sent to an engine together.
 #[derive(Debug)]
-pub(super) struct Batch {
-    pub(super) number: u64,
-    pub(super) items: Vec<Item>,
+struct Batch {
+    number: u64,
+    items: Vec<Item>,
     /// How many of the items are handled.
-    pub(super) done: usize,
+    done: usize,
 }
 
 /// Why the task no longer serves an engine.
-pub(super) enum Exit {
+enum Exit {
     Stopped {
         release: Release,
         done: Option<oneshot::Sender<()>>,
@@ -145,7 +135,7 @@ enum Pause {
 
 impl Task {
     /// Runs the agent with an engine that has loaded its program, until it is stopped.
-    pub(super) async fn run(mut self, engine: Engine) {
+    async fn run(mut self, engine: Engine) {
         let name = self.definition.name.clone();
         if self.is_standby {
             tracing::info!("agent {name}: stands by");
@@ -322,7 +312,7 @@ impl Task {
         }
     }
 
-    pub(super) async fn end(&self, release: Release, done: Option<oneshot::Sender<()>>) {
+    async fn end(&self, release: Release, done: Option<oneshot::Sender<()>>) {
         match release {
             Release::No => {}
             Release::ToAny => self.release().await,
@@ -490,11 +480,11 @@ impl Task {
         self.handle.log.set_seal(seal);
     }
 
-    pub(super) fn status(&self) -> &Status {
+    fn status(&self) -> &Status {
         &self.handle.status
     }
 
-    pub(super) fn log(&self, level: &str, text: &str) {
+    fn log(&self, level: &str, text: &str) {
         // Only at debug level, since the program decides how much it logs.
         tracing::debug!("agent {}: {level}: {text}", self.definition.name);
         self.handle.log.line(level, text);
@@ -502,7 +492,7 @@ impl Task {
 }
 
 /// Returns the next request, or `None` if there are no senders left. Cancel safe.
-pub(super) async fn next_request(
+async fn next_request(
     deferred: &mut VecDeque<TaskRequest>,
     requests: &mut mpsc::Receiver<TaskRequest>,
 ) -> Option<TaskRequest> {

@@ -1,10 +1,10 @@
 //! Goals whose answers are taken as terms, in chunks.
 
-use super::calls::Resume;
 use super::context::Context;
+use super::goal::{Goal, SideEvent};
 use super::goals::check_elsewhere;
+use super::open_call::Resume;
 use super::remote::{self, RemoteGoal};
-use super::side::{Goal, SideEvent};
 use super::{Agents, SolveKind};
 use std::collections::VecDeque;
 use std::sync::Arc;

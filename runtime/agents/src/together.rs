@@ -8,7 +8,7 @@ const MAX_GOALS: usize = 64;
 
 /// Goals that wait, each with its client, who is told `R`.
 #[derive(Debug)]
-pub(super) struct Together<G, R>(Mutex<Waiting<G, R>>);
+pub(crate) struct Together<G, R>(Mutex<Waiting<G, R>>);
 
 #[derive(Debug)]
 struct Waiting<G, R> {

@@ -3,7 +3,7 @@
 //!
 //! If such a node was only disconnected, nothing that its agents have done meanwhile commits, since their epoch is
 //! over. So a false alarm costs a takeover and no more. If no standby has claimed an agent, the node claims it again
-//! (`agents/src/reclaim.rs`).
+//! (`agents/src/task/reclaim.rs`).
 
 use super::{Inner, Node};
 use std::collections::{BTreeMap, BTreeSet};

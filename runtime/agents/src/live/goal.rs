@@ -1,12 +1,13 @@
 //! Solves one live goal again whenever it has to be.
 
-use super::answers::{Answers, Found, Solved, difference};
-use super::readers::SpaceGoals;
 use super::together;
 use crate::context::{AgentHandle, Context};
 use crate::frames::answer_of;
+use crate::goal::{Goal, SideEvent};
 use crate::goals::caller_of;
-use crate::side::{Goal, SideEvent};
+use crate::subscriptions::answers::{Answers, Found, Subscription, difference};
+use crate::subscriptions::goal::{Asked, LiveGoal, Name};
+use crate::subscriptions::readers::SpaceGoals;
 use futures_util::FutureExt;
 use std::sync::atomic::Ordering;
 use std::sync::{Arc, OnceLock};
@@ -15,7 +16,6 @@ use synod_api::{ErrorBody, error};
 use synod_core::kb::Indicator;
 use synod_core::transaction::Reading;
 use synod_prolog::frame::{self, GoalKind, GoalText, SolveGoal};
-use tokio::sync::{Notify, watch};
 use tokio::time::{Instant, sleep, sleep_until};
 
 /// The maximum number of answers, since all of them are found again after each change.
@@ -31,31 +31,6 @@ const MAX_PAUSE: Duration = Duration::from_secs(5);
 /// For how long a goal is solved alone, if it cannot be solved together with others or takes too long.
 const ALONE_TIME: Duration = Duration::from_secs(10);
 
-/// A goal as it was asked.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Asked {
-    Text(String),
-    /// Encoded.
-    Term(Vec<u8>),
-}
-
-/// Which goal it is.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct Name {
-    pub(super) agent: String,
-    pub(super) goal: Asked,
-    /// Whether clients ask who may call only what the program exports.
-    pub(super) is_visitor: bool,
-}
-
-/// A live goal.
-pub(super) struct LiveGoal {
-    pub(super) name: Name,
-    pub(super) solved: watch::Sender<Solved>,
-    /// Notified when what it has read has changed.
-    pub(super) changed: Notify,
-}
-
 /// The answers, and what was read for them. `index` is that of the facts, as far as it is known.
 struct Solution {
     answers: Result<Vec<Found>, ErrorBody>,
@@ -63,11 +38,20 @@ struct Solution {
     index: u64,
 }
 
-impl LiveGoal {
-    pub(super) fn new(name: Name) -> Self {
-        Self { name, solved: watch::Sender::default(), changed: Notify::new() }
-    }
+/// Returns a subscription to the answers of an agent's goal.
+pub(super) fn subscribe(
+    context: &Arc<Context>,
+    agent: &AgentHandle,
+    goal: Asked,
+    is_visitor: bool,
+) -> Result<Subscription, ErrorBody> {
+    let name = Name { agent: agent.definition.name.clone(), goal, is_visitor };
+    context.live.subscribe(&agent.space, name, |goal, goals| {
+        tokio::spawn(goal.keep(Arc::clone(context), goals));
+    })
+}
 
+impl LiveGoal {
     /// Keeps the answers up to date as long as somebody is told of them.
     pub(super) async fn keep(self: Arc<Self>, context: Arc<Context>, goals: Arc<SpaceGoals>) {
         // One that fails may take the engine with it.

@@ -4,18 +4,15 @@
 //! Each goal notes the keys that it reads ([`Readers`](synod_core::readers::Readers)), so a change that concerns no goal
 //! costs none. Clients with the same goal share its answers.
 
-mod answers;
 mod goal;
-mod readers;
 mod together;
 mod watches;
 
 use super::Agents;
-use answers::{Found, News};
-use goal::Asked;
-pub(super) use readers::Live;
+use super::subscriptions::answers::{Found, News};
+use super::subscriptions::goal::Asked;
+use goal::subscribe;
 use synod_api::{ErrorBody, LiveEvent, LiveRequest};
-pub(super) use together::LiveGoals;
 use tokio::sync::mpsc;
 pub(super) use watches::WatchedGoals;
 
@@ -26,8 +23,7 @@ impl Agents {
         let agent = self.agent_for_goal(request.agent.as_deref(), request.space.as_deref())?;
         let goal = Asked::Text(request.goal);
         let is_visitor = request.visitor.is_some();
-        let live = &self.context.live;
-        let mut subscription = live.subscribe(&self.context, &agent, goal, is_visitor)?;
+        let mut subscription = subscribe(&self.context, &agent, goal, is_visitor)?;
         let mut next = match subscription.next().await {
             Some(News::Error(why)) => return Err(why),
             first => first,

@@ -3,17 +3,12 @@
 use crate::ask;
 use crate::context::{AgentHandle, Context};
 use crate::engine::{Engine, EngineError};
-use crate::side::{Goal, ready_engine};
-use crate::together::Together;
+use crate::goal::Goal;
+use crate::side::turn::ready_engine;
+use crate::side_engines::SolvedAt;
 use std::sync::Arc;
 use synod_prolog::frame::{FromEngine, SolveGoal, Solved, ToEngine};
 use tokio::task::yield_now;
-
-/// An agent's live goals that wait. One that has to be solved alone is told `None`.
-pub(crate) type LiveGoals = Together<SolveGoal, Option<SolvedAt>>;
-
-/// What came of a goal, and the index of the facts.
-pub(crate) type SolvedAt = (Solved, u64);
 
 /// Solves a goal together with others. Returns `None` if it has to be solved alone.
 pub(super) async fn solve(

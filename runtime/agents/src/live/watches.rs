@@ -1,8 +1,9 @@
 //! Goals whose answers an agent's handlers are told of.
 
-use super::answers::{Found, News};
-use super::goal::Asked;
+use super::goal::subscribe;
 use crate::context::{AgentHandle, Context};
+use crate::subscriptions::answers::{Found, News};
+use crate::subscriptions::goal::Asked;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use synod_api::{ErrorBody, error};
@@ -40,8 +41,7 @@ impl WatchedGoals {
         if self.0.len() >= MAX_WATCHED {
             return Err(error("busy", format!("an agent watches at most {MAX_WATCHED} goals")));
         }
-        let mut answers =
-            context.live.subscribe(context, agent, Asked::Term(goal.clone()), false)?;
+        let mut answers = subscribe(context, agent, Asked::Term(goal.clone()), false)?;
         // The handle would keep the agent's log open for ever.
         let (mailbox, log) = (Arc::clone(&agent.mailbox), Arc::clone(&agent.log));
         let watched = goal.clone();

@@ -1,6 +1,6 @@
 //! How the facts of a rebuild differ from those of its agent.
 
-use super::prefix;
+use crate::alias::prefix;
 use crate::stopping;
 use std::collections::{BTreeSet, HashMap};
 use synod_api::json::text_of;

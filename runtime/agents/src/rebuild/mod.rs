@@ -7,15 +7,14 @@
 //! What was there before is then the rebuild's, so the same exchange leads back.
 
 mod difference;
-mod held;
 mod swap;
 
-use super::beginning;
+use super::alias::prefix;
 use super::context::AgentHandle;
 use super::definition::definition_of;
 use super::draft::{Committed, commit_draft};
 use super::log::AgentLog;
-use super::{Agents, StartReason, stopping};
+use super::{Agents, StartReason, beginning, stopping};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use synod_api::{
@@ -25,26 +24,12 @@ use synod_api::{
 use synod_core::command::{Command, Op};
 use synod_core::kb::Indicator;
 use synod_core::transaction::Draft;
-use synod_prolog::frame::{self, Predicate, Role};
+use synod_prolog::frame::Role;
 use synod_space::Space;
 use tokio::sync::mpsc;
 
 /// Facts that are removed at a time.
 const MAX_REMOVED: usize = 4096;
-
-/// Returns what the names of a rebuild's facts begin with.
-fn prefix(agent: &str) -> String {
-    format!("rebuild:{agent}:")
-}
-
-/// Returns how a rebuild's program knows its facts.
-pub(super) fn alias(of: &RebuildOf) -> frame::Alias {
-    let shared = of.shared.iter().filter_map(|predicate| {
-        let (name, arity) = predicate.rsplit_once('/')?;
-        Some(Predicate { name: name.to_owned(), arity: arity.parse().ok()? })
-    });
-    frame::Alias { prefix: prefix(&of.agent), shared: shared.collect() }
-}
 
 impl Agents {
     /// Begins to rebuild an agent.

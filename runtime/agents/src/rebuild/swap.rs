@@ -4,7 +4,7 @@ use super::difference::pairs;
 use super::not_rebuilt;
 use crate::context::AgentHandle;
 use crate::definition::Definition;
-use crate::task::{Release, TaskRequest};
+use crate::request::{Release, TaskRequest};
 use crate::{Agents, StartReason, stopping};
 use std::path::Path;
 use std::time::Duration;

@@ -1,10 +1,11 @@
 //! The side that asks: it has the first node that can solve a goal, and forwards its events.
 
 use super::super::context::Context;
-use super::super::side::{Goal, SideEvent};
-use super::lookup::{self, Location};
-use super::stream::{Control, IdleStreams};
-use super::{wire, with_timeout};
+use super::with_timeout;
+use crate::goal::{Goal, SideEvent};
+use crate::peers::lookup::{self, Location};
+use crate::peers::stream::{Control, IdleStreams};
+use crate::peers::wire;
 use std::io;
 use std::sync::Arc;
 use synod_api::{ErrorBody, Once, error};

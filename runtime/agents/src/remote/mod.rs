@@ -7,23 +7,19 @@
 //! connection when the peer is gone.
 
 mod client;
-mod lookup;
-mod outbox;
+mod inbox;
 mod place;
 mod place_wire;
 mod server;
-mod stream;
-mod wire;
 
 use super::Context;
+use super::peers::lookup::{self, Location};
+use super::peers::stream;
 pub use client::only_observed;
 pub(super) use client::{RemoteGoal, out_of_reach, solve};
-pub(crate) use lookup::{KnownLocations, Location};
-pub(crate) use outbox::{Outbox, SEND};
 pub(crate) use place::PLACE;
 use std::io;
 use std::sync::Arc;
-pub(crate) use stream::{CALLS, IdleStreams};
 use synod_net::{Net, Rights};
 use tokio::time::timeout;
 
@@ -49,6 +45,27 @@ impl Context {
             self.locations.set(agent, &locations);
         }
         Some((net, locations))
+    }
+
+    /// Sends a term to an agent of this node or another one.
+    pub(super) async fn send_anywhere(
+        &self,
+        to: &str,
+        from: &str,
+        term: &[u8],
+        rights: &Rights,
+    ) -> Result<(), String> {
+        if self.send(to, from, term, rights) {
+            return Ok(());
+        }
+        let Some((net, locations)) = self.locate(to, None, rights).await else {
+            return Err(format!("nothing was sent to {to}: no such agent is known"));
+        };
+        // There is at least one.
+        let sent = locations
+            .first()
+            .map_or(Ok(()), |location| self.outbox.send(&net, location, to, from, term));
+        sent.map_err(|why| format!("nothing was sent to {to}: {why}"))
     }
 }
 

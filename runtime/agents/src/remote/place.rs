@@ -4,12 +4,11 @@
 //! told to start it; its owner decides whether it does (`synod up --accept`).
 
 use super::super::modules::write_files;
-use super::super::sources;
-use super::super::task::Release;
 use super::super::versions::{self, ModuleVersion};
-use super::super::{Agents, Committed};
+use super::super::{Agents, Committed, sources};
 use super::place_wire::{Request, decode, encode, read_reply};
 use super::with_timeout;
+use crate::request::Release;
 use std::collections::BTreeMap;
 use std::io;
 use std::path::Path;

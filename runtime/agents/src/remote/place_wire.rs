@@ -38,7 +38,7 @@ pub(super) fn decode(bytes: &[u8]) -> Result<Request, Error> {
         return Err(r.invalid("another version of requests"));
     }
     let of = r.array()?;
-    if of > super::wire::MAX_TOKENS {
+    if of > crate::peers::wire::MAX_TOKENS {
         return Err(r.invalid("too many tokens"));
     }
     let tokens = (0..of).map(|_| r.fixed()).collect::<Result<_, _>>()?;

@@ -2,10 +2,10 @@
 
 use super::super::Agents;
 use super::super::context::AgentHandle;
-use super::super::side::{Goal, SideEvent};
-use super::stream::{CallStream, Control, IDLE_TIMEOUT};
-use super::wire::{self, CallRequest, MAX_BYTES};
 use super::with_timeout;
+use crate::goal::{Goal, SideEvent};
+use crate::peers::stream::{CallStream, Control, IDLE_TIMEOUT};
+use crate::peers::wire::{self, CallRequest, MAX_BYTES};
 use std::io;
 use std::sync::Arc;
 use synod_api::{ErrorBody, error};
@@ -152,7 +152,7 @@ impl Agents {
             let text = "the agent is of another space than the request: say which with --space";
             return Err(error("bad_request", text));
         }
-        if depth > super::super::calls::MAX_CALL_DEPTH {
+        if depth > crate::goal::MAX_CALL_DEPTH {
             return Err(error("refused", "too many nested calls between agents"));
         }
         Ok(Goal {

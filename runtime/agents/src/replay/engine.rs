@@ -3,11 +3,10 @@
 use super::super::modules::write_files;
 use super::modules::Modules;
 use super::run::{Line, NewRun};
-use crate::commit::sent_term;
 use crate::definition::COPY_AFTER;
-use crate::frames::existence_error;
-use crate::letters::UNRECORDED;
+use crate::errors::existence_error;
 use crate::offline::{self, Answer};
+use crate::record::{UNRECORDED, sent_term};
 use bytes::Bytes;
 use std::collections::{BTreeMap, BTreeSet};
 use std::os::unix::net::UnixStream;

@@ -11,14 +11,13 @@ mod engine;
 mod modules;
 mod run;
 
-pub use engine::{EngineFailure, Program};
-pub use run::{Comparison, Line, Mark};
-
 use crate::outside::known_in;
 use crate::triggers::trigger_of;
 use bytes::Bytes;
 use engine::Engine;
+pub use engine::{EngineFailure, Program};
 use modules::Modules;
+pub use run::{Comparison, Line, Mark};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 use synod_core::apply::{Change, Effect, Outcome, State};
@@ -90,17 +89,6 @@ pub enum ReplayError {
         /// The index at which that was.
         index: u64,
     },
-}
-
-/// Returns the index of a trigger, if it has a position.
-fn index_of(trigger: &Trigger) -> Option<u64> {
-    match trigger {
-        Trigger::Event { position, .. }
-        | Trigger::Changed { position, .. }
-        | Trigger::OrderedDatagram { position, .. }
-        | Trigger::OrderedUdp { position, .. } => Some(position.index),
-        _ => None,
-    }
 }
 
 fn size(change: &Change) -> usize {
@@ -316,7 +304,8 @@ impl Replay {
         let (version, replica) = (self.version, &self.replica);
         self.modules.update_versions(replica);
         // Triggers without a position were handled with the modules of that time.
-        self.modules.set_index(triggers.iter().find_map(index_of).unwrap_or(version + 1));
+        let first = triggers.iter().find_map(Trigger::position);
+        self.modules.set_index(first.map_or(version + 1, |position| position.index));
         let modules = &self.modules;
         let is_current = |engine: &Engine| !engine.has_other_modules(modules);
         let mut engine = match self.engine.take().filter(is_current) {

@@ -17,9 +17,9 @@ use tokio::time::timeout;
 /// The protocols of calls, the newest first.
 pub(crate) const CALLS: [&str; 2] = ["synod/call/2", "synod/call/1"];
 /// How long a peer may take to send its request, or to receive one.
-pub(super) const PEER_TIMEOUT: Duration = Duration::from_secs(10);
+pub(crate) const PEER_TIMEOUT: Duration = Duration::from_secs(10);
 /// How long an idle stream is kept. A server waits for twice as long.
-pub(super) const IDLE_TIMEOUT: Duration = Duration::from_secs(60);
+pub(crate) const IDLE_TIMEOUT: Duration = Duration::from_secs(60);
 /// Idle streams to one peer, at most.
 const MAX_IDLE: usize = 16;
 /// How long a peer may take to end a goal that was stopped.
@@ -29,27 +29,27 @@ const PREFIX: usize = 4;
 
 /// What the client says about its goal.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Control {
+pub(crate) enum Control {
     More = 1,
     Stop = 2,
 }
 
 /// A stream with messages of either side.
 #[derive(Debug)]
-pub(super) struct CallStream {
+pub(crate) struct CallStream {
     stream: Stream,
     received: BytesMut,
     /// Whether it carries one goal after the other.
-    pub(super) is_lasting: bool,
+    pub(crate) is_lasting: bool,
 }
 
 impl CallStream {
-    pub(super) fn new(stream: Stream, protocol: &str) -> Self {
+    pub(crate) fn new(stream: Stream, protocol: &str) -> Self {
         Self { stream, received: BytesMut::new(), is_lasting: protocol == CALLS[0] }
     }
 
     /// Sends messages in one go.
-    pub(super) async fn send(&mut self, messages: &[Vec<u8>]) -> io::Result<()> {
+    pub(crate) async fn send(&mut self, messages: &[Vec<u8>]) -> io::Result<()> {
         let len = messages.iter().map(|message| PREFIX + message.len()).sum();
         let mut bytes = Vec::with_capacity(len);
         for message in messages {
@@ -62,7 +62,7 @@ impl CallStream {
     }
 
     /// Receives the next message. Cancel safe.
-    pub(super) async fn receive(&mut self) -> io::Result<Vec<u8>> {
+    pub(crate) async fn receive(&mut self) -> io::Result<Vec<u8>> {
         loop {
             if let Some(message) = take_message(&mut self.received)? {
                 return Ok(message);
@@ -72,7 +72,7 @@ impl CallStream {
     }
 
     /// Says something about the current goal.
-    pub(super) async fn control(&mut self, control: Control) -> io::Result<()> {
+    pub(crate) async fn control(&mut self, control: Control) -> io::Result<()> {
         let byte = vec![control as u8];
         if self.is_lasting {
             return self.send(&[byte]).await;
@@ -82,7 +82,7 @@ impl CallStream {
     }
 
     /// Receives what the client says about the current goal. Cancel safe.
-    pub(super) async fn controlled(&mut self) -> io::Result<Control> {
+    pub(crate) async fn controlled(&mut self) -> io::Result<Control> {
         let byte = if self.is_lasting {
             self.receive().await?.first().copied()
         } else {
@@ -134,7 +134,7 @@ pub(crate) struct IdleStreams(Mutex<BTreeMap<PeerId, Vec<(CallStream, Instant)>>
 
 impl IdleStreams {
     /// Returns a stream to a node for one call.
-    pub(super) async fn open(&self, net: &Net, place: &Place) -> Result<CallStream, String> {
+    pub(crate) async fn open(&self, net: &Net, place: &Place) -> Result<CallStream, String> {
         loop {
             let idle = self.lock().get_mut(&place.peer).and_then(Vec::pop);
             let Some((mut stream, since)) = idle else { break };
@@ -148,7 +148,7 @@ impl IdleStreams {
     }
 
     /// Keeps a stream whose goal has ended.
-    pub(super) fn keep(self: &Arc<Self>, peer: PeerId, stream: CallStream) {
+    pub(crate) fn keep(self: &Arc<Self>, peer: PeerId, stream: CallStream) {
         if !stream.is_lasting {
             return;
         }
@@ -181,7 +181,7 @@ impl IdleStreams {
     }
 
     /// Ends the goal of a stream whose client is gone.
-    pub(super) fn stop(self: &Arc<Self>, peer: PeerId, mut stream: CallStream) {
+    pub(crate) fn stop(self: &Arc<Self>, peer: PeerId, mut stream: CallStream) {
         if !stream.is_lasting {
             return;
         }

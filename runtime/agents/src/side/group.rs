@@ -1,66 +1,23 @@
 //! Transactions of clients that arrive while another one is committed: they are run one after the other in one engine, and
 //! committed together. So one write to the disk is enough for all of them, and they cannot conflict with each other.
 
-use super::ask;
-use super::beginning::all_speak;
-use super::context::{AgentHandle, Context};
-use super::engine::{Engine, EngineError};
 use super::goal_run::GoalRun;
-use super::side::{Goal, SideEvent, ended_before, ready_engine};
-use super::together::Together;
+use super::outcome::ended_before;
+use super::turn::ready_engine;
+use crate::ask;
+use crate::beginning::all_speak;
+use crate::context::{AgentHandle, Context};
+use crate::engine::{Engine, EngineError};
+use crate::goal::{Goal, SideEvent};
+use crate::group_member::{Member, Number, may_join};
 use std::sync::Arc;
-use synod_api::{ErrorBody, Once, error};
+use synod_api::Once;
 use synod_net::{CLIENTS_SINCE, Rights};
 use synod_prolog::frame::{FromEngine, GoalKind, GoalText, GroupGoal, GroupResult, Run, ToEngine};
 use synod_space::Space;
 use tokio::sync::mpsc;
 use tokio::sync::oneshot::Sender;
 use tokio::task::yield_now;
-
-/// The transactions of an agent's clients that wait for others. One that has to be solved alone is told `None`.
-pub(super) type Groups = Together<Member, Option<Vec<SideEvent>>>;
-
-/// A transaction of a client.
-#[derive(Clone, Debug)]
-pub(super) struct Member {
-    goal: GroupGoal,
-    /// The index that the client knows.
-    at_least: u64,
-    number: Option<Number>,
-}
-
-/// The client's own number of a transaction, which makes it happen once.
-#[derive(Clone, Debug)]
-pub(super) struct Number {
-    pub(super) once: Once,
-    /// That of the client's session, by which others know whose transaction it was.
-    pub(super) label: String,
-}
-
-impl Member {
-    fn once(&self) -> Option<Once> {
-        self.number.as_ref().map(|number| number.once)
-    }
-
-    fn label(&self) -> Option<&str> {
-        self.number.as_ref().map(|number| &*number.label)
-    }
-
-    /// The error for a transaction of which nobody knows whether it happened. Its client can ask for it by its number.
-    fn lost(&self, text: &str) -> ErrorBody {
-        let id = self.once().map(|Once { session, seq, .. }| format!("{session}-{seq}"));
-        ErrorBody { id, ..error("unknown", text) }
-    }
-}
-
-/// Whether a transaction can be committed as one with others: they have the same author, and none of them is the same, sent
-/// twice.
-fn may_join(members: &[Member], other: &Member) -> bool {
-    let number = |member: &Member| member.once().map(|once| (once.session, once.seq));
-    let is_same = |member| number(member).is_some() && number(member) == number(other);
-    members.first().is_none_or(|first| first.label() == other.label())
-        && !members.iter().any(is_same)
-}
 
 /// Whether a goal can be committed together with others.
 fn can_join(goal: &Goal) -> bool {

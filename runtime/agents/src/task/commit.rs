@@ -1,24 +1,25 @@
 //! Commits an agent's runs. Each is a command of the agent's epoch, which also moves its cursor.
 
-use super::engine::{Engine, EngineError};
-use super::letters::UNRECORDED;
-use super::load::{LoadError, Loaded};
-use super::takeover::LoadReason;
-use super::task::{Exit, Release, Task, TaskRequest};
-use super::triggers::Item;
+use super::{Exit, Task};
+use crate::claim::claim_after;
+use crate::engine::{Engine, EngineError};
+use crate::errors::resource_error;
+use crate::record::{UNRECORDED, sent_term};
+use crate::request::{LoadReason, Release, TaskRequest};
+use crate::triggers::Item;
 use bytes::Bytes;
 use std::time::Duration;
 use synod_api::json::text_of;
 use synod_core::apply::{Outcome, Refusal};
 use synod_core::command::{
-    Claim, Command, MAX_RECORD_BYTES, MAX_RECORD_TERMS, Origin, Record, Transaction,
+    Command, MAX_RECORD_BYTES, MAX_RECORD_TERMS, Origin, Record, Transaction,
 };
 use synod_core::kb::Position;
 use synod_core::term::Term;
 use synod_core::transaction::Draft;
 use synod_prolog::frame::{self, Effect, Failed, Run, ToEngine, Trigger};
 use synod_prolog::trigger_term;
-use synod_space::{Ended, NotProposed, Space, Unavailable};
+use synod_space::{Ended, NotProposed, Unavailable};
 use tokio::time::sleep;
 
 /// Delay before a command that could not be proposed is proposed again.
@@ -299,20 +300,6 @@ impl Task {
     }
 }
 
-/// Returns what an effect sends as an encoded `publish(Topic, Term)`, `send(Agent, Term)` or `udp_send(Scope,
-/// Term)`. The inner `None` is a term that cannot be encoded.
-pub(crate) fn sent_term(effect: &Effect) -> Option<Option<Vec<u8>>> {
-    let (name, to, term) = match effect {
-        Effect::Publish { topic, term } => ("publish", topic, term),
-        Effect::Send { agent, term } => ("send", agent, term),
-        Effect::UdpSend { scope, term } => ("udp_send", scope, term),
-        _ => return None,
-    };
-    let term = Term::decode(term).ok();
-    let sent = term.map(|term| Term::structure(name, [Term::atom(&**to), term]));
-    Some(sent.and_then(|sent| sent.encode().ok()))
-}
-
 /// Returns a trigger as text for a log line.
 fn text_for_log(item: &Item) -> String {
     let mut text = trigger_term(&item.trigger).map_or_else(String::new, |term| text_of(&term));
@@ -321,67 +308,4 @@ fn text_for_log(item: &Item) -> String {
         text.push('…');
     }
     text
-}
-
-/// Claims an agent for this node. Returns the new epoch and the cursor.
-pub(super) async fn claim(
-    space: &Space,
-    node: &str,
-    agent: &str,
-    loaded: &Loaded,
-) -> Result<(u64, Position), LoadError> {
-    let name = agent.to_owned();
-    let closed = || LoadError::NotClaimed("the node is going down".to_owned());
-    let look = space.read_state(move |state| state.agents().get(&name).map(|agent| agent.epoch));
-    let after = look.await.ok_or_else(closed)?.unwrap_or(0);
-    claim_after(space, node, agent, loaded, after).await
-}
-
-/// Returns a command that claims an agent, unless it was claimed after the epoch `after`.
-pub(super) fn claim_command(node: &str, agent: &str, loaded: &Loaded, after: u64) -> Command {
-    Command::Claim(Claim {
-        agent: agent.to_owned(),
-        node: node.to_owned(),
-        program: loaded.program,
-        mode: loaded.mode,
-        after,
-        declared: loaded.declared.clone(),
-    })
-}
-
-/// Claims an agent for this node, unless it was claimed after the epoch `after`.
-pub(super) async fn claim_after(
-    space: &Space,
-    node: &str,
-    agent: &str,
-    loaded: &Loaded,
-    after: u64,
-) -> Result<(u64, Position), LoadError> {
-    let closed = || LoadError::NotClaimed("the space did not answer in time".to_owned());
-    match space.commit(&claim_command(node, agent, loaded, after)).await {
-        Some(Ended::Applied(Outcome::Committed(epoch))) => {
-            let name = agent.to_owned();
-            let look = space.read_state(move |state| state.agents().get(&name).map(|a| a.cursor));
-            let cursor = look.await.flatten().ok_or_else(closed)?;
-            Ok((epoch, cursor))
-        }
-        Some(Ended::Applied(Outcome::Refused(_, why))) => {
-            Err(LoadError::NotClaimed(why.to_string()))
-        }
-        Some(Ended::NotProposed(NotProposed::NoQuorum)) => Err(LoadError::NoQuorum),
-        Some(Ended::NotProposed(why)) => Err(LoadError::NotClaimed(why.to_string())),
-        None => Err(closed()),
-    }
-}
-
-/// Returns `error(resource_error(space), synod(Why))`, encoded.
-pub(super) fn resource_error(why: &str) -> Vec<u8> {
-    resource_error_term(why).encode().unwrap_or_default()
-}
-
-/// Returns `error(resource_error(space), synod(Why))`.
-pub(super) fn resource_error_term(why: &str) -> Term {
-    let formal = Term::structure("resource_error", [Term::atom("space")]);
-    let context = Term::structure("synod", [Term::string(why)]);
-    Term::structure("error", [formal, context])
 }

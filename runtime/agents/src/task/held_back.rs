@@ -1,8 +1,8 @@
 //! What a rebuild would do outside of its own facts is held back: the old agent did it long ago.
 
-use super::prefix;
-use crate::commit::sent_term;
-use crate::task::Task;
+use super::Task;
+use crate::alias::prefix;
+use crate::record::sent_term;
 use synod_api::json::text_of;
 use synod_core::command::Op;
 use synod_core::kb::Indicator;
@@ -14,7 +14,7 @@ const MAX_NAMED: u64 = 1000;
 
 impl Task {
     /// Returns an effect that is to be carried out. A rebuild only prints and logs.
-    pub(crate) fn hold_back(&mut self, effect: Effect) -> Option<Effect> {
+    pub(super) fn hold_back(&mut self, effect: Effect) -> Option<Effect> {
         if self.definition.options.rebuild.is_none()
             || matches!(effect, Effect::Output { .. } | Effect::Log { .. })
         {
@@ -33,7 +33,7 @@ impl Task {
     }
 
     /// Returns what a draft writes to the agent's own facts. A rebuild emits no events, and writes no facts of others.
-    pub(crate) fn own_writes(&mut self, draft: Draft) -> Draft {
+    pub(super) fn own_writes(&mut self, draft: Draft) -> Draft {
         let Some(of) = &self.definition.options.rebuild else { return draft };
         let prefix = prefix(&of.agent);
         let is_own = |predicate: &Indicator| predicate.name.starts_with(&*prefix);

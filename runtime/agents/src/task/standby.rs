@@ -4,12 +4,13 @@
 //! The log says which node is the holder. A node that stops an agent releases it, and the leader does so for a node
 //! that is gone. If two nodes claim the agent at the same time, only the first claim after an epoch is accepted.
 
-use super::commit::claim_after;
-use super::context::Context;
-use super::engine::Engine;
-use super::load::LoadError;
-use super::takeover::{LoadReply, NextEngine, send_result};
-use super::task::{Release, Task, TaskRequest, next_request};
+use super::takeover::{NextEngine, send_result};
+use super::{Task, next_request};
+use crate::claim::claim_after;
+use crate::context::Context;
+use crate::engine::Engine;
+use crate::program::LoadError;
+use crate::request::{LoadReply, Release, TaskRequest};
 use std::time::Duration;
 use synod_api::Reloaded;
 use synod_core::command::Mode;

@@ -1,8 +1,7 @@
 //! The live goals of the spaces, and which of them a change concerns.
 
 use super::answers::Subscription;
-use super::goal::{Asked, LiveGoal, Name};
-use crate::context::{AgentHandle, Context};
+use super::goal::{LiveGoal, Name};
 use crate::versions;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
@@ -23,10 +22,10 @@ const READ_BYTES: usize = 1 << 20;
 pub(crate) struct Live(Mutex<BTreeMap<[u8; 32], Weak<SpaceGoals>>>);
 
 /// The live goals of a space.
-pub(super) struct SpaceGoals {
-    pub(super) space: Space,
+pub(crate) struct SpaceGoals {
+    pub(crate) space: Space,
     /// Permits to solve goals, so that engines are left for others.
-    pub(super) permits: Semaphore,
+    pub(crate) permits: Semaphore,
     goals: Mutex<Goals>,
 }
 
@@ -39,16 +38,14 @@ struct Goals {
 }
 
 impl Live {
-    /// Returns a subscription to the answers of a goal.
-    pub(super) fn subscribe(
+    /// Returns a subscription to the answers of a goal. If it is new, `keep` is to keep them up to date.
+    pub(crate) fn subscribe(
         &self,
-        context: &Arc<Context>,
-        agent: &AgentHandle,
-        goal: Asked,
-        is_visitor: bool,
+        space: &Space,
+        name: Name,
+        keep: impl FnOnce(Arc<LiveGoal>, Arc<SpaceGoals>),
     ) -> Result<Subscription, ErrorBody> {
-        let goals = self.goals_of(&agent.space);
-        let name = Name { agent: agent.definition.name.clone(), goal, is_visitor };
+        let goals = self.goals_of(space);
         let mut known = goals.lock();
         if let Some(goal) = known.all.get(&name) {
             return Ok(Subscription::new(goal.solved.subscribe()));
@@ -60,7 +57,7 @@ impl Live {
         let subscription = Subscription::new(goal.solved.subscribe());
         known.all.insert(name, Arc::clone(&goal));
         drop(known);
-        tokio::spawn(goal.keep(Arc::clone(context), goals));
+        keep(goal, goals);
         Ok(subscription)
     }
 
@@ -139,7 +136,7 @@ impl SpaceGoals {
     }
 
     /// Notes what a goal has read in the facts as of an index. Returns whether that has changed since.
-    pub(super) fn note(&self, name: &Name, readings: Vec<Reading>, index: u64) -> bool {
+    pub(crate) fn note(&self, name: &Name, readings: Vec<Reading>, index: u64) -> bool {
         let mut goals = self.lock();
         // Its changes since were noticed.
         if goals.readers.has_read(name, &readings) {
@@ -161,7 +158,7 @@ impl SpaceGoals {
     }
 
     /// Forgets a goal, unless somebody is told of its answers again.
-    pub(super) fn forget(&self, goal: &LiveGoal) -> bool {
+    pub(crate) fn forget(&self, goal: &LiveGoal) -> bool {
         let mut goals = self.lock();
         let is_over = goal.solved.receiver_count() == 0;
         if is_over {

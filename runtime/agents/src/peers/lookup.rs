@@ -24,13 +24,13 @@ pub(crate) struct Location {
 pub(crate) struct KnownLocations(Mutex<BTreeMap<String, (Instant, Vec<Location>)>>);
 
 impl KnownLocations {
-    pub(super) fn of(&self, agent: &str) -> Option<Vec<Location>> {
+    pub(crate) fn of(&self, agent: &str) -> Option<Vec<Location>> {
         let known = self.lock();
         let (since, locations) = known.get(agent)?;
         (since.elapsed() < KNOWN_FOR).then(|| locations.clone())
     }
 
-    pub(super) fn set(&self, agent: &str, locations: &[Location]) {
+    pub(crate) fn set(&self, agent: &str, locations: &[Location]) {
         let mut known = self.lock();
         if known.len() >= MAX_KNOWN {
             known.clear();
@@ -38,7 +38,7 @@ impl KnownLocations {
         known.insert(agent.to_owned(), (Instant::now(), locations.to_vec()));
     }
 
-    pub(super) fn forget(&self, agent: &str) {
+    pub(crate) fn forget(&self, agent: &str) {
         self.lock().remove(agent);
     }
 
@@ -50,7 +50,7 @@ impl KnownLocations {
 /// Returns the nodes that run an agent: the holder in the log of a space, then those that the directory names, the nearest
 /// first. Only spaces that `rights` cover and that both nodes are members of are searched; if there is none
 /// with the agent, all nodes that have one of its name.
-pub(super) async fn find(
+pub(crate) async fn find(
     net: &Net,
     agent: &str,
     space: Option<&str>,

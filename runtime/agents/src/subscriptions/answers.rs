@@ -7,10 +7,10 @@ use tokio::sync::watch;
 
 /// An answer of a goal.
 #[derive(Clone, Debug)]
-pub(super) struct Found {
-    pub(super) answer: Answer,
+pub(crate) struct Found {
+    pub(crate) answer: Answer,
     /// The encoded `answer(Goal, Residuals)`, for a goal that was asked as a term. It has no text then.
-    pub(super) term: Vec<u8>,
+    pub(crate) term: Vec<u8>,
 }
 
 impl Found {
@@ -21,7 +21,7 @@ impl Found {
 
 /// What a client was not told yet.
 #[derive(Debug)]
-pub(super) enum News {
+pub(crate) enum News {
     Change {
         index: u64,
         added: Vec<Found>,
@@ -33,22 +33,22 @@ pub(super) enum News {
 
 /// The answers as of an index.
 #[derive(Debug)]
-pub(super) struct Answers {
-    pub(super) index: u64,
-    pub(super) all: Vec<Found>,
+pub(crate) struct Answers {
+    pub(crate) index: u64,
+    pub(crate) all: Vec<Found>,
 }
 
 /// What came of solving the goal last.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Solved {
+pub(crate) struct Solved {
     /// The last answers; none if it was never solved.
-    pub(super) answers: Option<Arc<Answers>>,
+    pub(crate) answers: Option<Arc<Answers>>,
     /// Why it cannot be solved now.
-    pub(super) error: Option<ErrorBody>,
+    pub(crate) error: Option<ErrorBody>,
 }
 
 /// A client that is told of the answers.
-pub(super) struct Subscription {
+pub(crate) struct Subscription {
     solved: watch::Receiver<Solved>,
     told: Solved,
 }
@@ -59,7 +59,7 @@ impl Subscription {
     }
 
     /// Waits for what the client was not told yet. `None` when the goal has ended.
-    pub(super) async fn next(&mut self) -> Option<News> {
+    pub(crate) async fn next(&mut self) -> Option<News> {
         loop {
             let now = self.solved.borrow_and_update().clone();
             if let Some(event) = self.news(now) {
@@ -86,7 +86,7 @@ impl Subscription {
 }
 
 /// Returns which answers have come, and which have gone. An answer may occur more than once.
-pub(super) fn difference(before: &[Found], now: &[Found]) -> (Vec<Found>, Vec<Found>) {
+pub(crate) fn difference(before: &[Found], now: &[Found]) -> (Vec<Found>, Vec<Found>) {
     let mut known: HashMap<&[u8], usize> = HashMap::with_capacity(before.len());
     for answer in before {
         *known.entry(answer.key()).or_default() += 1;

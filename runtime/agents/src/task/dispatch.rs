@@ -1,8 +1,8 @@
 //! Selects the triggers that an agent's engine handles next, and decides what becomes of them if the engine dies.
 
-use super::letters::letter_content;
-use super::task::Task;
-use super::triggers::{Filter, Item, Scan};
+use super::Task;
+use crate::letters::letter_content;
+use crate::triggers::{Filter, Item, Scan};
 use bytes::Bytes;
 use std::collections::VecDeque;
 use synod_core::apply::Outcome;
@@ -19,7 +19,7 @@ const BATCHES_PER_RETRY: u64 = 4;
 /// Deaths of engines on one trigger, after which it becomes a letter.
 const MAX_DEATHS: u32 = 3;
 /// How many commands the cursor of an idle agent may be behind.
-pub(super) const MAX_CURSOR_LAG: u64 = 8192;
+pub(crate) const MAX_CURSOR_LAG: u64 = 8192;
 
 impl Task {
     /// Returns the engine's next batch, or `None` if nothing waits.

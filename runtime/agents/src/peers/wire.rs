@@ -20,16 +20,16 @@
 //! big-endian. The tokens prove which spaces the sender is a member of. The agent is in one of these, and so are those that
 //! the goal calls and sends to.
 
-use super::super::side::SideEvent;
+use crate::goal::SideEvent;
 use synod_api::{ErrorBody, Once, error};
 use synod_core::cbor::{Error, ErrorKind, Reader, Writer};
 use synod_prolog::frame::{Answer, Binding, GoalKind, GoalText};
 
 const VERSION: u64 = 1;
 /// Bytes of one request or event, at most.
-pub(super) const MAX_BYTES: usize = 16 << 20;
+pub(crate) const MAX_BYTES: usize = 16 << 20;
 /// Tokens in one request, at most.
-pub(super) const MAX_TOKENS: usize = 256;
+pub(crate) const MAX_TOKENS: usize = 256;
 /// A message with more bytes than this takes no further answer.
 const GROUP_BYTES: usize = 64 << 10;
 /// Bindings or residual goals of one answer, or answers of one message, at most.
@@ -37,25 +37,25 @@ const MAX_PARTS: usize = 1 << 16;
 
 /// A goal for an agent of another node.
 #[derive(Clone, Debug)]
-pub(super) struct CallRequest {
-    pub(super) tokens: Vec<[u8; 16]>,
-    pub(super) agent: String,
+pub(crate) struct CallRequest {
+    pub(crate) tokens: Vec<[u8; 16]>,
+    pub(crate) agent: String,
     /// The space that indexes and sessions in the request are from.
-    pub(super) space: Option<[u8; 32]>,
-    pub(super) kind: GoalKind,
-    pub(super) goal: GoalText,
-    pub(super) chunk: u32,
-    pub(super) limit: Option<u64>,
-    pub(super) at_least: u64,
-    pub(super) as_of: Option<u64>,
-    pub(super) once: Option<Once>,
-    pub(super) depth: u32,
+    pub(crate) space: Option<[u8; 32]>,
+    pub(crate) kind: GoalKind,
+    pub(crate) goal: GoalText,
+    pub(crate) chunk: u32,
+    pub(crate) limit: Option<u64>,
+    pub(crate) at_least: u64,
+    pub(crate) as_of: Option<u64>,
+    pub(crate) once: Option<Once>,
+    pub(crate) depth: u32,
     /// The agent that calls; empty if it is a client, or the peer speaks the first version.
-    pub(super) caller: String,
+    pub(crate) caller: String,
 }
 
 impl CallRequest {
-    pub(super) fn encode(&self) -> Vec<u8> {
+    pub(crate) fn encode(&self) -> Vec<u8> {
         let mut w = Writer::new();
         let tokens = &self.tokens[..self.tokens.len().min(MAX_TOKENS)];
         let has_caller = !self.caller.is_empty();
@@ -96,7 +96,7 @@ impl CallRequest {
         w.into_vec()
     }
 
-    pub(super) fn decode(bytes: &[u8]) -> Result<Self, Error> {
+    pub(crate) fn decode(bytes: &[u8]) -> Result<Self, Error> {
         let mut r = Reader::new(bytes);
         let len = r.array()?;
         if !matches!(len, 12 | 13) || r.uint()? != VERSION {
@@ -148,7 +148,7 @@ impl CallRequest {
 }
 
 /// Encodes an event. Many answers are several messages. With `gathers`, one message may have several answers.
-pub(super) fn encode(event: &SideEvent, gathers: bool) -> Vec<Vec<u8>> {
+pub(crate) fn encode(event: &SideEvent, gathers: bool) -> Vec<Vec<u8>> {
     match event {
         SideEvent::Answers(answers) => encode_answers(answers, gathers),
         SideEvent::End { answers, .. } => {
@@ -202,7 +202,7 @@ fn write_answer(w: &mut Writer, Answer { text, bindings, residuals, term }: &Ans
 }
 
 /// Whether an event is the last of its goal.
-pub(super) fn is_last(event: &[u8]) -> bool {
+pub(crate) fn is_last(event: &[u8]) -> bool {
     matches!(event, [_, 3..=5, ..])
 }
 
@@ -233,7 +233,7 @@ fn encode_one(event: &SideEvent) -> Vec<u8> {
 }
 
 /// Decodes an event.
-pub(super) fn decode(bytes: &[u8]) -> Result<SideEvent, Error> {
+pub(crate) fn decode(bytes: &[u8]) -> Result<SideEvent, Error> {
     let mut r = Reader::new(bytes);
     let len = r.array()?;
     let event = match (r.uint()?, len) {

@@ -10,34 +10,19 @@
 //! keys it reads, before its first handler runs. A claim keeps the cursor and the letters. `on(start)` runs again
 //! only after a restart, and `on(engine)` in every engine.
 
-use super::commit::claim;
-use super::context::Context;
-use super::describe;
-use super::engine::Engine;
+use super::Task;
 use super::failures::Failures;
-use super::live::WatchedGoals;
-use super::load::{LoadError, Loaded};
-use super::task::Task;
 use super::timers::Timers;
-use super::triggers::{Scan, Watches};
+use crate::claim::claim;
+use crate::context::Context;
+use crate::engine::Engine;
+use crate::live::WatchedGoals;
+use crate::program::{LoadError, Loaded, describe};
+use crate::request::{LoadReason, LoadReply};
+use crate::triggers::{Scan, Watches};
 use std::sync::Arc;
 use synod_api::{ErrorBody, Reloaded};
 use tokio::sync::oneshot;
-
-/// Why a fresh engine takes over. Of several reasons, the last in this order counts.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum LoadReason {
-    /// The old engine has grown too large or has died.
-    #[default]
-    Renew,
-    /// A client asked for the program as it is now.
-    Reload,
-    /// A client asked for the agent to begin anew.
-    Restart,
-}
-
-/// Receives the result of a takeover that a client asked for.
-pub(super) type LoadReply = oneshot::Sender<Result<Reloaded, ErrorBody>>;
 
 type Load = Result<(Engine, Loaded), LoadError>;
 

@@ -1,9 +1,10 @@
 //! Claims an agent again that the space has released although it runs here, because its node stood still for a
 //! while or could not be reached. Unless another node has claimed it, it goes on as if nothing had happened.
 
-use super::Agents;
-use super::commit::claim_command;
-use super::task::{Exit, Task, TaskRequest};
+use super::{Exit, Task};
+use crate::Agents;
+use crate::claim::claim_command;
+use crate::request::TaskRequest;
 use std::collections::BTreeMap;
 use synod_core::apply::{Agent, Outcome, Refusal};
 use synod_core::command::{Command, Origin};

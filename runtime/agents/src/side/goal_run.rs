@@ -1,13 +1,14 @@
 //! Runs one goal in a side engine.
 
-use super::ask;
-use super::commit::resource_error;
-use super::context::{AgentHandle, Context};
-use super::draft::{Committed, commit_draft};
-use super::effects::level_name;
-use super::engine::{Engine, EngineError};
-use super::side::{Goal, SideEvent, confirmed};
+use super::outcome::confirmed;
+use crate::ask;
+use crate::context::{AgentHandle, Context};
+use crate::draft::{Committed, commit_draft};
+use crate::engine::{Engine, EngineError};
+use crate::errors::resource_error;
 use crate::frames::{halted, past_error, problems, read_only_error};
+use crate::goal::{Goal, SideEvent};
+use crate::log::level_name;
 use bytes::Bytes;
 use std::sync::Arc;
 use synod_api::{ErrorBody, Once, error};

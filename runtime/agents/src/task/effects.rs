@@ -1,12 +1,12 @@
 //! Carries out the effects of runs outside the knowledge base: output, timers, watches, messages.
 
-use super::context::AgentHandle;
-use super::task::Task;
+use super::Task;
 use super::timers::MAX_TIMERS;
+use crate::log::level_name;
 use std::time::Duration;
 use synod_core::kb::Indicator;
 use synod_net::Rights;
-use synod_prolog::frame::{self, Effect};
+use synod_prolog::frame::Effect;
 use tokio::time::Instant;
 
 impl Task {
@@ -74,28 +74,6 @@ impl Task {
         if !self.timers.arm(Instant::now(), after, every, term) {
             let bound = MAX_TIMERS;
             self.log("error", &format!("a timer was not armed: there are {bound} already"));
-        }
-    }
-}
-
-pub(super) fn level_name(level: frame::Level) -> &'static str {
-    match level {
-        frame::Level::Debug => "debug",
-        frame::Level::Info => "info",
-        frame::Level::Warning => "warning",
-        frame::Level::Error => "error",
-    }
-}
-
-impl AgentHandle {
-    /// Logs what an engine printed and logged while it loaded its program. Other effects are ignored.
-    pub(super) fn log_output(&self, effects: Vec<Effect>) {
-        for effect in effects {
-            match effect {
-                Effect::Output { bytes } => self.log.output(&bytes),
-                Effect::Log { level, text } => self.log.line(level_name(level), &text),
-                _ => self.log.line("warning", "a program may arm nothing while it is loaded"),
-            }
         }
     }
 }

@@ -9,17 +9,15 @@
 //!
 //! Before each is its length: four bytes, big-endian.
 
-use super::super::Agents;
 use super::lookup::Location;
 use super::wire::MAX_TOKENS;
 use std::collections::HashMap;
-use std::io;
 use std::sync::{Arc, Mutex, PoisonError, Weak};
 use std::time::Duration;
 use synod_bridge::{PeerId, Stream};
 use synod_core::cbor::{Error, ErrorKind, Reader, Writer};
 use synod_core::term::Term;
-use synod_net::framing::{read_message, write_message};
+use synod_net::framing::write_message;
 use synod_net::{Net, name};
 use synod_prolog::frame::MAX_SENT_BYTES;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc};
@@ -32,13 +30,11 @@ const MAX_QUEUED_BYTES: u32 = 8 << 20;
 /// Messages that may wait for them.
 const MAX_QUEUED: usize = 4096;
 /// Bytes that a message counts besides its term.
-const OVERHEAD: usize = 1024;
-/// Bytes of a message, at most.
-const MAX_MESSAGE_BYTES: usize = MAX_SENT_BYTES + OVERHEAD;
+pub(crate) const OVERHEAD: usize = 1024;
 /// How long a stream may be unused before it is closed.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(60);
 /// How long it may take to open a stream, or to receive a peer's hello.
-const OPEN_TIMEOUT: Duration = Duration::from_secs(10);
+pub(crate) const OPEN_TIMEOUT: Duration = Duration::from_secs(10);
 const VERSION: u64 = 1;
 
 /// Messages that wait to be sent, for each peer and space.
@@ -84,32 +80,6 @@ impl Outbox {
         });
         let permit = Arc::clone(&queue.room).try_acquire_many_owned(cost).map_err(|_| full())?;
         queue.sender.try_send((bytes, permit)).map_err(|_| full())
-    }
-}
-
-impl Agents {
-    /// Receives the messages of a peer.
-    pub(crate) async fn receive_messages(
-        &self,
-        net: &Net,
-        peer: PeerId,
-        mut stream: Stream,
-    ) -> io::Result<()> {
-        let hello = timeout(OPEN_TIMEOUT, read_message(&mut stream, MAX_MESSAGE_BYTES)).await;
-        let hello = hello.map_err(|_| io::Error::from(io::ErrorKind::TimedOut))??;
-        let tokens = read_hello(&hello).map_err(io::Error::other)?;
-        let rights = net.rights_of(peer, &tokens);
-        let rights = rights.ok_or_else(|| io::Error::other("it shares no space with this node"))?;
-        loop {
-            let bytes = read_message(&mut stream, MAX_MESSAGE_BYTES).await?;
-            let (to, from, term) = decode_message(&bytes).map_err(io::Error::other)?;
-            if !self.context.send(&to, &from, term, &rights) {
-                net.count_refusal("message");
-                tracing::debug!(
-                    "{peer} sent something to {to}, which runs in no space of both here"
-                );
-            }
-        }
     }
 }
 
@@ -168,7 +138,7 @@ async fn open_stream(net: &Net, location: &Location) -> Result<Stream, String> {
     Ok(stream)
 }
 
-fn read_hello(bytes: &[u8]) -> Result<Vec<[u8; 16]>, Error> {
+pub(crate) fn read_hello(bytes: &[u8]) -> Result<Vec<[u8; 16]>, Error> {
     let mut r = Reader::new(bytes);
     r.array_of(2)?;
     version(&mut r)?;
@@ -181,7 +151,7 @@ fn read_hello(bytes: &[u8]) -> Result<Vec<[u8; 16]>, Error> {
     Ok(tokens)
 }
 
-fn decode_message(bytes: &[u8]) -> Result<(String, String, &[u8]), Error> {
+pub(crate) fn decode_message(bytes: &[u8]) -> Result<(String, String, &[u8]), Error> {
     let mut r = Reader::new(bytes);
     r.array_of(4)?;
     version(&mut r)?;

@@ -1,0 +1,18 @@
+//! The names under which a rebuild keeps its facts.
+
+use synod_api::RebuildOf;
+use synod_prolog::frame::{self, Predicate};
+
+/// Returns what the names of a rebuild's facts begin with.
+pub(super) fn prefix(agent: &str) -> String {
+    format!("rebuild:{agent}:")
+}
+
+/// Returns how a rebuild's program knows its facts.
+pub(super) fn alias(of: &RebuildOf) -> frame::Alias {
+    let shared = of.shared.iter().filter_map(|predicate| {
+        let (name, arity) = predicate.rsplit_once('/')?;
+        Some(Predicate { name: name.to_owned(), arity: arity.parse().ok()? })
+    });
+    frame::Alias { prefix: prefix(&of.agent), shared: shared.collect() }
+}

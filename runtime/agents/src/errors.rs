@@ -1,0 +1,44 @@
+//! The error terms that programs are thrown.
+
+use synod_core::term::Term;
+use synod_space::{Reading, Space};
+
+/// Returns `error(Formal, synod)`.
+pub(crate) fn error_term(formal: Term) -> Term {
+    Term::structure("error", [formal, Term::atom("synod")])
+}
+
+/// Returns an existence error (ISO 7.12.2).
+pub(crate) fn existence_error(kind: &str, culprit: Term) -> Term {
+    error_term(Term::structure("existence_error", [Term::atom(kind), culprit]))
+}
+
+pub(crate) fn limit_error(resource: &str) -> Term {
+    error_term(Term::structure("resource_error", [Term::atom(resource)]))
+}
+
+pub(crate) fn system_error(why: String) -> Term {
+    error_term(Term::structure("system_error", [Term::string(why)]))
+}
+
+/// Returns `error(resource_error(space), synod(Why))`, encoded.
+pub(crate) fn resource_error(why: &str) -> Vec<u8> {
+    resource_error_term(why).encode().unwrap_or_default()
+}
+
+/// Returns `error(resource_error(space), synod(Why))`.
+pub(crate) fn resource_error_term(why: &str) -> Term {
+    let formal = Term::structure("resource_error", [Term::atom("space")]);
+    let context = Term::structure("synod", [Term::string(why)]);
+    Term::structure("error", [formal, context])
+}
+
+/// Returns the error for a space whose newest state cannot be read here.
+pub(crate) fn not_newest(space: &Space) -> Term {
+    if let Err(why) = space.check_reads(Reading::Newest) {
+        return resource_error_term(&why.to_string());
+    }
+    let formal = Term::structure("resource_error", [Term::atom("quorum")]);
+    let why = "no quorum of the space's voters can be reached: `synod space members` shows who is missing";
+    Term::structure("error", [formal, Term::structure("synod", [Term::string(why)])])
+}

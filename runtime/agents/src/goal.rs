@@ -1,0 +1,95 @@
+//! A goal to be solved, and the events that come of it.
+
+use super::step::Step;
+use std::sync::{Arc, OnceLock};
+use synod_api::{ErrorBody, Once};
+use synod_net::Rights;
+use synod_prolog::frame::{self, Answer, Caller, GoalKind, GoalText};
+
+/// A goal to be solved.
+#[derive(Clone, Debug)]
+pub(super) struct Goal {
+    pub(super) kind: GoalKind,
+    pub(super) text: GoalText,
+    /// The answers after which the engine waits. With 0 they are few at first, and more each time.
+    pub(super) chunk: u32,
+    pub(super) limit: Option<u64>,
+    pub(super) at_least: u64,
+    /// Solves the goal on the facts of this index.
+    pub(super) as_of: Option<u64>,
+    pub(super) once: Option<Once>,
+    /// How many calls between agents led to the goal.
+    pub(super) depth: u32,
+    /// The other agent or node that calls, which may only call what the program exports.
+    pub(super) caller: Option<Caller>,
+    /// Whether the goal may change nothing: neither facts nor anything outside.
+    pub(super) is_read_only: bool,
+    /// Limits what the goal can call and send to.
+    pub(super) rights: Rights,
+    pub(super) step: Option<Arc<Step>>,
+    /// Receives what a goal of [`GoalKind::Live`] has read.
+    pub(super) reads: Option<Arc<OnceLock<Vec<frame::Reading>>>>,
+}
+
+impl Goal {
+    /// Returns a goal that an agent calls, on the current facts.
+    pub(super) fn call(term: Vec<u8>, chunk: u32, depth: u32) -> Self {
+        Self {
+            kind: GoalKind::Call,
+            text: GoalText::Term { term },
+            chunk,
+            limit: None,
+            at_least: 0,
+            as_of: None,
+            once: None,
+            depth,
+            caller: None,
+            is_read_only: false,
+            rights: Rights::Own,
+            step: None,
+            reads: None,
+        }
+    }
+
+    /// Returns the client's number of a transaction, which makes it happen once.
+    pub(super) fn transaction_number(&self) -> Option<Once> {
+        self.once.filter(|_| matches!(self.kind, GoalKind::Transact))
+    }
+}
+
+/// An event of a goal that is being solved.
+#[derive(Debug)]
+pub(super) enum SideEvent {
+    Answers(Vec<Answer>),
+    Output(Vec<u8>),
+    /// The goal waits until more answers are requested.
+    More,
+    /// There are no further answers; the last event.
+    End {
+        /// The last answers, if they were not sent before.
+        answers: Vec<Answer>,
+        succeeded: bool,
+        more: bool,
+        index: u64,
+        /// For how long another node has known of no leader, if it solved the goal.
+        stale_ms: Option<u64>,
+    },
+    /// The goal threw; the last event.
+    Threw {
+        text: String,
+        term: Option<Vec<u8>>,
+    },
+    /// The goal cannot be read, or its engine ended; the last event.
+    Failed(ErrorBody),
+}
+
+impl SideEvent {
+    /// The end of a goal whose client wants no more of it.
+    pub(super) fn stopped() -> Self {
+        let answers = Vec::new();
+        Self::End { answers, succeeded: true, more: true, index: 0, stale_ms: None }
+    }
+}
+
+/// Depth of calls between agents, at most. Each holds an engine.
+pub(super) const MAX_CALL_DEPTH: u32 = 8;

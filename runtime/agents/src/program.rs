@@ -1,0 +1,129 @@
+//! An agent's program: its text, what it declares, and why it cannot be loaded.
+
+use std::io::{self, Read};
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+use synod_api::{ErrorBody, Problem, error};
+use synod_core::command::{Declaration, Mode};
+use synod_prolog::frame;
+use synod_space::NotProposed;
+
+/// Bytes of a program's file, at most.
+const MAX_PROGRAM_BYTES: u64 = 16 << 20;
+
+/// What a program declares.
+#[derive(Clone, Debug)]
+pub(crate) struct Loaded {
+    pub(super) declared: Vec<Declaration>,
+    pub(super) mode: Mode,
+    /// Whether the log is to record all that the agent handles and sends.
+    pub(super) records: bool,
+    /// Whether an event becomes a letter if its handler throws or fails.
+    pub(super) letters: bool,
+    /// Whether the program may have a clause for ordered datagrams.
+    pub(super) datagrams: bool,
+    /// The facts and events whose arguments name subjects.
+    pub(super) subjects: Vec<frame::Declaration>,
+    /// BLAKE3 of the program's text.
+    pub(super) program: [u8; 32],
+    pub(super) warnings: Vec<Problem>,
+}
+
+impl Loaded {
+    /// Whether the claim of another program also describes this one.
+    pub(super) fn is_same_as(&self, claimed: &Self) -> bool {
+        (self.program, self.mode, &self.declared)
+            == (claimed.program, claimed.mode, &claimed.declared)
+    }
+}
+
+/// Why no engine has loaded the program.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum LoadError {
+    /// The program is wrong.
+    #[error("{}", first_of(.0))]
+    Program(Vec<Problem>),
+    /// The program's file cannot be read.
+    #[error("{}: {why}", path.display())]
+    File { path: PathBuf, why: io::Error },
+    /// No process can be started.
+    #[error("an engine cannot be started: {0}; `ulimit -a` shows what this user may have")]
+    Spawn(io::Error),
+    /// The program's file was written to whenever an engine had loaded it.
+    #[error("{} changes while it is loaded: reload it when it is saved", .0.display())]
+    Changing(PathBuf),
+    /// There is no snapshot of the facts that it could start from.
+    #[error("no engine can be started, for the facts that it begins with cannot be written: {0}")]
+    NoBase(String),
+    /// The program is done: its directives have called halt(0).
+    #[error("the program calls halt while it is loaded")]
+    Halted,
+    /// The engine ended while it loaded.
+    #[error("the engine {0} while it loaded the program")]
+    Died(String),
+    /// It took too long.
+    #[error(
+        "the program was not loaded within {0:?}: raise --max-time if that is how long it takes"
+    )]
+    TooSlow(Duration),
+    /// The claim of the agent was refused.
+    #[error("the agent cannot be claimed: {0}")]
+    NotClaimed(String),
+    /// There is no quorum that could accept the claim.
+    #[error("the agent cannot be claimed: {}", NotProposed::NoQuorum)]
+    NoQuorum,
+}
+
+impl LoadError {
+    pub(super) fn body(&self) -> ErrorBody {
+        let (code, problems) = match self {
+            Self::Program(problems) => ("program", problems.clone()),
+            Self::File { .. } => ("not_found", Vec::new()),
+            Self::Spawn(_) | Self::NoBase(_) | Self::Halted | Self::Died(_) | Self::TooSlow(_) => {
+                ("engine", Vec::new())
+            }
+            Self::Changing(_) => ("program", Vec::new()),
+            Self::NotClaimed(_) => ("not_claimed", Vec::new()),
+            Self::NoQuorum => ("no_quorum", Vec::new()),
+        };
+        ErrorBody { problems, ..error(code, self.to_string()) }
+    }
+}
+
+/// Reads a program's text.
+pub(super) fn program_text(path: &Path) -> Result<String, LoadError> {
+    let failed = |why| LoadError::File { path: path.to_path_buf(), why };
+    let refused = |why: String| failed(io::Error::new(io::ErrorKind::InvalidInput, why));
+    // Opening a named pipe would wait for its writer.
+    let metadata = std::fs::metadata(path).map_err(failed)?;
+    if !metadata.is_file() {
+        return Err(refused("it is no file".to_owned()));
+    }
+    let mut text = Vec::new();
+    let file = std::fs::File::open(path).map_err(failed)?;
+    file.take(MAX_PROGRAM_BYTES + 1).read_to_end(&mut text).map_err(failed)?;
+    if text.len() as u64 > MAX_PROGRAM_BYTES {
+        let bound = MAX_PROGRAM_BYTES >> 20;
+        return Err(refused(format!("a program has {bound} MiB at most; put data into facts")));
+    }
+    String::from_utf8(text).map_err(|e| {
+        let (at, text) = (e.utf8_error().valid_up_to(), e.into_bytes());
+        let line = text.iter().take(at).filter(|byte| **byte == b'\n').count() + 1;
+        refused(format!("it is not UTF-8: byte {at}, in line {line}; save it as UTF-8"))
+    })
+}
+
+fn first_of(problems: &[Problem]) -> String {
+    match problems.iter().find(|problem| problem.severity == "error") {
+        Some(p) if p.line > 0 => format!("{}:{}:{}: {}", p.file, p.line, p.column, p.text),
+        Some(problem) => format!("{}: {}", problem.file, problem.text),
+        None => "the program cannot be loaded".to_owned(),
+    }
+}
+
+pub(crate) fn describe(problem: &Problem) -> String {
+    match problem.line {
+        0 => format!("{}: {}", problem.file, problem.text),
+        line => format!("{}:{line}:{}: {}", problem.file, problem.column, problem.text),
+    }
+}

@@ -1,0 +1,187 @@
+//! A goal's turn at a side engine: it takes one that is warm, or starts one, and gives it back.
+
+use crate::context::{AgentHandle, Context};
+use crate::engine::Engine;
+use crate::side_engines::SideEngines;
+use std::sync::atomic::Ordering;
+use std::sync::{Arc, MutexGuard, OnceLock, Weak};
+use std::thread::available_parallelism;
+use std::time::Duration;
+use synod_api::{ErrorBody, error};
+use synod_prolog::frame::Role;
+use tokio::time::{Instant, sleep};
+
+/// Side engines of one agent at once, at most.
+const MAX_ENGINES: usize = 64;
+/// If as many engines work as there are processors, another one is started only if none of them has solved its goal for
+/// this time. To start one takes longer than most goals, and slows down the others.
+const PATIENCE: Duration = Duration::from_millis(50);
+/// How long an engine waits for a goal before it is ended.
+const WARM_TIMEOUT: Duration = Duration::from_secs(60);
+
+/// The right to use one engine.
+pub(crate) struct EngineTurn {
+    agent: AgentHandle,
+    is_starting: bool,
+}
+
+impl EngineTurn {
+    fn new(agent: &AgentHandle, is_starting: bool) -> Self {
+        if is_starting {
+            agent.side_engines.starting.fetch_add(1, Ordering::SeqCst);
+        }
+        Self { agent: agent.clone(), is_starting }
+    }
+
+    /// Notes that the engine has been started.
+    pub(super) fn started(&mut self) {
+        if std::mem::take(&mut self.is_starting) {
+            self.agent.side_engines.starting.fetch_sub(1, Ordering::SeqCst);
+            self.agent.side_engines.note_progress();
+        }
+    }
+
+    /// Gives it back, with the engine if that can solve another goal.
+    pub(crate) fn end(self, engine: Option<Engine>) {
+        if let Some(engine) = engine {
+            self.agent.keep_warm(engine);
+        }
+    }
+}
+
+impl Drop for EngineTurn {
+    fn drop(&mut self) {
+        self.started();
+        let engines = &self.agent.side_engines;
+        engines.working.fetch_sub(1, Ordering::SeqCst);
+        engines.note_progress();
+        engines.freed.notify_one();
+    }
+}
+
+impl AgentHandle {
+    /// Waits for its turn. Returns an engine that is loaded, or `None` if one has to be started.
+    pub(super) async fn engine_for_goal(
+        &self,
+        may_be_warm: bool,
+    ) -> Result<(EngineTurn, Option<Engine>), ErrorBody> {
+        let engines = &self.side_engines;
+        loop {
+            let freed = engines.freed.notified();
+            if may_be_warm && let Some(engine) = self.take_warm().await {
+                engines.working.fetch_add(1, Ordering::SeqCst);
+                return Ok((EngineTurn::new(self, false), Some(engine)));
+            }
+            let idle = engines.idle_for();
+            let is_stuck = idle >= PATIENCE && engines.starting.load(Ordering::SeqCst) == 0;
+            let most = if is_stuck || !may_be_warm { MAX_ENGINES } else { most_warm() };
+            let more = |working: usize| (working < most).then_some(working + 1);
+            if engines.working.fetch_update(Ordering::SeqCst, Ordering::SeqCst, more).is_ok() {
+                return Ok((EngineTurn::new(self, true), None));
+            }
+            if is_stuck {
+                return Err(busy(MAX_ENGINES));
+            }
+            let wait = PATIENCE.saturating_sub(idle).max(PATIENCE / 10);
+            drop(tokio::time::timeout(wait, freed).await);
+        }
+    }
+
+    /// Ends all engines that wait for a goal.
+    pub(crate) fn drop_warm(&self) {
+        self.warm().clear();
+    }
+
+    async fn take_warm(&self) -> Option<Engine> {
+        let is_toplevel = self.definition.options.toplevel;
+        let engine = {
+            let mut warm = self.warm();
+            // An engine may have ended while it waited.
+            let is_fresh = |since: &Instant| is_toplevel || since.elapsed() < WARM_TIMEOUT;
+            warm.retain(|(engine, since)| {
+                is_fresh(since) && !engine.has_ended() && !engine.has_old_subjects()
+            });
+            warm.pop().map(|(engine, _)| engine)
+        }?;
+        if is_toplevel {
+            return Some(engine);
+        }
+        engine.newer_module().await.is_none().then_some(engine)
+    }
+
+    fn keep_warm(&self, engine: Engine) {
+        let mut warm = self.warm();
+        if warm.len() >= most_warm() {
+            return;
+        }
+        warm.push((engine, Instant::now()));
+        drop(warm);
+        let is_lasting = self.definition.options.toplevel;
+        if !is_lasting && !self.side_engines.is_watched.swap(true, Ordering::SeqCst) {
+            tokio::spawn(drop_old(Arc::downgrade(&self.side_engines)));
+        }
+    }
+
+    fn warm(&self) -> MutexGuard<'_, Vec<(Engine, Instant)>> {
+        self.side_engines.warm()
+    }
+}
+
+/// Ends the engines that have waited for too long, until none waits.
+async fn drop_old(engines: Weak<SideEngines>) {
+    loop {
+        sleep(WARM_TIMEOUT).await;
+        let Some(engines) = engines.upgrade() else { return };
+        let mut warm = engines.warm();
+        warm.retain(|(_, since)| since.elapsed() < WARM_TIMEOUT);
+        if warm.is_empty() {
+            // While `warm` is locked, so that the next engine finds the task gone.
+            engines.is_watched.store(false, Ordering::SeqCst);
+            return;
+        }
+    }
+}
+
+/// Loaded engines that wait for a goal, at most; as many may work before another goal waits for one of them.
+fn most_warm() -> usize {
+    // The standard library reads several files for each answer.
+    static PROCESSORS: OnceLock<usize> = OnceLock::new();
+    *PROCESSORS.get_or_init(|| available_parallelism().map_or(2, usize::from).max(2))
+}
+
+/// The error for a goal that has to wait for too many others.
+pub(super) fn busy(goals: usize) -> ErrorBody {
+    error("busy", format!("{goals} goals are being solved already: try again later"))
+}
+
+/// Returns an engine that is loaded, when it is this goal's turn.
+pub(crate) async fn ready_engine(
+    agent: &AgentHandle,
+    context: &Arc<Context>,
+    may_be_warm: bool,
+) -> Result<(EngineTurn, Engine), ErrorBody> {
+    let (mut turn, warm) = agent.engine_for_goal(may_be_warm).await?;
+    let engine = match warm {
+        Some(engine) => engine,
+        None => start_engine(agent, context).await?,
+    };
+    turn.started();
+    Ok((turn, engine))
+}
+
+async fn start_engine(agent: &AgentHandle, context: &Arc<Context>) -> Result<Engine, ErrorBody> {
+    let name = &agent.definition.name;
+    let role = Role::Side { agent: name.clone(), lasting: agent.definition.options.toplevel };
+    let load = context.load_as(&agent.definition, &agent.space, agent, role, None).await;
+    let (engine, loaded) = load.map_err(|e| e.body())?;
+    // The space must know all keys that the engine reads by: otherwise none of its transactions is valid.
+    let look = agent.space.read_state(move |state| state.keeps_versions_of(&loaded.declared));
+    if look.await.unwrap_or(true) {
+        return Ok(engine);
+    }
+    let text = format!(
+        "the program declares a key that it did not have when {name} was started: \
+         `synod agent restart {name}` takes it over"
+    );
+    Err(error("program", text))
+}

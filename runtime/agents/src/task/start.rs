@@ -1,0 +1,145 @@
+//! Begins an agent's task: loads the program, and claims the agent or stands by.
+
+use super::Task;
+use super::failures::Failures;
+use super::standby::{self, Holder};
+use crate::claim::claim_after;
+use crate::context::AgentHandle;
+use crate::definition::Definition;
+use crate::engine::Engine;
+use crate::program::{LoadError, Loaded};
+use crate::request::TaskRequest;
+use crate::triggers::{Scan, Watches};
+use crate::{Agents, StartReason, beginning};
+use std::sync::Arc;
+use synod_api::Problem;
+use synod_core::command::Mode;
+use synod_core::kb::Position;
+use synod_space::Space;
+use tokio::sync::mpsc;
+
+impl Agents {
+    pub(crate) async fn start(
+        &self,
+        definition: &Arc<Definition>,
+        space: &Space,
+        handle: &AgentHandle,
+        requests: mpsc::Receiver<TaskRequest>,
+        (reason, keep, begins_at): (StartReason, bool, Option<Position>),
+    ) -> Result<Vec<Problem>, LoadError> {
+        let (is_requested, permit) = match reason {
+            StartReason::Requested => (true, None),
+            StartReason::Autostart(permit) => (false, Some(permit)),
+        };
+        handle.status.set_next_index(self.context.cursor_index(&definition.name, space).await);
+        let (engine, loaded): (Engine, Loaded) = tokio::select! {
+            loaded = self.context.load(definition, space, handle, 0, None) => loaded?,
+            () = self.context.wait_for_stop() => {
+                return Err(LoadError::Died("was given up".to_owned()));
+            }
+        };
+        // The next agent may load its program.
+        drop(permit);
+        let agent = match loaded.mode {
+            Mode::One => definition.name.clone(),
+            Mode::Each => format!("{}@{}", definition.name, self.context.node),
+        };
+        let closed = || LoadError::NotClaimed("the space is closed".to_owned());
+        let is_autostart = self.has_autostart(&definition.name);
+        let mut refused: Option<(u64, LoadError)> = None;
+        let was_mended = loaded.letters && has_other_program(space, &agent, loaded.program).await;
+        let (epoch, cursor, is_standby) = loop {
+            let held = standby::holder(&self.context, space, &agent, loaded.mode).await;
+            let epoch = match held.ok_or_else(closed)? {
+                Holder::Node { node, program } if program != loaded.program && is_requested => {
+                    return Err(standby::other_program(&agent, &node));
+                }
+                Holder::Node { .. } => break (0, Position::default(), true),
+                Holder::Free { epoch }
+                    if epoch > 0 && begins_at.is_some() && definition.options.rebuild.is_none() =>
+                {
+                    return Err(LoadError::NotClaimed(format!(
+                        "{agent} has been here before and goes on where it was: run the program under another name \
+                         (--agent) to begin earlier, or rebuild the agent (synod rebuild)"
+                    )));
+                }
+                Holder::Free { epoch } => epoch,
+            };
+            // A claim may be refused because of another node's claim that is not applied here yet.
+            match refused.take_if(|(before, _)| *before == epoch) {
+                // It takes over once there is a quorum.
+                Some(_) if is_autostart => break (0, Position::default(), true),
+                Some((_, why)) => return Err(why),
+                None => {}
+            }
+            let node = &self.context.node;
+            match claim_after(space, node, &agent, &loaded, epoch).await {
+                Ok((epoch, cursor)) => break (epoch, cursor, false),
+                Err(why) => refused = Some((epoch, why)),
+            }
+        };
+        let warnings = loaded.warnings.clone();
+        let (cursor, seq) = match begins_at {
+            Some(to) if !is_standby => {
+                beginning::rewind(space, &agent, epoch, (cursor, to)).await?;
+                handle.status.begin_catch_up(to.index);
+                (to, 1)
+            }
+            _ => (cursor, 0),
+        };
+        let mut task = Task {
+            context: Arc::clone(&self.context),
+            definition: Arc::clone(definition),
+            space: space.clone(),
+            handle: handle.clone(),
+            requests,
+            failures: Failures::new(&definition.options, loaded.letters),
+            begins_with_letters: false,
+            watches: Watches::default(),
+            watched_goals: Default::default(),
+            timers: Default::default(),
+            scan: Scan::new(&agent, cursor),
+            agent,
+            epoch,
+            is_standby,
+            claimed: loaded,
+            seq,
+            cursor,
+            is_started: false,
+            batch: None,
+            batches: 0,
+            suspects: Default::default(),
+            retries: Default::default(),
+            retrying: None,
+            next_engine: None,
+            deferred: Default::default(),
+            engine_deaths: 0,
+            start_deaths: 0,
+            has_progressed: false,
+            is_used: false,
+            skips_engine: false,
+        };
+        if !is_standby {
+            handle.status.set_running(engine.pid);
+            if was_mended {
+                task.begin_with_letters().await;
+            }
+        }
+        // Done before the task can be stopped, which undoes it.
+        if keep {
+            self.enable_autostart(definition);
+        }
+        tokio::spawn(task.run(engine));
+        self.context.live.solve_again(&definition.name);
+        Ok(warnings)
+    }
+}
+
+/// Whether an agent was last claimed with another program.
+async fn has_other_program(space: &Space, agent: &str, program: [u8; 32]) -> bool {
+    let agent = agent.to_owned();
+    let look = space.read_state(move |state| {
+        state.agents().get(&agent).is_some_and(|known| known.program != program)
+    });
+    look.await.unwrap_or(false)
+}
