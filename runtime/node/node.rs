@@ -9,6 +9,7 @@ mod indexing;
 mod log;
 mod modules;
 mod observing;
+mod opening;
 mod outcome;
 mod parts;
 mod peers;

@@ -1,6 +1,6 @@
 //! `synod run --on NODE` and `--standby N`: agents on other members of a space.
 
-use super::run::SpaceSetup;
+use super::space_setup::SpaceSetup;
 use synod::api::{AgentInfo, PlaceRequest, Placed, RunRequest};
 use synod_cli::{Client, Failure, Global, Verdict};
 use synod_verbs::lines;

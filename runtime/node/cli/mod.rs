@@ -12,6 +12,7 @@ mod monitor;
 mod replay;
 mod run;
 mod settings;
+mod space_setup;
 mod test;
 mod toplevel;
 mod up;

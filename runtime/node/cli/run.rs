@@ -2,6 +2,7 @@
 
 use super::agent_options::{OptionArgs, absolute};
 use super::foreground::{self, Foreground, NodeArgs};
+use super::space_setup::SpaceSetup;
 use super::watch::Watch;
 use super::{detach, elsewhere, monitor};
 use clap::Args;
@@ -10,9 +11,7 @@ use std::path::{Path, PathBuf};
 use std::pin::pin;
 use std::sync::Arc;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
-use synod::api::{
-    AgentInfo, CreateSpace, ErrorBody, JoinSpace, LogLine, Members, Reloaded, RunRequest, SpaceInfo,
-};
+use synod::api::{AgentInfo, ErrorBody, LogLine, Reloaded, RunRequest, SpaceInfo};
 use synod::node::{JOINING, Node};
 use synod_api::SOCKET_NAME;
 use synod_cli::{Client, Failure, Global, Signals, Verdict, client, encode, say, units};
@@ -46,14 +45,14 @@ pub(crate) struct Run {
     #[arg(long, env = "SYNOD_AGENT", value_name = "NAME", hide_env = true)]
     agent: Option<String>,
     #[command(flatten)]
-    space: SpaceArg,
+    pub(super) space: SpaceArg,
     /// Create the space (--space NAME) first, unless it exists
     #[arg(long, env = "SYNOD_CREATE", hide_env = true, value_parser = units::switch(),
           requires = "space", conflicts_with = "join")]
-    create: bool,
+    pub(super) create: bool,
     /// Join the space of this ticket first, unless this node has
     #[arg(long, env = "SYNOD_JOIN", value_name = "TICKET", hide_env = true)]
-    join: Option<String>,
+    pub(super) join: Option<String>,
     /// Refused: an agent writes, and an observer cannot
     #[arg(long, env = "SYNOD_OBSERVE", hide = true, value_parser = units::switch())]
     observe: bool,
@@ -157,49 +156,6 @@ impl Run {
             from: self.from.clone(),
             options: self.options.options()?,
         })
-    }
-}
-
-/// How the node gets the agent's space, if it does not have it.
-pub(super) struct SpaceSetup {
-    create: bool,
-    join: Option<String>,
-}
-
-impl SpaceSetup {
-    /// Creates or joins the space on a running node.
-    pub(super) async fn apply(
-        self,
-        client: &Client,
-        request: &mut RunRequest,
-    ) -> Result<(), Failure> {
-        if let (true, Some(name)) = (self.create, &request.space) {
-            let spaces: Vec<SpaceInfo> = client.get("/v1/spaces").await?;
-            if spaces.iter().all(|space| space.name != *name) {
-                let create = CreateSpace { name: name.clone() };
-                let _: Members = client.post("/v1/spaces", &create).await?;
-            }
-        }
-        if let Some(ticket) = self.join {
-            let join = JoinSpace { ticket, name: request.space.clone(), observe: false };
-            let joined: Members = client.post("/v1/spaces/join", &join).await?;
-            request.space = Some(joined.space);
-        }
-        Ok(())
-    }
-
-    /// Creates or joins the space on the node in this process.
-    async fn apply_here(self, node: &Node, request: &mut RunRequest) -> Result<(), Failure> {
-        if let (true, Some(name)) = (self.create, &request.space)
-            && !node.has_space(name)
-        {
-            node.create_space(name).await?;
-        }
-        if let Some(ticket) = self.join {
-            let joined = node.join_space(&ticket, request.space.as_deref()).await?;
-            request.space = Some(joined.space);
-        }
-        Ok(())
     }
 }
 

@@ -1,6 +1,7 @@
 //! Goals whose answers are kept up to date.
 
-use super::routes::{bound, stopping};
+use super::bindings::bound;
+use super::handler::stopping;
 use super::streaming::events_response;
 use crate::node::Node;
 use axum::extract::State;

@@ -2,8 +2,8 @@
 //! accepts `application/cbor-seq`.
 
 use super::cbor::accepts;
+use super::handler::{InQuery, InSpace, stopping};
 use super::limits::mark_listening;
-use super::routes::{InQuery, InSpace, stopping};
 use super::streaming::{results_response, until_stopped};
 use crate::node::Node;
 use axum::Json;

@@ -8,8 +8,10 @@
 //! The socket has mode 0600, and a client that can open it may do everything. The [`limits`] protect the node from
 //! faulty clients, not from attackers.
 
+mod bindings;
 mod cbor;
 mod facts;
+mod handler;
 pub mod limits;
 mod lingering;
 mod live;

@@ -1,7 +1,8 @@
 //! Routes for peers, gossip and calls of other nodes' agents.
 
+use super::bindings::with_bindings;
+use super::handler::{InQuery, Reply, by, stopping};
 use super::publishing;
-use super::routes::{InQuery, Reply, by, stopping, with_bindings};
 use super::streaming::{events_response, goal_response};
 use crate::node::Node;
 use axum::extract::{Query, State};

@@ -1,6 +1,7 @@
 //! Routes that publish gossip: one term, or one for each line of a body.
 
-use super::routes::{InQuery, read_term};
+use super::bindings::read_term;
+use super::handler::InQuery;
 use crate::node::Node;
 use axum::Json;
 use axum::body::Body;

@@ -1,6 +1,6 @@
 //! Routes for rebuilding agents.
 
-use super::routes::{InPath, Reply};
+use super::handler::{InPath, Reply};
 use crate::node::Node;
 use axum::extract::{Path, State};
 use axum::routing::{get, post};

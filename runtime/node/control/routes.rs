@@ -1,34 +1,29 @@
 //! The routes of the control API, and the handlers of those that have no file of their own.
 
+use super::bindings::{bound, read_term, with_bindings};
+use super::handler::{InPath, InQuery, InSpace, Reply, by, stopping};
 use super::limits::{MAX_TAIL, Slots, admit, mark_listening};
 use super::lingering::linger;
 use super::streaming::{events_response, goal_response, lines_response};
 use super::{cbor, facts, live, log, metrics, peers, propose, rebuild, spaces};
 use crate::node::{Node, SolveKind};
-use axum::extract::rejection::{PathRejection, QueryRejection};
 use axum::extract::{Path, Query, State};
 use axum::http::{HeaderMap, Method, Uri};
 use axum::middleware::{from_fn, from_fn_with_state};
 use axum::response::Response;
 use axum::routing::{get, post};
 use axum::{Extension, Json, Router};
-use bytes::Bytes;
 use serde::Deserialize;
 use serde_json::{Value, json};
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use synod_api::{
     AgentInfo, BroadcastRequest, GoalRequest, LetterInfo, LettersRequest, ModuleInfo, ModuleText,
     ModuleVersionInfo, MoveRequest, Outcome, PlaceRequest, Placed, PredicateInfo, PublishRequest,
     Published, Reloaded, RetriedLetter, RunRequest, SessionOpened, SessionRequest, Status, Visitor,
 };
-use synod_capability::{ApiError, JsonBody, read_text};
+use synod_capability::{ApiError, JsonBody};
 use synod_core::kb::Indicator;
 use synod_core::term::text::{self, Dialect};
-
-pub(super) type InPath = Result<Path<String>, PathRejection>;
-pub(super) type InQuery<T> = Result<Query<T>, QueryRejection>;
-pub(super) type Reply<T> = Result<Json<T>, ApiError>;
 
 /// Returns all routes, for as many clients as there are slots.
 pub(super) fn router(node: Node, slots: Slots) -> Router {
@@ -83,19 +78,6 @@ pub(super) fn router(node: Node, slots: Slots) -> Router {
         .layer(from_fn(linger))
 }
 
-/// Resolves when the node is to stop.
-pub(super) fn stopping(node: &Node) -> impl Future<Output = ()> + Send + 'static {
-    let node = node.clone();
-    async move { node.stop_requested().await }
-}
-
-/// The query `space=`.
-#[derive(Debug, Default, Deserialize)]
-#[serde(deny_unknown_fields)]
-pub(super) struct InSpace {
-    pub(super) space: Option<String>,
-}
-
 async fn status(State(node): State<Node>) -> Json<Status> {
     Json(node.status().await)
 }
@@ -144,11 +126,6 @@ async fn transact(
 ) -> Result<Response, ApiError> {
     let (once, goal) = (goal.once, with_bindings(by(visitor, goal))?);
     goal_response(&headers, once, node.solve(SolveKind::Transact, goal).await?).await
-}
-
-/// Notes who asks.
-pub(super) fn by(visitor: Option<Extension<Visitor>>, goal: GoalRequest) -> GoalRequest {
-    GoalRequest { visitor: visitor.map(|Extension(visitor)| visitor), ..goal }
 }
 
 async fn more(State(node): State<Node>, name: InPath) -> Reply<Value> {
@@ -350,24 +327,4 @@ async fn no_such_method(method: Method, uri: Uri) -> ApiError {
         "bad_method",
         format!("{} does not take {method}: docs/api.md names what it takes", uri.path()),
     )
-}
-
-/// Puts the texts of a request in the place of its variables.
-pub(super) fn bound(text: &str, bindings: &BTreeMap<String, String>) -> Result<String, ApiError> {
-    match bindings.is_empty() {
-        true => Ok(text.to_owned()),
-        false => text::bind(text, bindings).map_err(|why| ApiError::new("bad_request", why)),
-    }
-}
-
-/// The same, for a goal.
-pub(super) fn with_bindings(mut goal: GoalRequest) -> Result<GoalRequest, ApiError> {
-    goal.goal = bound(&goal.goal, &std::mem::take(&mut goal.bindings))?;
-    Ok(goal)
-}
-
-/// Parses a Prolog term and encodes it.
-pub(super) fn read_term(text: &str) -> Result<Bytes, ApiError> {
-    let encoded = read_text(text)?.encode();
-    Ok(encoded.map_err(|error| ApiError::new("too_large", error.to_string()))?.into())
 }

@@ -1,6 +1,6 @@
 //! Routes for spaces and their members.
 
-use super::routes::{InPath, InQuery, InSpace, Reply};
+use super::handler::{InPath, InQuery, InSpace, Reply};
 use crate::node::Node;
 use axum::extract::{Path, Query, State};
 use axum::routing::{get, post};

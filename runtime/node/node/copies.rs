@@ -8,7 +8,7 @@ use std::sync::{Arc, Weak};
 use synod_api::hex::{fixed, unhex};
 use synod_api::{ErrorBody, error};
 use synod_net::Net;
-use synod_space::{LocalMember, MarkSchedule, NoLinks, OpenSpace};
+use synod_space::LocalMember;
 use synod_store::folder::MemberFile;
 use tokio::task::spawn_blocking;
 
@@ -66,7 +66,6 @@ impl Node {
         member: &MemberFile,
         why: String,
     ) -> Result<(), StartError> {
-        let (folder, id) = self.0.folder.space(name)?;
         let peer = member.contacts.get(&member.member).and_then(|peer| unhex(peer));
         let me = LocalMember {
             member: member.member,
@@ -75,19 +74,8 @@ impl Node {
             generation: member.generation,
             contacts: Default::default(),
         };
-        let open = OpenSpace {
-            name: name.to_owned(),
-            id,
-            folder,
-            min_free: self.0.min_free,
-            busy_poll: self.0.busy_poll,
-            node: self.0.folder.name.clone(),
-            seed: synod_store::folder::random()?,
-            me,
-            observes: None,
-            mark_schedule: MarkSchedule::never(),
-            links: Arc::new(NoLinks),
-        };
+        let open = self.unlinked_options(name, me)?;
+        let id = open.id;
         let opened = spawn_blocking(move || open.open()).await;
         match opened.map_err(|e| StartError::Net(e.to_string()))? {
             Ok(space) => {

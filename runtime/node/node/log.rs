@@ -6,10 +6,10 @@ use super::{Node, stopping_error};
 use bytes::Bytes;
 use futures_util::{Stream, StreamExt};
 use std::pin::pin;
-use std::sync::{Arc, PoisonError};
+use std::sync::PoisonError;
 use synod_api::hex::hex;
 use synod_api::{ErrorBody, FactDiff, Imported, LogEntry, LogPlace, error};
-use synod_space::{LocalMember, MarkSchedule, NoLinks, OpenSpace, Space};
+use synod_space::{LocalMember, Space};
 use synod_store::past::export::Exporter;
 use synod_store::past::import::{Import, ImportError};
 use synod_store::past::{
@@ -258,20 +258,7 @@ impl Node {
         let failed = |e: &dyn std::fmt::Display| {
             error("disk", format!("the space {name} cannot be opened: {e}"))
         };
-        let (folder, id) = self.0.folder.space(name).map_err(|e| failed(&e))?;
-        let open = OpenSpace {
-            name: name.to_owned(),
-            id,
-            folder,
-            min_free: self.0.min_free,
-            busy_poll: self.0.busy_poll,
-            node: self.0.folder.name.clone(),
-            seed: synod_store::folder::random().map_err(|e| failed(&e))?,
-            me: LocalMember::alone(),
-            observes: None,
-            mark_schedule: MarkSchedule::never(),
-            links: Arc::new(NoLinks),
-        };
+        let open = self.unlinked_options(name, LocalMember::alone()).map_err(|e| failed(&e))?;
         let space = open.open().map_err(|e| failed(&e))?;
         let mut spaces = self.0.spaces.write().unwrap_or_else(PoisonError::into_inner);
         spaces.insert(name.to_owned(), space);

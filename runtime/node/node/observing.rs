@@ -1,7 +1,7 @@
 //! Spaces that this node observes, without being a member.
 
 use super::closed::Closed;
-use super::spaces::{JOIN_TIMEOUT, check_name, disk_error, open_blocking};
+use super::opening::{JOIN_TIMEOUT, check_name, disk_error, open_blocking};
 use super::{Inner, Node, StartError};
 use bytes::Bytes;
 use std::collections::{BTreeMap, BTreeSet};

@@ -1,8 +1,7 @@
 //! Spaces whose logs were prepared elsewhere, as from a backup.
 
-use super::Node;
-use super::spaces::{check_name, disk_error, open_blocking};
-use super::stopping_error;
+use super::opening::{check_name, disk_error, open_blocking};
+use super::{Node, stopping_error};
 use std::time::Duration;
 use synod_api::{ErrorBody, Members, error};
 use synod_capability::{PrepareSpace, SoleMember};

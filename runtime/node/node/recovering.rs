@@ -1,6 +1,6 @@
 //! Recovery of a space by a user after most of its voters are lost, and new engines after a replica has been rebuilt.
 
-use super::spaces::JOIN_TIMEOUT;
+use super::opening::JOIN_TIMEOUT;
 use super::{Inner, Node};
 use std::sync::Weak;
 use std::time::Duration;

@@ -5,7 +5,7 @@
 //! damaged data is kept aside.
 
 use super::closed::Closed;
-use super::spaces::{JOIN_TIMEOUT, disk_error, open_blocking};
+use super::opening::{JOIN_TIMEOUT, disk_error, open_blocking};
 use super::{Inner, Node};
 use bytes::Bytes;
 use std::collections::BTreeMap;

@@ -1,5 +1,6 @@
 //! Spaces of several nodes: creating, joining and leaving them, their tickets and members.
 
+use super::opening::{check_name, disk_error, open_blocking};
 use super::recovering::renew_engines;
 use super::rejoining::{
     MEMBERS_LOST, has_lost_members, member_file, wait_until_member, watch_membership,
@@ -11,7 +12,7 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use synod_api::hex::{fixed, hex, unhex};
 use synod_api::{ErrorBody, MemberInfo, Members, Recovered, Retained, TicketInfo, error, rfc3339};
 use synod_core::apply::{MemberRole, Outcome};
-use synod_core::command::{Admit, Command, IssueTicket, MAX_NAME_BYTES};
+use synod_core::command::{Admit, Command, IssueTicket};
 use synod_core::group::LeaderRequest;
 use synod_core::retention::{Retention, RetentionError};
 use synod_net::Net;
@@ -27,8 +28,6 @@ use tokio::task::spawn_blocking;
 const TICKET_TIME: Duration = Duration::from_secs(24 * 3600);
 /// The default number of nodes that a ticket admits.
 const TICKET_USES: u32 = 100;
-/// How long a node that has joined waits for the first entries of the log.
-pub(super) const JOIN_TIMEOUT: Duration = Duration::from_secs(30);
 /// How long this node waits until it has applied the removal of a member.
 const REMOVE_TIMEOUT: Duration = Duration::from_secs(5);
 
@@ -491,30 +490,4 @@ async fn propose_founder(space: Space, member: MemberFile, peer: Bytes, node: St
             );
         }
     }
-}
-
-pub(super) async fn open_blocking(open: OpenSpace) -> Result<Space, ErrorBody> {
-    let name = open.name.clone();
-    let opened = spawn_blocking(move || open.open()).await;
-    let opened = opened.map_err(|e| error("disk", e.to_string()))?;
-    opened.map_err(|why| error("disk", format!("the space {name} cannot be opened: {why}")))
-}
-
-pub(super) fn check_name(name: &str) -> Result<(), ErrorBody> {
-    let is_plain = |c: char| c.is_alphanumeric() || matches!(c, '_' | '-');
-    if name.is_empty() || name.len() > MAX_NAME_BYTES || !name.chars().all(is_plain) {
-        let text = format!("{name:?} is no name for a space: give it letters, digits, _ and -");
-        return Err(error("name", text));
-    }
-    if name == LOCAL {
-        return Err(error(
-            "name",
-            "local is the space that every node has for itself: choose another name",
-        ));
-    }
-    Ok(())
-}
-
-pub(super) fn disk_error(e: &FolderError) -> ErrorBody {
-    error("disk", e.to_string())
 }

@@ -42,7 +42,7 @@
 mod exchange;
 mod wire;
 
-use super::routes::InSpace;
+use super::handler::InSpace;
 use crate::node::Node;
 use axum::body::Body;
 use axum::extract::rejection::QueryRejection;
@@ -50,9 +50,9 @@ use axum::extract::{Query, State};
 use axum::http::header::CONTENT_TYPE;
 use axum::response::{IntoResponse, Response};
 use exchange::Exchange;
+pub use synod_api::MAX_IN_FLIGHT;
 use synod_capability::ApiError;
 
-pub use synod_api::MAX_IN_FLIGHT;
 /// Maximum size of a proposal's draft.
 pub const MAX_DRAFT_BYTES: usize = synod_core::command::MAX_COMMAND_BYTES;
 

@@ -1,0 +1,52 @@
+//! What `synod run` sets in a space before it starts an agent there.
+
+use synod::api::{CreateSpace, JoinSpace, Members, RunRequest, SpaceInfo};
+use synod::node::Node;
+use synod_cli::{Client, Failure};
+
+/// How the node gets the agent's space, if it does not have it.
+pub(super) struct SpaceSetup {
+    pub(super) create: bool,
+    pub(super) join: Option<String>,
+}
+
+impl SpaceSetup {
+    /// Creates or joins the space on a running node.
+    pub(super) async fn apply(
+        self,
+        client: &Client,
+        request: &mut RunRequest,
+    ) -> Result<(), Failure> {
+        if let (true, Some(name)) = (self.create, &request.space) {
+            let spaces: Vec<SpaceInfo> = client.get("/v1/spaces").await?;
+            if spaces.iter().all(|space| space.name != *name) {
+                let create = CreateSpace { name: name.clone() };
+                let _: Members = client.post("/v1/spaces", &create).await?;
+            }
+        }
+        if let Some(ticket) = self.join {
+            let join = JoinSpace { ticket, name: request.space.clone(), observe: false };
+            let joined: Members = client.post("/v1/spaces/join", &join).await?;
+            request.space = Some(joined.space);
+        }
+        Ok(())
+    }
+
+    /// Creates or joins the space on the node in this process.
+    pub(super) async fn apply_here(
+        self,
+        node: &Node,
+        request: &mut RunRequest,
+    ) -> Result<(), Failure> {
+        if let (true, Some(name)) = (self.create, &request.space)
+            && !node.has_space(name)
+        {
+            node.create_space(name).await?;
+        }
+        if let Some(ticket) = self.join {
+            let joined = node.join_space(&ticket, request.space.as_deref()).await?;
+            request.space = Some(joined.space);
+        }
+        Ok(())
+    }
+}

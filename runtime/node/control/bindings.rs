@@ -1,0 +1,27 @@
+//! Reads the terms of requests, with the values that they give to variables.
+
+use bytes::Bytes;
+use std::collections::BTreeMap;
+use synod_api::GoalRequest;
+use synod_capability::{ApiError, read_text};
+use synod_core::term::text;
+
+/// Puts the texts of a request in the place of its variables.
+pub(super) fn bound(text: &str, bindings: &BTreeMap<String, String>) -> Result<String, ApiError> {
+    match bindings.is_empty() {
+        true => Ok(text.to_owned()),
+        false => text::bind(text, bindings).map_err(|why| ApiError::new("bad_request", why)),
+    }
+}
+
+/// The same, for a goal.
+pub(super) fn with_bindings(mut goal: GoalRequest) -> Result<GoalRequest, ApiError> {
+    goal.goal = bound(&goal.goal, &std::mem::take(&mut goal.bindings))?;
+    Ok(goal)
+}
+
+/// Parses a Prolog term and encodes it.
+pub(super) fn read_term(text: &str) -> Result<Bytes, ApiError> {
+    let encoded = read_text(text)?.encode();
+    Ok(encoded.map_err(|error| ApiError::new("too_large", error.to_string()))?.into())
+}
