@@ -20,7 +20,8 @@ arity identify them, not the module. Calls have the logical update view of the s
 
 1. **A handler is a transaction.** It sees the facts as they were when it started, and its own writes. If something
    that it read has changed before it commits, it runs again, until it commits. Elsewhere `transaction/1` makes a
-   transaction; a write outside of any is a transaction of its own.
+   transaction; a write outside of any is a transaction of its own. Calls of other agents are no part of it, and are
+   made again: see `remote/3`.
 2. **A handler that fails or throws writes nothing.** Its event is skipped, and the agent's log says so; or it is kept
    as a dead letter, if the agent is to keep errors.
 3. **Side effects follow the commit.** Output, `publish/2`, `send/2` and timers happen once, for the run that was
@@ -70,7 +71,8 @@ arity identify them, not the module. Calls have the logical update view of the s
 ### Dead letters
 
 Waiting events are handled in batches, but each succeeds or fails alone. An event that ends three engines, or exceeds a
-limit even when it is handled alone, becomes a dead letter with its reason, and the agent continues with the next one.
+limit even when it is handled alone, becomes a dead letter with its reason, and the agent continues with the next one. So
+does an event whose handler calls other agents and meets conflicts for 5 s.
 `synod agent letters NAME` lists dead letters, hands them out again exactly once (`--retry`) or drops them (`--drop`).
 
 With `:- agent(letters(errors))`, or `synod run --letters errors`, an event whose handler throws or fails becomes a dead

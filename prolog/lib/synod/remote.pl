@@ -21,6 +21,10 @@ Agent::Goal :-
 % timeout(Seconds) is how long to wait for the next answer, 10 by default; chunk(N) finds N answers at a time, and no
 % more before they were used.
 %
+% A handler that runs again calls again, and what Goal has written stays: put a call that writes into once_outside/2.
+% If Goal writes what the handler has read, the handler conflicts with its own call. So one that calls agents and meets
+% conflicts for 5 s is given up, and its event becomes a dead letter.
+%
 % Errors: existence_error(agent, Agent); resource_error(call_time) at the timeout; system_error(Why), which names the
 % node, if the connection breaks; and whatever Goal throws there.
 %

@@ -13,6 +13,7 @@ crate::tests! {
     what_a_handler_lacks_beside_others_it_has_by_itself
     each_change_of_a_watched_predicate_is_a_command_of_its_own
     an_event_that_meets_conflicts_for_long_is_handled_in_the_end
+    a_handler_that_calls_and_always_conflicts_makes_a_letter
     a_handler_that_fails_or_throws_leaves_nothing_but_what_it_printed
     every_kind_of_trigger_arrives
     effects_are_told_in_order_and_dropped_with_their_handler
@@ -157,6 +158,28 @@ fn an_event_that_meets_conflicts_for_long_is_handled_in_the_end() {
     node.events(&["open(a)", "nothing", "open(b)"]);
     assert_eq!(node.facts("account", 2), ["account(a,0)", "account(b,0)"]);
     assert!(node.failures().is_empty(), "{:?}", node.failures());
+}
+
+fn a_handler_that_calls_and_always_conflicts_makes_a_letter() {
+    let program = format!("{BANK}on(event(_, _, order)) :- till::pay, assertz(account(a, 1)).");
+    let mut node = Node::start(&program, Options::agent());
+    node.calls.extend((1..100).map(|call| ToEngine::CallAnswers {
+        call,
+        answers: vec![encoded("answer(pay,[])")],
+        more: false,
+        error: None,
+        output: vec![],
+    }));
+    node.conflicts_until = Some(Instant::now() + Duration::from_secs(600));
+    node.events(&["order"]);
+    let [(Run::Batch { failed, .. }, _)] = node.proposals.as_slice() else {
+        panic!("{:?}", node.proposals)
+    };
+    assert!(failed[0].is_letter && failed[0].text.contains("once_outside/2"), "{failed:?}");
+    // A few conflicts are no reason.
+    (node.conflicts_until, node.conflicts) = (None, 2);
+    node.events(&["order"]);
+    assert_eq!(node.facts("account", 2), ["account(a,1)"]);
 }
 
 fn a_handler_that_fails_or_throws_leaves_nothing_but_what_it_printed() {

@@ -28,6 +28,10 @@ const MAX_MESSAGE_BYTES: usize = 64 << 10;
 const UNHANDLED_GAP: &str = "these commands went with retention before the agent had handled them, and the \
                       program has no clause for on(gap(From, To))";
 
+/// The message about a handler that may conflict with the writes of its own calls.
+const CONFLICTING_CALLS: &str = "it calls another agent, and what it has read changes each time before it commits. \
+     Does the called predicate write what the handler reads? It was called at each run: once_outside/2 calls it once";
+
 /// The batch that is being handled.
 #[derive(Debug, Default)]
 pub(super) struct Batch {
@@ -47,6 +51,8 @@ pub(super) struct Batch {
     started_at: Option<Duration>,
     /// Whether the running handler has passed a limit.
     has_passed_limit: bool,
+    /// Whether a handler of the list has called another agent.
+    pub(super) has_called: bool,
     descriptors: Descriptors,
     /// Whether a handler of an event has run in this engine.
     has_run: bool,
@@ -199,6 +205,7 @@ impl Host {
         }
         batch.ended = 0;
         batch.failed.clear();
+        batch.has_called = false;
         self.facts.begin();
         self.run.clear();
         self.run.phase = match batch.items.get(batch.first) {
@@ -302,7 +309,11 @@ impl Host {
                 self.batch.max_len = Some((self.batch.len / 2).max(1));
                 self.batch.len = 0;
             }
-            // An event never fails because of conflicts: its handler runs until it commits.
+            // Its own call may be the cause. It would then never commit, and each run would repeat the call's writes.
+            Proposed::ConflictTimeout(_) if self.batch.has_called && self.batch.len == 1 => {
+                self.commit_failure(CONFLICTING_CALLS.to_owned());
+            }
+            // Any other handler runs until it commits.
             Proposed::ConflictTimeout(keys) => {
                 let seconds = CONFLICT_TIMEOUT.as_secs();
                 diagnostics::warn(format_args!(
@@ -314,7 +325,7 @@ impl Host {
             }
             // The handlers may commit one by one.
             Proposed::Refused(_) if self.batch.len > 1 => self.rerun_one(),
-            Proposed::Refused(ball) => self.commit_failure(&ball),
+            Proposed::Refused(ball) => self.commit_failure(ball.to_string()),
             // The next engine starts from the agent's cursor in the space.
             Proposed::Unknown(_) => {
                 exit::fail(exit::SETUP, "it is not known whether a batch was committed");
@@ -335,12 +346,12 @@ impl Host {
         self.batch.max_len = self.batch.max_len.map(|n| n * 2).filter(|n| *n < MAX_LIST);
     }
 
-    /// Commits that the only handler of the list has failed, because its writes were refused.
-    fn commit_failure(&mut self, ball: &Ball) {
+    /// Commits that the only handler of the list has failed, because its writes cannot be committed.
+    fn commit_failure(&mut self, text: String) {
         self.facts.begin();
         self.run.clear();
         let item = u32::try_from(self.batch.first).unwrap_or(u32::MAX);
-        let failed = vec![Failed { item, text: ball.to_string(), is_letter: true }];
+        let failed = vec![Failed { item, text, is_letter: true }];
         let run = Run::Batch { batch: self.batch.number, first: item, done: 1, failed };
         match self.run.propose(&mut self.facts, &mut self.link, run) {
             Proposed::Committed => self.advance(),

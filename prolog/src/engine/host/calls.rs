@@ -150,6 +150,7 @@ impl Host {
     }
 
     fn receive_answers(&mut self, call: u64) -> SomeAnswers {
+        self.batch.has_called = true;
         match self.link.receive() {
             ToEngine::CallAnswers { call: of, answers, more, error, output } if of == call => {
                 SomeAnswers { call, answers, more, error, output }
@@ -211,6 +212,7 @@ impl Host {
             _ => Wanted::First,
         };
         let timeout_ms = number(timeout)?;
+        self.batch.has_called = true;
         self.link.send(&FromEngine::CallAll { calls, wanted, timeout_ms });
         let results = match self.link.receive() {
             ToEngine::AllAnswers { results } => results,
