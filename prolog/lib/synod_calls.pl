@@ -19,6 +19,8 @@ Clauses of on/1 for which there is no trigger are also reported.
 
 :- dynamic(called/7).           % From (first, for the index), To, File, Module ([]: its own), Name, Arity, Via
 :- dynamic(handles/4).          % File, From, To, Event: the head of a clause of the program's on/1
+:- dynamic(handles_engine/0).   % a file has a rule for on(engine)
+:- dynamic(added/6).            % File, From, To, Name, Arity, Via: a goal asserts a clause of it
 :- dynamic(known/2).            % Name, Arity: declared in the text, or clauses are asserted
 :- dynamic(spec/3).             % Name, Arity, Spec: declared by meta_predicate/1
 :- dynamic(module_of/2).        % File, Module
@@ -67,6 +69,9 @@ note((_ --> Body), P) :-
 note((Head :- Body), P) :-
     !,
     expansion_head(Head),
+    (   \+ Head \= on(engine) -> assertz(handles_engine)
+    ;   true
+    ),
     goals(Body, P).
 note(Head, _) :-
     expansion_head(Head).
@@ -138,6 +143,7 @@ goals(Goal, P) :-
         functor(Goal, Name, Arity),
         (   noted(Name, Arity, P)
         ;   P \== goal, adds(Goal, Head0), head_of(Head0, Head), functor(Head, Name1, Arity1), know(Name1, Arity1)
+        ;   note_added(Goal, P)
         ;   P \== goal, asks(Goal, PI), declared(PI)
         ;   P = p(File, _, _, _, _), format_text(Goal, Text), atom(Text), Text \== [],
             \+ synod_check:has(File, swi),
@@ -145,6 +151,14 @@ goals(Goal, P) :-
         ;   arguments(Goal, Name, Arity, 0, P)
         )
     ).
+
+note_added(Goal, p(File, From, To, _, Via)) :-
+    functor(Goal, Adder, 1),
+    member(Adder, [assert, asserta, assertz]),
+    arg(1, Goal, Clause),
+    head_of(Clause, Head),
+    functor(Head, Name, Arity),
+    assertz(added(File, From, To, Name, Arity, [Adder/1|Via])).
 
 % SWI-Prolog takes atoms for text; the engine does not.
 format_text(format(Text), Text).

@@ -15,6 +15,7 @@ may need anything that an earlier one has left. What has to be kept is with the 
 :- use_module(library(synod_culprit)).
 :- use_module(library(synod_host)).
 :- use_module(library(synod_imports)).
+:- use_module(library(synod_warnings)).
 :- use_module(library(synod_writes)).
 
 :- dynamic(dispatch/1).         % +Event: calls the program's on/1
@@ -76,6 +77,7 @@ after_loading(_, Module) :-
     dispatched(Module),
     report_datagrams(Module),
     report_events(Module),
+    report_surprises(Module),
     report_unknown(Module),
     end_clauses,
     host(loaded, true).

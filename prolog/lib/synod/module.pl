@@ -87,7 +87,8 @@ its place in the log: earlier events are handled with the version before it. A t
 Relative file names are relative to the program's folder, wherever the node was started.
 
 Loading a program warns about calls of undefined procedures, also in arguments that `meta_predicate/1` declares, and
-about clauses of `on/1` for which there is no trigger. It gives file, line and the name that may have been meant.
+about clauses of `on/1` for which there is no trigger. It also warns if an agent asserts clauses of a predicate that is
+not replicated. It gives file, line and the name that may have been meant.
 
 ### Imports, and programs written for SWI-Prolog
 

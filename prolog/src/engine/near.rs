@@ -65,6 +65,14 @@ pub(super) fn no_fact(name: &str, arity: u32, names: &[(String, u32)]) -> String
     suggest(&message, &otherwise, name, arity, names)
 }
 
+/// The message for a program that asserts clauses of a predicate that it does not declare. `names` are the replicated
+/// ones.
+pub(super) fn undeclared(name: &str, arity: u32, names: &[(String, u32)]) -> String {
+    let message = format!("{name}/{arity} changes in the engine alone, and is lost with it");
+    let otherwise = format!(": `:- replicated({name}/{arity}).` keeps it");
+    suggest(&message, &otherwise, name, arity, names)
+}
+
 /// The message for a clause of `on/1` whose argument is no trigger.
 pub(super) fn no_trigger(name: &str, arity: u32) -> String {
     let message = format!("this clause of on/1 is never called: no trigger is {name}/{arity}");

@@ -11,6 +11,7 @@ crate::tests! {
     goals_know_the_operators_of_the_programs_end
     singletons_and_scattered_clauses_are_warnings
     unknown_procedures_are_warnings
+    asserting_what_is_not_declared_is_a_warning
     what_is_known_in_some_way_is_no_unknown_procedure
     what_is_called_in_a_module_or_by_a_meta_argument_is_looked_for_there
     a_handler_of_no_trigger_is_warned_of
@@ -177,6 +178,23 @@ r(X) :- length(X).
             (12, 9, unknown("length/1; did you mean length/2?")),
         ]
     );
+}
+
+fn asserting_what_is_not_declared_is_a_warning() {
+    let program = "
+:- use_module(library(synod)).
+:- replicated(loan/3).
+:- initialization(assertz(setting(1))).
+on(event(_, _, a(X))) :- assertz(memo(X)), asserta(memo(X)), bert::assertz(his(X)).
+on(event(_, _, b(X))) :- assertz(loan(X, ann)), assertz(loan(X, ann, 1)).
+";
+    let lost = |what: &str, hint: &str| {
+        format!("{what} changes in the engine alone, and is lost with it{hint}")
+    };
+    let memo = (5, 34, lost("memo/1", ": `:- replicated(memo/1).` keeps it"));
+    let loan = (6, 34, lost("loan/2", "; did you mean loan/3?"));
+    assert_eq!(warnings(program), [memo, loan.clone()]);
+    assert_eq!(warnings(&format!("{program}on(engine) :- assertz(memo(0)).")), [loan]);
 }
 
 fn what_is_known_in_some_way_is_no_unknown_procedure() {

@@ -1,0 +1,49 @@
+/** Warnings about programs that load and run, and do something else than their text suggests.
+
+They are found when the program has been loaded, from what the check pass has noted. Each is given once for a file.
+*/
+
+:- module(synod_warnings, [report_surprises/1]).
+
+:- use_module(library(lists), [member/2]).
+:- use_module(library(synod_host)).
+
+:- dynamic(told/2).             % File, What
+
+%% report_surprises(+Module) is det.
+%
+% Module is the program's.
+report_surprises(Program) :-
+    surprise(Program, File, From, To, What),
+    \+ told(File, What),
+    assertz(told(File, What)),
+    findall(Name/Arity, synod:replicated_pi(Name, Arity), PIs),
+    host_do(names(PIs)),
+    host_do(problem(warning, File, From, To, What)),
+    fail.
+report_surprises(_).
+
+% Clauses of a predicate that is not declared at all. The check pass reports those that are declared as dynamic.
+surprise(_, File, From, To, undeclared(Name, Arity)) :-
+    added(File, From, To, Name, Arity),
+    \+ synod:replicated_pi(Name, Arity),
+    \+ synod_clauses:is_dynamic(Name, Arity),
+    % Each engine runs the directives, and what tests write is meant to go.
+    \+ synod_check:directive(File, From, _, _),
+    \+ has_only_tests(File),
+    is_meant_to_last(Name).
+
+added(File, From, To, Name, Arity) :-
+    synod_calls:added(File, From, To, Name, Arity, Via),
+    \+ ( member(PI, Via), synod_calls:is_other(PI) ).
+
+has_only_tests(File) :-
+    synod_check:seen(File, test/1),
+    \+ synod_check:seen(File, on/1).
+
+is_meant_to_last(Name) :-
+    synod:replicated_pi(Name, _).
+is_meant_to_last(_) :-
+    synod_check:uses_synod,
+    \+ synod_calls:handles_engine,
+    ( synod_check:seen(_, on/1) ; synod_check:exports(_, _, _) ).
