@@ -32,6 +32,31 @@ surprise(_, File, From, To, undeclared(Name, Arity)) :-
     \+ synod_check:directive(File, From, _, _),
     \+ has_only_tests(File),
     is_meant_to_last(Name).
+% A module reads facts by a clause that its own declaration gives it, or that it imports.
+surprise(Program, File, From, To, unshared(Name, Arity)) :-
+    synod:replicated_pi(Name, Arity),
+    synod_calls:called(From, To, File, [], Name, Arity, Via),
+    \+ ( member(PI, Via), synod_calls:is_other(PI) ),
+    module_of(File, Program, Module),
+    lacks_facts(Module, Name, Arity).
+% Its writes are translated for certain only if it uses library(synod).
+surprise(Program, File, From, To, unshared(Name, Arity)) :-
+    added(File, From, To, Name, Arity),
+    synod:replicated_pi(Name, Arity),
+    module_of(File, Program, Module),
+    \+ synod:prepared(Module),
+    lacks_facts(Module, Name, Arity).
+
+module_of(File, Program, Module) :-
+    (   synod_calls:module_of(File, Own) -> Module = Own
+    ;   Module = Program
+    ).
+
+lacks_facts(Module, Name, Arity) :-
+    \+ synod:imported(Name, Arity, Module),
+    (   '$dynamic_property'(Module, Name, Arity) -> true
+    ;   \+ synod_calls:defines(Module, Name, Arity)
+    ).
 
 added(File, From, To, Name, Arity) :-
     synod_calls:added(File, From, To, Name, Arity, Via),

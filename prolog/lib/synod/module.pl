@@ -14,7 +14,8 @@ on(event(_Position, _From, open(Name))) :-
 
 The clauses of a predicate that is declared `replicated/1` are **facts**. Read them as ordinary goals and write them
 with `assertz/1`, `asserta/1`, `retract/1` and `retractall/1`, as in ISO Prolog. They are global to the space: name and
-arity identify them, not the module. Calls have the logical update view of the standard.
+arity identify them, not the module. Each module that uses them declares them. Calls have the logical update view of the
+standard.
 
 ### How a program runs
 

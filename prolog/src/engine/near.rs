@@ -47,6 +47,11 @@ pub(super) fn hint(name: &str, arity: u32, names: &[(String, u32)]) -> Option<St
     {
         return Some((*hint).to_owned());
     }
+    if names.iter().any(|(known, of)| known == name && *of == arity) {
+        return Some(
+            "another module has it: import it, or repeat its `replicated` declaration".to_owned(),
+        );
+    }
     let library = libraries::named(name, arity);
     let import = |library| format!("`:- use_module(library({library})).` imports one of that name");
     let similar = || suggest("", "", name, arity, names).strip_prefix("; ").map(str::to_owned);
@@ -71,6 +76,14 @@ pub(super) fn undeclared(name: &str, arity: u32, names: &[(String, u32)]) -> Str
     let message = format!("{name}/{arity} changes in the engine alone, and is lost with it");
     let otherwise = format!(": `:- replicated({name}/{arity}).` keeps it");
     suggest(&message, &otherwise, name, arity, names)
+}
+
+/// The message for a module that uses facts which only another one declares.
+pub(super) fn unshared(name: &str, arity: u32) -> String {
+    format!(
+        "{name}/{arity} is replicated in another module, and this one does not see its facts: put \
+         `:- use_module(library(synod)).` and `:- replicated({name}/{arity}).` here, too, and no `dynamic`"
+    )
 }
 
 /// The message for a clause of `on/1` whose argument is no trigger.
@@ -127,6 +140,7 @@ mod tests {
         assert_eq!(message("acconut", 2), "unknown procedure acconut/2; did you mean account/2?");
         assert_eq!(message("append", 2), "unknown procedure append/2; did you mean append/3?");
         assert_eq!(message("apend", 7), "unknown procedure apend/7");
+        assert!(message("account", 2).contains("; another module has it"));
         assert_eq!(message("bd", 0), "unknown procedure bd/0");
         assert_eq!(
             message("shell", 1),

@@ -24,6 +24,7 @@ crate::tests! {
     a_byte_order_mark_is_skipped
     declarations_are_told
     files_that_are_used_are_checked_too
+    a_module_that_does_not_declare_the_facts_that_it_uses_is_warned_of
     a_module_of_the_space_is_loaded_from_the_nodes_folder
     programs_with_every_kind_of_library_load
 }
@@ -502,6 +503,27 @@ fn files_that_are_used_are_checked_too() {
     assert_eq!(problems.len(), 1, "{problems:?}");
     assert!(problems[0].file.ends_with("/other.pl"));
     assert_eq!((problems[0].line, problems[0].column), (3, 2));
+}
+
+fn a_module_that_does_not_declare_the_facts_that_it_uses_is_warned_of() {
+    let program = ":- use_module(library(synod)).\n:- use_module(kept).\n:- replicated(item/1).\n";
+    let declared = ":- use_module(library(synod)). :- replicated(item/1).";
+    for declaration in [":- dynamic(item/1).", "", declared] {
+        let module = format!(
+            ":- module(kept, [put/1, has/1]).\n{declaration}\nhas(X) :- item(X).\nput(X) :- assertz(item(X)).\n"
+        );
+        let options = Options { files: vec![("kept.pl", module.into())], ..Options::side() };
+        let mut node = Node::launch(program, options);
+        let FromEngine::Loaded { warnings, .. } = node.next_frame() else { panic!("not loaded") };
+        if declaration == declared {
+            assert_eq!(warnings, []);
+            assert_eq!(node.query("put(1), has(X)").0, ["X = 1"]);
+            continue;
+        }
+        let [warning] = warnings.as_slice() else { panic!("{warnings:?}") };
+        assert!(warning.file.ends_with("kept.pl") && warning.line == 3, "{warning:?}");
+        assert!(warning.text.contains("`:- replicated(item/1).` here, too"), "{warning:?}");
+    }
 }
 
 fn a_module_of_the_space_is_loaded_from_the_nodes_folder() {

@@ -79,6 +79,7 @@ impl Loading {
             ("unknown", _) => near::unknown(&name, arity, &self.names),
             ("no_fact", _) => near::no_fact(&name, arity, &self.names),
             ("undeclared", _) => near::undeclared(&name, arity, &self.names),
+            ("unshared", _) => near::unshared(&name, arity),
             ("no_trigger", _) => near::no_trigger(&name, arity),
             _ => return None,
         };
