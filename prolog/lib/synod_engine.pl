@@ -15,6 +15,7 @@ may need anything that an earlier one has left. What has to be kept is with the 
 :- use_module(library(synod_culprit)).
 :- use_module(library(synod_host)).
 :- use_module(library(synod_imports)).
+:- use_module(library(synod_tables)).
 :- use_module(library(synod_warnings)).
 :- use_module(library(synod_writes)).
 
@@ -179,6 +180,7 @@ handle_all([Event|Events], Inferences) :-
     fail.
 
 handle(Event, Inferences, Word) :-
+    fresh_tables,
     catch(synod_engine:run(Inferences, Event, Result), Ball, Result = threw(Ball)),
     handled(Result, Event, Word).
 
@@ -294,6 +296,7 @@ solved_here(Goal) :-
 solve(Kind, Told, Goal0, Names, Inferences) :-
     program_module(Module),
     expanded(Kind, Goal0, Module, Goal),
+    fresh_tables,
     '$get_b_value'(B0),
     catch(call_residue_vars(synod_engine:limited(Inferences, Goal), Constrained), Ball, true),
     '$get_b_value'(B),

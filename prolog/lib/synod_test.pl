@@ -17,6 +17,7 @@ performed: `expect(effect(after(5, clear)))`. A timer or a message comes by trig
 :- use_module(library(lists), [length/2, member/2, nth1/3]).
 :- use_module(library(synod)).
 :- use_module(library(synod_host)).
+:- use_module(library(synod_tables)).
 
 :- dynamic(case/2).             % Name, Goal
 
@@ -42,7 +43,8 @@ event(Term) :-
 % The same for any trigger of on/1, such as `timer(Term)`.
 trigger(Trigger) :-
     handler_module(Module),
-    (   catch(Module:on(Trigger), Ball, throw(failed([threw(Ball), handling(Trigger)]))) -> true
+    fresh_tables,
+    (   catch(Module:on(Trigger), Ball, throw(failed([threw(Ball), handling(Trigger)]))) -> fresh_tables
     ;   throw(failed([no_handler(Trigger)]))
     ).
 

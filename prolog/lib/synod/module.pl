@@ -121,6 +121,8 @@ Files are read as UTF-8, or as UTF-16 if that is what they are. One in ISO 8859-
   `findall/3` and the common predicates of lists run without Scryer, several times as fast. One that prints, throws or uses
   large numbers runs in Scryer from its beginning. Expansions, tables, `meta_predicate/1` and `library(swi)` in a program
   keep all of it there.
+- Each handler, goal and transaction begins with empty tables (`:- table`), also when it runs again. Its own writes do
+  not change a table that it has filled: `abolish_all_tables/0` empties them.
 - A goal that is built at run time from a bare name, such as `G = maplist(assertz)`, is not translated by this library.
   On a replicated predicate it throws a permission_error.
 */
@@ -174,6 +176,7 @@ Files are read as UTF-8, or as UTF-16 if that is what they are. One in ISO 8859-
 :- use_module(library(lists), [append/3, member/2, maplist/2]).
 :- use_module(library(synod_copies), [accessor/2, uncopied/1]).
 :- use_module(library(synod_host)).
+:- use_module(library(synod_tables)).
 
 :- meta_predicate(transaction(0)).
 :- meta_predicate(transaction(0, ?)).

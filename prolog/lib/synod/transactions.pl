@@ -41,6 +41,7 @@ transaction(Goal, Options) :-
         attempt(Goal, Result),
         nested_end(Result, N)
     ;   repeat,
+        fresh_tables,
         attempt(Goal, Result),
         top_end(Result),
         !,
@@ -95,6 +96,7 @@ ended(threw(Ball)) :-
 % ```
 linearizable(Goal) :-
     host_do(linearizable),
+    fresh_tables,
     call(Goal).
 
 %% as_of(+Index, :Goal) is nondet.
@@ -110,7 +112,9 @@ linearizable(Goal) :-
 as_of(Index, Goal) :-
     must_be(integer, Index),
     host_do(as_of(Index)),
+    fresh_tables,
     catch(findall(Goal, Goal, Goals), Ball, true),
+    fresh_tables,
     host_do(as_of_end),
     (   nonvar(Ball) -> throw(Ball)
     ;   member(Goal, Goals)

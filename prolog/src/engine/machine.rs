@@ -8,7 +8,7 @@ use std::io::{Read, Write};
 
 /// Synod's libraries, each after those that it uses, since `use_module(library(N))` finds a module that was loaded
 /// under that name. `synod` is last, because it hooks into the loader.
-const LIBRARIES: [(&str, &str); 19] = [
+const LIBRARIES: [(&str, &str); 20] = [
     ("synod_host", include_str!("../../lib/synod_host.pl")),
     ("synod_copies", include_str!("../../lib/synod_copies.pl")),
     // Modules for copies of facts. They define nothing else that a fact's name could clash with.
@@ -26,6 +26,7 @@ const LIBRARIES: [(&str, &str); 19] = [
     ("synod_culprit", include_str!("../../lib/synod_culprit.pl")),
     ("synod_writes", include_str!("../../lib/synod_writes.pl")),
     ("synod_warnings", include_str!("../../lib/synod_warnings.pl")),
+    ("synod_tables", include_str!("../../lib/synod_tables.pl")),
     ("synod_engine", include_str!("../../lib/synod_engine.pl")),
     ("synod_names", include_str!("../../lib/synod_names.pl")),
     ("synod", SYNOD),

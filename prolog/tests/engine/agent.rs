@@ -9,6 +9,7 @@ crate::tests! {
     handlers_wait_for_changes_that_did_not_fit_into_a_frame
     later_handlers_of_a_batch_see_earlier_writes
     a_conflict_runs_the_half_again
+    tables_are_fresh_for_each_handler_goal_and_transaction
     a_batch_of_unknown_fate_ends_the_engine
     what_a_handler_lacks_beside_others_it_has_by_itself
     each_change_of_a_watched_predicate_is_a_command_of_its_own
@@ -81,6 +82,32 @@ fn a_conflict_runs_the_half_again() {
         .collect();
     // 5, halved to 2, halved to 1; then twice as many after each commit.
     assert_eq!(done, [1, 2, 2]);
+}
+
+fn tables_are_fresh_for_each_handler_goal_and_transaction() {
+    let program = "
+:- use_module(library(synod)).
+:- replicated([edge/2, reached/1]).
+:- table path/2.
+:- initialization(count(_)).
+path(X, Y) :- path(X, Z), edge(Z, Y).
+path(X, Y) :- edge(X, Y).
+count(N) :- findall(Y, path(1, Y), Ys), length(Ys, N).
+on(event(_, _, edge(A, B))) :- assertz(edge(A, B)).
+on(event(_, _, ask)) :- count(N), assertz(reached(N)).
+";
+    let mut node = Node::start(program, Options::agent());
+    node.events(&["edge(1, 2)", "ask", "edge(2, 3)", "ask"]);
+    assert_eq!(node.facts("reached", 1), ["reached(1)", "reached(2)"]);
+    node.conflicts = 1;
+    node.events(&["ask"]);
+    assert!(node.reads > 0, "the run that commits has read the edges");
+
+    let mut node = Node::start(program, Options::side());
+    node.assert("edge(1, 2)");
+    let goal = "count(A), assertz(edge(2, 3)), transaction(count(B)), \
+                assertz(edge(3, 4)), abolish_all_tables, count(C)";
+    assert_eq!(node.query(goal).0, ["A = 1, B = 2, C = 3"]);
 }
 
 fn a_batch_of_unknown_fate_ends_the_engine() {
