@@ -21,6 +21,7 @@ Clauses of on/1 for which there is no trigger are also reported.
 :- dynamic(handles/4).          % File, From, To, Event: the head of a clause of the program's on/1
 :- dynamic(handles_engine/0).   % a file has a rule for on(engine)
 :- dynamic(added/6).            % File, From, To, Name, Arity, Via: a goal asserts a clause of it
+:- dynamic(divides/4).          % File, From, To, Operator: a goal evaluates / or ** of what may be integers
 :- dynamic(known/2).            % Name, Arity: declared in the text, or clauses are asserted
 :- dynamic(spec/3).             % Name, Arity, Spec: declared by meta_predicate/1
 :- dynamic(module_of/2).        % File, Module
@@ -144,6 +145,7 @@ goals(Goal, P) :-
         (   noted(Name, Arity, P)
         ;   P \== goal, adds(Goal, Head0), head_of(Head0, Head), functor(Head, Name1, Arity1), know(Name1, Arity1)
         ;   note_added(Goal, P)
+        ;   note_division(Goal, P)
         ;   P \== goal, asks(Goal, PI), declared(PI)
         ;   P = p(File, _, _, _, _), format_text(Goal, Text), atom(Text), Text \== [],
             \+ synod_check:has(File, swi),
@@ -159,6 +161,27 @@ note_added(Goal, p(File, From, To, _, Via)) :-
     head_of(Clause, Head),
     functor(Head, Name, Arity),
     assertz(added(File, From, To, Name, Arity, [Adder/1|Via])).
+
+note_division(_ is Expression, p(File, From, To, _, _)) :-
+    division(Expression, Operator),
+    \+ divides(File, _, _, Operator),
+    assertz(divides(File, From, To, Operator)).
+
+division(Expression, Operator) :-
+    compound(Expression),
+    Expression =.. [Name|Arguments],
+    (   member(Name, [(/), (**)]),
+        \+ ( member(Argument, Arguments), is_float(Argument) ),
+        Operator = Name
+    ;   % These make the same of 2 and 2.0.
+        \+ member(Name, [ceiling, float, floor, round, truncate]),
+        member(Part, Arguments),
+        division(Part, Operator)
+    ).
+
+is_float(Expression) :-
+    nonvar(Expression),
+    ( float(Expression) ; Expression = float(_) ).
 
 % SWI-Prolog takes atoms for text; the engine does not.
 format_text(format(Text), Text).

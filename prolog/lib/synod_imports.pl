@@ -27,6 +27,7 @@ A goal gets its imports just before it is solved.
 
 :- dynamic(imported/3).         % File, What, PIs (or all): what a file imports
 :- dynamic(brought/1).          % PI: imported by a plan
+:- dynamic(takes_swi/2).        % File, PI: library(swi) is imported by a plan, for this predicate
 :- dynamic(no_imports/0).       % the program imports nothing by itself
 :- dynamic(planned/2).          % File, Directives: to put before its first clause
 :- dynamic(converted/1).        % File: the machine reads a converted text in its place
@@ -149,6 +150,7 @@ plan_imports(File) :-
     findall(Library, imported(File, library(Library), all), Used),
     host(imports(PIs, Used), Imports0),
     (   ( member(import(swi, _), Imports0) ; synod_check:has(File, swi) ), \+ member(swi, Used) ->
+        note_swi(File, Imports0),
         host(imports(PIs, [swi|Used]), Imports1),
         Imports = [import(swi, [])|Imports1]
     ;   Imports = Imports0
@@ -156,6 +158,13 @@ plan_imports(File) :-
     findall(Directive, directive(File, Used, Imports, Directive), Directives),
     Directives \== [],
     assertz(planned(File, Directives)).
+
+note_swi(File, Imports) :-
+    member(import(swi, [PI|_]), Imports),
+    !,
+    assertz(takes_swi(File, PI)).
+note_swi(File, _) :-
+    assertz(takes_swi(File, format/2)).
 
 % Importing all of library(swi) makes built-in predicates behave as in SWI-Prolog, too. That is for a program that was
 % written for it, which one sees by what only that library has.

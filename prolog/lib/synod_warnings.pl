@@ -46,6 +46,10 @@ surprise(Program, File, From, To, unshared(Name, Arity)) :-
     module_of(File, Program, Module),
     \+ synod:prepared(Module),
     lacks_facts(Module, Name, Arity).
+% The call of one predicate changes what the rest of its file computes.
+surprise(_, File, From, To, as_in_swi(Operator, PI)) :-
+    synod_imports:takes_swi(File, PI),
+    synod_calls:divides(File, From, To, Operator).
 
 module_of(File, Program, Module) :-
     (   synod_calls:module_of(File, Own) -> Module = Own

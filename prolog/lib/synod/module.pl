@@ -100,7 +100,8 @@ turns this off.
 
 `library(swi)` has the everyday predicates of SWI-Prolog that Scryer lacks: strings, `format/2` with atoms, lambdas,
 `aggregate_all/3` and so on. In a file that imports it, `write/1`, `is/2` and other built-in predicates behave as there,
-too. It is imported by itself, at the cost of about 0.2 s, if a program calls something that only it has. These are
+too. It is imported by itself, at the cost of about 0.2 s, if a program calls something that only it has. A warning
+says so if the file computes with `/` or `**`, since `4/2` is then 2 and not 2.0. These are
 taken as in SWI-Prolog, too: `:- dynamic p/1.`, `:- Goal.`, `?- Goal.`, `:- [file].`, `include/1`, `ensure_loaded/1`,
 `initialization/2`, `library(clpfd)`, quoted text over several lines, back-quoted codes, and `\+` in grammar rules.
 Directives that are goals run when the program has been loaded. `halt/0` while a program is loaded ends it as a script.

@@ -6,6 +6,7 @@ use synod_prolog::frame::FromEngine;
 
 crate::tests! {
     what_a_program_calls_is_imported
+    an_import_that_changes_arithmetic_is_a_warning
     a_goal_gets_its_imports
     a_programs_own_predicates_win
     directives_of_other_systems_do_what_they_do_there
@@ -78,6 +79,19 @@ fn what_a_program_calls_is_imported() {
                 .to_owned()
         )]
     );
+}
+
+fn an_import_that_changes_arithmetic_is_a_warning() {
+    let program = "
+same(N, X) :- X is N/2.0 + float(N)/2 + round(N/2).
+half(N, X) :- X is 1 + N/2.
+words(S) :- split_string(\"a b\", \" \", \"\", S).
+";
+    let found = warnings(program);
+    let [(3, 1, text)] = found.as_slice() else { panic!("{found:?}") };
+    let wanted = "the call of split_string/4 imports library(swi), with which 4 / 2 is an integer";
+    assert!(text.starts_with(wanted), "{text}");
+    assert_eq!(warnings(&format!(":- use_module(library(swi)).{program}")), []);
 }
 
 fn a_goal_gets_its_imports() {

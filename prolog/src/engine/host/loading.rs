@@ -366,6 +366,12 @@ fn message(what: &Term) -> String {
             arg(0),
             arg(0)
         ),
+        Some(("as_in_swi", 2)) => format!(
+            "the call of {} imports library(swi), with which 4 {operator} 2 is an integer in this file, and no \
+             float: `:- use_module(library(swi)).` says that it is meant, and float(A) {operator} B is always a float",
+            arg(1),
+            operator = unquoted(what)
+        ),
         Some(("not_exported", 3)) => {
             let known = indicators(&arguments(what)[2]);
             let known = known.iter().map(|(name, arity)| format!("{name}/{arity}"));
