@@ -458,13 +458,16 @@ listing(File, PI) :-
     ),
     must_be(atom, Name),
     source_clauses(File, Sources),
-    findall(Name/Arity, current_predicate(user:Name/Arity), PIs0),
+    findall(Name/Arity, ( current_predicate(user:Name/Arity) ; synod:replicated_pi(Name, Arity) ), PIs0),
     sort(PIs0, PIs),
     forall(member(PI1, PIs), list_clauses(PI1, Sources)).
 
 list_clauses(Name/Arity, Sources) :-
     functor(Head, Name, Arity),
-    (   predicate_property(user:Head, dynamic) ->
+    (   synod:replicated_pi(Name, Arity) ->
+        format_(":- replicated ~q.~n~n", [Name/Arity]),
+        forall(synod:fact(Head), list_clause((Head :- true), []))
+    ;   predicate_property(user:Head, dynamic) ->
         format_(":- dynamic ~q.~n~n", [Name/Arity]),
         forall(clause_original(Head, Body), list_clause((Head :- Body), Sources))
     ;   Sources == [] ->

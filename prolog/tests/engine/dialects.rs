@@ -9,6 +9,7 @@ crate::tests! {
     an_import_that_changes_arithmetic_is_a_warning
     a_goal_gets_its_imports
     a_programs_own_predicates_win
+    the_listing_of_library_swi_has_the_facts
     directives_of_other_systems_do_what_they_do_there
     a_number_left_of_is_is_compared
     negation_and_open_conditions_are_parts_of_grammar_rules
@@ -111,6 +112,15 @@ p(X, Y) :- last([1,2], X), string_concat(a, b, _), append([], [c], [Y]).
     let mut node = Node::start(program, Options::side());
     assert_eq!(node.query("p(X, Y)").0, ["X = 1, Y = c"]);
     assert_eq!(node.query("append(X)").0, ["X = mine"]);
+}
+
+fn the_listing_of_library_swi_has_the_facts() {
+    let program =
+        ":- use_module(library(synod)).\n:- use_module(library(swi)).\n:- replicated(note/1).\n";
+    let mut node = Node::start(program, Options::side());
+    node.assert("note(1)");
+    node.query("listing(note/1)");
+    assert_eq!(node.printed(), ":- replicated note/1.\n\nnote(1).\n\n");
 }
 
 fn directives_of_other_systems_do_what_they_do_there() {
