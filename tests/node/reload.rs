@@ -42,6 +42,8 @@ fn what_the_node_keeps_goes_on_and_start_does_not_run_again() {
     // An unchanged program keeps its epoch.
     let (status, answer) = reload(&node, "shop");
     assert_eq!((status, &answer["is_new_epoch"]), (200, &json!(false)), "{answer}");
+    let message = world.run_ok(["agent", "reload", "shop"]);
+    assert!(message.starts_with("agent shop has loaded its files again"), "{message}");
     assert_eq!(node.agent("shop")["epoch"], epoch);
     // A new predicate and a new key are declared to the space.
     world.program("shop.pl", &shop("2", ", note/2+key(2)"));

@@ -158,7 +158,8 @@ async fn load(client: &Client, name: &str, how: &str, global: &Global) -> Result
     } else if *is_new_epoch {
         out.line(format_args!("agent {agent} goes on in epoch {epoch}"))?;
     } else {
-        out.line(format_args!("agent {agent} goes on; its program's text is as it was"))?;
+        // The epoch follows the program's own file. Those that it uses may have changed.
+        out.line(format_args!("agent {agent} has loaded its files again; its epoch stays"))?;
     }
     Ok(Verdict::Yes)
 }
