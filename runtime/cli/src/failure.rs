@@ -34,6 +34,10 @@ impl Failure {
 
     /// Returns an error of the node about a text from the command line, with an excerpt that shows the place.
     pub fn in_text(error: ErrorBody, text: &str) -> Self {
+        // These are in the program that was to solve the text.
+        if error.problems.iter().any(|problem| !problem.file.is_empty()) {
+            return error.into();
+        }
         let line = match error.problems.first() {
             Some(Problem { line: line @ 1.., column, text, .. }) => {
                 format!("line {line}, column {column}: {text}")
@@ -179,6 +183,16 @@ mod tests {
         assert_eq!(shown[0].chars().nth(mark), Some('('));
         assert!(excerpt(&problem(3, 1), "one line").is_empty());
         assert!(excerpt(&problem(0, 0), "no place").is_empty());
+    }
+
+    #[test]
+    fn a_problem_in_the_program_is_not_shown_in_the_goal() {
+        let problems = vec![Problem { file: "a.pl".into(), ..problem(1, 2) }];
+        let error = ErrorBody { problems, ..synod_api::error("program", "a.pl:1:2: no") };
+        let Failure::Error { line, details } = Failure::in_text(error, "today(X)") else {
+            panic!("no error")
+        };
+        assert_eq!((&*line, details.len()), ("a.pl:1:2: no", 0));
     }
 
     #[test]
