@@ -113,6 +113,8 @@ Files are read as UTF-8, or as UTF-16 if that is what they are. One in ISO 8859-
 
 - Use strings or integers for keys from an open set, such as customers, and atoms for the vocabulary of the program.
   Each new atom of more than six bytes slows down Scryer's atom table. Use integers for money.
+- `sort/2`, `compare/3` and `@</2` put the longer of two strings that begin alike first: `"Dune Messiah"` before
+  `"Dune"`. Where the order matters, sort their codes (`maplist(char_code, String, Codes)`) or atoms.
 - Two transactions conflict if one writes a key that the other has read. A fact whose first argument is unbound
   conflicts with every key. `replicated(job/3+key(2))` declares a further key.
 - A predicate that is looked up by its first argument far more often than it is written is copied into the engine:
