@@ -10,6 +10,9 @@ test(a_deposit_adds_up) :-
 The clauses of `test/1` stand in the program, or beside `bank.pl` in `bank_test.pl`. Each test sees the program without
 facts, and what it writes is rolled back. Messages, timers and subscriptions of its handlers are recorded and not
 performed: `expect(effect(after(5, clear)))`. A timer or a message comes by trigger/1, as in `trigger(timer(clear))`.
+
+`use_module(net(fees))` takes `fees.pl` beside the program. No other agent runs: clauses in the file with the tests stand
+in for the predicates of `use_module(remote(Agent), PIs)`.
 */
 
 :- module(synod_test, [effect/1, event/1, expect/1, given/1, trigger/1]).
@@ -85,7 +88,8 @@ attempt(Goal) :-
     host_do(test),
     (   catch(user:Goal, Ball, true) ->
         (   var(Ball) -> Why = []
-        ;   why(Ball, Why)
+        ;   why(Ball, Why0),
+            with_hint(Ball, Why0, Why)
         )
     ;   Why = "a goal of it failed; expect(Goal) says which"
     ),
@@ -101,6 +105,15 @@ why(Ball, Why) :-
         said(Why0, Error, "", Why)
     ;   said("it threw ", Ball, "", Why)
     ).
+
+with_hint(Ball, Why0, Why) :-
+    ( Ball = failed([threw(Error)|_]) ; Ball = Error ),
+    nonvar(Error),
+    Error = error(existence_error(agent, Agent), _),
+    !,
+    lists:append(Why0, "; no other agent runs in a test: import the predicate by use_module(remote(", Before),
+    said(Before, Agent, "), [Name/Arity]), and write a clause that stands in for it into the _test.pl file", Why).
+with_hint(_, Why, Why).
 
 said(Before, Term, After, Text) :-
     synod_engine:ball_chars(Term, Chars),

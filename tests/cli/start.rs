@@ -203,4 +203,19 @@ test(failed) :- fail.
     assert_eq!(one.stdout, "{\"output\":\"\",\"passed\":true,\"test\":\"clears\",\"why\":\"\"}\n");
     let none = here(&world, &["test", &none]);
     assert!(none.code == 2 && none.stderr.contains("write `test(Name) :- Goal.` into"), "{none:?}");
+
+    // Modules of the space are files beside the program, and other agents are clauses beside the tests.
+    let program = ":- use_module(library(synod)).\n:- use_module(net(fees)).\n\
+                   :- use_module(remote(desk), [lend/1, renew/1]).\n";
+    world.program("loans.pl", program);
+    let tests = "lend(7).\ntest(fee) :- fee(X), lend(X).\ntest(renews) :- renew(1).\n";
+    world.program("loans_test.pl", tests);
+    let missing = here(&world, &["test", "loans.pl"]);
+    assert!(missing.stderr.contains("takes fees.pl beside the program"), "{missing:?}");
+    let fees = ":- module(fees, [fee/1]).\n:- use_module(net(rates)).\nfee(X) :- rate(X).\n";
+    world.program("fees.pl", fees);
+    world.program("rates.pl", ":- module(rates, [rate/1]).\nrate(7).\n");
+    let ran = here(&world, &["test", "loans.pl"]);
+    assert!(ran.stdout.starts_with("ok      fee\nFAILED  renews: "), "{ran:?}");
+    assert!(ran.stdout.contains("write a clause that stands in for it"), "{ran:?}");
 }

@@ -116,12 +116,18 @@ expansion(Goal, Terms) :-
     catch(Goal, Error, synod:refuse(Error, Terms)).
 
 refuse(Error, Nothing) :-
-    '$write_term_to_chars'(Chars, Error, false, true, true, [], 0, true),
+    refusal(Error, What),
     (   synod_check:loading_place(File, From) ->
-        host_do(problem(error, File, From, From, thrown(Chars)))
-    ;   host_do(refused(thrown(Chars)))
+        host_do(problem(error, File, From, From, What))
+    ;   host_do(refused(What))
     ),
     nothing(Nothing).
+
+refusal(error(existence_error(module, Name), _), no_module(Name)) :-
+    atom(Name),
+    !.
+refusal(Error, thrown(Chars)) :-
+    '$write_term_to_chars'(Chars, Error, false, true, true, [], 0, true).
 
 replicated_expansion(PIs, Terms) :-
     load_module(Module),

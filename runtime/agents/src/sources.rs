@@ -35,8 +35,38 @@ pub fn find(program: &Path) -> BTreeSet<PathBuf> {
     found
 }
 
+/// Returns the modules of the space that programs use and that are in a folder as `NAME.pl`, each after those that it
+/// uses itself.
+pub fn modules_in(folder: &Path, programs: &[&Path]) -> Vec<(String, PathBuf)> {
+    let (mut seen, mut found) = (BTreeSet::new(), Vec::new());
+    programs.iter().for_each(|program| add_modules(folder, program, &mut seen, &mut found));
+    found
+}
+
+fn add_modules(
+    folder: &Path,
+    program: &Path,
+    seen: &mut BTreeSet<String>,
+    found: &mut Vec<(String, PathBuf)>,
+) {
+    let texts = find(program).into_iter().filter_map(|file| program_text(&file).ok());
+    for name in texts.flat_map(|text| module_names(&text)) {
+        let path = folder.join(format!("{name}.pl"));
+        if path.is_file() && seen.len() < MAX_FILES && seen.insert(name.clone()) {
+            add_modules(folder, &path, seen, found);
+            found.push((name, path));
+        }
+    }
+}
+
+/// Returns the names in `net(Name)` in the loading directives of a text, without their versions.
+fn module_names(text: &str) -> Vec<String> {
+    let names = arguments(text).filter_map(|argument| path(argument.strip_prefix("net(")?));
+    names.map(|name| name.split('@').next().unwrap_or_default().to_owned()).collect()
+}
+
 /// Returns the text of a program with the files that it loads from its own folder, as one text for another node.
-pub(crate) fn bundle(program: &Path) -> Result<String, ErrorBody> {
+pub fn bundle(program: &Path) -> Result<String, ErrorBody> {
     let read = |path: &Path| program_text(path).map_err(|e| e.body());
     let mut files = Vec::new();
     for path in find(program) {
@@ -56,10 +86,14 @@ pub(crate) fn bundle(program: &Path) -> Result<String, ErrorBody> {
 
 /// Returns the paths in the loading directives of a text: atoms and strings, not `library(Name)`.
 fn loaded(text: &str) -> Vec<String> {
-    let calls = LOADERS.iter().flat_map(|loader| {
+    arguments(text).filter_map(path).collect()
+}
+
+/// Returns the rest of a text from the argument of each loading directive on.
+fn arguments(text: &str) -> impl Iterator<Item = &str> {
+    LOADERS.iter().flat_map(|loader| {
         text.match_indices(loader).map(|(at, call)| text[at + call.len()..].trim_start())
-    });
-    calls.filter_map(path).collect()
+    })
 }
 
 fn path(argument: &str) -> Option<String> {

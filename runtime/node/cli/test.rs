@@ -8,7 +8,8 @@ use std::fmt::Write as _;
 use std::path::{Path, PathBuf};
 use std::time::Instant;
 use synod::scratch::Files;
-use synod_api::{AgentInfo, AgentOptions, Answers, GoalRequest, RunRequest};
+use synod_agents::sources;
+use synod_api::{AgentInfo, AgentOptions, Answers, GoalRequest, PublishRequest, RunRequest};
 use synod_cli::{Client, Failure, Global, Verdict, client};
 use synod_verbs::{down, lines};
 
@@ -24,7 +25,8 @@ test(deposits_add_up) :-
 given adds facts, event has the program handle an event, and trigger anything else that on/1 takes, as in \
 trigger(timer(clear)) or trigger(message(news, beta, hello)). expect(Goal) says so if Goal fails. Each test begins \
 without facts, and what it writes is rolled back. Messages and timers of handlers are recorded and not \
-performed: expect(effect(after(5, clear))). Exits 1 if one fails.")]
+performed: expect(effect(after(5, clear))). use_module(net(NAME)) takes NAME.pl beside the program. No other \
+agent runs: clauses in NAME_test.pl stand in for what is imported from one. Exits 1 if one fails.")]
 pub(crate) struct Test {
     /// The program
     file: PathBuf,
@@ -69,7 +71,17 @@ impl Test {
                 ..Default::default()
             },
         };
-        let AgentInfo { warnings, .. } = client.post("/v1/run", &run).await?;
+        // A module that is refused matters only if the program needs it: its name may be in a comment.
+        let refused = publish_modules(client, file).await;
+        let AgentInfo { warnings, .. } = match client.post("/v1/run", &run).await {
+            Ok(info) => info,
+            Err(error) => {
+                for failure in refused {
+                    failure.report();
+                }
+                return Err(error.into());
+            }
+        };
         lines::print_warnings(&warnings);
         let (mut out, started) = (global.out(), Instant::now());
         let (mut passed, mut failed) = (0, 0);
@@ -112,6 +124,22 @@ impl Test {
         }
         Ok(if failed == 0 { Verdict::Yes } else { Verdict::No })
     }
+}
+
+/// Publishes the files beside a program that it or its tests use as modules of the space. Returns what has failed.
+async fn publish_modules(client: &Client, file: &Path) -> Vec<Failure> {
+    let folder = file.parent().unwrap_or(Path::new("/"));
+    let mut failures = Vec::new();
+    for (name, path) in sources::modules_in(folder, &[file, &tests_beside(file)]) {
+        let published = publish(client, name, &path).await;
+        failures.extend(published.err().map(|failure| failure.at(&path.to_string_lossy())));
+    }
+    failures
+}
+
+async fn publish(client: &Client, name: String, path: &Path) -> Result<Value, Failure> {
+    let request = PublishRequest { name, text: sources::bundle(path)?, space: None, author: None };
+    Ok(client.post("/v1/modules", &request).await?)
 }
 
 /// Returns the path of the file with a program's tests.
