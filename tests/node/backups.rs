@@ -5,6 +5,7 @@ use crate::group::{Group, Place, SPACE};
 use crate::world::{Node, RunOutput, SYNOD, SetOnDrop, World, json_lines, wait_for};
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
+use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
@@ -185,6 +186,49 @@ fn what_is_damaged_cut_or_foreign_is_refused_and_leaves_nothing() {
     let ran = world.run(["space", "create", "new", "--from", text(&bad)]);
     assert!(ran.code == 2 && ran.stderr.contains("has no end"), "{ran:?}");
     assert!(node.space("new").is_null());
+}
+
+#[test]
+fn a_backup_that_is_not_whole_takes_the_place_of_none_that_is() {
+    let world = World::on_loopback();
+    let node = world.up(&[]);
+    world.run_ok(["space", "create", "bank"]);
+    (1..=5).for_each(|n| assert!(node.broadcast(&format!("keep({n})")) > 0));
+    let (file, folder) = (world.path().join("a.synod"), world.path().join("backups/"));
+    for to in [&file, &folder] {
+        world.run_ok(["backup", text(to)]);
+    }
+    let good = std::fs::read(&file).unwrap();
+    let is_kept_aside = |why: &str| {
+        for to in [&file, &folder] {
+            let ran = world.run(["backup", text(to)]);
+            assert!(ran.code == 1 && ran.stderr.contains(why), "{ran:?}");
+            assert!(ran.stderr.contains(".synod.incomplete, and earlier"), "{ran:?}");
+        }
+        assert_eq!(std::fs::read(&file).unwrap(), good);
+        assert!(world.run_ok(["backup", "verify", text(&folder)]).contains("000001.synod"));
+        let aside = world.path().join("a.synod.incomplete");
+        assert_eq!(world.run(["backup", "verify", text(&aside)]).code, 1);
+        aside
+    };
+    let log = world.data.join("spaces/bank/log/00000000000000000001.log");
+    let whole = std::fs::read(&log).unwrap();
+    let middle = whole.iter().rposition(|byte| *byte != 0).unwrap() / 2;
+    let opened = std::fs::OpenOptions::new().write(true).open(&log).unwrap();
+    let write = |byte: u8| opened.write_all_at(&[byte], middle as u64).unwrap();
+    write(!whole[middle]);
+    is_kept_aside("own files are damaged");
+    write(whole[middle]);
+    node.down();
+
+    opened.set_len(middle as u64).unwrap();
+    is_kept_aside("the end of the space bank is left out");
+
+    std::fs::remove_file(world.data.join("spaces/bank/member.json")).unwrap();
+    let _node = world.up(&[]);
+    let aside = is_kept_aside("the space bank is left out");
+    let ran = World::on_loopback().run(["restore", text(&aside)]);
+    assert!(ran.code == 1 && ran.stderr.contains("bank is left out"), "{ran:?}");
 }
 
 #[test]

@@ -77,7 +77,15 @@ pub struct Base {
     pub files: BTreeMap<String, (u64, Ends)>,
 }
 
+/// What a remark says if the backup lacks something that the node has, or should have.
+pub const LEFT_OUT: &str = "is left out";
+
 impl Index {
+    /// Whether nothing was left out.
+    pub fn is_whole(&self) -> bool {
+        !self.remarks.iter().any(|remark| remark.contains(LEFT_OUT))
+    }
+
     /// Returns what the next backup need not copy again.
     pub fn base(&self) -> Base {
         let kept = self.files.iter().filter(|file| only_grows(&file.path));

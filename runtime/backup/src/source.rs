@@ -1,6 +1,6 @@
 //! What is backed up: the files of spaces, as far as they are safe on the disk, and the programs of agents.
 
-use super::index::{ENDS_BYTES, Ends, SpaceEntry};
+use super::index::{ENDS_BYTES, Ends, LEFT_OUT, SpaceEntry};
 use serde_json::Value;
 use std::fs::{self, File};
 use std::io;
@@ -68,9 +68,9 @@ impl Source {
         let open: Vec<_> = open.collect();
         for entry in fs::read_dir(data.join("spaces")).into_iter().flatten().flatten() {
             let name = entry.file_name().to_string_lossy().into_owned();
-            if !open.contains(&&*name) {
+            if !open.contains(&&*name) && entry.path().is_dir() {
                 self.remarks.push(format!(
-                    "the space {name} is left out, for it is closed: see `synod status`"
+                    "the space {name} {LEFT_OUT}, for it is closed: see `synod status`"
                 ));
             }
         }
@@ -133,7 +133,7 @@ impl Source {
                     self.agents.push(name);
                 }
                 None => self.remarks.push(format!(
-                    "the agent {name} is left out: its program, or {}, cannot be read",
+                    "the agent {name} {LEFT_OUT}: its program, or {}, cannot be read",
                     path.display()
                 )),
             }

@@ -1,7 +1,7 @@
 //! Where a backup is written: a file, or the next one in a folder. It gets its name once it is whole and on the disk, so
-//! that what was there before stays if anything fails.
+//! that what was there before stays if anything fails. One that lacks something gets another name.
 
-use super::archive::{SUFFIX, Volume, files, folder_of};
+use super::archive::{Archive, SUFFIX, Volume, files, folder_of};
 use super::error::ArchiveError;
 use super::format::{self, BackupId, END_BYTES, HEAD, HEADER_BYTES, Kind, MAX_INDEX, PIECE, TAIL};
 use super::index::Base;
@@ -12,6 +12,9 @@ use std::io;
 use std::os::unix::fs::DirBuilderExt;
 use std::path::{Path, PathBuf};
 use synod_store::past::spool::Spool;
+
+/// What is added to the name of a backup that is not whole. Such a file is none of a folder's backups.
+const INCOMPLETE: &str = ".incomplete";
 
 /// Why a backup was not written. What was there before is as it was.
 #[derive(Debug, thiserror::Error)]
@@ -40,6 +43,11 @@ pub enum TargetError {
     /// What arrived is not a backup.
     #[error("what arrived is damaged at byte {0}, and is not kept: try again")]
     Damaged(u64),
+    /// The node's own files are damaged, or something was left out. There may be no better backup, so it is kept.
+    #[error(
+        "the backup is not whole: it is kept as {}, and earlier backups are as they were", .0.display()
+    )]
+    Incomplete(PathBuf),
     /// It ended too early.
     #[error(
         "the node broke off, and what arrived is not kept: see whether it still runs, and try again"
@@ -131,7 +139,14 @@ impl Target {
         let io = |e| io_error(&self.path, e);
         let spool = self.spool.take().ok_or(TargetError::Ended)?;
         spool.finish().and_then(|file| file.sync_all()).map_err(io)?;
-        Volume::open(self.part.path())?;
+        let archive = Archive::open(self.part.path())?;
+        if !archive.index().is_whole() || archive.check_logs(true).is_err() {
+            let mut aside = self.path.clone().into_os_string();
+            aside.push(INCOMPLETE);
+            fs::rename(self.part.path(), &aside).map_err(io)?;
+            File::open(folder_of(&self.path)).and_then(|f| f.sync_all()).map_err(io)?;
+            return Err(TargetError::Incomplete(aside.into()));
+        }
         if self.is_next {
             match renameat_with(CWD, self.part.path(), CWD, &self.path, RenameFlags::NOREPLACE) {
                 Err(rustix::io::Errno::EXIST) => return Err(TargetError::Raced(self.path.clone())),

@@ -2,12 +2,12 @@
 
 use super::archive::{Archive, Volume, files};
 use super::error::ArchiveError;
-use super::index::{Base, Index, SpaceEntry};
+use super::index::{Base, Index, LEFT_OUT, SpaceEntry};
 use super::node::{RestoreNode, RestoredNode, Which};
 use super::producer::{Label, Producer};
 use super::routes::{BackupRequest, MEDIA_TYPE, now};
 use super::source::Source;
-use super::target::Target;
+use super::target::{Target, TargetError};
 use clap::{Args, Subcommand};
 use http_body_util::BodyExt;
 use serde::Serialize;
@@ -20,6 +20,7 @@ use synod_cli::client::block_on;
 use synod_cli::table::{Table, bytes};
 use synod_cli::{Failure, Global, Out, Progress, Signals, Verb, Verdict, say, units};
 use synod_core::log;
+use synod_space::closed_index;
 use synod_store::FsDisk;
 use synod_store::folder::{Folder, genesis_id, random};
 
@@ -192,15 +193,26 @@ async fn back_up(
         })
         .await?;
     }
-    let volume = target.finish().map_err(failure)?;
-    let mut out = global.out();
-    print(&volume, &mut out)?;
-    // Kept all the same: there may be no better one.
-    if let Err(e) = Archive::open(&volume.path).map_err(failure)?.check_logs(true) {
-        say(format_args!("synod: the node's own files are damaged, and so is this backup: {e}"));
-        return Ok(Verdict::No);
+    match target.finish() {
+        Ok(volume) => print(&volume, &mut global.out()).map(|()| Verdict::Yes),
+        Err(ref e @ TargetError::Incomplete(ref path)) => {
+            let archive = Archive::open(path).map_err(failure)?;
+            print(&archive.volumes[0], &mut global.out())?;
+            if let Err(e) = archive.check_logs(true) {
+                say(format_args!(
+                    "synod: the node's own files are damaged, and so is this backup: {e}"
+                ));
+            }
+            say(format_args!("synod: {e}"));
+            Ok(Verdict::No)
+        }
+        Err(e) => Err(failure(e)),
     }
-    Ok(Verdict::Yes)
+}
+
+/// The exit status of a verb that has read a backup without errors.
+fn verdict_on(index: &Index) -> Verdict {
+    if index.is_whole() { Verdict::Yes } else { Verdict::No }
 }
 
 const INTERRUPTED: &str = "it was interrupted, and nothing of it stays";
@@ -239,7 +251,14 @@ fn of_folder(data: &Path, only: Option<String>, base: Base) -> Result<Producer, 
         let folder = data.join("spaces").join(&name);
         let id = genesis_id(&folder).map_err(failure)?;
         let disk = FsDisk::new(&folder);
-        let (_, _, reader) = log::inspect(&disk, Path::new("log"), Some(id)).map_err(failure)?;
+        let (found, _, reader) =
+            log::inspect(&disk, Path::new("log"), Some(id)).map_err(failure)?;
+        let (last, closed) = (found.last.index, closed_index(&folder));
+        if last < closed {
+            source.remarks.push(format!(
+                "the end of the space {name} {LEFT_OUT}: its log ends at entry {last}, and had come to {closed}"
+            ));
+        }
         source.add_space(data, SpaceEntry::new(&name, id, None), &reader).map_err(failure)?;
     }
     if only.is_none() {
@@ -303,7 +322,7 @@ fn verify(path: &Path, out: &mut Out) -> Result<Verdict, Failure> {
         return Ok(Verdict::No);
     }
     print(&archive.volumes[0], out)?;
-    Ok(Verdict::Yes)
+    Ok(verdict_on(archive.index()))
 }
 
 fn print(volume: &Volume, out: &mut Out) -> Result<(), Failure> {
@@ -362,13 +381,17 @@ impl Restore {
                 now: now(),
                 progress: &mut progress,
             };
-            restore.run().map_err(failure)
+            Ok((restore.run().map_err(failure)?, archive.index().clone()))
         });
-        let restored = restored.await?;
+        let (restored, index) = restored.await?;
+        index
+            .remarks
+            .iter()
+            .for_each(|remark| say(format_args!("synod: in this backup, {remark}")));
         let mut out = global.out();
         if out.is_json() {
             out.json(&restored)?;
-            return Ok(Verdict::Yes);
+            return Ok(verdict_on(&index));
         }
         let RestoredNode { node, data, made, spaces, agents, held, .. } = &restored;
         let spaces = spaces.iter().map(|space| format!("{} at index {}", space.name, space.index));
@@ -385,7 +408,7 @@ impl Restore {
             ))?;
         }
         out.line(format_args!("start it with: synod up --no-mdns --data {data}"))?;
-        Ok(Verdict::Yes)
+        Ok(verdict_on(&index))
     }
 }
 
