@@ -1,7 +1,7 @@
 //! Tests of `synod status` and `GET /metrics`.
 
 use crate::SHOP;
-use crate::world::{Process, World, wait_for};
+use crate::world::{Process, World, kill, wait_for};
 use rustix::process::Signal;
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
@@ -288,5 +288,23 @@ fn metrics_are_what_prometheus_reads() {
     assert!(of_agent("synod_agent_engine_memory_bytes", "shop") > 0.0);
     assert_eq!(of_agent("synod_agent_engine_memory_limit_bytes", "shop"), f64::from(1 << 30));
     assert!(samples[&("synod_uptime_seconds".to_owned(), Vec::new())] >= 0.0);
+    node.down();
+}
+
+#[test]
+fn health_checks_give_up_on_a_process_that_is_stopped() {
+    let world = World::new();
+    let node = world.up(&[]);
+    kill(node.pid(), Signal::STOP);
+    let checks: [&[&str]; 3] = [&["status", "--ready"], &["doctor"], &["down"]];
+    let ended = std::thread::scope(|scope| {
+        let world = &world;
+        checks.map(|args| scope.spawn(move || world.run(args))).map(|ran| ran.join().unwrap())
+    });
+    kill(node.pid(), Signal::CONT);
+    let said = format!("process {} does not answer: it is stopped", node.pid());
+    for ran in ended {
+        assert!(ran.code == 2 && ran.stderr.contains(&said), "{ran:?}");
+    }
     node.down();
 }

@@ -7,7 +7,7 @@ use synod_api::ErrorBody;
 /// The reason why a request failed.
 #[derive(Debug)]
 pub enum CallError {
-    /// The node cannot be connected to.
+    /// The node cannot be connected to, or does not answer a health check.
     NoNode(Failure),
     /// The node replied with an error.
     ErrorReply(ErrorBody),

@@ -20,10 +20,18 @@ use std::borrow::BorrowMut;
 use std::convert::Infallible;
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
+use std::pin::pin;
 use std::sync::Arc;
+use std::time::Duration;
 use synod_api::socket_path;
-use synod_store::process::is_ending;
+use synod_store::process::{is_ending, is_stopped};
 use tokio::net::UnixStream;
+use tokio::time::timeout;
+
+/// How long a health check waits before it looks whether the node's process is stopped.
+const STOPPED_TIMEOUT: Duration = Duration::from_secs(3);
+/// How long it waits in all for a node that may only be busy.
+const BUSY_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Runs a future on a runtime of one thread.
 pub fn block_on<T>(verb: impl Future<Output = Result<T, Failure>>) -> Result<T, Failure> {
@@ -154,8 +162,7 @@ impl Client {
             }
             _ => other(format!("{shown}: {error}")),
         })?;
-        let pid = stream.peer_cred().ok().and_then(|peer| peer.pid());
-        if pid.and_then(|pid| u32::try_from(pid).ok()).is_some_and(is_ending) {
+        if pid_of(&stream).is_some_and(is_ending) {
             return Err(ConnectError::NoNode);
         }
         let (sender, connection) = http1::handshake(TokioIo::new(stream))
@@ -168,6 +175,34 @@ impl Client {
     /// Sends a GET request and returns the JSON of the reply.
     pub async fn get<T: DeserializeOwned>(&self, path: &str) -> Result<T, CallError> {
         self.connect().await?.call(Method::GET, path, Bytes::new()).await
+    }
+
+    /// As [`Client::get`], for health checks, which must end even if the node does not answer.
+    pub async fn check<T: DeserializeOwned>(&self, path: &str) -> Result<T, CallError> {
+        let mut reply = pin!(self.get(path));
+        if let Ok(reply) = timeout(STOPPED_TIMEOUT, &mut reply).await {
+            return reply;
+        }
+        let silent = |why: String| CallError::NoNode(Failure::error(why));
+        let pid = self.pid().await;
+        if let Some(pid) = pid.filter(|pid| is_stopped(*pid)) {
+            return Err(silent(format!(
+                "process {pid} does not answer: it is stopped, and goes on with: kill -CONT {pid}"
+            )));
+        }
+        timeout(BUSY_TIMEOUT - STOPPED_TIMEOUT, reply).await.unwrap_or_else(|_| {
+            let who = pid.map_or_else(|| "the node".to_owned(), |pid| format!("process {pid}"));
+            let waited = BUSY_TIMEOUT.as_secs();
+            Err(silent(format!(
+                "{who} does not answer within {waited} s: see whether its machine or its disk is overloaded"
+            )))
+        })
+    }
+
+    /// The id of the node's process, if that is visible from here.
+    async fn pid(&self) -> Option<u32> {
+        let Target::Folder(data) = &self.0 else { return None };
+        pid_of(&UnixStream::connect(socket_path(data).ok()?).await.ok()?)
     }
 
     /// Sends a POST request and returns the JSON of the reply.
@@ -213,6 +248,11 @@ impl Client {
     ) -> Result<Events<T>, CallError> {
         self.connect().await?.events(Method::GET, path, Bytes::new()).await
     }
+}
+
+/// The id of the process at the other end. The kernel says 0 for one in another PID namespace.
+fn pid_of(stream: &UnixStream) -> Option<u32> {
+    u32::try_from(stream.peer_cred().ok()?.pid()?).ok().filter(|pid| *pid > 0)
 }
 
 enum ConnectError {

@@ -22,6 +22,12 @@ pub fn is_ending(pid: u32) -> bool {
     is_exiting(&stat) || is_killed(&status)
 }
 
+/// Whether a process was stopped by a signal. Its sockets accept connections, but it does not answer.
+pub fn is_stopped(pid: u32) -> bool {
+    let stat = std::fs::read_to_string(format!("/proc/{pid}/stat")).unwrap_or_default();
+    stat.rsplit_once(") ").is_some_and(|(_, rest)| rest.starts_with('T'))
+}
+
 fn is_exiting(stat: &str) -> bool {
     // The name is in parentheses and may contain anything. It is followed by the state, five numbers, and the flags.
     let mut fields = stat.rsplit_once(") ").map_or("", |(_, rest)| rest).split(' ');

@@ -18,7 +18,7 @@ pub async fn run(global: &Global) -> Result<Verdict, Failure> {
 
 /// The same, for the node of a client.
 pub async fn stop(client: &Client) -> Result<Verdict, Failure> {
-    let Status { pid, .. } = client.get("/v1/status").await?;
+    let Status { pid, .. } = client.check("/v1/status").await?;
     // Opened before the node stops, since its pid can then be reused.
     let process = i32::try_from(pid).ok().and_then(Pid::from_raw);
     let process = process.and_then(|pid| pidfd_open(pid, PidfdFlags::empty()).ok());

@@ -57,7 +57,7 @@ impl Status {
 }
 
 async fn ready(client: &Client, out: &mut Out, is_strict: bool) -> Result<Verdict, Failure> {
-    let mut ready: Ready = client.get("/v1/ready").await?;
+    let mut ready: Ready = client.check("/v1/ready").await?;
     if is_strict {
         let agents: Vec<AgentInfo> = client.get("/v1/agents").await?;
         ready.why.extend(agents.iter().filter_map(passed_over));
@@ -84,7 +84,7 @@ fn passed_over(agent: &AgentInfo) -> Option<String> {
 }
 
 async fn show(client: &Client, out: &mut Out, clear: &str) -> Result<(), Failure> {
-    let status: synod_api::Status = client.get("/v1/status").await?;
+    let status: synod_api::Status = client.check("/v1/status").await?;
     if out.is_json() {
         return out.json(&status);
     }

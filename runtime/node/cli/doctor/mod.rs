@@ -84,7 +84,7 @@ impl Doctor {
 /// Removes what killed nodes have left in the kernel. A running node does that itself, unless its monitor has ended.
 async fn fix_network(data: &Path, client: &Client, out: &mut Out) -> Result<Verdict, Failure> {
     if client.is_up().await? {
-        let status: Status = client.get("/v1/status").await?;
+        let status: Status = client.check("/v1/status").await?;
         if status.monitor.is_none_or(|monitor| monitor.ended.is_none()) {
             let text = "the node runs, and takes out what is its own when it stops: `synod down`";
             return Err(Failure::error(text));
@@ -189,7 +189,7 @@ fn ports() -> Finding {
 }
 
 async fn clock_of_log(client: &Client) -> Result<Finding, Failure> {
-    let status: Status = client.get("/v1/status").await?;
+    let status: Status = client.check("/v1/status").await?;
     let mut last = 0;
     for space in status.spaces.iter().filter(|space| space.index > 0) {
         let name = encode(&space.name);
@@ -203,7 +203,7 @@ async fn clock_of_log(client: &Client) -> Result<Finding, Failure> {
 
 /// Checks a running node.
 async fn node_findings(client: &Client) -> Result<Vec<Finding>, Failure> {
-    let status: Status = client.get("/v1/status").await?;
+    let status: Status = client.check("/v1/status").await?;
     let mut found = vec![findings::node_privileges(status.monitor.as_ref())];
     found.extend(findings::spaces(&status.spaces));
     found.extend(status.warnings.iter().map(|warning| findings::warning(warning)));
