@@ -98,12 +98,8 @@ fn below_the_room_that_is_kept_free_writes_are_refused_and_reads_go_on() {
             node.broadcast("p(1)");
             node.wait_query("a", "p(1)");
             let filler = fill(&world, 7 << 10);
-            // The node checks the free space only now and then.
-            let big = format!("p(\"{}\")", "x".repeat(200 << 10));
-            wait_for("writes to be refused", || {
-                let (status, _) = node.ask("POST", "/v1/broadcast", &json!({"term": big})).unwrap();
-                status != 200
-            });
+            // What the status says holds, however little was written since.
+            assert!(node.space("local")["read_only"].is_string());
             is_refused(&node, "make room, or lower --min-free");
             let ran = world.run(["broadcast", "p(never)"]);
             assert_eq!(ran.code, 2, "{ran:?}");
@@ -114,6 +110,8 @@ fn below_the_room_that_is_kept_free_writes_are_refused_and_reads_go_on() {
             assert_eq!(node.query("a", "p(1)"), ["true"]);
             assert!(world.run_ok(["status"]).contains("make room"));
             fs::remove_file(filler).unwrap();
+            let doctor = world.run(["doctor"]).stdout;
+            assert!(doctor.contains("ok   free space"), "by the node's own limit: {doctor}");
             wait_for("writes to be taken", || {
                 let (status, _) =
                     node.ask("POST", "/v1/broadcast", &json!({"term": "p(2)"})).unwrap();

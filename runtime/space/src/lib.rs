@@ -475,6 +475,7 @@ impl Space {
         let Leader { role, term, .. } = shared.leader();
         let (proposals, proposal_bytes) = shared.pending.get();
         let (max_proposals, max_proposal_bytes) = (MAX_PROPOSALS as u64, MAX_PROPOSAL_BYTES as u64);
+        shared.recheck_disk();
         let (free_bytes, min_free_bytes) = (shared.free_bytes(), shared.min_free());
         let near = [
             near::disk(free_bytes, min_free_bytes),
@@ -527,9 +528,10 @@ impl Space {
         })
     }
 
-    /// Called at regular intervals: records the number of commands for the rate, and removes data that has become too
-    /// old.
+    /// Called at regular intervals: records the number of commands for the rate, checks the disk, and removes data that
+    /// has become too old.
     pub fn sample(&self, now: Instant) {
+        self.inner.shared.recheck_disk();
         self.inner.meter.sample(now, self.inner.feed.applied());
         if matches!(self.retention(), Retention::Age(_)) {
             self.remove_old();

@@ -132,10 +132,17 @@ impl Shared {
             return None;
         }
         let checked = lock(&self.full).1;
-        if checked.elapsed() >= DISK_CHECK_INTERVAL && !self.is_blocked.load(Ordering::Relaxed) {
-            self.check_disk();
+        if checked.elapsed() >= DISK_CHECK_INTERVAL {
+            self.recheck_disk();
         }
         lock(&self.full).0.clone()
+    }
+
+    /// Checks the disk, which others fill and empty as well, unless a write waits for it.
+    pub(super) fn recheck_disk(&self) {
+        if !self.is_blocked.load(Ordering::Relaxed) {
+            self.check_disk();
+        }
     }
 
     pub(super) fn is_full(&self) -> bool {

@@ -13,9 +13,12 @@ pub(super) const BAD: &str = Finding::BAD;
 const SLOW_SYNC: Duration = Duration::from_millis(10);
 /// With such a disk leaders lose their followers.
 const BAD_SYNC: Duration = Duration::from_millis(100);
-const LOW_SPACE: u64 = 1 << 30;
+/// Room above `--min-free` that is always enough. For a small `--min-free`, three times that is.
+const ENOUGH_ROOM: u64 = 768 << 20;
 /// The default of `--min-free`, below which the node refuses writes.
-const NO_SPACE: u64 = 256 << 20;
+const DEFAULT_MIN_FREE: u64 = 256 << 20;
+/// With less a disk is full, whatever `--min-free` says.
+const NO_SPACE: u64 = 1 << 20;
 /// Each connection, engine and segment of a log needs a file descriptor.
 const FEW_FILES: u64 = 4096;
 const TOO_FEW_FILES: u64 = 256;
@@ -113,13 +116,16 @@ pub(super) fn disk(times: Result<Vec<Duration>, String>) -> Finding {
     }
 }
 
-pub(super) fn free(free: Result<u64, String>) -> Finding {
+/// Evaluates the free space. `min_free` is that of the node, if it runs.
+pub(super) fn free(free: Result<u64, String>, min_free: Option<u64>) -> Finding {
     let what = "free space";
+    let kept = min_free.unwrap_or(DEFAULT_MIN_FREE).max(NO_SPACE);
+    let low = kept.saturating_add(kept.saturating_mul(3).min(ENOUGH_ROOM));
     let how = mend("make room: below the node's --min-free writes are refused");
     match free {
         Err(why) => Finding::new(what, BAD, why, how),
-        Ok(free) if free < NO_SPACE => Finding::new(what, BAD, bytes(free), how),
-        Ok(free) if free < LOW_SPACE => Finding::new(what, WARN, bytes(free), how),
+        Ok(free) if free < kept => Finding::new(what, BAD, bytes(free), how),
+        Ok(free) if free < low => Finding::new(what, WARN, bytes(free), how),
         Ok(free) => Finding::new(what, OK, bytes(free), None),
     }
 }
@@ -418,9 +424,11 @@ mod tests {
         assert_eq!(state(open_files(Some(1024), Some(4096))), WARN);
         assert!(open_files(Some(64), Some(4096)).mend.unwrap().contains("ulimit -n 4096"));
         assert_eq!(state(open_files(Some(64), None)), BAD);
-        assert_eq!(state(free(Ok(10 << 30))), OK);
-        assert_eq!(state(free(Ok(1 << 29))), WARN);
-        assert_eq!(state(free(Ok(1 << 20))), BAD);
+        assert_eq!(state(free(Ok(10 << 30), None)), OK);
+        assert_eq!(state(free(Ok(1 << 29), None)), WARN);
+        assert_eq!(state(free(Ok(1 << 20), None)), BAD);
+        assert_eq!(state(free(Ok(100 << 20), Some(4 << 20))), OK);
+        assert_eq!(state(free(Ok(10 << 30), Some(20 << 30))), BAD);
         assert_eq!(state(privileges(NET_ADMIN | NET_RAW)), OK);
         let half = privileges(NET_ADMIN);
         assert!(half.found.contains("CAP_NET_RAW") && !half.found.contains("CAP_NET_ADMIN"));

@@ -55,12 +55,13 @@ impl Doctor {
         };
         report(&mut out, folder(&data))?;
         report(&mut out, identity(&data))?;
+        let is_up = client.is_up().await?;
         if data.is_dir() {
             report(&mut out, disk(&data))?;
-            report(&mut out, free(&data))?;
+            let min_free = if is_up { min_free(&client).await? } else { None };
+            report(&mut out, free(&data, min_free))?;
         }
         report(&mut out, open_files())?;
-        let is_up = client.is_up().await?;
         if !is_up {
             // For a running node, those of the node are reported instead.
             report(&mut out, privileges())?;
@@ -162,10 +163,17 @@ fn disk(data: &Path) -> Finding {
     findings::disk(timed().map_err(|e| e.to_string()))
 }
 
-fn free(data: &Path) -> Finding {
+/// Returns the `--min-free` of a running node.
+async fn min_free(client: &Client) -> Result<Option<u64>, Failure> {
+    let status: Status = client.check("/v1/status").await?;
+    Ok(status.spaces.first().map(|space| space.min_free_bytes))
+}
+
+fn free(data: &Path, min_free: Option<u64>) -> Finding {
     let stat = rustix::fs::statvfs(data);
     findings::free(
         stat.map(|stat| stat.f_bavail.saturating_mul(stat.f_frsize)).map_err(|e| e.to_string()),
+        min_free,
     )
 }
 

@@ -15,8 +15,10 @@ use synod_core::member::{Input, state_to_log, to_log};
 use synod_core::order::Persist;
 use synod_store::FsDisk;
 
-/// The number of written bytes after which the free space of the disk is checked.
-const DISK_CHECK_BYTES: usize = 4 << 20;
+/// The number of written bytes after which the free space of the disk is checked: a quarter of what is kept free,
+/// within these bounds.
+const MIN_DISK_CHECK_BYTES: u64 = 256 << 10;
+const MAX_DISK_CHECK_BYTES: u64 = 4 << 20;
 /// How long to wait before a write is retried that found the disk full.
 const FULL_RETRY_INTERVAL: Duration = Duration::from_millis(200);
 /// How long a proposal waits for a full disk until its outcome is reported as unknown.
@@ -85,7 +87,9 @@ impl LogWriter {
                 Ok(()) => {
                     self.shared.unblock();
                     self.shared.set_log_bytes(self.log.bytes());
-                    if self.unchecked_bytes >= DISK_CHECK_BYTES || self.shared.is_full() {
+                    let due = self.shared.min_free() / 4;
+                    let due = due.clamp(MIN_DISK_CHECK_BYTES, MAX_DISK_CHECK_BYTES);
+                    if self.unchecked_bytes as u64 >= due || self.shared.is_full() {
                         self.unchecked_bytes = 0;
                         self.shared.check_disk();
                     }
