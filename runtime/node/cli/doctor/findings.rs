@@ -265,6 +265,11 @@ pub(super) fn spaces(spaces: &[SpaceInfo]) -> Vec<Finding> {
                 Finding::new(&what, WARN, format!("led by {leader}, {found}"), how)
             }
             Some(leader) => Finding::new(&what, BAD, format!("led by {leader}, {found}"), how),
+            None if has_quorum => {
+                let how =
+                    "a link that went down counts as reachable for up to 25 s: ask again then";
+                Finding::new(&what, BAD, format!("no leader is known, {found}"), mend(how))
+            }
             None => Finding::new(&what, BAD, format!("no leader is known, {found}"), how),
         }
     });
