@@ -21,6 +21,8 @@ mod copies;
 mod joining;
 mod left;
 mod observers;
+#[cfg(test)]
+mod tests;
 
 use crate::files;
 use crate::process::is_ending;
@@ -148,7 +150,8 @@ impl Folder {
         let path = root.join("node.json");
         let name = match fs::read(&path) {
             Ok(bytes) => {
-                let damaged = |e: &dyn Display| FolderError::Damaged(path.clone(), e.to_string());
+                let remedy = r#"write {"name": "NAME"} into it, with the name that the node had"#;
+                let damaged = |e: &dyn Display| damaged(&path, e, remedy);
                 let text = decode(&bytes).map_err(|e| damaged(&e))?;
                 let file: NodeFile = serde_json::from_str(&text).map_err(|e| damaged(&e))?;
                 file.name
@@ -330,7 +333,8 @@ pub fn write_imported(folder: &Path, name: &str, id: [u8; 32]) -> Result<(), Fol
 
 /// The id of a space: the hash of its genesis, or the id in it.
 fn id_of(path: &Path, genesis: &[u8]) -> Result<[u8; 32], FolderError> {
-    let damaged = |why: String| FolderError::Damaged(path.to_path_buf(), why);
+    let remedy = "put it back from a copy of the data folder, or restore a backup (`synod restore`)";
+    let damaged = |why: String| damaged(path, &why, remedy);
     match serde_json::from_slice(genesis) {
         Ok(Genesis::Made { .. }) => Ok(*blake3::hash(genesis).as_bytes()),
         Ok(Genesis::Imported { imported, .. }) => match blake3::Hash::from_hex(&imported) {
@@ -409,7 +413,10 @@ fn check_version(root: &Path) -> Result<(), FolderError> {
         Ok(text) => match text.trim().parse::<u32>() {
             Ok(VERSION) => Ok(()),
             Ok(_) => Err(FolderError::OtherVersion(root.to_path_buf(), text.trim().to_owned())),
-            Err(_) => Err(FolderError::Damaged(path, "it does not hold a version".to_owned())),
+            Err(_) => {
+                let remedy = format!("if this Synod has run on the folder, write {VERSION} into it");
+                Err(damaged(&path, &"it does not hold a version", &remedy))
+            }
         },
         Err(e) if e.kind() == io::ErrorKind::NotFound => {
             write_new(&path, format!("{VERSION}\n").as_bytes())
@@ -477,105 +484,15 @@ fn default_name() -> Result<String, FolderError> {
     Ok(format!("{host}-{}", digits.get(..4).unwrap_or_default()))
 }
 
+fn damaged(path: &Path, why: &dyn Display, remedy: &str) -> FolderError {
+    FolderError::Damaged(path.to_path_buf(), format!("it is damaged ({why}): {remedy}"))
+}
+
 fn advice(e: &io::Error) -> &'static str {
     match e.kind() {
         io::ErrorKind::PermissionDenied => ": give this user the right to it, or use --data",
         io::ErrorKind::StorageFull => ": make room",
         io::ErrorKind::ReadOnlyFilesystem => ": it is on a read-only file system; use --data",
         _ => "",
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_name_that_no_node_can_have_is_refused() {
-        let root = tempfile::tempdir().unwrap();
-        let long = "n".repeat(MAX_NAME_BYTES + 1);
-        for name in ["", "a\nb", "tunnel:prices", &long] {
-            let refused = Folder::open(root.path(), Some(name)).unwrap_err();
-            assert!(matches!(refused, FolderError::Name(_)), "{refused}");
-        }
-        assert_eq!(Folder::open(root.path(), Some("tünnel 1")).unwrap().name, "tünnel 1");
-    }
-
-    #[test]
-    fn a_folder_has_one_holder_and_keeps_its_identity() {
-        let root = tempfile::tempdir().unwrap();
-        let first = Folder::open(root.path(), Some("one")).unwrap();
-        let (_, id) = first.space("local").unwrap();
-        let second = Folder::open(root.path(), Some("two"));
-        let said = second.unwrap_err().to_string();
-        assert!(said.contains(&format!("process {}", std::process::id())), "{said}");
-        drop(first);
-        let again = Folder::open(root.path(), Some("two")).unwrap();
-        assert_eq!(again.name, "one");
-        assert_eq!(again.space("local").unwrap().1, id);
-    }
-
-    #[test]
-    fn a_space_that_is_begun_anew_is_the_one_or_the_other_after_a_crash() {
-        let root = tempfile::tempdir().unwrap();
-        let folder = Folder::open(root.path(), Some("one")).unwrap();
-        let member = |member| MemberFile {
-            member,
-            nonce: String::new(),
-            key: String::new(),
-            generation: 0,
-            contacts: BTreeMap::new(),
-        };
-        let (space, id) = folder.space("s").unwrap();
-        folder.become_member("s", &member(2)).unwrap();
-        fs::write(space.join("log"), "damaged").unwrap();
-        fs::write(space.join(files::RETENTION), "7d").unwrap();
-        let aside = folder.begin_anew("s", id, &member(4)).unwrap();
-        assert_eq!(fs::read_to_string(aside.join("log")).unwrap(), "damaged");
-        assert_eq!(folder.space("s").unwrap(), (space.clone(), id));
-        assert_eq!(folder.memberships().unwrap(), [("s".to_owned(), member(4))]);
-        assert!(!space.join("log").exists());
-        assert_eq!(fs::read_to_string(space.join(files::RETENTION)).unwrap(), "7d");
-
-        // A crash between the two renames, and before the first.
-        let joining = root.path().join(JOINING).join("s");
-        fs::rename(&space, &joining).unwrap();
-        drop(folder);
-        let folder = Folder::open(root.path(), None).unwrap();
-        assert_eq!(folder.memberships().unwrap(), [("s".to_owned(), member(4))]);
-        make(&joining).unwrap();
-        write_json(&joining.join(MEMBER), &member(5)).unwrap();
-        drop(folder);
-        let folder = Folder::open(root.path(), None).unwrap();
-        assert_eq!(folder.memberships().unwrap(), [("s".to_owned(), member(4))]);
-        assert!(!joining.exists());
-    }
-
-    #[test]
-    fn what_cannot_be_begun_anew_leaves_nothing() {
-        let root = tempfile::tempdir().unwrap();
-        let folder = Folder::open(root.path(), Some("one")).unwrap();
-        let (space, id) = folder.space("s").unwrap();
-        fs::write(root.path().join("left"), "no folder").unwrap();
-        let member = MemberFile {
-            member: 1,
-            nonce: String::new(),
-            key: String::new(),
-            generation: 0,
-            contacts: BTreeMap::new(),
-        };
-        assert!(folder.begin_anew("s", id, &member).is_err());
-        assert!(space.exists());
-        assert!(!root.path().join(JOINING).join("s").exists());
-    }
-
-    #[test]
-    fn a_folder_of_another_version_is_refused_by_name() {
-        let root = tempfile::tempdir().unwrap();
-        for version in [VERSION - 1, VERSION + 1] {
-            fs::write(root.path().join("version"), format!("{version}\n")).unwrap();
-            let said = Folder::open(root.path(), None).unwrap_err().to_string();
-            assert!(said.contains(&format!("is of format {version}, and")), "{said}");
-        }
     }
 }

@@ -61,6 +61,10 @@ impl Part for Web {
         routes::router(Arc::clone(&self.tokens), Arc::clone(&self.url))
     }
 
+    fn warnings(&self) -> Vec<String> {
+        self.tokens.trouble().into_iter().collect()
+    }
+
     fn shut_down(&self) -> BoxFuture<'_, ()> {
         self.is_stopping.send_replace(true);
         Box::pin(async {})

@@ -129,6 +129,11 @@ impl Tokens {
         Ok(all.iter().flatten().filter(|token| is_valid(token)).cloned().collect())
     }
 
+    /// Why the tokens cannot be read, if so.
+    pub(crate) fn trouble(&self) -> Option<String> {
+        self.lock().err().map(|e| e.message)
+    }
+
     /// Ends a token. Blocks.
     pub(crate) fn revoke(&self, id: &str) -> Result<(), ErrorBody> {
         self.change(|all| {
@@ -161,8 +166,14 @@ impl Tokens {
     fn lock(&self) -> Result<MutexGuard<'_, Option<Vec<Token>>>, ErrorBody> {
         let mut all = self.all.lock().unwrap_or_else(PoisonError::into_inner);
         if all.is_none() {
-            let broken =
-                |e: &dyn std::fmt::Display| error("disk", format!("{}: {e}", self.file.display()));
+            let broken = |e: &dyn std::fmt::Display| {
+                let text = format!(
+                    "{}: {e}; all tokens are refused: put the file back, or remove it and make new ones with \
+                     `synod web token`",
+                    self.file.display()
+                );
+                error("disk", text)
+            };
             *all = Some(match std::fs::read(&self.file) {
                 Ok(bytes) => serde_json::from_slice(&bytes).map_err(|e| broken(&e))?,
                 Err(e) if e.kind() == ErrorKind::NotFound => Vec::new(),
@@ -210,5 +221,15 @@ mod tests {
         assert!(written.contains(&token.id) && !written.contains(&first[PREFIX.len()..]));
         tokens.revoke(&token.id).unwrap();
         assert_eq!((tokens.find(&first), tokens.revoke(&token.id).is_err()), (None, true));
+    }
+
+    #[test]
+    fn a_damaged_file_is_told_of_until_it_is_removed() {
+        let folder = tempfile::tempdir().unwrap();
+        let tokens = Tokens::of(folder.path());
+        std::fs::write(&tokens.file, "[{\"id").unwrap();
+        assert!(tokens.trouble().unwrap().contains("remove it"));
+        std::fs::remove_file(&tokens.file).unwrap();
+        assert_eq!(tokens.trouble(), None);
     }
 }
