@@ -129,6 +129,7 @@ impl Node {
             Some(Copied::Original) => folder.unmark_copy()?,
             None => {}
         }
+        folder.check_identity(IDENTITY_FILE)?;
         let copy = folder.copy_reason()?.map(std::sync::OnceLock::from).unwrap_or_default();
         let (path, id) = folder.space(LOCAL)?;
         let open = OpenSpace {

@@ -1,6 +1,6 @@
 //! Tests of members whose disks have lost acknowledged data: they rejoin by themselves under another id.
 
-use crate::group::{Group, Place, SPACE};
+use crate::group::{Group, Place, SPACE, ticket};
 use crate::world::wait_for;
 use serde_json::{Value, json};
 use std::fs;
@@ -196,6 +196,41 @@ fn a_closed_space_can_be_left() {
     let spaces = place.node().get("/v1/spaces");
     assert_eq!(spaces.as_array().unwrap().len(), 1, "{spaces}");
     assert!(!space(place).exists());
+}
+
+#[test]
+fn a_space_without_its_files_is_closed_and_can_be_joined_again() {
+    let mut group = Group::of_three();
+    let ticket = ticket(&group.places[0], json!({}));
+    let place = &mut group.places[1];
+    place.down();
+    let (identity, aside) = (place.world.data.join("identity.json"), place.world.path().join("id"));
+    fs::rename(&identity, &aside).unwrap();
+    let ran = place.world.run(["up"]);
+    assert!(ran.code == 2 && ran.stderr.contains("identity.json: it is gone"), "{ran:?}");
+    assert!(!identity.exists(), "nothing was put in its place");
+    fs::rename(&aside, &identity).unwrap();
+    for (file, is_gone) in
+        [("genesis.json", true), ("genesis.json", false), ("member.json", false), ("member.json", true)]
+    {
+        let path = space(place).join(file);
+        let whole = fs::read(&path).unwrap();
+        if is_gone { fs::remove_file(&path) } else { fs::write(&path, &whole[..9]) }.unwrap();
+        place.start();
+        for (args, code) in [(["status", "--ready"], 1), (["broadcast", "event(1)"], 2)] {
+            let ran = place.world.run(args);
+            assert!(ran.code == code && ran.stderr.contains(file), "{ran:?}");
+            assert!(ran.stderr.contains("space leave"), "{ran:?}");
+        }
+        place.down();
+        fs::write(&path, whole).unwrap();
+    }
+    fs::remove_file(space(place).join("member.json")).unwrap();
+    place.start();
+    place.world.run_ok(["space", "leave", SPACE]);
+    let (status, answer) = place.join(&ticket);
+    assert_eq!(status, 200, "{answer}");
+    wait_for("a write", || place.try_broadcast("event(back)").0 == 200);
 }
 
 #[test]

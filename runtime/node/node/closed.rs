@@ -6,6 +6,7 @@ use std::sync::{MutexGuard, PoisonError};
 use synod_api::hex::hex;
 use synod_api::{ErrorBody, SpaceInfo, error};
 use synod_space::{Space, Unavailable};
+use synod_store::folder::FolderError;
 
 /// The role of a closed space in lists of spaces.
 pub const CLOSED: &str = "closed";
@@ -34,6 +35,16 @@ impl Node {
     /// Records that a space is closed, or a new reason.
     pub(super) fn close_space(&self, name: &str, closed: Closed) {
         self.closed_spaces().insert(name.to_owned(), closed);
+    }
+
+    /// Closes a space because a file that describes it is gone or damaged.
+    pub(super) fn close_unreadable(&self, name: &str, id: Option<[u8; 32]>, e: &FolderError) {
+        let why = format!(
+            "{e}. Put the file back and start the node again; or `synod space leave {name}`, which keeps its \
+             folder aside, and join again by a new ticket"
+        );
+        tracing::error!("the space {name} is closed: {why}");
+        self.close_space(name, Closed { id, why, is_rejoining: false });
     }
 
     /// Records that a space is no longer closed. Returns whether it was.

@@ -36,7 +36,7 @@ impl Node {
                 Err(e) => Err(e.to_string()),
             };
             if let Err(why) = opened {
-                let id = self.0.folder.space(&name).ok().map(|(_, id)| id);
+                let id = self.0.folder.existing_space(&name).ok().map(|(_, id)| id);
                 let why = format!(
                     "{why}; it is only observed here: mend that and start the node again, or `synod space leave \
                      {name}`, and join again by a new ticket"
@@ -54,7 +54,7 @@ impl Node {
         observer: &ObserverFile,
         net: &Arc<Net>,
     ) -> Result<(), String> {
-        let (folder, id) = self.0.folder.space(name).map_err(|e| e.to_string())?;
+        let (folder, id) = self.0.folder.existing_space(name).map_err(|e| e.to_string())?;
         let open = |folder: PathBuf| async {
             let (open, key) =
                 self.observation(name, id, folder, observer, net).map_err(|e| e.to_string())?;

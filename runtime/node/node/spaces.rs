@@ -51,18 +51,31 @@ impl Node {
     /// Opens all spaces but `local`.
     pub(super) async fn open_memberships(&self) -> Result<(), StartError> {
         for (name, member) in self.0.folder.memberships()? {
+            let space = self.0.folder.existing_space(&name);
+            let known_id = space.as_ref().ok().map(|(_, id)| *id);
             if let Some(why) = self.why_offline() {
-                let id = self.0.folder.space(&name).ok().map(|(_, id)| id);
-                self.close_copied_space(&name, id, why);
+                self.close_copied_space(&name, known_id, why);
                 continue;
             }
+            let (member, (folder, id)) = match (member, space) {
+                (Ok(member), Ok(space)) => (member, space),
+                (Err(e), _) | (_, Err(e)) => {
+                    self.close_unreadable(&name, known_id, &e);
+                    continue;
+                }
+            };
             if let Some(why) = self.0.folder.restored(&name)? {
                 self.open_restored(&name, &member, why).await?;
                 continue;
             }
             let net = self.net().await.map_err(|e| StartError::Net(e.message))?;
-            let (folder, id) = self.0.folder.space(&name)?;
-            let open = self.space_options(&name, id, folder, &member, &net)?;
+            let open = match self.space_options(&name, id, folder, &member, &net) {
+                Ok(open) => open,
+                Err(e) => {
+                    self.close_unreadable(&name, known_id, &e);
+                    continue;
+                }
+            };
             let opened = spawn_blocking(move || open.open()).await;
             let opened = opened.map_err(|e| StartError::Net(e.to_string()))?;
             let failed = |e: ErrorBody| StartError::Net(e.message);
@@ -462,6 +475,9 @@ impl Node {
     }
 
     pub(super) fn check_name_is_free(&self, name: &str) -> Result<(), ErrorBody> {
+        if let Some(closed) = self.closed().get(name) {
+            return Err(error("exists", closed.error(name).message));
+        }
         if self.spaces().contains_key(name) || self.0.folder.has_space(name) {
             let text = format!("there is a space {name} on this node: choose another name");
             return Err(error("exists", text));

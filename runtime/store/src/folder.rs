@@ -182,15 +182,22 @@ impl Folder {
         self.root.join("agents")
     }
 
-    /// The memberships of this node in spaces other than `local`, by name.
-    pub fn memberships(&self) -> Result<Vec<(String, MemberFile)>, FolderError> {
-        self.with(MEMBER)?.into_iter().map(|(name, file)| Ok((name, file?))).collect()
+    /// The memberships of this node by name: all spaces that are neither `local` nor observed, even those whose file is
+    /// gone.
+    pub fn memberships(&self) -> Result<Vec<Found<MemberFile>>, FolderError> {
+        let mut all = self.with(MEMBER)?;
+        for folder in joining::without_membership(&self.root)? {
+            let name = folder.file_name().unwrap_or_default().to_string_lossy().into_owned();
+            let gone = FolderError::Damaged(folder.join(MEMBER), "it is gone".to_owned());
+            all.push((name, Err(gone)));
+        }
+        Ok(all)
     }
 
     /// The membership of this node in a space.
     pub fn membership(&self, name: &str) -> Result<Option<MemberFile>, FolderError> {
         let found = self.memberships()?.into_iter().find(|(found, _)| found == name);
-        Ok(found.map(|(_, member)| member))
+        found.map(|(_, member)| member).transpose()
     }
 
     /// Reads this file in the folders of all spaces that have it, ordered by name.
@@ -204,8 +211,8 @@ impl Folder {
             let Some(name) = folder.file_name().and_then(|name| name.to_str()) else { continue };
             let read = match fs::read(&path) {
                 Ok(bytes) => serde_json::from_slice(&bytes)
-                    .map_err(|e| FolderError::Damaged(path, e.to_string())),
-                Err(e) if e.kind() == io::ErrorKind::NotFound => continue,
+                    .map_err(|e| FolderError::Damaged(path, format!("it is damaged ({e})"))),
+                Err(e) if e.kind() == io::ErrorKind::NotFound || !folder.is_dir() => continue,
                 Err(e) => Err(FolderError::Io(path, e)),
             };
             all.push((name.to_owned(), read));
@@ -291,6 +298,12 @@ impl Folder {
             Ok(bytes) => write_new(&fresh.join(files::RETENTION), &bytes),
             Err(_) => Ok(()),
         }
+    }
+
+    /// Returns the folder and the id of a space that must be there.
+    pub fn existing_space(&self, name: &str) -> Result<(PathBuf, [u8; 32]), FolderError> {
+        let folder = self.root.join("spaces").join(name);
+        genesis_id(&folder).map(|id| (folder, id))
     }
 
     /// Returns the folder and the id of a space, and creates both if necessary.

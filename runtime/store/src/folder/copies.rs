@@ -58,6 +58,23 @@ impl Folder {
         Ok(())
     }
 
+    /// Fails if the file with the identity is gone although this node is a member of a space. The other members would
+    /// not know a new one.
+    pub fn check_identity(&self, identity: &str) -> Result<(), FolderError> {
+        let path = self.root.join(identity);
+        if path.exists() {
+            return Ok(());
+        }
+        let is_own = |name: &String| !self.root.join("spaces").join(name).join(RESTORED).exists();
+        let mut names = self.memberships()?.into_iter().map(|(name, _)| name);
+        let Some(name) = names.find(is_own) else { return Ok(()) };
+        let why = format!(
+            "it is gone, and the space {name} knows this node by it: put it back; or start with `synod up \
+             --restored` as a new node, which can read its spaces, leave them, and join them by new tickets"
+        );
+        Err(FolderError::Damaged(path, why))
+    }
+
     /// Why a space cannot be written to, if it was restored with the data folder of another node.
     pub fn restored(&self, space: &str) -> Result<Option<String>, FolderError> {
         read(&self.root.join("spaces").join(space).join(RESTORED))

@@ -112,13 +112,19 @@ pub(super) fn finish_joining(root: &Path) -> Result<(), FolderError> {
         };
         done.map_err(|e| FolderError::Io(fresh, e))?;
     }
-    for folder in entries(&spaces)? {
-        let has_begun = [BEGUN, "log"].iter().any(|name| folder.join(name).exists());
-        if !has_begun && !has_membership(&folder) && !folder.ends_with(LOCAL) && folder.is_dir() {
+    for folder in without_membership(root)? {
+        if ![BEGUN, "log"].iter().any(|name| folder.join(name).exists()) {
             fs::remove_dir_all(&folder).map_err(|e| FolderError::Io(folder, e))?;
         }
     }
     sync(&spaces)
+}
+
+/// The folders of spaces other than `local` that make this node neither a member nor an observer.
+pub(super) fn without_membership(root: &Path) -> Result<Vec<PathBuf>, FolderError> {
+    let mut folders = entries(&root.join("spaces"))?;
+    folders.retain(|folder| folder.is_dir() && !folder.ends_with(LOCAL) && !has_membership(folder));
+    Ok(folders)
 }
 
 /// Whether a space's folder makes this node a member or an observer.
@@ -172,7 +178,7 @@ mod tests {
             contacts: Default::default(),
         };
         folder.join_space("s", [7; 32], &member).unwrap();
-        assert_eq!(folder.memberships().unwrap(), [("s".to_owned(), member)]);
+        assert_eq!(folder.membership("s").unwrap(), Some(member));
         assert_ne!(folder.join_nonce([7; 32]).unwrap(), nonce);
         let nonce = folder.join_nonce([8; 32]).unwrap();
         assert_ne!(folder.join_nonce([7; 32]).unwrap(), nonce);

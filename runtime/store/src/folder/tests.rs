@@ -45,7 +45,7 @@ fn a_space_that_is_begun_anew_is_the_one_or_the_other_after_a_crash() {
     let aside = folder.begin_anew("s", id, &member(4)).unwrap();
     assert_eq!(fs::read_to_string(aside.join("log")).unwrap(), "damaged");
     assert_eq!(folder.space("s").unwrap(), (space.clone(), id));
-    assert_eq!(folder.memberships().unwrap(), [("s".to_owned(), member(4))]);
+    assert_eq!(folder.membership("s").unwrap(), Some(member(4)));
     assert!(!space.join("log").exists());
     assert_eq!(fs::read_to_string(space.join(files::RETENTION)).unwrap(), "7d");
 
@@ -54,12 +54,12 @@ fn a_space_that_is_begun_anew_is_the_one_or_the_other_after_a_crash() {
     fs::rename(&space, &joining).unwrap();
     drop(folder);
     let folder = Folder::open(root.path(), None).unwrap();
-    assert_eq!(folder.memberships().unwrap(), [("s".to_owned(), member(4))]);
+    assert_eq!(folder.membership("s").unwrap(), Some(member(4)));
     make(&joining).unwrap();
     write_json(&joining.join(MEMBER), &member(5)).unwrap();
     drop(folder);
     let folder = Folder::open(root.path(), None).unwrap();
-    assert_eq!(folder.memberships().unwrap(), [("s".to_owned(), member(4))]);
+    assert_eq!(folder.membership("s").unwrap(), Some(member(4)));
     assert!(!joining.exists());
 }
 
