@@ -181,7 +181,7 @@ fn a_damaged_voter_that_reaches_nobody_serves_what_else_it_has_and_joins_anew_on
 }
 
 #[test]
-fn a_closed_space_can_be_left() {
+fn a_closed_space_can_be_left_and_counts_for_no_quorum() {
     let mut group = Group::of_three();
     wait_noted(&group);
     write(&group.places[1], 20);
@@ -196,6 +196,20 @@ fn a_closed_space_can_be_left() {
     let spaces = place.node().get("/v1/spaces");
     assert_eq!(spaces.as_array().unwrap().len(), 1, "{spaces}");
     assert!(!space(place).exists());
+
+    // All three are connected, and only one has the space open.
+    fs::remove_file(space(&group.places[0]).join("member.json")).unwrap();
+    group.places[0].start();
+    group.places[2].start();
+    let place = &group.places[2];
+    wait_for("it to hear of the others", || {
+        let members = place.members();
+        let mut all = members["members"].as_array().unwrap().iter();
+        all.all(|member| member["is_connected"] == true)
+            && place.node().space(SPACE)["voters_reachable"] == 1
+    });
+    let words = synod::api::recovery_words(SPACE);
+    place.world.run_ok(["space", "recover", SPACE, "--understood", &words]);
 }
 
 #[test]

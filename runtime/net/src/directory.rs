@@ -72,6 +72,12 @@ pub struct Agent {
 }
 
 impl Record {
+    /// Whether the node says that it does not serve a space as a member. A full list may have been cut.
+    pub(crate) fn lacks(&self, space: &[u8; 32]) -> bool {
+        let is_member = |known: &SpaceRecord| known.id == *space && known.observed.is_none();
+        self.spaces.len() < MAX_SPACES && !self.spaces.iter().any(is_member)
+    }
+
     /// Encodes the record without the items that exceed a limit.
     pub fn encode(&self) -> Vec<u8> {
         let mut w = Writer::new();

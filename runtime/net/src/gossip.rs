@@ -88,6 +88,13 @@ impl Net {
         addresses.filter_map(|text| peer_address(text, peer).ok()).collect()
     }
 
+    /// Whether a member of a space can be reached: it is connected, and does not say that it has closed or left it.
+    pub fn reaches(&self, peer: &[u8], space: &[u8; 32]) -> bool {
+        let at = self.started.elapsed();
+        self.is_connected(peer)
+            && self.directory().get(peer, at).is_none_or(|known| !known.record.lacks(space))
+    }
+
     /// The nodes whose records match.
     pub fn nodes_where(&self, matches: impl Fn(&Record) -> bool) -> Vec<Place> {
         let at = self.started.elapsed();

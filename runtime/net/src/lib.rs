@@ -254,6 +254,7 @@ impl Net {
     /// Adds a space that this node is a member of.
     pub fn add_space(self: &Arc<Self>, space: Space, key: [u8; 32]) {
         self.routes.add(space.clone(), key);
+        self.announce();
         heads::start(self, &space, &key);
         for connection in self.bridge().map(Bridge::connections).unwrap_or_default() {
             space.connected(connection.peer.to_bytes().into(), true);
@@ -268,6 +269,7 @@ impl Net {
     /// Removes a space that this node was a member of.
     pub fn remove_space(&self, id: [u8; 32]) {
         self.routes.remove(id);
+        self.announce();
     }
 
     /// The number of rejected frames and streams of peers.

@@ -22,7 +22,7 @@ const SPACES: &[Metric<SpaceInfo>] = &[
         (s.voters > 0).then_some(f64::from(u8::from(s.leader.is_some())))
     }),
     ("voters", Kind::Gauge, "Voters of the space.", |s| (s.voters > 0).then_some(s.voters as f64)),
-    ("voters_reachable", Kind::Gauge, "Voters connected with this node, itself included.", |s| {
+    ("voters_reachable", Kind::Gauge, "Voters that this node reaches, itself included.", |s| {
         (s.voters > 0).then_some(s.voters_reachable as f64)
     }),
     ("facts", Kind::Gauge, "Facts in the knowledge base.", |s| Some(s.facts as f64)),

@@ -169,7 +169,7 @@ impl Node {
             .values()
             .filter(|member| member.part == MemberRole::Voter)
             .collect();
-        let is_there = |peer: &[u8]| peer == me || net.is_connected(peer);
+        let is_there = |peer: &[u8]| peer == me || net.reaches(peer, &space.id());
         let reachable = voters.iter().filter(|member| is_there(&member.peer)).count();
         let leader = leader.and_then(|id| membership.members().get(&id)).map(|m| m.node.clone());
         let progress = space.member_progress();

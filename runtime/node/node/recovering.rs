@@ -68,8 +68,9 @@ impl Node {
             }
         }
         let voters = membership.members().iter().filter(|(_, m)| m.part == MemberRole::Voter);
-        let is_there =
-            |id: u64, peer: &[u8]| me.is_some_and(|(me, _)| me == id) || net.is_connected(peer);
+        let is_there = |id: u64, peer: &[u8]| {
+            me.is_some_and(|(me, _)| me == id) || net.reaches(peer, &space.id())
+        };
         let (there, gone): (Vec<_>, Vec<_>) =
             voters.partition(|(id, member)| is_there(**id, &member.peer));
         let names = |of: &[(&u64, &Member)]| {
