@@ -193,6 +193,7 @@ impl Node {
         let full =
             spaces.iter().filter_map(|s| Some(format!("{}: {}", s.name, s.read_only.as_ref()?)));
         let mut warnings: Vec<String> = full.collect();
+        warnings.extend(self.loss_warnings());
         warnings.extend(self.parts().iter().flat_map(|part| part.warnings()));
         let near = |name: &str, near: &[String]| -> Vec<String> {
             near.iter().map(|near| format!("{name}: {near}")).collect()

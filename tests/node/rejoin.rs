@@ -1,7 +1,7 @@
 //! Tests of members whose disks have lost acknowledged data: they rejoin by themselves under another id.
 
 use crate::group::{Group, Place, SPACE, ticket};
-use crate::world::wait_for;
+use crate::world::{World, wait_for};
 use serde_json::{Value, json};
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -309,6 +309,18 @@ fn a_voter_with_another_history_than_its_leader_joins_anew() {
     group.wait_whole();
     let why = reasons(&group.places[1]);
     assert!(why[0].contains("is committed here, and the leader has another"), "{why:?}");
+    // The loss is told until its folder is removed, and can be read as the warning says.
+    let world = &group.places[1].world;
+    let ran = world.run(["status", "--ready", "--strict"]);
+    assert!(ran.code == 1 && ran.stderr.contains("data loss: "), "{ran:?}");
+    let left = fs::read_dir(world.data.join("left")).unwrap().next().unwrap().unwrap().path();
+    let read = world.path().join("read");
+    fs::create_dir_all(read.join("spaces")).unwrap();
+    copy(&left, &read.join("spaces"));
+    assert!(World::of_folder(&read).run_ok(["log", "show"]).contains("event(lost)"));
+    World::of_folder(&read).run_ok(["replay"]);
+    fs::remove_dir_all(left).unwrap();
+    assert!(!world.run_ok(["status"]).contains("data loss"));
 }
 
 #[test]

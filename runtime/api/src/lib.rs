@@ -20,7 +20,7 @@ mod space;
 pub use agent::{
     AgentInfo, AgentOptions, CatchingUp, ExportInfo, Letters, MoveRequest, PlaceRequest, Placed,
 };
-pub use doctor::Finding;
+pub use doctor::{DATA_LOSS, Finding};
 pub use error::{CODES, ErrorBody, Problem, error};
 pub use facts::{FactInfo, Facts, FactsRequest, ForgetRequest, Forgotten};
 pub use log::{FactDiff, HandledEvent, Handler, Imported, LogEffect, LogEntry, LogPlace};

@@ -12,12 +12,12 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::sync::{Arc, PoisonError, Weak};
 use std::time::{Duration, Instant};
-use synod_api::ErrorBody;
+use synod_api::{DATA_LOSS, ErrorBody};
 use synod_api::hex::{fixed, hex, unhex};
 use synod_core::apply::Membership;
 use synod_net::{Joined, Lost, Net, rejoin};
 use synod_space::{OpenSpaceError, Space};
-use synod_store::folder::{FolderError, MemberFile, random};
+use synod_store::folder::{FolderError, MemberFile, how_to_read, random};
 
 /// How long a starting node tries to rejoin before it goes on without the space.
 const START_TIMEOUT: Duration = Duration::from_secs(5);
@@ -194,6 +194,19 @@ impl Node {
         // Last, since clients that follow an agent's log wait for this and then expect the agent to run.
         self.mark_open(&name);
         Ok(())
+    }
+
+    /// The warnings about lost data.
+    pub(super) fn loss_warnings(&self) -> Vec<String> {
+        let lost = self.0.folder.with_lost_writes().into_iter().map(|folder| {
+            format!(
+                "{DATA_LOSS}{} has committed writes that its space has lost, as when most voters were started \
+                 from old copies. Read them with {}. Remove that folder to end this warning",
+                folder.display(),
+                how_to_read(&folder)
+            )
+        });
+        lost.collect()
     }
 
     pub(super) fn forget_space(&self, name: &str) {

@@ -26,6 +26,7 @@ mod tests;
 
 use crate::files;
 use crate::process::is_ending;
+pub use left::how_to_read;
 pub use observers::{ObserverFile, PlaceText};
 use rustix::fs::{FlockOperation, Mode};
 use serde::de::DeserializeOwned;
@@ -346,7 +347,8 @@ pub fn write_imported(folder: &Path, name: &str, id: [u8; 32]) -> Result<(), Fol
 
 /// The id of a space: the hash of its genesis, or the id in it.
 fn id_of(path: &Path, genesis: &[u8]) -> Result<[u8; 32], FolderError> {
-    let remedy = "put it back from a copy of the data folder, or restore a backup (`synod restore`)";
+    let remedy =
+        "put it back from a copy of the data folder, or restore a backup (`synod restore`)";
     let damaged = |why: String| damaged(path, &why, remedy);
     match serde_json::from_slice(genesis) {
         Ok(Genesis::Made { .. }) => Ok(*blake3::hash(genesis).as_bytes()),
@@ -427,7 +429,8 @@ fn check_version(root: &Path) -> Result<(), FolderError> {
             Ok(VERSION) => Ok(()),
             Ok(_) => Err(FolderError::OtherVersion(root.to_path_buf(), text.trim().to_owned())),
             Err(_) => {
-                let remedy = format!("if this Synod has run on the folder, write {VERSION} into it");
+                let remedy =
+                    format!("if this Synod has run on the folder, write {VERSION} into it");
                 Err(damaged(&path, &"it does not hold a version", &remedy))
             }
         },

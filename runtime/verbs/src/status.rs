@@ -2,7 +2,7 @@
 
 use clap::Args;
 use std::time::Duration;
-use synod_api::{AgentInfo, MonitorInfo, Ready, SpaceInfo};
+use synod_api::{AgentInfo, DATA_LOSS, MonitorInfo, Ready, SpaceInfo};
 use synod_cli::{
     Client, Failure, Global, Out, Signals, Table, Verdict, bar, say,
     table::{bytes, seconds},
@@ -24,7 +24,7 @@ pub(crate) struct Status {
     #[arg(long, env = "SYNOD_READY", hide_env = true, value_parser = units::switch(),
           conflicts_with = "watch")]
     ready: bool,
-    /// With --ready: no if an agent has passed over events since it was started, too
+    /// With --ready: no if an agent has passed over events since it was started, or data were lost, too
     #[arg(long, env = "SYNOD_STRICT", hide_env = true, value_parser = units::switch(), requires = "ready")]
     strict: bool,
 }
@@ -59,7 +59,8 @@ impl Status {
 async fn ready(client: &Client, out: &mut Out, is_strict: bool) -> Result<Verdict, Failure> {
     let mut ready: Ready = client.check("/v1/ready").await?;
     if is_strict {
-        let agents: Vec<AgentInfo> = client.get("/v1/agents").await?;
+        let synod_api::Status { agents, warnings, .. } = client.check("/v1/status").await?;
+        ready.why.extend(warnings.into_iter().filter(|warning| warning.starts_with(DATA_LOSS)));
         ready.why.extend(agents.iter().filter_map(passed_over));
         ready.ready = ready.why.is_empty();
     }

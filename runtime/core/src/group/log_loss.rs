@@ -12,6 +12,8 @@ use crate::order::{MessageError, Role};
 use crate::time::Time;
 use std::time::Duration;
 
+/// What the evidence says of an entry that the space has lost, and that perhaps only this node has.
+pub const DIVERGED: &str = "is committed here, and the leader has another in its place";
 /// How long a member has to repeat its claim while no leader is known.
 const MIN_DURATION: Duration = Duration::from_secs(2);
 /// The longest pause between two messages of the same claim.
@@ -71,7 +73,7 @@ impl LossDetector {
                 "its log ends at entry {ours} here, and others have this node's word for those up to {theirs}"
             ),
             MessageError::Diverged { index } => {
-                format!("entry {index} is committed here, and the leader has another in its place")
+                format!("entry {index} {DIVERGED}")
             }
             MessageError::Misdirected { to } if to > local.me => {
                 let me = local.me;

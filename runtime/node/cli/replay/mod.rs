@@ -69,6 +69,12 @@ impl Replay {
         if self.file.is_some() && self.space.space.is_some() {
             return Err(Failure::error("say either a file or --space, not both"));
         }
+        if let Some(folder) = self.file.as_deref().filter(|path| path.is_dir()) {
+            let (shown, how) = (folder.display(), synod_store::folder::how_to_read(folder));
+            return Err(Failure::error(format!(
+                "{shown} is a folder, not an export; if it is that of a space, read it with {how}"
+            )));
+        }
         match self.agent.clone() {
             Some(program) => self.agent(&program, global).await,
             None => self.kb(global).await,

@@ -1,11 +1,14 @@
-//! Folders of spaces that were left or damaged. They are kept for the user, within limits.
+//! Folders of spaces that were left or damaged. They are kept for the user, within limits; those with writes
+//! that the space has lost are kept until the user removes them.
 
 use super::{Folder, FolderError, make, random, sync};
+use crate::files::SHORTENED;
 use std::fs::{self, File};
 use std::io;
 use std::path::{Path, PathBuf};
 use std::time::SystemTime;
 use synod_api::hex::hex;
+use synod_core::group::DIVERGED;
 
 /// The folder that contains them.
 const LEFT: &str = "left";
@@ -29,6 +32,27 @@ impl Folder {
         }
         Ok(to)
     }
+
+    /// The folders there with committed writes that their spaces have lost.
+    pub fn with_lost_writes(&self) -> Vec<PathBuf> {
+        let entries = fs::read_dir(self.root.join(LEFT)).into_iter().flatten().flatten();
+        let mut found: Vec<_> =
+            entries.map(|entry| entry.path()).filter(|path| has_lost_writes(path)).collect();
+        found.sort();
+        found
+    }
+}
+
+/// Says how to read the folder of a space that is not in its place.
+pub fn how_to_read(folder: &Path) -> String {
+    format!(
+        "`mkdir -p DIR/spaces; cp -r {} DIR/spaces`, then `synod log show --data DIR` or `synod replay --data DIR`",
+        folder.display()
+    )
+}
+
+fn has_lost_writes(folder: &Path) -> bool {
+    fs::read_to_string(folder.join(SHORTENED)).is_ok_and(|why| why.contains(DIVERGED))
 }
 
 /// Sets the modification time of a folder to now.
@@ -36,13 +60,13 @@ fn touch(folder: &Path) -> io::Result<()> {
     File::open(folder)?.set_modified(SystemTime::now())
 }
 
-/// Removes the oldest folders that exceed the limits, but never `last`.
+/// Removes the oldest folders that exceed the limits, but never `last` or one with lost writes.
 fn remove_oldest(left: &Path, last: &Path, most: usize, most_bytes: u64) -> io::Result<()> {
     let mut all = Vec::new();
     for entry in fs::read_dir(left)? {
         let entry = entry?;
         let path = entry.path();
-        if path != last {
+        if path != last && !has_lost_writes(&path) {
             all.push((entry.metadata()?.modified()?, bytes_of(&path)?, path));
         }
     }
@@ -124,12 +148,17 @@ mod tests {
     fn what_is_put_aside_is_bounded() {
         let root = tempfile::tempdir().unwrap();
         let folder = Folder::open(root.path(), Some("one")).unwrap();
+        let (space, _) = folder.space("s").unwrap();
+        fs::write(space.join(SHORTENED), format!("entry 7 {DIVERGED}")).unwrap();
+        let lost = folder.archive_space("s").unwrap();
         let mut last = PathBuf::new();
         for n in 0..MAX_LEFT + 3 {
             folder.space("s").unwrap();
             fs::write(root.path().join("spaces/s/n"), n.to_string()).unwrap();
             last = folder.archive_space("s").unwrap();
         }
+        assert_eq!(folder.with_lost_writes(), std::slice::from_ref(&lost));
+        fs::remove_dir_all(lost).unwrap();
         assert_eq!(names(&root.path().join(LEFT)).len(), MAX_LEFT);
         assert_eq!(fs::read_to_string(last.join("n")).unwrap(), (MAX_LEFT + 2).to_string());
     }
