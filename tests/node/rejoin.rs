@@ -118,6 +118,29 @@ fn a_voter_whose_log_is_damaged_or_gone_joins_anew_and_votes_again() {
 }
 
 #[test]
+fn a_leader_that_cannot_read_its_log_says_so_and_lets_another_lead() {
+    let mut group = with_events(Group::of_three(), 0, 1);
+    let ticket = ticket(&group.places[0], json!({}));
+    group.wait_agree();
+    let leader = group.leader();
+    // Entries that were read at the start are not kept in memory.
+    group.places[leader].down();
+    group.places[leader].start();
+    let place = &group.places[leader];
+    wait_for("it to lead", || {
+        place.world.run(["space", "transfer", place.name]);
+        place.members()["role"] == "leader"
+    });
+    damage(place);
+    let mut joiner = Place::new("delta");
+    joiner.start();
+    assert_eq!(joiner.join(&ticket).0, 200);
+    wait_for("it to catch up", || joiner.part("delta").as_deref() == Some("learner"));
+    let warnings = place.node().get("/v1/status")["warnings"].to_string();
+    assert!(warnings.contains("synod space transfer"), "{warnings}");
+}
+
+#[test]
 fn a_founder_whose_log_goes_back_to_when_it_was_alone_joins_anew() {
     let mut group = with_events(Group::of_three(), 1, 10);
     let before = id(&group.places[0]).unwrap();
@@ -224,9 +247,12 @@ fn a_space_without_its_files_is_closed_and_can_be_joined_again() {
     assert!(ran.code == 2 && ran.stderr.contains("identity.json: it is gone"), "{ran:?}");
     assert!(!identity.exists(), "nothing was put in its place");
     fs::rename(&aside, &identity).unwrap();
-    for (file, is_gone) in
-        [("genesis.json", true), ("genesis.json", false), ("member.json", false), ("member.json", true)]
-    {
+    for (file, is_gone) in [
+        ("genesis.json", true),
+        ("genesis.json", false),
+        ("member.json", false),
+        ("member.json", true),
+    ] {
         let path = space(place).join(file);
         let whole = fs::read(&path).unwrap();
         if is_gone { fs::remove_file(&path) } else { fs::write(&path, &whole[..9]) }.unwrap();

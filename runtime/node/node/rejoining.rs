@@ -12,8 +12,8 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::sync::{Arc, PoisonError, Weak};
 use std::time::{Duration, Instant};
-use synod_api::{DATA_LOSS, ErrorBody};
 use synod_api::hex::{fixed, hex, unhex};
+use synod_api::{DATA_LOSS, ErrorBody};
 use synod_core::apply::Membership;
 use synod_net::{Joined, Lost, Net, rejoin};
 use synod_space::{OpenSpaceError, Space};
@@ -206,7 +206,25 @@ impl Node {
                 how_to_read(&folder)
             )
         });
-        lost.collect()
+        let unreadable = self.spaces().into_iter().filter_map(|(name, space)| {
+            Some(format!(
+                "{DATA_LOSS}the log of {name} cannot be read here, so members that lack it do not catch up while this \
+                 node leads: {}. If another voter has it, `synod space transfer NODE --space {name}`, and start this \
+                 node again, which then joins anew. If none has, save the facts while this node runs (`synod facts`)",
+                space.why_unreadable()?
+            ))
+        });
+        lost.chain(unreadable).collect()
+    }
+
+    /// Has another voter lead a space, if this node does and there is one.
+    async fn give_up_lead(&self, space: &Space, me: u64) {
+        let Some(net) = self.0.net.get().filter(|_| space.leader().leader == Some(me)) else {
+            return;
+        };
+        if let Err(e) = self.transfer_leadership(space, me, net).await {
+            tracing::warn!("this node still leads the space {}: {}", space.name(), e.message);
+        }
     }
 
     pub(super) fn forget_space(&self, name: &str) {
@@ -322,9 +340,11 @@ pub(super) fn has_lost_members(space: &Space, member: &MemberFile) -> bool {
     space.was_sole_voter() && has_later_members(member, &space.membership())
 }
 
-/// Keeps `member.json` up to date while a space is open, and rejoins the space if it has lost data.
+/// Keeps `member.json` up to date while a space is open, and rejoins the space if it has lost data. Gives up the lead
+/// if the log cannot be read.
 pub(super) async fn watch_membership(node: Weak<Inner>, space: Space, mut member: MemberFile) {
     let mut ticks = tokio::time::interval(CHECK_INTERVAL);
+    let mut has_given_up = false;
     loop {
         tokio::select! {
             _ = ticks.tick() => {}
@@ -339,6 +359,11 @@ pub(super) async fn watch_membership(node: Weak<Inner>, space: Space, mut member
         let Some(node) = node.upgrade().map(Node) else { return };
         if !node.has_opened(&space) {
             return;
+        }
+        // Only once: writes wait during a transfer, and the others may be no better off.
+        if !has_given_up && space.why_unreadable().is_some() {
+            has_given_up = true;
+            node.give_up_lead(&space, member.member).await;
         }
         if let Err(e) = node.save_members(&space, &mut member) {
             tracing::warn!(

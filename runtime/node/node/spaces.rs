@@ -281,7 +281,7 @@ impl Node {
 
     /// Transfers the leadership of a space to another voter. Active, connected voters with the least lag are tried
     /// first.
-    async fn transfer_leadership(
+    pub(super) async fn transfer_leadership(
         &self,
         space: &Space,
         me: u64,

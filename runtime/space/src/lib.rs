@@ -374,6 +374,11 @@ impl Space {
         Arc::ptr_eq(&self.inner, &other.inner)
     }
 
+    /// Why entries of the log could not be read for another member, if so.
+    pub fn why_unreadable(&self) -> Option<String> {
+        self.inner.shared.unreadable()
+    }
+
     /// Why the state was rebuilt last, if it was.
     pub fn rebuild_reason(&self) -> Option<String> {
         self.inner.shared.rebuild_reason()

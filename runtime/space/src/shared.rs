@@ -73,6 +73,8 @@ pub(super) struct Shared {
     restrictions: Mutex<Restrictions>,
     /// Whether the log has lost entries that this node had acknowledged.
     is_log_lost: watch::Sender<bool>,
+    /// The first of the entries that could not be read for another member, and why.
+    unreadable: Mutex<Option<(u64, String)>>,
     /// Why the state was rebuilt last, if it was.
     rebuild_reason: Mutex<Option<String>>,
     /// The number of times that the state was rebuilt.
@@ -115,6 +117,7 @@ impl Shared {
             reported_generation: AtomicU64::new(0),
             restrictions: Mutex::default(),
             is_log_lost: watch::Sender::new(false),
+            unreadable: Mutex::default(),
             rebuild_reason: Mutex::default(),
             rebuilds: watch::Sender::new(0),
             agreed: AtomicU64::new(0),
@@ -352,6 +355,20 @@ impl Shared {
             true => pending.end(Ended::NotProposed(why.clone().into())),
             false => drop(pending),
         });
+    }
+
+    /// Called when the entries from `first` on could not be read. Returns whether that is news.
+    pub(super) fn set_unreadable(&self, first: u64, why: String) -> bool {
+        lock(&self.unreadable).replace((first, why)).is_none()
+    }
+
+    /// Called when the entries from `first` on were read, since a disk's error may pass.
+    pub(super) fn set_readable(&self, first: u64) {
+        lock(&self.unreadable).take_if(|(failed, _)| *failed == first);
+    }
+
+    pub(super) fn unreadable(&self) -> Option<String> {
+        lock(&self.unreadable).as_ref().map(|(_, why)| why.clone())
     }
 
     /// Follows whether the log has lost entries.

@@ -117,11 +117,19 @@ impl SequencerDriver for OrderDriver {
     /// Reads on a separate thread, so that this one does not wait for the disk.
     fn fetch(&mut self, first: u64, last: u64, max_bytes: u64) {
         let (reader, to_self) = (self.writer.log.reader(), self.to_self.clone());
+        let shared = Arc::clone(&self.shared);
         let fetch = move || {
-            let entries = read(&reader, first, last, max_bytes).unwrap_or_else(|e| {
-                tracing::error!("entries cannot be read for another member: {e}");
-                Vec::new()
-            });
+            let read = read(&reader, first, last, max_bytes);
+            match &read {
+                Ok(_) => shared.set_readable(first),
+                Err(e @ ReadError::Compacted { .. }) => tracing::debug!("{e}"),
+                // Raft asks again with each heartbeat.
+                Err(e) if shared.set_unreadable(first, e.to_string()) => {
+                    tracing::error!("entries cannot be read for another member: {e}");
+                }
+                Err(_) => {}
+            }
+            let entries = read.unwrap_or_default();
             drop(to_self.send(Input::Fetched { first, entries }.into()));
         };
         if let Err(e) = std::thread::Builder::new().name("fetch".to_owned()).spawn(fetch) {
