@@ -139,7 +139,6 @@ impl Node {
     }
 
     pub(super) fn fail_dial(&mut self, dial: Dial, why: &str) {
-        self.counters.add(&self.counters.dial_failures, 1);
         let (address, peer) = match &dial {
             Dial::Target(Target::Peer(peer)) => (None, Some(*peer)),
             Dial::Target(Target::Seed(address)) | Dial::Address(address, _) => {
@@ -148,6 +147,11 @@ impl Node {
             }
         };
         self.journal.add(Kind::DialFailed, peer, address.as_ref(), why);
+        self.end_dial(dial, why);
+    }
+
+    fn end_dial(&mut self, dial: Dial, why: &str) {
+        self.counters.add(&self.counters.dial_failures, 1);
         match dial {
             Dial::Target(target) => {
                 let now = Instant::now();
@@ -248,9 +252,10 @@ impl Node {
         }
     }
 
+    /// Ends the dials that waited for one that has failed. The journal has that one: theirs were not tried.
     pub(super) fn fail_waiting(&mut self, peer: PeerId, why: &str) {
         for dial in self.take_waiting(peer) {
-            self.fail_dial(dial, why);
+            self.end_dial(dial, why);
         }
     }
 }

@@ -5,7 +5,7 @@ use super::{Net, peer_address};
 use std::collections::BTreeSet;
 use std::sync::Weak;
 use std::time::Duration;
-use synod_bridge::PeerId;
+use synod_bridge::{PeerId, Multiaddr, ip};
 use synod_space::Space;
 
 /// How often to look for members that are not connected.
@@ -27,6 +27,8 @@ pub(super) async fn run(net: Weak<Net>) {
         if missing.is_empty() {
             continue;
         }
+        let Some(announced) = net.upgrade().map(|net| net.announced_by(&missing)) else { return };
+        bridge.learn(announced).await;
         let known = bridge.address_book().await;
         let mut candidates = Vec::new();
         for peer in missing {
@@ -50,6 +52,16 @@ pub(super) async fn run(net: Weak<Net>) {
 }
 
 impl Net {
+    /// The addresses that peers have announced for other hosts. Lists of peers have only two of each.
+    fn announced_by(&self, peers: &BTreeSet<PeerId>) -> Vec<(PeerId, Multiaddr)> {
+        let of = |peer: &PeerId| {
+            let (peer, addresses) = (*peer, self.addresses_of(*peer).into_iter());
+            let is_for_others = |address: &Multiaddr| ip(address).is_none_or(|ip| !ip.is_loopback());
+            addresses.filter(is_for_others).map(move |address| (peer, address))
+        };
+        peers.iter().flat_map(of).collect()
+    }
+
     /// The peers that this node should be connected to and is not.
     fn missing(&self) -> BTreeSet<PeerId> {
         let mut missing = BTreeSet::new();
