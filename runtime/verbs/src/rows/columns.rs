@@ -35,7 +35,7 @@ impl<'a> Target<'a> {
 /// Returns where a name is in a header, whose names may differ in case, and in what is no letter and no digit.
 fn place(name: &str, header: &[&str]) -> Option<usize> {
     if let Some(exact) = header.iter().position(|of| *of == name) {
-        return Some(exact);
+        return (!header[exact + 1..].contains(&name)).then_some(exact);
     }
     let plain = |name: &str| -> String {
         name.chars().filter(|c| c.is_alphanumeric()).flat_map(char::to_lowercase).collect()

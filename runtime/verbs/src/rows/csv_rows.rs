@@ -34,7 +34,7 @@ impl Layout {
                     let names: Vec<&str> = row.iter().map(str::trim).collect();
                     let width = names.iter().rposition(|name| !name.is_empty());
                     let width = width.map_or(0, |last| last + 1);
-                    return Ok(Self { separator, above, width, places });
+                    return Self { separator, above, width, places }.checked(text);
                 }
             }
         }
@@ -52,6 +52,21 @@ impl Layout {
             }
             None => "the file is empty".to_owned(),
         })
+    }
+
+    /// Refuses a row above the header that is as full as those below it, as after a sheet was sorted with its header.
+    fn checked(self, text: &str) -> Result<Self, String> {
+        let is_full = |row: &StringRecord| {
+            let has = |place| row.get(place).is_some_and(|cell| !cell.trim().is_empty());
+            self.width > 1 && (0..self.width).all(has)
+        };
+        match records(text, self.separator).take(self.above - 1).flatten().find(is_full) {
+            Some(row) => Err(format!(
+                "line {} is above the header, and looks like data: move it below the header, or remove it",
+                line_of(text, row.position())
+            )),
+            None => Ok(self),
+        }
     }
 
     /// Returns the events of all rows below the header.

@@ -86,6 +86,8 @@ fn what_cannot_be_read_for_sure_is_named_with_its_line() {
             "line 1: no header names each of these columns once: Name, Amount; the first row is: Who, Amount",
         ),
         ("name,NAME,Amount\na,b,1\n", "line 1: no header"),
+        ("Name,Amount,Amount\na,1,2\n", "line 1: no header names each of these columns once"),
+        ("May,\na,1\nName,Amount\nb,2\n", "line 2 is above the header, and looks like data"),
         ("", "line 1: the file is empty"),
         ("{\"Name\":\"a\"}", "line 1: it has not each of Name, Amount once, but: Name"),
         ("{\"Name\":\"a\",\"Amount\":1}\n{\"Name\"", "line 2: no JSON object: EOF"),
