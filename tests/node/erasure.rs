@@ -3,6 +3,7 @@
 use crate::group::{Group, Place, SPACE};
 use crate::observers::observer;
 use crate::world::{World, wait_for};
+use serde_json::json;
 use std::path::{Path, PathBuf};
 
 const REGISTRY: &str = "
@@ -137,6 +138,27 @@ fn facts_that_are_there_are_sealed_when_a_program_says_that_they_name_subjects()
     std::fs::write(&file, keys).unwrap();
     let node = world.up(&[]);
     assert_eq!(world.run_ok(["facts", "person/2"]).lines().count(), 2);
+    node.down();
+}
+
+#[test]
+fn a_rebuild_seals_what_its_agent_does_though_its_program_does_not_say_so() {
+    let world = World::new();
+    let node = world.up_with("registry", &REGISTRY.replace(", write(Name), nl.", "."));
+    node.broadcast("registered(erika_m, \"Mustermann\", bonn)");
+    node.wait_query("registry", "person(erika_m, _, _)");
+    let silent =
+        REGISTRY.replace("person/3+subject(1)", "person/3").replace(", write(Name), nl.", ".");
+    let since = |subject: &str| {
+        node.post("/v1/forget", &json!({ "subject": subject }))["sealed_since"].clone()
+    };
+    let before = since("nobody");
+    world.run_ok(["rebuild", "registry", &world.program("silent.pl", &silent), "--swap"]);
+    assert_eq!(node.query("registry", "person(P, _, _)"), ["P = erika_m"]);
+    assert_eq!(files_with(&world.data, "erika_m"), [] as [PathBuf; 0]);
+    assert_eq!(since("erika_m"), before);
+    world.run_ok(["rebuild", "back", "registry"]);
+    assert_eq!(node.query("registry", "person(P, _, _)"), [""; 0]);
     node.down();
 }
 

@@ -68,3 +68,35 @@ fn a_call_outside_is_done_once_whatever_becomes_of_its_handler() {
     assert_eq!(payments(), "1\n2\n3\n4\n5\n6\n");
     node.down();
 }
+
+#[test]
+fn a_rebuild_takes_the_place_of_a_busy_agent_and_makes_no_call_that_was_given_up() {
+    let world = World::new();
+    let node = world.up(&[]);
+    let folder = world.path().join("bank");
+    std::fs::create_dir(&folder).unwrap();
+    let file = folder.join("payments");
+    let version = |by: &str| shop(&file, by, "true") + "\n:- agent(letters(errors)).\n";
+    let refusing = version("first").replace("    open(", "    N > 0, open(");
+    node.run_kept(&world.program("shop.pl", &refusing), "shop", json!({"allow_write": [folder]}));
+    node.broadcast("pay(0)");
+    node.wait_agent("shop", |agent| agent["letters"] == 1);
+    world.run_ok(["agent", "letters", "shop", "--drop", "--all"]);
+    world.run_ok(["rebuild", "shop", &world.program("new_shop.pl", &version("second"))]);
+    let mut count = 0;
+    std::thread::scope(|scope| {
+        let accepted = scope.spawn(|| world.run_ok(["rebuild", "accept", "shop"]));
+        while count < 100 && !accepted.is_finished() {
+            count += 1;
+            node.broadcast(&format!("pay({count})"));
+        }
+    });
+    assert_eq!(node.letters("shop"), [] as [Value; 0]);
+    count += 1;
+    node.broadcast(&format!("pay({count})"));
+    assert_eq!(paid(&node, "shop", count), [format!("By = second({count})")]);
+    assert_eq!(node.query("shop", "paid(N, _)").len() as u64, count);
+    let each_once: String = (1..=count).map(|n| format!("{n}\n")).collect();
+    assert_eq!(std::fs::read_to_string(&file).unwrap(), each_once);
+    node.down();
+}

@@ -1,5 +1,6 @@
 //! Tests of the past: agents that begin with it, and changed programs that take over after they have handled it.
 
+use crate::group::Group;
 use crate::world::{Node, World, wait_for};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
@@ -201,4 +202,54 @@ fn a_rebuild_swaps_while_events_come() {
     assert_eq!(accounts(&node, "bank"), right, "{all} events, each once");
     assert_eq!(node.agent("bank")["program"], Value::from(new));
     node.down();
+}
+
+#[test]
+fn a_node_that_ends_in_the_exchange_finishes_it_when_it_starts() {
+    let world = World::new();
+    let node = world.up(&[]);
+    node.run_kept(&world.program("bank.pl", &bank(1)), "bank", json!({}));
+    node.broadcast("deposit(1, 10)");
+    let new = world.program("new_bank.pl", &bank(0));
+    world.run_ok(["rebuild", "bank", &new]);
+    // The space exchanges the facts, and the node cannot note that the programs are exchanged.
+    let obstacle = world.data.join("agents/bank.rebuild/previous.json");
+    std::fs::create_dir(&obstacle).unwrap();
+    let accepted = world.run(["rebuild", "accept", "bank"]);
+    assert!(accepted.code != 0 && accepted.stderr.contains("previous.json"), "{accepted:?}");
+    assert_eq!(world.run_ok(["facts", "account/2"]), "account(1,10).\n");
+    node.kill();
+    std::fs::remove_dir(&obstacle).unwrap();
+    let node = world.up(&[]);
+    node.broadcast("deposit(1, 10)");
+    last(&node, 1);
+    node.wait_agent("bank", |agent| agent["state"] == "running");
+    node.wait_query("bank", "seen(1)");
+    assert_eq!(accounts(&node, "bank"), [(1, 20)].into());
+    assert_eq!(node.agent("bank")["program"], Value::from(new));
+    assert!(node.agent_if_any("bank.rebuild").is_null());
+    world.run_ok(["rebuild", "back", "bank"]);
+    assert_eq!(accounts(&node, "bank"), [(1, 18)].into());
+    node.down();
+}
+
+#[test]
+fn a_standby_with_the_program_from_before_does_not_take_over() {
+    let mut group = Group::of_three_with("bank", &bank(1));
+    let holder = group.holder("bank");
+    let other = (holder + 1) % 3;
+    let world = &group.places[holder].world;
+    world.run_ok(["broadcast", "deposit(1, 10)"]);
+    world.run_ok(["rebuild", "bank", &world.program("new_bank.pl", &bank(0)), "--swap"]);
+    group.places[holder].down();
+    let place = &group.places[other];
+    let waiting = place.node().wait_agent("bank", |agent| agent["state"] == "waiting");
+    assert!(waiting["why"].as_str().unwrap().contains("were rebuilt"), "{waiting}");
+    wait_for("a quorum", || place.world.run(["facts", "account/2"]).code == 0);
+    place.world.run_ok(["broadcast", "deposit(1, 10)"]);
+    place.world.run_ok(["agent", "stop", "bank"]);
+    assert_eq!(place.run("bank", &bank(0)).0, 200);
+    last(place.node(), 1);
+    place.node().wait_query("bank", "seen(1)");
+    assert_eq!(accounts(place.node(), "bank"), [(1, 20)].into());
 }

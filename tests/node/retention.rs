@@ -129,6 +129,8 @@ fn an_agent_that_fell_behind_is_told_of_the_gap_and_who_asks_what_there_is() {
     assert!(node.space("local")["first"].as_u64().unwrap() >= first);
     node.run_agent(&program, "last", json!({}));
     node.wait_query("last", &format!("last({MANY})"));
+    let rebuilt = world.run(["rebuild", "last", &program]);
+    assert!(rebuilt.code == 2 && rebuilt.stderr.contains("--from beginning"), "{rebuilt:?}");
     let lost = node.query("last", "lost(From, To)");
     let [one] = &lost[..] else { panic!("{lost:?}") };
     let to: u64 = one.rsplit(' ').next().unwrap().parse().unwrap();

@@ -1,7 +1,7 @@
 //! The handling of swarm events: connections that begin and end, and their reports.
 
 use super::{DISCONNECT_DELAY, MAX_NEW_PEER_LISTS, NEW_PEER_INTERVAL, Node, unix_time};
-use crate::address::{is_loopback, host};
+use crate::address::{host, is_loopback};
 use crate::behaviour::BehaviourEvent;
 use crate::book::split_peer_id;
 use crate::conn::{Conn, ConnState};
@@ -315,7 +315,8 @@ impl Node {
             let mut addresses = self.book.addresses(peer);
             // Of a peer that has dialed, none was tried. Its host may have many, of which that of its connection leads there.
             let connected_at = self.peers.get(peer).and_then(|conn| host(&conn.address));
-            addresses.sort_by_key(|address| connected_at.is_some() && host(address) != connected_at);
+            addresses
+                .sort_by_key(|address| connected_at.is_some() && host(address) != connected_at);
             addresses.into_iter().take(2).map(|address| (*peer, address))
         });
         // If the queue is full, a later list will do.

@@ -10,7 +10,7 @@ use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 use synod_api::{AgentOptions, RunRequest};
 use synod_space::Space;
-use synod_store::folder::LOCAL;
+use synod_store::folder::{LOCAL, replace_file};
 use tokio::sync::mpsc;
 use tokio::time::sleep;
 
@@ -84,17 +84,15 @@ impl Agents {
     }
 
     /// Makes an agent start with the node.
-    pub(super) fn enable_autostart(&self, definition: &Definition) {
+    pub(super) fn enable_autostart(&self, definition: &Definition) -> Result<(), String> {
         let path = self.context.folder_of(&definition.name).join(DEFINITION_FILE);
         let written = serde_json::to_vec_pretty(definition).map_err(std::io::Error::from);
         let written = written.and_then(|bytes| {
             // The time of the file says since when.
             let is_there = std::fs::read(&path).is_ok_and(|there| there == bytes);
-            if is_there { Ok(()) } else { std::fs::write(path, bytes) }
+            if is_there { Ok(()) } else { replace_file(&path, &bytes) }
         });
-        if let Err(e) = written {
-            tracing::error!("{} will not start with the node: {e}", definition.name);
-        }
+        written.map_err(|e| format!("{}: {e}", path.display()))
     }
 
     /// Makes an agent no longer start with the node.
@@ -111,16 +109,8 @@ impl Agents {
     /// Returns each definition and its folder, or why it cannot be read.
     fn definitions(&self) -> Vec<(PathBuf, Result<Definition, String>)> {
         let folders = std::fs::read_dir(&self.context.folder).into_iter().flatten().flatten();
-        let read = |folder: PathBuf| {
-            let path = folder.join(DEFINITION_FILE);
-            let definition = serde_json::from_slice(&std::fs::read(&path).ok()?).map_err(|e| {
-                let path = path.display();
-                format!(
-                    "{path} cannot be read, and its agent is not started: {e}; run the agent again"
-                )
-            });
-            Some((folder, definition))
-        };
+        let read =
+            |folder: PathBuf| read_definition(&folder).map(|definition| (folder, definition));
         folders.filter_map(|entry| read(entry.path())).collect()
     }
 
@@ -140,7 +130,22 @@ impl Agents {
     async fn start_until_running(&self, space: Space, definition: &Definition) {
         let (name, mut wait) = (&definition.name, RETRY_DELAY.0);
         let runs = || self.context.agent(name).is_some_and(|agent| agent.status.is_alive());
+        let exchanged = definition.options.rebuild.as_ref().map_or(name, |of| &of.agent);
         loop {
+            if let Err(e) = self.finish_exchange(&space, exchanged).await {
+                tracing::error!(
+                    "the exchange of {exchanged} with its rebuild is not finished: {e}"
+                );
+            }
+            if self.is_exchanging(exchanged) {
+                tokio::select! {
+                    () = sleep(RETRY_DELAY.1) => continue,
+                    () = self.context.wait_for_stop() => return,
+                }
+            }
+            // An exchange changes it.
+            let saved = read_definition(&self.context.folder_of(name)).and_then(Result::ok);
+            let definition = saved.as_ref().unwrap_or(definition);
             // Programs that load at the same time slow each other down.
             let Ok(permit) = Arc::clone(&self.context.load_permits).acquire_owned().await else {
                 return;
@@ -182,4 +187,13 @@ impl Agents {
         // Nothing runs under this name yet: the node is starting.
         drop(self.context.register(&handle));
     }
+}
+
+/// Returns the definition in an agent's folder, if it has one, or why that cannot be read.
+fn read_definition(folder: &Path) -> Option<Result<Definition, String>> {
+    let path = folder.join(DEFINITION_FILE);
+    Some(serde_json::from_slice(&std::fs::read(&path).ok()?).map_err(|e| {
+        let path = path.display();
+        format!("{path} cannot be read, and its agent is not started: {e}; run the agent again")
+    }))
 }

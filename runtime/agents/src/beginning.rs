@@ -11,7 +11,7 @@ use synod_space::{Ended, Space};
 use synod_store::past::{At, PastError};
 
 /// The word for the first command that the log still has.
-const BEGINNING: &str = "beginning";
+pub(super) const BEGINNING: &str = "beginning";
 
 /// Finds the first position that an agent is to handle, from `beginning`, an index or a time.
 pub(super) async fn find(space: &Space, from: &str) -> Result<Position, ErrorBody> {

@@ -43,6 +43,8 @@ pub(super) struct Context {
     pub(super) load_permits: Arc<Semaphore>,
     /// Goals whose answers are requested one at a time.
     pub(super) steps: Steps,
+    /// Held while an agent is exchanged with its rebuild.
+    pub(super) exchanging: tokio::sync::Mutex<()>,
     /// Clients that listen to topics.
     pub(super) listeners: Listeners,
     /// Notified when the topics with listeners on this node change.
@@ -94,6 +96,7 @@ impl Context {
             monitor,
             load_permits: Arc::new(Semaphore::new(available_parallelism().map_or(1, usize::from))),
             steps: Steps::default(),
+            exchanging: Default::default(),
             listeners: Listeners::default(),
             topics_changed: Arc::default(),
             outbox: Outbox::default(),

@@ -39,6 +39,7 @@ mod peers;
 mod predicates;
 mod program;
 mod rebuild;
+mod rebuilt;
 mod record;
 mod remote;
 pub mod replay;
@@ -61,6 +62,7 @@ mod udp;
 mod udp_group;
 pub mod versions;
 
+pub use alias::is_of_rebuild;
 pub use autostart::detached_since;
 pub use capabilities::{Capabilities, Solving};
 use context::{AgentHandle, Context};

@@ -7,7 +7,7 @@ use super::definition::{COPY_AFTER, DEFINITION_FILE, Definition};
 use super::engine::{Engine, EngineError};
 use super::errors::resource_error;
 use super::program::{LoadError, Loaded, program_text};
-use super::subjects::sealed_of;
+use super::subjects::{sealed_of, subjects_of};
 use crate::frames::problems;
 use std::path::Path;
 use std::sync::Arc;
@@ -91,7 +91,10 @@ impl Context {
                 Err(LoadFailure::Other(e)) => return Err(e),
                 // Its replica has to know what is sealed.
                 Ok((_, loaded))
-                    if is_agent && self.declare_subjects(space, &loaded.subjects).await? =>
+                    if is_agent
+                        && self
+                            .declare_subjects(space, &subjects_of(definition, &loaded, space))
+                            .await? =>
                 {
                     attempts = 0;
                 }

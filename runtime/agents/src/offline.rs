@@ -72,6 +72,9 @@ pub(crate) fn no_outside(key: &[u8]) -> Term {
     existence_error("answer", Term::decode(key).unwrap_or(Term::EMPTY))
 }
 
+/// How the error of [`no_outside`] begins in the reason of a letter.
+pub(crate) const NO_OUTSIDE: &str = "existence_error(answer,";
+
 /// Returns the error for a module that does not exist.
 pub(crate) fn no_module(name: &str) -> Result<Term, Term> {
     Err(existence_error("module", Term::atom(name)))

@@ -12,8 +12,8 @@ pub(super) enum TaskRequest {
     Load { reason: LoadReason, done: LoadReply },
     /// Hands letters to the handler again.
     Retry(Vec<Retry>),
-    /// Has the agent handle no event after an index.
-    StopAfter(u64),
+    /// Has the agent begin no event after an index. `done` is dropped when it knows.
+    StopAfter { index: u64, done: oneshot::Sender<()> },
     /// Checks whether this node still holds the agent.
     CheckHeld,
 }

@@ -1,7 +1,7 @@
 //! An agent's status: its state and counters. Its task updates them.
 
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::{Mutex, MutexGuard, OnceLock, PoisonError};
 use std::time::Instant;
 use synod_api::{CatchingUp, ExportInfo, Problem};
 use synod_prolog::frame::Export;
@@ -42,6 +42,8 @@ pub(crate) struct Status {
     catches_up: Mutex<Option<(u64, Instant)>>,
     /// What a rebuild would have sent, published or broadcast.
     held_back: AtomicU64,
+    /// The index at which it is exchanged with its rebuild, once that is known.
+    last_index: OnceLock<u64>,
 }
 
 /// The part of a status that changes as a whole.
@@ -238,6 +240,16 @@ impl Status {
 
     pub(super) fn handled_index(&self) -> u64 {
         *self.handled_index.borrow()
+    }
+
+    pub(super) fn set_last_index(&self, index: u64) {
+        self.last_index.get_or_init(|| index);
+    }
+
+    /// Whether it has handled all triggers up to an index that it ever will.
+    pub(super) fn is_through(&self, index: u64) -> bool {
+        let index = self.last_index.get().map_or(index, |last| index.min(*last));
+        !self.is_running() || self.handled_index() >= index
     }
 
     /// Waits until the agent has handled its triggers up to an index.

@@ -1,9 +1,11 @@
 //! Tells a space which facts and events of a program name subjects, before the program writes any of them.
 
+use super::alias::prefix;
 use super::beginning::check_members;
 use super::context::Context;
+use super::definition::Definition;
 use super::draft::{Committed, commit_draft};
-use super::program::LoadError;
+use super::program::{LoadError, Loaded};
 use std::time::Duration;
 use synod_core::command::Op;
 use synod_core::kb::{End, Fact, Indicator, key};
@@ -99,6 +101,22 @@ impl Context {
         }
         Ok(keys)
     }
+}
+
+/// Returns what names subjects in a program. The facts of a rebuild have other names, and must be sealed as its agent's are.
+pub(super) fn subjects_of(
+    definition: &Definition,
+    loaded: &Loaded,
+    space: &Space,
+) -> Vec<frame::Declaration> {
+    let Some(of) = &definition.options.rebuild else { return loaded.subjects.clone() };
+    let (prefix, declared) = (prefix(&of.agent), space.subjects().declared());
+    let inherited = loaded.declared.iter().filter_map(|stored| {
+        let Indicator { name, arity } = &stored.predicate;
+        let keys = declared.arguments(&Indicator::new(name.strip_prefix(&*prefix)?, *arity))?;
+        Some(frame::Declaration { name: name.to_string(), arity: *arity, keys: keys.to_vec() })
+    });
+    loaded.subjects.iter().cloned().chain(inherited).collect()
 }
 
 /// Seals the facts that these predicates have already. Each is written anew, in the same order.

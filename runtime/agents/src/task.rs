@@ -289,7 +289,7 @@ impl Task {
                     }
                     Some(TaskRequest::Load { reason, done }) => self.begin_load(reason, Some(done)),
                     Some(TaskRequest::Retry(retries)) => self.queue_retries(retries),
-                    Some(TaskRequest::StopAfter(index)) => self.scan.stop_after(index),
+                    Some(TaskRequest::StopAfter { index, done: _done }) => self.scan.stop_after(index),
                     // The next engine's first commit shows whether this node holds the agent.
                     Some(TaskRequest::CheckHeld) => {}
                     None => return Pause::Ended,
@@ -375,7 +375,7 @@ impl Task {
                     }
                     Some(TaskRequest::Load { reason, done }) => self.begin_load(reason, Some(done)),
                     Some(TaskRequest::Retry(retries)) => self.queue_retries(retries),
-                    Some(TaskRequest::StopAfter(index)) => self.scan.stop_after(index),
+                    Some(TaskRequest::StopAfter { index, done: _done }) => self.scan.stop_after(index),
                     Some(TaskRequest::CheckHeld) => {
                         if let Some(exit) = self.check_held().await {
                             return Ok(exit);

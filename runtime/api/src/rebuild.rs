@@ -12,7 +12,7 @@ pub const REBUILD_SUFFIX: &str = ".rebuild";
 pub struct RebuildRequest {
     /// Absolute path of the changed program.
     pub program: String,
-    /// Where in the log it begins: `beginning`, an index or a time. The default is `beginning`.
+    /// Where in the log it begins: `beginning`, an index or a time. The default is `beginning`, if the log is whole.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub from: Option<String>,
 }

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
-use synod_agents::{Committed, commit_draft};
+use synod_agents::{Committed, commit_draft, is_of_rebuild};
 use synod_api::{ErrorBody, Forgotten, error};
 use synod_core::apply::State;
 use synod_core::command::{Command, Op};
@@ -199,6 +199,11 @@ async fn drop_letters(space: &Space) -> Result<u64, ErrorBody> {
 fn sealed_since(state: &State) -> u64 {
     let declared = state.kb().predicate(&Indicator::new(DECLARED, 3));
     let facts = declared.into_iter().flat_map(|facts| facts.facts_after(None));
+    // A rebuild's facts are sealed from its beginning.
+    let facts = facts.filter(|(_, fact)| {
+        let name = shape::argument(&fact.bytes, 1).map(Term::decode);
+        !matches!(name, Some(Ok(Term::Atom(name))) if is_of_rebuild(&name))
+    });
     facts.map(|(_, fact)| fact.id.index).max().unwrap_or(0)
 }
 

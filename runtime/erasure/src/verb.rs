@@ -50,6 +50,11 @@ impl Forget {
             "{} is forgotten at index {index}: {facts} facts{of}",
             request.subject
         ))?;
+        if facts == 0 {
+            say(format_args!(
+                "synod: no fact named it: a subject is the argument that `+subject(N)` declares, written as it is there"
+            ));
+        }
         if !forgotten.others.is_empty() {
             let others = forgotten.others.join(", ");
             say(format_args!("synod: it still stands in {others}, which names no subjects"));

@@ -27,7 +27,7 @@ pub(crate) struct Rebuild {
     /// The changed program
     #[arg(required = true)]
     file: Option<PathBuf>,
-    /// Begin with the events from an index or a time on [default: beginning]
+    /// Begin with the events from an index or a time on [default: beginning, if the log is whole]
     #[arg(long, env = "SYNOD_FROM", value_name = "PLACE", hide_env = true)]
     from: Option<String>,
     /// Take the agent's place as soon as it has caught up
@@ -135,6 +135,7 @@ async fn took_place(client: &Client, path: &str, out: &mut Out) -> Result<Verdic
     if out.is_json() {
         out.json(&agent)?;
     } else {
+        super::lines::print_warnings(&agent.warnings);
         let AgentInfo { name, program, .. } = &agent;
         out.line(format_args!("agent {name} runs {program}, with its facts"))?;
     }

@@ -298,6 +298,7 @@ pub(super) const ELSEWHERE: &[(&str, &[&str])] = &[
     ("POST /v1/agents/{name}/letters/drop", &["refused"]),
     ("POST /v1/agents/{name}/stop", &["disk"]),
     ("POST /v1/agents/place", &["program", "unreachable"]),
+    ("POST /v1/agents/{name}/rebuild", &["refused"]),
     ("POST /v1/agents/{name}/move", &["refused", "unreachable"]),
     ("POST /v1/modules", &["engine"]),
     ("GET /v1/log", &["too_large"]),

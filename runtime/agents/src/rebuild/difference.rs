@@ -1,7 +1,7 @@
 //! How the facts of a rebuild differ from those of its agent.
 
 use crate::alias::prefix;
-use crate::stopping;
+use crate::{rebuilt, stopping};
 use std::collections::{BTreeSet, HashMap};
 use synod_api::json::text_of;
 use synod_api::{ErrorBody, FactsDifference};
@@ -21,7 +21,8 @@ type Balance = HashMap<[u8; 16], (i64, Vec<u8>)>;
 /// Compares the facts of a rebuild with its agent's. Facts in another order are equal.
 pub(super) async fn of(space: &Space, agent: &str) -> Result<Vec<FactsDifference>, ErrorBody> {
     let mut all = Vec::new();
-    for (known, stored) in pairs(space, agent).await? {
+    let pairs = pairs(space, agent).await?.into_iter();
+    for (known, stored) in pairs.filter(|(known, _)| *known != rebuilt::predicate(agent)) {
         let mut balance = Balance::new();
         let old = add(space, &known, -1, &mut balance).await?;
         let new = add(space, &stored, 1, &mut balance).await?;

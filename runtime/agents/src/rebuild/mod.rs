@@ -7,6 +7,7 @@
 //! What was there before is then the rebuild's, so the same exchange leads back.
 
 mod difference;
+mod exchange;
 mod swap;
 
 use super::alias::prefix;
@@ -47,6 +48,10 @@ impl Agents {
             );
             return Err(error("exists", text));
         }
+        let from = match request.from {
+            Some(from) => from,
+            None => whole_history(&agent.space).await?,
+        };
         let shared = shared_predicates(&agent.space, name).await?;
         let rebuild = Some(RebuildOf { agent: name.to_owned(), shared });
         let options = AgentOptions {
@@ -61,7 +66,7 @@ impl Agents {
             space: Some(agent.space.name().to_owned()),
             options,
             keep: true,
-            from: Some(request.from.unwrap_or_else(|| "beginning".to_owned())),
+            from: Some(from),
         };
         self.try_program(&agent.space, &run).await?;
         self.forget_rebuild(&agent).await?;
@@ -136,7 +141,8 @@ impl Agents {
                 Err(error("refused", text))
             }
             None => {
-                let why = agent.status.run_state().why.unwrap_or_default();
+                let why = agent.status.why_not_running().or(agent.status.run_state().why);
+                let why = why.unwrap_or_default();
                 Err(error("stopped", format!("{name} does not run on this node: {why}")))
             }
         }
@@ -172,15 +178,34 @@ impl Agents {
             }
             let ops = facts.into_iter().map(|(predicate, order)| Op::Retract { predicate, order });
             let draft = Draft { version, reads: Vec::new(), ops: ops.collect() };
-            match commit_draft(space, &[], draft).await {
-                // Others may write meanwhile.
-                Committed::At(_) | Committed::Conflict(_) => {}
-                Committed::Refused(why) => return Err(error("refused", why)),
-                Committed::NotProposed(why) => return Err(synod_space::proposal_error(&why)),
-                Committed::Unknown(_) => return Err(synod_space::unknown_outcome()),
-            }
+            // Others may write meanwhile.
+            written(commit_draft(space, &[], draft).await)?;
         }
     }
+}
+
+/// Returns whether a draft was written, and has not met a conflict.
+fn written(committed: Committed) -> Result<bool, ErrorBody> {
+    match committed {
+        Committed::At(_) => Ok(true),
+        Committed::Conflict(_) => Ok(false),
+        Committed::Refused(why) => Err(error("refused", why)),
+        Committed::NotProposed(why) => Err(synod_space::proposal_error(&why)),
+        Committed::Unknown(_) => Err(synod_space::unknown_outcome()),
+    }
+}
+
+/// Returns where a rebuild begins unless it is told. Its facts would lack what the log has lost.
+async fn whole_history(space: &Space) -> Result<String, ErrorBody> {
+    let first = beginning::find(space, beginning::BEGINNING).await?.index;
+    if first > 1 {
+        let text = format!(
+            "the log begins at index {first}, so the new facts would lack what came of earlier events: if that is \
+             meant, say `--from beginning`"
+        );
+        return Err(error("refused", text));
+    }
+    Ok(beginning::BEGINNING.to_owned())
 }
 
 fn not_rebuilt(name: &str) -> ErrorBody {

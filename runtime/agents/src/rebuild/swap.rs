@@ -1,22 +1,22 @@
 //! A rebuild takes the place of its agent, and back.
 
-use super::difference::pairs;
+use super::exchange::PREVIOUS_FILE;
 use super::not_rebuilt;
 use crate::context::AgentHandle;
 use crate::definition::Definition;
+use crate::letters::opened;
+use crate::offline::NO_OUTSIDE;
 use crate::request::{Release, TaskRequest};
 use crate::{Agents, StartReason, stopping};
 use std::path::Path;
 use std::time::Duration;
-use synod_api::{AgentInfo, AgentOptions, ErrorBody, REBUILD_SUFFIX, RunRequest, error};
+use synod_api::{AgentInfo, ErrorBody, Problem, REBUILD_SUFFIX, RunRequest, error};
 use synod_core::apply::Outcome;
-use synod_core::command::{Command, Exchange};
-use synod_core::kb::Indicator;
+use synod_core::command::Command;
 use synod_space::{Ended, Space, proposal_error, unknown_outcome};
+use tokio::sync::oneshot;
 use tokio::time::timeout;
 
-/// The file in a rebuild's folder with the definition of the agent from before.
-const PREVIOUS_FILE: &str = "previous.json";
 /// How far a rebuild may be behind when it takes the agent's place: the agent pauses for as long as that takes.
 const MAX_LAG: u64 = 2000;
 /// How long both may take to come to the same index.
@@ -33,7 +33,7 @@ impl Agents {
     pub async fn accept_rebuild(&self, name: &str) -> Result<AgentInfo, ErrorBody> {
         let agent = self.rebuildable(name)?;
         let rebuild = self.rebuild_of(name).ok_or_else(|| not_rebuilt(name))?;
-        self.swap(&agent, &rebuild).await
+        self.swap(agent, rebuild).await
     }
 
     /// Has the program and the facts from before the last exchange take the agent's place again. They handle first what has
@@ -57,7 +57,7 @@ impl Agents {
             }
         };
         self.catch_up(&rebuild).await?;
-        self.swap(&agent, &rebuild).await
+        self.swap(agent, rebuild).await
     }
 
     /// Waits until a rebuild has nearly caught up.
@@ -78,88 +78,119 @@ impl Agents {
         }
     }
 
-    async fn swap(
+    /// Has a rebuild take the place of its agent. That goes on if the client does not wait, or both would stay stopped.
+    async fn swap(&self, agent: AgentHandle, rebuild: AgentHandle) -> Result<AgentInfo, ErrorBody> {
+        let lag = agent.space.feed().applied().saturating_sub(rebuild.status.handled_index());
+        if lag > MAX_LAG {
+            let text = format!("the rebuild is {lag} commands behind: wait until it has caught up");
+            return Err(error("behind", text));
+        }
+        let agents = self.clone();
+        let swapped = tokio::spawn(async move { agents.stop_and_swap(&agent, &rebuild).await });
+        swapped.await.map_err(|_| stopping())?
+    }
+
+    async fn stop_and_swap(
         &self,
         agent: &AgentHandle,
         rebuild: &AgentHandle,
     ) -> Result<AgentInfo, ErrorBody> {
         let (space, name) = (&agent.space, &agent.definition.name);
-        let lag = space.feed().applied().saturating_sub(rebuild.status.handled_index());
-        if lag > MAX_LAG {
-            let text = format!("the rebuild is {lag} commands behind: wait until it has caught up");
-            return Err(error("behind", text));
-        }
-        // Both handle the events up to the same one, so that the new program does nothing again and misses nothing.
-        let last = space.feed().applied();
-        for handle in [agent, rebuild] {
-            let sent = handle.requests.send(TaskRequest::StopAfter(last)).await;
-            sent.map_err(|_| error("stopped", format!("{} does not run", handle.definition.name)))?;
-        }
-        let both = async {
-            agent.status.wait_until_handled(last).await;
-            rebuild.status.wait_until_handled(last).await;
-        };
-        let is_there = timeout(STOP_TIMEOUT, both).await.is_ok();
+        let too_long = || error("busy", "the events before the exchange take too long: try again");
+        let stopped = timeout(STOP_TIMEOUT, stop_together(agent, rebuild)).await;
         let (old, new) =
             (self.run_request(&agent.definition), self.run_request(&rebuild.definition));
         self.end(agent, Release::No).await;
         self.end(rebuild, Release::No).await;
-        let exchanged = match is_there {
-            true => exchange(space, name, &rebuild.definition.name).await,
-            false => Err(error("busy", "the events before the exchange take too long: try again")),
+        let exchanged = async {
+            stopped.map_err(|_| too_long())??;
+            drop_unanswered(agent, rebuild).await?;
+            self.exchange(agent, rebuild).await
         };
-        if let Err(why) = exchanged {
-            // Both go on as they were.
-            for run in [old, new] {
+        if let Err(why) = exchanged.await {
+            // Both go on as they were. An exchange that is still open is finished when the node starts.
+            for run in [old, new].into_iter().filter(|_| !self.is_exchanging(name)) {
                 if let Err(e) = self.start_for(space.clone(), run, StartReason::Requested).await {
                     tracing::error!("an agent was not started after a rebuild was refused: {e}");
                 }
             }
             return Err(why);
         }
-        self.keep_previous(&agent.definition, &rebuild.definition);
-        let program = new.program.clone();
-        let run = RunRequest { program, from: None, ..old };
-        self.start_for(space.clone(), run, StartReason::Requested).await
+        let run = RunRequest { program: new.program, from: None, ..old };
+        let mut info = self.start_for(space.clone(), run, StartReason::Requested).await?;
+        info.warnings.extend(self.warn_of_standbys(&info, space));
+        Ok(info)
     }
 
-    /// Keeps the definition of the agent from before, which no longer starts with the node.
-    fn keep_previous(&self, agent: &Definition, rebuild: &Definition) {
-        let options = AgentOptions {
-            rebuild: rebuild.options.rebuild.clone(),
-            multicast: Vec::new(),
-            ..agent.options.clone()
-        };
-        let previous = Definition { program: agent.program.clone(), options, ..rebuild.clone() };
-        let folder = self.context.folder_of(&rebuild.name);
-        let written = serde_json::to_vec_pretty(&previous).map_err(std::io::Error::from);
-        let written = written.and_then(|text| std::fs::write(folder.join(PREVIOUS_FILE), text));
-        if let Err(e) = written {
-            tracing::error!("there will be no way back from the rebuild of {}: {e}", agent.name);
-        }
-        if let Err(e) = self.disable_autostart(&rebuild.name) {
-            tracing::error!("{e}");
-        }
-        self.context.unregister(&rebuild.name);
+    /// Returns a warning if an agent that was just rebuilt stands by on other nodes, whose programs stay as they are.
+    fn warn_of_standbys(&self, agent: &AgentInfo, space: &Space) -> Option<Problem> {
+        let others = self.context.net()?.nodes_where(|record| {
+            let is_here = |n: usize| record.spaces.get(n).is_some_and(|of| of.id == space.id());
+            let mut agents = record.agents.iter();
+            record.node != self.context.node
+                && agents.any(|known| known.name == agent.name && known.space.is_some_and(is_here))
+        });
+        let others: Vec<String> = others.into_iter().map(|place| place.node).collect();
+        let text = format!(
+            "{} stands by on {}, and takes over there only with this program: run it there, too",
+            agent.name,
+            others.join(", ")
+        );
+        let (severity, file) = ("warning".to_owned(), agent.program.clone());
+        (!others.is_empty()).then_some(Problem { severity, file, line: 0, column: 0, text })
     }
 }
 
-/// Exchanges an agent and its rebuild.
-async fn exchange(space: &Space, agent: &str, rebuild: &str) -> Result<(), ErrorBody> {
-    let names = [agent.to_owned(), rebuild.to_owned()];
+/// Has both handle the events up to the same one, so that the new program does nothing again and misses nothing.
+async fn stop_together(agent: &AgentHandle, rebuild: &AgentHandle) -> Result<(), ErrorBody> {
+    // Neither begins another event while the last one is chosen. The rebuild may wait for the agent, so it is first.
+    stop_after(rebuild, 0).await?;
+    stop_after(agent, 0).await?;
+    let last = agent.space.feed().applied();
+    agent.status.set_last_index(last);
+    stop_after(agent, last).await?;
+    stop_after(rebuild, last).await?;
+    agent.status.wait_until_handled(last).await;
+    rebuild.status.wait_until_handled(last).await;
+    Ok(())
+}
+
+async fn stop_after(agent: &AgentHandle, index: u64) -> Result<(), ErrorBody> {
+    let (done, known) = oneshot::channel();
+    let sent = agent.requests.send(TaskRequest::StopAfter { index, done }).await;
+    sent.map_err(|_| error("stopped", format!("{} does not run", agent.definition.name)))?;
+    drop(known.await);
+    Ok(())
+}
+
+/// Drops the letters that a rebuild has because the agent has not called another system for the event, unless the agent has
+/// that letter, too. Handed out again, they would make a call that somebody has given up, or that was never due.
+async fn drop_unanswered(agent: &AgentHandle, rebuild: &AgentHandle) -> Result<(), ErrorBody> {
+    let (space, name) = (&agent.space, rebuild.definition.name.clone());
+    let names = [agent.definition.name.clone(), name.clone()];
     let look = space.read_state(move |state| {
-        names.map(|name| {
-            let epoch = state.agents().get(&name).map_or(0, |agent| agent.epoch);
-            (name, epoch)
-        })
+        names.map(|name| state.agents().get(&name).map(|it| it.letters.clone()).unwrap_or_default())
     });
-    let [one, with] = look.await.ok_or_else(stopping)?;
-    let predicates: Vec<(Indicator, Indicator)> = pairs(space, agent).await?;
-    let exchange = Exchange { agent: one, with, predicates };
-    match space.commit(&Command::Exchange(exchange)).await {
-        Some(Ended::Applied(Outcome::Committed(_))) => Ok(()),
-        Some(Ended::Applied(Outcome::Refused(_, why))) => Err(error("refused", why.to_string())),
-        Some(Ended::NotProposed(why)) => Err(proposal_error(&why)),
-        None => Err(unknown_outcome()),
+    let [old, new] = look.await.ok_or_else(stopping)?;
+    let unanswered = opened(space, new).into_iter().filter(|(position, letter)| {
+        !old.contains_key(position) && letter.reason.contains(NO_OUTSIDE)
+    });
+    let positions: Vec<_> = unanswered.map(|(position, _)| position).collect();
+    if positions.is_empty() {
+        return Ok(());
     }
+    let count = positions.len();
+    match space.commit(&Command::DropLetters { agent: name, positions }).await {
+        Some(Ended::Applied(Outcome::Committed(_))) => {}
+        Some(Ended::Applied(Outcome::Refused(_, why))) => {
+            return Err(error("refused", why.to_string()));
+        }
+        Some(Ended::NotProposed(why)) => return Err(proposal_error(&why)),
+        None => return Err(unknown_outcome()),
+    }
+    let text = format!(
+        "{count} letters of the rebuild are dropped: once_outside/2 was never called for them"
+    );
+    agent.log.line("warning", &text);
+    Ok(())
 }

@@ -9,7 +9,8 @@ use super::{Task, next_request};
 use crate::claim::claim_after;
 use crate::context::Context;
 use crate::engine::Engine;
-use crate::program::LoadError;
+use crate::program::{LoadError, Loaded};
+use crate::rebuilt::is_outdated;
 use crate::request::{LoadReply, Release, TaskRequest};
 use std::time::Duration;
 use synod_api::Reloaded;
@@ -22,12 +23,12 @@ const MIN_CHECK_INTERVAL: Duration = Duration::from_millis(50);
 /// The longest interval between two checks of the holder.
 const MAX_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
-/// Which node runs an agent.
+/// Which node runs an agent, and whether this one's program is from before a rebuild.
 pub(super) enum Holder {
     /// No other node, since this epoch.
-    Free { epoch: u64 },
+    Free { epoch: u64, is_outdated: bool },
     /// Another node.
-    Node { node: String, program: [u8; 32] },
+    Node { node: String, program: [u8; 32], is_outdated: bool },
 }
 
 /// Returns which node runs an agent, as far as the log is applied here, or `None` if the space is closed. What this
@@ -36,20 +37,24 @@ pub(super) async fn holder(
     context: &Context,
     space: &Space,
     agent: &str,
-    mode: Mode,
+    loaded: &Loaded,
 ) -> Option<Holder> {
     let (name, node) = (agent.to_owned(), context.node.clone());
+    let (mode, program) = (loaded.mode, loaded.program);
     let look = space.read_state(move |state| {
-        let Some(agent) = state.agents().get(&name) else { return Holder::Free { epoch: 0 } };
+        let is_outdated = is_outdated(state, &name, &node, program);
+        let Some(agent) = state.agents().get(&name) else {
+            return Holder::Free { epoch: 0, is_outdated };
+        };
         // A node that is no member holds nothing, such as the one that an imported space comes from.
         let is_member = |holder: &String| {
             state.membership().members().values().any(|member| member.node == *holder)
         };
         match &agent.holder {
             Some(holder) if *holder != node && mode == Mode::One && is_member(holder) => {
-                Holder::Node { node: holder.clone(), program: agent.program }
+                Holder::Node { node: holder.clone(), program: agent.program, is_outdated }
             }
-            _ => Holder::Free { epoch: agent.epoch },
+            _ => Holder::Free { epoch: agent.epoch, is_outdated },
         }
     });
     look.await
@@ -69,9 +74,12 @@ impl Task {
         let mut applied = self.space.feed().follow();
         let mut known = None;
         loop {
-            let mode = self.claimed.mode;
-            match holder(&self.context, &self.space, &self.agent, mode).await? {
-                Holder::Free { epoch } => match self.take_over(epoch).await {
+            match holder(&self.context, &self.space, &self.agent, &self.claimed).await? {
+                Holder::Free { is_outdated: true, .. } | Holder::Node { is_outdated: true, .. } => {
+                    self.say_outdated();
+                    known = None;
+                }
+                Holder::Free { epoch, .. } => match self.take_over(epoch).await {
                     Ok(()) => return Some(engine),
                     // Another node was first, or there is no quorum.
                     Err(e) => {
@@ -109,6 +117,18 @@ impl Task {
                 // The feed may soon drop changes that the engine lacks. A fresh one starts from a snapshot.
                 self.reload_standby(&mut engine, None).await;
             }
+        }
+    }
+
+    fn say_outdated(&self) {
+        let (name, program) = (&self.definition.name, self.definition.program.display());
+        let why = format!(
+            "its facts were rebuilt by another program than {program}, so it does not take over here: `synod agent stop \
+             {name}`, then `synod run FILE --agent {name}` with the new one"
+        );
+        if self.status().run_state().why.as_ref() != Some(&why) {
+            self.log("warning", &why);
+            self.status().set_waiting(&why);
         }
     }
 
@@ -151,7 +171,7 @@ impl Task {
                     }
                     // It is answered by the load that follows.
                     request @ TaskRequest::Load { .. } => self.deferred.push_back(request),
-                    TaskRequest::Retry(_) | TaskRequest::StopAfter(_) | TaskRequest::CheckHeld => {}
+                    TaskRequest::Retry(_) | TaskRequest::StopAfter { .. } | TaskRequest::CheckHeld => {}
                 },
                 () = sleep(MAX_CHECK_INTERVAL) => {}
             }
@@ -172,7 +192,7 @@ impl Task {
                 TaskRequest::Retry(_) => {
                     self.log("warning", "letters are retried where the agent runs")
                 }
-                TaskRequest::StopAfter(_) | TaskRequest::CheckHeld => {}
+                TaskRequest::StopAfter { .. } | TaskRequest::CheckHeld => {}
             }
         }
         false

@@ -49,13 +49,16 @@ impl Agents {
         let mut refused: Option<(u64, LoadError)> = None;
         let was_mended = loaded.letters && has_other_program(space, &agent, loaded.program).await;
         let (epoch, cursor, is_standby) = loop {
-            let held = standby::holder(&self.context, space, &agent, loaded.mode).await;
+            let held = standby::holder(&self.context, space, &agent, &loaded).await;
             let epoch = match held.ok_or_else(closed)? {
-                Holder::Node { node, program } if program != loaded.program && is_requested => {
+                Holder::Node { node, program, .. } if program != loaded.program && is_requested => {
                     return Err(standby::other_program(&agent, &node));
                 }
                 Holder::Node { .. } => break (0, Position::default(), true),
-                Holder::Free { epoch }
+                Holder::Free { is_outdated: true, .. } if !is_requested => {
+                    break (0, Position::default(), true);
+                }
+                Holder::Free { epoch, .. }
                     if epoch > 0 && begins_at.is_some() && definition.options.rebuild.is_none() =>
                 {
                     return Err(LoadError::NotClaimed(format!(
@@ -63,7 +66,7 @@ impl Agents {
                          (--agent) to begin earlier, or rebuild the agent (synod rebuild)"
                     )));
                 }
-                Holder::Free { epoch } => epoch,
+                Holder::Free { epoch, .. } => epoch,
             };
             // A claim may be refused because of another node's claim that is not applied here yet.
             match refused.take_if(|(before, _)| *before == epoch) {
@@ -126,8 +129,8 @@ impl Agents {
             }
         }
         // Done before the task can be stopped, which undoes it.
-        if keep {
-            self.enable_autostart(definition);
+        if keep && let Err(why) = self.enable_autostart(definition) {
+            tracing::error!("{} will not start with the node: {why}", definition.name);
         }
         tokio::spawn(task.run(engine));
         self.context.live.solve_again(&definition.name);

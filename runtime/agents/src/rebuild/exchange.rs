@@ -1,0 +1,151 @@
+//! The exchange of an agent and its rebuild. The space exchanges their facts, and this node which program each has. A file
+//! says that both are to happen, so that a node that ends between them finishes the exchange when it starts.
+
+use super::difference::pairs;
+use crate::context::AgentHandle;
+use crate::definition::Definition;
+use crate::draft::commit_draft;
+use crate::rebuilt::Rebuilt;
+use crate::{Agents, stopping};
+use serde::{Deserialize, Serialize};
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+use synod_api::hex::hex;
+use synod_api::{AgentOptions, ErrorBody, REBUILD_SUFFIX, error};
+use synod_core::apply::Outcome;
+use synod_core::command::{Command, Exchange};
+use synod_core::transaction::Draft;
+use synod_space::{Ended, NotProposed, Space, proposal_error};
+use synod_store::folder::replace_file;
+use tokio::time::sleep;
+
+/// The file in a rebuild's folder with the definition of the agent from before.
+pub(super) const PREVIOUS_FILE: &str = "previous.json";
+/// The file in a rebuild's folder with an exchange that has begun.
+const BEGUN_FILE: &str = "exchange.json";
+const RETRY_INTERVAL: Duration = Duration::from_millis(200);
+
+/// An exchange that has begun: both have ended at the same index, each in its epoch.
+#[derive(Serialize, Deserialize)]
+struct Begun {
+    agent: (Definition, u64),
+    rebuild: (Definition, u64),
+}
+
+impl Agents {
+    /// Exchanges an agent and its rebuild, which have ended.
+    pub(super) async fn exchange(
+        &self,
+        agent: &AgentHandle,
+        rebuild: &AgentHandle,
+    ) -> Result<(), ErrorBody> {
+        let (space, node) = (&agent.space, self.context.node.clone());
+        let names = [agent, rebuild].map(|handle| handle.definition.name.clone());
+        let look = space.read_state(move |state| {
+            let [old, new] = names.each_ref().map(|name| state.agents().get(name));
+            let (old, new) = (old?, new?);
+            let rebuilt = Rebuilt { program: hex(&new.program), node, epoch: new.epoch };
+            let ops = rebuilt.write(state, &names[0])?;
+            Some((old.epoch, new.epoch, Draft { version: state.index(), reads: Vec::new(), ops }))
+        });
+        let (old, new, draft) = look.await.flatten().ok_or_else(stopping)?;
+        if !super::written(commit_draft(space, &[], draft).await)? {
+            return Err(error("busy", "others write the facts of the rebuild: try again"));
+        }
+        let with = |handle: &AgentHandle, epoch| (Definition::clone(&handle.definition), epoch);
+        let begun = Begun { agent: with(agent, old), rebuild: with(rebuild, new) };
+        save(&self.begun_file(&agent.definition.name), &begun)?;
+        self.finish_exchange(space, &agent.definition.name).await
+    }
+
+    /// Finishes the exchange of an agent, if one has begun. It waits for a quorum.
+    pub(crate) async fn finish_exchange(&self, space: &Space, name: &str) -> Result<(), ErrorBody> {
+        let file = self.begun_file(name);
+        if !file.exists() {
+            return Ok(());
+        }
+        // The agent and its rebuild both come here when the node starts.
+        let _alone = self.context.exchanging.lock().await;
+        let Ok(begun) = std::fs::read(&file) else { return Ok(()) };
+        let damaged = |e| error("damaged", format!("{}: {e}; remove it", file.display()));
+        let begun: Begun = serde_json::from_slice(&begun).map_err(damaged)?;
+        let decided = self.decide(space, &begun).await?;
+        if decided.is_ok() {
+            self.exchange_programs(&begun.agent.0, &begun.rebuild.0)?;
+        }
+        std::fs::remove_file(&file)
+            .map_err(|e| error("disk", format!("{}: {e}", file.display())))?;
+        decided
+    }
+
+    /// Has the space exchange the facts, unless it has. The outer error leaves open whether it does.
+    async fn decide(
+        &self,
+        space: &Space,
+        begun: &Begun,
+    ) -> Result<Result<(), ErrorBody>, ErrorBody> {
+        let named = |(definition, epoch): &(Definition, u64)| (definition.name.clone(), *epoch);
+        let (agent, with) = (named(&begun.agent), named(&begun.rebuild));
+        while !self.context.is_stopping() {
+            // After a start, the predicates may not be here yet.
+            if space.read_index().await.is_none() {
+                sleep(RETRY_INTERVAL).await;
+                continue;
+            }
+            let (name, epoch) = (agent.0.clone(), with.1);
+            let predicates = pairs(space, &name).await?;
+            let exchange = Exchange { agent: agent.clone(), with: with.clone(), predicates };
+            match space.commit(&Command::Exchange(exchange)).await {
+                Some(Ended::Applied(Outcome::Committed(_))) => return Ok(Ok(())),
+                Some(Ended::Applied(Outcome::Refused(_, why))) => {
+                    // Another node may have claimed the agent since the exchange.
+                    let rebuilt = space.read_state(move |state| Rebuilt::of(state, &name)).await;
+                    let is_done = rebuilt.ok_or_else(stopping)?.is_some_and(|it| it.epoch == epoch);
+                    return Ok(if is_done {
+                        Ok(())
+                    } else {
+                        Err(error("refused", why.to_string()))
+                    });
+                }
+                Some(Ended::NotProposed(why @ NotProposed::Stopping)) => {
+                    return Err(proposal_error(&why));
+                }
+                Some(Ended::NotProposed(_)) | None => sleep(RETRY_INTERVAL).await,
+            }
+        }
+        Err(stopping())
+    }
+
+    /// Gives the agent the program of its rebuild, and keeps the one from before, which does not start with the node.
+    fn exchange_programs(&self, agent: &Definition, rebuild: &Definition) -> Result<(), ErrorBody> {
+        let options = AgentOptions {
+            rebuild: rebuild.options.rebuild.clone(),
+            multicast: Vec::new(),
+            ..agent.options.clone()
+        };
+        let previous = Definition { program: agent.program.clone(), options, ..rebuild.clone() };
+        save(&self.context.folder_of(&rebuild.name).join(PREVIOUS_FILE), &previous)?;
+        if self.has_autostart(&agent.name) {
+            let definition = Definition { program: rebuild.program.clone(), ..agent.clone() };
+            self.enable_autostart(&definition).map_err(|why| error("disk", why))?;
+        }
+        self.disable_autostart(&rebuild.name).map_err(|why| error("disk", why))?;
+        self.context.unregister(&rebuild.name);
+        Ok(())
+    }
+
+    /// Whether an exchange of the agent has begun, and is not finished.
+    pub(crate) fn is_exchanging(&self, agent: &str) -> bool {
+        self.begun_file(agent).exists()
+    }
+
+    fn begun_file(&self, agent: &str) -> PathBuf {
+        self.context.folder_of(&format!("{agent}{REBUILD_SUFFIX}")).join(BEGUN_FILE)
+    }
+}
+
+fn save(file: &Path, content: &impl Serialize) -> Result<(), ErrorBody> {
+    let text = serde_json::to_vec_pretty(content).map_err(std::io::Error::from);
+    let written = text.and_then(|text| replace_file(file, &text));
+    written.map_err(|e| error("disk", format!("{}: {e}", file.display())))
+}
