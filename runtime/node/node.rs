@@ -18,6 +18,7 @@ mod prepared;
 mod readers;
 mod recovering;
 mod rejoining;
+mod removing;
 mod spaces;
 mod start;
 mod tail;

@@ -60,8 +60,10 @@ fn who_was_removed_while_it_was_away_is_told_so_and_joins_anew() {
     let leader = group.leader();
     let gone = (leader + 1) % 3;
     let name = group.places[gone].name;
+    let old = ticket(&group.places[leader], json!({}));
     group.places[gone].kill();
-    ok(change(&group.places[leader], "remove", name));
+    let remarks = ok(change(&group.places[leader], "remove", name))["remarks"].to_string();
+    assert!(remarks.contains("still open") && remarks.contains("shared --revoke"), "{remarks}");
     wait_for("the removal", || group.places[leader].part(name).is_none());
     ok(group.places[leader].try_broadcast("hello"));
 
@@ -85,6 +87,11 @@ fn who_was_removed_while_it_was_away_is_told_so_and_joins_anew() {
     wait_for("it to be told again", || place.try_broadcast("hello").1["code"] == "removed");
 
     place.node().post(&format!("/v1/spaces/{SPACE}/leave"), &Value::Null);
+    for observe in [false, true] {
+        let request = json!({"ticket": old, "observe": observe});
+        let text = error_text(place.node().ask("POST", "/v1/spaces/join", &request).unwrap());
+        assert!(text.contains("removed from the space after its ticket was issued"), "{text}");
+    }
     let with_ticket = ticket(group.running().next().unwrap(), json!({}));
     ok(place.join(&with_ticket));
     group.places.push(place);
@@ -106,6 +113,7 @@ fn the_leadership_is_handed_over_and_a_member_leaves() {
     let text = error_text(change(&group.places[asked], "transfer", "77"));
     assert!(text.contains("77"), "{text}");
 
+    let old = ticket(&group.places[asked], json!({}));
     // The leader itself leaves: another one takes over, and the old data are archived.
     let path = format!("/v1/spaces/{SPACE}/leave");
     let left = group.places[to].node().post(&path, &Value::Null);
@@ -118,8 +126,8 @@ fn the_leadership_is_handed_over_and_a_member_leaves() {
     assert!(left_at.elapsed() < MAX_FAILOVER_TIME);
     group.wait_voters(2);
     assert!(gone.node().get("/v1/status")["spaces"].as_array().unwrap().len() == 1);
-    // It may join again as another member.
-    ok(gone.join(&ticket(&group.places[0], json!({}))));
+    // It may join again as another member, also by a ticket from before.
+    ok(gone.join(&old));
     group.places.push(gone);
     group.wait_whole();
 }

@@ -31,6 +31,9 @@ pub struct Members {
     /// The observers, as far as this node knows them.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub observers: Vec<ObserverInfo>,
+    /// What the user should know or do now.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub remarks: Vec<String>,
 }
 
 /// The recovery of a space by hand.

@@ -4,6 +4,7 @@
 //! an open ticket with the hash of the request's secret. A node that only wants to observe the space sends the same
 //! request on a stream of another protocol, and the log says nothing about it.
 
+use super::bans::is_barred;
 use super::ticket::Ticket;
 use super::{Net, peer_address};
 use crate::framing::{receive_json, send_json};
@@ -15,8 +16,9 @@ use std::io;
 use std::time::{Duration, Instant};
 use synod_api::hex::{fixed, hex, unhex};
 use synod_bridge::{Bridge, PeerId, Stream};
-use synod_core::apply::{MemberRole, Outcome};
+use synod_core::apply::{MemberRole, Membership, Outcome};
 use synod_core::command::{Admit, Command, MAX_NAME_BYTES};
+use synod_core::group::Place;
 use synod_core::group::observer::{Anchor, observers_key};
 use synod_space::{Ended, Space};
 use synod_store::folder::PlaceText;
@@ -30,6 +32,8 @@ pub(super) const OBSERVER_STREAM: &str = "synod/join/observer/1";
 const DISCOVERY_TIMEOUT: Duration = Duration::from_secs(3);
 /// How long a request is repeated that gets no reply.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(20);
+/// How long a member that is asked waits for the election of a leader.
+const ELECTION_TIMEOUT: Duration = Duration::from_secs(4);
 const RETRY_INTERVAL: Duration = Duration::from_millis(200);
 
 #[derive(Debug, Serialize, Deserialize)]
@@ -268,7 +272,7 @@ pub(super) async fn serve(net: &Net, peer: PeerId, mut stream: Stream) -> io::Re
 /// Answers a node that wants to observe.
 pub(super) async fn serve_observer(net: &Net, peer: PeerId, mut stream: Stream) -> io::Result<()> {
     let request: JoinRequest = receive_json(&mut stream).await?;
-    let reply = match admit_observer(net, &request).await {
+    let reply = match admit_observer(net, peer, &request).await {
         Ok(welcome) => {
             tracing::info!("{peer} ({}) observes a space", request.node);
             Reply::Welcome(welcome)
@@ -281,21 +285,17 @@ pub(super) async fn serve_observer(net: &Net, peer: PeerId, mut stream: Stream) 
     send_json(&mut stream, &reply).await
 }
 
-async fn admit_observer(net: &Net, request: &JoinRequest) -> Result<ObserverWelcome, String> {
+async fn admit_observer(net: &Net, peer: PeerId, request: &JoinRequest) -> Result<ObserverWelcome, String> {
     let malformed = || "the question cannot be read".to_owned();
     let id: [u8; 32] = fixed(&request.space).ok_or_else(malformed)?;
     let secret: [u8; 16] = fixed(&request.secret).ok_or_else(malformed)?;
     let ticket = *blake3::hash(&secret).as_bytes();
     let Some((space, key)) = net.routes.find(&id) else { return Err(NO_TICKET.to_owned()) };
-    // The ticket may have been revoked or used on another member.
-    if space.read_index().await.is_none() {
-        return Err("no quorum of the space can be reached from here: try again".to_owned());
-    }
-    let current = space.place_and_members().await;
-    let (place, membership) = current.ok_or("the space is being closed here: try again")?;
+    let (place, membership) = newest_membership(&space).await?;
     let ticket = membership.tickets().get(&ticket);
-    if ticket.is_none_or(|ticket| ticket.until < super::gossip::unix_micros()) {
-        return Err(NO_TICKET.to_owned());
+    let ticket = ticket.filter(|ticket| ticket.until >= super::gossip::unix_micros());
+    if is_barred(&membership, &peer.to_bytes(), ticket.ok_or(NO_TICKET)?) {
+        return Err(BARRED.to_owned());
     }
     let voters = membership.members().values().filter(|member| member.part == MemberRole::Voter);
     Ok(ObserverWelcome {
@@ -306,6 +306,19 @@ async fn admit_observer(net: &Net, request: &JoinRequest) -> Result<ObserverWelc
     })
 }
 
+/// Returns the members and tickets with all that has happened on other members, such as a revocation or a removal.
+async fn newest_membership(space: &Space) -> Result<(Place, Membership), &'static str> {
+    let until = Instant::now() + ELECTION_TIMEOUT;
+    while space.read_index().await.is_none() {
+        if Instant::now() >= until {
+            return Err("no quorum of the space can be reached from here: try again");
+        }
+        tokio::time::sleep(RETRY_INTERVAL).await;
+    }
+    space.place_and_members().await.ok_or("the space is being closed here: try again")
+}
+
+const BARRED: &str = "it was removed from the space after its ticket was issued: ask for a new one (synod space ticket)";
 /// The reply to an invalid ticket. It is the same for an unknown space, so that it does not reveal which spaces exist.
 const NO_TICKET: &str =
     "its ticket is not, or no longer, good: ask for another (synod space ticket)";
@@ -329,8 +342,9 @@ async fn admit(net: &Net, peer: PeerId, request: &JoinRequest) -> Result<Welcome
         // The request is repeated, since the reply was lost. The ticket may have been valid once only.
         return welcome(&space, key, &peer, &nonce);
     }
-    if !membership.tickets().contains_key(&ticket) {
-        return Err(NO_TICKET.to_owned());
+    let open = membership.tickets().get(&ticket).ok_or(NO_TICKET)?;
+    if is_barred(&newest_membership(&space).await?.1, &peer, open) {
+        return Err(BARRED.to_owned());
     }
     let (node, after) = (request.node.clone(), space.feed().applied());
     let admit = Admit { peer: peer.clone(), node, nonce, ticket: Some(ticket), after };

@@ -3,6 +3,7 @@
 //! A frame between members begins with a token that only members can compute, from the space's key and both peers' ids
 //! ([`synod_core::group::token`]). The token selects the space that the frame is for.
 
+mod bans;
 mod directory;
 pub mod framing;
 mod gossip;
@@ -29,6 +30,7 @@ pub mod verify;
 use crate::signature::is_signed_by;
 use bytes::Bytes;
 use directory::Directory;
+pub use bans::ban;
 pub use directory::{Agent, MAX_NAME_BYTES, Record, name};
 pub use framing::{receive_json, send_json};
 pub use join::{Joined, follow, join};

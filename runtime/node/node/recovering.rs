@@ -48,7 +48,9 @@ impl Node {
             }
         };
         drop(tokio::time::timeout(JOIN_TIMEOUT, leads).await);
-        self.members(Some(name)).await
+        let mut members = self.members(Some(name)).await?;
+        members.remarks.extend(super::removing::open_tickets(&space, true));
+        Ok(members)
     }
 
     /// Fails if a quorum can be reached, or if this node lacks the data of the space.

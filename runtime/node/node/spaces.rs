@@ -28,8 +28,6 @@ use tokio::task::spawn_blocking;
 const TICKET_TIME: Duration = Duration::from_secs(24 * 3600);
 /// The default number of nodes that a ticket admits.
 const TICKET_USES: u32 = 100;
-/// How long this node waits until it has applied the removal of a member.
-const REMOVE_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Says that a space is being joined, as long as this lives.
 struct Joining<'a>(&'a Mutex<Option<String>>);
@@ -416,6 +414,7 @@ impl Node {
             gone_on: space.superseded_by(),
             members: membership.members().iter().map(info).collect(),
             observers: observing::observers(&self.0.folder.name, &space, &net, index),
+            remarks: Vec::new(),
         })
     }
 
@@ -446,16 +445,10 @@ impl Node {
         };
         let ask = match action {
             "promote" => LeaderRequest::Promote(id),
-            "remove" => LeaderRequest::Remove(id),
+            "remove" => return self.remove_member(&found, id).await,
             _ => LeaderRequest::Transfer(id),
         };
         found.ask(ask).await.map_err(|why| error("refused", why))?;
-        if action == "remove" {
-            // The leader has applied it. This node may lag behind.
-            let mut applied = found.feed().follow();
-            let is_gone = |_: &u64| !found.membership().members().contains_key(&id);
-            drop(tokio::time::timeout(REMOVE_TIMEOUT, applied.wait_for(is_gone)).await);
-        }
         self.members(space).await
     }
 

@@ -6,6 +6,7 @@ use synod_cli::{Failure, Global, Table, Verdict, say};
 /// Prints the members of a space.
 pub(super) fn show(members: &Members, global: &Global) -> Result<Verdict, Failure> {
     let mut out = global.out();
+    members.remarks.iter().for_each(|remark| say(format_args!("synod: {remark}")));
     if out.is_json() {
         out.json(members)?;
         return Ok(Verdict::Yes);

@@ -160,6 +160,17 @@ impl Membership {
         newest.find(|(_, removed)| removed.peer == peer).map(|(&id, removed)| (id, removed.at))
     }
 
+    /// Returns the ids that a node has had, each with the index of its removal.
+    pub fn removals_of(&self, peer: &[u8]) -> impl Iterator<Item = (u64, u64)> {
+        let own = self.removed.iter().filter(move |(_, removed)| removed.peer == peer);
+        own.map(|(&id, removed)| (id, removed.at))
+    }
+
+    /// Whether a ticket is remembered as used up or revoked.
+    pub fn is_spent(&self, hash: &[u8; 32]) -> bool {
+        self.spent.contains_key(hash)
+    }
+
     fn remove(&mut self, id: u64, at: u64) {
         let Some(Member { peer, node, nonce, .. }) = self.members.remove(&id) else { return };
         self.removed.insert(id, Removed { peer, node, nonce, at });
