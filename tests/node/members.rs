@@ -55,6 +55,30 @@ fn a_fourth_learns_and_votes_when_one_is_removed() {
 }
 
 #[test]
+fn a_learner_votes_before_a_removal_would_cost_the_quorum() {
+    let mut group = Group::of_three();
+    let mut fourth = Place::new("delta");
+    fourth.start();
+    ok(fourth.join(&ticket(&group.places[0], json!({}))));
+    wait_for("a learner", || fourth.part("delta").as_deref() == Some("learner"));
+    let leader = group.leader();
+    let (away, removed) = ((leader + 1) % 3, group.places[(leader + 2) % 3].name);
+    group.places[away].kill();
+    let (away, leader) = (group.places[away].name, &group.places[leader]);
+    wait_for("it to be missed", || {
+        let members = leader.members();
+        let mut all = members["members"].as_array().unwrap().iter();
+        all.all(|member| member["is_connected"] == (member["node"] != away))
+    });
+    ok(fourth.try_broadcast("hello"));
+    ok(change(leader, "remove", removed));
+    assert_eq!(leader.part("delta").as_deref(), Some("voter"));
+    ok(leader.try_broadcast("hello"));
+    let remarks = ok(change(leader, "remove", "delta"))["remarks"].to_string();
+    assert!(remarks.contains(&format!("nothing can be written without {away}")), "{remarks}");
+}
+
+#[test]
 fn who_was_removed_while_it_was_away_is_told_so_and_joins_anew() {
     let mut group = Group::of_three();
     let leader = group.leader();

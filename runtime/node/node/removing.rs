@@ -2,7 +2,7 @@
 
 use super::Node;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
-use synod_api::{ErrorBody, Members, error};
+use synod_api::{ErrorBody, MemberInfo, Members, error};
 use synod_core::group::LeaderRequest;
 use synod_space::Space;
 
@@ -13,15 +13,58 @@ impl Node {
     pub(super) async fn remove_member(&self, space: &Space, id: u64) -> Result<Members, ErrorBody> {
         // First, since the space may have no quorum afterwards. A member is removed even if this fails.
         let is_banned = ban(space, id).await;
+        self.keep_quorum_without(space, id).await?;
         space.ask(LeaderRequest::Remove(id)).await.map_err(|why| error("refused", why))?;
         // The leader has applied it. This node may lag behind.
         let mut applied = space.feed().follow();
         let is_gone = |_: &u64| !space.membership().members().contains_key(&id);
         drop(tokio::time::timeout(REMOVE_TIMEOUT, applied.wait_for(is_gone)).await);
         let mut members = self.members(Some(space.name())).await?;
+        members.remarks.extend(lost_quorum(&members.members));
         members.remarks.extend(open_tickets(space, is_banned));
         Ok(members)
     }
+
+    /// Promotes connected learners if most voters would not be connected without a member. Afterwards no leader could.
+    pub(super) async fn keep_quorum_without(
+        &self,
+        space: &Space,
+        id: u64,
+    ) -> Result<(), ErrorBody> {
+        for learner in successors(&self.members(Some(space.name())).await?.members, id) {
+            if let Err(why) = space.ask(LeaderRequest::Promote(learner)).await {
+                tracing::warn!("member {learner} does not vote in the place of member {id}: {why}");
+            }
+        }
+        Ok(())
+    }
+}
+
+/// The number of further connected voters that it takes for a majority.
+fn lacking<'a>(members: impl Iterator<Item = &'a MemberInfo>) -> usize {
+    let voters = members.filter(|member| member.part == "voter");
+    let (connected, away): (Vec<_>, Vec<_>) = voters.partition(|voter| voter.is_connected);
+    if away.is_empty() { 0 } else { (away.len() + 1).saturating_sub(connected.len()) }
+}
+
+/// The learners that have to vote for the space to keep its quorum without a member. None if they are too few.
+fn successors(members: &[MemberInfo], removed: u64) -> Vec<u64> {
+    let others = members.iter().filter(|member| member.id != removed);
+    let lacking = lacking(others.clone());
+    let learners = others.filter(|member| member.part == "learner" && member.is_connected);
+    let learners: Vec<u64> = learners.map(|learner| learner.id).take(lacking).collect();
+    if learners.len() == lacking { learners } else { Vec::new() }
+}
+
+fn lost_quorum(members: &[MemberInfo]) -> Option<String> {
+    let away = members.iter().filter(|member| member.part == "voter" && !member.is_connected);
+    let away = away.map(|voter| voter.node.as_str()).collect::<Vec<_>>().join(", ");
+    (lacking(members.iter()) > 0).then(|| {
+        format!(
+            "too few of the remaining voters are connected, so nothing can be written without {away}: bring them \
+             back, or if they are lost for good, see `synod space recover`"
+        )
+    })
 }
 
 /// Bars a member from the tickets that are open. Returns whether it is.
@@ -52,4 +95,34 @@ pub(super) fn open_tickets(space: &Space, is_banned: bool) -> Option<String> {
         "{count} still open, by which a removed node can join again{how}: `synod space ticket {} --revoke` revokes {them}",
         space.name()
     ))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Members with ids from 0: `v` is a voter and `l` a learner, in upper case if it is connected.
+    fn members(letters: &str) -> Vec<MemberInfo> {
+        let member = |(id, letter): (u64, char)| MemberInfo {
+            id,
+            node: format!("n{id}"),
+            peer: String::new(),
+            part: if "vV".contains(letter) { "voter" } else { "learner" }.to_owned(),
+            is_leader: false,
+            is_here: false,
+            is_connected: letter.is_uppercase(),
+            lag: None,
+        };
+        (0..).zip(letters.chars()).map(member).collect()
+    }
+
+    #[test]
+    fn learners_are_promoted_only_if_that_saves_the_quorum() {
+        assert_eq!(successors(&members("VVvlLL"), 0), [4]);
+        for needless in ["VVVL", "vVVL", "LVVvL", "VVvl", "VVvvL"] {
+            assert_eq!(successors(&members(needless), 0), [0; 0], "{needless}");
+        }
+        assert!(lost_quorum(&members("VvL")).unwrap().contains("without n1"));
+        assert_eq!(lost_quorum(&members("VVvl")), None);
+    }
 }

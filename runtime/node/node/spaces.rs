@@ -326,6 +326,7 @@ impl Node {
         let me = self.own_member_id(&space, &net).filter(|_| !is_gone);
         if let Some(me) = me {
             let others = space.membership().members().len() > 1;
+            self.keep_quorum_without(&space, me).await?;
             if others && space.leader().leader == Some(me) {
                 self.transfer_leadership(&space, me, &net).await?;
             }
