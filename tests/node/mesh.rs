@@ -123,6 +123,13 @@ fn members_reach_each_other_by_their_addresses_through_restarts_and_kills() {
     hosts.node(0).post("/v1/spaces/members/remove?space=home", &json!({"member": "n2"}));
     wait_for("the member to be out", || !hosts.pings(0, "10.10.10.3"));
     assert!(hosts.network(0)["peers"].as_array().unwrap().is_empty());
+    // When it has joined again, it claims the address that its device still has.
+    wait_for("it to leave", || {
+        hosts.node(2).ask("POST", "/v1/spaces/home/leave", &json!({})).unwrap().0 == 200
+    });
+    let made = hosts.node(0).post("/v1/spaces/tickets?space=home", &json!({}));
+    hosts.node(2).post("/v1/spaces/join", &json!({ "ticket": made["ticket"] }));
+    hosts.wait_ping(0, "10.10.10.3");
 }
 
 #[test]

@@ -63,8 +63,8 @@ pub(crate) async fn claim(
             IpAddr::V6(_) => None,
         });
         let routed = routed().map_err(|e| error("net", format!("this host's routes: {e}")))?;
-        // The network's own device leads to its range.
-        let own_range = own_address.map(network);
+        // The network's own device leads to its range, also after others have withdrawn this node's claim.
+        let own_range = config.address().ok().or(own_address).map(network);
         let routed: Vec<Prefix> = routed.into_iter().filter(|it| Some(*it) != own_range).collect();
         let address = choose(&others, wanted.or(kept), &routed, random);
         let address = address.map_err(|e| error("address", e.to_string()))?;
