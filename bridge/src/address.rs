@@ -9,7 +9,8 @@ pub fn host(address: &Multiaddr) -> Option<IpAddr> {
     if is_relayed(address) { None } else { ip(address) }
 }
 
-pub(crate) fn is_relayed(address: &Multiaddr) -> bool {
+/// Whether an address leads through a relay.
+pub fn is_relayed(address: &Multiaddr) -> bool {
     address.iter().any(|part| part == Protocol::P2pCircuit)
 }
 

@@ -48,6 +48,7 @@ type Reply<T> = oneshot::Sender<T>;
 /// A command for the swarm's task.
 pub(crate) enum Command {
     Connect(Multiaddr, Reply<Result<PeerId, ConnectError>>),
+    Reach(PeerId, Vec<Multiaddr>, Reply<Result<(), String>>),
     Disconnect(PeerId, Reply<bool>),
     Add(Multiaddr, Reply<Result<Option<PeerId>, AddError>>),
     RemovePeer(PeerId, Reply<bool>),
@@ -244,6 +245,19 @@ impl Bridge {
     pub async fn connect(&self, address: Multiaddr) -> Result<PeerId, ConnectError> {
         let reply = self.request(|reply| Command::Connect(address, reply)).await;
         reply.unwrap_or(Err(ConnectError::Ended))
+    }
+
+    /// As [`connect`](Self::connect), at all these addresses of a peer at once, so that those which do not answer
+    /// cost no time.
+    ///
+    /// # Errors
+    /// The reasons why it has failed, each once and without the addresses, which the journal has.
+    pub async fn reach(&self, peer: PeerId, addresses: Vec<Multiaddr>) -> Result<(), String> {
+        if addresses.is_empty() {
+            return Err("it is not connected, and its address is not known".to_owned());
+        }
+        let reply = self.request(|reply| Command::Reach(peer, addresses, reply)).await;
+        reply.unwrap_or_else(|| Err(ConnectError::Ended.to_string()))
     }
 
     /// Waits, possibly for ever, until a peer is connected, whichever side dials.

@@ -106,6 +106,8 @@ pub(crate) struct Conn {
     pub(crate) version: AtomicU16,
     /// What the peer calls its program, once it has said so.
     pub(crate) program: OnceLock<String>,
+    /// The address of the relay that it goes through, if it does.
+    pub(crate) relay: OnceLock<Multiaddr>,
     /// The last round trip in microseconds; 0 if none was measured.
     pub(crate) rtt: AtomicU64,
     pub(crate) traffic: Arc<Traffic>,
@@ -136,6 +138,7 @@ impl Conn {
             boot: AtomicU64::new(0),
             version: AtomicU16::new(0),
             program: OnceLock::new(),
+            relay: OnceLock::new(),
             rtt: AtomicU64::new(0),
             traffic: Arc::default(),
         })
@@ -354,6 +357,8 @@ pub struct Connection {
     pub peer: PeerId,
     /// Its address.
     pub address: Multiaddr,
+    /// The address of the relay that it goes through, if it does.
+    pub relay: Option<Multiaddr>,
     /// Whether the peer dialed.
     pub inbound: bool,
     /// When it was established.
@@ -381,6 +386,7 @@ impl From<&Conn> for Connection {
         Self {
             peer: conn.peer,
             address: conn.address.clone(),
+            relay: conn.relay.get().cloned(),
             inbound: conn.inbound,
             since: conn.since,
             rtt: (rtt > 0).then(|| Duration::from_micros(rtt)),

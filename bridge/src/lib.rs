@@ -83,7 +83,7 @@ mod upgrade;
 mod websocket;
 
 pub use address::is_websocket;
-pub use address::{host, ip};
+pub use address::{host, ip, is_relayed};
 pub use bridge::{Bridge, ConnectError, PublishError, SubscribeError};
 pub use conn::{Connection, OpenError, SendError};
 pub use event::{Deliver, Event, Events, Payload, Refusal};

@@ -1,6 +1,6 @@
 //! The libp2p behaviour that admits connections and gives each a handler for lanes and streams.
 
-use crate::address::{host, is_websocket};
+use crate::address::{host, is_relayed, is_websocket};
 use crate::conn::Conn;
 use crate::gate::Gate;
 use crate::handler::Handler;
@@ -66,10 +66,16 @@ impl Links {
         id: ConnectionId,
         peer: PeerId,
         address: &Multiaddr,
-        inbound: bool,
+        local: Option<&Multiaddr>,
     ) -> Result<Handler, ConnectionDenied> {
         self.gate.check_peer(&peer, Instant::now()).map_err(ConnectionDenied::new)?;
-        let conn = Conn::new(id, peer, address.clone(), inbound, &self.limits);
+        let conn = Conn::new(id, peer, address.clone(), local.is_some(), &self.limits);
+        // Of an inbound connection, only the local address names the relay.
+        if let Some(relayed) = Some(local.unwrap_or(address)).filter(|it| is_relayed(it)) {
+            let is_place =
+                |part: &Protocol<'_>| !matches!(part, Protocol::P2p(_) | Protocol::P2pCircuit);
+            conn.relay.get_or_init(|| relayed.iter().take_while(is_place).collect());
+        }
         // Another behaviour may still refuse the connection, so it is not added to `conns` before its handler runs.
         Ok(Handler::new(conn, Arc::clone(&self.shared)))
     }
@@ -116,11 +122,11 @@ impl NetworkBehaviour for Links {
         &mut self,
         id: ConnectionId,
         peer: PeerId,
-        _: &Multiaddr,
+        local: &Multiaddr,
         remote: &Multiaddr,
     ) -> Result<THandler<Self>, ConnectionDenied> {
         self.gate.establish(id);
-        self.new_handler(id, peer, remote, true)
+        self.new_handler(id, peer, remote, Some(local))
     }
 
     fn handle_pending_outbound_connection(
@@ -163,7 +169,7 @@ impl NetworkBehaviour for Links {
         _: Endpoint,
         _: PortUse,
     ) -> Result<THandler<Self>, ConnectionDenied> {
-        self.new_handler(id, peer, address, false)
+        self.new_handler(id, peer, address, None)
     }
 
     fn on_swarm_event(&mut self, event: FromSwarm<'_>) {

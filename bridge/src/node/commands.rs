@@ -18,6 +18,10 @@ impl Node {
         // Sending a reply fails if the caller no longer waits, which does not matter.
         match command {
             Command::Connect(address, reply) => self.connect(address, reply),
+            Command::Reach(peer, addresses, reply) => {
+                self.policy.reset(&Target::Peer(peer));
+                self.resolve(Lookup::Dial(Dial::Peer(peer, addresses.clone(), reply)), addresses);
+            }
             Command::Disconnect(peer, reply) => {
                 self.policy.suspend(peer, Instant::now());
                 let _ = reply.send(self.disconnect(peer));

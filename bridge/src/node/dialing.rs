@@ -24,6 +24,28 @@ pub(super) enum Dial {
     Target(Target),
     /// For the user, who waits for the result.
     Address(Multiaddr, oneshot::Sender<Result<PeerId, ConnectError>>),
+    /// The same, at several addresses of a peer.
+    Peer(PeerId, Vec<Multiaddr>, oneshot::Sender<Result<(), String>>),
+}
+
+impl Dial {
+    fn peer(&self) -> Option<PeerId> {
+        match self {
+            Self::Target(Target::Peer(peer)) | Self::Peer(peer, ..) => Some(*peer),
+            Self::Target(Target::Seed(address)) | Self::Address(address, _) => {
+                split_peer_id(address).1
+            }
+        }
+    }
+}
+
+/// Shortens `ADDRESS: REASON; ADDRESS: REASON` to the reasons that differ.
+fn reasons(why: &str) -> String {
+    let reasons = why.split("; ").map(|one| match one.split_once(": ") {
+        Some((address, reason)) if address.starts_with('/') => reason,
+        _ => one,
+    });
+    reasons.collect::<BTreeSet<_>>().into_iter().collect::<Vec<_>>().join(", ")
 }
 
 /// What the names of addresses are resolved for.
@@ -90,18 +112,21 @@ impl Node {
         if self.is_private {
             addresses.retain(|address| !is_quic(address));
         }
-        let peer = match &dial {
-            Dial::Target(Target::Peer(peer)) => Some(*peer),
-            _ => addresses.first().and_then(|address| split_peer_id(address).1),
-        };
+        let peer = dial.peer();
         if let Some(conn) = peer.and_then(|peer| self.peers.get(&peer)) {
             return self.complete_dial(dial, conn.peer);
         }
         let opts = match peer {
-            Some(peer) => DialOpts::peer_id(peer)
-                .condition(PeerCondition::DisconnectedAndNotDialing)
-                .addresses(addresses)
-                .build(),
+            Some(peer) => {
+                // An attempt to get through NAT outlasts the relayed connection that it was to replace, and is not
+                // waited for.
+                let is_relay = self.swarm.behaviour().links.relays.contains(&peer);
+                let condition = match is_relay || self.is_dialing(peer) {
+                    true => PeerCondition::DisconnectedAndNotDialing,
+                    false => PeerCondition::Disconnected,
+                };
+                DialOpts::peer_id(peer).condition(condition).addresses(addresses).build()
+            }
             None => match addresses.into_iter().next() {
                 Some(address) => DialOpts::unknown_peer_id().address(address).build(),
                 None => return self.fail_dial(dial, "no such host"),
@@ -129,18 +154,23 @@ impl Node {
         }
     }
 
+    fn is_dialing(&self, peer: PeerId) -> bool {
+        self.dials.values().any(|dial| dial.peer() == Some(peer))
+    }
+
     pub(super) fn complete_dial(&mut self, dial: Dial, peer: PeerId) {
         let now = Instant::now();
         self.policy.succeeded(&Target::Peer(peer), now);
         match dial {
             Dial::Target(target) => self.policy.succeeded(&target, now),
             Dial::Address(_, reply) => drop(reply.send(Ok(peer))),
+            Dial::Peer(.., reply) => drop(reply.send(Ok(()))),
         }
     }
 
     pub(super) fn fail_dial(&mut self, dial: Dial, why: &str) {
         let (address, peer) = match &dial {
-            Dial::Target(Target::Peer(peer)) => (None, Some(*peer)),
+            Dial::Target(Target::Peer(peer)) | Dial::Peer(peer, ..) => (None, Some(*peer)),
             Dial::Target(Target::Seed(address)) | Dial::Address(address, _) => {
                 let (address, peer) = split_peer_id(address);
                 (Some(address), peer)
@@ -165,6 +195,7 @@ impl Node {
             Dial::Address(address, reply) => {
                 drop(reply.send(Err(ConnectError::Failed { address, why: why.to_owned() })));
             }
+            Dial::Peer(.., reply) => drop(reply.send(Err(reasons(why)))),
         }
     }
 
@@ -174,7 +205,7 @@ impl Node {
         peer: Option<PeerId>,
         error: DialError,
     ) {
-        let mut why = explain(&error);
+        let (mut why, mut wrong) = (explain(&error), None);
         match error {
             DialError::Transport(tried) => {
                 for (address, _) in &tried {
@@ -195,9 +226,11 @@ impl Node {
                 }
                 self.learn_address(obtained, &address);
                 why = format!("another peer is there: {obtained}");
+                wrong = Some(address);
             }
             DialError::LocalPeerId { address } => {
                 why = "this node itself is there".to_owned();
+                wrong = Some(split_peer_id(&address).0);
                 self.record_self_dial(Instant::now(), End::Outbound, address);
             }
             DialError::Denied { cause } => {
@@ -217,10 +250,26 @@ impl Node {
             }
             _ => {}
         }
-        if let Some(dial) = self.dials.remove(&id) {
-            self.fail_dial(dial, &why);
+        let is_wrong = |address: &Multiaddr| Some(split_peer_id(address).0) == wrong;
+        let was_single = !matches!(self.dials.get(&id), Some(Dial::Peer(..) | Dial::Target(_)));
+        match self.dials.remove(&id) {
+            // The first to answer has ended the dial, though the peer may be at another address.
+            Some(Dial::Peer(peer, mut all, reply)) if all.len() > 1 && all.iter().any(is_wrong) => {
+                all.retain(|address| !is_wrong(address));
+                self.resolve(Lookup::Dial(Dial::Peer(peer, all.clone(), reply)), all);
+            }
+            Some(dial) => self.fail_dial(dial, &why),
+            None => {}
         }
-        if let Some(peer) = peer.filter(|peer| !self.swarm.is_connected(peer)) {
+        if let Some(peer) = peer.filter(|it| !self.swarm.is_connected(it) && !self.is_dialing(*it))
+        {
+            // That one address has failed says nothing of the others.
+            let has_others = |(other, dial): &mut (PeerId, Dial)| {
+                was_single && *other == peer && matches!(dial, Dial::Peer(..))
+            };
+            for (_, dial) in self.waiting.extract_if(.., has_others).collect::<Vec<_>>() {
+                self.retry(peer, dial);
+            }
             self.fail_waiting(peer, &why);
         }
     }
@@ -233,12 +282,17 @@ impl Node {
     /// Starts the dials that waited for a connection which has ended before it was ready.
     pub(super) fn retry_waiting(&mut self, peer: PeerId) {
         for dial in self.take_waiting(peer) {
-            let addresses = match &dial {
-                Dial::Address(address, _) => vec![address.clone()],
-                Dial::Target(_) => self.book.addresses(&peer),
-            };
-            self.resolve(Lookup::Dial(dial), addresses);
+            self.retry(peer, dial);
         }
+    }
+
+    fn retry(&self, peer: PeerId, dial: Dial) {
+        let addresses = match &dial {
+            Dial::Address(address, _) => vec![address.clone()],
+            Dial::Peer(_, addresses, _) => addresses.clone(),
+            Dial::Target(_) => self.book.addresses(&peer),
+        };
+        self.resolve(Lookup::Dial(dial), addresses);
     }
 
     /// Ends the dial of a connection that has failed. The dial succeeds if there is another connection with the peer,

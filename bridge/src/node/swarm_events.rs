@@ -333,13 +333,13 @@ impl Node {
     }
 
     /// Closes all but one connection with a peer: two nodes that dial each other at once make two. Only the node with
-    /// the smaller id does so, and keeps one that it has dialed, so that both agree which one stays.
+    /// the smaller id does so, so that both agree which one stays: a direct one, and rather one that it has dialed.
     fn close_redundant(&mut self, peer: PeerId) {
         let conns = self.peers.all_with(&peer);
         if self.id > peer || conns.len() < 2 {
             return;
         }
-        let keep = conns.iter().find(|conn| !conn.inbound).or_else(|| conns.first());
+        let keep = conns.iter().min_by_key(|conn| (conn.relay.get().is_some(), conn.inbound));
         let keep = keep.map(|conn| conn.id);
         for conn in conns.iter().filter(|conn| Some(conn.id) != keep) {
             self.swarm.close_connection(conn.id);

@@ -72,3 +72,16 @@ fn a_relay_without_an_id_is_refused_in_words() {
     let error = synod_bridge::start(config).unwrap_err().to_string();
     assert!(error.contains("192.0.2.7") && error.contains("/p2p/ID"), "{error}");
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_peer_is_reached_past_addresses_that_are_silent_or_of_another() {
+    let [node, peer, other] = [(); 3].map(|()| Node::start(&|_| {}));
+    let silent = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+    let silent = format!("/ip4/127.0.0.1/tcp/{}", silent.local_addr().unwrap().port());
+    let place = |address| synod_bridge::book::split_peer_id(&address).0;
+    let closed = ["/ip4/127.0.0.1/tcp/1", "/ip4/127.0.0.1/tcp/2"].map(|it| it.parse().unwrap());
+    let why = node.bridge.reach(peer.id(), closed.into()).await.unwrap_err();
+    assert!(why.matches("refused").count() == 1 && !why.contains("/ip4"), "{why}");
+    let all = [silent.parse().unwrap(), other.address().await, peer.address().await];
+    assert_eq!(node.bridge.reach(peer.id(), all.map(place).into()).await, Ok(()));
+}

@@ -116,7 +116,8 @@ pub enum JoinError {
     /// The ticket's member cannot be reached.
     #[error(
         "no member of the space {space} can be reached: {why}; is it running, and may this machine connect \
-         to it? `--peer ADDRESS` names another address of it"
+         to it? `--peer ADDRESS` names another address of it. If it is behind NAT, give both nodes an introducer as \
+         `--peer`"
     )]
     Unreachable {
         /// The space's name.
@@ -233,27 +234,24 @@ async fn connect(bridge: &Bridge, peer: PeerId, ticket: &Ticket) -> Result<(), S
     if bridge.free(peer, synod_bridge::Lane::Urgent).is_some() {
         return Ok(());
     }
-    let mut failures = Vec::new();
-    for text in &ticket.addresses {
-        let Ok(address) = peer_address(text, peer) else { continue };
-        match bridge.connect(address.clone()).await {
-            Ok(_) => {
-                // The address book keeps it for the node's next start.
-                drop(bridge.add(address).await);
-                return Ok(());
-            }
-            Err(e) => failures.push(e.to_string()),
+    let addresses = ticket.addresses.iter().filter_map(|text| peer_address(text, peer).ok());
+    let addresses: Vec<_> = addresses.collect();
+    if addresses.is_empty() {
+        return Err(format!("{peer} has no address in the ticket"));
+    }
+    let Err(why) = bridge.reach(peer, addresses.clone()).await else {
+        // The address book keeps it for the node's next start.
+        let dialed = bridge.connections().into_iter().find(|it| it.peer == peer && !it.inbound);
+        if let Some(address) = dialed.map(|it| it.address).or(addresses.into_iter().next()) {
+            drop(bridge.add(address).await);
         }
-    }
-    // mDNS may find the peer, or the peer may connect to this node.
-    if !failures.is_empty() && timeout(DISCOVERY_TIMEOUT, bridge.wait_connected(peer)).await.is_ok()
-    {
         return Ok(());
-    }
-    if failures.is_empty() {
-        failures.push(format!("{peer} has no address in the ticket"));
-    }
-    Err(failures.join("; "))
+    };
+    // mDNS may find the peer, or the peer may connect to this node.
+    let found = timeout(DISCOVERY_TIMEOUT, bridge.wait_connected(peer)).await;
+    let hosts: BTreeSet<_> = addresses.iter().filter_map(synod_bridge::ip).collect();
+    let hosts = hosts.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ");
+    found.map_err(|_| format!("at {hosts}: {why}"))
 }
 
 /// Answers a node that wants to join.
@@ -285,7 +283,11 @@ pub(super) async fn serve_observer(net: &Net, peer: PeerId, mut stream: Stream) 
     send_json(&mut stream, &reply).await
 }
 
-async fn admit_observer(net: &Net, peer: PeerId, request: &JoinRequest) -> Result<ObserverWelcome, String> {
+async fn admit_observer(
+    net: &Net,
+    peer: PeerId,
+    request: &JoinRequest,
+) -> Result<ObserverWelcome, String> {
     let malformed = || "the question cannot be read".to_owned();
     let id: [u8; 32] = fixed(&request.space).ok_or_else(malformed)?;
     let secret: [u8; 16] = fixed(&request.secret).ok_or_else(malformed)?;

@@ -49,7 +49,7 @@ use std::sync::atomic::AtomicU64;
 use std::sync::{Arc, Mutex, OnceLock, PoisonError, Weak};
 use std::time::{Duration, Instant};
 use synod_api::hex::hex;
-use synod_bridge::{
+use synod_bridge::{Protocol, 
     Bridge, Config, Deliver, Event, Identity, Multiaddr, PeerId, PrivateKey, peer_record,
 };
 use synod_core::group::observer::Request;
@@ -466,8 +466,25 @@ pub fn peer_id(text: &str) -> Result<PeerId, NetError> {
 
 /// The address of a peer, with the peer's id at its end.
 fn peer_address(text: &str, peer: PeerId) -> Result<Multiaddr, NetError> {
-    match text.contains("/p2p/") {
-        true => address(text),
-        false => address(&format!("{text}/p2p/{peer}")),
+    let address = address(text)?;
+    // A relayed address has the relay's id in its middle.
+    Ok(match address.iter().last() {
+        Some(Protocol::P2p(_)) => address,
+        _ => address.with(Protocol::P2p(peer)),
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_relayed_address_ends_in_its_peer() {
+        let (relay, peer) = (PeerId::random(), PeerId::random());
+        let circuit = format!("/ip4/192.0.2.1/tcp/1/p2p/{relay}/p2p-circuit");
+        let whole = format!("{circuit}/p2p/{peer}");
+        for text in [&circuit, &whole] {
+            assert_eq!(peer_address(text, peer).unwrap().to_string(), whole);
+        }
     }
 }

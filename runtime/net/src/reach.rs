@@ -34,16 +34,7 @@ impl Net {
     ) -> Result<(Stream, &'static str), String> {
         let bridge = self.bridge().ok_or("the network is down")?;
         if bridge.free(place.peer, synod_bridge::Lane::Normal).is_none() {
-            let mut why = "it is not connected, and its address is not known".to_owned();
-            for address in self.addresses_of(place.peer) {
-                match bridge.connect(address).await {
-                    Ok(_) => break,
-                    Err(e) => why = e.to_string(),
-                }
-            }
-            if bridge.free(place.peer, synod_bridge::Lane::Normal).is_none() {
-                return Err(why);
-            }
+            bridge.reach(place.peer, self.addresses_of(place.peer)).await?;
         }
         let mut why = "no protocol was named".to_owned();
         for name in names {

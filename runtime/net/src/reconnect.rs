@@ -5,7 +5,7 @@ use super::{Net, peer_address};
 use std::collections::BTreeSet;
 use std::sync::Weak;
 use std::time::Duration;
-use synod_bridge::{Multiaddr, PeerId, ip};
+use synod_bridge::{Multiaddr, PeerId, ip, is_relayed};
 use synod_space::Space;
 
 /// How often to look for members that are not connected.
@@ -36,13 +36,18 @@ pub(super) async fn run(net: Weak<Net>) {
             let addresses: Vec<_> = addresses
                 .filter_map(|address| peer_address(&address.to_string(), peer).ok())
                 .collect();
-            if added.insert(peer) {
+            if !addresses.is_empty() && added.insert(peer) {
                 // The bridge dials peers in its address book itself, and does not forget them.
                 for address in &addresses {
                     drop(bridge.add(address.clone()).await);
                 }
             }
-            candidates.extend(addresses);
+            // The bridge dials all addresses at once. One that does not answer would hold that up, and behind NAT none
+            // does but the relay's.
+            let is_wanted = known.peers.get(&peer).is_some_and(|known| known.wanted);
+            if !is_wanted || !addresses.iter().any(is_relayed) {
+                candidates.extend(addresses);
+            }
         }
         for address in candidates.into_iter().take(MAX_DIALS) {
             let bridge = bridge.clone();

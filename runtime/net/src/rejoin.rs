@@ -3,8 +3,8 @@
 //! The request is one to join, without a ticket. A token proves that the sender knows the space's key, and the
 //! connection proves which member it is.
 
+use super::Net;
 use super::join::{JoinRequest, Joined, MemberProof, Reply, STREAM, joined, send_request};
-use super::{Net, peer_address};
 use bytes::Bytes;
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -73,12 +73,9 @@ async fn connect(bridge: &Bridge, peer: PeerId) -> bool {
     if is_connected() {
         return true;
     }
-    for address in bridge.address_book().await.addresses(&peer) {
-        if let Ok(address) = peer_address(&address.to_string(), peer)
-            && matches!(timeout(CONNECT_TIMEOUT, bridge.connect(address)).await, Ok(Ok(_)))
-        {
-            return true;
-        }
+    let addresses = bridge.address_book().await.addresses(&peer);
+    if matches!(timeout(CONNECT_TIMEOUT, bridge.reach(peer, addresses)).await, Ok(Ok(()))) {
+        return true;
     }
     timeout(CONNECT_TIMEOUT, bridge.wait_connected(peer)).await.is_ok() || is_connected()
 }
