@@ -61,6 +61,7 @@ pub(crate) enum Command {
     Guests(Reply<Vec<Guest>>),
     Listen(Multiaddr, Reply<Result<Listener, Error>>),
     StopListening(ListenerId),
+    UseRelays(Vec<Multiaddr>, Reply<()>),
     Listeners(Reply<Vec<Listener>>),
     Identified(Reply<Vec<Identified>>),
     OpenRaw(PeerId, StreamProtocol, raw::streams::Reply),
@@ -387,6 +388,12 @@ impl Bridge {
         }
         self.stop_listening(&opened).await;
         Err(failed("this host has no such address"))
+    }
+
+    /// Has these relays listen for this node, beside those of [`SEEDS_FILE`](crate::SEEDS_FILE) and in place of those
+    /// of the last call. Each address ends in the relay's id.
+    pub async fn use_relays(&self, relays: Vec<Multiaddr>) {
+        let _ = self.request(|reply| Command::UseRelays(relays, reply)).await;
     }
 
     /// Closes a listener, and waits until its addresses are gone.

@@ -118,6 +118,8 @@ pub struct Config {
     pub certificate: Option<Certificate>,
     /// Whether peers that come by WebSocket may use this node as a relay.
     pub relay: bool,
+    /// Whether nodes rely on this one as their relay, so that it carries as much for them as with `relay`.
+    pub is_hub: bool,
     /// What the topics begin with that this node subscribes to for its guests.
     pub guest_topics: String,
     /// The plain libp2p protocols whose streams are accepted, from nodes and guests: [`Event::Raw`].
@@ -146,6 +148,7 @@ impl Config {
             listen: Vec::new(),
             certificate: None,
             relay: false,
+            is_hub: false,
             guest_topics: String::new(),
             raw_protocols: Vec::new(),
             peers: Vec::new(),

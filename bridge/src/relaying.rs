@@ -17,7 +17,7 @@ const MAX_CIRCUITS: usize = 256;
 const MAX_CIRCUITS_PER_PEER: usize = 16;
 const MAX_CIRCUIT_TIME: Duration = Duration::from_secs(600);
 const MAX_CIRCUIT_BYTES: u64 = 16 << 20;
-/// Requests of one browser in a burst, and the time in which it gains another.
+/// Requests of one peer in a burst, and the time in which it gains another.
 const PER_PEER: (NonZeroU32, Duration) = (NonZeroU32::new(60).unwrap(), Duration::from_secs(1));
 /// The same for an IP address, which all the browsers of an office may share.
 const PER_HOST: (NonZeroU32, Duration) =
@@ -45,19 +45,17 @@ impl Circuits {
     }
 }
 
-/// Returns the relay's configuration: libp2p's defaults for nodes, and more if it is for browsers, too.
-pub(crate) fn config(is_for_browsers: bool, limits: &Limits, circuits: &Arc<Circuits>) -> Config {
-    let mut config = Config::default();
-    let browsers = Config {
-        reservation_rate_limiters: Vec::new(),
-        circuit_src_rate_limiters: Vec::new(),
-        ..Config::default()
-    };
-    let browsers = browsers
-        .reservation_rate_per_peer(PER_PEER.0, PER_PEER.1)
-        .reservation_rate_per_ip(PER_HOST.0, PER_HOST.1)
-        .circuit_src_per_peer(PER_PEER.0, PER_PEER.1)
-        .circuit_src_per_ip(PER_HOST.0, PER_HOST.1);
+/// Returns the relay's configuration: libp2p's defaults, and more if the node is meant to be a relay.
+pub(crate) fn config(
+    is_for_browsers: bool,
+    is_hub: bool,
+    limits: &Limits,
+    circuits: &Arc<Circuits>,
+) -> Config {
+    let is_meant = is_for_browsers || is_hub;
+    // By default a peer gains a circuit in two minutes, and each dial of a node that sleeps takes one.
+    let mut config = if is_meant { with_high_rates() } else { Config::default() };
+    let browsers = with_high_rates();
     let circuits = Arc::clone(circuits);
     config.reservation_rate_limiters = by_transport(
         config.reservation_rate_limiters,
@@ -69,7 +67,7 @@ pub(crate) fn config(is_for_browsers: bool, limits: &Limits, circuits: &Arc<Circ
         browsers.circuit_src_rate_limiters,
         move || is_for_browsers && circuits.has_room(),
     );
-    if is_for_browsers {
+    if is_meant {
         // A reservation ends with its connection, so the limit of those bounds them.
         config.max_reservations += limits.websockets;
         config.max_circuits += MAX_CIRCUITS;
@@ -78,6 +76,19 @@ pub(crate) fn config(is_for_browsers: bool, limits: &Limits, circuits: &Arc<Circ
         config.max_circuit_bytes = MAX_CIRCUIT_BYTES;
     }
     config
+}
+
+fn with_high_rates() -> Config {
+    let unlimited = Config {
+        reservation_rate_limiters: Vec::new(),
+        circuit_src_rate_limiters: Vec::new(),
+        ..Config::default()
+    };
+    unlimited
+        .reservation_rate_per_peer(PER_PEER.0, PER_PEER.1)
+        .reservation_rate_per_ip(PER_HOST.0, PER_HOST.1)
+        .circuit_src_per_peer(PER_PEER.0, PER_PEER.1)
+        .circuit_src_per_ip(PER_HOST.0, PER_HOST.1)
 }
 
 type Limiters = Vec<Box<dyn RateLimiter>>;
@@ -111,7 +122,7 @@ mod tests {
     #[test]
     fn browsers_are_relayed_only_if_that_is_asked_for() {
         for is_for_browsers in [false, true] {
-            let mut config = config(is_for_browsers, &Limits::default(), &Arc::default());
+            let mut config = config(is_for_browsers, true, &Limits::default(), &Arc::default());
             for all in
                 [&mut config.reservation_rate_limiters, &mut config.circuit_src_rate_limiters]
             {
@@ -121,9 +132,22 @@ mod tests {
     }
 
     #[test]
+    fn a_hub_carries_many_long_circuits() {
+        for is_hub in [false, true] {
+            let mut config = config(false, is_hub, &Limits::default(), &Arc::default());
+            assert_eq!(config.max_circuit_bytes == MAX_CIRCUIT_BYTES, is_hub);
+            assert_eq!(
+                (0..100).all(|_| admits(&mut config.circuit_src_rate_limiters, NODE)),
+                is_hub
+            );
+        }
+    }
+
+    #[test]
     fn browsers_leave_circuits_to_nodes() {
         let (circuits, browser) = (Arc::<Circuits>::default(), PeerId::random());
-        let mut limiters = config(true, &Limits::default(), &circuits).circuit_src_rate_limiters;
+        let mut limiters =
+            config(true, false, &Limits::default(), &circuits).circuit_src_rate_limiters;
         (0..MAX_CIRCUITS).for_each(|_| circuits.add(browser));
         assert_eq!((admits(&mut limiters, BROWSER), admits(&mut limiters, NODE)), (false, true));
         circuits.remove(&PeerId::random());

@@ -69,6 +69,10 @@ impl Node {
                 drop(reply.send(self.listen(address, Origin::Added)))
             }
             Command::StopListening(id) => drop(self.swarm.remove_listener(id)),
+            Command::UseRelays(relays, reply) => {
+                self.use_relays(relays, Instant::now());
+                let _ = reply.send(());
+            }
             Command::Listeners(reply) => drop(reply.send(self.list_listeners())),
             Command::Identified(reply) => {
                 let now =

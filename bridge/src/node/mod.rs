@@ -184,7 +184,7 @@ fn prepare(
     let (key, certificate) = (config.identity.keypair(), config.certificate.as_ref());
     let (transport, relayed) = transport::build(key, config.private, certificate, &guard)?;
     let circuits = Arc::default();
-    let relay = relaying::config(config.relay, &config.limits, &circuits);
+    let relay = relaying::config(config.relay, config.is_hub, &config.limits, &circuits);
     let (protocols, (incoming, raw_streams)) =
         (Protocols::default(), mpsc::channel(MAX_RAW_STREAMS));
     config.raw_protocols.into_iter().for_each(|protocol| protocols.add(protocol));

@@ -17,6 +17,10 @@ const RETRY_DELAY: Duration = Duration::from_secs(5);
 
 #[derive(Debug, Default)]
 pub(super) struct Relays {
+    /// Those of the file with the seeds.
+    named: Vec<Multiaddr>,
+    /// Further ones, which change while the node runs.
+    added: Vec<Multiaddr>,
     /// The relays that listen for this node.
     listeners: HashMap<ListenerId, Multiaddr>,
     /// The relays to ask, and when.
@@ -36,8 +40,8 @@ impl Relays {
             let why = "a relay is named like /ip4/192.0.2.7/tcp/4001/p2p/ID".to_owned();
             return Err(Error::Listen { address, why });
         }
-        let waiting = relays.into_iter().map(|relay| (now, relay)).collect();
-        Ok(Self { waiting, ..Self::default() })
+        let waiting = relays.iter().map(|relay| (now, relay.clone())).collect();
+        Ok(Self { named: relays, waiting, ..Self::default() })
     }
 
     pub(super) fn waiting(&self) -> impl Iterator<Item = &Multiaddr> {
@@ -50,6 +54,21 @@ impl Relays {
 }
 
 impl Node {
+    /// Uses these relays beside the named ones, and no others.
+    pub(super) fn use_relays(&mut self, mut added: Vec<Multiaddr>, now: Instant) {
+        let Relays { named, added: before, listeners, waiting, .. } = &mut self.relays;
+        let id = |relay: &Multiaddr| split_peer_id(relay).1;
+        added.retain(|relay| named.iter().all(|named| id(named) != id(relay)));
+        let is_dropped = |relay: &Multiaddr| before.contains(relay) && !added.contains(relay);
+        waiting.retain(|(_, relay)| !is_dropped(relay));
+        for (listener, _) in listeners.extract_if(|_, relay| is_dropped(relay)) {
+            self.swarm.remove_listener(listener);
+        }
+        let new = added.iter().filter(|relay| !before.contains(relay));
+        waiting.extend(new.map(|relay| (now, relay.clone())));
+        *before = added;
+    }
+
     pub(super) fn request_relays(&mut self, now: Instant) {
         let due = self.relays.waiting.extract_if(.., |(at, _)| *at <= now).collect::<Vec<_>>();
         for (_, relay) in due {
@@ -59,6 +78,13 @@ impl Node {
 
     /// Listens through a relay, at the first of its addresses.
     pub(super) fn listen_on_relay(&mut self, relay: Multiaddr, addresses: Vec<Multiaddr>) {
+        // It may have been dropped, or added again, while its name was resolved.
+        let Relays { named, added, listeners, .. } = &self.relays;
+        if !named.contains(&relay) && !added.contains(&relay)
+            || listeners.values().any(|it| *it == relay)
+        {
+            return;
+        }
         if let Some(peer) = split_peer_id(&relay).1 {
             self.swarm.behaviour_mut().links.relays.insert(peer);
         }

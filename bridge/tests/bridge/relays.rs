@@ -85,3 +85,14 @@ async fn a_peer_is_reached_past_addresses_that_are_silent_or_of_another() {
     let all = [silent.parse().unwrap(), other.address().await, peer.address().await];
     assert_eq!(node.bridge.reach(peer.id(), all.map(place).into()).await, Ok(()));
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_relay_is_used_and_dropped_while_a_node_runs() {
+    let relay = Node::start(&|_| {});
+    let mut hidden = Node::start(&|config| config.listen.clear());
+    hidden.bridge.use_relays(vec![relay.address().await]).await;
+    let through_relay = relayed(&hidden).await;
+    reaches(&mut hidden, through_relay, &|_| {}).await;
+    hidden.bridge.use_relays(Vec::new()).await;
+    until("the relay to be dropped", async || hidden.bridge.listeners().await.is_empty()).await;
+}

@@ -44,6 +44,10 @@ impl Service for Introducer {
         self.registrar.start(net);
     }
 
+    fn is_hub(&self) -> bool {
+        self.server.get().is_some()
+    }
+
     fn raw_protocols(&self) -> Vec<StreamProtocol> {
         self.server.get().map(|_| wire::PROTOCOL).into_iter().collect()
     }

@@ -1,6 +1,6 @@
 //! A node's side: it registers with each introducer among the peers that the user gave it, and learns of others.
 
-use crate::schedule::{Schedule, addresses_for};
+use crate::schedule::{Schedule, addresses_for, needs_relay};
 use crate::wire::PROTOCOL;
 use crate::{client, lock};
 use futures_util::future::join_all;
@@ -84,6 +84,7 @@ impl Task {
             found.retain(|it| !introducers.iter().any(|(known, _)| is_same(it, known)));
             introducers.extend(found.into_iter().map(|it| (it, Schedule::new(Instant::now()))));
 
+            self.use_as_relays(introducers.iter().map(|(it, _)| it)).await;
             let visits = introducers.iter_mut().map(|(it, schedule)| self.visit(it, schedule));
             join_all(visits).await;
 
@@ -93,6 +94,14 @@ impl Task {
                 () = sleep_until(due.unwrap_or_else(Instant::now).into()), if due.is_some() => {}
             }
         }
+    }
+
+    /// Has those introducers listen for this node that see it behind NAT.
+    async fn use_as_relays(&self, introducers: impl Iterator<Item = &Identified>) {
+        let listening = self.bridge.listening().await;
+        let needed = introducers.filter(|it| needs_relay(&it.address, &it.observed, &listening));
+        let relays = needed.filter_map(|it| it.address.clone().with_p2p(it.peer).ok());
+        self.bridge.use_relays(relays.collect()).await;
     }
 
     /// Registers first, so that of two nodes that come at once, at least one discovers the other.

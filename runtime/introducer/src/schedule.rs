@@ -2,7 +2,7 @@
 
 use std::time::{Duration, Instant};
 use synod_bridge::book::MAX_ADDRESSES;
-use synod_bridge::{Multiaddr, host, ip};
+use synod_bridge::{Multiaddr, host, ip, is_relayed};
 
 /// How often others are discovered. A newcomer finds those who are there at once, so this is for those who cannot be
 /// dialed, and for nodes that have lost their neighbours.
@@ -71,6 +71,18 @@ pub(crate) fn addresses_for(introducer: &Multiaddr, listening: &[Multiaddr]) -> 
     addresses
 }
 
+/// Whether a node has an introducer as its relay: if that sees it at an address which is not its own, as behind NAT.
+/// A node that listens on loopback alone is not meant to be reached.
+pub(crate) fn needs_relay(
+    introducer: &Multiaddr,
+    seen_at: &Multiaddr,
+    listening: &[Multiaddr],
+) -> bool {
+    let own: Vec<_> = listening.iter().filter_map(host).filter(|ip| !ip.is_loopback()).collect();
+    let is_foreign = host(seen_at).is_some_and(|seen| !seen.is_loopback() && !own.contains(&seen));
+    is_foreign && !own.is_empty() && !is_relayed(introducer)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -101,6 +113,16 @@ mod tests {
         }
         schedule.registered(here, Some(Duration::ZERO), now);
         assert_eq!(schedule.due(), now + second);
+    }
+
+    #[test]
+    fn a_node_behind_nat_needs_a_relay() {
+        let (hub, public, lan) = (at("192.0.2.1"), at("192.0.2.2"), at("192.168.1.2"));
+        let listening = [at("127.0.0.1"), lan.clone()];
+        assert!(needs_relay(&hub, &public, &listening));
+        assert!(!needs_relay(&hub, &lan, &listening));
+        assert!(!needs_relay(&hub, &public, &listening[..1]));
+        assert!(!needs_relay(&at("127.0.0.1"), &at("127.0.0.1"), &listening));
     }
 
     #[test]

@@ -28,9 +28,9 @@ pub mod ticket;
 pub mod verify;
 
 use crate::signature::is_signed_by;
+pub use bans::ban;
 use bytes::Bytes;
 use directory::Directory;
-pub use bans::ban;
 pub use directory::{Agent, MAX_NAME_BYTES, Record, name};
 pub use framing::{receive_json, send_json};
 pub use join::{Joined, follow, join};
@@ -49,8 +49,8 @@ use std::sync::atomic::AtomicU64;
 use std::sync::{Arc, Mutex, OnceLock, PoisonError, Weak};
 use std::time::{Duration, Instant};
 use synod_api::hex::hex;
-use synod_bridge::{Protocol, 
-    Bridge, Config, Deliver, Event, Identity, Multiaddr, PeerId, PrivateKey, peer_record,
+use synod_bridge::{
+    Bridge, Config, Deliver, Event, Identity, Multiaddr, PeerId, PrivateKey, Protocol, peer_record,
 };
 use synod_core::group::observer::Request;
 use synod_space::{Done, Lane, Links, Offer, Space};
@@ -186,6 +186,7 @@ impl Net {
         let bridge_config = Config {
             certificate: files.map(|(chain, key)| listen::certificate(chain, key)).transpose()?,
             relay: config.relay,
+            is_hub: services.iter().any(|service| service.is_hub()),
             guest_topics: AGENT_TOPICS.to_owned(),
             raw_protocols: services.iter().flat_map(|service| service.raw_protocols()).collect(),
             listen: listen.into_iter().filter(is_supported).collect(),

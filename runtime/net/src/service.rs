@@ -37,6 +37,11 @@ pub trait Service: Send + Sync {
         Box::pin(async { Ok(()) })
     }
 
+    /// Whether it makes other nodes use this one as their relay. Asked once, when the network starts.
+    fn is_hub(&self) -> bool {
+        false
+    }
+
     /// The plain libp2p protocols that it answers, for nodes and guests. Asked once, when the network starts.
     fn raw_protocols(&self) -> Vec<raw::StreamProtocol> {
         Vec::new()

@@ -28,6 +28,9 @@ use tokio::task::spawn_blocking;
 const TICKET_TIME: Duration = Duration::from_secs(24 * 3600);
 /// The default number of nodes that a ticket admits.
 const TICKET_USES: u32 = 100;
+const NO_LOG_YET: &str = "this node is admitted, but has no connection with the space's leader yet, and keeps trying. If \
+    both are behind NAT, they need a relay: start a node that both can reach with --introducer, and give it to both \
+    by `synod peer add ADDRESS`";
 
 /// Says that a space is being joined, as long as this lives.
 struct Joining<'a>(&'a Mutex<Option<String>>);
@@ -379,6 +382,8 @@ impl Node {
         let Leader { role, term, leader } = space.leader();
         let (membership, reached) = (space.membership(), space.member_progress());
         let index = space.read_state(|state| state.index()).await.ok_or_else(stopping_error)?;
+        let is_waiting =
+            leader.is_none() && !space.is_observed() && membership.members().is_empty();
         let info = |(&id, member): (&u64, &synod_core::apply::Member)| {
             let reached = reached.get(&id).filter(|_| Some(id) != me);
             MemberInfo {
@@ -415,7 +420,7 @@ impl Node {
             gone_on: space.superseded_by(),
             members: membership.members().iter().map(info).collect(),
             observers: observing::observers(&self.0.folder.name, &space, &net, index),
-            remarks: Vec::new(),
+            remarks: is_waiting.then(|| NO_LOG_YET.to_owned()).into_iter().collect(),
         })
     }
 
