@@ -102,3 +102,40 @@ fn a_full_disk_ends_a_fetch_and_leaves_room_for_the_log() {
     fs::remove_file(filler).unwrap();
     finish(&giver, &taker);
 }
+
+#[test]
+fn what_is_damaged_in_the_store_is_fetched_again_or_refused() {
+    use std::os::unix::fs::{FileExt, PermissionsExt};
+    let (a, b, bytes) = (Peer::new("a"), Peer::new("b"), noise(MIB + 1));
+    let hash = a.share("f", &bytes, "--open");
+    let open = |peer: &Peer, extension: &str| {
+        let path = peer.world.data.join("files/open").join(&hash).with_extension(extension);
+        fs::set_permissions(&path, PermissionsExt::from_mode(0o600)).unwrap();
+        fs::File::options().write(true).open(path).unwrap()
+    };
+    let damage = |peer: &Peer, extension| open(peer, extension).write_all_at(b"oops", 9).unwrap();
+    let gets = |peer: &Peer| {
+        peer.ok("get f --out copy --force");
+        assert!(peer.read("copy") == bytes);
+    };
+    damage(&a, "");
+    a.ok("share f --open");
+    damage(&a, "obao");
+    b.connect(&a.address());
+    gets(&b);
+    open(&b, "").set_len(5).unwrap();
+    gets(&b);
+
+    damage(&b, "");
+    let path = format!("/v1/files/content/{hash}");
+    let (status, answer) = b.node.ask("GET", &path, &serde_json::Value::Null).unwrap();
+    assert!(status == 500 && answer["code"] == "damaged", "{answer}");
+    damage(&a, "");
+    b.fails("get f --out -", 2, "a does not have what it offered");
+    assert_eq!(a.stored(), 0);
+    a.ok("share f --open");
+    damage(&a, "");
+    a.fails("get f --out -", 2, "copy of \"f\" was damaged");
+    a.ok("share f --open");
+    gets(&a);
+}

@@ -59,7 +59,7 @@ impl Content {
         self.size > GROUP.bytes() as u64
     }
 
-    /// Appends a piece with its proof to `out`.
+    /// Appends a piece with its proof to `out`. Fails if the data or the outboard does not fit the hash.
     pub fn encode(
         self,
         piece: u64,
@@ -70,7 +70,7 @@ impl Content {
         if piece >= self.pieces() {
             return Err(io::Error::other("a piece beyond the end of the file"));
         }
-        Ok(sync::encode_ranges(data, self.outboard(outboard), &self.ranges(piece), out)?)
+        Ok(sync::encode_ranges_validated(data, self.outboard(outboard), &self.ranges(piece), out)?)
     }
 
     /// Checks an encoded piece. `None` if a byte is wrong, missing or too many.

@@ -168,7 +168,7 @@ async fn content(
 ) -> Result<Response, ApiError> {
     let Path(hash) = hash?;
     let absent = || error("not_found", format!("{hash} is not whole on this node: fetch it first"));
-    let opened = files.in_store(move |store| Ok(store.open_any(hash))).await?.ok_or_else(absent)?;
+    let opened = files.in_store(move |store| store.open_any(hash)).await?.ok_or_else(absent)?;
     let read = |file: File| {
         let mut chunk = Vec::with_capacity(CHUNK_BYTES as usize);
         let len = (&file).take(CHUNK_BYTES).read_to_end(&mut chunk)?;

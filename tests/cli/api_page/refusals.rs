@@ -279,8 +279,8 @@ const NOBODY: &str = r#"{"peer": "12D3KooWLm8DkVjY6cntUAKAL92W4h7BRe5sjq5NJjSFfz
 pub(super) const ELSEWHERE: &[(&str, &[&str])] = &[
     ("POST /v1/files", &["full", "too_large", "disk", "net"]),
     ("GET /v1/files/search", &["net"]),
-    ("POST /v1/files/fetch", &["ambiguous", "busy", "net"]),
-    ("GET /v1/files/content/{hash}", &["not_found"]),
+    ("POST /v1/files/fetch", &["ambiguous", "busy", "net", "disk", "damaged"]),
+    ("GET /v1/files/content/{hash}", &["not_found", "disk", "damaged"]),
     ("POST /v1/files/remove", &["ambiguous", "disk"]),
     ("POST /v1/files/limits", &["disk"]),
     ("POST /v1/run", &["not_claimed"]),

@@ -136,7 +136,13 @@ impl Files {
                 };
                 let (opened, store, of) = (opened.clone(), self.store.clone(), audience.clone());
                 let encoded = spawn_blocking(move || match store.stored(&of, hash) {
-                    (_, true) => encode(&opened, piece),
+                    (_, true) => encode(&opened, piece).inspect_err(|_| {
+                        if piece < opened.content.pieces()
+                            && let Err(e) = store.repair(&of, opened.content)
+                        {
+                            tracing::warn!("a file cannot be served: {e}");
+                        }
+                    }),
                     _ => Err(ErrorKind::NotFound.into()),
                 });
                 place.send((piece, encoded.await??));

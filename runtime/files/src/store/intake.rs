@@ -89,6 +89,7 @@ impl<'a> Intake<'a> {
         let key = (self.audience.clone(), content.hash);
         lock(&store.index).acquire(&self.audience, content.hash);
         self.taken.push(key.clone());
+        store.drop_if_damaged(&self.audience, content.hash)?;
         store.settle(&key, content, [&draft.path, &outboard]).map_err(failed)?;
         Ok(content)
     }

@@ -33,7 +33,9 @@ impl Store {
             };
             let offer = &entry.offer;
             if offer.kind == Kind::Folder {
-                let members = self.read_manifest(offer).ok();
+                let members = self.read_manifest(offer);
+                is_damaged |= members.as_ref().is_err_and(|e| e.code == "damaged");
+                let members = members.ok();
                 entry.members = members.map(|all| manifest::contents(&all).into_iter().collect());
             }
             for hash in entry.members.iter().flatten().map(|(hash, _)| *hash).chain([offer.hash]) {
@@ -58,7 +60,7 @@ impl Store {
         }
         self.is_used.store(!index.entries.is_empty(), Relaxed);
         paths_in(&self.root.join("tmp")).for_each(|path| discard(&path));
-        // What a damaged entry has named may be the only copy.
+        // What a damaged entry or manifest has named may be the only copy.
         if !is_damaged {
             let folders = paths_in(&self.root).chain(paths_in(&self.data.join("blobs")));
             let folders = folders.filter(|folder| !folder.ends_with("entries"));

@@ -12,6 +12,7 @@
 //! Each audience has its own copy. Otherwise a peer that knows the hash of a secret could offer it to everybody, and
 //! this node, which has the bytes already, would serve them on.
 
+mod check;
 mod intake;
 mod load;
 mod partial;
@@ -22,6 +23,8 @@ use crate::locks::lock;
 use crate::manifest::{self, Member};
 use crate::pieces::Content;
 use crate::types::{Audience, Hash, Kind, Offer, Wanted};
+pub(crate) use check::damage_error;
+use check::stamp;
 pub(crate) use intake::Intake;
 pub(crate) use partial::Partial;
 pub(crate) use room::Room;
@@ -34,6 +37,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Mutex;
 use std::sync::atomic::AtomicBool;
 use std::sync::atomic::Ordering::Relaxed;
+use std::time::SystemTime;
 use synod_api::{ErrorBody, error};
 use synod_store::folder::replace_file;
 pub(crate) use unnamed::Unnamed;
@@ -72,6 +76,16 @@ struct Stored {
     uses: usize,
     bytes: u64,
     is_whole: bool,
+    /// The file as it was when it was last found to have its hash.
+    checked: Option<Stamp>,
+}
+
+/// What changes when a file is written to, or replaced.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+struct Stamp {
+    inode: u64,
+    len: u64,
+    modified: Option<SystemTime>,
 }
 
 #[derive(Debug, Default)]
@@ -214,6 +228,9 @@ impl Store {
     fn read_manifest(&self, offer: &Offer) -> Result<Vec<Member>, ErrorBody> {
         let path = self.path(&(offer.audience.clone(), offer.hash));
         let bytes = fs::read(&path).map_err(|e| disk_error(&path, &e))?;
+        if Hash::of(&bytes) != offer.hash {
+            return Err(error("damaged", format!("{} does not have its hash", path.display())));
+        }
         let refused = |why| error("refused", format!("the folder {:?}: {why}", offer.name));
         manifest::decode(&bytes).map_err(refused)
     }
@@ -264,6 +281,10 @@ impl Store {
         }
         self.room.give_back(stored.bytes);
         index.stored.remove(key);
+        self.discard_bytes(key);
+    }
+
+    fn discard_bytes(&self, key: &Key) {
         if let (Audience::Space(space), hash) = key {
             discard(&self.link_path(*space, *hash));
         }
@@ -332,8 +353,8 @@ impl Store {
         Ok(Opened { content, data: File::open(path)?, outboard: outboard.transpose()? })
     }
 
-    /// Opens whole bytes, whichever audience they are for.
-    pub(crate) fn open_any(&self, hash: Hash) -> Option<Opened> {
+    /// Checks and opens whole bytes, whichever audience they are for.
+    pub(crate) fn open_any(&self, hash: Hash) -> Result<Option<Opened>, ErrorBody> {
         let (mut audiences, index) = (Vec::new(), lock(&self.index));
         let mut next = index.stored.first_key_value();
         while let Some(((audience, _), _)) = next {
@@ -342,17 +363,28 @@ impl Store {
             next = index.stored.range((after, std::ops::Bound::Unbounded)).next();
         }
         drop(index);
-        audiences.iter().find_map(|audience| self.open(audience, hash).ok())
+        let mut was_damaged = false;
+        for audience in &audiences {
+            was_damaged |= self.drop_if_damaged(audience, hash)?;
+            if let Ok(opened) = self.open(audience, hash) {
+                return Ok(Some(opened));
+            }
+        }
+        if was_damaged { Err(damage_error(hash, "fetch or share it again")) } else { Ok(None) }
     }
 
     /// Keeps whole bytes of a space as a blob, and returns the path for programs. `None` if they are not there.
     pub(crate) fn link(&self, space: Hash, hash: Hash) -> Result<Option<PathBuf>, ErrorBody> {
         let audience = Audience::Space(space);
+        self.drop_if_changed(&(audience.clone(), hash))?;
         let (size, true) = self.stored(&audience, hash) else { return Ok(None) };
         let (kind, name) = (Kind::Blob, String::new());
         self.add(&Offer { hash, audience: audience.clone(), kind, name, size, total: size })?;
         let (link, path) = (self.link_path(space, hash), self.path(&(audience, hash)));
         let _index = lock(&self.index);
+        if stamp(&link).is_some_and(|linked| Some(linked) != stamp(&path)) {
+            discard(&link);
+        }
         match link.parent().map_or(Ok(()), make_folder).and_then(|()| fs::hard_link(path, &link)) {
             Err(e) if e.kind() == ErrorKind::NotFound => Ok(None),
             Err(e) if e.kind() != ErrorKind::AlreadyExists => Err(disk_error(&link, &e)),

@@ -10,7 +10,7 @@ use super::find::{Found, Search};
 use crate::locks::lock;
 use crate::metrics::Fault;
 use crate::pieces::{Content, PIECE_BYTES};
-use crate::store::Held;
+use crate::store::{Held, damage_error};
 use crate::types::{Audience, Hash, Kind, Offer, Wanted};
 use futures_util::{StreamExt, stream};
 pub(crate) use job::{Job, Jobs};
@@ -97,9 +97,14 @@ impl Files {
         let (wanted, space) =
             (search.wanted.clone(), search.space.as_ref().map(|it| Hash(it.id())));
         let is_meant = move |it: &Offer| space.is_none_or(|id| it.audience == Audience::Space(id));
-        let held =
-            self.in_store(move |store| Ok(store.select(Some(&wanted), usize::MAX, is_meant)));
-        let held = held.await?;
+        let held = self.in_store(move |store| {
+            let (select, mut is_damaged) = (|| store.select(Some(&wanted), usize::MAX, is_meant), false);
+            for held in select() {
+                is_damaged |= store.drop_damaged_of(&held.offer)?;
+            }
+            Ok((select(), is_damaged))
+        });
+        let (held, was_damaged) = held.await?;
         let is_here = held.iter().any(|held| held.is_whole);
         let net = match (is_here, &search.wanted) {
             (true, Wanted::Hash(_)) => None,
@@ -115,6 +120,9 @@ impl Files {
         let whole = held.iter().filter(|held| held.is_whole).map(|held| &held.offer);
         let hash = only_hash(&search.wanted, whole.chain(found.offers.iter().map(|(_, it)| it)))?;
         let hash = hash.ok_or_else(|| {
+            if was_damaged {
+                return damage_error(&search.wanted, "no node that answers offers it: share the original again");
+            }
             let how = "give the exact name or the whole hash, which `synod file search WORD` shows";
             error("not_found", format!("no node offers {}; {how}", search.wanted))
         })?;
@@ -222,6 +230,8 @@ impl Attempt<'_> {
         let audience = self.audience.clone();
         let measured = self.files.in_store(move |store| {
             let mut stored = 0;
+            // Another entry may have brought them.
+            all.iter().try_for_each(|it| store.drop_if_damaged(&audience, it.hash).map(drop))?;
             all.retain(|content| {
                 let (bytes, is_whole) = store.stored(&audience, content.hash);
                 stored += bytes;

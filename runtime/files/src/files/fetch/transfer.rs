@@ -63,6 +63,17 @@ struct Transfer<'a> {
 impl Attempt<'_> {
     /// Fetches what is missing of a file.
     pub(super) async fn transfer(&self, content: Content) -> Result<(), ErrorBody> {
+        if self.fetch_pieces(content).await? {
+            let audience = self.audience.clone();
+            if self.files.in_store(move |store| store.drop_if_damaged(&audience, content.hash)).await? {
+                self.fetch_pieces(content).await?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns whether the file has pieces of an earlier fetch, which may have been damaged since.
+    async fn fetch_pieces(&self, content: Content) -> Result<bool, ErrorBody> {
         let turn = tokio::select! {
             turn = self.files.writers.lock(content.hash) => turn,
             stopped = self.job.stopped() => return Err(stopped),
@@ -82,7 +93,8 @@ impl Attempt<'_> {
             }
             Ok(Some((Arc::new(partial), Plan::new(content.pieces(), |piece| record.has(piece)))))
         });
-        let Some((partial, plan)) = opened.await? else { return Ok(()) };
+        let Some((partial, plan)) = opened.await? else { return Ok(false) };
+        let is_resumed = plan.missing() < content.pieces();
         let transfer = Transfer {
             attempt: self,
             partial: Arc::clone(&partial),
@@ -93,7 +105,7 @@ impl Attempt<'_> {
         };
         let ended = transfer.run().await;
         blocking(move || match ended {
-            Ok(()) => partial.finish(),
+            Ok(()) => partial.finish().map(|()| is_resumed),
             Err(e) => {
                 if let Err(unsaved) = partial.save() {
                     tracing::warn!("the last pieces of a file are not recorded: {unsaved}");
