@@ -18,6 +18,8 @@ struct Source {
     has_delivered: bool,
     /// Whether another one has brought a piece that it was asked for first.
     is_overtaken: bool,
+    /// The address of the relay by which it was last reached.
+    relay: Option<String>,
 }
 
 /// Peers, which are known by their number.
@@ -36,6 +38,7 @@ impl Sources {
             failures: 0,
             has_delivered: false,
             is_overtaken: false,
+            relay: None,
         };
         Self { all: places.into_iter().map(source).collect(), next: 0 }
     }
@@ -47,6 +50,10 @@ impl Sources {
         let n = free.min_by_key(|n| (self.all[*n].failures, self.all[*n].is_overtaken))?;
         self.next = n + 1;
         Some((n, self.all[n].place.clone(), self.all[n].failures))
+    }
+
+    pub(super) fn reached(&mut self, n: usize, relay: Option<String>) {
+        self.all[n].relay = relay;
     }
 
     pub(super) fn delivered(&mut self, n: usize, overtaken: &[usize]) {
@@ -74,7 +81,17 @@ impl Sources {
 
     /// Says why the peers were dropped.
     pub(super) fn faults(&self) -> String {
-        let fault = |it: &Source| Some(format!("{} {}", it.place.node, it.dropped?.text()));
+        let fault = |it: &Source| {
+            let (node, fault) = (&it.place.node, it.dropped?);
+            Some(match &it.relay {
+                Some(relay) if matches!(fault, Fault::Gone | Fault::Slow) => format!(
+                    "{node} {} (it is reached through the relay at {relay}, which carries no files unless it was \
+                     started with --introducer or --relay)",
+                    fault.text()
+                ),
+                _ => format!("{node} {}", fault.text()),
+            })
+        };
         self.all.iter().filter_map(fault).take(MAX_NAMED).collect::<Vec<_>>().join(", ")
     }
 }
@@ -97,5 +114,9 @@ mod tests {
         assert_eq!([(); 4].map(|()| sources.failed(1, Fault::Gone)), [false, false, false, true]);
         assert_eq!(choose(&mut sources), None);
         assert_eq!(sources.faults(), "a sent wrong bytes, b is gone or busy, c was too slow");
+        sources.reached(1, Some("R".to_owned()));
+        assert!(
+            sources.faults().contains("b is gone or busy (it is reached through the relay at R")
+        );
     }
 }

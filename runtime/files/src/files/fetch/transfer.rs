@@ -16,7 +16,7 @@ use std::sync::atomic::Ordering::Relaxed;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use synod_api::{ErrorBody, error};
-use synod_bridge::Stream;
+use synod_bridge::{Bridge, Stream};
 use synod_net::framing::read_message;
 use synod_net::{Place, send_json};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
@@ -65,7 +65,11 @@ impl Attempt<'_> {
     pub(super) async fn transfer(&self, content: Content) -> Result<(), ErrorBody> {
         if self.fetch_pieces(content).await? {
             let audience = self.audience.clone();
-            if self.files.in_store(move |store| store.drop_if_damaged(&audience, content.hash)).await? {
+            if self
+                .files
+                .in_store(move |store| store.drop_if_damaged(&audience, content.hash))
+                .await?
+            {
                 self.fetch_pieces(content).await?;
             }
         }
@@ -194,12 +198,16 @@ impl Transfer<'_> {
         }
     }
 
-    async fn open(&self, place: &Place) -> Result<Stream, Fault> {
-        let Attempt { net, audience, .. } = self.attempt;
+    async fn open(&self, n: usize, place: &Place) -> Result<Stream, Fault> {
+        let Attempt { net, audience, sources, .. } = self.attempt;
         let tokens = net
             .tokens_for(place.peer, |space| *audience == Audience::Space(crate::Hash(space.id())));
         let (audience, hash) = (audience.clone(), self.partial.content.hash);
         let mut stream = in_time(net.open_to(place, STREAM)).await?;
+        let connections = net.bridge().map(Bridge::connections).unwrap_or_default();
+        if let Some(connection) = connections.into_iter().find(|it| it.peer == place.peer) {
+            lock(sources).reached(n, connection.relay.map(|relay| relay.to_string()));
+        }
         in_time(send_json(&mut stream, &Request::Read { audience, hash, tokens })).await?;
         let answer = in_time(read_message(&mut stream, MAX_ANSWER_BYTES)).await?;
         match serde_json::from_slice(&answer).map_err(|_| Fault::Invalid)? {
@@ -215,7 +223,7 @@ impl Transfer<'_> {
         place: &Place,
         pieces: mpsc::Sender<(u64, Vec<u8>)>,
     ) -> Result<(), Fault> {
-        let mut stream = self.open(place).await?;
+        let mut stream = self.open(n, place).await?;
         let mut asked = VecDeque::new();
         while let Ok(room) = pieces.reserve().await {
             let known = asked.len();
