@@ -108,6 +108,12 @@ fn only_members_find_and_fetch_what_is_for_a_space() {
             Request::Read { audience, hash: Hash::parse(hash).unwrap(), tokens: vec![[0; 16]] };
         assert_eq!(mock.read(&a, &request, 1), [Answer::No]);
     }
+
+    assert!(!b.file("search plan").stderr.contains("could not be asked"));
+    a.node.kill();
+    b.fails("search plan", 0, "a could not be asked");
+    b.fails("search diary", 1, "no node that answered");
+    b.fails("get diary", 1, "a could not be asked");
 }
 
 #[test]

@@ -8,7 +8,7 @@ use crate::names::{MAX_NAME_BYTES, printable};
 use crate::pace::MIN_RATE;
 use crate::types::{
     Audience, Fetched, Fetching, FileInfo, FileRequest, Hash, Kind, Limits, LimitsChange,
-    LimitsInfo, Offer, Removal, ShareQuery, Wanted,
+    LimitsInfo, Offer, Removal, Searched, ShareQuery, Wanted,
 };
 use axum::body::Body;
 use axum::extract::rejection::{PathRejection, QueryRejection};
@@ -95,13 +95,17 @@ async fn share(
 struct SearchQuery {
     #[serde(default)]
     word: String,
+    /// Whether the answer is [`Searched`], or only its files.
+    #[serde(default)]
+    unasked: bool,
 }
 
 async fn search(
     State((files, host)): State<Node>,
     query: Result<Query<SearchQuery>, QueryRejection>,
-) -> Answer<Vec<FileInfo>> {
-    let wanted = Wanted::Word(bounded(&query?.word)?.to_owned());
+) -> Result<Response, ApiError> {
+    let Query(query) = query?;
+    let wanted = Wanted::Word(bounded(&query.word)?.to_owned());
     let (net, own) = (host.net().await?, wanted.clone());
     let own = files.in_store(move |store| Ok(store.select(Some(&own), MAX_OWN, |_| true))).await?;
     let search = Search { wanted, space: None, is_hasty: false };
@@ -116,7 +120,11 @@ async fn search(
         nodes.sort();
         FileInfo { nodes, ..describe(offer, None) }
     };
-    Ok(sorted(holders.into_iter().map(info).collect()))
+    let files = sorted(holders.into_iter().map(info).collect());
+    Ok(match query.unasked {
+        true => Json(Searched { files: files.0, unasked: found.unasked }).into_response(),
+        false => files.into_response(),
+    })
 }
 
 /// Stops a fetch when its client has gone.

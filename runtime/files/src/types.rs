@@ -149,6 +149,22 @@ pub(crate) struct FileInfo {
     pub(crate) nodes: Vec<String>,
 }
 
+/// The answer to a search, with the nodes that may have more.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) struct Searched {
+    pub(crate) files: Vec<FileInfo>,
+    pub(crate) unasked: Vec<String>,
+}
+
+/// Says which nodes a search has not reached, if any.
+pub(crate) fn unasked_text(nodes: &[String]) -> Option<String> {
+    const MAX_NAMED: usize = 8;
+    let (named, others) = nodes.split_at(nodes.len().min(MAX_NAMED));
+    let more = if others.is_empty() { String::new() } else { format!(" and {} more", others.len()) };
+    let how = "try again when `synod peer connections` shows them";
+    (!nodes.is_empty()).then(|| format!("{}{more} could not be asked: {how}", named.join(", ")))
+}
+
 /// The query of a request that shares its body.
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields)]

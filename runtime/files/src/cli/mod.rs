@@ -6,7 +6,7 @@ mod output;
 mod remove;
 mod share;
 
-use crate::types::{FileInfo, Kind, LimitsChange, LimitsInfo};
+use crate::types::{FileInfo, Kind, LimitsChange, LimitsInfo, Searched, unasked_text};
 use clap::{Args, Subcommand};
 pub(crate) use get::{Get, fetch};
 use remove::Remove;
@@ -85,11 +85,17 @@ impl File {
                 print(&client.get::<Vec<FileInfo>>("/v1/files").await?, "HERE", &mut out)?
             }
             Self::Search { word } => {
-                let path = format!("/v1/files/search?word={}", encode(&word));
-                let files: Vec<FileInfo> = client.get(&path).await?;
+                let path = format!("/v1/files/search?unasked=true&word={}", encode(&word));
+                let Searched { files, unasked } = client.get(&path).await?;
                 print(&files, "NODES", &mut out)?;
+                let who = if unasked.is_empty() { "no node" } else { "no node that answered" };
                 if files.is_empty() {
-                    say(format_args!("synod: no node offers a file with {word:?} in its name"));
+                    say(format_args!("synod: {who} offers a file with {word:?} in its name"));
+                }
+                if let Some(text) = unasked_text(&unasked) {
+                    say(format_args!("synod: {text}"));
+                }
+                if files.is_empty() {
                     return Ok(Verdict::No);
                 }
             }

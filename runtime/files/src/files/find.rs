@@ -7,12 +7,12 @@ use crate::names::printable;
 use crate::types::{Offer, Wanted};
 use crate::wire::{self, MAX_OFFERS, MAX_OFFERS_BYTES, Request, STREAM};
 use futures_util::{StreamExt, stream};
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 use synod_bridge::PeerId;
 use synod_capability::ARRIVAL_TIME;
 use synod_net::framing::read_message;
-use synod_net::{Net, Place, send_json};
+use synod_net::{Net, Place, Record, send_json};
 use synod_space::Space;
 use tokio::time::{Instant, sleep, timeout, timeout_at};
 
@@ -46,24 +46,48 @@ pub(crate) struct Found {
     pub(crate) offers: Vec<(Place, Offer)>,
     /// Whether a hasty search has left out nodes.
     pub(crate) is_partial: bool,
+    /// The names of the nodes that may have files, and have not answered.
+    pub(crate) unasked: Vec<String>,
+}
+
+fn has_files(record: &Record) -> bool {
+    record.tunnels.iter().any(|name| name == MARK)
 }
 
 impl Search {
     /// The nodes to ask. Connected ones are among them, since a record can be two seconds old.
     fn places(&self, net: &Net) -> Vec<Place> {
         let connections = net.bridge().map(|bridge| bridge.connections()).unwrap_or_default();
-        let marked = net.nodes_where(|record| record.tunnels.iter().any(|name| name == MARK));
+        let marked = net.nodes_where(has_files);
         let connected = connections.iter().map(|connection| connection.peer);
         let mut seen = BTreeSet::from([net.me()]);
-        let is_member = |peer: &PeerId| {
-            self.space.as_ref().is_none_or(|it| it.membership().of_peer(&peer.to_bytes()).is_some())
-        };
         let place = |peer: PeerId| {
             let node = net.node_of(peer).map_or_else(|| peer.to_string(), |node| printable(&node));
             Place { peer, node }
         };
         let all = marked.iter().map(|place| place.peer).chain(connected);
-        all.filter(|peer| seen.insert(*peer)).filter(is_member).map(place).collect()
+        all.filter(|peer| seen.insert(*peer) && self.includes(*peer)).map(place).collect()
+    }
+
+    /// The nodes that may have files, with their names: those that say so, and members of spaces of which nothing is
+    /// heard.
+    fn expected(&self, net: &Net) -> BTreeMap<PeerId, String> {
+        let mut expected = BTreeMap::new();
+        for space in self.space.clone().map_or_else(|| net.spaces(), |space| vec![space]) {
+            for member in space.membership().members().values() {
+                let peer =
+                    PeerId::from_bytes(&member.peer).ok().filter(|it| net.node_of(*it).is_none());
+                expected.extend(peer.map(|peer| (peer, printable(&member.node))));
+            }
+        }
+        let marked = net.nodes_where(has_files).into_iter().filter(|it| self.includes(it.peer));
+        expected.extend(marked.map(|place| (place.peer, printable(&place.node))));
+        expected.remove(&net.me());
+        expected
+    }
+
+    fn includes(&self, peer: PeerId) -> bool {
+        self.space.as_ref().is_none_or(|it| it.membership().of_peer(&peer.to_bytes()).is_some())
     }
 
     /// Returns the answer of a node. One that has no files capability closes the stream.
@@ -99,6 +123,7 @@ impl Files {
         };
         let mut answers = stream::iter(search.places(net)).map(ask).buffer_unordered(MAX_ASKED);
         let (mut found, mut deadline) = (Found::default(), Instant::now() + SEARCH_TIMEOUT);
+        let mut unasked = search.expected(net);
         while found.offers.len() < MAX_FOUND {
             let Ok(next) = timeout_at(deadline, answers.next()).await else {
                 found.is_partial = search.is_hasty;
@@ -106,6 +131,7 @@ impl Files {
             };
             let Some((place, answer)) = next else { break };
             let Some(answer) = answer else { continue };
+            unasked.remove(&place.peer);
             let is_valid = |offer: &Offer| wire::is_valid(offer) && search.wanted.matches(offer);
             let offers = serde_json::from_slice::<Vec<Offer>>(&answer).ok();
             let Some(offers) =
@@ -121,6 +147,8 @@ impl Files {
                 deadline = deadline.min(Instant::now() + STRAGGLER_TIME);
             }
         }
+        found.unasked = unasked.into_values().collect();
+        found.unasked.sort();
         found
     }
 }

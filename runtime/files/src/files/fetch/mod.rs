@@ -11,7 +11,7 @@ use crate::locks::lock;
 use crate::metrics::Fault;
 use crate::pieces::{Content, PIECE_BYTES};
 use crate::store::{Held, damage_error};
-use crate::types::{Audience, Hash, Kind, Offer, Wanted};
+use crate::types::{Audience, Hash, Kind, Offer, Wanted, unasked_text};
 use futures_util::{StreamExt, stream};
 pub(crate) use job::{Job, Jobs};
 use sources::Sources;
@@ -98,7 +98,8 @@ impl Files {
             (search.wanted.clone(), search.space.as_ref().map(|it| Hash(it.id())));
         let is_meant = move |it: &Offer| space.is_none_or(|id| it.audience == Audience::Space(id));
         let held = self.in_store(move |store| {
-            let (select, mut is_damaged) = (|| store.select(Some(&wanted), usize::MAX, is_meant), false);
+            let (select, mut is_damaged) =
+                (|| store.select(Some(&wanted), usize::MAX, is_meant), false);
             for held in select() {
                 is_damaged |= store.drop_damaged_of(&held.offer)?;
             }
@@ -121,7 +122,16 @@ impl Files {
         let hash = only_hash(&search.wanted, whole.chain(found.offers.iter().map(|(_, it)| it)))?;
         let hash = hash.ok_or_else(|| {
             if was_damaged {
-                return damage_error(&search.wanted, "no node that answers offers it: share the original again");
+                return damage_error(
+                    &search.wanted,
+                    "no node that answers offers it: share the original again",
+                );
+            }
+            if let Some(who) = unasked_text(&found.unasked) {
+                return error(
+                    "not_found",
+                    format!("no node that answered offers {}; {who}", search.wanted),
+                );
             }
             let how = "give the exact name or the whole hash, which `synod file search WORD` shows";
             error("not_found", format!("no node offers {}; {how}", search.wanted))
