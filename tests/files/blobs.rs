@@ -117,8 +117,10 @@ fn a_sweep_removes_the_blobs_that_no_fact_has_named_for_the_retention() {
     wait_for("the sweep", || node.ok("list").matches("(blob)").count() == 3);
     let list = node.ok("list");
     assert!(
-        [atom, string, new].iter().all(|hash| list.contains(hash)) && !list.contains(&old),
+        [&atom, &string, &new].iter().all(|hash| list.contains(*hash)) && !list.contains(&old),
         "{list}"
     );
     assert_eq!(node.stored(), "atomstringnew".len() as u64);
+    node.fails(&format!("rm {atom}"), 0, "a fact of the space local still has its hash");
+    assert!(!node.file(&format!("rm {new}")).stderr.contains("fact"));
 }

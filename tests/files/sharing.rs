@@ -165,6 +165,7 @@ fn what_stays_shared_under_a_name_is_told_and_can_be_withdrawn_alone() {
     let a = Peer::new("a");
     let old = a.share("oops", b"old", "--open");
     let said = a.file("share oops --group chat").stderr;
+    assert!(said.contains("nobody is in chat"), "{said}");
     assert!(said.contains(&format!("also shared (open); `synod file rm {old} --open`")), "{said}");
     assert_eq!(a.file("rm oops --open").stderr, "removed oops (3 B): open\n");
     a.fails("rm oops --open", 1, "has no \"oops\" for \"open\"");

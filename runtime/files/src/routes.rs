@@ -6,6 +6,7 @@ use crate::files::find::Search;
 use crate::locks::lock;
 use crate::names::{MAX_NAME_BYTES, printable};
 use crate::pace::MIN_RATE;
+use crate::sweep;
 use crate::types::{
     Audience, Fetched, Fetching, FileInfo, FileRequest, Hash, Kind, Limits, LimitsChange,
     LimitsInfo, Offer, Removal, Searched, ShareQuery, Wanted,
@@ -209,7 +210,20 @@ async fn remove(
     let offers: Vec<Offer> = held.into_iter().map(|held| held.offer).collect();
     let removed =
         files.in_store(|store| offers.iter().try_for_each(|it| store.remove(it)).map(|()| offers));
-    Ok(sorted(removed.await?.into_iter().map(|offer| describe(offer, None)).collect()))
+    let mut infos = Vec::new();
+    for offer in removed.await? {
+        let named = is_named(&*host, &offer).await;
+        infos.push(FileInfo { named, ..describe(offer, None) });
+    }
+    Ok(sorted(infos))
+}
+
+async fn is_named(host: &dyn Host, offer: &Offer) -> bool {
+    let mut spaces = host.spaces().into_iter();
+    let Some(space) = spaces.find(|it| offer.audience == Audience::Space(Hash(it.id()))) else {
+        return false;
+    };
+    sweep::named(space, [offer.hash].into()).await.is_some_and(|(_, named)| !named.is_empty())
 }
 
 async fn limits(State((files, _)): State<Node>) -> Json<LimitsInfo> {
@@ -248,6 +262,6 @@ fn describer(host: &dyn Host) -> impl Fn(Offer, Option<u64>) -> FileInfo + use<>
         let manifest = if kind == Kind::Folder { size } else { 0 };
         let stored = stored.map(|stored| stored.saturating_sub(manifest));
         let bytes = total.saturating_sub(manifest);
-        FileInfo { hash, name, kind, bytes, audience, stored, nodes: Vec::new() }
+        FileInfo { hash, name, kind, bytes, audience, stored, nodes: Vec::new(), named: false }
     }
 }

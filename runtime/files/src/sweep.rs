@@ -110,6 +110,12 @@ async fn survey(space: Space, blobs: &[Offer], since: u64) -> Option<(Standing, 
     // A node that is behind does not know all facts.
     space.read_index().await?;
     let first = space.info().await?.first;
+    let (index, named) = named(space, blobs.iter().map(|blob| blob.hash).collect()).await?;
+    Some((Standing { now: Unnamed { since, index }, retention, first }, named))
+}
+
+/// Returns the index of a space on this node, and which of these hashes its facts have there.
+pub(crate) async fn named(space: Space, blobs: BTreeSet<Hash>) -> Option<(u64, BTreeSet<Hash>)> {
     // In one step, or a hash that moves between facts could be missed. Only references are taken here, and only to
     // facts that are long enough.
     let long_facts = |state: &State| {
@@ -118,7 +124,6 @@ async fn survey(space: Space, blobs: &[Offer], since: u64) -> Option<(Standing, 
         (state.index(), long.cloned().collect::<Vec<Bytes>>())
     };
     let (index, facts) = space.read_state(long_facts).await?;
-    let blobs: BTreeSet<Hash> = blobs.iter().map(|blob| blob.hash).collect();
     let named = blocking(move || {
         let (mut named, is_sealed) = (BTreeSet::new(), space.subjects().is_used());
         for fact in facts {
@@ -130,7 +135,7 @@ async fn survey(space: Space, blobs: &[Offer], since: u64) -> Option<(Standing, 
         }
         Ok(named)
     });
-    Some((Standing { now: Unnamed { since, index }, retention, first }, named.await.ok()?))
+    Some((index, named.await.ok()?))
 }
 
 #[cfg(test)]

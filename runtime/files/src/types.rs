@@ -147,6 +147,9 @@ pub(crate) struct FileInfo {
     /// The nodes that have it, in the answer to a search.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) nodes: Vec<String>,
+    /// Whether a fact of its space has its hash, in the answer to a removal.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) named: bool,
 }
 
 /// The answer to a search, with the nodes that may have more.
@@ -160,7 +163,8 @@ pub(crate) struct Searched {
 pub(crate) fn unasked_text(nodes: &[String]) -> Option<String> {
     const MAX_NAMED: usize = 8;
     let (named, others) = nodes.split_at(nodes.len().min(MAX_NAMED));
-    let more = if others.is_empty() { String::new() } else { format!(" and {} more", others.len()) };
+    let more =
+        if others.is_empty() { String::new() } else { format!(" and {} more", others.len()) };
     let how = "try again when `synod peer connections` shows them";
     (!nodes.is_empty()).then(|| format!("{}{more} could not be asked: {how}", named.join(", ")))
 }

@@ -80,6 +80,9 @@ impl File {
                     say(format_args!("shared {name} ({size}): {}", file.audience));
                 }
                 remark_namesakes(&client, &file).await?;
+                if let Some(group) = file.audience.strip_prefix("group ") {
+                    remark_empty_group(&client, group).await;
+                }
             }
             Self::List => {
                 print(&client.get::<Vec<FileInfo>>("/v1/files").await?, "HERE", &mut out)?
@@ -127,6 +130,16 @@ async fn remark_namesakes(client: &Client, file: &FileInfo) -> Result<(), Failur
         }
     }
     Ok(())
+}
+
+/// Says so if nobody is in a group, whose name may be mistyped. A node without groups does not know.
+async fn remark_empty_group(client: &Client, group: &str) {
+    let path = format!("/v1/groups/members?group={}", encode(group));
+    if client.get::<Vec<serde_json::Value>>(&path).await.is_ok_and(|members| members.is_empty()) {
+        say(format_args!(
+            "synod: nobody is in {group} yet; nodes fetch it after `synod group join {group}`"
+        ));
+    }
 }
 
 /// Reads `NAME|HASH`. A folder may be named as it is listed, with a slash at its end.

@@ -52,6 +52,12 @@ impl Remove {
                 let name = if file.kind == Kind::Blob { "a blob" } else { &file.name };
                 say(format_args!("removed {name} ({}): {}", bytes(file.bytes), file.audience));
             }
+            if file.named {
+                say(format_args!(
+                    "synod: a fact of the {} still has its hash: blob_file/2 fails unless another member has a copy",
+                    file.audience
+                ));
+            }
         }
         Ok(Verdict::Yes)
     }
