@@ -74,6 +74,12 @@ impl Interfaces {
         Ok(rustix::net::netdevice::name_to_index(&socket, name)?)
     }
 
+    /// The name of an interface.
+    pub(crate) fn name_of(index: u32) -> io::Result<String> {
+        let socket = UdpSocket::bind((Ipv4Addr::LOCALHOST, 0))?;
+        Ok(rustix::net::netdevice::index_to_name(&socket, index)?)
+    }
+
     /// The IPv4 addresses of all interfaces.
     pub(crate) fn addresses(&self) -> Vec<Ipv4Addr> {
         self.0.iter().flat_map(|info| info.addresses.iter().copied()).collect()

@@ -261,6 +261,27 @@ fn rules_that_somebody_flushes_are_there_again() {
 }
 
 #[test]
+fn what_is_sent_in_a_private_network_is_not_captured() {
+    let name = "what_is_sent_in_a_private_network_is_not_captured";
+    let device = "ip link add syn-office type veth peer name far
+         ip addr add 10.77.0.1/24 dev syn-office; ip link set syn-office up; ip link set far up
+         ip route add 224.0.0.0/4 dev syn-office";
+    by_each_tool(name, &format!("{CABLE}\n{device}"), || {
+        let inside = Ipv4Addr::new(10, 77, 0, 1);
+        let mirror = support::installed("nft").then_some(Mode::Mirror);
+        for mode in [Mode::Join, Mode::Redirect].into_iter().chain(mirror) {
+            let mut network = Network::open(&spec(name, mode)).unwrap();
+            network.upkeep().unwrap().uphold();
+            let captures = network.take_captures();
+            let (application, sender) = (member(TO, inside), bound((inside, 0)));
+            sender.send_to(b"for members", TO).unwrap();
+            assert_eq!(recv(&application).0, b"for members", "{mode}");
+            assert!(nothing(&captures), "{mode}");
+        }
+    });
+}
+
+#[test]
 fn a_membership_goes_where_the_route_goes() {
     let name = "a_membership_goes_where_the_route_goes";
     support::in_namespace(name, "", || {

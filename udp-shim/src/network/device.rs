@@ -6,7 +6,7 @@
 use super::netlink;
 use super::prefix::Prefix;
 use super::programs::run;
-use super::rules::Step;
+use super::rules::{DEVICE_PREFIX, Step};
 use crate::interface::Interfaces;
 use crate::sys;
 use std::io;
@@ -15,8 +15,6 @@ use std::os::fd::OwnedFd;
 use std::path::Path;
 use std::thread;
 
-/// What the names of devices begin with, so that people recognize them and nobody else's is taken.
-pub const DEVICE_PREFIX: &str = "syn-";
 /// Bytes of a device's name, at most (`IFNAMSIZ` without the zero byte).
 pub const MAX_DEVICE_NAME: usize = 15;
 /// Bytes of a packet, at most. IPv6 needs as many, and they fit through nearly every path with WireGuard's headers.
@@ -110,6 +108,11 @@ impl DeviceSpec {
         }
         Ok(OpenDevice { file, joins_udp })
     }
+}
+
+/// Whether an interface is the device of a private network.
+pub(super) fn is_device(index: u32) -> bool {
+    Interfaces::name_of(index).is_ok_and(|name| name.starts_with(DEVICE_PREFIX))
 }
 
 /// Has systemd-resolved ask the network's resolver for names of its domain. It forgets that with the device.

@@ -3,9 +3,10 @@
 //! Nothing of this outlives its process. The routes are gone with the device, and the rules belong to a program of nftables
 //! that holds their table open (`flags owner`) and ends when its input does.
 
-use super::device::{DEVICE_PREFIX, MAX_DEVICE_NAME};
+use super::device::MAX_DEVICE_NAME;
 use super::netlink;
 use super::prefix::Prefix;
+use super::rules::DEVICE_PREFIX;
 use crate::interface::Interfaces;
 use crate::privileges::{NEEDED, spawn_with};
 use std::collections::BTreeMap;

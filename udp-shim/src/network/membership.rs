@@ -1,6 +1,7 @@
 //! A multicast membership that moves when the route to its group changes. The kernel ties a membership to one
 //! interface, and ends it when that interface is removed.
 
+use super::device::is_device;
 use super::netlink::{LO, interface_to};
 use socket2::{InterfaceIndexOrAddress, Socket};
 use std::io;
@@ -28,8 +29,9 @@ impl Membership {
 
     /// Moves to the interface where the route leads now. Returns false if that is the same, or if there is no route.
     pub(super) fn follow_route(&mut self) -> io::Result<bool> {
-        let Some(new) = interface_to(self.group.into())?.filter(|new| *new != self.interface)
-        else {
+        // What is sent in a private network is not for a tunnel.
+        let new = interface_to(self.group.into())?.map(|new| if is_device(new) { LO } else { new });
+        let Some(new) = new.filter(|new| *new != self.interface) else {
             return Ok(false);
         };
         match self.socket.join_multicast_v4_n(&self.group, &InterfaceIndexOrAddress::Index(new)) {

@@ -12,6 +12,7 @@
 //! - Some programs, such as those that use mDNS, send to a group by every interface, and name the address of that
 //!   interface in the datagram. Who uses the interface that the tunnel delivers on is therefore not copied elsewhere, as
 //!   hosts on one segment hear one of these datagrams only. Who does not use it is copied, whatever interface that is.
+//! - What leaves by the device of a private network is for its members alone, and is left as it is.
 //! - What has a time-to-live of 0 stays on this host by itself, and is not copied.
 //! - Unicast replies of applications here to other hosts' sources are captured too, if no network carries them: because
 //!   of a firewall, or because the address is an IPv6 link-local one. The rules learn these sources from what is
@@ -23,7 +24,7 @@
 //!   complete.
 
 use super::gso::{own_marks, set_ports_rule};
-use super::rules::{MARK, VIRTUAL, delete_table, untracked};
+use super::rules::{DEVICE_PREFIX, MARK, VIRTUAL, delete_table, untracked};
 use crate::tunnel::{Family, Groups};
 use std::fmt::Write as _;
 use std::net::Ipv4Addr;
@@ -160,7 +161,8 @@ impl Mirror {
              chain answered {{ type filter hook output priority -151; policy accept;\n\
              {learn}\n\
              {} accept\n\
-             meta mark and {COPY} == {COPY} accept\n{}}}\n",
+             meta mark and {COPY} == {COPY} accept\n\
+             oifname \"{DEVICE_PREFIX}*\" accept\n{}}}\n",
             own_marks(),
             from.collect::<String>()
         )
@@ -201,6 +203,7 @@ fn mirror_chain(ip: &str, others: &str, to: &str, lo: &str) -> String {
         "chain mirrored {{ type filter hook output priority -150; policy accept;\n\
          {marks} accept\n\
          meta mark and {COPY} == {COPY} accept\n\
+         oifname \"{DEVICE_PREFIX}*\" accept\n\
          {others}\
          {to} oifname @segment update @at_segment {{ {sender} }}\n\
          {to} oifname != @segment {sender} @at_segment {stays} accept\n\
@@ -293,11 +296,13 @@ mod tests {
              meta mark 5462350 udp checksum 1 udp checksum set 0 add @sources { ip saddr . udp sport }\n\
              meta mark 5462348-5462350 accept\n\
              meta mark and 67108864 == 67108864 accept\n\
+             oifname \"syn-*\" accept\n\
              udp sport { 1044, 20005-20006 } jump answers\n\
              udp sport @speakers jump answers\n}\n\
              chain mirrored { type filter hook output priority -150; policy accept;\n\
              meta mark 5462348-5462350 accept\n\
              meta mark and 67108864 == 67108864 accept\n\
+             oifname \"syn-*\" accept\n\
              ip saddr 127.64.0.0/10 ip saddr != 127.70.1.2 accept\n\
              ip ttl 0 accept\n\
              ip daddr { 230.5.5.0-230.5.5.255, 239.0.0.2 } udp dport { 1044, 20005-20006 } \
@@ -335,11 +340,13 @@ mod tests {
              meta mark 5462348-5462350 add @sources { ip6 saddr . udp sport }\n\
              meta mark 5462348-5462350 accept\n\
              meta mark and 67108864 == 67108864 accept\n\
+             oifname \"syn-*\" accept\n\
              udp sport { 1044, 20005-20006 } jump answers\n\
              udp sport @speakers jump answers\n}\n\
              chain mirrored { type filter hook output priority -150; policy accept;\n\
              meta mark 5462348-5462350 accept\n\
              meta mark and 67108864 == 67108864 accept\n\
+             oifname \"syn-*\" accept\n\
              ip6 hoplimit 0 accept\n\
              ip6 daddr { ff02::fb } udp dport { 1044, 20005-20006 } \
              oifname @segment update @at_segment { ip6 daddr . udp sport }\n\

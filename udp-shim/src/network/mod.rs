@@ -54,7 +54,7 @@ mod upkeep;
 
 pub use beacon::{BEACON_PORT, BeaconSocket};
 pub use capture::{Capture, Captured};
-pub use device::{DEVICE_MTU, DEVICE_PREFIX, DeviceSpec, MAX_DEVICE_NAME, OpenDevice, Resolver};
+pub use device::{DEVICE_MTU, DeviceSpec, MAX_DEVICE_NAME, OpenDevice, Resolver};
 pub use files::raise_open_files;
 pub use firewall::loopback_problem;
 pub use gateway::{Gateway, Gateways, forwards};
@@ -67,7 +67,7 @@ pub use netlink::routed;
 pub use prefix::ParsePrefixError;
 pub use prefix::Prefix;
 pub use retained::Kept;
-pub use rules::{MARK, Tcp, Tool};
+pub use rules::{DEVICE_PREFIX, MARK, Tcp, Tool};
 pub use state::NetworkState;
 pub use upkeep::{UPKEEP_INTERVAL, Upkeep};
 

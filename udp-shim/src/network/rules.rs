@@ -15,6 +15,8 @@
 //! - What carries the mark leaves by `lo` only. The socket that sends again can use any source address, and whoever
 //!   holds it can choose an interface for each datagram (`IP_PKTINFO`), although the socket is bound to `lo`. The mark
 //!   cannot be removed.
+//! - What leaves by the device of a private network is for its members alone. It is untracked, and so not redirected,
+//!   even if the same flow was redirected on another interface.
 //! - Each group and port is redirected to a port of its own. So the socket identifies the destination, and two flows of
 //!   one source never share a tuple, where the kernel would change a source port.
 //! - What is redirected keeps its source, whatever other programs' rules do: Docker's change the source of what comes
@@ -30,6 +32,9 @@ pub(super) const VIRTUAL: &str = "127.64.0.0/10";
 const GROUPS: &str = "224.0.0.0/4";
 /// The mark of datagrams that Synod sends for others. Its rules do not capture them.
 pub const MARK: u32 = 0x0053_594e;
+/// What the names of private networks' devices begin with, so that people and rules recognize them and nobody else's
+/// is taken.
+pub const DEVICE_PREFIX: &str = "syn-";
 /// The longest name of a table: that of an iptables chain.
 pub(super) const MAX_TABLE_BYTES: usize = 28;
 
@@ -162,11 +167,13 @@ pub(super) fn delete_table(family: &str, table: &str) -> String {
 fn redirect_script(table: &str, own: Ipv4Addr, redirects: &[(SocketAddrV4, u16)]) -> String {
     let all: Vec<String> =
         redirects.iter().map(|(to, _)| format!("{} . {}", to.ip(), to.port())).collect();
-    let untracked = untracked(own, &format!("ip daddr . udp dport {{ {} }}", all.join(", ")));
+    let to = format!("ip daddr . udp dport {{ {} }}", all.join(", "));
+    let untracked = untracked(own, &to);
     let mut script = format!(
         "table ip {table} {{\n\
          chain unmarked {{ type filter hook output priority -300; policy accept;\n\
          meta mark {MARK} oifname != \"lo\" drop\n\
+         oifname \"{DEVICE_PREFIX}*\" {to} notrack\n\
          {untracked}}}\n\
          chain captured {{ type nat hook output priority -100; policy accept;\n\
          meta mark {MARK} accept\n"
@@ -203,6 +210,10 @@ fn install_iptables(chain: &str, own: Ipv4Addr, redirects: &[(SocketAddrV4, u16)
     add(format!("-t raw -N {chain}"));
     add(format!("-t raw -A {chain} ! -o lo -m mark --mark {MARK} -j DROP"));
     add(format!("-t raw -A {chain} -m mark --mark {MARK} -j NOTRACK"));
+    for (to, _) in redirects {
+        let to = format!("-d {} --dport {}", to.ip(), to.port());
+        add(format!("-t raw -A {chain} -o {DEVICE_PREFIX}+ -p udp {to} -j NOTRACK"));
+    }
     add(format!("-t raw -A {chain} -s {own} -j RETURN"));
     for (to, _) in redirects {
         let (group, at) = (to.ip(), to.port());
@@ -267,6 +278,7 @@ mod tests {
             "table ip synod_1 {\n\
              chain unmarked { type filter hook output priority -300; policy accept;\n\
              meta mark 5462350 oifname != \"lo\" drop\n\
+             oifname \"syn-*\" ip daddr . udp dport { 239.0.0.2 . 20005, 239.0.0.2 . 20006 } notrack\n\
              meta mark 5462350 notrack accept\n\
              ip saddr 127.64.0.0/10 ip saddr != 127.70.1.2 ip daddr . udp dport \
              { 239.0.0.2 . 20005, 239.0.0.2 . 20006 } notrack\n\
