@@ -4,9 +4,10 @@
 use super::claim::{CLEANUP_TIMEOUT, Claim, claim_error};
 use super::mirror::{self, Mirror, ScriptInterfaces};
 use super::multicast_interface::MulticastInterface;
+use super::own_rules::{Damage, OwnRules};
 use super::programs::{execute, run};
 use super::rule_watch::RuleWatch;
-use super::rules::nft;
+use super::rules::{Tool, are_chains_complete, nft};
 use super::{NetworkError, NetworkState, interface_sender, kernel, lo, netlink, probe};
 use crate::interface::Interfaces;
 use crate::lock;
@@ -85,6 +86,8 @@ pub(super) struct KernelConfig {
     rules: Rules,
     /// The script for TCP, if the tunnel carries that.
     tcp_script: Option<String>,
+    /// The rules as they were installed, if that was by `nft`.
+    own_rules: OwnRules,
     /// Other programs' rules, which may block what is delivered on an interface.
     other_rules: RuleWatch,
     _claim: Claim,
@@ -106,6 +109,7 @@ impl KernelConfig {
             path: path.to_owned(),
             rules,
             tcp_script,
+            own_rules: OwnRules::default(),
             other_rules: RuleWatch::default(),
             _claim,
         };
@@ -122,17 +126,20 @@ impl KernelConfig {
             }
             Err(e) => vec![e.to_string()],
         };
-        match self.rules.update_interfaces(&self.state.table) {
+        match self.update_interfaces() {
             Ok(true) => reports
                 .push("there are other network interfaces now: the rules are for them, too".into()),
             Ok(false) => {}
             Err(e) => reports.push(e.to_string()),
         }
-        match if with_rules { self.restore_rules() } else { Ok(false) } {
-            Ok(true) => {
+        match if with_rules { self.restore_rules() } else { Ok(None) } {
+            Ok(Some(Damage::Flushed)) => {
                 reports.push("somebody had flushed the rules, which are there again".to_owned())
             }
-            Ok(false) => {}
+            Ok(Some(Damage::Changed)) => reports.push(
+                "somebody had changed the rules, perhaps by loading saved ones: they are right again".to_owned(),
+            ),
+            Ok(None) => {}
             Err(e) => reports.push(e.to_string()),
         }
         match if with_rules { self.blocked() } else { Ok(None) } {
@@ -189,30 +196,44 @@ impl KernelConfig {
         added.map_err(kernel(format!("adding a route to {group}")))
     }
 
-    /// Installs the rules again if they were flushed. Returns whether they were.
-    fn restore_rules(&self) -> Result<bool, NetworkError> {
-        let Self { state, rules, .. } = self;
-        let listed = state.tool.list().iter().map(run).collect::<Result<String, _>>()?;
-        let is_listed = |family: &str| {
-            let table = format!("table {family} {}", state.table);
-            listed.lines().any(|line| line.trim() == table)
-        };
-        let has_tables = match rules {
-            Rules::Redirect(_) => true,
-            Rules::Mirror(mirror, _) => mirror.table_families().all(is_listed),
-        };
-        if has_tables && state.tool.is_complete(&state.table, &listed) {
-            return Ok(false);
+    /// Updates the rules if the interfaces have changed. Returns whether there are others.
+    fn update_interfaces(&self) -> Result<bool, NetworkError> {
+        let are_others = self.rules.update_interfaces(&self.state.table)?;
+        if are_others {
+            self.own_rules.note("netdev", &self.state.table)?;
         }
-        state.tool.remove(&state.table).iter().try_for_each(execute)?;
-        self.install_rules()?;
-        Ok(true)
+        Ok(are_others)
+    }
+
+    /// Installs the rules again if they were flushed or changed. Returns which it was.
+    fn restore_rules(&self) -> Result<Option<Damage>, NetworkError> {
+        let NetworkState { tool, table, .. } = &self.state;
+        let damage = match tool {
+            Tool::Nft => self.own_rules.damage(table)?,
+            Tool::Iptables => {
+                let listed = tool.list().iter().map(run).collect::<Result<String, _>>()?;
+                (!are_chains_complete(table, &listed)).then_some(Damage::Flushed)
+            }
+        };
+        if damage.is_some() {
+            tool.remove(table).iter().try_for_each(execute)?;
+            self.install_rules()?;
+        }
+        Ok(damage)
     }
 
     /// Installs the rules, which then apply to existing flows too.
     fn install_rules(&self) -> Result<(), NetworkError> {
         self.rules.install(&self.state)?;
         self.tcp_script.iter().try_for_each(|script| execute(&nft(script.clone())))?;
+        let families = match (&self.rules, self.state.tool) {
+            (Rules::Mirror(mirror, _), _) => mirror.table_families().collect(),
+            (Rules::Redirect(_), Tool::Nft) => vec!["ip"],
+            (Rules::Redirect(_), Tool::Iptables) => Vec::new(),
+        };
+        for family in families {
+            self.own_rules.note(family, &self.state.table)?;
+        }
         forget_flows(&self.state.routes)
     }
 

@@ -75,7 +75,7 @@ pub(super) struct Mirror {
 
 impl Mirror {
     /// The whole script: a table for each family, which copies to a port of this host, and one of the same name for the
-    /// interfaces' egress. The IPv4 table always exists: if it is there, the others are assumed to be.
+    /// interfaces' egress. The IPv4 table always exists.
     pub(super) fn script(&self, table: &str, interfaces: &ScriptInterfaces) -> String {
         let mut script = delete_table("ip", table);
         let _ = writeln!(script, "table ip {table} {{");

@@ -42,6 +42,7 @@ mod multicast_interface;
 mod namespace;
 mod netlink;
 mod open;
+mod own_rules;
 mod prefix;
 mod probe;
 mod programs;

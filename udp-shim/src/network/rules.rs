@@ -94,21 +94,6 @@ impl Tool {
         }
     }
 
-    /// Whether a table or chain for redirecting is complete in that list.
-    pub(super) fn is_complete(self, table: &str, listed: &str) -> bool {
-        match self {
-            Self::Nft => self.tables(listed).any(|one| one == table),
-            Self::Iptables => {
-                let lines =
-                    |what: String| listed.lines().filter(|line| line.contains(&what)).count();
-                // Both tables jump to the chain. A chain with any rules is assumed to be complete.
-                lines(format!("-A OUTPUT -p udp -j {table}")) == 2
-                    && lines(format!("-A {table} ")) > 2
-                    && lines(format!("--comment {table} ")) == 1
-            }
-        }
-    }
-
     /// The names of the tables or chains in that list.
     pub(super) fn tables(self, listed: &str) -> impl Iterator<Item = &str> {
         let prefix = match self {
@@ -198,6 +183,15 @@ pub(super) fn untracked(own: Ipv4Addr, to: &str) -> String {
          ip saddr {VIRTUAL} ip saddr != {own} {to} notrack\n\
          ip saddr {VIRTUAL} ip saddr != {own} ip daddr != {GROUPS} meta l4proto udp notrack\n"
     )
+}
+
+/// Whether the chains for redirecting are complete in what iptables has listed.
+pub(super) fn are_chains_complete(chain: &str, listed: &str) -> bool {
+    let lines = |what: String| listed.lines().filter(|line| line.contains(&what)).count();
+    // Both tables jump to the chain. A chain with any rules is assumed to be complete.
+    lines(format!("-A OUTPUT -p udp -j {chain}")) == 2
+        && lines(format!("-A {chain} ")) > 2
+        && lines(format!("--comment {chain} ")) == 1
 }
 
 fn iptables(line: &str, may_fail: bool) -> Step {
