@@ -166,6 +166,8 @@ fn a_node_whose_privileges_are_gone_says_so() {
     wait_for("the tunnel to be down", || hosts.tunnel(0)["capture"] == "none");
     let remark = hosts.tunnel(0)["remarks"][0].as_str().unwrap().to_owned();
     assert!(remark.contains("signal: 9") && remark.contains("synod down"), "{remark}");
+    let listed = hosts.worlds[0].run(["tunnel", "list"]).stderr;
+    assert_eq!(listed, format!("synod: tunnel t: {remark}\n"));
     let status = hosts.node(0).get("/v1/status");
     assert!(status["monitor"]["ended"].as_str().unwrap().contains("signal: 9"), "{status}");
     assert!(status["warnings"][0].as_str().unwrap().starts_with("tunnel t: "), "{status}");

@@ -468,6 +468,19 @@ fn rules_that_somebody_doubles_or_empties_are_put_right() {
 }
 
 #[test]
+fn rules_that_nobody_serves_double_nothing() {
+    let name = "rules_that_nobody_serves_double_nothing";
+    mirroring(name, "", || {
+        let mut network = Network::open(&spec(name, Mode::Mirror)).unwrap();
+        drop(network.take_captures());
+        let application = common::member(TO, NIC);
+        bound((NIC, 0)).send_to(b"once", TO).unwrap();
+        assert_eq!(recv(&application).0, b"once");
+        assert!(silent(&application), "it came twice");
+    });
+}
+
+#[test]
 fn nothing_is_left_in_the_kernel_and_a_new_card_is_kept_from_it_too() {
     let name = "nothing_is_left_in_the_kernel_and_a_new_card_is_kept_from_it_too";
     mirroring(name, "", || {

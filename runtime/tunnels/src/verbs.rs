@@ -191,7 +191,9 @@ async fn list(client: &Client, global: &Global) -> Result<Verdict, Failure> {
         table.highlighted_row(tunnel.capture == "none", row(tunnel));
     }
     table.print(&mut out)?;
-    for tunnel in tunnels.iter().filter(|tunnel| tunnel.peers.is_empty()) {
+    // One that is not open has no peers, whoever has it, and its remark says why.
+    let open = tunnels.iter().filter(|tunnel| tunnel.capture != "none");
+    for tunnel in open.filter(|tunnel| tunnel.peers.is_empty()) {
         say(format_args!(
             "synod: tunnel {}: no peer has it: add it on others, and see with `synod peer connections` and \
              `synod doctor` whether they are connected",

@@ -212,13 +212,15 @@ fn mirror_chain(ip: &str, others: &str, to: &str, lo: &str) -> String {
     )
 }
 
-/// The chain that passes copies to the capturing socket when they arrive on `lo`.
+/// The chain that passes copies to the capturing socket when they arrive on `lo`. If that is closed they are dropped,
+/// or applications would receive them as well.
 fn capture_chain(ip: &str, to: &str, at: &str) -> String {
     let replies = format!("{ip} daddr . udp dport @sources");
     let rule =
         |kind| format!("iif \"lo\" meta mark and {COPY} == {COPY} {kind} tproxy to {at} accept\n");
     format!(
-        "chain captured {{ type filter hook prerouting priority -150; policy accept;\n{}{}}}\n",
+        "chain captured {{ type filter hook prerouting priority -150; policy accept;\n{}{}\
+         iif \"lo\" meta mark and {COPY} == {COPY} {to} drop\n}}\n",
         rule(to),
         rule(&replies)
     )
@@ -318,7 +320,9 @@ mod tests {
              ip daddr { 230.5.5.0-230.5.5.255, 239.0.0.2 } udp dport { 1044, 20005-20006 } \
              tproxy to 127.0.0.1:4001 accept\n\
              iif \"lo\" meta mark and 67108864 == 67108864 \
-             ip daddr . udp dport @sources tproxy to 127.0.0.1:4001 accept\n}\n\
+             ip daddr . udp dport @sources tproxy to 127.0.0.1:4001 accept\n\
+             iif \"lo\" meta mark and 67108864 == 67108864 \
+             ip daddr { 230.5.5.0-230.5.5.255, 239.0.0.2 } udp dport { 1044, 20005-20006 } drop\n}\n\
              chain gone { type filter hook prerouting priority -450; policy accept;\n\
              iif \"lo\" meta mark and 33554432 == 33554432 drop\n}\n}\n\
              table ip6 synod_1\ndelete table ip6 synod_1\n\
@@ -360,7 +364,9 @@ mod tests {
              iif \"lo\" meta mark and 67108864 == 67108864 \
              ip6 daddr { ff02::fb } udp dport { 1044, 20005-20006 } tproxy to [::1]:4002 accept\n\
              iif \"lo\" meta mark and 67108864 == 67108864 \
-             ip6 daddr . udp dport @sources tproxy to [::1]:4002 accept\n}\n\
+             ip6 daddr . udp dport @sources tproxy to [::1]:4002 accept\n\
+             iif \"lo\" meta mark and 67108864 == 67108864 \
+             ip6 daddr { ff02::fb } udp dport { 1044, 20005-20006 } drop\n}\n\
              chain gone { type filter hook prerouting priority -450; policy accept;\n\
              iif \"lo\" meta mark and 33554432 == 33554432 drop\n}\n}\n\
              table netdev synod_1\ndelete table netdev synod_1\n\
