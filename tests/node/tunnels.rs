@@ -251,6 +251,15 @@ fn hosts_of_one_segment_hear_each_datagram_once() {
 }
 
 #[test]
+fn a_port_that_a_stand_in_has_is_named() {
+    let Some(hosts) = hosts("tunnels::a_port_that_a_stand_in_has_is_named", 2) else { return };
+    hosts.add_everywhere(&json!({"capture": "redirect"}));
+    hosts.socket(1, "0.0.0.0:20005").send_to(b"hello", TO).unwrap();
+    let remarks = || hosts.tunnel(0)["remarks"].to_string();
+    wait_for("the stand-in", || remarks().contains("stand-ins have port 20005"));
+}
+
+#[test]
 fn only_the_peers_that_are_named_take_part() {
     let test = "tunnels::only_the_peers_that_are_named_take_part";
     let Some(hosts) = hosts(test, 3) else { return };

@@ -21,6 +21,7 @@ mod ordering;
 mod part;
 mod provisional;
 mod reachability;
+mod remarks;
 mod request;
 mod routes;
 mod running;

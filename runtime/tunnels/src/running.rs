@@ -9,6 +9,7 @@ use super::link::{Link, Queued};
 use super::ordering::Ordering;
 use super::provisional::ProvisionalPeers;
 use super::reachability::Reachability;
+use super::remarks;
 use super::transport::Topic;
 use crate::types::TunnelPeer;
 pub(super) use peers::update_peers;
@@ -72,6 +73,7 @@ struct State {
 /// The socket of a stand-in, and the task that receives what applications send to it.
 struct StandInSocket {
     socket: Arc<UdpSocket>,
+    port: u16,
     receiver: AbortHandle,
 }
 
@@ -88,7 +90,8 @@ pub(super) struct Status {
     pub(super) stand_ins: usize,
     pub(super) sources: usize,
     pub(super) peers: Vec<TunnelPeer>,
-    pub(super) refused: Vec<String>,
+    /// For the user: peers that do not take part, and what is in the way of applications.
+    pub(super) remarks: Vec<String>,
 }
 
 impl Shared {
@@ -177,7 +180,7 @@ impl Shared {
 
     pub(super) fn status(&self) -> Status {
         let mut state = self.lock();
-        let State { tunnel, links, refused, .. } = &mut *state;
+        let State { tunnel, links, refused, sockets, .. } = &mut *state;
         let dropped = links.values().map(Link::take_dropped).sum();
         tunnel.count_drops(Reason::Queue, dropped);
         let (now, segment) = (self.now(), self.segment());
@@ -188,13 +191,14 @@ impl Shared {
             open: link.is_open(),
             near: segment.has(now, &link.place.peer.to_bytes()),
         };
+        let held = remarks::held_ports(tunnel.groups(), sockets.values().map(|one| one.port));
         Status {
             counters: tunnel.counters().clone(),
             address: tunnel.address(),
             stand_ins: tunnel.stand_ins(),
             sources: tunnel.sources(),
             peers: links.iter().map(peer).collect(),
-            refused: refused.values().cloned().collect(),
+            remarks: refused.values().cloned().chain(held).collect(),
         }
     }
 
@@ -291,10 +295,11 @@ impl Shared {
 
     fn open(self: &Arc<Self>, stand_in: StandIn, at: SocketAddr) -> io::Result<StandInSocket> {
         let socket = self.injector.stand_in(at)?;
+        let port = socket.local_addr()?.port();
         let inbound = tokio::net::UdpSocket::from_std(socket.try_clone()?)?;
         let receive = receive::replies(Arc::downgrade(self), stand_in, inbound);
         let receiver = tokio::spawn(receive).abort_handle();
-        Ok(StandInSocket { socket: Arc::new(socket), receiver })
+        Ok(StandInSocket { socket: Arc::new(socket), port, receiver })
     }
 
     /// Sends captured datagrams to the peers: those to groups, and replies to sources on other hosts. A batch is either
