@@ -251,12 +251,19 @@ fn hosts_of_one_segment_hear_each_datagram_once() {
 }
 
 #[test]
-fn a_port_that_a_stand_in_has_is_named() {
-    let Some(hosts) = hosts("tunnels::a_port_that_a_stand_in_has_is_named", 2) else { return };
+fn ports_that_stand_ins_have_or_that_peers_lack_are_named() {
+    let test = "tunnels::ports_that_stand_ins_have_or_that_peers_lack_are_named";
+    let Some(hosts) = hosts(test, 2) else { return };
     hosts.add_everywhere(&json!({"capture": "redirect"}));
     hosts.socket(1, "0.0.0.0:20005").send_to(b"hello", TO).unwrap();
     let remarks = || hosts.tunnel(0)["remarks"].to_string();
     wait_for("the stand-in", || remarks().contains("stand-ins have port 20005"));
+    assert!(!remarks().contains("carries"), "{}", remarks());
+    hosts.remove(1);
+    hosts.add(1, json!({"ports": ["6000"]}));
+    wait_for("the difference", || {
+        remarks().contains("n1 carries port 6000, this node 20005-20006")
+    });
 }
 
 #[test]

@@ -107,6 +107,12 @@ impl Net {
         live.filter_map(place).collect()
     }
 
+    /// A peer's record, unless it has expired.
+    pub fn record_of(&self, peer: PeerId) -> Option<Arc<Record>> {
+        let at = self.started.elapsed();
+        self.directory().get(&peer.to_bytes(), at).map(|known| Arc::clone(&known.record))
+    }
+
     /// The peers that run an agent of a space, according to their records.
     pub fn runs(&self, agent: &str, space: &[u8; 32]) -> Vec<PeerId> {
         let peers = self.directory().running_in(agent, space, self.started.elapsed());

@@ -95,7 +95,15 @@ fn tunnel(tunnel: &TunnelInfo) -> Option<Finding> {
     match &tunnel.remarks[..] {
         _ if tunnel.capture == "none" => None,
         [] if open == 0 => {
-            let how = "add it on others, and see with `synod peer connections` whether they are connected";
+            let how = match all {
+                0 => {
+                    "add it on others, and see with `synod peer connections` whether they are connected"
+                }
+                _ => {
+                    "they have it: see with `synod peer connections` whether they are connected, and whether their \
+                      `tunnel add --peer` has left this node out"
+                }
+            };
             Some(Finding::new(&what, Finding::WARN, found, Some(how.to_owned())))
         }
         [] => Some(Finding::new(&what, Finding::OK, found, None)),

@@ -10,6 +10,7 @@
 
 mod beacons;
 mod bench;
+mod carried;
 mod doctor;
 mod incoming;
 mod info;
@@ -32,6 +33,7 @@ mod types;
 mod upkeep;
 mod verbs;
 
+use carried::Carried;
 use info::info;
 use ordering::Ordering;
 pub use part::CAPABILITY;
@@ -64,6 +66,8 @@ use upkeep::firewall;
 /// How long adding a tunnel waits for the peers that have it already.
 const JOIN_TIMEOUT: Duration = Duration::from_secs(2);
 const MAX_TUNNELS: usize = 64;
+/// A record has 64 items. What tunnels carry fills it up to so many, which leaves room for other capabilities.
+const MAX_ITEMS: usize = 56;
 
 /// The node's tunnels.
 pub(crate) struct Tunnels {
@@ -250,14 +254,20 @@ impl Tunnels {
         self.lock().values().map(info).collect()
     }
 
-    /// The names of the open tunnels, and [`IPV6`] if one carries it, for this node's record in the directory.
-    fn open_names(&self) -> Vec<String> {
+    /// For this node's record in the directory: [`IPV6`] if a tunnel carries it, the names of the open tunnels, and what
+    /// these carry.
+    fn record_items(&self) -> Vec<String> {
         let running = self.lock();
         let open = running.iter().filter(|(_, running)| running.open.is_ok());
         let has_ipv6 =
             |(_, running): &(_, &Running)| running.request.groups.iter().any(IpAddr::is_ipv6);
         let marker = open.clone().any(|one| has_ipv6(&one)).then(|| IPV6.to_owned());
-        marker.into_iter().chain(open.map(|(name, _)| name.clone())).collect()
+        let names = open.clone().map(|(name, _)| name.clone());
+        let mut items: Vec<String> = marker.into_iter().chain(names).collect();
+        let carried = open
+            .filter_map(|(name, running)| Carried::of(&check(&running.request).ok()?).item(name));
+        items.extend(carried.take(MAX_ITEMS.saturating_sub(items.len())));
+        items
     }
 
     /// The warnings that `synod status` shows.

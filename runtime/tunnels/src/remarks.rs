@@ -33,7 +33,8 @@ mod tests {
 
     #[test]
     fn only_ports_that_applications_bind_are_named() {
-        let held = |ports| held_ports(&groups("239.1.1.1", ports), [7000, 40_000, 7000].into_iter());
+        let held =
+            |ports| held_ports(&groups("239.1.1.1", ports), [7000, 40_000, 7000].into_iter());
         assert!(held("7000-7001").unwrap().starts_with("stand-ins have port 7000, as"));
         assert_eq!((held("7001"), held("any")), (None, None));
     }

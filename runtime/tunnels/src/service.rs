@@ -41,7 +41,7 @@ impl Service for Tunnels {
     }
 
     fn describe(&self, record: &mut Record) {
-        record.tunnels = self.open_names();
+        record.tunnels = self.record_items();
     }
 
     fn record_changed(&self, before: Option<&Record>, now: &Record) {

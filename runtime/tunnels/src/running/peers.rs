@@ -1,6 +1,7 @@
 //! The peers of a tunnel: those whose records in the directory name it, and provisional ones.
 
 use super::{Shared, State, Tunnel};
+use crate::carried::Carried;
 use crate::link::Link;
 use crate::transport::IPV6;
 use std::sync::Arc;
@@ -79,6 +80,17 @@ impl Shared {
         let mut peers = net.nodes_where(|record| record.tunnels.contains(&self.name));
         peers.retain(|place| self.allows(place.peer));
         peers
+    }
+
+    /// Says which peers carry other groups or ports in their tunnel of this name.
+    pub(crate) fn differences(&self) -> Vec<String> {
+        let Some(net) = self.net.upgrade() else { return Vec::new() };
+        let here = Carried::of(self.lock().tunnel.groups());
+        let difference = |place: Place| {
+            let there = Carried::find(&net.record_of(place.peer)?.tunnels, &self.name)?;
+            here.difference(&place.node, &there)
+        };
+        self.named_peers(&net).into_iter().filter_map(difference).collect()
     }
 
     /// Whether a peer takes part.
