@@ -54,6 +54,7 @@ mod frame;
 mod gate;
 mod guests;
 mod handler;
+mod hidden;
 mod identified;
 mod identity;
 pub mod journal;
@@ -103,6 +104,7 @@ pub use stream::Stream;
 pub use websocket::Certificate;
 
 use std::collections::BTreeSet;
+use std::net::IpAddr;
 use std::ops::RangeInclusive;
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -114,6 +116,8 @@ pub struct Config {
     pub identity: Identity,
     /// The addresses to listen on; port 0 picks a free one.
     pub listen: Vec<Multiaddr>,
+    /// Whether an address of this host is one that peers are not told of, unless `listen` names it.
+    pub is_hidden: fn(IpAddr) -> bool,
     /// The certificate for addresses with `/tls/ws` or `/wss`.
     pub certificate: Option<Certificate>,
     /// Whether peers that come by WebSocket may use this node as a relay.
@@ -146,6 +150,7 @@ impl Config {
         Self {
             identity,
             listen: Vec::new(),
+            is_hidden: |_| false,
             certificate: None,
             relay: false,
             is_hub: false,

@@ -181,6 +181,21 @@ fn a_host_without_udp_is_reached_by_the_connection_of_the_nodes() {
 }
 
 #[test]
+fn nodes_do_not_announce_their_addresses_in_a_private_network() {
+    let Some(hosts) = Hosts::at_home("addresses in a private network", 1) else { return };
+    hosts.worlds[0].run_ok(["peer", "listen", "/ip4/0.0.0.0/tcp/4002"]);
+    hosts.take_part(0, json!({"ip": "10.10.10.1/24"}));
+    // Listeners learn of addresses in the order in which they appear.
+    let add = ["addr", "add", "192.0.2.7/32", "dev", "eth"];
+    assert!(hosts.sites.inside(0, "ip").args(add).status().unwrap().success());
+    let own = || hosts.worlds[0].run_ok(["peer", "own"]);
+    wait_for("the later address", || own().contains("192.0.2.7/tcp/4002"));
+    assert!(!own().contains("10.10.10.1"), "{}", own());
+    hosts.worlds[0].run_ok(["peer", "listen", "/ip4/10.10.10.1/tcp/4003"]);
+    wait_for("one that is asked for", || own().contains("10.10.10.1/tcp/4003"));
+}
+
+#[test]
 fn members_have_names() {
     let Some(hosts) = Hosts::at_home("names in a private network", 2) else { return };
     let addresses: Vec<String> = (0..2).map(|n| hosts.take_part(n, json!({}))).collect();

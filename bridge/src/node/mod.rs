@@ -24,6 +24,7 @@ use crate::event::{Deliver, Event};
 use crate::frame::Hello;
 use crate::gate::Gate;
 use crate::guests::Guests;
+use crate::hidden::Hiding;
 use crate::journal::Journal;
 use crate::limits::{
     Limits, MAX_COMMANDS, MAX_NORMAL, MAX_RAW_STREAMS, MAX_URGENT, SUBSCRIPTIONS_BYTES,
@@ -41,6 +42,7 @@ use crate::{Config, Error, Identified, Origin, files, transport};
 use dialing::{Dial, Lookup};
 use duplicates::Duplicates;
 use gossip_liveness::GossipLiveness;
+use libp2p::Transport as _;
 use libp2p::futures::StreamExt as _;
 use libp2p::swarm::{ConnectionId, Swarm};
 use libp2p::{Multiaddr, PeerId};
@@ -183,6 +185,7 @@ fn prepare(
     let (guard, muxers) = mpsc::channel(1);
     let (key, certificate) = (config.identity.keypair(), config.certificate.as_ref());
     let (transport, relayed) = transport::build(key, config.private, certificate, &guard)?;
+    let transport = Hiding::new(transport, config.is_hidden).boxed();
     let circuits = Arc::default();
     let relay = relaying::config(config.relay, config.is_hub, &config.limits, &circuits);
     let (protocols, (incoming, raw_streams)) =

@@ -44,6 +44,7 @@ pub use rights::Rights;
 use routes::Routes;
 pub use service::{Service, Serving};
 use std::collections::{BTreeMap, BTreeSet};
+use std::net::IpAddr;
 use std::path::PathBuf;
 use std::sync::atomic::AtomicU64;
 use std::sync::{Arc, Mutex, OnceLock, PoisonError, Weak};
@@ -73,6 +74,8 @@ const MAX_DUPLICATE_IDS: usize = 16;
 pub struct NetConfig {
     /// The addresses to listen on.
     pub listen: Vec<String>,
+    /// Whether an address of this host is one that peers are not told of, unless `listen` names it.
+    pub is_hidden: Option<fn(IpAddr) -> bool>,
     /// The files with the certificates and the key for secure WebSockets.
     pub certificate: Option<(PathBuf, PathBuf)>,
     /// Whether to be a relay for browsers.
@@ -185,6 +188,7 @@ impl Net {
         let files = config.certificate.as_ref();
         let bridge_config = Config {
             certificate: files.map(|(chain, key)| listen::certificate(chain, key)).transpose()?,
+            is_hidden: config.is_hidden.unwrap_or(|_| false),
             relay: config.relay,
             is_hub: services.iter().any(|service| service.is_hub()),
             guest_topics: AGENT_TOPICS.to_owned(),

@@ -13,6 +13,7 @@ use synod::node::{Copied, Node, NodeConfig};
 use synod::process::this_program;
 use synod_api::socket_path;
 use synod_cli::{Failure, Global, Signals, units};
+use synod_udp_shim::network::is_device_address;
 use synod_udp_shim::network::monitor::Monitor;
 use tokio::signal::unix::SignalKind;
 use tokio::task::JoinHandle;
@@ -217,7 +218,9 @@ impl Foreground {
         };
         let (certificate, relay) = (args.listen_cert.zip(args.listen_key), args.relay);
         let wants_net = !listen.is_empty() || !peers.is_empty() || relay;
-        let net = NetConfig { listen, certificate, relay, peers, private, allow, no_mdns };
+        // Nodes that connect by a private network would take its addresses for those of their hosts.
+        let is_hidden = Some(is_device_address as fn(_) -> _);
+        let net = NetConfig { listen, is_hidden, certificate, relay, peers, private, allow, no_mdns };
         let data = data.to_owned();
         let config = NodeConfig {
             data: data.clone(),

@@ -10,7 +10,7 @@ use super::rules::{DEVICE_PREFIX, Step};
 use crate::interface::Interfaces;
 use crate::sys;
 use std::io;
-use std::net::Ipv4Addr;
+use std::net::{IpAddr, Ipv4Addr};
 use std::os::fd::OwnedFd;
 use std::path::Path;
 use std::thread;
@@ -113,6 +113,12 @@ impl DeviceSpec {
 /// Whether an interface is the device of a private network.
 pub(super) fn is_device(index: u32) -> bool {
     Interfaces::name_of(index).is_ok_and(|name| name.starts_with(DEVICE_PREFIX))
+}
+
+/// Whether an address is one that this host has in a private network.
+pub fn is_device_address(address: IpAddr) -> bool {
+    let entries = sys::interface_entries().unwrap_or_default();
+    entries.iter().any(|it| it.address == Some(address) && it.name.starts_with(DEVICE_PREFIX))
 }
 
 /// Has systemd-resolved ask the network's resolver for names of its domain. It forgets that with the device.

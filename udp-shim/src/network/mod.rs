@@ -55,7 +55,9 @@ mod upkeep;
 
 pub use beacon::{BEACON_PORT, BeaconSocket};
 pub use capture::{Capture, Captured};
-pub use device::{DEVICE_MTU, DeviceSpec, MAX_DEVICE_NAME, OpenDevice, Resolver};
+pub use device::{
+    DEVICE_MTU, DeviceSpec, MAX_DEVICE_NAME, OpenDevice, Resolver, is_device_address,
+};
 pub use files::raise_open_files;
 pub use firewall::loopback_problem;
 pub use gateway::{Gateway, Gateways, forwards};
