@@ -123,8 +123,9 @@ impl Node {
         Ok(node)
     }
 
-    fn open(config: NodeConfig) -> Result<Self, StartError> {
+    fn open(mut config: NodeConfig) -> Result<Self, StartError> {
         let mut folder = Folder::open(&config.data, config.name.as_deref())?;
+        config.net.settle_access(&folder).map_err(|e| StartError::Net(e.to_string()))?;
         match config.copied {
             Some(Copied::Restored) => folder.be_restored(config.name.as_deref(), IDENTITY_FILE)?,
             Some(Copied::Original) => folder.unmark_copy()?,

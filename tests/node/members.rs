@@ -1,7 +1,7 @@
 //! Tests of membership: tickets, promotions, removals, and nodes that may not join.
 
 use crate::group::{Group, MAX_FAILOVER_TIME, Place, SPACE, ticket};
-use crate::world::{kill, wait_for};
+use crate::world::{World, kill, wait_for};
 use rustix::process::Signal;
 use serde_json::{Value, json};
 use std::fs::Permissions;
@@ -210,6 +210,42 @@ fn a_ticket_of_a_private_network_needs_its_key() {
     stranger.start();
     let text = error_text(stranger.join(made["ticket"].as_str().unwrap()));
     assert!(text.contains("private network") && text.contains("--private KEYFILE"), "{text}");
+}
+
+#[test]
+fn a_closed_network_stays_closed_until_it_is_opened() {
+    let [world, stranger, restored] = std::array::from_fn(|_| World::on_loopback());
+    let _stranger = stranger.up(&[]);
+    let address = stranger.run_ok(["peer", "own"]).lines().next().unwrap().to_owned();
+    let connects = |world: &World| world.run(["peer", "connect", &address]).code == 0;
+    let (key, backup) = (world.path().join("key"), world.path().join("backup"));
+    let (key, backup) = (key.to_str().unwrap(), backup.to_str().unwrap());
+    world.run_ok(["peer", "key", key]);
+    let friend = synod_bridge::PeerId::random().to_string();
+    world.up(&["--private", key, "--allow", &friend]).down();
+
+    let started = world.run(["up", "--detach"]);
+    let is_open = connects(&world);
+    world.run_ok(["down"]);
+    assert!(
+        !is_open && started.stderr.contains(&format!("--private {key} --allow {friend}")),
+        "{started:?}"
+    );
+
+    world.run_ok(["backup", backup]);
+    restored.run_ok(["restore", backup]);
+    std::fs::remove_file(key).unwrap();
+    for (world, flags) in [(&restored, &["up"][..]), (&world, &["up", "--restored"])] {
+        let refused = world.run(flags);
+        assert!(refused.code == 2 && refused.stderr.contains("put the file back"), "{refused:?}");
+    }
+
+    let node = world.up(&["--open", "--allow", &friend]);
+    assert!(!connects(&world));
+    node.down();
+    world.up(&["--open"]).down();
+    let _node = world.up(&[]);
+    assert!(connects(&world));
 }
 
 /// The ticket is valid for one node, which the space may have counted already.

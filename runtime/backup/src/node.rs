@@ -11,7 +11,7 @@ use std::io;
 use std::path::{Component, Path, PathBuf};
 use synod_api::hex::hex;
 use synod_bridge::{Identity, IdentityError};
-use synod_store::folder::{self, Folder, FolderError, LOCAL};
+use synod_store::folder::{self, ACCESS, Folder, FolderError, LOCAL};
 
 /// Which agents of a backup start with the restored node.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, clap::ValueEnum)]
@@ -131,6 +131,10 @@ impl RestoreNode<'_> {
         for agent in &index.agents {
             let starts = self.agent(agent, &aside.0)?;
             if starts { &mut agents } else { &mut idle }.push(agent.clone());
+        }
+        if let Some(access) = self.archive.read(ACCESS)? {
+            let path = aside.0.join(ACCESS);
+            folder::replace_file(&path, &access).map_err(|e| RestoreError::Io(path, e))?;
         }
         drop(held);
         fs::rename(&aside.0, self.data).map_err(|e| RestoreError::Io(self.data.to_owned(), e))?;

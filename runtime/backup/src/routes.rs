@@ -108,6 +108,7 @@ async fn backup(
         }
         if is_whole {
             source.add_agents(&data)?;
+            source.add_access(&data)?;
         }
         let id = random().map_err(|e| SourceError::Io(data, std::io::Error::other(e)))?;
         let label = Label { id, made: rfc3339::now(), node, only: request.space };

@@ -11,6 +11,7 @@ use synod_api::hex::hex;
 use synod_core::log::Reader;
 use synod_core::log::disk::DiskError;
 use synod_core::snapshot::{self, SnapshotError};
+use synod_store::folder::ACCESS;
 use synod_store::{FsDisk, files};
 
 /// The folder of an agent's definition that contains its program in a backup.
@@ -107,6 +108,17 @@ impl Source {
             }
         }
         self.spaces.push(entry);
+        Ok(())
+    }
+
+    /// Adds who may connect to the node, so that a restored one is no more open. The key itself is not in that file.
+    pub fn add_access(&mut self, data: &Path) -> Result<(), SourceError> {
+        let path = data.join(ACCESS);
+        match fs::read(&path) {
+            Ok(content) => self.files.push(SourceFile::of_bytes(ACCESS.to_owned(), content)),
+            Err(e) if e.kind() == io::ErrorKind::NotFound => {}
+            Err(e) => return Err(SourceError::Io(path, e)),
+        }
         Ok(())
     }
 

@@ -3,6 +3,7 @@
 //! A frame between members begins with a token that only members can compute, from the space's key and both peers' ids
 //! ([`synod_core::group::token`]). The token selects the space that the frame is for.
 
+mod access;
 mod bans;
 mod directory;
 pub mod framing;
@@ -86,6 +87,8 @@ pub struct NetConfig {
     pub private: Option<PathBuf>,
     /// The only peers that may connect; empty for all.
     pub allow: Vec<String>,
+    /// Whether to forget the key and the allowed peers of earlier starts.
+    pub opens: bool,
     /// Whether not to look for peers on the local network.
     pub no_mdns: bool,
 }
@@ -105,6 +108,20 @@ pub enum NetError {
     /// The network's key cannot be used.
     #[error(transparent)]
     Key(#[from] synod_bridge::KeyError),
+    /// The key of an earlier start is not where it was.
+    #[error(
+        "this node's network is closed by the key in {}: {}; put the file back, say where it is with --private \
+         KEYFILE, or let anybody connect with --open", .0.display(), .1
+    )]
+    KeyGone(PathBuf, std::io::Error),
+    /// What earlier starts have said of who may connect cannot be read.
+    #[error(
+        "{0}; so it is not known who may connect: start with --open, and any --private and --allow"
+    )]
+    AccessUnknown(String),
+    /// Who may connect cannot be stored.
+    #[error(transparent)]
+    Folder(#[from] synod_store::folder::FolderError),
     /// A certificate or its key cannot be used.
     #[error("{}: {}", .0.display(), .1)]
     Certificate(PathBuf, String),

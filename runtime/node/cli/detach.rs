@@ -7,7 +7,8 @@ use std::io::{BufRead, BufReader, Read, Seek, SeekFrom};
 use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt};
 use std::path::Path;
 use std::process::{Command, Stdio};
-use synod_cli::Failure;
+use synod_cli::{Failure, say};
+use synod_store::folder::Access;
 
 const LOG_NAME: &str = "node.log";
 
@@ -53,6 +54,10 @@ pub(crate) fn start(
         return Err(Failure::error(last_error(&mut log, begins).unwrap_or_else(|| {
             format!("the node ended before it was ready; see {}", log_path.display())
         })));
+    }
+    // The node has said this in its log, which the user does not see.
+    if let Some(reminder) = Access::read(data).ok().and_then(|it| it.reminder(&node.access())) {
+        say(format_args!("synod: {reminder}"));
     }
     Ok(line.trim_end().to_owned())
 }

@@ -13,6 +13,7 @@ use synod::node::{Copied, Node, NodeConfig};
 use synod::process::this_program;
 use synod_api::socket_path;
 use synod_cli::{Failure, Global, Signals, units};
+use synod_store::folder::Access;
 use synod_udp_shim::network::is_device_address;
 use synod_udp_shim::network::monitor::Monitor;
 use tokio::signal::unix::SignalKind;
@@ -83,10 +84,10 @@ pub(crate) struct NodeArgs {
         hide_env = true
     )]
     peer: Vec<String>,
-    /// Connect only with nodes that have the key in this file (synod peer key); over TCP only
+    /// Connect only with nodes that have the key in this file (synod peer key); over TCP only; remembered
     #[arg(long, env = "SYNOD_PRIVATE", value_name = "KEYFILE", hide_env = true)]
     private: Option<PathBuf>,
-    /// Accept only the peer of this id; may be repeated
+    /// Accept only the peer of this id; may be repeated; remembered
     #[arg(
         long,
         env = "SYNOD_ALLOW",
@@ -95,6 +96,9 @@ pub(crate) struct NodeArgs {
         hide_env = true
     )]
     allow: Vec<String>,
+    /// Forget the --private and --allow of earlier starts: unless they are given anew, anybody may connect
+    #[arg(long, env = "SYNOD_OPEN", hide_env = true, value_parser = units::switch())]
+    open: bool,
     /// Whose programs this node starts as agents when they ask for it (synod run --on): members of their
     /// space, or none
     #[arg(long, env = "SYNOD_ACCEPT", value_name = "WHO", default_value = "none", hide_env = true,
@@ -129,6 +133,7 @@ impl NodeArgs {
             peer: Vec::new(),
             private: None,
             allow: Vec::new(),
+            open: false,
             accept: "none".to_owned(),
             restored: false,
             original: false,
@@ -140,6 +145,18 @@ impl NodeArgs {
     /// Returns a flag of a capability that was given.
     pub(crate) fn capability_flag(&self) -> Option<&str> {
         self.capabilities.0.keys().next().copied()
+    }
+
+    /// Returns who may connect according to these options alone.
+    pub(crate) fn access(&self) -> Access {
+        let absolute = |key: &PathBuf| std::path::absolute(key).unwrap_or_else(|_| key.clone());
+        Access { private: self.private.as_ref().map(absolute), allow: self.allow.clone() }
+    }
+
+    /// Whether a start with these options would change who may connect to the node of `data`.
+    pub(crate) fn changes_access(&self, data: &Path) -> bool {
+        let (given, stored) = (self.access(), Access::read(data).unwrap_or_default());
+        stored != if self.open { given } else { given.or(&stored) }
     }
 
     pub(crate) fn user(&self) -> Option<&str> {
@@ -181,6 +198,7 @@ impl NodeArgs {
         let switches = [
             ("--no-mdns", self.no_mdns),
             ("--relay", self.relay),
+            ("--open", self.open),
             ("--restored", self.restored),
             ("--original", self.original),
         ];
@@ -220,7 +238,17 @@ impl Foreground {
         let wants_net = !listen.is_empty() || !peers.is_empty() || relay;
         // Nodes that connect by a private network would take its addresses for those of their hosts.
         let is_hidden = Some(is_device_address as fn(_) -> _);
-        let net = NetConfig { listen, is_hidden, certificate, relay, peers, private, allow, no_mdns };
+        let net = NetConfig {
+            listen,
+            is_hidden,
+            certificate,
+            relay,
+            peers,
+            private,
+            allow,
+            opens: args.open,
+            no_mdns,
+        };
         let data = data.to_owned();
         let config = NodeConfig {
             data: data.clone(),

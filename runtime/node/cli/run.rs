@@ -131,6 +131,11 @@ impl Run {
                 "synod: the node runs already, so --{flag} changes nothing: `synod down` first"
             ));
         }
+        if is_up && self.node.changes_access(&data) {
+            say(format_args!(
+                "synod: the node runs already, so --private, --allow and --open change nothing: `synod down` first"
+            ));
+        }
         if is_up && !self.detach {
             return client::block_on(run_attached(&client, global, request, setup, self.watch));
         }

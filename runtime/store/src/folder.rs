@@ -6,6 +6,7 @@
 //! DATA/tunnels.json   the tunnels; DATA/network records their changes to the kernel (`tunnels`)
 //! DATA/networks.json   the private networks, with the node's keys; DATA/network-keys has those that members share (`mesh`)
 //! DATA/node.json      the node's name
+//! DATA/access.json    who may connect: the file of the network's key, and the allowed peers
 //! DATA/control.sock   the control API
 //! DATA/spaces/NAME/   genesis.json, member.json (or observer.json and heard.json), log/, snapshots/, as-of/
 //! DATA/left/          spaces that the node has left, or whose logs were damaged: the newest 16, at most 8 GiB
@@ -17,6 +18,7 @@
 //! DATA/cli/           the state of the command line: last indexes, the history of the toplevel
 //! ```
 
+mod access;
 mod copies;
 mod joining;
 mod left;
@@ -26,6 +28,7 @@ mod tests;
 
 use crate::files;
 use crate::process::is_ending;
+pub use access::{ACCESS, Access};
 pub use left::how_to_read;
 pub use observers::{ObserverFile, PlaceText};
 use rustix::fs::{FlockOperation, Mode};
