@@ -16,7 +16,7 @@ import { SynodError } from './synod.js';
  * @property {string} name What its events have as their `From`, and under which the browser keeps its state.
  * @property {'now' | 'beginning' | number} [from] Where in the space's log a new agent begins.
  * @property {string} [space]
- * @property {string} [url] The node, if it has not served the page.
+ * @property {string} [url] The node, if it has not served this module.
  * @property {string} [token] By default that in the page's address, after `#`.
  * @property {string} [swipl] The address of `swipl-web.js`, if it is not in `node_modules` beside the page.
  * @property {(problem: Problem) => void} [onproblem] Told of what is wrong in the program, or has not worked.
@@ -24,6 +24,8 @@ import { SynodError } from './synod.js';
  * @property {(error: SynodError) => void} [onend] Called when the agent has ended, as by a token that was revoked.
  */
 
+/** The node that has served this module. */
+const HOME = new URL(import.meta.url).origin;
 const SWIPL = 'node_modules/swipl-wasm/dist/swipl/swipl-web.js';
 
 /**
@@ -32,13 +34,13 @@ const SWIPL = 'node_modules/swipl-wasm/dist/swipl/swipl-web.js';
  * @param {AgentOptions} options
  * @returns {Promise<Agent>}
  */
-export async function runAgent({ program, name, from = 'now', space, url = location.origin, token = pageToken(), ...rest }) {
+export async function runAgent({ program, name, from = 'now', space, url = HOME, token = pageToken(), ...rest }) {
   const { swipl = SWIPL, onproblem = () => {}, onwait = () => {}, onend = () => {} } = rest;
   if (!token) {
     const message = 'this takes a token: open the page with one behind #, from `synod web token --role write`';
     throw new SynodError({ code: 'unauthorized', message });
   }
-  const worker = new Worker(new URL('./agent/worker.js', import.meta.url), { name });
+  const worker = new Worker(workerScript(), { name });
   const agent = new Agent(worker);
   return new Promise((resolve, reject) => {
     const refuse = (/** @type {any} */ body) => {
@@ -59,6 +61,14 @@ export async function runAgent({ program, name, from = 'now', space, url = locat
     const settings = { name, from, space, url: origin, token, swipl: href };
     textOf(program).then((text) => worker.postMessage({ ...settings, program: { name: program, text } }), refuse);
   });
+}
+
+/** A Worker's script has to be of the page's origin. For a page of another server, a blob is, and loads the real one. */
+function workerScript() {
+  const [worker, runner] = ['worker.js', 'runner.js'].map((file) => new URL(`./agent/${file}`, import.meta.url).href);
+  if (HOME === location.origin) return worker;
+  const text = `self.runnerUrl = ${JSON.stringify(runner)}; importScripts(${JSON.stringify(worker)});`;
+  return URL.createObjectURL(new Blob([text], { type: 'text/javascript' }));
 }
 
 /** @param {string} program */

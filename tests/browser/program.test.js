@@ -1,7 +1,7 @@
 // @ts-check
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { answered, openAgent, openProgram, problem, query, startNode, started, told } from './shared.js';
+import { answered, openAgent, openElsewhere, openProgram, problem, query, startNode, started, told } from './shared.js';
 
 const BANK = `
 :- use_module(library(synod)).
@@ -84,4 +84,10 @@ test('a token that is revoked ends the agent, which goes on with another one', a
   await loaded;
   await started(page);
   await answered(page, `seen('revoked.pl', 0)`);
+});
+
+test('a page of another server runs an agent', async (t) => {
+  const page = await openElsewhere(t, PROGRAM);
+  await page.evaluate(`agent.run('broadcast(sum)')`);
+  await answered(page, `seen('elsewhere.pl', 0)`);
 });

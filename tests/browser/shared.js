@@ -1,7 +1,9 @@
 // @ts-check
 /** What the tests share: nodes that serve pages with SWI-Prolog, a browser, and the way to an agent. */
 
-import { cpSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { once } from 'node:events';
+import { cpSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { createServer } from 'node:http';
 import { createRequire } from 'node:module';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
@@ -43,6 +45,31 @@ export async function startNode(t) {
   const node = await new TestNode('--web-files', folder).start();
   t.after(() => node.remove());
   return node;
+}
+
+/**
+ * Runs a program as the agent of a page that another server has served.
+ *
+ * @param {TestContext} t
+ * @param {string} program
+ */
+export async function openElsewhere(t, program) {
+  writeFileSync(join(folder, 'elsewhere.pl'), program);
+  const server = createServer((request, response) => {
+    const { pathname } = new URL(request.url ?? '', origin);
+    const file = readFileSync(join(folder, pathname));
+    const types = { html: 'text/html', js: 'text/javascript', wasm: 'application/wasm' };
+    response.setHeader('content-type', /** @type {any} */ (types)[pathname.split('.')[1]] ?? 'text/plain');
+    response.end(pathname === '/agent.js' ? String(file).replace('/client/', `${node.url}/client/`) : file);
+  });
+  await once(server.listen(0, '127.0.0.1'), 'listening');
+  t.after(() => server.close().closeAllConnections());
+  const origin = `http://127.0.0.1:${/** @type {import('node:net').AddressInfo} */ (server.address()).port}`;
+  const node = await new TestNode('--web-origin', origin).start();
+  t.after(() => node.remove());
+  const page = await open(t, browser, `${origin}/agent.html?program=elsewhere.pl#${node.run('web', 'token', '--role', 'write')}`);
+  await started(page);
+  return page;
 }
 
 /**
