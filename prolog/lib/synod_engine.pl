@@ -163,6 +163,7 @@ serve(toplevel, Inferences) :-
     assertz(changes_last),
     serve(side, Inferences).
 serve(side, Inferences) :-
+    synod_names:send_own_predicates,
     repeat,
     host(next_goal, Goal),
     solve(Goal, Inferences),

@@ -1,8 +1,9 @@
-/** The predicates that a program sees, for the completion of names. */
+/** The predicates that a program sees, for the completion of names, and those that are its own. */
 
 :- module(synod_names, [visible_predicates/1]).
 
 :- use_module(library(synod_check)).
+:- use_module(library(synod_host)).
 
 :- use_module(library(lists), [member/2]).
 
@@ -30,6 +31,53 @@ visible(PIs, Module, Name, Arity, IsReplicated) :-
     (   synod:replicated_pi(Name, Arity) -> IsReplicated = true
     ;   IsReplicated = false
     ).
+
+%% send_own_predicates is det.
+%
+% Tells the host what clients with a token may call if the program exports nothing.
+send_own_predicates :-
+    synod_engine:program_module(Module),
+    findall(PI, own_rule(Module, PI), Rules),
+    host_do(own_rules(Rules)),
+    findall(PI, own_fact(Module, PI), Facts),
+    host_do(own_facts(Facts)).
+
+own_fact(Module, Name/Arity) :-
+    synod:replicated_pi(Name, Arity),
+    synod_calls:defines(Module, Name, Arity).
+
+own_rule(Module, Name/Arity) :-
+    declared_in(File, Name/Arity),
+    atom(Name),
+    integer(Arity),
+    is_public(File, Module, Name, Arity),
+    synod_calls:defines(Module, Name, Arity),
+    % These would call what they are given.
+    \+ synod_calls:spec(Name, Arity, _),
+    % These are expanded to what libraries have.
+    \+ member(Name/Arity, [assert/1, consult/1, format/2, format/3, listing/1]).
+
+declared_in(File, PI) :-
+    synod_check:seen(File, PI).
+declared_in(File, PI) :-
+    synod_check:directive(File, _, _, Directive),
+    nonvar(Directive),
+    declares(Directive, PIs),
+    synod_check:pi_of(PIs, PI).
+
+declares(dynamic(PIs), PIs).
+declares(use_module(What, PIs), PIs) :-
+    nonvar(What),
+    What = remote(_).
+
+% What a module keeps to itself may have the name of a library's predicate.
+is_public(File, Module, _, _) :-
+    \+ ( synod_calls:module_of(File, Other), Other \== Module ).
+is_public(File, _, Name, Arity) :-
+    synod_check:directive(File, _, _, module(_, Exports)),
+    Nonterminal is Arity-2,
+    member(Export, Exports),
+    member(Export, [Name/Arity, Name//Nonterminal]).
 
 %% typed_clauses(-Clauses) is det.
 %

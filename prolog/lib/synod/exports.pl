@@ -70,12 +70,18 @@ permitted(Goal0, Goal, Inferences0, Inferences) :-
     (   var(Goal0) -> Error = error(instantiation_error, synod)
     ;   callable(Goal0) ->
         called(Goal0, PIs, []),
-        catch(synod_host:host(permit(PIs), Most), Error, true)
+        catch(synod:permit(PIs, Goal0, Most), Error, true)
     ;   Error = error(type_error(callable, Goal0), synod)
     ),
     (   nonvar(Error) -> Goal = throw(Error), Inferences = Inferences0
     ;   Goal = Goal0,
         least(Most, Inferences0, Inferences)
+    ).
+
+permit(PIs, Goal, Most) :-
+    host(permit(PIs), Reply),
+    (   Reply == whole -> host(permit(whole(Goal)), Most)
+    ;   Most = Reply
     ).
 
 % The predicates that a goal calls, without the control constructs in which it combines them.

@@ -2,12 +2,17 @@
 
 use super::arguments::chars;
 use super::errors::{self, Ball};
+use super::visitors::Own;
 use crate::frame::Caller;
 use synod_core::term::Term;
 
 /// The predicates that can be called from elsewhere. Without any, members of the space can call all.
 #[derive(Debug, Default)]
-pub(super) struct Exports(Vec<Rule>);
+pub(super) struct Exports {
+    rules: Vec<Rule>,
+    /// What visitors may call if there are none.
+    pub(super) own: Own,
+}
 
 /// Control constructs in which callers may combine goals.
 const CONTROL: &[(&str, usize)] = &[(",", 2), (";", 2), ("->", 2), ("\\+", 1)];
@@ -101,13 +106,13 @@ impl Exports {
                 _ => most.answers = n,
             }
         }
-        self.0.push(Rule { name, arity: arity as usize, to: list(to), limits: most });
+        self.rules.push(Rule { name, arity: arity as usize, to: list(to), limits: most });
     }
 
     /// Returns the exported predicates as a list of `Name/Arity`.
     pub(super) fn indicators(&self) -> Term {
         let mut all: Vec<Term> = Vec::new();
-        for Rule { name, arity, .. } in &self.0 {
+        for Rule { name, arity, .. } in &self.rules {
             let indicator = indicator(name, *arity);
             if !all.contains(&indicator) {
                 all.push(indicator);
@@ -119,8 +124,16 @@ impl Exports {
     /// Returns the limits within which somebody may call a goal, and whether it is an exported predicate.
     pub(super) fn permit(&self, caller: &Caller, goal: &Term) -> Result<(CallLimits, bool), Ball> {
         predicate(goal)?;
+        if self.judges_whole_goal(caller) {
+            return self.own.permit(goal).map(|()| (CallLimits::default(), false));
+        }
         let limits = self.permit_predicates(caller, called_by(goal))?;
         Ok((limits, self.has(goal)))
+    }
+
+    /// Whether the arguments of a caller's goal count, too, so that [`Self::permit_predicates`] cannot judge it.
+    pub(super) fn judges_whole_goal(&self, caller: &Caller) -> bool {
+        self.rules.is_empty() && caller.is_visitor()
     }
 
     /// Returns the limits within which somebody may call all of these predicates in one goal. Beside exported ones it may
@@ -130,7 +143,7 @@ impl Exports {
         caller: &Caller,
         called: impl IntoIterator<Item = (&'a str, usize)>,
     ) -> Result<CallLimits, Ball> {
-        if self.0.is_empty() && caller.role != "stranger" {
+        if self.rules.is_empty() && caller.role != "stranger" && !caller.is_visitor() {
             return Ok(CallLimits::default());
         }
         let refused = |(name, arity)| errors::permission("call", "remote", indicator(name, arity));
@@ -140,7 +153,7 @@ impl Exports {
                 (&*rule.name, rule.arity) == called
                     && rule.to.iter().any(|to| is_one_of(to, caller))
             };
-            match self.0.iter().find(is_for) {
+            match self.rules.iter().find(is_for) {
                 Some(rule) => limits = Some(rule.limits.and(limits.unwrap_or_default())),
                 None if TESTS.contains(&called) => test = called,
                 None => return Err(refused(called)),
@@ -152,7 +165,7 @@ impl Exports {
     /// Whether a goal calls an exported predicate.
     pub(super) fn has(&self, goal: &Term) -> bool {
         predicate(goal).is_ok_and(|(name, arity)| {
-            self.0.iter().any(|rule| rule.arity == arity && rule.name == name)
+            self.rules.iter().any(|rule| rule.arity == arity && rule.name == name)
         })
     }
 }

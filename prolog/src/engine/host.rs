@@ -317,7 +317,7 @@ impl Host {
             "halt" => self.halt(&arg),
             "refused" => self.refused(&arg),
             "read_to" => self.read_to(&arg),
-            "permit" => self.permit_goal(&indicators(&arg)),
+            "permit" => self.permit_goal(&arg),
             "decode" => cbor::decode(&arg).map(Reply::Term),
             "encode" => cbor::encode(&arg).map(Reply::Term),
             "library" => self.library(&arg).map(Reply::Term),
@@ -338,10 +338,7 @@ impl Host {
         match name {
             "keep" => self.run.keep_nested(index(arg)?),
             "rollback" => self.run.roll_back_nested(&mut self.facts, index(arg)?),
-            "call_close" => {
-                let call = number(arg)?;
-                self.close_call(call);
-            }
+            "call_close" => self.close_call(number(arg)?),
             "named" => self.named_goal(arg),
             "quotes" => self.has_other_quotes = chars(arg) != "chars",
             "mode" => self.loading.is_each = chars(arg) == "each",
@@ -355,6 +352,8 @@ impl Host {
                 self.loading.events = Some(named.collect());
             }
             "names" => self.loading.names = indicators(arg),
+            "own_rules" => self.loading.callers.own.rules.extend(indicators(arg)),
+            "own_facts" => self.loading.callers.own.facts.extend(indicators(arg)),
             "operators" => self.loading.set_operators(arg),
             _ => return Err(unknown(name)),
         }

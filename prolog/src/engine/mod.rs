@@ -48,6 +48,7 @@ mod template;
 mod text;
 mod trigger;
 mod values;
+mod visitors;
 mod watchdog;
 mod watched;
 

@@ -136,8 +136,18 @@ wire_struct! {
         pub agent: String,
         /// The node.
         pub node: String,
-        /// The node's role in the space: `voter`, `learner`, `observer` or `stranger`.
+        /// The node's role in the space: `voter`, `learner`, `observer` or `stranger`. Or [`Caller::VISITOR`].
         pub role: String,
+    }
+}
+
+impl Caller {
+    /// The role of a client with a token that may not do everything.
+    pub const VISITOR: &str = "visitor";
+
+    /// Whether it has that role.
+    pub fn is_visitor(&self) -> bool {
+        self.role == Self::VISITOR
     }
 }
 

@@ -34,6 +34,8 @@ pub(crate) struct Node {
     goal: u64,
     /// Whether goals are from elsewhere.
     pub(crate) is_restricted: bool,
+    /// The role of whoever asks them.
+    pub(crate) role: &'static str,
     /// How many further proposals end as conflicts.
     pub(crate) conflicts: u32,
     /// Until when proposals with writes end as conflicts.
@@ -153,6 +155,7 @@ impl Node {
             batch: 0,
             goal: 0,
             is_restricted: false,
+            role: "voter",
             conflicts: 0,
             conflicts_until: None,
             unknown: None,
@@ -453,7 +456,7 @@ impl Node {
         let caller = self.is_restricted.then(|| Caller {
             agent: "shop".to_owned(),
             node: "beta".to_owned(),
-            role: "voter".to_owned(),
+            role: self.role.to_owned(),
         });
         self.send(&ToEngine::Goal { id: self.goal, goal, kind, chunk, at_least, caller });
     }

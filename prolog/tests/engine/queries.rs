@@ -25,6 +25,7 @@ crate::tests! {
     halt_in_a_query_ends_the_engine
     the_engine_knows_who_and_where_it_is
     others_call_what_is_exported_and_nothing_else
+    a_visitor_calls_what_is_the_programs_own
     an_exported_predicate_answers_as_any_other
 }
 
@@ -425,6 +426,57 @@ secret(1).
     open.is_restricted = true;
     assert_eq!(open.query("secret(X), true").0, ["X = 1"], "a program without exports is open");
     assert_eq!(open.query("G = secret(X), G, !").0, ["G = secret(1), X = 1"]);
+}
+
+fn a_visitor_calls_what_is_the_programs_own() {
+    let program = "
+:- use_module(library(synod)).
+:- use_module(tools).
+:- replicated(book/2).
+:- dynamic(noted/1).
+:- meta_predicate(twice(0)).
+twice(G) :- G, G.
+forall(A, B) :- \\+ (A, \\+ B).
+first(C) :- open('program.pl', read, S), get_code(S, C), close(S).
+";
+    let tools = ":- module(tools, [double/2]).\ndouble(X, Y) :- Y is 2*X.\nsleep(_).\n";
+    let options = Options { files: vec![("tools.pl", tools.into())], ..Options::side() };
+    let mut node = Node::start(program, options);
+    (node.is_restricted, node.role) = (true, Caller::VISITOR);
+    assert_eq!(node.transact("retractall(book(_, _)), assertz(book(a, 1))").0, ["true"]);
+    for (goal, answer) in [
+        ("book(a, N)", "N = 1"),
+        ("first(C)", "C = 10"),
+        ("\\+ noted(_), setof(1, a^book(a, 1), L), maplist(double, L, M)", "L = [1], M = [2]"),
+    ] {
+        let (answers, end) = node.query(goal);
+        assert_eq!(answers, [answer], "{goal}: {end:?}");
+    }
+    for (goal, refused) in [
+        ("open(\"program.pl\", read, S)", "open/3"),
+        ("book(_, _), findall(S, once(open('program.pl', read, S)), _)", "open/3"),
+        ("forall(true, halt)", "halt/0"),
+        ("catch(true, _, halt)", "halt/0"),
+        ("G = halt, G", "call/0"),
+        ("G = halt, call(G)", "call/0"),
+        ("call(open, a, read, _)", "call/4"),
+        ("maplist(open(a, read), [_])", "open/3"),
+        ("maplist(forall(true), [halt])", "forall/2"),
+        ("maplist(assertz, [book(a, 1)])", "assertz/1"),
+        ("twice(halt)", "twice/1"),
+        ("sleep(0)", "sleep/1"),
+        ("user:book(_, _)", "(:)/2"),
+        ("bank::account(_, _)", "(::)/2"),
+        ("send(bank, a)", "send/2"),
+        ("assertz((noted(_) :- halt)), noted(_)", "assertz/1"),
+        ("assertz(user:book(a, 1))", "assertz/1"),
+        ("use_module(library(files))", "use_module/1"),
+        ("clause(first(_), B)", "clause/2"),
+    ] {
+        let wanted = format!("error(permission_error(call,remote,{refused}),synod)");
+        assert_eq!(error_of(&node.query(goal).1), wanted, "{goal}");
+        assert_eq!(error_of(&node.transact(goal).1), wanted, "{goal}");
+    }
 }
 
 /// The host answers such goals without most of the machine's own work.

@@ -1,6 +1,7 @@
 //! The main loop of a side engine, on the host's side: goals and their answers.
 
 use super::{Host, Reply};
+use crate::engine::arguments::indicators;
 use crate::engine::errors::{self, Ball};
 use crate::engine::exports::CallLimits;
 use crate::engine::fork::{self, Process};
@@ -190,8 +191,19 @@ impl Host {
     }
 
     /// Replies how many inferences a typed goal from elsewhere may take, which calls these predicates; 0 for no limit.
-    pub(super) fn permit_goal(&mut self, called: &[(String, u32)]) -> Result<Reply, Ball> {
-        let Some(caller) = &self.goals.caller else { return Ok(Reply::Term(Term::Integer(0))) };
+    /// Or `whole`: then the machine asks again, with `whole(Goal)`.
+    pub(super) fn permit_goal(&mut self, asked: &Term) -> Result<Reply, Ball> {
+        let unlimited = Reply::Term(Term::Integer(0));
+        let Some(caller) = &self.goals.caller else { return Ok(unlimited) };
+        if self.loading.callers.judges_whole_goal(caller) {
+            return match asked {
+                Term::Compound(name, goal) if &**name == "whole" && goal.len() == 1 => {
+                    self.loading.callers.permit(caller, &goal[0]).map(|_| unlimited)
+                }
+                _ => Ok(Reply::Term(Term::atom("whole"))),
+            };
+        }
+        let called = indicators(asked);
         let called = called.iter().map(|(name, arity)| (&**name, *arity as usize));
         let limits = self.loading.callers.permit_predicates(caller, called)?;
         self.limit_goal(limits);
