@@ -1,7 +1,7 @@
 //! Tests of the control API over the network: who gets in, and what each token lets its holder do.
 
 use crate::support::{installed, skip};
-use crate::world::{Node, TIMEOUT, World};
+use crate::world::{Node, TIMEOUT, World, wait_for};
 use serde_json::{Value, json};
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::TcpStream;
@@ -26,7 +26,7 @@ struct Door {
 
 impl Door {
     fn open() -> Self {
-        let world = World::new();
+        let world = World::on_loopback();
         let node = world.up(&["--web", "127.0.0.1:0", "--web-origin", "https://app.example.org"]);
         node.run_agent(&world.program("bank.pl", PROGRAM), "bank", json!({}));
         node.broadcast("set(ada, 5)");
@@ -238,6 +238,56 @@ fn a_token_lets_its_holder_do_what_its_role_says() {
     assert_eq!(door.ask(&space, "GET /v1/log?to=2", &json!({})).0, 200);
     assert_eq!(door.ask(&space, "GET /v1/log?space=x", &json!({})).0, 403);
     assert_ne!(door.ask(&space, "GET /v1/log?sp%61ce=x", &json!({})).0, 200);
+}
+
+/// It exports nothing, and its own predicates use other agents.
+const FRONT: &str = "
+:- use_module(library(synod)).
+:- replicated(account/2).
+look(Agent, B) :- Agent::account(ada, B).
+take(Agent) :- Agent::grab(eve).
+";
+
+#[test]
+fn the_limits_of_a_token_hold_for_all_that_its_goal_calls() {
+    let door = Door::open();
+    let other = World::on_loopback();
+    let _node = other.up(&[]);
+    door.world.run_ok(["space", "create", "app"]);
+    let ticket = door.world.run_ok(["space", "ticket", "app"]);
+    other.run_ok(["space", "join", ticket.trim()]);
+    let run = |world: &World, file: &str, text: &str| {
+        world.run_ok(["run", &world.program(file, text), "--space", "app", "--detach"]);
+    };
+    run(&door.world, "front.pl", FRONT);
+    run(&door.world, "till.pl", PROGRAM);
+    run(&other, "far.pl", FRONT);
+    door.node.query("till", "grab(ada)");
+    let solve = |token: &str, path: &str, agent: &str, goal: &str| {
+        door.ask(token, &format!("POST /v1/{path}"), &json!({"goal": goal, "agent": agent})).1.to_string()
+    };
+    let says = |told: String, text: &str| assert!(told.contains(text), "{told}");
+    let [all, space, front, far] = [&[][..], &["--space", "app"], &["--agent", "front"], &["--space", "app", "--agent", "far"]]
+        .map(|limits| door.token(&[&["--role", "write"], limits].concat()));
+    says(solve(&all, "query", "front", "look(bank, B)"), "B = 5");
+    says(solve(&space, "query", "front", "look(till, B)"), "B = 1");
+    for path in ["query", "transact", "live"] {
+        says(solve(&space, path, "front", "look(bank, B)"), "existence_error(agent,bank)");
+        says(solve(&front, path, "front", "look(till, B)"), "existence_error(agent,till)");
+        says(solve(&front, path, "front", "bank::account(N, B)"), "permission_error(call,remote");
+    }
+    says(solve(&space, "query", "bank", "rich(X)"), "no agent bank runs here in the space app");
+    let ask = door.token(&["--role", "ask"]);
+    says(solve(&ask, "query", "front", "take(bank)"), "read_only");
+    let pengine = json!({"ask": "bank::grab(eve)", "application": "front", "format": "json"});
+    says(door.ask(&ask, "POST /pengine/create", &pengine).1.to_string(), "permission_error");
+    // On another node.
+    wait_for("the agent of the other node", || {
+        solve(&space, "query", "far", "look(till, B)").contains("B = 1")
+    });
+    says(solve(&space, "query", "far", "look(bank, B)"), "existence_error(agent,bank)");
+    says(solve(&far, "query", "far", "look(till, B)"), "existence_error(agent,till)");
+    says(solve(&all, "query", "far", "open('far.pl', read, _)"), "call,remote,open/3");
 }
 
 #[test]

@@ -36,6 +36,9 @@ pub(super) async fn answer(
                     Err(error) => Err(error),
                 },
                 Ask::Exports { agent: of } => Ok(gather::exports(context, engine, agent, of).await),
+                Ask::Instances { agent } => {
+                    Ok(gather::instances(space, context, agent, &engine.rights).await)
+                }
                 Ask::Outside { key } => outside::known(context, space, agent, &key).await,
                 Ask::DoneOutside { key, goal } => {
                     outside::keep(context, space, agent, &key, &goal).await
@@ -105,9 +108,9 @@ async fn resolve(context: &Context, space: &Space, ask: Ask) -> Result<Term, Ter
             let found = tokio::task::spawn_blocking(find).await;
             found.map(Term::string).map_err(|e| system_error(e.to_string()))
         }
-        Ask::Instances { agent } => Ok(gather::instances(space, context, agent).await),
         // Handled by `answer`, which knows the agent.
         Ask::Exports { .. }
+        | Ask::Instances { .. }
         | Ask::Outside { .. }
         | Ask::DoneOutside { .. }
         | Ask::Capability { .. } => Ok(Term::EMPTY),

@@ -163,9 +163,10 @@ impl Context {
         found.filter(|agent| agent.status.is_running())
     }
 
-    /// Returns an agent that runs here, in a space that `rights` cover.
+    /// Returns an agent that runs here, if `rights` cover it.
     pub(super) fn running_agent_for(&self, name: &str, rights: &Rights) -> Option<AgentHandle> {
-        self.running_agent(name).filter(|agent| rights.cover(&agent.space))
+        self.running_agent(name)
+            .filter(|agent| rights.cover(&agent.space) && rights.cover_agent(name))
     }
 
     /// Sends a term to an agent of this node. Returns false if none is in reach of `rights`.

@@ -10,6 +10,7 @@ use futures_util::stream::{self, StreamExt};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 use synod_core::term::Term;
+use synod_net::Rights;
 use synod_prolog::frame::{CallResult, Called, Wanted};
 use synod_space::Space;
 
@@ -139,7 +140,12 @@ pub(super) async fn exports(
 
 /// Returns the names of an agent's instances: `NAME@NODE` for each node that runs one, or the name itself. An empty list
 /// if the space knows no such agent.
-pub(super) async fn instances(space: &Space, context: &Context, agent: String) -> Term {
+pub(super) async fn instances(
+    space: &Space,
+    context: &Context,
+    agent: String,
+    rights: &Rights,
+) -> Term {
     let prefix = format!("{agent}@");
     let look = space.read_state(move |state| {
         let agents = state.agents();
@@ -148,9 +154,10 @@ pub(super) async fn instances(space: &Space, context: &Context, agent: String) -
         instances.map(|(name, _)| name.clone()).collect::<Vec<_>>()
     });
     let mut names = look.await.unwrap_or_default();
+    names.retain(|name| rights.cover_agent(name));
     if names.is_empty() {
-        let is_known = context.running_agent(&agent).is_some()
-            || context.locate(&agent, None, &synod_net::Rights::Own).await.is_some();
+        let is_known = context.running_agent_for(&agent, rights).is_some()
+            || context.locate(&agent, None, rights).await.is_some();
         names.extend(is_known.then_some(agent));
     }
     Term::list(names.into_iter().map(Term::atom).collect())

@@ -8,7 +8,7 @@ use super::{Agents, MAX_QUEUED_EVENTS, SolveKind};
 use crate::frames::answer_of;
 use std::sync::Arc;
 use std::time::Duration;
-use synod_api::{ErrorBody, GoalEvent, GoalRequest, error};
+use synod_api::{ErrorBody, GoalEvent, GoalRequest, Scope, Visitor, error};
 use synod_net::Rights;
 use synod_prolog::frame::{Caller, GoalKind, GoalText};
 use synod_space::Space;
@@ -22,7 +22,8 @@ impl Agents {
         kind: SolveKind,
         request: GoalRequest,
     ) -> Result<mpsc::Receiver<GoalEvent>, ErrorBody> {
-        match self.agent_for_goal(request.agent.as_deref(), request.space.as_deref()) {
+        let (name, space) = (request.agent.as_deref(), request.space.as_deref());
+        match self.agent_for_goal(name, space, scope_of(request.visitor.as_ref())) {
             Ok(agent) => self.solve_locally(&agent, kind, request),
             Err(unknown) => self.solve_remotely(kind, request, unknown).await,
         }
@@ -50,6 +51,7 @@ impl Agents {
         let (space, rights) = (request.space.as_deref(), Rights::Own);
         let Some((net, locations)) = self.context.locate(&agent, space, &rights).await else {
             let net = self.context.net().filter(|_| self.context.agent(&agent).is_none());
+            let net = net.filter(|_| scope_of(request.visitor.as_ref()).is_none());
             let node = net.and_then(|net| net.node_running(&agent));
             return Err(node.map_or(unknown, |node| remote::out_of_reach(&agent, &node)));
         };
@@ -93,20 +95,34 @@ impl Agents {
             once: request.once,
             depth: 0,
             is_read_only: request.visitor.as_ref().is_some_and(|visitor| !visitor.may_write),
+            rights: Rights::Own.within(scope_of(request.visitor.as_ref()).cloned()),
             caller: request.visitor.map(|visitor| caller_of(visitor.name)),
-            rights: Rights::Own,
             step: None,
             reads: None,
         };
         Ok((step.map(Arc::new), goal))
     }
 
+    /// Fails unless an agent is within a scope. The error tells of no agent outside of it.
+    pub fn check_scope(&self, name: &str, scope: &Scope) -> Result<(), ErrorBody> {
+        let agent = self.context.agent(name).filter(|_| scope.has_agent(name));
+        if agent.is_some_and(|agent| is_in(&agent, Some(&scope.space))) {
+            return Ok(());
+        }
+        let space = &scope.space;
+        let text =
+            format!("no agent {name} runs here in the space {space}, which the token is for");
+        Err(error("not_found", text))
+    }
+
     pub(super) fn agent_for_goal(
         &self,
         name: Option<&str>,
         space: Option<&str>,
+        scope: Option<&Scope>,
     ) -> Result<AgentHandle, ErrorBody> {
         if let Some(name) = name {
+            scope.map_or(Ok(()), |scope| self.check_scope(name, scope))?;
             let agent = self.agent(name)?;
             return match space {
                 Some(space) if !is_in(&agent, Some(space)) => {
@@ -155,9 +171,14 @@ pub(super) fn check_elsewhere(request: &GoalRequest) -> Result<(), ErrorBody> {
     }
 }
 
+/// Returns what a client is kept to.
+pub(super) fn scope_of(visitor: Option<&Visitor>) -> Option<&Scope> {
+    visitor?.scope.as_ref()
+}
+
 /// Returns the caller that a visitor is for programs.
 pub(super) fn caller_of(visitor: String) -> Caller {
-    Caller { agent: String::new(), node: visitor, role: "visitor".to_owned() }
+    Caller { agent: String::new(), node: visitor, role: Caller::VISITOR.to_owned() }
 }
 
 /// Whether an agent is in the requested space, if there is one.

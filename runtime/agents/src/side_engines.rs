@@ -7,6 +7,7 @@ use super::together::Together;
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
+use synod_net::Rights;
 use synod_prolog::frame::{SolveGoal, Solved};
 use tokio::sync::Notify;
 use tokio::time::Instant;
@@ -70,7 +71,7 @@ impl SideEngines {
 }
 
 /// An agent's live goals that wait. One that has to be solved alone is told `None`.
-pub(crate) type LiveGoals = Together<SolveGoal, Option<SolvedAt>>;
+pub(crate) type LiveGoals = Together<(SolveGoal, Rights), Option<SolvedAt>>;
 
 /// What came of a goal, and the index of the facts.
 pub(crate) type SolvedAt = (Solved, u64);

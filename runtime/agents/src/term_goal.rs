@@ -2,7 +2,7 @@
 
 use super::context::Context;
 use super::goal::{Goal, SideEvent};
-use super::goals::check_elsewhere;
+use super::goals::{check_elsewhere, scope_of};
 use super::open_call::Resume;
 use super::remote::{self, RemoteGoal};
 use super::{Agents, SolveKind};
@@ -10,7 +10,6 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 use synod_api::{ErrorBody, GoalRequest, Solved, error};
 use synod_core::term::Term;
-use synod_net::Rights;
 use synod_prolog::frame::{Answer, GoalKind};
 use tokio::sync::{Notify, mpsc};
 
@@ -29,7 +28,8 @@ impl Agents {
         chunk: u32,
     ) -> Result<TermGoal, ErrorBody> {
         let (agent, space) = (request.agent.clone(), request.space.clone());
-        let here = self.agent_for_goal(agent.as_deref(), space.as_deref());
+        let scope = scope_of(request.visitor.as_ref());
+        let here = self.agent_for_goal(agent.as_deref(), space.as_deref(), scope);
         if here.is_err() {
             check_elsewhere(&request)?;
         }
@@ -44,7 +44,7 @@ impl Agents {
             }
             (Err(unknown), None) => return Err(unknown),
             (Err(unknown), Some(agent)) => {
-                let found = context.locate(&agent, space.as_deref(), &Rights::Own).await;
+                let found = context.locate(&agent, space.as_deref(), &goal.rights).await;
                 let (net, locations) = found.ok_or(unknown)?;
                 let resume = Arc::new(Notify::new());
                 let remote = RemoteGoal { agent, space, goal };

@@ -16,6 +16,7 @@ pub mod rfc3339;
 mod socket;
 mod solved;
 mod space;
+mod visitor;
 
 pub use agent::{
     AgentInfo, AgentOptions, CatchingUp, ExportInfo, Letters, MoveRequest, PlaceRequest, Placed,
@@ -41,6 +42,7 @@ pub use space::{
     recovery_words,
 };
 use std::collections::BTreeMap;
+pub use visitor::{Scope, Visitor};
 
 /// The maximum number of concurrent proposals in a stream of `POST /v1/propose`.
 pub const MAX_IN_FLIGHT: usize = 1024;
@@ -149,15 +151,6 @@ pub struct GoalRequest {
     /// Who asks, if it is not the node's own user.
     #[serde(skip)]
     pub visitor: Option<Visitor>,
-}
-
-/// A client that may not do everything, such as one with a token. It may call what a program exports.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Visitor {
-    /// Its name.
-    pub name: String,
-    /// Whether its goals may change something.
-    pub may_write: bool,
 }
 
 /// An event in the stream of a goal's results.

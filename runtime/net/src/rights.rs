@@ -1,8 +1,10 @@
 //! The agents that a request may reach. A peer's request reaches the agents of the spaces that the peer is a member of.
 //! The same holds for every call that is made on its behalf: an agent that solves a peer's goal adds no rights.
+//! Nor does one that solves the goal of a client whose token is for one space or agent.
 
 use super::Net;
 use std::sync::Arc;
+use synod_api::Scope;
 use synod_bridge::PeerId;
 use synod_space::Space;
 
@@ -19,9 +21,33 @@ pub enum Rights {
         /// The ids of the spaces.
         spaces: Arc<[[u8; 32]]>,
     },
+    /// Those of the rights that concern one space or agent.
+    Within(Arc<(Rights, Scope)>),
 }
 
 impl Rights {
+    /// Returns them as far as they are within a scope, if there is one.
+    #[must_use]
+    pub fn within(self, scope: Option<Scope>) -> Self {
+        match scope {
+            Some(scope) => Self::Within(Arc::new((self, scope))),
+            None => self,
+        }
+    }
+
+    /// What they are kept to.
+    pub fn scope(&self) -> Option<&Scope> {
+        match self {
+            Self::Within(within) => Some(&within.1),
+            Self::Own | Self::Peer { .. } => None,
+        }
+    }
+
+    /// Whether they include the agent of this name, if it is in a space that they cover.
+    pub fn cover_agent(&self, name: &str) -> bool {
+        self.scope().is_none_or(|scope| scope.has_agent(name))
+    }
+
     /// Whether they include the agents of a space. They end as soon as the peer is removed from the space.
     pub fn cover(&self, space: &Space) -> bool {
         match self {
@@ -30,6 +56,7 @@ impl Rights {
                 spaces.contains(&space.id())
                     && space.membership().of_peer(&peer.to_bytes()).is_some()
             }
+            Self::Within(within) => within.1.space == space.name() && within.0.cover(space),
         }
     }
 }

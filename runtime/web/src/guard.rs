@@ -17,7 +17,7 @@ use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
 use futures_util::StreamExt;
 use std::sync::Arc;
-use synod_api::{Visitor, error};
+use synod_api::{Scope, Visitor, error};
 use synod_capability::ApiError;
 use synod_capability::site::{Door, Expiry, secret_of, secret_of_cookie};
 
@@ -99,7 +99,8 @@ pub(crate) async fn permit(request: Request, token: &Token) -> Result<Request, A
     let mut request = confine(request, token).await?;
     if token.role < Role::Admin {
         let (name, may_write) = (token.id.clone(), token.role >= Role::Write);
-        request.extensions_mut().insert(Visitor { name, may_write });
+        let scope = token.space.clone().map(|space| Scope { space, agent: token.agent.clone() });
+        request.extensions_mut().insert(Visitor { name, may_write, scope });
     }
     Ok(request)
 }

@@ -12,9 +12,10 @@ use futures_util::FutureExt;
 use std::sync::atomic::Ordering;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
-use synod_api::{ErrorBody, error};
+use synod_api::{ErrorBody, Scope, error};
 use synod_core::kb::Indicator;
 use synod_core::transaction::Reading;
+use synod_net::Rights;
 use synod_prolog::frame::{self, GoalKind, GoalText, SolveGoal};
 use tokio::time::{Instant, sleep, sleep_until};
 
@@ -44,8 +45,9 @@ pub(super) fn subscribe(
     agent: &AgentHandle,
     goal: Asked,
     is_visitor: bool,
+    scope: Option<Scope>,
 ) -> Result<Subscription, ErrorBody> {
-    let name = Name { agent: agent.definition.name.clone(), goal, is_visitor };
+    let name = Name { agent: agent.definition.name.clone(), goal, is_visitor, scope };
     context.live.subscribe(&agent.space, name, |goal, goals| {
         tokio::spawn(goal.keep(Arc::clone(context), goals));
     })
@@ -115,9 +117,14 @@ impl LiveGoal {
         });
     }
 
-    /// Returns the agent, if it runs.
+    fn rights(&self) -> Rights {
+        Rights::Own.within(self.name.scope.clone())
+    }
+
+    /// Returns the agent, if it runs. One of its name may have been started in another space.
     fn agent(&self, context: &Context) -> Option<AgentHandle> {
-        context.agent(&self.name.agent).filter(|agent| agent.status.is_alive())
+        let agent = context.agent(&self.name.agent);
+        agent.filter(|agent| agent.status.is_alive() && self.rights().cover(&agent.space))
     }
 
     /// Returns the goal and who asks it, as an engine is told.
@@ -133,7 +140,8 @@ impl LiveGoal {
     async fn solve_together(&self, context: &Arc<Context>) -> Option<Solution> {
         let agent = self.agent(context)?;
         agent.space.check_reads(synod_space::Reading::Own).ok()?;
-        let (solved, index) = together::solve(&agent, context, self.to_solve()).await?;
+        let (solved, index) =
+            together::solve(&agent, context, self.to_solve(), self.rights()).await?;
         agent.side_engines.live_solved.fetch_add(1, Ordering::Relaxed);
         let answers = solved.answers.into_iter().map(found).collect();
         let readings = solved.reads.iter().map(reading).collect();
@@ -154,6 +162,7 @@ impl LiveGoal {
             reads: Some(Arc::clone(&reads)),
             is_read_only: true,
             caller,
+            rights: self.rights(),
             ..Goal::call(Vec::new(), MAX_CHUNK, 0)
         };
         let readings = || Some(reads.get()?.iter().map(reading).collect());

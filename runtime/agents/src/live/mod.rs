@@ -9,6 +9,7 @@ mod together;
 mod watches;
 
 use super::Agents;
+use super::goals::scope_of;
 use super::subscriptions::answers::{Found, News};
 use super::subscriptions::goal::Asked;
 use goal::subscribe;
@@ -20,10 +21,12 @@ impl Agents {
     /// Returns the answers of a goal, and then how they change. What changes while the client is busy is told as one
     /// change. Dropping the receiver ends that.
     pub async fn live(&self, request: LiveRequest) -> Result<mpsc::Receiver<LiveEvent>, ErrorBody> {
-        let agent = self.agent_for_goal(request.agent.as_deref(), request.space.as_deref())?;
+        let scope = scope_of(request.visitor.as_ref());
+        let agent =
+            self.agent_for_goal(request.agent.as_deref(), request.space.as_deref(), scope)?;
         let goal = Asked::Text(request.goal);
         let is_visitor = request.visitor.is_some();
-        let mut subscription = subscribe(&self.context, &agent, goal, is_visitor)?;
+        let mut subscription = subscribe(&self.context, &agent, goal, is_visitor, scope.cloned())?;
         let mut next = match subscription.next().await {
             Some(News::Error(why)) => return Err(why),
             first => first,

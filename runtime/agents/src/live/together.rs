@@ -7,6 +7,7 @@ use crate::goal::Goal;
 use crate::side::turn::ready_engine;
 use crate::side_engines::SolvedAt;
 use std::sync::Arc;
+use synod_net::Rights;
 use synod_prolog::frame::{FromEngine, SolveGoal, Solved, ToEngine};
 use tokio::task::yield_now;
 
@@ -15,11 +16,12 @@ pub(super) async fn solve(
     agent: &AgentHandle,
     context: &Arc<Context>,
     goal: SolveGoal,
+    rights: Rights,
 ) -> Option<SolvedAt> {
     if agent.definition.options.toplevel {
         return None;
     }
-    let (solved, is_first) = agent.side_engines.live_goals.add(goal);
+    let (solved, is_first) = agent.side_engines.live_goals.add((goal, rights));
     if is_first {
         tokio::spawn(solve_all(agent.clone(), Arc::clone(context)));
     }
@@ -31,11 +33,14 @@ async fn solve_all(agent: AgentHandle, context: Arc<Context>) {
     loop {
         // One change may concern many goals, whose tasks were woken with this one.
         yield_now().await;
-        let (goals, replies) = agent.side_engines.live_goals.next(|_, _| true);
-        if goals.is_empty() {
-            return;
-        }
-        let (results, at) = solve_some(&agent, &context, &goals).await.unwrap_or_default();
+        // An engine calls other agents with the same rights for all that it solves in one step.
+        let (goals, replies) = agent
+            .side_engines
+            .live_goals
+            .next(|goals, (_, rights)| goals.iter().all(|(_, of)| of.scope() == rights.scope()));
+        let Some(rights) = goals.first().map(|(_, rights)| rights.clone()) else { return };
+        let goals: Vec<_> = goals.into_iter().map(|(goal, _)| goal).collect();
+        let (results, at) = solve_some(&agent, &context, &goals, &rights).await.unwrap_or_default();
         let mut results = results.into_iter();
         for reply in replies {
             let solved = results.next().flatten();
@@ -51,11 +56,13 @@ async fn solve_some(
     agent: &AgentHandle,
     context: &Arc<Context>,
     goals: &[SolveGoal],
+    rights: &Rights,
 ) -> Option<Results> {
     let mut may_be_warm = true;
     loop {
         let (turn, mut engine) = ready_engine(agent, context, may_be_warm).await.ok()?;
-        engine.serve(&Goal { is_read_only: true, ..Goal::call(Vec::new(), 1, 0) });
+        let rights = rights.clone();
+        engine.serve(&Goal { is_read_only: true, rights, ..Goal::call(Vec::new(), 1, 0) });
         match exchange(&mut engine, agent, context, goals.to_vec()).await {
             Ok(results) => {
                 turn.end(Some(engine));

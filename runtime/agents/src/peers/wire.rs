@@ -2,9 +2,10 @@
 //!
 //! ```text
 //! request  = [1, [* token: bstr .size 16], agent, space: bstr .size 32 / null, kind, goal, chunk, limit / null,
-//!             at_least, as_of / null, once / null, depth, ? caller]
+//!             at_least, as_of / null, once / null, depth, ? caller, ? limits]
 //!   kind   = 0 query / 1 transact / 2 call / 3 terms        goal = tstr (Prolog text) / bstr (a term)
 //!   once   = [session, seq, acked]
+//!   limits = [is_visitor, is_for_agent]             only if one is true; a node that does not know them refuses the goal
 //! event    = [0, text, [* [name, text, bstr / null]], [* residual], bstr / null]      an answer
 //!          / [1, bstr]                             output of the goal
 //!          / [2]                                   the goal waits; any byte requests more answers
@@ -52,14 +53,21 @@ pub(crate) struct CallRequest {
     pub(crate) depth: u32,
     /// The agent that calls; empty if it is a client, or the peer speaks the first version.
     pub(crate) caller: String,
+    /// Whether a client with a token has written the goal.
+    pub(crate) is_visitor: bool,
+    /// Whether the goal may reach no other agent.
+    pub(crate) is_for_agent: bool,
 }
 
 impl CallRequest {
     pub(crate) fn encode(&self) -> Vec<u8> {
         let mut w = Writer::new();
         let tokens = &self.tokens[..self.tokens.len().min(MAX_TOKENS)];
-        let has_caller = !self.caller.is_empty();
-        w.array(12 + usize::from(has_caller)).uint(VERSION).array(tokens.len());
+        let has_limits = self.is_visitor || self.is_for_agent;
+        let has_caller = has_limits || !self.caller.is_empty();
+        w.array(12 + usize::from(has_caller) + usize::from(has_limits))
+            .uint(VERSION)
+            .array(tokens.len());
         for token in tokens {
             w.bytes(token);
         }
@@ -93,13 +101,16 @@ impl CallRequest {
         if has_caller {
             w.text(&self.caller);
         }
+        if has_limits {
+            w.array(2).bool(self.is_visitor).bool(self.is_for_agent);
+        }
         w.into_vec()
     }
 
     pub(crate) fn decode(bytes: &[u8]) -> Result<Self, Error> {
         let mut r = Reader::new(bytes);
         let len = r.array()?;
-        if !matches!(len, 12 | 13) || r.uint()? != VERSION {
+        if !matches!(len, 12..=14) || r.uint()? != VERSION {
             return Err(r.invalid("another version of questions"));
         }
         let of = array(&mut r, MAX_TOKENS, "tokens")?;
@@ -128,7 +139,14 @@ impl CallRequest {
             }
         };
         let depth = r.uint32()?;
-        let caller = if len == 13 { r.text()?.to_owned() } else { String::new() };
+        let caller = if len >= 13 { r.text()?.to_owned() } else { String::new() };
+        let (is_visitor, is_for_agent) = match len {
+            14 => {
+                r.array_of(2)?;
+                (r.bool()?, r.bool()?)
+            }
+            _ => (false, false),
+        };
         r.end()?;
         Ok(Self {
             tokens,
@@ -143,6 +161,8 @@ impl CallRequest {
             once,
             depth,
             caller,
+            is_visitor,
+            is_for_agent,
         })
     }
 }
@@ -336,6 +356,8 @@ mod tests {
             once: Some(Once { session: 1, seq: 2, acked: 0 }),
             depth: 1,
             caller: String::new(),
+            is_visitor: false,
+            is_for_agent: false,
         }
     }
 
@@ -380,7 +402,12 @@ mod tests {
     fn what_was_written_is_read() {
         for goal in [GoalText::Text { text: "p".into() }, GoalText::Term { term: vec![1, 2] }] {
             let asked = request(goal);
-            for asked in [CallRequest { caller: "shop".to_owned(), ..asked.clone() }, asked] {
+            for asked in [
+                CallRequest { caller: "shop".to_owned(), ..asked.clone() },
+                CallRequest { is_visitor: true, ..asked.clone() },
+                CallRequest { is_for_agent: true, ..asked.clone() },
+                asked,
+            ] {
                 let read = CallRequest::decode(&asked.encode()).unwrap();
                 assert_eq!(format!("{read:?}"), format!("{asked:?}"));
             }

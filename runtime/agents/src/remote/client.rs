@@ -10,7 +10,7 @@ use std::io;
 use std::sync::Arc;
 use synod_api::{ErrorBody, Once, error};
 use synod_net::{Net, Place};
-use synod_prolog::frame::GoalKind;
+use synod_prolog::frame::{Caller, GoalKind};
 use synod_space::Space;
 use tokio::sync::{Notify, mpsc};
 use wire::CallRequest;
@@ -194,6 +194,7 @@ impl Call<'_> {
     ) -> Result<Vec<u8>, Failed> {
         let Goal { kind, text, chunk, limit, at_least, as_of, once, depth, rights, caller, .. } =
             &self.remote.goal;
+        let is_visitor = caller.as_ref().is_some_and(Caller::is_visitor);
         let caller = caller.as_ref().filter(|_| names_caller);
         let request = CallRequest {
             tokens: self.net.tokens_for(place.peer, |space| rights.cover(space)),
@@ -208,6 +209,8 @@ impl Call<'_> {
             once: *once,
             depth: *depth,
             caller: caller.map(|caller| caller.agent.clone()).unwrap_or_default(),
+            is_visitor,
+            is_for_agent: rights.scope().is_some_and(|scope| scope.agent.is_some()),
         };
         let request = request.encode();
         if request.len() > wire::MAX_BYTES {

@@ -31,7 +31,7 @@ impl Context {
         space: Option<&str>,
         rights: &Rights,
     ) -> Option<(Arc<Net>, Vec<Location>)> {
-        let net = self.net()?;
+        let net = self.net().filter(|_| rights.cover_agent(agent))?;
         // What others may reach depends on who they are.
         let is_kept = matches!(rights, Rights::Own) && space.is_none();
         if is_kept && let Some(known) = self.locations.of(agent) {

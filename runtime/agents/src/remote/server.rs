@@ -8,7 +8,7 @@ use crate::peers::stream::{CallStream, Control, IDLE_TIMEOUT};
 use crate::peers::wire::{self, CallRequest, MAX_BYTES};
 use std::io;
 use std::sync::Arc;
-use synod_api::{ErrorBody, error};
+use synod_api::{ErrorBody, Scope, error};
 use synod_bridge::{PeerId, Stream};
 use synod_core::apply::MemberRole;
 use synod_net::{Net, Rights};
@@ -83,10 +83,17 @@ impl Agents {
             agent: request.caller.clone(),
             node: net.node_of(peer).unwrap_or_else(|| peer.to_string()),
             role: match rights.cover(&agent.space) {
+                true if request.is_visitor => Caller::VISITOR.to_owned(),
                 true => role_of(&agent.space, &peer.to_bytes()).to_owned(),
                 false => "stranger".to_owned(),
             },
         };
+        // The tokens keep the goal to a space already.
+        let scope = request.is_for_agent.then(|| Scope {
+            space: agent.definition.space.clone(),
+            agent: Some(agent.definition.name.clone()),
+        });
+        let rights = rights.within(scope);
         let goal = match self.goal_of(request, agent.space.id(), rights.clone(), caller) {
             Ok(goal) => goal,
             Err(body) => return stream.send(&refusal(body)).await,

@@ -1,6 +1,7 @@
 //! A live goal, and what it is known by.
 
 use super::answers::Solved;
+use synod_api::Scope;
 use tokio::sync::{Notify, watch};
 
 /// A goal as it was asked.
@@ -18,6 +19,8 @@ pub(crate) struct Name {
     pub(crate) goal: Asked,
     /// Whether clients ask who may call only what the program exports.
     pub(crate) is_visitor: bool,
+    /// What they are kept to.
+    pub(crate) scope: Option<Scope>,
 }
 
 /// A live goal.

@@ -1,0 +1,28 @@
+//! Clients that may not do everything.
+
+/// A client that may not do everything, such as one with a token. It may call what a program exports.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Visitor {
+    /// Its name.
+    pub name: String,
+    /// Whether its goals may change something.
+    pub may_write: bool,
+    /// What it is kept to, if anything.
+    pub scope: Option<Scope>,
+}
+
+/// One space, or one agent of it.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Scope {
+    /// The name of the space on this node.
+    pub space: String,
+    /// The agent.
+    pub agent: Option<String>,
+}
+
+impl Scope {
+    /// Whether it includes the agent of its space that has this name, which may be that of an instance: `NAME@NODE`.
+    pub fn has_agent(&self, name: &str) -> bool {
+        self.agent.as_deref().is_none_or(|own| own == name || name.split('@').next() == Some(own))
+    }
+}
