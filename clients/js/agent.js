@@ -5,7 +5,7 @@
  * @module synod-agent
  */
 
-import { SynodError } from './synod.js';
+import { SynodError, checkBindings } from './synod.js';
 
 /** @typedef {import('./synod.js').Problem} Problem */
 /** @typedef {Record<string, any>} Answer The values of a goal's variables, as in `{ Name: 'ann', Age: 7 }`. */
@@ -157,6 +157,7 @@ export class Agent {
    * @param {{ take: (answer: any) => void, fail: (error: Error) => void, isLive: boolean }} asked
    */
   #send(does, goal, bindings = {}, asked) {
+    checkBindings(bindings);
     const id = ++this.#last;
     this.#asked.set(id, asked);
     this.#worker.postMessage({ id, does, goal, bindings: Object.entries(bindings) });

@@ -178,6 +178,12 @@ export declare class SynodError extends Error {
  * @param {(string | number | bigint)[]} values
  */
 export declare function term(parts: TemplateStringsArray, ...values: (string | number | bigint)[]): string;
+/**
+ * Throws a TypeError unless all values are text. JSON would leave out `undefined`, and its variable would match anything.
+ *
+ * @param {Bindings} [bindings]
+ */
+export declare function checkBindings(bindings?: Bindings): void;
 /** A node, as the holder of a token may use it. */
 export declare class Synod {
     #private;

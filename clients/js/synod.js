@@ -105,6 +105,18 @@ export function term(parts, ...values) {
   return parts.reduce((text, part, i) => text + written(values[i - 1]) + part);
 }
 
+/**
+ * Throws a TypeError unless all values are text. JSON would leave out `undefined`, and its variable would match anything.
+ *
+ * @param {Bindings} [bindings]
+ */
+export function checkBindings(bindings = {}) {
+  if (Object.prototype.toString.call(bindings) !== '[object Object]') throw new TypeError('bindings are to be a plain object');
+  for (const [name, value] of Object.entries(bindings)) {
+    if (typeof value !== 'string') throw new TypeError(`${name} is to be text, and is ${String(value)}`);
+  }
+}
+
 /** @param {string | number | bigint} value */
 function written(value) {
   if (typeof value === 'string') return `"${value.replace(/["\\\p{C}]|(?! )\p{Z}/gu, escaped)}"`;
@@ -181,10 +193,10 @@ export class Synod {
    * @returns {AsyncGenerator<LiveChange, void, void>}
    */
   async *live(goal, { signal, ...rest } = {}) {
-    const answers = new Answers();
+    const [answers, request] = [new Answers(), post('/v1/live', { goal, ...rest })];
     const ask = () => {
       answers.isWhole = true;
-      return post('/v1/live', { goal, ...rest });
+      return request;
     };
     // An agent starts after its node, and the facts may not suit the goal just then.
     const isFinal = (/** @type {SynodError} */ error) => FINAL.has(error.status ?? 0);
@@ -212,7 +224,7 @@ export class Synod {
    * @param {BroadcastOptions} [options]
    * @returns {Promise<Committed>}
    */
-  broadcast(term, { signal, once, ...rest } = {}) {
+  async broadcast(term, { signal, once, ...rest } = {}) {
     const request = post('/v1/broadcast', { term, ...rest });
     return this.#within(signal, (signal) => this.#writer.write(request, once, async () => rest.space, signal));
   }
@@ -225,7 +237,7 @@ export class Synod {
    * @param {TransactOptions} [options]
    * @returns {Promise<Result>}
    */
-  transact(goal, { signal, once, ...rest } = {}) {
+  async transact(goal, { signal, once, ...rest } = {}) {
     const request = post('/v1/transact', { goal, ...rest });
     const spaceOf = () => this.#writer.spaceOf(rest);
     return this.#within(signal, (signal) => this.#writer.write(request, once, spaceOf, signal));
@@ -344,7 +356,8 @@ export class Synod {
    * @param {Stoppable} [options]
    * @returns {Promise<any>}
    */
-  request(method, path, body, { signal } = {}) {
+  async request(method, path, body, { signal } = {}) {
+    checkBindings(/** @type {{ bindings?: Bindings } | undefined} */ (body)?.bindings);
     return this.#within(signal, (signal) => this.#send({ method, path, body }, signal));
   }
 
@@ -1027,6 +1040,7 @@ function get(path, query = {}) {
  * @returns {Request}
  */
 function post(path, body) {
+  checkBindings(/** @type {{ bindings?: Bindings }} */ (body).bindings);
   return { method: 'POST', path, body };
 }
 

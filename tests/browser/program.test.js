@@ -88,6 +88,7 @@ test('a token that is revoked ends the agent, which goes on with another one', a
 
 test('a page of another server runs an agent', async (t) => {
   const page = await openElsewhere(t, PROGRAM);
+  await assert.rejects(page.evaluate(`agent.run('broadcast(a(W))', { W: undefined })`), /TypeError: W is to be text/);
   await page.evaluate(`agent.run('broadcast(sum)')`);
   await answered(page, `seen('elsewhere.pl', 0)`);
 });

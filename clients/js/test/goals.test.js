@@ -40,6 +40,18 @@ test('text stays text, whatever it contains', async (t) => {
   }
 });
 
+test('a binding without a value is refused, since its variable would match anything', async (t) => {
+  const synod = client(t);
+  for (const bindings of [{ W: undefined }, { W: null }, { W: NaN }, { W: () => {} }, new Map([['W', 'a']])]) {
+    await assert.rejects(synod.query('account(W, _)', { ...bank, bindings }).next(), TypeError);
+    await assert.rejects(synod.live('account(W, _)', { ...bank, bindings }).next(), TypeError);
+    await assert.rejects(synod.transact('account(W, _)', { ...bank, bindings }), TypeError);
+    await assert.rejects(synod.broadcast('audit(W)', { bindings }), TypeError);
+    await assert.rejects(synod.request('POST', '/v1/query', { ...bank, goal: 'account(W, _)', bindings }), TypeError);
+  }
+  assert.throws(() => term`f(${undefined})`, TypeError);
+});
+
 test('terms are written with any text and number', async (t) => {
   const synod = client(t);
   const values = [`O'Hara`, '"), halt, f("', '\\', 'a\nb\u0000\u2028', 'Grüße 🐟', -1, 0.5, 1e21, -1e-7];

@@ -63,6 +63,9 @@ def term_of(value: Any) -> Term:
 
 def quote(text: str) -> str:
     """Writes text as a Prolog string, to put into a pattern or a term."""
+    if not isinstance(text, str):
+        # The items of a list would pass for characters, and not be escaped.
+        raise TypeError(f"{text!r} is no text")
     return '"' + "".join(map(_escape, text)) + '"'
 
 

@@ -24,6 +24,8 @@ class Reads(NodeTest):
     def test_only_text_is_put_into_goals(self) -> None:
         with self.assertRaisesRegex(TypeError, "X is to be text"):
             list(self.client.query("Y = X", X=5))  # type: ignore[arg-type]
+        with self.assertRaises(TypeError):
+            synod.quote(['a", X, "'])  # type: ignore[arg-type]
 
     def test_terms_become_values(self) -> None:
         goal = "A = f(x, Y), B = [1, 2.5|T], C is 2^100, D is 1 rdiv 3, E = []"
