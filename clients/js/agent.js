@@ -9,7 +9,7 @@ import { SynodError, checkBindings } from './synod.js';
 
 /** @typedef {import('./synod.js').Problem} Problem */
 /** @typedef {Record<string, any>} Answer The values of a goal's variables, as in `{ Name: 'ann', Age: 7 }`. */
-/** @typedef {Record<string, string>} Bindings Text for variables of a goal, whatever it contains. */
+/** @typedef {Record<string, string | number>} Bindings Values for variables of a goal. Text stays text, whatever it contains. */
 /**
  * @typedef {object} AgentOptions
  * @property {string} program The address of a Prolog program.

@@ -78,7 +78,7 @@ export type Once = {
 export type Stoppable = {
     signal?: AbortSignal;
 };
-export type Bindings = Record<string, string>;
+export type Bindings = Record<string, string | number>;
 export type GoalOptions = Stoppable & {
     agent?: string;
     space?: string;
@@ -179,7 +179,7 @@ export declare class SynodError extends Error {
  */
 export declare function term(parts: TemplateStringsArray, ...values: (string | number | bigint)[]): string;
 /**
- * Throws a TypeError unless all values are text. JSON would leave out `undefined`, and its variable would match anything.
+ * Throws a TypeError unless all values are text or numbers. JSON would leave out `undefined`, and its variable would match anything.
  *
  * @param {Bindings} [bindings]
  */

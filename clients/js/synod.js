@@ -26,7 +26,7 @@
  */
 /** The number of a write. @typedef {{ session: number, seq: number }} Once */
 /** @typedef {{ signal?: AbortSignal }} Stoppable */
-/** Text by the names of variables. @typedef {Record<string, string>} Bindings */
+/** Text and numbers by the names of variables. @typedef {Record<string, string | number>} Bindings */
 /** @typedef {Stoppable & { agent?: string, space?: string, bindings?: Bindings }} GoalOptions */
 /**
  * @typedef {GoalOptions & { limit?: number, min_index?: number, as_of?: number,
@@ -106,14 +106,15 @@ export function term(parts, ...values) {
 }
 
 /**
- * Throws a TypeError unless all values are text. JSON would leave out `undefined`, and its variable would match anything.
+ * Throws a TypeError unless all values are text or numbers. JSON would leave out `undefined`, and its variable would match anything.
  *
  * @param {Bindings} [bindings]
  */
 export function checkBindings(bindings = {}) {
   if (Object.prototype.toString.call(bindings) !== '[object Object]') throw new TypeError('bindings are to be a plain object');
   for (const [name, value] of Object.entries(bindings)) {
-    if (typeof value !== 'string') throw new TypeError(`${name} is to be text, and is ${String(value)}`);
+    if (typeof value === 'string' || Number.isFinite(value)) continue;
+    throw new TypeError(`${name} is to be text or a number, and is ${String(value)} (${typeof value})`);
   }
 }
 

@@ -89,6 +89,8 @@ test('a token that is revoked ends the agent, which goes on with another one', a
 test('a page of another server runs an agent', async (t) => {
   const page = await openElsewhere(t, PROGRAM);
   await assert.rejects(page.evaluate(`agent.run('broadcast(a(W))', { W: undefined })`), /TypeError: W is to be text/);
+  assert.deepEqual(await page.evaluate(`agent.run('X is N + 1', { N: 1 })`), { X: 2 });
+  assert.deepEqual(await page.evaluate(`agent.query('X is N + 1', { N: -0.5 })`), [{ X: 0.5 }]);
   await page.evaluate(`agent.run('broadcast(sum)')`);
   await answered(page, `seen('elsewhere.pl', 0)`);
 });

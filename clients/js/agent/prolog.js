@@ -89,7 +89,7 @@ export class Prolog {
    * Returns all answers of a goal, which changes nothing.
    *
    * @param {string} goal
-   * @param {[string, string][]} bindings
+   * @param {[string, string | number][]} bindings
    * @returns {Record<string, any>[]}
    */
   solve(goal, bindings) {

@@ -20,7 +20,7 @@ import { resume } from './resume.js';
  * @property {{ name: string, text: string }} program
  */
 /** @typedef {Awaited<ReturnType<typeof resume>>} Kept */
-/** @typedef {[string, string][]} Bindings */
+/** @typedef {[string, string | number][]} Bindings */
 /**
  * What the page sends.
  * @typedef {{ id: number, does: 'run' | 'query' | 'live' | 'leave', goal: string, bindings: Bindings }} Request

@@ -256,8 +256,9 @@ goal(Text, Bindings, Goal, Names) :-
     exclude(is_bound(Bindings), All, Names).
 
 bind([], _).
-bind([[Key, Text]|Bindings], All) :-
-    atom_string(Name, Key), text_to_string(Text, Value),
+bind([[Key, Given]|Bindings], All) :-
+    atom_string(Name, Key),
+    ( number(Given) -> Value = Given ; text_to_string(Given, Value) ),
     ( memberchk(Name=Value, All) -> true ; true ),
     bind(Bindings, All).
 

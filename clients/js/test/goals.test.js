@@ -40,6 +40,12 @@ test('text stays text, whatever it contains', async (t) => {
   }
 });
 
+test('numbers stay numbers', async (t) => {
+  const ask = (N) => client(t).query('X is 0-N', { ...bank, bindings: { N } }).next();
+  for (const N of [5, -1, 0.5, -1e-7, 2 ** 53]) assert.equal((await ask(N)).value.bindings.X, -N);
+  await assert.rejects(ask(1e30), { code: 'bad_request' });
+});
+
 test('a binding without a value is refused, since its variable would match anything', async (t) => {
   const synod = client(t);
   for (const bindings of [{ W: undefined }, { W: null }, { W: NaN }, { W: () => {} }, new Map([['W', 'a']])]) {

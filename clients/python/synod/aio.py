@@ -72,7 +72,7 @@ class AsyncClient(Base):
         min_index: int = 0,
         as_of: int | None = None,
         on_output: Callable[[str], object] | None = None,
-        **variables: str,
+        **variables: str | float,
     ) -> AsyncStream[Answer]:
         """Like `Client.query`."""
         flow = self._operations.query(
@@ -88,7 +88,12 @@ class AsyncClient(Base):
         return AsyncStream(self, flow)
 
     def live(
-        self, goal: str, *, agent: str | None = None, space: str | None = None, **variables: str
+        self,
+        goal: str,
+        *,
+        agent: str | None = None,
+        space: str | None = None,
+        **variables: str | float,
     ) -> AsyncStream[Change]:
         """Like `Client.live`."""
         flow = self._operations.live(variables, goal=goal, agent=agent, space=space)
@@ -110,7 +115,7 @@ class AsyncClient(Base):
         return await self._run(steps)
 
     async def broadcast(
-        self, term: str, *, space: str | None = None, **variables: str
+        self, term: str, *, space: str | None = None, **variables: str | float
     ) -> Committed:
         """Like `Client.broadcast`."""
         return await self._run(self._operations.broadcast(variables, space, term))
@@ -122,7 +127,7 @@ class AsyncClient(Base):
         agent: str | None = None,
         space: str | None = None,
         min_index: int = 0,
-        **variables: str,
+        **variables: str | float,
     ) -> Transacted:
         """Like `Client.transact`."""
         steps = self._operations.transact(

@@ -76,7 +76,7 @@ class Client(Base):
         min_index: int = 0,
         as_of: int | None = None,
         on_output: Callable[[str], object] | None = None,
-        **variables: str,
+        **variables: str | float,
     ) -> Stream[Answer]:
         """Solves a goal and yields its answers as they come.
 
@@ -96,7 +96,12 @@ class Client(Base):
         return Stream(self, flow)
 
     def live(
-        self, goal: str, *, agent: str | None = None, space: str | None = None, **variables: str
+        self,
+        goal: str,
+        *,
+        agent: str | None = None,
+        space: str | None = None,
+        **variables: str | float,
     ) -> Stream[Change]:
         """Yields the answers of a goal, and then how they change.
 
@@ -120,7 +125,9 @@ class Client(Base):
         )
         return self._run(steps)
 
-    def broadcast(self, term: str, *, space: str | None = None, **variables: str) -> Committed:
+    def broadcast(
+        self, term: str, *, space: str | None = None, **variables: str | float
+    ) -> Committed:
         """Appends an event to a space, once."""
         return self._run(self._operations.broadcast(variables, space, term))
 
@@ -131,7 +138,7 @@ class Client(Base):
         agent: str | None = None,
         space: str | None = None,
         min_index: int = 0,
-        **variables: str,
+        **variables: str | float,
     ) -> Transacted:
         """Runs a goal as one transaction, once. The result is true if the goal succeeded."""
         steps = self._operations.transact(

@@ -21,9 +21,12 @@ class Reads(NodeTest):
         (answer,) = self.client.query(f"Y = {synod.quote(text)}")
         self.assertEqual(answer["Y"], text)
 
-    def test_only_text_is_put_into_goals(self) -> None:
-        with self.assertRaisesRegex(TypeError, "X is to be text"):
-            list(self.client.query("Y = X", X=5))  # type: ignore[arg-type]
+    def test_only_text_and_numbers_are_put_into_goals(self) -> None:
+        (answer,) = self.client.query("integer(N), float(F), Y is N-F", N=5, F=-2.0)
+        self.assertEqual(answer["Y"], 7)
+        for value in None, True, float("nan"), ["a"]:
+            with self.assertRaisesRegex(TypeError, "X is to be text"):
+                list(self.client.query("Y = X", X=value))  # type: ignore[arg-type]
         with self.assertRaises(TypeError):
             synod.quote(['a", X, "'])  # type: ignore[arg-type]
 

@@ -1,6 +1,7 @@
 //! The types of the control API's JSON, for the node and its clients.
 
 mod agent;
+mod binding;
 mod doctor;
 mod error;
 mod facts;
@@ -21,6 +22,7 @@ mod visitor;
 pub use agent::{
     AgentInfo, AgentOptions, CatchingUp, ExportInfo, Letters, MoveRequest, PlaceRequest, Placed,
 };
+pub use binding::Binding;
 pub use doctor::{DATA_LOSS, Finding};
 pub use error::{CODES, ErrorBody, Problem, error};
 pub use facts::{FactInfo, Facts, FactsRequest, ForgetRequest, Forgotten};
@@ -59,9 +61,9 @@ pub struct BroadcastRequest {
     /// Makes the broadcast happen once, however often it is sent.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub once: Option<Once>,
-    /// Text to put in the place of variables of the term, by their names. Whatever it contains, it stays text.
+    /// Text or numbers to put in the place of variables of the term, by their names.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
-    pub bindings: BTreeMap<String, String>,
+    pub bindings: BTreeMap<String, Binding>,
 }
 
 /// The number of a transaction in a client's session.
@@ -145,9 +147,9 @@ pub struct GoalRequest {
     /// /v1/goals/NAME/more` continues it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub step: Option<String>,
-    /// Text to put in the place of variables of the goal, by their names. Whatever it contains, it stays text.
+    /// Text or numbers to put in the place of variables of the goal, by their names.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
-    pub bindings: BTreeMap<String, String>,
+    pub bindings: BTreeMap<String, Binding>,
     /// Who asks, if it is not the node's own user.
     #[serde(skip)]
     pub visitor: Option<Visitor>,
@@ -195,9 +197,9 @@ pub struct LiveRequest {
     /// The space of the agent.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub space: Option<String>,
-    /// Text to put in the place of variables of the goal, by their names. Whatever it contains, it stays text.
+    /// Text or numbers to put in the place of variables of the goal, by their names.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
-    pub bindings: BTreeMap<String, String>,
+    pub bindings: BTreeMap<String, Binding>,
     /// Who asks, if it is not the node's own user.
     #[serde(skip)]
     pub visitor: Option<Visitor>,

@@ -2,16 +2,22 @@
 
 use bytes::Bytes;
 use std::collections::BTreeMap;
-use synod_api::GoalRequest;
+use synod_api::{Binding, GoalRequest};
 use synod_capability::{ApiError, read_text};
 use synod_core::term::text;
 
-/// Puts the texts of a request in the place of its variables.
-pub(super) fn bound(text: &str, bindings: &BTreeMap<String, String>) -> Result<String, ApiError> {
-    match bindings.is_empty() {
-        true => Ok(text.to_owned()),
-        false => text::bind(text, bindings).map_err(|why| ApiError::new("bad_request", why)),
+/// Puts the bindings of a request in the place of its variables.
+pub(super) fn bound(text: &str, bindings: &BTreeMap<String, Binding>) -> Result<String, ApiError> {
+    if bindings.is_empty() {
+        return Ok(text.to_owned());
     }
+    let terms = bindings.iter().map(|(name, value)| {
+        let too_large =
+            || format!("{name} is beyond 64 bits: pass its digits as text, for number_chars/2");
+        Ok((name.clone(), value.term().ok_or_else(too_large)?))
+    });
+    let bound = terms.collect::<Result<_, String>>().and_then(|terms| text::bind(text, &terms));
+    bound.map_err(|why| ApiError::new("bad_request", why))
 }
 
 /// The same, for a goal.

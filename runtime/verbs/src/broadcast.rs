@@ -11,7 +11,7 @@ use clap::Args;
 use lines::LineArgs;
 use serde_json::json;
 use std::collections::BTreeMap;
-use synod_api::{AgentInfo, BroadcastRequest, Once, Outcome};
+use synod_api::{AgentInfo, Binding, BroadcastRequest, Once, Outcome};
 use synod_cli::{CallError, Client, Failure, Global, Out, Verdict, say};
 use synod_core::similar::similar;
 use synod_core::term::text::{self, Dialect};
@@ -127,7 +127,7 @@ async fn send(
     term: &str,
     space: Option<String>,
     once: Once,
-    bindings: BTreeMap<String, String>,
+    bindings: BTreeMap<String, Binding>,
 ) -> Result<u64, Failure> {
     let request = BroadcastRequest { term: term.to_owned(), space, once: Some(once), bindings };
     let outcome: Outcome = match client.post("/v1/broadcast", &request).await {

@@ -2,6 +2,7 @@
 
 use clap::Args;
 use std::collections::BTreeMap;
+use synod_api::Binding;
 
 /// The flag `--arg`.
 #[derive(Clone, Debug, Args)]
@@ -12,8 +13,8 @@ pub(crate) struct TextArgs {
 }
 
 impl TextArgs {
-    pub(crate) fn into_bindings(self) -> BTreeMap<String, String> {
-        self.args.into_iter().collect()
+    pub(crate) fn into_bindings(self) -> BTreeMap<String, Binding> {
+        self.args.into_iter().map(|(name, text)| (name, Binding::Text(text))).collect()
     }
 }
 

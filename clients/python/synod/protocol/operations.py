@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 import time
 from collections.abc import Callable, Mapping
 from typing import Any
@@ -14,7 +15,7 @@ from .link import Link
 from .streams import STREAM, Changes, Live, Log, Messages, watch
 from .writes import Writer
 
-Texts = Mapping[str, str]
+Values = Mapping[str, str | float]
 # For how many seconds it counts which space a write is for.
 MAX_AGE = 5.0
 
@@ -29,10 +30,10 @@ class Operations:
         self._found: dict[str, tuple[str | None, float]] = {}
 
     def query(
-        self, variables: Texts, on_output: Callable[[str], object] | None, **body: Any
+        self, variables: Values, on_output: Callable[[str], object] | None, **body: Any
     ) -> Flow[Answer]:
         # A goal may have effects, so it is not sent twice.
-        body["bindings"] = _texts(variables)
+        body["bindings"] = _checked(variables)
         return self._solve(Request("POST", "/v1/query", body, {}, STREAM, False), on_output)
 
     def _solve(self, request: Request, on_output: Callable[[str], object] | None) -> Flow[Answer]:
@@ -53,20 +54,20 @@ class Operations:
         finally:
             exchange.close()
 
-    def live(self, variables: Texts, **body: Any) -> Flow[Change]:
-        return watch(self._link, Live({**body, "bindings": _texts(variables)}))
+    def live(self, variables: Values, **body: Any) -> Flow[Change]:
+        return watch(self._link, Live({**body, "bindings": _checked(variables)}))
 
     def facts(self, **body: Any) -> Steps[Facts]:
         return Facts.of((yield from self._link.fetch(Request("POST", "/v1/facts", body))))
 
-    def broadcast(self, variables: Texts, space: str | None, term: str) -> Steps[Committed]:
-        body = {"term": term, "bindings": _texts(variables)}
+    def broadcast(self, variables: Values, space: str | None, term: str) -> Steps[Committed]:
+        body = {"term": term, "bindings": _checked(variables)}
         space = space or (yield from self._space(self._default_space, "/"))
         answer = yield from self._writer.write("/v1/broadcast", body, space)
         return Committed(answer["index"])
 
-    def transact(self, variables: Texts, space: str | None, **body: Any) -> Steps[Transacted]:
-        body["bindings"] = _texts(variables)
+    def transact(self, variables: Values, space: str | None, **body: Any) -> Steps[Transacted]:
+        body["bindings"] = _checked(variables)
         agent = body["agent"]
         space = space or (yield from self._space(lambda: self._space_of(agent), agent or ""))
         answer = yield from self._writer.write("/v1/transact", body, space)
@@ -149,8 +150,10 @@ class Operations:
             raise
 
 
-def _texts(variables: Texts) -> Texts:
+def _checked(variables: Values) -> Values:
     for name, value in variables.items():
-        if not isinstance(value, str):
-            raise TypeError(f"{name} is to be text; write numbers into the goal")
+        is_integer = isinstance(value, int) and not isinstance(value, bool)
+        is_float = isinstance(value, float) and math.isfinite(value)
+        if not (isinstance(value, str) or is_integer or is_float):
+            raise TypeError(f"{name} is to be text or a number, and is {value!r}")
     return variables

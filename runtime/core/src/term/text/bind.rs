@@ -1,20 +1,24 @@
-//! Puts text in the place of variables of a goal or term that is text itself. Whatever the text contains, it stays text.
+//! Puts text and numbers in the place of variables of a goal or term that is text itself. Whatever the text contains, it stays text.
 
 use super::{PieceKind, Pieces, WriteOptions, write};
 use crate::term::Term;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// Replaces variables by double-quoted text.
+/// Replaces variables by double-quoted text, or by numbers.
 ///
 /// # Errors
 /// Names a variable that is not there.
-pub fn bind(text: &str, bindings: &BTreeMap<String, String>) -> Result<String, String> {
+pub fn bind(text: &str, bindings: &BTreeMap<String, Term>) -> Result<String, String> {
     let (mut bound, mut used) = (String::with_capacity(text.len()), BTreeSet::new());
     for (kind, piece) in Pieces::new(text) {
         match bindings.get(piece) {
             Some(value) if kind == PieceKind::Word && is_variable(piece) => {
                 used.insert(piece);
-                write(&Term::string(value.as_str()), &mut bound, WriteOptions::CANONICAL);
+                // A number would join a sign or a digit that stands beside it.
+                let is_number = matches!(value, Term::Integer(_) | Term::Float(_));
+                bound.push_str(if is_number { " (" } else { "" });
+                write(value, &mut bound, WriteOptions::CANONICAL);
+                bound.push_str(if is_number { ")" } else { "" });
             }
             _ => bound.push_str(piece),
         }
@@ -37,7 +41,7 @@ mod tests {
     use proptest::prelude::*;
 
     fn bound(text: &str, name: &str, value: &str) -> Result<String, String> {
-        bind(text, &BTreeMap::from([(name.to_owned(), value.to_owned())]))
+        bind(text, &BTreeMap::from([(name.to_owned(), Term::string(value))]))
     }
 
     #[test]
@@ -48,6 +52,18 @@ mod tests {
         assert_eq!(bound(text, "Who", "x"), Ok(wanted.to_owned()));
         assert!(bound("p(X)", "Who", "x").unwrap_err().contains("no variable Who"));
         assert!(bound("p(x)", "x", "x").unwrap_err().contains("capital letter"));
+    }
+
+    #[test]
+    fn a_number_is_what_its_variable_was() {
+        for (text, number, wanted) in [
+            ("1-N", Term::Integer(-1), "-(1, -1)"),
+            ("-N", Term::Integer(1), "-(1)"),
+            ("[N|N]", Term::Float(0.5), "[0.5|0.5]"),
+        ] {
+            let text = bind(text, &BTreeMap::from([("N".to_owned(), number)])).unwrap();
+            assert_eq!(read(&text, Dialect::Scryer), read(wanted, Dialect::Scryer), "{text}");
+        }
     }
 
     proptest! {
