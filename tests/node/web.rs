@@ -277,6 +277,15 @@ fn the_limits_of_a_token_hold_for_all_that_its_goal_calls() {
         says(solve(&front, path, "front", "bank::account(N, B)"), "permission_error(call,remote");
     }
     says(solve(&space, "query", "bank", "rich(X)"), "no agent bank runs here in the space app");
+    let get = |token: &str, path: &str| door.ask(token, &format!("GET {path}"), &json!({}));
+    for about in ["logs", "letters"] {
+        assert_eq!(get(&space, &format!("/v1/agents/till/{about}")).0, 200);
+        assert_eq!(get(&space, &format!("/v1/agents/bank/{about}")).0, 404);
+    }
+    says(get(&front, "/v1/log").1.to_string(), "made without --agent");
+    let remark = |names: &[&str]| door.world.run([&["web", "token", "--role", "ask"], names].concat()).stderr;
+    says(remark(&["--space", "ap"]), "no space ap yet");
+    says(remark(&["--space", "app", "--agent", "bank"]), "no agent bank in app yet");
     let ask = door.token(&["--role", "ask"]);
     says(solve(&ask, "query", "front", "take(bank)"), "read_only");
     let pengine = json!({"ask": "bank::grab(eve)", "application": "front", "format": "json"});

@@ -7,9 +7,9 @@ use super::lingering::linger;
 use super::streaming::{events_response, goal_response, lines_response};
 use super::{cbor, facts, live, log, metrics, peers, propose, rebuild, spaces};
 use crate::node::{Node, SolveKind};
-use axum::extract::{Path, Query, State};
+use axum::extract::{Path, Query, Request, State};
 use axum::http::{HeaderMap, Method, Uri};
-use axum::middleware::{from_fn, from_fn_with_state};
+use axum::middleware::{Next, from_fn, from_fn_with_state};
 use axum::response::Response;
 use axum::routing::{get, post};
 use axum::{Extension, Json, Router};
@@ -60,6 +60,7 @@ pub(super) fn router(node: Node, slots: Slots) -> Router {
         .merge(rebuild::router())
         .merge(spaces::router())
         .merge(peers::router())
+        .route_layer(from_fn_with_state(node.clone(), keep_to_scope))
         .with_state(node.clone());
     let with_parts = node
         .parts()
@@ -76,6 +77,20 @@ pub(super) fn router(node: Node, slots: Slots) -> Router {
         .method_not_allowed_fallback(no_such_method)
         .layer(from_fn(cbor::negotiate))
         .layer(from_fn(linger))
+}
+
+/// Refuses a request about an agent outside of what its client is kept to.
+async fn keep_to_scope(
+    State(node): State<Node>,
+    name: InPath,
+    request: Request,
+    next: Next,
+) -> Result<Response, ApiError> {
+    let scope = request.extensions().get::<Visitor>().and_then(|visitor| visitor.scope.as_ref());
+    if let Some(scope) = scope.filter(|_| request.uri().path().starts_with("/v1/agents/")) {
+        node.agents_here().check_scope(&name?, scope)?;
+    }
+    Ok(next.run(request).await)
 }
 
 async fn status(State(node): State<Node>) -> Json<Status> {

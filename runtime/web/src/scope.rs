@@ -29,6 +29,15 @@ const IN_BODY: &[&str] = &["/v1/broadcast", "/v1/facts", "/v1/session"];
 const NUMBERS: &[&str] = &["/v1/outcome/*", "/v1/session"];
 /// Requests with `space` and `agent` in the body.
 const GOALS: &[&str] = &["/v1/live", "/v1/query", "/v1/transact"];
+/// Requests about an agent. The node looks whether it is in the token's space.
+const OF_AGENT: &[&str] = &[
+    "/v1/agents/*/letters",
+    "/v1/agents/*/letters/drop",
+    "/v1/agents/*/letters/retry",
+    "/v1/agents/*/logs",
+    "/v1/agents/*/predicates",
+    "/v1/agents/*/rebuild",
+];
 
 /// Returns the request for the token's space and agent, if it names no others. Tokens for one space or agent are for
 /// requests that can name them.
@@ -51,7 +60,12 @@ pub(crate) async fn confine(request: Request, token: &Token) -> Result<Request, 
             parts.headers.insert(header::ACCEPT, HeaderValue::from_static("application/json"));
             Ok(Request::from_parts(parts, body))
         }
-        Method::GET | Method::POST if is_of_agent(token, &path) => Ok(request),
+        Method::GET | Method::POST if is_one_of(OF_AGENT) => match &token.agent {
+            Some(agent) if path.split('/').nth(3) != Some(&*encode(agent)) => {
+                Err(elsewhere("agent", agent).into())
+            }
+            _ => Ok(request),
+        },
         Method::GET if is_free && is_one_of(IN_QUERY) => {
             let (mut parts, body) = request.into_parts();
             if let Some(space) = &token.space {
@@ -76,7 +90,18 @@ pub(crate) async fn confine(request: Request, token: &Token) -> Result<Request, 
             Ok(Request::from_parts(parts, Body::from(Value::Object(asked).to_string())))
         }
         _ => {
-            let text = "the token is for one space or agent, which this request cannot name";
+            let (limit, without) = match (&token.agent, token.space.as_deref().unwrap_or_default())
+            {
+                (Some(agent), _) if is_one_of(IN_QUERY) || is_one_of(IN_BODY) => {
+                    (format!("agent {agent}"), "--agent")
+                }
+                (Some(agent), _) => (format!("agent {agent}"), "--agent and --space"),
+                (None, space) => (format!("space {space}"), "--space"),
+            };
+            let text = format!(
+                "the token is for the {limit} only: {} {path} takes one that was made without {without}",
+                request.method()
+            );
             Err(ApiError::new("forbidden", text))
         }
     }
@@ -96,13 +121,6 @@ fn within(uri: &Uri, space: &str) -> Result<Uri, ErrorBody> {
     }
     let uri = format!("{}?{}", uri.path(), pairs.join("&"));
     uri.parse().map_err(|_| error("bad_request", "the address is none"))
-}
-
-/// Whether a request is about the token's agent.
-fn is_of_agent(token: &Token, path: &str) -> bool {
-    let Some(agent) = &token.agent else { return false };
-    let name = path.strip_prefix("/v1/agents/").and_then(|rest| rest.split_once('/'));
-    name.is_some_and(|(name, _)| name == encode(agent))
 }
 
 fn elsewhere(what: &str, wanted: &str) -> ErrorBody {

@@ -84,6 +84,10 @@ async fn run(verb: Web, global: &Global) -> Result<Verdict, Failure> {
             };
             let request = TokenRequest { role, space, agent, valid_ms: valid };
             let made: TokenInfo = client.post("/v1/web/tokens", &request).await?;
+            // The token is made, and has to be shown in any case.
+            if let Ok(Some(remark)) = unknown_names(&client, &request).await {
+                say(format_args!("synod: {remark}"));
+            }
             if out.is_json() {
                 out.json(&made)?;
             } else {
@@ -142,6 +146,21 @@ async fn space_of(client: &Client, agent: &str) -> Result<String, Failure> {
             "no agent {agent} runs here: say in which space it is, with --space"
         ))
     })
+}
+
+/// Returns a remark on a space or agent that the node does not have. It may get them later.
+async fn unknown_names(client: &Client, request: &TokenRequest) -> Result<Option<String>, Failure> {
+    let Some(space) = &request.space else { return Ok(None) };
+    let spaces: Vec<Value> = client.get("/v1/spaces").await?;
+    if !spaces.iter().any(|known| known["name"] == **space) {
+        return Ok(Some(format!(
+            "this node has no space {space} yet: `synod space list` shows those that it has"
+        )));
+    }
+    let Some(agent) = &request.agent else { return Ok(None) };
+    let agents: Vec<AgentInfo> = client.get("/v1/agents").await?;
+    let is_known = agents.iter().any(|known| known.name == *agent && known.space == *space);
+    Ok((!is_known).then(|| format!("this node has no agent {agent} in {space} yet: `synod agent list` shows those that it has")))
 }
 
 async fn url_of(client: &Client) -> Result<Option<String>, Failure> {
