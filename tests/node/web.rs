@@ -170,6 +170,8 @@ fn a_folder_is_served_with_what_pages_import_and_nothing_beside_it() {
     }
     assert_eq!(door.send("GET /files/", &["Host: evil.example"], "").0, 421);
     assert_eq!(door.send("GET /files/", &["Origin: http://evil.example"], "").0, 403);
+    assert_eq!(door.send("HEAD /files/index.html", &[], "").0, 200);
+    assert_eq!(door.send("HEAD /files/.identity.json", &[], "").0, 401);
     assert_eq!(door.send("POST /files/index.html", &[], "").0, 401);
     let (status, head, module) = get("/client/agent.js");
     assert!(status == 200 && head.contains("text/javascript") && module.contains("runAgent"));

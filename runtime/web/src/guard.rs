@@ -38,7 +38,7 @@ pub(crate) async fn guard(State(gate): State<Arc<Gate>>, request: Request, next:
     if request.method() == Method::OPTIONS && request.headers().contains_key(ORIGIN) {
         return with_headers(Response::new(Body::empty()), page.as_deref());
     }
-    if request.method() == Method::GET && is_open(request.uri().path()) {
+    if matches!(*request.method(), Method::GET | Method::HEAD) && is_open(request.uri().path()) {
         return with_headers(next.run(request).await, page.as_deref());
     }
     let is_pengine = request.uri().path().starts_with("/pengine/");
