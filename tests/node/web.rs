@@ -266,11 +266,18 @@ fn the_limits_of_a_token_hold_for_all_that_its_goal_calls() {
     run(&other, "far.pl", FRONT);
     door.node.query("till", "grab(ada)");
     let solve = |token: &str, path: &str, agent: &str, goal: &str| {
-        door.ask(token, &format!("POST /v1/{path}"), &json!({"goal": goal, "agent": agent})).1.to_string()
+        door.ask(token, &format!("POST /v1/{path}"), &json!({"goal": goal, "agent": agent}))
+            .1
+            .to_string()
     };
     let says = |told: String, text: &str| assert!(told.contains(text), "{told}");
-    let [all, space, front, far] = [&[][..], &["--space", "app"], &["--agent", "front"], &["--space", "app", "--agent", "far"]]
-        .map(|limits| door.token(&[&["--role", "write"], limits].concat()));
+    let [all, space, front, far] = [
+        &[][..],
+        &["--space", "app"],
+        &["--agent", "front"],
+        &["--space", "app", "--agent", "far"],
+    ]
+    .map(|limits| door.token(&[&["--role", "write"], limits].concat()));
     says(solve(&all, "query", "front", "look(bank, B)"), "B = 5");
     says(solve(&space, "query", "front", "look(till, B)"), "B = 1");
     for path in ["query", "transact", "live"] {
@@ -285,7 +292,9 @@ fn the_limits_of_a_token_hold_for_all_that_its_goal_calls() {
         assert_eq!(get(&space, &format!("/v1/agents/bank/{about}")).0, 404);
     }
     says(get(&front, "/v1/log").1.to_string(), "made without --agent");
-    let remark = |names: &[&str]| door.world.run([&["web", "token", "--role", "ask"], names].concat()).stderr;
+    let remark = |names: &[&str]| {
+        door.world.run([&["web", "token", "--role", "ask"], names].concat()).stderr
+    };
     says(remark(&["--space", "ap"]), "no space ap yet");
     says(remark(&["--space", "app", "--agent", "bank"]), "no agent bank in app yet");
     let ask = door.token(&["--role", "ask"]);
@@ -495,6 +504,10 @@ fn a_page_asks_and_follows_all_it_wants_by_one_socket() {
     door.node.wait_query("bank", "account(ada, 7)");
     socket.send(&json!({"id": 5, "path": "x"}));
     assert_eq!(socket.next()["id"], 5, "the first goal has ended");
+    socket.send(&json!({"id": 6, "method": "POST", "path": "/v1/live", "body": live}));
+    assert_eq!(socket.next()["data"]["event"], "change");
+    door.world.run_ok(["agent", "stop", "bank"]);
+    assert_eq!(socket.next()["data"]["code"], "stopped");
 
     // What is open ends with its token.
     let mut stream = TcpStream::connect(&door.at).unwrap();

@@ -132,7 +132,14 @@ impl Agents {
         if keep && let Err(why) = self.enable_autostart(definition) {
             tracing::error!("{} will not start with the node: {why}", definition.name);
         }
-        tokio::spawn(task.run(engine));
+        let (context, name) = (Arc::clone(&self.context), definition.name.clone());
+        tokio::spawn(async move {
+            task.run(engine).await;
+            // The clients of its live goals learn so that it has ended.
+            if !context.is_stopping() {
+                context.live.solve_again(&name);
+            }
+        });
         self.context.live.solve_again(&definition.name);
         Ok(warnings)
     }
