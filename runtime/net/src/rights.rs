@@ -22,7 +22,7 @@ pub enum Rights {
         spaces: Arc<[[u8; 32]]>,
     },
     /// Those of the rights that concern one space or agent.
-    Within(Arc<(Rights, Scope)>),
+    Within(Arc<(Self, Scope)>),
 }
 
 impl Rights {
