@@ -212,7 +212,9 @@ async fn remove(
         files.in_store(|store| offers.iter().try_for_each(|it| store.remove(it)).map(|()| offers));
     let mut infos = Vec::new();
     for offer in removed.await? {
-        let named = is_named(&*host, &offer).await;
+        let audience = offer.audience.clone();
+        let (_, is_kept) = files.in_store(move |store| Ok(store.stored(&audience, hash))).await?;
+        let named = !is_kept && is_named(&*host, &offer).await;
         infos.push(FileInfo { named, ..describe(offer, None) });
     }
     Ok(sorted(infos))
