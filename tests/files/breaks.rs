@@ -130,6 +130,7 @@ fn what_is_damaged_in_the_store_is_fetched_again_or_refused() {
     let path = format!("/v1/files/content/{hash}");
     let (status, answer) = b.node.ask("GET", &path, &serde_json::Value::Null).unwrap();
     assert!(status == 500 && answer["code"] == "damaged", "{answer}");
+    wait_for("the giver's name", || b.json("search f")["nodes"][0] == "a");
     damage(&a, "");
     b.fails("get f --out -", 2, "a does not have what it offered");
     assert_eq!(a.stored(), 0);
