@@ -8,6 +8,7 @@
 % Errors: existence_error(source_sink, File), permission_error(open, source_sink, File).
 %
 % ```
+% :- replicated(report/1).
 % on(start) :- every(3600, store).
 % on(timer(store)) :- blob("report.pdf", Hash), assertz(report(Hash)).
 % ```
