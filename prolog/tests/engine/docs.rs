@@ -25,7 +25,8 @@ fn programs(text: &str) -> Vec<String> {
     let lines = text.lines().map(|line| line.strip_prefix('%').unwrap_or(line).trim());
     let text = lines.collect::<Vec<_>>().join("\n");
     let blocks = text.split("```\n").skip(1).step_by(2);
-    blocks.filter(|block| block.starts_with("on(")).map(str::to_owned).collect()
+    let is_program = |block: &&str| block.starts_with("on(") || block.starts_with(":- replicated(");
+    blocks.filter(is_program).map(str::to_owned).collect()
 }
 
 struct Example {
