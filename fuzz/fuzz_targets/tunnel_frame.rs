@@ -31,7 +31,10 @@ fuzz_target!(|bytes: &[u8]| {
         let to = match tunnel.received(Duration::ZERO, b"peer", &frame.head, nth, carried) {
             Some(Arrival::Itself { source, to, is_led }) => {
                 let is_other = !source.ip().is_multicast() && !source.ip().is_loopback();
-                assert!(source.ip() == IpAddr::from(REACHED) || (source.is_ipv6() && is_other && is_led));
+                assert!(
+                    source.ip() == IpAddr::from(REACHED)
+                        || (source.is_ipv6() && is_other && is_led)
+                );
                 to
             }
             Some(Arrival::ByStandIn(delivery)) => delivery.to,
