@@ -214,7 +214,11 @@ impl KeyRing {
             }
             first.copy_from_slice(at);
             secret.copy_from_slice(of);
-            nodes.insert(u64::from_be_bytes(first), Node { height: *height, secret });
+            let first = u64::from_be_bytes(first);
+            if first.trailing_zeros() < 2 * u32::from(*height) {
+                return Err(r.invalid("a key at no place of the tree"));
+            }
+            nodes.insert(first, Node { height: *height, secret });
         }
         Ok(Self { salt, nodes })
     }
@@ -259,6 +263,16 @@ mod tests {
         // What is written about the subject later has another key.
         let again = ring.id_of(&0u32.to_le_bytes());
         assert!(again != ids[0] && ring.key(again).is_some());
+    }
+
+    #[test]
+    fn a_node_at_no_place_of_the_tree_is_refused() {
+        let is_read = |(first, height): (u64, u8)| {
+            let nodes = BTreeMap::from([(first, Node { height, secret: Secret::default() })]);
+            KeyRing::decode(&KeyRing { salt: [0; 32], nodes }.encode()).is_ok()
+        };
+        assert_eq!([(0, HEIGHT), (4, 1), (u64::MAX, 0)].map(is_read), [true; 3]);
+        assert_eq!([(1 << 63, HEIGHT), (2, 1), (u64::MAX, 1)].map(is_read), [false; 3]);
     }
 
     proptest! {
