@@ -3,7 +3,7 @@
 use serde::Deserialize;
 use serde_json::Value;
 use synod_core::term::Term;
-use synod_core::term::text::{self, Dialect};
+use synod_core::term::text::{self, Dialect, PieceKind, Pieces};
 
 /// The body of `/pengine/create`. Options that have no meaning here are ignored, as SWI-Prolog does.
 #[derive(Debug, Default, Deserialize)]
@@ -99,38 +99,32 @@ fn asked(inner: &str) -> Result<Asked, String> {
     Ok(asked)
 }
 
-/// Returns the place of the last comma outside of brackets and quotes.
-fn last_comma(text: &str) -> Option<usize> {
-    let (mut depth, mut quote, mut found) = (0i64, None, None);
-    let mut chars = text.char_indices().peekable();
-    while let Some((at, c)) = chars.next() {
-        match (quote, c) {
-            (Some(_), '\\') => drop(chars.next()),
-            (Some(open), c) if c == open => quote = None,
-            (Some(_), _) => {}
-            (None, '\'' | '"' | '`') => quote = Some(c),
-            (None, '(' | '[' | '{') => depth += 1,
-            (None, ')' | ']' | '}') => depth -= 1,
-            (None, ',') if depth == 0 => found = Some(at),
-            (None, _) => {}
+/// Returns the signs outside of quotes and comments, each with its place and the number of brackets that are open
+/// behind it.
+fn signs(text: &str) -> impl Iterator<Item = (usize, &str, i64)> {
+    let (mut end, mut depth) = (0, 0);
+    Pieces::new(text).filter_map(move |(kind, piece)| {
+        end += piece.len();
+        match piece {
+            "(" | "[" | "{" => depth += 1,
+            ")" | "]" | "}" => depth -= 1,
+            _ => {}
         }
-    }
-    found
+        (kind == PieceKind::Other).then_some((end - piece.len(), piece, depth))
+    })
+}
+
+/// Returns the place of the last comma outside of brackets, quotes and comments.
+fn last_comma(text: &str) -> Option<usize> {
+    let commas = signs(text).filter(|&(_, sign, depth)| sign == "," && depth == 0);
+    commas.last().map(|(at, ..)| at)
 }
 
 /// Returns the text between a name with its bracket and the one that closes it.
 fn argument_text<'a>(text: &'a str, name: &str) -> Option<&'a str> {
     let inner = &text[text.find(name)? + name.len()..];
-    let mut depth = 0i64;
-    let end = inner.char_indices().find_map(|(at, c)| {
-        match c {
-            '(' | '[' | '{' => depth += 1,
-            ')' | ']' | '}' => depth -= 1,
-            _ => {}
-        }
-        (depth < 0).then_some(at)
-    });
-    end.map(|end| inner[..end].trim())
+    let (end, ..) = signs(inner).find(|&(.., depth)| depth < 0)?;
+    Some(inner[..end].trim())
 }
 
 #[cfg(test)]
@@ -155,6 +149,15 @@ mod tests {
             ask("(p(X),q(Y))", Some("v(X,Y)"), Some(10))
         );
         assert!(Sent::read("ask(").is_err() && Sent::read("ask(p)").is_err());
+    }
+
+    #[test]
+    fn comments_codes_and_escapes_hide_no_options() {
+        for goal in ["p % it's\n, q", "p /* ( */", "X = 0'a", "X = 0'(", r"X = '\x1\'"] {
+            let (goal, template) = (format!("({goal})"), Some("v(')', X)".to_owned()));
+            let read = Sent::read(&format!("ask({goal}, [template(v(')', X)), chunk(2)])."));
+            assert_eq!(read, Ok(Sent::Ask(Asked { goal, template, chunk: Some(2) })));
+        }
     }
 
     #[test]
