@@ -26,6 +26,8 @@ enum State {
     Comment(bool),
     Quoted(char),
     Escaped(char),
+    /// In an escape such as `\x41\`, which a backslash ends: between these quotes, or in a character code.
+    Digits(Option<char>),
     /// After `0'`.
     Code,
     /// After `0''`, where a second quote belongs to the character code.
@@ -83,6 +85,13 @@ impl GoalBuffer {
             State::LineComment => inside(State::LineComment),
             State::Comment(true) if c == '/' => inside(State::Plain),
             State::Comment(_) => inside(State::Comment(c == '*')),
+            State::Escaped(quote) if matches!(c, 'x' | '0'..='7') => {
+                inside(State::Digits(Some(quote)))
+            }
+            State::CodeEscape if matches!(c, 'x' | '0'..='7') => inside(State::Digits(None)),
+            State::Digits(quote) if c.is_ascii_hexdigit() => inside(State::Digits(quote)),
+            State::Digits(quote) if quote == Some(c) => inside(State::Plain),
+            State::Digits(quote) => inside(quote.map_or(State::Plain, State::Quoted)),
             State::Quoted(quote) if c == quote => inside(State::Plain),
             State::Quoted(quote) if c == '\\' => inside(State::Escaped(quote)),
             State::Quoted(quote) | State::Escaped(quote) => inside(State::Quoted(quote)),
@@ -141,6 +150,9 @@ mod tests {
             ("X = 0'. .", "X = 0'. ", ""),
             ("X = 0'''.", "X = 0'''", ""),
             ("X = 0'\\n.", "X = 0'\\n", ""),
+            (r"X = 'a\x1f\'. q", r"X = 'a\x1f\'", " q"),
+            (r"X = '\0\\'. '.", r"X = '\0\\'. '", ""),
+            (r"X = 0'\x41\.", r"X = 0'\x41\", ""),
             ("p. % q.", "p", " % q."),
             ("p % q. \n.", "p % q. \n", ""),
             ("p /* q. */ .", "p /* q. */ ", ""),
