@@ -329,7 +329,7 @@ pub(super) fn is_symbol(byte: u8) -> bool {
 }
 
 /// Whether SWI-Prolog 9 treats a character of Latin-1 as a symbol. Its datagrams contain no others.
-fn is_swi_symbol(c: char) -> bool {
+pub(super) fn is_swi_symbol(c: char) -> bool {
     matches!(
         c,
         '\u{a1}'..='\u{a9}' | '«' | '¬' | '®'..='±' | '´' | '¶'..='¸' | '»' | '¿' | '×' | '÷'

@@ -1,6 +1,8 @@
 //! Divides a text into pieces, so that quoted text and comments are not taken for code. Unlike the reader, it goes
 //! through any text, also that of other systems.
 
+use super::lex::{is_swi_symbol, is_symbol};
+
 /// What a piece is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum PieceKind {
@@ -44,7 +46,7 @@ impl<'a> Iterator for Pieces<'a> {
         let (kind, len) = match first {
             '%' => (PieceKind::Comment, text.find('\n').unwrap_or(text.len())),
             '/' if text.starts_with("/*") && !self.is_after_symbol => {
-                (PieceKind::Comment, text.find("*/").map_or(text.len(), |at| at + 2))
+                (PieceKind::Comment, text[2..].find("*/").map_or(text.len(), |at| at + 4))
             }
             '\'' | '"' | '`' => (PieceKind::Quoted, quoted_len(text, first)),
             '0' if text.starts_with("0'") => (PieceKind::Code, 2 + code_len(&text[2..])),
@@ -53,7 +55,7 @@ impl<'a> Iterator for Pieces<'a> {
             }
             _ => (PieceKind::Other, first.len_utf8()),
         };
-        self.is_after_symbol = kind == PieceKind::Other && "+-*/\\^<>=~:.?@#&$".contains(first);
+        self.is_after_symbol = u8::try_from(first).is_ok_and(is_symbol) || is_swi_symbol(first);
         let (piece, rest) = text.split_at(len);
         self.rest = rest;
         Some((kind, piece))
@@ -87,8 +89,8 @@ fn quoted_len(text: &str, quote: char) -> usize {
 
 /// The length of the escape sequence at the beginning of a text: `\n`, `\x41\`, `\101\`.
 pub fn escape_len(text: &str) -> usize {
-    let behind =
-        text[1..].trim_start_matches('x').trim_start_matches(|c: char| c.is_ascii_hexdigit());
+    let (digits, radix) = text[1..].strip_prefix('x').map_or((&text[1..], 8), |hex| (hex, 16));
+    let behind = digits.trim_start_matches(|c: char| c.is_digit(radix));
     match text[1..].chars().next() {
         Some('x' | '0'..='7') if behind.starts_with('\\') => text.len() - behind.len() + 1,
         Some(next) => 1 + next.len_utf8(),
@@ -107,6 +109,15 @@ mod tests {
         let pieces: Vec<&str> =
             Pieces::new(text).map(|(_, piece)| piece).filter(|piece| piece.len() > 1).collect();
         assert_eq!(pieces, ["'\\0\\'''", "0''", "\"a\\x41\\%\"", "X1", "/*b*/", "% c"]);
+    }
+
+    #[test]
+    fn pieces_end_where_the_reader_ends_them() {
+        let pieces = |text| Pieces::new(text).map(|(_, piece)| piece).collect::<Vec<_>>();
+        assert_eq!(pieces("/*/ ' */a"), ["/*/ ' */", "a"]);
+        // SWI-Prolog needs no backslash behind digits, and has more symbols.
+        assert_eq!(pieces(r"'\0a\'',"), [r"'\0a\''", ","]);
+        assert_eq!(pieces("×/*)"), ["×", "/", "*", ")"]);
     }
 
     proptest! {
