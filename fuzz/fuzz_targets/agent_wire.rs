@@ -20,11 +20,18 @@ mod messages;
 #[allow(dead_code)]
 mod propose;
 
+#[path = "../../runtime/agents/src/peers"]
+#[allow(dead_code)]
+mod peers {
+    pub mod wire;
+}
+
 #[path = "../../runtime/agents/src/remote"]
 #[allow(dead_code)]
 mod remote {
     mod place_wire;
-    mod wire;
+
+    use crate::peers::wire;
 
     pub fn check(bytes: &[u8]) {
         if let Ok(request) = wire::CallRequest::decode(bytes) {
@@ -47,8 +54,8 @@ mod remote {
     }
 }
 
-/// What `remote` needs of `agents/src/side.rs`, which runs engines.
-mod side {
+/// What `peers` needs of `agents/src/goal.rs`, which would bring the agents with it.
+mod goal {
     use crate::frame::Answer;
 
     pub enum SideEvent {
