@@ -116,6 +116,15 @@ impl Node {
         if let Some(conn) = peer.and_then(|peer| self.peers.get(&peer)) {
             return self.complete_dial(dial, conn.peer);
         }
+        // Hosts share addresses, such as those of containers. If another address wins the race, this node sees only the
+        // inbound end of its dial to itself, which looks like a process with its identity.
+        let is_own = |address: &Multiaddr| {
+            let (address, _) = split_peer_id(address);
+            self.swarm.listeners().any(|own| *own == address)
+        };
+        if peer.is_some() && !addresses.iter().all(is_own) {
+            addresses.retain(|address| !is_own(address));
+        }
         let opts = match peer {
             Some(peer) => {
                 // An attempt to get through NAT outlasts the relayed connection that it was to replace, and is not
