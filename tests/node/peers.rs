@@ -77,7 +77,7 @@ fn is_busy(node: &Node) -> bool {
 
 #[test]
 fn peers_are_known_connected_and_forgotten() {
-    let ((a, _alpha), (b, _beta)) = (up("alpha"), up("beta"));
+    let ((a, alpha), (b, _beta)) = (up("alpha"), up("beta"));
     let me: Value = serde_json::from_str(&a.run_ok(["peer", "id", "--json"])).unwrap();
     let address = me["listening"][0].as_str().unwrap();
     let id = me["peer"].as_str().unwrap();
@@ -98,6 +98,9 @@ fn peers_are_known_connected_and_forgotten() {
     assert!(doctor.stdout.contains("clock of alpha"), "{doctor:?}");
     b.run_ok(["peer", "disconnect", "alpha"]);
     wait_for("no connection", || !b.run_ok(["peer", "connections"]).contains(id));
+    // It would dial again, and be known again.
+    alpha.down();
+    wait_for("its end to be seen", || !b.run_ok(["peer", "connections"]).contains(id));
     assert_eq!(b.run_ok(["peer", "rm", id]).trim(), id);
     let again = b.run(["peer", "rm", id]);
     assert_eq!(again.code, 1, "{again:?}");

@@ -77,7 +77,7 @@ fn all_capabilities_work_together_and_every_count_agrees() {
     shop.wait_totals(RESTORED);
     for n in 0..6 {
         shop.run(n, &["log", "verify"]);
-        let events = shop.run(n, &["log", "export", "--events"]);
+        let events = shop.run(n, &["log", "export", "--events", "-"]);
         let count = |name: &str| events.matches(&format!("\"{name}(")).count() as u64;
         assert_eq!(count("sold"), 2 * ROUND * shop.rounds.get(), "n{n}");
     }
