@@ -5,7 +5,7 @@ import { term } from '../synod.js';
 import { readLibrary } from './library.js';
 
 /** @typedef {import('../synod.js').Problem} Problem */
-/** @typedef {[string, ...(string | number | [string, string][])[]]} Trigger What synod.pl handles, such as `['start']`. */
+/** @typedef {[string, ...(string | number | [string, string | number][])[]]} Trigger What synod.pl handles, such as `['start']`. */
 /** @typedef {[string, ...any[]]} Effect What synod.pl asks for, such as `['broadcast', 'said("hello")']`. */
 
 /** The file as which a program is loaded. */
