@@ -49,7 +49,6 @@ impl World {
     }
 
     /// The same, for a data folder that another world has created.
-    #[cfg(feature = "backup")]
     pub(crate) fn of_folder(data: &Path) -> Self {
         Self { data: data.to_owned(), ..Self::on_loopback() }
     }
