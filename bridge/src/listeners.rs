@@ -12,7 +12,7 @@ use std::collections::HashSet;
 pub enum Origin {
     /// It was started with it.
     Configured,
-    /// By [`Bridge::listen`].
+    /// By [`Bridge::listen`](crate::Bridge::listen).
     Added,
     /// A relay listens for it.
     Relay,

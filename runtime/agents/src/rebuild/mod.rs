@@ -2,7 +2,7 @@
 //! log.
 //!
 //! The rebuild is an agent of its own, `NAME.rebuild`. Its facts are in the space by other names than the program knows
-//! ([`alias`]), so the old agent and everybody who reads its facts go on undisturbed. What it would send outside is held
+//! ([`alias`](crate::alias)), so the old agent and everybody who reads its facts go on undisturbed. What it would send outside is held
 //! back. When it has caught up, both stop at the same index, and one command exchanges their facts, cursors and letters.
 //! What was there before is then the rebuild's, so the same exchange leads back.
 
