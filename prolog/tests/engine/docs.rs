@@ -20,13 +20,20 @@ const PROGRAM: &str = "
 :- replicated(account/2).
 ";
 
-/// The examples of a library's text that are programs.
-fn programs(text: &str) -> Vec<String> {
+/// The blocks of code in a library's comments.
+fn blocks(text: &str) -> Vec<String> {
     let lines = text.lines().map(|line| line.strip_prefix('%').unwrap_or(line).trim());
     let text = lines.collect::<Vec<_>>().join("\n");
-    let blocks = text.split("```\n").skip(1).step_by(2);
-    let is_program = |block: &&str| block.starts_with("on(") || block.starts_with(":- replicated(");
-    blocks.filter(is_program).map(str::to_owned).collect()
+    text.split("```\n").skip(1).step_by(2).map(str::to_owned).collect()
+}
+
+fn is_program(block: &str) -> bool {
+    block.starts_with("on(") || block.starts_with(":- replicated(")
+}
+
+/// The examples of a library's text that are programs.
+fn programs(text: &str) -> Vec<String> {
+    blocks(text).into_iter().filter(|block| is_program(block)).collect()
 }
 
 struct Example {
@@ -34,20 +41,12 @@ struct Example {
     answers: Vec<String>,
 }
 
-/// The examples of a library's text.
+/// The examples of a library's text that are queries.
 fn examples(text: &str) -> Vec<Example> {
     let mut all: Vec<Example> = vec![];
-    let mut is_open = false;
-    for line in text.lines() {
-        let line = line.strip_prefix('%').unwrap_or(line).trim();
-        if line.starts_with("```") {
-            is_open = !is_open;
-        } else if !is_open {
-            continue;
-        } else if let Some(query) = line.strip_prefix("?- ") {
+    for line in blocks(text).iter().filter(|block| !is_program(block)).flat_map(|block| block.lines()) {
+        if let Some(query) = line.strip_prefix("?- ") {
             all.push(Example { query: query.into(), answers: vec![] });
-        } else if line.starts_with("on(") {
-            continue;
         } else if let Some(example) = all.last_mut() {
             let answer = line.trim_start_matches(';').trim().trim_end_matches('.');
             example.answers.push(answer.into());
