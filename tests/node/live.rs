@@ -160,6 +160,19 @@ fn what_cannot_be_kept_up_to_date_is_refused_and_what_fails_later_is_told() {
 }
 
 #[test]
+fn answers_follow_the_agents_that_a_goal_calls() {
+    let world = World::new();
+    let node = node(&world);
+    let shop = world.program("shop.pl", ":- use_module(library(synod)).\n");
+    world.run_ok(["run", "--detach", &shop]);
+    let query = ["query", "--live", "--agent", "shop", "bank::account(ada, B)"];
+    let mut balance = Process::start(world.command(query), true);
+    assert_eq!(balance.line(), "B = 5.");
+    node.broadcast("set(ada, 6)");
+    assert_eq!([balance.line(), balance.line()], ["- B = 5.", "+ B = 6."]);
+}
+
+#[test]
 fn a_changed_program_gives_other_answers() {
     let world = World::new();
     let node = node(&world);

@@ -85,6 +85,17 @@ pub(super) async fn answer(
     }
 }
 
+/// Returns whether the answer to a frame can change while the facts that the engine has read stay the same.
+pub(super) fn is_for_others(frame: &FromEngine) -> bool {
+    match frame {
+        FromEngine::Call { .. } | FromEngine::CallAll { .. } => true,
+        FromEngine::Ask { ask } => {
+            matches!(ask, Ask::Members | Ask::Instances { .. } | Ask::Capability { .. })
+        }
+        _ => false,
+    }
+}
+
 async fn resolve(context: &Context, space: &Space, ask: Ask) -> Result<Term, Term> {
     match ask {
         Ask::ReadIndex => match space.read_index().await {

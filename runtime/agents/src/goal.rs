@@ -1,6 +1,7 @@
 //! A goal to be solved, and the events that come of it.
 
 use super::step::Step;
+use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, OnceLock};
 use synod_api::{ErrorBody, Once};
 use synod_net::Rights;
@@ -28,7 +29,16 @@ pub(super) struct Goal {
     pub(super) rights: Rights,
     pub(super) step: Option<Arc<Step>>,
     /// Receives what a goal of [`GoalKind::Live`] has read.
-    pub(super) reads: Option<Arc<OnceLock<Vec<frame::Reading>>>>,
+    pub(super) reads: Option<Arc<Reads>>,
+}
+
+/// What the answers of a goal depend on.
+#[derive(Debug, Default)]
+pub(super) struct Reads {
+    /// The facts of its agent. They are told once, before the last answers.
+    pub(super) facts: OnceLock<Vec<frame::Reading>>,
+    /// Whether it has asked other agents or the node, which tell of no changes.
+    pub(super) has_asked_others: AtomicBool,
 }
 
 impl Goal {

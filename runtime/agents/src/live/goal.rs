@@ -3,21 +3,21 @@
 use super::together;
 use crate::context::{AgentHandle, Context};
 use crate::frames::answer_of;
-use crate::goal::{Goal, SideEvent};
+use crate::goal::{Goal, Reads, SideEvent};
 use crate::goals::caller_of;
 use crate::subscriptions::answers::{Answers, Found, Subscription, difference};
 use crate::subscriptions::goal::{Asked, LiveGoal, Name};
 use crate::subscriptions::readers::SpaceGoals;
 use futures_util::FutureExt;
 use std::sync::atomic::Ordering;
-use std::sync::{Arc, OnceLock};
+use std::sync::Arc;
 use std::time::Duration;
 use synod_api::{ErrorBody, Scope, error};
 use synod_core::kb::Indicator;
 use synod_core::transaction::Reading;
 use synod_net::Rights;
 use synod_prolog::frame::{self, GoalKind, GoalText, SolveGoal};
-use tokio::time::{Instant, sleep, sleep_until};
+use tokio::time::{Instant, sleep_until};
 
 /// The maximum number of answers, since all of them are found again after each change.
 const MAX_ANSWERS: usize = 10_000;
@@ -25,8 +25,8 @@ const MAX_ANSWERS: usize = 10_000;
 const MAX_BYTES: usize = 4 << 20;
 /// The answers that an engine finds without being asked for more.
 const MAX_CHUNK: u32 = 1024;
-/// How often a goal is tried that cannot be solved.
-const RETRY_INTERVAL: Duration = Duration::from_secs(1);
+/// How often a goal is solved of whose changes nothing tells: one that has failed, or has asked other agents.
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// The longest pause after a goal was solved.
 const MAX_PAUSE: Duration = Duration::from_secs(5);
 /// For how long a goal is solved alone, if it cannot be solved together with others or takes too long.
@@ -62,6 +62,7 @@ impl LiveGoal {
             let started = Instant::now();
             // What has changed until now is read.
             let _ = self.changed.notified().now_or_never();
+            let reads = Arc::new(Reads::default());
             let solved = match !has_failed && alone_until <= started {
                 true => self.solve_together(&context).await,
                 false => None,
@@ -71,7 +72,7 @@ impl LiveGoal {
                 None => {
                     let _permit = goals.permits.acquire().await;
                     alone_until = Instant::now() + ALONE_TIME;
-                    self.solve(&context, &goals).await
+                    self.solve(&context, &goals, &reads).await
                 }
             };
             has_failed = answers.is_err();
@@ -85,15 +86,15 @@ impl LiveGoal {
                 self.changed.notified().await;
                 sleep_until(next).await;
             };
-            let retried = async {
-                match has_failed {
-                    true => sleep(RETRY_INTERVAL).await,
+            let polled = async {
+                match has_failed || reads.has_asked_others.load(Ordering::Relaxed) {
+                    true => sleep_until(next + POLL_INTERVAL).await,
                     false => std::future::pending().await,
                 }
             };
             tokio::select! {
                 () = changed => {}
-                () = retried => {}
+                () = polled => {}
                 () = self.solved.closed() => if goals.forget(&self) { return },
                 () = context.wait_for_stop() => return,
             }
@@ -148,24 +149,23 @@ impl LiveGoal {
         Some(Solution { answers: Ok(answers), readings: Some(readings), index })
     }
 
-    async fn solve(&self, context: &Arc<Context>, goals: &SpaceGoals) -> Solution {
+    async fn solve(&self, context: &Arc<Context>, goals: &SpaceGoals, reads: &Arc<Reads>) -> Solution {
         let index = goals.space.feed().applied();
         let failed = |why| Solution { answers: Err(why), readings: None, index };
         let Some(agent) = self.agent(context) else {
             return failed(error("stopped", format!("the agent {} does not run", self.name.agent)));
         };
-        let reads = Arc::new(OnceLock::new());
         let SolveGoal { goal: text, caller } = self.to_solve();
         let goal = Goal {
             kind: GoalKind::Live,
             text,
-            reads: Some(Arc::clone(&reads)),
+            reads: Some(Arc::clone(reads)),
             is_read_only: true,
             caller,
             rights: self.rights(),
             ..Goal::call(Vec::new(), MAX_CHUNK, 0)
         };
-        let readings = || Some(reads.get()?.iter().map(reading).collect());
+        let readings = || Some(reads.facts.get()?.iter().map(reading).collect());
         agent.side_engines.live_solved.fetch_add(1, Ordering::Relaxed);
         let mut events = match agent.solve(context, goal) {
             Ok(events) => events,

@@ -11,6 +11,7 @@ use crate::goal::{Goal, SideEvent};
 use crate::log::level_name;
 use bytes::Bytes;
 use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
 use synod_api::{ErrorBody, Once, error};
 use synod_core::transaction::Draft;
 use synod_prolog::Death;
@@ -244,12 +245,14 @@ impl<'a> GoalRun<'a> {
                 }
                 FromEngine::Reads { reads, .. } => {
                     if let Some(all) = &self.goal.reads {
-                        // Said once, before the last answers.
-                        drop(all.set(reads));
+                        drop(all.facts.set(reads));
                     }
                 }
                 FromEngine::Renew { .. } => {}
                 frame => {
+                    if let Some(reads) = &self.goal.reads {
+                        reads.has_asked_others.fetch_or(ask::is_for_others(&frame), Relaxed);
+                    }
                     let name = &self.agent.definition.name;
                     ask::answer(self.context, &self.agent.space, name, engine, frame).await?;
                 }
