@@ -58,6 +58,23 @@ fn timers_tick_until_they_are_cancelled() {
     node.down();
 }
 
+#[test]
+fn a_timer_that_is_due_already_can_be_cancelled() {
+    let world = World::new();
+    // The second way of cancelling needs the machine.
+    let program = "
+:- use_module(library(synod)).
+:- replicated(rung/1).
+on(start) :- after(0, a), after(0, b), after(0, c), after(0, d), after(0, e), after(0, f).
+on(timer(a)) :- !, cancel(c).
+on(timer(d)) :- !, findall(x, cancel(e), _).
+on(timer(T)) :- assertz(rung(T)).
+";
+    let node = world.up_with("a", program);
+    node.wait_query("a", "rung(f)");
+    assert_eq!(node.query("a", "rung(X)"), ["X = b", "X = f"]);
+}
+
 const SPEAKER: &str = r#"
 :- use_module(library(synod)).
 :- replicated(heard/3).

@@ -121,6 +121,11 @@ impl RunState {
         Mark { savepoint, effects, bytes: self.bytes }
     }
 
+    /// Returns the effects since a mark.
+    pub(super) fn effects_since(&self, mark: Mark) -> &[Effect] {
+        self.effects.get(mark.effects..).unwrap_or_default()
+    }
+
     /// Rolls back all writes and effects since a mark.
     pub(super) fn roll_back_all(&mut self, facts: &mut Facts, mark: Mark) {
         facts.rollback(mark.savepoint);

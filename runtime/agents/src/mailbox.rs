@@ -44,6 +44,15 @@ impl Mailbox {
         true
     }
 
+    /// Puts triggers that were taken back before all others, also if their room is in use by now.
+    pub(super) fn put_back(&self, triggers: impl DoubleEndedIterator<Item = Trigger>) {
+        let mut queue = self.lock();
+        for trigger in triggers.rev() {
+            queue.bytes += size(&trigger);
+            queue.triggers.push_front(trigger);
+        }
+    }
+
     /// Adds a timer's trigger, unless the same one still waits: so a slow handler is not flooded.
     pub(super) fn put_timer(&self, term: &[u8]) {
         let waits = |trigger: &Trigger| matches!(trigger, Trigger::Timer { term: t } if t == term);
@@ -143,6 +152,19 @@ mod tests {
         assert_eq!(mailbox.dropped(), 1);
         assert_eq!(mailbox.take(9).len(), 1);
         assert!(mailbox.put(timer(0)), "room is given back");
+    }
+
+    #[test]
+    fn what_is_put_back_keeps_its_turn() {
+        let mailbox = Mailbox::default();
+        mailbox.put(timer(1));
+        mailbox.put(timer(2));
+        let taken = mailbox.take(9);
+        let large = timer(MAILBOX_BYTES - TRIGGER_OVERHEAD);
+        assert!(mailbox.put(large.clone()));
+        mailbox.put_back(taken.into_iter());
+        assert!(mailbox.take(9) == [timer(1), timer(2), large]);
+        assert_eq!(mailbox.bytes(), 0);
     }
 
     #[test]

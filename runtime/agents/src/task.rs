@@ -105,6 +105,8 @@ struct Batch {
     items: Vec<Item>,
     /// How many of the items are handled.
     done: usize,
+    /// The timers that its handlers have cancelled. The engine leaves the rest of a batch that has one of them.
+    cancelled: Vec<Vec<u8>>,
 }
 
 /// Why the task no longer serves an engine.
@@ -388,7 +390,7 @@ impl Task {
                     match frame? {
                         FromEngine::Next => {
                             self.fail_retry("its handler was not run");
-                            self.batch = None;
+                            self.put_back();
                             is_idle = true;
                         }
                         FromEngine::Pull { since } => engine.answer_pull(since).await?,
@@ -463,7 +465,7 @@ impl Task {
         let triggers = items.iter().map(|item| item.trigger.clone()).collect();
         self.seal_log(&items);
         // Stored first: if this engine is too far behind, the next one handles the batch.
-        self.batch = Some(Batch { number, items, done: 0 });
+        self.batch = Some(Batch { number, items, done: 0, cancelled: Vec::new() });
         let (changes, watched) = (engine.changes()?, engine.watched(&self.agent));
         let triggers = ToEngine::Triggers { batch: number, changes, items: triggers, watched };
         engine.send(&triggers).await

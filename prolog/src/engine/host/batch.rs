@@ -121,8 +121,27 @@ impl Host {
                 return Ok(self.end_list());
             }
         }
+        if self.cancels_waiting_timer() {
+            return Ok(self.end_batch());
+        }
         self.start_handler();
         Ok(Reply::Done)
+    }
+
+    /// Whether the handler that has just ended has cancelled a timer that comes later in the batch.
+    fn cancels_waiting_timer(&self) -> bool {
+        let waiting = &self.batch.items[self.batch.first + self.batch.ended..];
+        let waits = |cancelled: &Vec<u8>| {
+            waiting.iter().any(|it| matches!(it, Trigger::Timer { term } if term == cancelled))
+        };
+        let effects = self.batch.mark.map_or(&[][..], |mark| self.run.effects_since(mark));
+        effects.iter().any(|effect| matches!(effect, Effect::Cancel { term } if waits(term)))
+    }
+
+    /// Ends the batch after the handlers that have ended. The node hands out again what is still due of the rest.
+    fn end_batch(&mut self) -> Reply {
+        self.batch.items.truncate(self.batch.first + self.batch.ended);
+        self.end_list()
     }
 
     /// Whether an error makes a letter of the running handler's trigger. Such a trigger is committed by itself, as one that
@@ -257,6 +276,10 @@ impl Host {
                 break;
             }
             self.batch.ended += 1;
+            if self.cancels_waiting_timer() {
+                self.end_batch();
+                break;
+            }
             self.start_handler();
         }
         self.evaluator = Some(evaluator);

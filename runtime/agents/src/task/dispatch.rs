@@ -191,14 +191,13 @@ impl Task {
         if let Some(batch) = self.batch.take() {
             let (unpositioned, positioned): (Vec<Item>, Vec<Item>) =
                 batch.items.into_iter().skip(batch.done).partition(|i| i.position.is_none());
-            for item in unpositioned {
-                if !matches!(
-                    item.trigger,
-                    Trigger::Start | Trigger::Engine | Trigger::Recorded { .. }
-                ) {
-                    self.handle.mailbox.put(item.trigger);
-                }
-            }
+            let is_still_due = |trigger: &Trigger| match trigger {
+                Trigger::Start | Trigger::Engine | Trigger::Recorded { .. } => false,
+                Trigger::Timer { term } => !batch.cancelled.contains(term),
+                _ => true,
+            };
+            let triggers = unpositioned.into_iter().map(|item| item.trigger);
+            self.handle.mailbox.put_back(triggers.filter(is_still_due));
             self.put_back_positioned(positioned);
         }
     }

@@ -24,6 +24,9 @@ impl Task {
                 Effect::Cancel { term } => {
                     self.timers.cancel(&term);
                     self.handle.mailbox.remove_timer(&term);
+                    if let Some(batch) = &mut self.batch {
+                        batch.cancelled.push(term);
+                    }
                 }
                 Effect::Watch { name, arity, others } => {
                     let watched = self.space.feed().watched();
