@@ -546,7 +546,7 @@ impl Host {
             Phase::Loading if !is_log => {
                 return Err(errors::permission("perform", "effect", Term::atom("load")));
             }
-            _ if is_of_agent(&effect) && matches!(self.start.role, Role::Side { .. }) => {
+            _ if effect.is_of_agent() && matches!(self.start.role, Role::Side { .. }) => {
                 return Err(errors::permission("perform", "effect", Term::atom("goal")));
             }
             Phase::Goal => {
@@ -578,21 +578,4 @@ impl Host {
             Role::Check => "check",
         }
     }
-}
-
-/// Returns whether an effect belongs to the agent itself. Goals that are solved beside it have no timers, watches or
-/// subscriptions.
-fn is_of_agent(effect: &Effect) -> bool {
-    matches!(
-        effect,
-        Effect::After { .. }
-            | Effect::Every { .. }
-            | Effect::Cancel { .. }
-            | Effect::Watch { .. }
-            | Effect::Unwatch { .. }
-            | Effect::WatchGoal { .. }
-            | Effect::UnwatchGoal { .. }
-            | Effect::Subscribe { .. }
-            | Effect::Unsubscribe { .. }
-    )
 }

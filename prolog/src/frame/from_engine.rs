@@ -546,6 +546,29 @@ wire_enum! {
     }
 }
 
+impl Effect {
+    /// Whether it belongs to the agent itself. Goals that are solved beside it have no timers, watches or subscriptions.
+    pub fn is_of_agent(&self) -> bool {
+        match self {
+            Self::After { .. }
+            | Self::Every { .. }
+            | Self::Cancel { .. }
+            | Self::Watch { .. }
+            | Self::Unwatch { .. }
+            | Self::WatchGoal { .. }
+            | Self::UnwatchGoal { .. }
+            | Self::Subscribe { .. }
+            | Self::Unsubscribe { .. } => true,
+            Self::Output { .. }
+            | Self::Log { .. }
+            | Self::Publish { .. }
+            | Self::Send { .. }
+            | Self::UdpSend { .. }
+            | Self::Capability { .. } => false,
+        }
+    }
+}
+
 wire_enum! {
     /// Why an engine requests to be replaced.
     pub enum Renewal {

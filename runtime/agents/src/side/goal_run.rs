@@ -334,16 +334,9 @@ impl<'a> GoalRun<'a> {
                     self.context.perform_by_capability(name, &self.agent.space, &goal).await
                 }
                 Effect::Log { level, text } => self.agent.log.line(level_name(level), &text),
-                Effect::After { .. }
-                | Effect::Every { .. }
-                | Effect::Cancel { .. }
-                | Effect::Watch { .. }
-                | Effect::Unwatch { .. }
-                | Effect::WatchGoal { .. }
-                | Effect::UnwatchGoal { .. }
-                | Effect::Subscribe { .. }
-                | Effect::Unsubscribe { .. } => {
+                of_agent => {
                     // The engine of a goal refuses these itself.
+                    debug_assert!(of_agent.is_of_agent());
                     let text = "a goal's engine asked for a timer, watch or subscription, which are the \
                                 agent's own: it was passed over";
                     self.agent.log.line("warning", text);
