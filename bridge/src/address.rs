@@ -23,12 +23,17 @@ pub fn ip(address: &Multiaddr) -> Option<IpAddr> {
     })
 }
 
-pub(crate) fn is_loopback(address: &Multiaddr) -> bool {
-    address.iter().any(|part| match part {
-        Protocol::Ip4(ip) => ip.is_loopback(),
-        Protocol::Ip6(ip) => ip.is_loopback(),
-        _ => false,
-    })
+/// Whether an address, or that of its relay, is of use on this host only.
+pub fn is_loopback(address: &Multiaddr) -> bool {
+    ip(address).is_some_and(|ip| ip.is_loopback())
+}
+
+/// Returns the `max` of a node's own addresses that are of most use to others. Those of relays come first: a node has
+/// them because its other addresses cannot be dialed. Those on loopback come last.
+pub fn most_useful(mut addresses: Vec<Multiaddr>, max: usize) -> Vec<Multiaddr> {
+    addresses.sort_by_key(|address| (host(address).is_some(), is_loopback(address)));
+    addresses.truncate(max);
+    addresses
 }
 
 /// Whether an address, or that of its relay, is one of a WebSocket.

@@ -83,8 +83,7 @@ mod transport;
 mod upgrade;
 mod websocket;
 
-pub use address::is_websocket;
-pub use address::{host, ip, is_relayed};
+pub use address::{host, ip, is_loopback, is_relayed, is_websocket, most_useful};
 pub use bridge::{Bridge, ConnectError, PublishError, SubscribeError};
 pub use conn::{Connection, OpenError, SendError};
 pub use event::{Deliver, Event, Events, Payload, Refusal};

@@ -310,3 +310,20 @@ fn a_cluster_on_one_machine_starts_and_is_ready() {
         (cluster.0)(true);
     }
 }
+
+#[test]
+fn each_listener_has_its_own_port_again_after_a_restart() {
+    let world = World::on_loopback();
+    let addresses = ["/ip4/127.0.0.1/tcp/0/ws", "/ip4/127.0.0.1/tcp/0", "/ip4/127.0.0.2/tcp/0"];
+    let flags: Vec<_> = addresses.iter().flat_map(|address| ["--listen", address]).collect();
+    let listening = || {
+        let node = world.up(&flags);
+        let mut all = node.get("/v1/status")["net"]["listening"].as_array().unwrap().clone();
+        all.sort_by_key(Value::to_string);
+        node.down();
+        all
+    };
+    let first = listening();
+    assert_eq!(first.len(), 3, "{first:?}");
+    assert_eq!(listening(), first);
+}

@@ -2,7 +2,7 @@
 
 use std::time::{Duration, Instant};
 use synod_bridge::book::MAX_ADDRESSES;
-use synod_bridge::{Multiaddr, host, ip, is_relayed};
+use synod_bridge::{Multiaddr, host, is_loopback, is_relayed, most_useful};
 
 /// How often others are discovered. A newcomer finds those who are there at once, so this is for those who cannot be
 /// dialed, and for nodes that have lost their neighbours.
@@ -61,14 +61,10 @@ impl Schedule {
 /// Chooses the addresses for an introducer: no more than an address book takes, and those on loopback only if the
 /// introducer, or the relay that leads to it, is on this host.
 pub(crate) fn addresses_for(introducer: &Multiaddr, listening: &[Multiaddr]) -> Vec<Multiaddr> {
-    let is_loopback = |address: &Multiaddr| host(address).is_some_and(|ip| ip.is_loopback());
-    let is_here = ip(introducer).is_some_and(|ip| ip.is_loopback());
+    let is_here = is_loopback(introducer);
     let mut addresses = listening.to_vec();
-    addresses.retain(|address| is_here || !is_loopback(address));
-    // Relays first: a node has them because its other addresses cannot be dialed.
-    addresses.sort_by_key(|address| (host(address).is_some(), is_loopback(address)));
-    addresses.truncate(MAX_ADDRESSES);
-    addresses
+    addresses.retain(|address| is_here || is_relayed(address) || !is_loopback(address));
+    most_useful(addresses, MAX_ADDRESSES)
 }
 
 /// Whether a node has an introducer as its relay: if that sees it at an address which is not its own, as behind NAT.

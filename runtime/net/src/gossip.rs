@@ -67,6 +67,8 @@ impl Net {
             let observed = Some(space.feed().applied());
             SpaceRecord { id: space.id(), observed }
         }));
+        // The directory takes only the first ones.
+        let listening = synod_bridge::most_useful(listening, usize::MAX);
         let addresses = listening.iter().map(Multiaddr::to_string).collect();
         let (time, node) = (unix_micros(), self.node.clone());
         let mut record = Record { time, node, addresses, spaces, ..Record::default() };

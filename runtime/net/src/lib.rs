@@ -239,7 +239,7 @@ impl Net {
         });
         let handler = Arc::new(EventHandler(Arc::downgrade(&net)));
         let bridge = synod_bridge::start_with(bridge_config, handler)?;
-        save_addresses(folder.root(), &asked, &bridge.listening().await);
+        save_addresses(folder.root(), &asked, &bridge).await;
         // It cannot fail: this is the only place that sets it.
         drop(net.bridge.set(bridge.clone()));
         net.listeners.reopen(&bridge).await;

@@ -6,7 +6,7 @@ use rustls_pki_types::{CertificateDer, PrivateKeyDer};
 use serde::{Deserialize, Serialize};
 use std::net::{TcpListener, UdpSocket};
 use std::path::Path;
-use synod_bridge::{Certificate, Multiaddr};
+use synod_bridge::{Bridge, Certificate, Origin};
 
 /// The file in the data folder with the ports that the system assigned, so that the node uses them again.
 const LISTEN_FILE: &str = "listen.json";
@@ -37,30 +37,16 @@ pub(crate) fn saved_addresses(root: &Path, asked: &[String]) -> Option<Vec<Strin
 }
 
 /// Saves the ports that the system assigned.
-pub(crate) fn save_addresses(root: &Path, asked: &[String], listening: &[Multiaddr]) {
+pub(crate) async fn save_addresses(root: &Path, asked: &[String], bridge: &Bridge) {
     let has_no_port = |address: &String| address.contains("/tcp/0") || address.contains("/udp/0");
-    if !asked.iter().any(has_no_port) {
+    // Waits until each has its port.
+    if bridge.listening().await.is_empty() || !asked.iter().any(has_no_port) {
         return;
     }
-    let assigned = asked.iter().filter_map(|asked| {
-        if !has_no_port(asked) {
-            return Some(asked.clone());
-        }
-        let parts: Vec<&str> = asked.split('/').collect();
-        let (kind, rest) = (*parts.get(3)?, parts.get(5..)?);
-        let is_same = |address: &String| {
-            let other: Vec<&str> = address.split('/').collect();
-            // What follows the port tells TCP from WebSockets, and both from relays.
-            other.get(1) == parts.get(1)
-                && other.get(3) == Some(&kind)
-                && other.get(5..) == Some(rest)
-        };
-        let found = listening.iter().map(ToString::to_string).find(is_same)?;
-        let port = found.split('/').nth(4)?.to_owned();
-        let head = [parts.first()?, parts.get(1)?, parts.get(2)?, kind, &*port];
-        Some(head.into_iter().chain(rest.iter().copied()).collect::<Vec<_>>().join("/"))
-    });
-    let file = ListenFile { asked: asked.to_vec(), listen: assigned.collect() };
+    let listeners = bridge.listeners().await;
+    let configured = listeners.iter().filter(|listener| listener.origin == Origin::Configured);
+    let listen = configured.map(|listener| listener.with_port().to_string()).collect();
+    let file = ListenFile { asked: asked.to_vec(), listen };
     let bytes = serde_json::to_vec_pretty(&file).unwrap_or_default();
     if let Err(e) = std::fs::write(root.join(LISTEN_FILE), bytes) {
         tracing::warn!("the node's ports were not saved: {e}");
@@ -87,17 +73,6 @@ pub(crate) fn certificate(chain: &Path, key: &Path) -> Result<Certificate, NetEr
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn each_transport_gets_its_own_port_again() {
-        let folder = tempfile::tempdir().unwrap();
-        let asked = ["/ip4/0.0.0.0/tcp/0/ws", "/ip4/0.0.0.0/tcp/0"].map(str::to_owned);
-        let listening = ["/ip4/127.0.0.1/tcp/7", "/ip4/127.0.0.1/tcp/8/ws"];
-        save_addresses(folder.path(), &asked, &listening.map(|it| it.parse().unwrap()));
-        let file = std::fs::read(folder.path().join(LISTEN_FILE)).unwrap();
-        let saved = serde_json::from_slice::<ListenFile>(&file).unwrap().listen;
-        assert_eq!(saved, ["/ip4/0.0.0.0/tcp/8/ws", "/ip4/0.0.0.0/tcp/7"]);
-    }
 
     #[test]
     fn a_file_that_has_no_certificate_or_no_key_is_named() {

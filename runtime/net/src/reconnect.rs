@@ -5,7 +5,7 @@ use super::{Net, peer_address};
 use std::collections::BTreeSet;
 use std::sync::Weak;
 use std::time::Duration;
-use synod_bridge::{Multiaddr, PeerId, ip, is_relayed};
+use synod_bridge::{Multiaddr, PeerId, is_loopback, is_relayed};
 use synod_space::Space;
 
 /// How often to look for members that are not connected.
@@ -61,9 +61,7 @@ impl Net {
     fn announced_by(&self, peers: &BTreeSet<PeerId>) -> Vec<(PeerId, Multiaddr)> {
         let of = |peer: &PeerId| {
             let (peer, addresses) = (*peer, self.addresses_of(*peer).into_iter());
-            let is_for_others =
-                |address: &Multiaddr| ip(address).is_none_or(|ip| !ip.is_loopback());
-            addresses.filter(is_for_others).map(move |address| (peer, address))
+            addresses.filter(|address| !is_loopback(address)).map(move |address| (peer, address))
         };
         peers.iter().flat_map(of).collect()
     }

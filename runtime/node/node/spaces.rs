@@ -211,8 +211,8 @@ impl Node {
         let uses = uses.unwrap_or(TICKET_USES);
         let mut addresses = Vec::new();
         if let Some(bridge) = net.bridge() {
-            addresses = bridge.listening().await.iter().map(ToString::to_string).collect();
-            addresses.truncate(MAX_ADDRESSES);
+            let useful = synod_bridge::most_useful(bridge.listening().await, MAX_ADDRESSES);
+            addresses = useful.iter().map(ToString::to_string).collect();
         }
         let ticket = Ticket {
             space: space.id(),
