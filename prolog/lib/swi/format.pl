@@ -398,36 +398,50 @@ filled_in([C|Cs], Arguments, Chars) :-
 %% tell(+File) is det.
 tell(File) :-
     current_output(Old),
-    bb_put(swi_output, Old),
-    text(File, atom, Chars),
-    atom_chars(Path, Chars),
-    open(Path, write, Stream),
-    set_output(Stream).
+    redirected(File, write, user_output, Stream),
+    set_output(Stream),
+    push_stream(swi_outputs, Old).
 
 told :-
     current_output(Stream),
-    (   bb_get(swi_output, Old), Old \== Stream ->
-        set_output(Old),
-        close(Stream)
+    (   pop_stream(swi_outputs, Old) -> set_output(Old), close_redirected(Stream, Old)
     ;   true
     ).
 
 %% see(+File) is det.
 see(File) :-
     current_input(Old),
-    bb_put(swi_input, Old),
-    text(File, atom, Chars),
-    atom_chars(Path, Chars),
-    open(Path, read, Stream),
-    set_input(Stream).
+    redirected(File, read, user_input, Stream),
+    set_input(Stream),
+    push_stream(swi_inputs, Old).
 
 seen :-
     current_input(Stream),
-    (   bb_get(swi_input, Old), Old \== Stream ->
-        set_input(Old),
-        close(Stream)
+    (   pop_stream(swi_inputs, Old) -> set_input(Old), close_redirected(Stream, Old)
     ;   true
     ).
+
+redirected(File, Mode, User, Stream) :-
+    (   ( File == user ; File == User ) -> Stream = User
+    ;   text(File, atom, Chars),
+        atom_chars(Path, Chars),
+        open(Path, Mode, Stream)
+    ).
+
+close_redirected(Stream, Old) :-
+    (   Stream \== Old, stream_property(Stream, file_name(_)) -> close(Stream)
+    ;   true
+    ).
+
+push_stream(Key, Stream) :-
+    (   bb_get(Key, Streams) -> true
+    ;   Streams = []
+    ),
+    bb_put(Key, [Stream|Streams]).
+
+pop_stream(Key, Stream) :-
+    bb_get(Key, [Stream|Streams]),
+    bb_put(Key, Streams).
 
 %% prompt(-Old, +New) is det.
 %

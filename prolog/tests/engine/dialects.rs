@@ -2,7 +2,7 @@
 
 use super::loading::warnings;
 use super::node::{Node, Options};
-use synod_prolog::frame::FromEngine;
+use synod_prolog::frame::{FromEngine, Sandbox};
 
 crate::tests! {
     what_a_program_calls_is_imported
@@ -12,6 +12,7 @@ crate::tests! {
     the_listing_of_library_swi_has_the_facts
     directives_of_other_systems_do_what_they_do_there
     a_number_left_of_is_is_compared
+    tell_and_see_can_be_nested
     negation_and_open_conditions_are_parts_of_grammar_rules
     files_in_other_encodings_are_read_or_refused_by_name
 }
@@ -165,4 +166,18 @@ fn a_number_left_of_is_is_compared() {
     let mut node = Node::start(program, Options::side());
     assert_eq!(node.query("even(3)").0, [""; 0]);
     assert_eq!(node.query("even(4), half(5), \\+ half(8)").0, ["true"]);
+}
+
+fn tell_and_see_can_be_nested() {
+    let program = "
+:- use_module(library(swi)).
+p(A, B) :-
+    tell(a), tell(b), write('b. '), tell(user), told, write('c. '), told, write('a. '), told,
+    see(a), see(b), read(B), seen, read(A), seen.
+";
+    let sandbox = Sandbox { on: false, read: vec![], write: vec![], net: false };
+    let mut node = Node::start(program, Options { sandbox, ..Options::side() });
+    assert_eq!(node.query("p(A, B)").0, ["A = a, B = b"]);
+    assert_eq!(std::fs::read_to_string(node.folder().join("b")).unwrap(), "b. c. ");
+    assert!(!node.folder().join("user").exists());
 }
