@@ -1,52 +1,21 @@
 //! A node's key pair and the file that holds it, in the JSON format of js-libp2p's `peer-id`.
 
+use crate::key_file::{self, KeyError};
 use data_encoding::BASE64;
 use libp2p::PeerId;
 use libp2p::identity::{Keypair, PublicKey};
 use serde::{Deserialize, Serialize};
 use std::fs::{File, OpenOptions};
-use std::io::{self, Read as _, Write as _};
-use std::os::unix::fs::{MetadataExt as _, OpenOptionsExt as _};
-use std::path::{Path, PathBuf};
+use std::io::{self, Write as _};
+use std::os::unix::fs::OpenOptionsExt as _;
+use std::path::Path;
 
 /// The file's name in a data folder.
 pub const IDENTITY_FILE: &str = "identity.json";
-/// The most that is read of an identity file.
-const MAX_BYTES: u64 = 64 << 10;
 
 /// The Ed25519 key pair of a node.
 #[derive(Clone, Debug)]
 pub struct Identity(Keypair);
-
-/// Why an identity could not be read or created.
-#[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
-pub enum IdentityError {
-    /// The file cannot be read or created.
-    #[error("{}: {source}", path.display())]
-    Io {
-        /// The file.
-        path: PathBuf,
-        /// The system's error.
-        source: io::Error,
-    },
-    /// Users other than the owner may read the key.
-    #[error("{}: its mode is {mode:04o}, so others may read the key: chmod 600 {}", path.display(), path.display())]
-    Mode {
-        /// The file.
-        path: PathBuf,
-        /// Its mode.
-        mode: u32,
-    },
-    /// The file is malformed.
-    #[error("{}: {why}", path.display())]
-    Content {
-        /// The file.
-        path: PathBuf,
-        /// The cause, and what to do.
-        why: String,
-    },
-}
 
 #[derive(Serialize, Deserialize)]
 struct Json {
@@ -75,7 +44,7 @@ impl Identity {
     ///
     /// # Errors
     /// If the file cannot be read, others may read it, or it holds no usable key.
-    pub fn of_folder(folder: &Path) -> Result<Self, IdentityError> {
+    pub fn of_folder(folder: &Path) -> Result<Self, KeyError> {
         Self::of_file(&folder.join(IDENTITY_FILE))
     }
 
@@ -83,11 +52,11 @@ impl Identity {
     ///
     /// # Errors
     /// As [`of_folder`](Self::of_folder).
-    pub fn of_file(path: &Path) -> Result<Self, IdentityError> {
+    pub fn of_file(path: &Path) -> Result<Self, KeyError> {
         match File::open(path) {
             Ok(file) => Self::read(path, file),
             Err(error) if error.kind() == io::ErrorKind::NotFound => Self::create(path),
-            Err(source) => Err(IdentityError::Io { path: path.into(), source }),
+            Err(source) => Err(KeyError::Io { path: path.into(), source }),
         }
     }
 
@@ -149,22 +118,14 @@ impl Identity {
         text
     }
 
-    fn read(path: &Path, file: File) -> Result<Self, IdentityError> {
-        let io = |source| IdentityError::Io { path: path.into(), source };
-        let mode = file.metadata().map_err(io)?.mode() & 0o7777;
-        if mode & 0o077 != 0 {
-            return Err(IdentityError::Mode { path: path.into(), mode });
-        }
-        let mut text = String::new();
-        file.take(MAX_BYTES).read_to_string(&mut text).map_err(io)?;
-        Self::from_json(text.trim_start_matches('\u{feff}'))
-            .map_err(|why| IdentityError::Content { path: path.into(), why })
+    fn read(path: &Path, file: File) -> Result<Self, KeyError> {
+        key_file::read(path, file, Self::from_json)
     }
 
     /// Creates the file under another name and links it into place, so that a crash leaves a complete file or none. If
     /// two processes do this at once, one creates the identity and the other reads it.
-    fn create(path: &Path) -> Result<Self, IdentityError> {
-        let io = |source| IdentityError::Io { path: path.into(), source };
+    fn create(path: &Path) -> Result<Self, KeyError> {
+        let io = |source| KeyError::Io { path: path.into(), source };
         let identity = Self::generate();
         let aside = path.with_extension(format!("json.{}", std::process::id()));
         let written = (|| {

@@ -1,48 +1,16 @@
 //! The pre-shared key of a private network, in the file format that all libp2p implementations share.
 
+use crate::key_file::{self, KeyError};
 use libp2p::identity::ed25519::SecretKey;
 use libp2p::pnet::PreSharedKey;
 use std::fmt;
-use std::io::{self, Read as _, Write as _};
-use std::os::unix::fs::{MetadataExt as _, OpenOptionsExt as _};
-use std::path::{Path, PathBuf};
-
-/// The most that is read of a key file.
-const MAX_BYTES: u64 = 4 << 10;
+use std::io::Write as _;
+use std::os::unix::fs::OpenOptionsExt as _;
+use std::path::Path;
 
 /// The key that all nodes of a private network share.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub struct PrivateKey(PreSharedKey);
-
-/// Why a key could not be read or written.
-#[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
-pub enum KeyError {
-    /// The file cannot be read or created.
-    #[error("{}: {source}", path.display())]
-    Io {
-        /// The file.
-        path: PathBuf,
-        /// The system's error.
-        source: io::Error,
-    },
-    /// Users other than the owner may read the key.
-    #[error("{}: its mode is {mode:04o}, so others may read the key: chmod 600 {}", path.display(), path.display())]
-    Mode {
-        /// The file.
-        path: PathBuf,
-        /// Its mode.
-        mode: u32,
-    },
-    /// The file is malformed.
-    #[error("{}: {why}; `synod peer key` makes such a file", path.display())]
-    Content {
-        /// The file.
-        path: PathBuf,
-        /// The cause.
-        why: String,
-    },
-}
 
 impl PrivateKey {
     /// Generates a key.
@@ -60,13 +28,8 @@ impl PrivateKey {
     pub fn read(path: &Path) -> Result<Self, KeyError> {
         let io = |source| KeyError::Io { path: path.into(), source };
         let file = std::fs::File::open(path).map_err(io)?;
-        let mode = file.metadata().map_err(io)?.mode() & 0o7777;
-        if mode & 0o077 != 0 {
-            return Err(KeyError::Mode { path: path.into(), mode });
-        }
-        let mut text = String::new();
-        file.take(MAX_BYTES).read_to_string(&mut text).map_err(io)?;
-        Self::parse(&text).map_err(|why| KeyError::Content { path: path.into(), why })
+        let hint = |why| format!("{why}; `synod peer key` makes such a file");
+        key_file::read(path, file, |text| Self::parse(text).map_err(hint))
     }
 
     /// Creates a key file with mode 0600.

@@ -318,8 +318,8 @@ fn each_listener_has_its_own_port_again_after_a_restart() {
     let flags: Vec<_> = addresses.iter().flat_map(|address| ["--listen", address]).collect();
     let listening = || {
         let node = world.up(&flags);
-        let mut all = node.get("/v1/status")["net"]["listening"].as_array().unwrap().clone();
-        all.sort_by_key(Value::to_string);
+        let mut all: Vec<_> = world.run_ok(["peer", "own"]).lines().map(str::to_owned).collect();
+        all.sort();
         node.down();
         all
     };

@@ -10,7 +10,7 @@ use std::fs;
 use std::io;
 use std::path::{Component, Path, PathBuf};
 use synod_api::hex::hex;
-use synod_bridge::{Identity, IdentityError};
+use synod_bridge::{Identity, KeyError};
 use synod_store::folder::{self, ACCESS, Folder, FolderError, LOCAL};
 
 /// Which agents of a backup start with the restored node.
@@ -88,7 +88,7 @@ pub enum RestoreError {
     Folder(#[from] FolderError),
     /// The node's identity cannot be created.
     #[error(transparent)]
-    Identity(#[from] IdentityError),
+    Identity(#[from] KeyError),
     /// The operating system reported an error.
     #[error("{}: {}", .0.display(), .1)]
     Io(PathBuf, io::Error),

@@ -102,10 +102,7 @@ pub enum NetError {
     /// A peer's id is malformed.
     #[error("{0} is not a peer's id: {1}; `synod peer id` prints a node's own")]
     Peer(String, String),
-    /// The node's key cannot be used.
-    #[error(transparent)]
-    Identity(#[from] synod_bridge::IdentityError),
-    /// The network's key cannot be used.
+    /// The node's key, or the network's, cannot be used.
     #[error(transparent)]
     Key(#[from] synod_bridge::KeyError),
     /// The key of an earlier start is not where it was.
