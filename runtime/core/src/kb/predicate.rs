@@ -179,20 +179,8 @@ impl Predicate {
     }
 
     /// Adds a fact, and calls `raise` with each key that it writes.
-    pub(super) fn insert(&mut self, order: i64, fact: Fact, mut raise: impl FnMut(Key)) {
-        raise(self.whole);
-        let validated = self.validated_indexes();
-        for (n, index) in self.indexes.iter_mut().enumerate() {
-            let raise = |key| {
-                if n < validated {
-                    raise(key);
-                }
-            };
-            match self.is_unindexed {
-                true => index.written(&fact.bytes, raise),
-                false => index.insert(&fact.bytes, order, raise),
-            }
-        }
+    pub(super) fn insert(&mut self, order: i64, fact: Fact, raise: impl FnMut(Key)) {
+        self.write::<true>(order, &fact, raise);
         self.facts.insert(order, fact);
     }
 
@@ -210,8 +198,14 @@ impl Predicate {
     }
 
     /// Removes a fact, and calls `raise` with each key that it had written.
-    pub(super) fn remove(&mut self, order: i64, mut raise: impl FnMut(Key)) -> Option<Fact> {
+    pub(super) fn remove(&mut self, order: i64, raise: impl FnMut(Key)) -> Option<Fact> {
         let fact = self.facts.remove(&order)?;
+        self.write::<false>(order, &fact, raise);
+        Some(fact)
+    }
+
+    /// Adds a fact to the indexes or removes it from them. Both raise the same keys.
+    fn write<const ADDS: bool>(&mut self, order: i64, fact: &Fact, mut raise: impl FnMut(Key)) {
         raise(self.whole);
         let validated = self.validated_indexes();
         for (n, index) in self.indexes.iter_mut().enumerate() {
@@ -220,12 +214,12 @@ impl Predicate {
                     raise(key);
                 }
             };
-            match self.is_unindexed {
-                true => index.written(&fact.bytes, raise),
-                false => index.remove(&fact.bytes, order, raise),
+            match (self.is_unindexed, ADDS) {
+                (true, _) => index.written(&fact.bytes, raise),
+                (false, true) => index.insert(&fact.bytes, order, raise),
+                (false, false) => index.remove(&fact.bytes, order, raise),
             }
         }
-        Some(fact)
     }
 
     /// Extends the counters so that no order from `first` to `last` is used again.
