@@ -187,6 +187,7 @@ pub(crate) fn without_copy(bytes: &[u8]) -> Vec<u8> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use std::os::unix::fs::MetadataExt as _;
     use std::os::unix::fs::PermissionsExt as _;
 
     /// The key pair for a seed of 32 bytes 1. The expected values below are from js-libp2p's `peer-id`.

@@ -44,7 +44,9 @@ struct Example {
 /// The examples of a library's text that are queries.
 fn examples(text: &str) -> Vec<Example> {
     let mut all: Vec<Example> = vec![];
-    for line in blocks(text).iter().filter(|block| !is_program(block)).flat_map(|block| block.lines()) {
+    for line in
+        blocks(text).iter().filter(|block| !is_program(block)).flat_map(|block| block.lines())
+    {
         if let Some(query) = line.strip_prefix("?- ") {
             all.push(Example { query: query.into(), answers: vec![] });
         } else if let Some(example) = all.last_mut() {

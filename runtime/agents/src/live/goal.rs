@@ -9,8 +9,8 @@ use crate::subscriptions::answers::{Answers, Found, Subscription, difference};
 use crate::subscriptions::goal::{Asked, LiveGoal, Name};
 use crate::subscriptions::readers::SpaceGoals;
 use futures_util::FutureExt;
-use std::sync::atomic::Ordering;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 use synod_api::{ErrorBody, Scope, error};
 use synod_core::kb::Indicator;
@@ -149,7 +149,12 @@ impl LiveGoal {
         Some(Solution { answers: Ok(answers), readings: Some(readings), index })
     }
 
-    async fn solve(&self, context: &Arc<Context>, goals: &SpaceGoals, reads: &Arc<Reads>) -> Solution {
+    async fn solve(
+        &self,
+        context: &Arc<Context>,
+        goals: &SpaceGoals,
+        reads: &Arc<Reads>,
+    ) -> Solution {
         let index = goals.space.feed().applied();
         let failed = |why| Solution { answers: Err(why), readings: None, index };
         let Some(agent) = self.agent(context) else {
