@@ -31,6 +31,8 @@ impl Layout {
             for (above, row) in (1..=MAX_ABOVE).zip(records(text, separator)) {
                 let Ok(row) = row else { break };
                 if let Some(places) = target.places(row.iter()) {
+                    check_quotes(text, &row, separator)
+                        .map_err(|why| format!("in the header, {why}"))?;
                     let names: Vec<&str> = row.iter().map(str::trim).collect();
                     let width = names.iter().rposition(|name| !name.is_empty());
                     let width = width.map_or(0, |last| last + 1);
@@ -81,10 +83,13 @@ impl Layout {
                 Ok(record) => record,
                 Err(e) => return Some((line_of(text, e.position()), Err(e.to_string()))),
             };
+            let line = line_of(text, record.position());
+            if let Err(why) = check_quotes(text, &record, self.separator) {
+                return Some((line, Err(why)));
+            }
             if record.iter().all(|cell| cell.trim().is_empty()) {
                 return None;
             }
-            let line = line_of(text, record.position());
             let event = self.cells(&record, target).and_then(|cells| maker.event(line, cells));
             Some((line, event))
         })
@@ -123,6 +128,33 @@ fn records(text: &str, separator: u8) -> impl Iterator<Item = csv::Result<String
     let mut reader = ReaderBuilder::new();
     reader.has_headers(false).flexible(true).delimiter(separator);
     reader.from_reader(text.as_bytes()).into_records()
+}
+
+/// Refuses a cell that begins with a quote and does not end with one. The reader takes all up to the next quote for a
+/// part of it, and so the rows that follow.
+fn check_quotes(text: &str, record: &StringRecord, separator: u8) -> Result<(), String> {
+    const HOW: &str =
+        "a cell that contains a quote stands in quotes and has it twice, as \"5\"\" nail\"";
+    let start = record.position().and_then(|position| usize::try_from(position.byte()).ok());
+    let rest = start.and_then(|start| text.get(start..)).unwrap_or_default();
+    let mut rest = rest.trim_start_matches(['\r', '\n']);
+    let separator = char::from(separator);
+    loop {
+        let is_quoted = rest.starts_with('"');
+        // A quote that stands twice is like one that closes and one that opens.
+        while let Some(inside) = rest.strip_prefix('"') {
+            let closed = inside.split_once('"');
+            rest = closed.ok_or_else(|| format!("a quote is never closed: {HOW}"))?.1;
+        }
+        let (cell, after) = rest.split_at(rest.find([separator, '\r', '\n']).unwrap_or(rest.len()));
+        if is_quoted && !cell.trim().is_empty() {
+            return Err(format!("a quote is not closed at the end of its cell: {HOW}"));
+        }
+        match after.strip_prefix(separator) {
+            Some(next) => rest = next,
+            None => return Ok(()),
+        }
+    }
 }
 
 /// The line in which a record begins. The reader's own place is before empty lines that it skips.

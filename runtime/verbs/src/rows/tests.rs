@@ -55,6 +55,8 @@ fn tables_read_alike_however_they_are_saved() {
         let bytes: Vec<u8> = bytes;
         assert_eq!(read(&bytes, Some("deposit(Name, Amount)")).unwrap(), CLEAN, "{what}");
     }
+    let inches = deposits("Name,Amount\n5\" nail,\"1\" \n").unwrap();
+    assert_eq!(inches, deposits("Name,Amount\n\"5\"\" nail\",1\n").unwrap());
     let long = deposits("Name,Amount\n\"a\r\nb \"\"c\"\"\",1\n").unwrap();
     assert_eq!(
         long,
@@ -81,6 +83,13 @@ fn what_cannot_be_read_for_sure_is_named_with_its_line() {
         ("Name,Amount\na,1.2E+11\n", "line 2: Amount: `1.2E+11` may be"),
         ("{\"Name\":\"a\",\"Amount\":\"100\"}", "line 1: Amount: `100` may be a number or a text"),
         ("Name,Amount\na\n", "line 2: the row has fewer cells"),
+        ("Amount,Name\r\n1,a\r\n\r\n2,\"b\r\n3,c\r\n", "line 4: a quote is never closed"),
+        ("Amount,Name\n1,\"a\"\"\n2,b\n", "line 2: a quote is never closed"),
+        (
+            "Amount,Name\n1,\"a\n2,b\n3,\"c\"\n",
+            "line 2: a quote is not closed at the end of its cell",
+        ),
+        ("Name,Amount,\"Note\na,1,x\n", "line 1: in the header, a quote is never closed"),
         (
             "Who,Amount\na,1\n",
             "line 1: no header names each of these columns once: Name, Amount; the first row is: Who, Amount",
