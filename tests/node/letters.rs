@@ -1,6 +1,6 @@
 //! Tests of dead letters: after the program was fixed they are handled exactly once, or they are dropped.
 
-use crate::world::{Node, World, kill};
+use crate::world::{Node, World, kill, wait_for};
 use rustix::process::Signal;
 use serde_json::{Value, json};
 use std::time::Duration;
@@ -257,5 +257,31 @@ fn an_agent_whose_program_is_wrong_pauses_and_loses_nothing() {
     node.wait_query("a", "seen(300)");
     assert_eq!(numbers(&node), (1..=300).collect::<Vec<_>>(), "each once, in order");
     assert!(node.letters("a").is_empty());
+    node.down();
+}
+
+#[test]
+fn no_letter_is_dropped_for_another_one_unnoticed() {
+    let world = World::new();
+    let node = world.up(&[]);
+    let text = |wrong: &str| keeping(wrong).replace(" n(X)", " n(X, _)");
+    node.run_kept(&world.program("a.pl", &text("true")), "a", json!({}));
+    let other = text("true").replace("seen", "other");
+    node.run_kept(&world.program("b.pl", &other), "b", json!({ "pause_after": 0 }));
+    // Eight fit.
+    for x in 1..=9 {
+        node.broadcast(&format!("n({x}, '{}')", "x".repeat(500_000)));
+    }
+    let agent = node.wait_agent("a", |agent| agent["state"] == "paused");
+    assert!(agent["why"].as_str().unwrap().contains("no room for another letter"), "{agent}");
+    assert_eq!(agent["near"], json!(["size of letters: 95 % of the limit"]));
+    let letters = node.letters("a");
+    assert_eq!(letters.len(), 8);
+    let dropped = format!("the oldest are dropped: {}", letters[0]["position"].as_str().unwrap());
+    wait_for("the warning", || node.log("b").iter().any(|line| line.contains(&dropped)));
+    world.program("a.pl", &text("fail"));
+    node.post("/v1/agents/a/reload", &Value::Null);
+    node.wait_query("a", "seen(9)");
+    assert_eq!(numbers(&node), (1..=9).collect::<Vec<_>>());
     node.down();
 }

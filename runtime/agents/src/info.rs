@@ -7,7 +7,7 @@ use super::task::dispatch::MAX_CURSOR_LAG;
 use std::sync::atomic::Ordering;
 use std::time::Instant;
 use synod_api::{AgentBehind, AgentInfo, near};
-use synod_core::apply::{Agent, Effect, MAX_LETTERS};
+use synod_core::apply::{Agent, Effect, MAX_LETTER_BYTES, MAX_LETTERS};
 use synod_core::kb::Position;
 use synod_space::Space;
 
@@ -24,6 +24,8 @@ impl Agents {
         let run_state = agent.status.run_state();
         let (handled, failed, deaths) = agent.status.counts();
         let letters = known.as_ref().map_or(0, |known| known.letters.len() as u64);
+        let kept = known.iter().flat_map(|known| known.letters.values());
+        let letter_bytes = kept.map(|letter| letter.event.len() as u64).sum();
         let lag = known.as_ref().map_or(0, |known| {
             // The cursor follows commands that are not for its agent only now and then.
             index.saturating_sub(
@@ -38,6 +40,7 @@ impl Agents {
             near::limit("memory", memory.unwrap_or(0), max_memory),
             near::limit("queue", queue_bytes, MAILBOX_BYTES as u64),
             near::limit("letters", letters, MAX_LETTERS as u64),
+            near::limit("size of letters", letter_bytes, MAX_LETTER_BYTES as u64),
             behind,
         ];
         AgentInfo {

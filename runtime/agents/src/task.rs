@@ -9,6 +9,7 @@ pub(super) mod dispatch;
 mod effects;
 mod failures;
 mod held_back;
+mod letter_room;
 mod modules;
 mod reclaim;
 mod retries;
@@ -211,7 +212,11 @@ impl Task {
                     let name = &self.definition.name;
                     tracing::info!("agent {name}: the engine {why}; a fresh one follows");
                     self.log("warning", &format!("the engine {why}; a fresh one follows"));
-                    self.after_death(&why).await;
+                    if let Err(why) = self.after_death(&why).await {
+                        let Some(fresh) = self.wait_for_mend(&why).await else { return };
+                        engine = fresh;
+                        continue;
+                    }
                     if std::mem::take(&mut self.has_progressed) {
                         wait = BACK_OFF.0;
                     }

@@ -49,8 +49,18 @@ impl Task {
         };
         let to = self.cursor_after(&run).unwrap_or(self.cursor);
         let set_aside = self.set_aside(&run);
+        let mut displaced = Vec::new();
         let command = match &set_aside {
-            Some((event, why)) => self.letter(event.clone(), why, to),
+            Some((event, why)) => {
+                displaced = match self.displaced_letters(event, to).await {
+                    Ok(displaced) => displaced,
+                    Err(full) => {
+                        self.log("error", &format!("an event waits: {why}"));
+                        return Ok(Some(Exit::Paused(full)));
+                    }
+                };
+                self.letter(event.clone(), why, to)
+            }
             None => {
                 let record = self.record_of(&run, &effects);
                 let origin = self.origin(to, record, self.letter_of(&run));
@@ -98,7 +108,7 @@ impl Task {
         if is_committed {
             self.cursor = to;
             self.mark_handled(&run);
-            set_aside.iter().for_each(|(_, why)| self.log_letter(why));
+            set_aside.iter().for_each(|(_, why)| self.log_letter(why, &displaced));
             self.report_retry(&run);
             self.perform(effects).await;
             if let Some(why) = self.failures.pause_reason() {

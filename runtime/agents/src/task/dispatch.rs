@@ -99,24 +99,25 @@ impl Task {
     }
 
     /// Handles the death of an engine in the middle of a batch, of which nothing was committed. Any item may be the
-    /// cause, so they are sent one at a time from now on.
-    pub(super) async fn after_death(&mut self, why: &str) {
-        let Some(batch) = self.batch.take() else { return };
+    /// cause, so they are sent one at a time from now on. The error is why the agent is to pause.
+    pub(super) async fn after_death(&mut self, why: &str) -> Result<(), String> {
+        let Some(batch) = self.batch.take() else { return Ok(()) };
         if self.fail_retry(&format!("the engine {why} once more")) {
-            return;
+            return Ok(());
         }
         let was_alone = batch.items.len() == 1;
         let mut left: VecDeque<Item> = batch.items.into_iter().skip(batch.done).collect();
         // If there were several, the cause is not known yet.
         if was_alone && let Some(mut item) = left.pop_front() {
             item.deaths += 1;
-            self.after_death_on(item, why).await;
+            self.after_death_on(item, why).await?;
         }
         left.append(&mut self.suspects);
         self.suspects = left;
+        Ok(())
     }
 
-    async fn after_death_on(&mut self, mut item: Item, why: &str) {
+    async fn after_death_on(&mut self, mut item: Item, why: &str) -> Result<(), String> {
         // Every engine is sent these again.
         let own_deaths = match item.trigger {
             Trigger::Engine => Some(&mut self.engine_deaths),
@@ -131,28 +132,37 @@ impl Task {
         if item.position.is_none() && !is_own {
             let text = "what the engine died on has no position and is not handed out again";
             self.log("error", text);
-        } else if item.deaths >= MAX_DEATHS {
-            self.write_letter(item, &format!("three engines died on it; the last one {why}")).await;
-        } else if !is_own {
+            return Ok(());
+        }
+        let mut result = Ok(());
+        if item.deaths >= MAX_DEATHS {
+            let why = format!("three engines died on it; the last one {why}");
+            result = self.write_letter(&item, &why).await;
+        }
+        if !is_own && (item.deaths < MAX_DEATHS || result.is_err()) {
             self.suspects.push_front(item);
         }
+        result
     }
 
-    /// Gives up a trigger: it becomes a letter.
-    pub(super) async fn write_letter(&mut self, item: Item, why: &str) {
-        self.is_started |= matches!(item.trigger, Trigger::Start);
+    /// Gives up a trigger: it becomes a letter. The error is why the agent is to pause instead.
+    async fn write_letter(&mut self, item: &Item, why: &str) -> Result<(), String> {
         self.skips_engine |= matches!(item.trigger, Trigger::Engine);
         let Some(event) = letter_content(&item.trigger) else {
-            return self.log("error", "on(engine) killed three engines and is passed over");
+            self.log("error", "on(engine) killed three engines and is passed over");
+            return Ok(());
         };
         let to = item.position.map_or(self.cursor, |(_, to)| to);
+        let displaced = self.displaced_letters(&event, to).await?;
+        self.is_started |= matches!(item.trigger, Trigger::Start);
         let letter = self.letter(event, why, to);
         if let Some(Ended::Applied(Outcome::Committed(_))) = self.commit(&letter).await {
             self.cursor = to;
             // The delay before the next engine does not grow over a series of such events.
             self.has_progressed = true;
-            self.log_letter(why);
+            self.log_letter(why, &displaced);
         }
+        Ok(())
     }
 
     /// Returns the epoch's next command, which makes an event a letter and moves the cursor to `to`.
@@ -163,9 +173,14 @@ impl Task {
         Command::Letter(Letter { agent, epoch, seq, from, to, event, reason })
     }
 
-    /// Logs that an event has become a letter.
-    pub(super) fn log_letter(&self, why: &str) {
+    /// Logs that an event has become a letter, and which letters were dropped for it.
+    pub(super) fn log_letter(&self, why: &str, displaced: &[Position]) {
         self.log("error", &format!("an event is put aside as a letter: {why}"));
+        if !displaced.is_empty() {
+            let positions: Vec<String> = displaced.iter().map(Position::to_string).collect();
+            let text = "the letters are at their limit, and the oldest are dropped";
+            self.log("warning", &format!("{text}: {}", positions.join(", ")));
+        }
         let name = &self.definition.name;
         tracing::info!("agent {name}: an event is put aside: synod agent letters {name}");
     }

@@ -12,12 +12,21 @@ pub(super) struct Failures {
     in_a_row: u64,
     /// How many make the agent pause; 0 for never.
     most: u64,
+    keeps_all_letters: bool,
 }
 
 impl Failures {
     pub(super) fn new(options: &AgentOptions, makes_letters: bool) -> Self {
         let default = if makes_letters { PAUSE_AFTER } else { 0 };
-        Self { in_a_row: 0, most: options.pause_after.unwrap_or(default) }
+        let most = options.pause_after.unwrap_or(default);
+        // A rebuild meets all events at once that have become letters over time.
+        let keeps_all_letters = makes_letters && most > 0 && options.rebuild.is_none();
+        Self { in_a_row: 0, most, keeps_all_letters }
+    }
+
+    /// Whether the agent pauses before a letter takes the place of an older one.
+    pub(super) fn keeps_all_letters(&self) -> bool {
+        self.keeps_all_letters
     }
 
     /// Notes the handlers of the items `first..first + done`.
@@ -66,6 +75,8 @@ mod tests {
         let options = AgentOptions::default();
         assert_eq!(Failures::new(&options, false).most, 0, "as in earlier releases");
         assert_eq!(Failures::new(&options, true).most, PAUSE_AFTER);
+        assert!(Failures::new(&options, true).keeps_all_letters());
+        assert!(!Failures::new(&options, false).keeps_all_letters());
         let options = AgentOptions { pause_after: Some(0), letters: Letters::Errors, ..options };
         assert_eq!(Failures::new(&options, true).most, 0);
     }
