@@ -77,7 +77,9 @@ fn a_subject_is_known_until_it_is_forgotten_and_stands_in_no_file() {
     };
     replayed(true);
 
-    let told = world.run_ok(["forget", "person(erika)"]);
+    let told = world.run(["forget", "person(erika)"]);
+    assert!(told.code == 0 && !told.stderr.contains("clear text"), "{told:?}");
+    let told = told.stdout;
     assert!(told.starts_with("person(erika) is forgotten at index "), "{told}");
     assert!(told.contains("1 facts of person/3"), "{told}");
     for _ in 0..2 {
@@ -138,6 +140,42 @@ fn facts_that_are_there_are_sealed_when_a_program_says_that_they_name_subjects()
     std::fs::write(&file, keys).unwrap();
     let node = world.up(&[]);
     assert_eq!(world.run_ok(["facts", "person/2"]).lines().count(), 2);
+    node.down();
+}
+
+#[test]
+fn what_was_not_sealed_is_dropped_or_named() {
+    let world = World::new();
+    let text = |events: &str| {
+        format!(
+            ":- use_module(library(synod)).\n:- replicated(person/1+subject(1)).\n\
+             :- agent([letters(errors), events([{events}])]).\non(event(_, _, _)) :- throw(wrong)."
+        )
+    };
+    let node = world.up_with("a", &text("other/1+subject(1)"));
+    for event in ["joined(erika)", "met(max, [erika])", "joined(max)"] {
+        node.broadcast(event);
+    }
+    node.wait_agent("a", |agent| agent["letters"] == 3);
+    let positions = || -> Vec<String> {
+        node.letters("a").iter().map(|it| it["position"].as_str().unwrap().to_owned()).collect()
+    };
+    let before = positions();
+    world.program("a.pl", &text("joined/1+subject(1)"));
+    world.run_ok(["agent", "reload", "a"]);
+    let told = world.run(["forget", "erika"]);
+    assert!(told.stdout.contains(", and 1 letters"), "{told:?}");
+    assert_eq!(positions(), before[1..]);
+    let index = |n: usize| before[n].split('.').next().unwrap();
+    for line in [
+        format!("1 events joined/1, at index {}\n", index(0)),
+        format!("1 events met/2, at index {}\n", index(1)),
+        format!("`synod agent letters a --drop {}`", before[1]),
+        "brings its facts back".to_owned(),
+        "agents/*/log".to_owned(),
+    ] {
+        assert!(told.stderr.contains(&line), "{line}: {told:?}");
+    }
     node.down();
 }
 

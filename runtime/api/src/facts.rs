@@ -78,4 +78,25 @@ pub struct Forgotten {
     pub sealed_since: u64,
     /// Predicates that name no subjects, and have facts with this one, which stay.
     pub others: Vec<String>,
+    /// Where the log that this node keeps has the subject in clear text.
+    #[serde(default)]
+    pub unsealed: Vec<Unsealed>,
+    /// The positions of letters that stay, by agent: they contain the subject, but in no argument that is declared as one.
+    #[serde(default)]
+    pub other_letters: std::collections::BTreeMap<String, Vec<String>>,
+}
+
+/// Terms of one kind and functor in a log, which contain a subject in clear text.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct Unsealed {
+    /// `event`, `fact`, `letter`, or `record` for another trigger or a message of an agent.
+    pub kind: String,
+    /// As in `registered/3`.
+    pub functor: String,
+    /// How many there are.
+    pub count: u64,
+    /// The index of the first.
+    pub first: u64,
+    /// The index of the last.
+    pub last: u64,
 }

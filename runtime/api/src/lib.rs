@@ -25,7 +25,7 @@ pub use agent::{
 pub use binding::Binding;
 pub use doctor::{DATA_LOSS, Finding};
 pub use error::{CODES, ErrorBody, Problem, error};
-pub use facts::{FactInfo, Facts, FactsRequest, ForgetRequest, Forgotten};
+pub use facts::{FactInfo, Facts, FactsRequest, ForgetRequest, Forgotten, Unsealed};
 pub use log::{FactDiff, HandledEvent, Handler, Imported, LogEffect, LogEntry, LogPlace};
 pub use monitor::MonitorInfo;
 pub use peers::{

@@ -1,13 +1,15 @@
 //! Forgetting a subject: its facts are retracted, and the command that says so has each node destroy the key.
 
+use super::letters::Letters;
+use super::unsealed::Plain;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use synod_agents::{Committed, commit_draft, is_of_rebuild};
-use synod_api::{ErrorBody, Forgotten, error};
+use synod_api::{ErrorBody, Forgotten, Unsealed, error};
 use synod_core::apply::State;
-use synod_core::command::{Command, Op};
+use synod_core::command::Op;
 use synod_core::kb::{End, Indicator};
-use synod_core::subject::{DECLARED, Declared, KeyId, Opened, Subjects, forgotten};
+use synod_core::subject::{DECLARED, Declared, KeyId, Subjects, forgotten};
 use synod_core::term::{Term, shape};
 use synod_core::transaction::Draft;
 use synod_space::{Space, proposal_error};
@@ -48,14 +50,36 @@ pub(crate) async fn forget(space: &Space, subject: Term) -> Result<Forgotten, Er
     traces.retract(space, None, &mut facts).await?;
     let index = traces.retract(space, Some(id), &mut facts).await?;
     traces.retract(space, None, &mut facts).await?;
-    let letters = drop_letters(space).await?;
     let keys = Arc::clone(space.subjects());
     let flushed = spawn_blocking(move || keys.flush()).await.map_err(|_| stopping())?;
     flushed.map_err(|e| error("disk", format!("the subject's key is still on the disk: {e}")))?;
+    let plain = Plain { term: subject, bytes: traces.plain.clone() };
+    let (left, subject) = (space.subjects().get(), plain.clone());
+    let found = space.read_state(move |state| Letters::find(state, &left, &subject)).await;
+    let found = found.ok_or_else(stopping)?;
+    let letters = found.drop_from(space).await?;
+    let unsealed = search_log(space, plain).await?;
     let described =
         space.read_state(move |state| (sealed_since(state), traces.others(state))).await;
     let (sealed_since, others) = described.ok_or_else(stopping)?;
-    Ok(Forgotten { index, facts, letters, sealed_since, others })
+    Ok(Forgotten {
+        index,
+        facts,
+        letters,
+        sealed_since,
+        others,
+        unsealed,
+        other_letters: found.others,
+    })
+}
+
+/// Returns where the log has a subject in clear text.
+async fn search_log(space: &Space, subject: Plain) -> Result<Vec<Unsealed>, ErrorBody> {
+    let past = space.past().await.map_err(|e| e.body())?;
+    let found = spawn_blocking(move || subject.search(&past)).await.map_err(|_| stopping())?;
+    found.map_err(|e| {
+        error("disk", format!("the subject is forgotten, but the log was not searched for it: {e}"))
+    })
 }
 
 /// Returns the subject that is meant: `person(erika)` is erika if the space has a predicate `person` that names subjects.
@@ -171,28 +195,6 @@ impl Traces {
         });
         with_subject.map(|(of, _)| of.to_string()).collect()
     }
-}
-
-/// Drops the letters that nobody can read any more. Returns how many there were.
-async fn drop_letters(space: &Space) -> Result<u64, ErrorBody> {
-    let subjects = Arc::clone(space.subjects());
-    let unreadable = space.read_state(move |state| {
-        let of_agent = |letters: &BTreeMap<_, synod_core::apply::DeadLetter>| {
-            let forgotten = letters
-                .iter()
-                .filter(|(_, letter)| subjects.open_term(&letter.event) == Opened::Forgotten);
-            forgotten.map(|(position, _)| *position).collect::<Vec<_>>()
-        };
-        let agents = state.agents().iter();
-        let letters = agents.map(|(name, agent)| (name.clone(), of_agent(&agent.letters)));
-        letters.filter(|(_, positions)| !positions.is_empty()).collect::<Vec<_>>()
-    });
-    let mut dropped = 0;
-    for (agent, positions) in unreadable.await.ok_or_else(stopping)? {
-        dropped += positions.len() as u64;
-        drop(space.commit(&Command::DropLetters { agent, positions }).await);
-    }
-    Ok(dropped)
 }
 
 /// Returns the index since when the space seals what it says of subjects.

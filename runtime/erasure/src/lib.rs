@@ -2,8 +2,10 @@
 //! by a key of its own ([`synod_core::subject`]), and all nodes destroy that key.
 
 mod forget;
+mod letters;
 mod part;
 mod routes;
+mod unsealed;
 mod verb;
 
 pub use part::CAPABILITY;

@@ -1,7 +1,7 @@
 //! The verb `synod forget`.
 
 use clap::Args;
-use synod_api::{ForgetRequest, Forgotten};
+use synod_api::{ForgetRequest, Forgotten, Unsealed};
 use synod_cli::client::block_on;
 use synod_cli::{CallError, Failure, Global, Verb, Verdict, say};
 
@@ -13,10 +13,11 @@ pub(super) const FORGET: Verb = Verb {
     summary: "forget SUBJECT     destroy the key of all that a space says of a person",
 };
 
-/// Forget a subject, such as a person: its facts, and all that the log, snapshots and exports say of it
+/// Forget a subject, such as a person: its facts, and all that is sealed of it in the log, snapshots and exports
 ///
 /// Programs say which arguments name subjects: `:- replicated(person/3+subject(1))`. What the space stores about each is
-/// sealed by a key of its own. This destroys the key on all nodes, and cannot be undone.
+/// sealed by a key of its own. This destroys the key on all nodes, and cannot be undone. It says where the subject still
+/// stands in clear text, as in events that are not declared.
 #[derive(Debug, Args)]
 struct Forget {
     /// The subject, as in `erika` or `person(erika)`
@@ -45,9 +46,13 @@ impl Forget {
         let facts: u64 = forgotten.facts.values().sum();
         let predicates: Vec<&str> = forgotten.facts.keys().map(String::as_str).collect();
         let of = if facts == 0 { String::new() } else { format!(" of {}", predicates.join(", ")) };
+        let letters = match forgotten.letters {
+            0 => String::new(),
+            letters => format!(", and {letters} letters"),
+        };
         let index = forgotten.index;
         out.line(format_args!(
-            "{} is forgotten at index {index}: {facts} facts{of}",
+            "{} is forgotten at index {index}: {facts} facts{of}{letters}",
             request.subject
         ))?;
         if facts == 0 {
@@ -55,20 +60,50 @@ impl Forget {
                 "synod: no fact named it: a subject is the argument that `+subject(N)` declares, written as it is there"
             ));
         }
-        if !forgotten.others.is_empty() {
-            let others = forgotten.others.join(", ");
-            say(format_args!("synod: it still stands in {others}, which names no subjects"));
-        }
-        if forgotten.sealed_since > 1 {
-            let since = forgotten.sealed_since;
-            say(format_args!(
-                "synod: what was written before index {since} was not sealed: if it is about the subject, `synod space \
-                 retain` removes it with the old log"
-            ));
-        }
-        say(format_args!(
-            "synod: backups that were made before can still be read: remove them in time"
-        ));
+        remains(&forgotten).iter().for_each(|line| say(format_args!("synod: {line}")));
         Ok(Verdict::Yes)
     }
+}
+
+/// Says what can still be read of a subject, and how it is removed.
+fn remains(forgotten: &Forgotten) -> Vec<String> {
+    let mut lines = Vec::new();
+    if !forgotten.others.is_empty() {
+        let others = forgotten.others.join(", ");
+        lines.push(format!("it still stands in {others}, which names no subjects"));
+    }
+    for (agent, positions) in &forgotten.other_letters {
+        // An agent that runs on each node has the node's name behind its own.
+        let name = agent.split('@').next().unwrap_or(agent);
+        lines.push(format!(
+            "it still stands in letters of {agent}, whose events name no subjects: `synod agent letters {name} --drop {}` \
+             removes them",
+            positions.join(" ")
+        ));
+    }
+    for Unsealed { kind, functor, count, first, last } in &forgotten.unsealed {
+        let at = if first == last {
+            format!("at index {first}")
+        } else {
+            format!("from index {first} to {last}")
+        };
+        lines.push(format!("the log still has it in clear text: {count} {kind}s {functor}, {at}"));
+    }
+    if forgotten.unsealed.iter().any(|unsealed| unsealed.kind == "event") {
+        let text = "a rebuild handles those events again and brings its facts back, until `synod space retain` has removed \
+                    them; events are sealed only after `:- agent(events([NAME/ARITY+subject(N)]))`";
+        lines.push(text.to_owned());
+    }
+    if forgotten.sealed_since > 1 {
+        lines.push(format!(
+            "what was written before index {}, or is not declared, was not sealed: `synod space retain` removes it with the \
+             old log, on each node",
+            forgotten.sealed_since
+        ));
+    }
+    let logs = "the logs of agents keep what was not sealed: `rm -f agents/*/log agents/*/log.1` in the data folder of each \
+                node removes them, while it is down";
+    lines.push(logs.to_owned());
+    lines.push("backups that were made before can still be read: remove them in time".to_owned());
+    lines
 }
