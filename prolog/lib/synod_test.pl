@@ -11,6 +11,16 @@ The clauses of `test/1` stand in the program, or beside `bank.pl` in `bank_test.
 facts, and what it writes is rolled back. Messages, timers and subscriptions of its handlers are recorded and not
 performed: `expect(effect(after(5, clear)))`. A timer or a message comes by trigger/1, as in `trigger(timer(clear))`.
 
+A handler that fails or throws writes nothing and has no effects, and event/1 then throws `failed(Why)`. So this tests
+that an event is refused:
+
+```prolog
+test(no_overdraft) :-
+    given(account(alice, 10)),
+    catch((event(withdraw(alice, 20)), fail), failed(_), true),
+    expect(account(alice, 10)).
+```
+
 `use_module(net(fees))` takes `fees.pl` beside the program. No other agent runs: clauses in the file with the tests stand
 in for the predicates of `use_module(remote(Agent), PIs)`.
 */
@@ -47,8 +57,12 @@ event(Term) :-
 trigger(Trigger) :-
     handler_module(Module),
     fresh_tables,
-    (   catch(Module:on(Trigger), Ball, throw(failed([threw(Ball), handling(Trigger)]))) -> fresh_tables
-    ;   throw(failed([no_handler(Trigger)]))
+    (   catch(synod:transaction(Module:on(Trigger)), Ball, Why = [threw(Ball), handling(Trigger)]) -> true
+    ;   Why = [no_handler(Trigger)]
+    ),
+    fresh_tables,
+    (   var(Why) -> true
+    ;   throw(failed(Why))
     ).
 
 handler_module(Module) :-

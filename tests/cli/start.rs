@@ -163,6 +163,8 @@ fn each_test_of_a_program_begins_without_facts_and_says_why_it_fails() {
 on(start) :- watch(stock/2), every(60, clear).
 on(event(_, _, add(What, N))) :- N > 0, assertz(stock(What, N)), after(0.5, clear), send(carl, What),
     broadcast(added(What)).
+on(event(_, _, half(Then))) :- assertz(stock(c, 1)), send(carl, c), call(Then).
+on(event(_, _, try)) :- after(1, clear), ( transaction((broadcast(z), fail)) ; true ).
 on(timer(clear)) :- retractall(stock(_, _)).
 test(own) :- expect(\\+ stock(_, _)), given(stock(a, 1)).
 ";
@@ -175,6 +177,9 @@ test(effects) :-
     expect(Es = [watch(stock/2), every(60, clear), after(0.5, clear), send(carl, b), broadcast(added(b))]),
     expect(number_string(20, \"20\")).
 test(clears) :- given([stock(a, 1), stock(b, 1)]), trigger(timer(clear)), expect(\\+ stock(_, _)).
+test(undone) :-
+    catch((event(half(fail)), fail), failed(_), true), catch((event(half(throw(no))), fail), failed(_), true),
+    event(try), expect(\\+ stock(_, _)), findall(E, effect(E), Es), expect(Es = [after(1, clear)]).
 test(wrong) :- given(stock(a, 1)), expect(stock(a, 2)).
 test(refused) :- event(add(b, 0)).
 test(thrown) :- event(add(b, x)).
@@ -187,11 +192,12 @@ test(failed) :- fail.
         "ok      adds",
         "ok      effects",
         "ok      clears",
+        "ok      undone",
         "FAILED  wrong: expected stock(a,2)",
         "FAILED  refused: no handler takes the event add(b,0), or it failed",
         "FAILED  thrown: the handler of add(b,x) threw error(type_error(evaluable,x/0),",
         "FAILED  failed: a goal of it failed; expect(Goal) says which",
-        "4 passed, 4 failed, in ",
+        "5 passed, 4 failed, in ",
     ];
     let lines: Vec<_> = ran.stdout.lines().collect();
     assert_eq!((ran.code, lines.len()), (1, wanted.len()), "{ran:?}");

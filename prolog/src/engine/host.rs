@@ -232,12 +232,10 @@ impl Host {
             "goal_names" => self.goal_names(),
             "commit" => self.commit(Run::Transaction),
             "test" => {
-                self.goals.recorded = Some(Vec::new());
+                self.run.recorded = Some(Vec::new());
                 Ok(Reply::Done)
             }
-            "effects" => {
-                Ok(Reply::Term(Term::List(self.goals.recorded.clone().unwrap_or_default())))
-            }
+            "effects" => Ok(Reply::Term(Term::List(self.run.recorded.clone().unwrap_or_default()))),
             "abort" => {
                 self.end_transaction();
                 Ok(Reply::Done)
@@ -283,7 +281,7 @@ impl Host {
             "handles" => self.facts.find(arg, true).map(|page| self.write_page(page)),
             "take_handle" => self.retract_handle(&arg),
             "emit" => {
-                if let Some(recorded) = &mut self.goals.recorded {
+                if let Some(recorded) = &mut self.run.recorded {
                     recorded.push(Term::structure("broadcast", [arg.clone()]));
                 }
                 let event = encoded(&arg)?;
@@ -538,7 +536,7 @@ impl Host {
 
     fn add_effect(&mut self, effect: Effect) -> Result<Reply, Ball> {
         let is_log = matches!(effect, Effect::Log { .. });
-        if let Some(recorded) = &mut self.goals.recorded {
+        if let Some(recorded) = &mut self.run.recorded {
             recorded.extend(recorded::goal_of(&effect));
             return Ok(Reply::Done);
         }

@@ -43,6 +43,7 @@ pub(super) enum Phase {
 pub(super) struct Mark {
     savepoint: Savepoint,
     effects: usize,
+    recorded: usize,
     bytes: usize,
 }
 
@@ -51,6 +52,8 @@ pub(super) struct Mark {
 pub(super) struct RunState {
     pub(super) phase: Phase,
     pub(super) effects: Vec<Effect>,
+    /// The effects that a test's handlers have had, such as timers. In a test they are not performed.
+    pub(super) recorded: Option<Vec<Term>>,
     /// The bytes of the effects and of the messages about failed handlers.
     bytes: usize,
     marks: Vec<Mark>,
@@ -83,6 +86,7 @@ impl RunState {
         Self {
             phase: Phase::Loading,
             effects: Vec::new(),
+            recorded: None,
             bytes: 0,
             marks: Vec::new(),
             proposal: 0,
@@ -93,6 +97,7 @@ impl RunState {
     /// Forgets all effects and marks.
     pub(super) fn clear(&mut self) {
         self.effects.clear();
+        self.recorded = None;
         self.bytes = 0;
         self.marks.clear();
     }
@@ -118,7 +123,8 @@ impl RunState {
     /// Returns the current point of the run.
     pub(super) fn mark(&self, facts: &Facts) -> Mark {
         let (savepoint, effects) = (facts.savepoint(), self.effects.len());
-        Mark { savepoint, effects, bytes: self.bytes }
+        let recorded = self.recorded.as_ref().map_or(0, Vec::len);
+        Mark { savepoint, effects, recorded, bytes: self.bytes }
     }
 
     /// Returns the effects since a mark.
@@ -137,6 +143,9 @@ impl RunState {
     /// Rolls back all writes and effects since a mark, except output and log lines.
     pub(super) fn roll_back(&mut self, facts: &mut Facts, mark: Mark) {
         facts.rollback(mark.savepoint);
+        if let Some(recorded) = &mut self.recorded {
+            recorded.truncate(mark.recorded);
+        }
         let since = self.effects.split_off(mark.effects.min(self.effects.len()));
         let is_kept = |e: &Effect| matches!(e, Effect::Output { .. } | Effect::Log { .. });
         self.effects.extend(since.into_iter().filter(is_kept));

@@ -43,8 +43,6 @@ pub(super) struct Goals {
     pub(super) caller: Option<Caller>,
     /// What the values of the goal's variables stand for, if the machine tells only them.
     pub(super) variables: Option<Variables>,
-    /// The effects that a test's handlers have had, such as timers. In a test they are not performed.
-    pub(super) recorded: Option<Vec<Term>>,
     /// How the goal has ended, if not by a lack of (further) answers.
     pub(super) end: Option<End>,
     /// The file from which the machine reads the goal's text.
