@@ -1,7 +1,7 @@
 //! `synod file share`: sending a file or a folder to the node.
 
 use crate::manifest::MAX_MEMBERS;
-use crate::names::check_path;
+use crate::names::{check_name, check_path};
 use crate::types::{FileInfo, Item};
 use clap::Args;
 use rustix::fs::OFlags;
@@ -12,10 +12,13 @@ use std::path::{Path, PathBuf};
 use synod_cli::client::parse_json;
 use synod_cli::{Client, Failure, Progress, encode, say, units, upload};
 
+const SECRET: &str = "it is the data folder of a node, with its secret keys and its logs";
+
 /// Share a file or a folder, and print its hash
 ///
 /// The node takes a copy, so later changes of the original are not shared. Without --space, --group or --open it is for
-/// the members of the node's shared space, if it has exactly one. Symbolic links in a folder are left out.
+/// the members of the node's shared space, if it has exactly one. Left out of a folder are symbolic links, names that
+/// other nodes would refuse, and the data folders of nodes.
 #[derive(Debug, Default, Args)]
 pub(crate) struct Share {
     /// The file or the folder
@@ -66,6 +69,7 @@ impl Share {
             url.extend(value.iter().map(|value| format!("&{flag}={}", encode(value))));
         }
         let (source, total): (Box<dyn Read + Send>, u64) = if found.is_dir() {
+            check_outside_data(path)?;
             let items = walk(path)?;
             let total = items.iter().filter_map(|item| item.size).sum();
             url.push_str("&folder=true");
@@ -91,6 +95,32 @@ impl Share {
     }
 }
 
+/// Whether a folder is the data folder of a node. It is known by its contents, since those of other nodes and copies have
+/// secret keys, too.
+fn is_data_folder(folder: &Path) -> bool {
+    ["node.json", "version", "spaces"].iter().all(|name| folder.join(name).exists())
+}
+
+fn check_outside_data(folder: &Path) -> Result<(), Failure> {
+    let real = folder.canonicalize().map_err(|e| failed(folder, e))?;
+    match real.ancestors().find(|it| is_data_folder(it)) {
+        Some(data) => Err(failed(data, format!("{SECRET}: share a folder outside of it"))),
+        None => Ok(()),
+    }
+}
+
+/// Returns the name under which an entry of a folder is shared, or why it is left out.
+fn shared_name<'a>(at: &'a Path, found: &fs::Metadata) -> Result<&'a str, &'static str> {
+    if !found.is_dir() && !found.is_file() {
+        return Err("it is no regular file");
+    }
+    if found.is_dir() && is_data_folder(at) {
+        return Err(SECRET);
+    }
+    let name = at.file_name().and_then(|name| name.to_str()).ok_or("a name is UTF-8")?;
+    check_name(name).map(|()| name)
+}
+
 /// Lists the files and the empty folders below a folder.
 fn walk(root: &Path) -> Result<Vec<Item>, Failure> {
     let (mut items, mut folders) = (Vec::new(), vec![String::new()]);
@@ -98,13 +128,15 @@ fn walk(root: &Path) -> Result<Vec<Item>, Failure> {
         let (before, at) = (items.len() + folders.len(), root.join(&folder));
         for entry in fs::read_dir(&at).map_err(|e| failed(&at, e))? {
             let entry = entry.map_err(|e| failed(&at, e))?;
-            let (at, name) = (entry.path(), entry.file_name());
+            let at = entry.path();
             let found = entry.metadata().map_err(|e| failed(&at, e))?;
-            if !found.is_dir() && !found.is_file() {
-                say(format_args!("synod: {at:?} is left out: it is no regular file"));
-                continue;
-            }
-            let name = name.to_str().ok_or_else(|| failed(&at, "a name is UTF-8; rename it"))?;
+            let name = match shared_name(&at, &found) {
+                Ok(name) => name,
+                Err(why) => {
+                    say(format_args!("synod: {at:?} is left out: {why}"));
+                    continue;
+                }
+            };
             let path = if folder.is_empty() { name.to_owned() } else { format!("{folder}/{name}") };
             check_path(&path).map_err(|why| failed(&at, format!("{why}; rename it")))?;
             let executable = found.permissions().mode() & 0o100 != 0;
