@@ -3,7 +3,7 @@
 use crate::mock::Mock;
 use crate::world::wait_for;
 use crate::{MIB, Peer, noise};
-use serde_json::json;
+use serde_json::{Value, json};
 use std::fs;
 use std::os::unix::fs::{PermissionsExt, symlink};
 use std::process::Stdio;
@@ -59,7 +59,10 @@ fn a_folder_comes_whole_and_no_link_is_followed() {
     fs::create_dir(a.path("tree/empty")).unwrap();
     a.write("secret", b"secret");
     symlink(a.path("secret"), a.path("tree/link")).unwrap();
-    a.fails("share tree --open", 0, "left out");
+    let odd = ["Icon\r", "aux", "a\\b"];
+    odd.iter().for_each(|name| a.write(&format!("tree/{name}"), b"odd"));
+    let ran = a.file("share tree --open");
+    assert_eq!((ran.code, ran.stderr.matches("left out").count()), (0, 1 + odd.len()), "{ran:?}");
     let a = a.crash();
     b.connect(&a.address());
     b.ok("get tree");
@@ -78,6 +81,25 @@ fn a_folder_comes_whole_and_no_link_is_followed() {
     b.fails("get tree --out trap --force", 2, "symbolic link");
     assert_eq!(b.read("outside/big"), b"mine");
     assert_eq!(fs::read_dir(b.path("outside")).unwrap().count(), 1);
+    assert!(b.path("trap/big").is_symlink(), "nothing was written");
+    b.write("old/big", b"mine");
+    fs::create_dir_all(b.path("old/sub/3")).unwrap();
+    b.fails("get tree --out old --force", 2, "old/sub/3: it is a folder, where a file is to go");
+    assert_eq!(b.read("old/big"), b"mine");
+    fs::remove_dir(b.path("old/sub/3")).unwrap();
+    b.ok("get tree --out old --force");
+    assert!(b.read("old/big") == files[0].1);
+
+    a.ok("rm tree");
+    a.write("tree/more", b"more");
+    let (old, new) = (b.json("list"), a.json("share tree --open"));
+    let shown = |file: &Value, node: &str| {
+        let size = synod_cli::table::bytes(file["bytes"].as_u64().unwrap());
+        format!("{} ({size}, open, on {node})", file["hash"].as_str().unwrap())
+    };
+    wait_for("the giver's name", || b.file("get tree --force").stderr.contains(&shown(&new, "a")));
+    b.fails("get tree --force", 2, &shown(&old, "this node"));
+    b.fails("get tree --force", 2, &format!("`synod file rm {}`", old["hash"].as_str().unwrap()));
     b.ok("rm tree");
     assert_eq!(b.stored(), 0);
 }
@@ -90,6 +112,7 @@ fn only_members_find_and_fetch_what_is_for_a_space() {
     a.share("diary", b"for nobody", "--space local");
     let chat = a.share("chat", b"for a group", "--group chat");
     assert_eq!(b.json("get plan")["file"]["audience"], "space team");
+    a.share("pay", b"real", "");
     for node in [&a, &b] {
         stranger.connect(&node.address());
     }
@@ -114,6 +137,14 @@ fn only_members_find_and_fetch_what_is_for_a_space() {
     b.fails("search plan", 0, "a could not be asked");
     b.fails("search diary", 1, "no node that answered");
     b.fails("get diary", 1, "a could not be asked");
+
+    let forged = stranger.share("pay", b"forged", "--open");
+    wait_for("the stranger's name", || b.json("search pay")["nodes"][0] == "c");
+    b.fails("get pay", 2, &format!("give its hash: {forged} (6 B, open, on c)"));
+    assert!(!b.path("pay").exists());
+    let said = b.ok(&format!("get {forged} --out pay"));
+    assert!(said.starts_with("pay (6 B, open): 6 B came from c in "), "{said}");
+    assert_eq!(b.ok("get pay --force"), "pay (6 B, open): this node had it");
 }
 
 #[test]
@@ -182,4 +213,17 @@ fn what_stays_shared_under_a_name_is_told_and_can_be_withdrawn_alone() {
     a.ok("share made --open");
     a.fails("get made/ --out -", 2, "a folder cannot go to stdout");
     a.ok("rm made/");
+}
+
+#[test]
+fn the_data_folder_of_a_node_is_not_shared() {
+    let a = Peer::new("a");
+    symlink(a.path("data/spaces"), a.path("link")).unwrap();
+    for folder in ["data", "data/spaces/local", "link"] {
+        a.fails(&format!("share {folder} --open"), 2, "it is the data folder of a node");
+    }
+    a.write("note", b"note");
+    a.fails("share . --open --name all", 0, "data\" is left out: it is the data folder");
+    a.ok("get all");
+    assert!(a.path("all/note").exists() && !a.path("all/data").exists());
 }

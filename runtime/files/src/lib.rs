@@ -7,7 +7,9 @@
 
 mod access;
 mod bench;
+mod choice;
 mod cli;
+mod describe;
 mod files;
 mod locks;
 pub mod manifest;

@@ -1,15 +1,17 @@
 //! The control API's routes.
 
+use crate::choice::only_hash;
+use crate::describe::describer;
 use crate::files::Files;
-use crate::files::fetch::{Job, only_hash};
+use crate::files::fetch::Job;
 use crate::files::find::Search;
 use crate::locks::lock;
-use crate::names::{MAX_NAME_BYTES, printable};
+use crate::names::MAX_NAME_BYTES;
 use crate::pace::MIN_RATE;
 use crate::sweep;
 use crate::types::{
-    Audience, Fetched, Fetching, FileInfo, FileRequest, Hash, Kind, Limits, LimitsChange,
-    LimitsInfo, Offer, Removal, Searched, ShareQuery, Wanted,
+    Audience, Fetched, Fetching, FileInfo, FileRequest, Hash, Limits, LimitsChange, LimitsInfo,
+    Offer, Removal, Searched, ShareQuery, Wanted,
 };
 use axum::body::Body;
 use axum::extract::rejection::{PathRejection, QueryRejection};
@@ -149,10 +151,15 @@ async fn fetch(
     let watched = Watched(Arc::clone(&job));
     // A task of its own records its pieces when it is stopped.
     let task = tokio::spawn(async move {
+        let names = located.names();
         let offer = files.fetch(&*host, located, &job).await?;
         let (store, stored) = (files.store.folder(&offer.audience), Some(offer.total));
-        let (fetched, peers) = (job.fetched.load(Relaxed), lock(&job.peers).len());
-        Ok(Fetched { file: describer(&*host)(offer, stored), fetched, peers, store })
+        let name = |peer| names.get(peer).cloned().unwrap_or_else(|| ToString::to_string(peer));
+        let mut nodes: Vec<String> = lock(&job.peers).iter().map(name).collect();
+        nodes.sort();
+        let (fetched, peers) = (job.fetched.load(Relaxed), nodes.len());
+        let file = FileInfo { nodes, ..describer(&*host)(offer, stored) };
+        Ok(Fetched { file, fetched, peers, store })
     });
     let events = stream::unfold(Some((task, watched)), |state| async {
         let (mut task, watched) = state?;
@@ -201,7 +208,8 @@ async fn remove(
     if let Some(audience) = &audience {
         held.retain(|held| describe(held.offer.clone(), None).audience == *audience);
     }
-    let hash = only_hash(&wanted, held.iter().map(|held| &held.offer))?.ok_or_else(|| {
+    let known: Vec<FileInfo> = held.iter().map(|held| describe(held.offer.clone(), None)).collect();
+    let hash = only_hash(&wanted, &known)?.ok_or_else(|| {
         let of = audience.map(|it| format!(" for {it:?}")).unwrap_or_default();
         let how = "`synod file list` shows what it has";
         error("not_found", format!("this node has no {wanted}{of}: {how}"))
@@ -245,25 +253,4 @@ async fn set_limits(
     };
     node.0.in_store(move |store| store.room.change(change)).await?;
     Ok(limits(State(node)).await)
-}
-
-/// Returns the function that shows offers, with the names that their spaces have on this node.
-fn describer(host: &dyn Host) -> impl Fn(Offer, Option<u64>) -> FileInfo + use<> {
-    let spaces = host.spaces();
-    move |offer, stored| {
-        let audience = match &offer.audience {
-            Audience::Space(id) => match spaces.iter().find(|space| space.id() == id.0) {
-                Some(space) => format!("space {}", space.name()),
-                None => format!("space {id}"),
-            },
-            Audience::Group(name) => format!("group {}", printable(name)),
-            Audience::Open => "open".to_owned(),
-        };
-        let Offer { hash, name, kind, size, total, .. } = offer;
-        // People do not count the manifest.
-        let manifest = if kind == Kind::Folder { size } else { 0 };
-        let stored = stored.map(|stored| stored.saturating_sub(manifest));
-        let bytes = total.saturating_sub(manifest);
-        FileInfo { hash, name, kind, bytes, audience, stored, nodes: Vec::new(), named: false }
-    }
 }

@@ -144,12 +144,19 @@ pub(crate) struct FileInfo {
     /// The bytes that this node has of it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) stored: Option<u64>,
-    /// The nodes that have it, in the answer to a search.
+    /// The nodes that have it, in the answer to a search; those that it came from, in that to a fetch.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) nodes: Vec<String>,
     /// Whether a fact of its space has its hash, in the answer to a removal.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) named: bool,
+}
+
+impl FileInfo {
+    /// Whether only members can have offered it.
+    pub(crate) fn is_for_space(&self) -> bool {
+        self.audience.starts_with("space ")
+    }
 }
 
 /// The answer to a search, with the nodes that may have more.
@@ -159,14 +166,19 @@ pub(crate) struct Searched {
     pub(crate) unasked: Vec<String>,
 }
 
+/// Lists the first few of some nodes.
+pub(crate) fn some_of(nodes: &[String]) -> String {
+    const MAX_NAMED: usize = 8;
+    match nodes.split_at(nodes.len().min(MAX_NAMED)) {
+        (named, []) => named.join(", "),
+        (named, others) => format!("{} and {} more", named.join(", "), others.len()),
+    }
+}
+
 /// Says which nodes a search has not reached, if any.
 pub(crate) fn unasked_text(nodes: &[String]) -> Option<String> {
-    const MAX_NAMED: usize = 8;
-    let (named, others) = nodes.split_at(nodes.len().min(MAX_NAMED));
-    let more =
-        if others.is_empty() { String::new() } else { format!(" and {} more", others.len()) };
     let how = "try again when `synod peer connections` shows them";
-    (!nodes.is_empty()).then(|| format!("{}{more} could not be asked: {how}", named.join(", ")))
+    (!nodes.is_empty()).then(|| format!("{} could not be asked: {how}", some_of(nodes)))
 }
 
 /// The query of a request that shares its body.

@@ -4,9 +4,10 @@ use super::output::Folder;
 use super::share::failed;
 use crate::manifest::{self, Member};
 use crate::names::check_name;
-use crate::types::{Fetched, Fetching, FileRequest, Hash, Kind};
+use crate::types::{Fetched, Fetching, FileRequest, Hash, Kind, some_of};
 use clap::Args;
 use http_body_util::BodyExt;
+use rustix::fs::{Access, access};
 use serde_json::json;
 use std::ffi::OsStr;
 use std::fs::File;
@@ -14,7 +15,7 @@ use std::io::{self, ErrorKind, Read, Write};
 use std::path::{Path, PathBuf};
 use std::time::Instant;
 use synod_cli::table::bytes;
-use synod_cli::{CallError, Client, Failure, Global, Progress, Signals, Verdict, units};
+use synod_cli::{CallError, Client, Failure, Global, Progress, Signals, Verdict, say, units};
 
 /// The bytes that are copied between two looks at the signals.
 const STEP_BYTES: u64 = 32 << 20;
@@ -58,7 +59,11 @@ pub(crate) async fn fetch(
 
 fn write_error(path: &Path, e: &io::Error) -> Failure {
     match e.kind() {
-        ErrorKind::AlreadyExists | ErrorKind::IsADirectory if path.is_dir() => {
+        ErrorKind::IsADirectory => {
+            let how = "put the file in there by --out with a / at the end";
+            failed(path, format!("it is a folder, which no file replaces: {how}"))
+        }
+        ErrorKind::AlreadyExists if path.is_dir() => {
             let how = "put it in there by --out with a / at the end, or write a folder over it by --force";
             failed(path, format!("it is a folder that exists: {how}"))
         }
@@ -70,6 +75,39 @@ fn write_error(path: &Path, e: &io::Error) -> Failure {
         }
         _ => failed(path, e),
     }
+}
+
+/// Fails if something in the folder at `root` would keep a member from being written.
+fn check_way(root: &Path, member: &Member) -> Result<(), Failure> {
+    let (mut at, mut names) = (root.to_owned(), member.path.split('/').peekable());
+    while let Some(name) = names.next() {
+        let next = at.join(name);
+        let is_folder = names.peek().is_some() || member.hash.is_none();
+        let why = match (next.symlink_metadata().map(|found| found.is_dir()), is_folder) {
+            (Ok(true), true) => {
+                at = next;
+                continue;
+            }
+            (Ok(true), false) => "it is a folder, where a file is to go",
+            (Ok(false), true) => "it is a file or a symbolic link, where a folder is to go",
+            (Ok(false), false) | (Err(_), _) => {
+                return access(&at, Access::WRITE_OK | Access::EXEC_OK)
+                    .map_err(|e| failed(&at, format!("{e}; nothing was written")));
+            }
+        };
+        return Err(failed(&next, format!("{why}: move it away; nothing was written")));
+    }
+    Ok(())
+}
+
+/// Says what was got, for whom it is, and from where.
+fn outcome(Fetched { file, fetched, .. }: &Fetched, started: Instant) -> String {
+    let seconds = started.elapsed().as_secs_f64();
+    let how = match file.nodes.as_slice() {
+        [] => "this node had it".to_owned(),
+        nodes => format!("{} came from {} in {seconds:.1} s", bytes(*fetched), some_of(nodes)),
+    };
+    format!("({}, {}): {how}", bytes(file.bytes), file.audience)
 }
 
 impl Get {
@@ -103,22 +141,14 @@ impl Get {
             saved = self.save(&client, !global.is_remote()) => saved?,
             () = signals.next() => return Err(stopped()),
         };
-        let Some((Fetched { file, fetched, peers, .. }, path)) = saved else {
-            return Ok(Verdict::No);
-        };
+        let Some((got, path)) = saved else { return Ok(Verdict::No) };
         let mut out = global.out();
         if out.is_json() {
-            let path = path.to_string_lossy();
+            let (Fetched { file, fetched, peers, .. }, path) = (got, path.to_string_lossy());
             out.json(&json!({"file": file, "path": path, "fetched": fetched, "peers": peers}))?;
             return Ok(Verdict::Yes);
         }
-        let (size, seconds) = (bytes(file.bytes), started.elapsed().as_secs_f64());
-        let how = match peers {
-            0 => "this node had it".to_owned(),
-            1 => format!("{} came from 1 peer in {seconds:.1} s", bytes(fetched)),
-            _ => format!("{} came from {peers} peers in {seconds:.1} s", bytes(fetched)),
-        };
-        out.line(format_args!("{} ({size}): {how}", path.display()))?;
+        out.line(format_args!("{} {}", path.display(), outcome(&got, started)))?;
         Ok(Verdict::Yes)
     }
 
@@ -136,14 +166,16 @@ impl Get {
 
     /// Fetches it, and writes it to stdout.
     async fn print(&self, client: &Client, is_local: bool) -> Result<Verdict, Failure> {
-        let Some(Fetched { file, store, .. }) = self.fetch(client).await? else {
-            return Ok(Verdict::No);
-        };
+        let started = Instant::now();
+        let Some(got) = self.fetch(client).await? else { return Ok(Verdict::No) };
+        let Fetched { file, store, .. } = &got;
         if file.kind == Kind::Folder {
             return Err(Failure::error("a folder cannot go to stdout: name a path with --out"));
         }
-        let (store, mut out) =
-            (Reader { client, folder: is_local.then_some(&store) }, io::stdout());
+        if !file.is_for_space() && !file.nodes.is_empty() {
+            say(format_args!("synod: {} {}", self.file, outcome(&got, started)));
+        }
+        let (store, mut out) = (Reader { client, folder: is_local.then_some(store) }, io::stdout());
         match store.copy(file.hash, &mut out).await.and_then(|()| out.flush()) {
             Err(e) if e.kind() != ErrorKind::BrokenPipe => Err(failed(Path::new("stdout"), e)),
             _ => Ok(Verdict::Yes),
@@ -171,6 +203,7 @@ impl Get {
             store.copy(fetched.file.hash, &mut bytes).await.map_err(io_error)?;
             let members = manifest::decode(&bytes).map_err(|why| failed(&path, why))?;
             let root = folder.create(name, self.force).map_err(io_error)?;
+            members.iter().try_for_each(|member| check_way(&path, member))?;
             for member in &members {
                 let written = self.write_member(&store, &root, member).await;
                 written.map_err(|e| write_error(&path.join(&member.path), &e))?;

@@ -48,6 +48,8 @@ pub(crate) struct Found {
     pub(crate) is_partial: bool,
     /// The names of the nodes that may have files, and have not answered.
     pub(crate) unasked: Vec<String>,
+    /// Those of them that are members of this node's spaces.
+    pub(crate) absent_members: Vec<String>,
 }
 
 fn has_files(record: &Record) -> bool {
@@ -147,6 +149,13 @@ impl Files {
                 deadline = deadline.min(Instant::now() + STRAGGLER_TIME);
             }
         }
+        let spaces = net.spaces();
+        let is_member = |peer: &PeerId| {
+            spaces.iter().any(|space| space.membership().of_peer(&peer.to_bytes()).is_some())
+        };
+        let members = unasked.iter().filter(|(peer, _)| is_member(peer));
+        found.absent_members = members.map(|(_, node)| node.clone()).collect();
+        found.absent_members.sort();
         found.unasked = unasked.into_values().collect();
         found.unasked.sort();
         found

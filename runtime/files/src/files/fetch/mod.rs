@@ -7,11 +7,13 @@ mod transfer;
 
 use super::Files;
 use super::find::{Found, Search};
+use crate::choice::{HERE, check_origin, only_hash};
+use crate::describe::describer;
 use crate::locks::lock;
 use crate::metrics::Fault;
 use crate::pieces::{Content, PIECE_BYTES};
 use crate::store::{Held, damage_error};
-use crate::types::{Audience, Hash, Kind, Offer, Wanted, unasked_text};
+use crate::types::{Audience, FileInfo, Hash, Kind, Offer, Wanted, unasked_text};
 use futures_util::{StreamExt, stream};
 pub(crate) use job::{Job, Jobs};
 use sources::Sources;
@@ -20,13 +22,12 @@ use std::collections::BTreeMap;
 use std::sync::Mutex;
 use std::sync::atomic::Ordering::Relaxed;
 use synod_api::{ErrorBody, error};
+use synod_bridge::PeerId;
 use synod_capability::Host;
 use synod_net::{Net, Place};
 
 /// The files of a folder that are fetched at once, if each has one piece.
 const MAX_SMALL_FILES: usize = 8;
-/// The hashes that the error about an ambiguous name lists.
-const MAX_LISTED: usize = 8;
 
 /// What is known of a hash before it is fetched.
 pub(crate) struct Located {
@@ -72,19 +73,11 @@ fn claims(offers: Vec<(Place, Offer)>, held: &[Held]) -> Vec<Claim> {
     claims
 }
 
-/// Returns the only hash among those that a name has.
-pub(crate) fn only_hash<'a>(
-    wanted: &Wanted,
-    offers: impl Iterator<Item = &'a Offer>,
-) -> Result<Option<Hash>, ErrorBody> {
-    let sizes: BTreeMap<Hash, u64> = offers.map(|offer| (offer.hash, offer.total)).collect();
-    if sizes.len() <= 1 {
-        return Ok(sizes.into_keys().next());
+impl Located {
+    /// The names of the peers that offer it.
+    pub(crate) fn names(&self) -> BTreeMap<PeerId, String> {
+        self.found.offers.iter().map(|(place, _)| (place.peer, place.node.clone())).collect()
     }
-    let show = |(hash, size): (&Hash, &u64)| format!("{hash} ({})", synod_cli::table::bytes(*size));
-    let listed = sizes.iter().take(MAX_LISTED).map(show).collect::<Vec<_>>().join(", ");
-    let why = format!("{} files are named {wanted}; give one of the hashes: {listed}", sizes.len());
-    Err(error("ambiguous", why))
 }
 
 impl Files {
@@ -118,9 +111,15 @@ impl Files {
             None => Found::default(),
         };
         found.offers.retain(|(_, offer)| is_meant(offer));
-        let whole = held.iter().filter(|held| held.is_whole).map(|held| &held.offer);
-        let hash = only_hash(&search.wanted, whole.chain(found.offers.iter().map(|(_, it)| it)))?;
-        let hash = hash.ok_or_else(|| {
+        let whole = held.iter().filter(|held| held.is_whole).map(|held| (HERE, &held.offer));
+        let offered = found.offers.iter().map(|(place, offer)| (place.node.as_str(), offer));
+        let describe = describer(host);
+        let info = |(node, offer): (&str, &Offer)| FileInfo {
+            nodes: vec![node.to_owned()],
+            ..describe(offer.clone(), None)
+        };
+        let known: Vec<FileInfo> = whole.chain(offered).map(info).collect();
+        let hash = only_hash(&search.wanted, &known)?.ok_or_else(|| {
             if was_damaged {
                 return damage_error(
                     &search.wanted,
@@ -136,7 +135,11 @@ impl Files {
             let how = "give the exact name or the whole hash, which `synod file search WORD` shows";
             error("not_found", format!("no node offers {}; {how}", search.wanted))
         })?;
-        let held = held.into_iter().filter(|held| held.offer.hash == hash).collect();
+        let held: Vec<Held> = held.into_iter().filter(|held| held.offer.hash == hash).collect();
+        // What is here under the name, if only in part, was chosen before.
+        if held.is_empty() {
+            check_origin(&search.wanted, hash, &known, &found.absent_members)?;
+        }
         Ok(Located { hash, search, held, found })
     }
 
@@ -259,7 +262,6 @@ impl Attempt<'_> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use synod_bridge::PeerId;
 
     #[test]
     fn peers_that_claim_different_things_are_not_mixed() {
