@@ -251,7 +251,7 @@ fn a_group_on_the_device_reaches_all_members_with_its_true_source() {
 
 #[test]
 fn an_address_or_a_range_that_cannot_be_had_is_refused_before_anything_is_set() {
-    let Some(hosts) = Hosts::at_home("refusals of a private network", 2) else { return };
+    let Some(mut hosts) = Hosts::at_home("refusals of a private network", 2) else { return };
     let refused = |n: usize, request: Value| {
         let (status, answer) = hosts.node(n).ask("POST", "/v1/networks", &request).unwrap();
         assert_ne!(status, 200, "{answer}");
@@ -280,6 +280,26 @@ fn an_address_or_a_range_that_cannot_be_had_is_refused_before_anything_is_set() 
     assert!(hosts.devices(1).is_empty());
     hosts.sites.change(1, "addr del 10.10.10.200/25 dev end");
     assert_eq!(hosts.take_part(1, json!({})), "10.10.10.2/24");
+
+    // The address of a guest is seen to be taken before it has connected.
+    let guest = json!({"guest": "phone", "at": "10.78.0.1"});
+    hosts.node(0).post("/v1/networks/office/export", &guest);
+    let lists = |n: usize, words: &[&str]| {
+        let shown = hosts.worlds[n].run_ok(["net", "show", "office"]);
+        shown.lines().any(|line| line.split_whitespace().take(words.len()).eq(words.to_vec()))
+    };
+    assert!(lists(0, &["phone", "10.10.10.3", "(this", "one)", "none"]));
+    wait_for("the other member to list the guest", || lists(1, &["-", "10.10.10.3", "n0"]));
+
+    // A node that starts where the range is taken opens the network when it is free again.
+    hosts.take(1).down();
+    hosts.sites.change(1, "addr add 10.10.10.200/25 dev end");
+    hosts.start(1);
+    wait_for("the reason", || hosts.network(1)["remarks"].to_string().contains("overlaps"));
+    assert_eq!(hosts.network(1)["open"], false);
+    hosts.sites.change(1, "addr del 10.10.10.200/25 dev end");
+    wait_for("the network to open", || hosts.network(1)["open"] == true);
+    assert_eq!(hosts.devices(1), ["syn-office"]);
 }
 
 #[test]
@@ -372,6 +392,18 @@ fn members_reach_what_is_behind_a_host_that_shares_it() {
         assert_eq!((status, &answer["code"]), (400, &json!("address")), "{range}: {answer}");
     }
     hosts.node(2).post("/v1/networks/office/set", &json!({"accept": true}));
+    hosts.wait_ping(2, "192.168.77.7");
+    // While the host is in that range itself, the network does not lead there.
+    let leads = || {
+        let mut routes = hosts.sites.inside(2, "ip");
+        let routes = routes.args(["route", "show", "dev", "syn-office"]).output().unwrap();
+        String::from_utf8(routes.stdout).unwrap().contains("192.168.77.0/24")
+    };
+    assert!(leads());
+    hosts.sites.change(2, "addr add 192.168.77.9/24 dev end");
+    wait_for("the route to be withdrawn", || !leads());
+    wait_for("the reason", || hosts.network(2)["remarks"].to_string().contains("another way"));
+    hosts.sites.change(2, "addr del 192.168.77.9/24 dev end");
     hosts.wait_ping(2, "192.168.77.7");
     hosts.node(2).post("/v1/networks/office/set", &json!({"accept": false}));
     assert!(!hosts.pings(2, "192.168.77.7"));

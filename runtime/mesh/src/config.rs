@@ -43,6 +43,12 @@ pub(crate) struct Guest {
     pub(crate) address: Ipv4Addr,
 }
 
+impl Guest {
+    pub(crate) fn public_key(&self) -> Option<[u8; 32]> {
+        data_encoding::BASE64.decode(self.key.as_bytes()).ok()?.try_into().ok()
+    }
+}
+
 impl Config {
     pub(crate) fn new(
         name: &str,

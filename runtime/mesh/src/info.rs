@@ -1,9 +1,11 @@
 //! Descriptions of networks for the control API.
 
 use super::claim::Claim;
+use super::config::Guest;
+use super::lock::lock;
 use super::plane::{Path, PeerStats};
 use super::running::{Running, shared};
-use super::types::{NetworkInfo, NetworkPeer};
+use super::types::{NetworkGuest, NetworkInfo, NetworkPeer};
 use std::net::SocketAddr;
 use std::time::Duration;
 
@@ -15,12 +17,14 @@ pub(crate) fn info(running: &Running) -> NetworkInfo {
         let PeerStats { path: found, handshake, latency, bytes: (sent, received), silent, .. } =
             stats.get(&claim.key).cloned().unwrap_or_default();
         let (path, relay) = named(found.map(|(path, _)| path), &members);
+        let guests = claim.routes.iter().filter(|range| range.overlaps(&running.address));
         NetworkPeer {
             node: claim.node.clone(),
             peer: claim.peer.to_string(),
             address: claim.ip().to_string(),
             ipv6: running.ipv6_of(claim.peer).to_string(),
             routes: shared(&claim.routes, running).map(|range| range.to_string()).collect(),
+            guests: guests.map(|guest| guest.address.to_string()).collect(),
             path,
             relay,
             path_seconds: found.map(|(_, since)| since.elapsed().as_secs()),
@@ -31,6 +35,8 @@ pub(crate) fn info(running: &Running) -> NetworkInfo {
             received,
         }
     };
+    let with_stats = |it: &Guest| guest(it, it.public_key().and_then(|key| stats.get(&key)));
+    let guests = lock(&running.guests).iter().map(with_stats).collect();
     NetworkInfo {
         name: running.config.name.clone(),
         space: running.config.space.clone(),
@@ -42,7 +48,17 @@ pub(crate) fn info(running: &Running) -> NetworkInfo {
         accepts: running.config.accepts,
         open: true,
         peers: members.iter().map(peer).collect(),
+        guests,
         remarks: running.trouble().into_iter().collect(),
+    }
+}
+
+pub(crate) fn guest(guest: &Guest, stats: Option<&PeerStats>) -> NetworkGuest {
+    NetworkGuest {
+        name: guest.name.clone(),
+        address: guest.address.to_string(),
+        key: guest.key.clone(),
+        session_seconds: stats.and_then(|stats| stats.handshake).map(|since| since.as_secs()),
     }
 }
 

@@ -7,7 +7,7 @@
 //! ```
 //!
 //! Packets travel by WireGuard's protocol, directly between the hosts (`plane`). The space says who takes part, and
-//! with which key and address; without a quorum packets go on, and only new members wait.
+//! with which key and address; without a quorum packets go on, and changes of the members wait.
 
 mod addresses;
 mod admission;
@@ -38,6 +38,6 @@ mod worker;
 
 pub use part::CAPABILITY;
 pub use types::{
-    GuestRequest, GuestSettings, KeyInfo, KeyRequest, NetworkChange, NetworkInfo, NetworkPeer,
-    NetworkRequest, ReachRequest, Reached,
+    GuestRequest, GuestSettings, KeyInfo, KeyRequest, NetworkChange, NetworkGuest, NetworkInfo,
+    NetworkPeer, NetworkRequest, ReachRequest, Reached,
 };

@@ -2,7 +2,7 @@
 
 use super::config::{Config, File, check_name, read_ranges};
 use super::epochs::Epoch;
-use super::info::info;
+use super::info::{guest, info};
 use super::join::{Wanted, claim, read_wanted, withdraw};
 use super::plane::Plane;
 use super::running::Running;
@@ -19,14 +19,16 @@ use synod_capability::Host;
 use synod_net::Net;
 use synod_space::Space;
 use synod_store::folder::LOCAL;
-use synod_udp_shim::network::forwards;
 use synod_udp_shim::network::monitor::Monitor;
+use synod_udp_shim::network::{forwards, routed};
 use tokio::task::spawn_blocking;
-use tokio::time::timeout;
+use tokio::time::{sleep, timeout};
 
 const MAX_NETWORKS: usize = 16;
 /// How often to look whether a closing network is still used.
 const CLOSE_INTERVAL: Duration = Duration::from_millis(2);
+/// How often to look at the host's routes while a network is not open.
+const ROUTES_INTERVAL: Duration = Duration::from_secs(1);
 /// How long withdrawing a claim may take.
 const WITHDRAW_TIMEOUT: Duration = Duration::from_secs(5);
 
@@ -55,8 +57,8 @@ impl Networks {
         self.file.read().is_ok_and(|networks| !networks.is_empty())
     }
 
-    /// Opens the networks that this node takes part in. Those that fail show why, and are tried again at the next start.
-    pub(crate) async fn resume(&self, net: &Arc<Net>, host: &Arc<dyn Host>) {
+    /// Opens the networks that this node takes part in. Those that fail show why, and are tried again.
+    pub(crate) async fn resume(self: &Arc<Self>, net: &Arc<Net>, host: &Arc<dyn Host>) {
         let _changing = self.changing.lock().await;
         let networks = match self.file.read() {
             Ok(networks) => networks,
@@ -70,6 +72,45 @@ impl Networks {
             });
             self.lock().insert(name, entry);
         }
+        self.retry_closed(net, host);
+    }
+
+    /// Tries the networks that are not open whenever the host's routes have changed, until none is left.
+    fn retry_closed(self: &Arc<Self>, net: &Arc<Net>, host: &Arc<dyn Host>) {
+        if self.closed_ones().is_empty() {
+            return;
+        }
+        let (this, net, host) = (Arc::clone(self), Arc::clone(net), Arc::clone(host));
+        tokio::spawn(async move {
+            let mut tried_with = None;
+            loop {
+                sleep(ROUTES_INTERVAL).await;
+                let _changing = this.changing.lock().await;
+                let (closed, routes) = (this.closed_ones(), Some(routed().unwrap_or_default()));
+                if closed.is_empty() {
+                    return;
+                }
+                if routes != tried_with {
+                    tried_with = routes;
+                    for config in closed {
+                        this.reopen(config, &net, &host).await;
+                    }
+                }
+            }
+        });
+    }
+
+    async fn reopen(&self, config: Config, net: &Arc<Net>, host: &Arc<dyn Host>) {
+        let (name, opened) = (config.name.clone(), self.open(config.clone(), net, host).await);
+        if opened.is_ok() {
+            tracing::info!("network {name} is open now");
+        }
+        self.lock().insert(name, opened.map_err(|why| (config, why.message)));
+    }
+
+    fn closed_ones(&self) -> Vec<Config> {
+        let all = self.lock();
+        all.values().filter_map(|entry| Some(entry.as_ref().err()?.0.clone())).collect()
     }
 
     /// Takes part in a network, until it is removed.
@@ -116,7 +157,7 @@ impl Networks {
 
     /// Changes this node's address in a network, or what its host connects.
     pub(crate) async fn set(
-        &self,
+        self: &Arc<Self>,
         net: &Arc<Net>,
         host: &Arc<dyn Host>,
         name: &str,
@@ -130,6 +171,7 @@ impl Networks {
         let config = config.ok_or_else(|| unknown(name))?;
         let space = host.space(&config.space)?;
         let before = self.lock().remove(name);
+        let was_open = matches!(before, Some(Ok(_)));
         close(before.and_then(Result::ok)).await;
         let mut other = config.clone();
         other.ranges = ranges.unwrap_or(other.ranges);
@@ -146,6 +188,9 @@ impl Networks {
             *config = running.config.clone();
         }
         self.lock().insert(name.to_owned(), entry);
+        if was_open && described.is_none() {
+            self.retry_closed(net, host);
+        }
         match (refused, described) {
             (Some(why), _) => Err(why),
             (None, described) => {
@@ -334,6 +379,7 @@ fn closed_info((config, why): &(Config, String)) -> NetworkInfo {
         accepts: config.accepts,
         open: false,
         peers: Vec::new(),
-        remarks: vec![why.clone()],
+        guests: config.guests.iter().map(|it| guest(it, None)).collect(),
+        remarks: vec![format!("{why}; it is tried again when this host's routes change")],
     }
 }

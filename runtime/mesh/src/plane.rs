@@ -23,7 +23,7 @@ use gotatun::noise::{Tunn, TunnResult};
 use gotatun::packet::{Packet, WgKind};
 use gotatun::tun::MtuWatcher;
 use gotatun::x25519::{PublicKey, StaticSecret};
-use header::{destination, is_membership, source, without_padding};
+use header::{destination, is_membership, source, udp_source_port, without_padding};
 pub use names::{Addresses, Names};
 use paths::Due;
 pub use paths::Path;
@@ -64,6 +64,8 @@ pub struct Plane {
     address: Ipv4Addr,
     /// What this host takes from peers: its addresses, and the ranges behind it.
     own: Vec<Prefix>,
+    /// The port from which datagrams are sent, and the network's range.
+    socket: Option<(u16, Prefix)>,
     limiter: Arc<RateLimiter>,
     indexes: IndexTable,
     peers: BTreeMap<Key, Peer>,
@@ -90,6 +92,7 @@ impl Plane {
             public,
             address,
             own: vec![Prefix::of(address.into())],
+            socket: None,
             limiter,
             indexes,
             peers,
@@ -110,6 +113,11 @@ impl Plane {
     /// host that forwards packets would carry it anywhere.
     pub fn set_own(&mut self, own: Vec<Prefix>) {
         self.own = own;
+    }
+
+    /// Sets the port from which datagrams are sent, and the network's range.
+    pub fn set_socket(&mut self, port: u16, range: Prefix) {
+        self.socket = Some((port, range));
     }
 
     /// Sets the peers. The sessions with those that remain go on, and others end.
@@ -167,7 +175,18 @@ impl Plane {
             output.write(&answer);
             return true;
         }
-        self.routes.find(to).is_some_and(|key| self.send_to(&key, packet, now, output))
+        !self.is_own_datagram(packet, to)
+            && self.routes.find(to).is_some_and(|key| self.send_to(&key, packet, now, output))
+    }
+
+    /// Whether a packet is a datagram of this node to a peer's host in a range to which the device leads. It would travel
+    /// in itself. Those to an address of the network are of another network, which has the same port.
+    fn is_own_datagram(&self, packet: &[u8], to: std::net::IpAddr) -> bool {
+        self.socket.is_some_and(|(port, range)| {
+            !range.contains(to)
+                && udp_source_port(packet) == Some(port)
+                && source(packet) == Some(self.address.into())
+        })
     }
 
     /// Returns the answer to a question about names.

@@ -24,7 +24,7 @@ use synod_bridge::PeerId;
 use synod_capability::Host;
 use synod_net::Net;
 use synod_udp_shim::network::monitor::Monitor;
-use synod_udp_shim::network::{DeviceSpec, Gateway, Gateways, Prefix, Resolver};
+use synod_udp_shim::network::{DeviceSpec, Gateway, Gateways, Prefix, Resolver, routed};
 use tokio::sync::Notify;
 use tokio::sync::mpsc::Receiver;
 use tokio::task::AbortHandle;
@@ -35,10 +35,19 @@ const RETRY_INTERVAL: Duration = Duration::from_secs(10);
 /// What a device connects, beside the members themselves.
 #[derive(Debug, Default)]
 pub(super) struct Connections {
-    /// What was set last, when, and why that has failed.
-    last: Option<(Gateway, Instant, Result<(), String>)>,
+    last: Option<Attempt>,
     /// Those of this process, if it has no monitor.
     own: Gateways,
+}
+
+/// What a device was last set to connect.
+#[derive(Debug)]
+struct Attempt {
+    gateway: Gateway,
+    /// The host's routes before it. Once they differ, another program may have replaced one of the device.
+    routed: Vec<Prefix>,
+    at: Instant,
+    result: Result<(), String>,
 }
 
 /// A network that is open.
@@ -95,6 +104,7 @@ impl Running {
         let mut plane = Plane::new(config.secret()?, ip);
         let own = [Prefix::of(ip.into()), Prefix::of(ipv6.address)];
         plane.set_own(own.into_iter().chain(config.ranges()).collect());
+        plane.set_socket(config.port, address);
         let key = plane.key();
         let addresses = vec![address, ipv6];
         let resolver = Resolver { address: resolver(address), domain: config.domain() };
@@ -145,30 +155,46 @@ impl Running {
     }
 
     /// Has the device lead to the ranges behind other members, if this host uses them, and lets them reach those behind it.
-    /// Blocks.
+    /// A range that the host reaches another way is left to that for as long. Blocks.
     pub(super) fn connect(&self, members: &[Claim]) -> Result<(), String> {
         let shared = members.iter().flat_map(|claim| shared(&claim.routes, self));
         let to: BTreeSet<Prefix> = shared.filter(|_| self.config.accepts).copied().collect();
+        let routed = match to.is_empty() {
+            true => Vec::new(),
+            false => routed().map_err(|e| format!("this host's routes: {e}"))?,
+        };
+        let led = lock(&self.connections).last.as_ref().map(|last| last.gateway.to.clone());
+        let others = without(routed.clone(), &led.unwrap_or_default());
+        let rival = |range: &Prefix| others.iter().find(|other| other.overlaps(range));
+        let free = to.iter().filter(|range| rival(range).is_none()).copied().collect();
         let (device, behind) = (self.config.device(), self.config.ranges());
-        self.set_gateway(Gateway { device, to: to.into_iter().collect(), behind })
+        self.set_gateway(Gateway { device, to: free, behind }, routed)?;
+        match to.iter().find_map(|range| Some((range, rival(range)?))) {
+            Some((range, other)) => Err(format!(
+                "{range} overlaps with {other}, which this host reaches another way: the network leads there \
+                 when that has ended"
+            )),
+            None => Ok(()),
+        }
     }
 
     /// Undoes what [`Self::connect`] has done.
     pub(super) fn disconnect(&self) {
         let nothing = Gateway { device: self.config.device(), ..Gateway::default() };
-        if let Err(why) = self.set_gateway(nothing) {
+        if let Err(why) = self.set_gateway(nothing, Vec::new()) {
             tracing::debug!("network {}: {why}", self.config.name);
         }
     }
 
-    fn set_gateway(&self, gateway: Gateway) -> Result<(), String> {
+    fn set_gateway(&self, gateway: Gateway, routed: Vec<Prefix>) -> Result<(), String> {
         let mut connections = lock(&self.connections);
         match &connections.last {
             None if gateway.to.is_empty() && gateway.behind.is_empty() => return Ok(()),
-            Some((last, at, result))
-                if *last == gateway && (result.is_ok() || at.elapsed() < RETRY_INTERVAL) =>
+            Some(last)
+                if (&last.gateway, &last.routed) == (&gateway, &routed)
+                    && (last.result.is_ok() || last.at.elapsed() < RETRY_INTERVAL) =>
             {
-                return result.clone();
+                return last.result.clone();
             }
             _ => {}
         }
@@ -176,7 +202,8 @@ impl Running {
             Some(monitor) => monitor.set_gateway(&gateway),
             None => connections.own.set(&gateway).map_err(|e| e.to_string()),
         };
-        connections.last = Some((gateway, Instant::now(), result.clone()));
+        connections.last =
+            Some(Attempt { gateway, routed, at: Instant::now(), result: result.clone() });
         result
     }
 
@@ -210,6 +237,16 @@ impl Running {
             false => lock(&self.trouble).clone(),
         }
     }
+}
+
+/// Takes one route to each of some ranges out of a host's routes. A second one to the same range stays.
+fn without(mut routed: Vec<Prefix>, ranges: &[Prefix]) -> Vec<Prefix> {
+    for range in ranges {
+        if let Some(at) = routed.iter().position(|route| route == range) {
+            routed.swap_remove(at);
+        }
+    }
+    routed
 }
 
 /// The ranges behind a member's host, without its guests, which are inside of the network.

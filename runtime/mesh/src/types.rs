@@ -138,9 +138,26 @@ pub struct NetworkInfo {
     pub open: bool,
     /// The other members.
     pub peers: Vec<NetworkPeer>,
+    /// The guests that take part by this node, whether they have ever connected or not.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub guests: Vec<NetworkGuest>,
     /// Remarks for the user.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub remarks: Vec<String>,
+}
+
+/// A guest of this node.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct NetworkGuest {
+    /// Its name.
+    pub name: String,
+    /// Its address.
+    pub address: String,
+    /// Its public key, as WireGuard's clients show it.
+    pub key: String,
+    /// For how many seconds the current session has existed.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub session_seconds: Option<u64>,
 }
 
 /// Another member of a network.
@@ -157,6 +174,9 @@ pub struct NetworkPeer {
     /// Ranges behind its host.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub routes: Vec<String>,
+    /// The addresses of the guests that take part by it.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub guests: Vec<String>,
     /// Where it is reached directly.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub path: Option<String>,

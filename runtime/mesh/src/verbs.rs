@@ -58,7 +58,7 @@ enum Net {
     Add(Add),
     /// List the networks of this node
     List,
-    /// Show a network's members: their addresses, paths, latency and traffic
+    /// Show a network's members, with their addresses, paths, latency and traffic, and its guests
     Show(Show),
     /// Measure how long a packet to a member takes, there and back
     Ping(Ping),
@@ -299,8 +299,29 @@ async fn show(client: &Client, name: &str, out: &mut Out) -> Result<Verdict, Fai
         table.highlighted_row(!peer.is_reached(), row(peer));
     }
     table.print(out)?;
+    print_guests(network, out)?;
     remarks(network);
     Ok(Verdict::Yes)
+}
+
+/// Only the node by which a guest takes part knows more of it than its address.
+fn print_guests(network: &NetworkInfo, out: &mut Out) -> Result<(), Failure> {
+    if network.guests.is_empty() && network.peers.iter().all(|peer| peer.guests.is_empty()) {
+        return Ok(());
+    }
+    let mut table = Table::new(["GUEST", "ADDRESS", "BY", "SESSION", "PUBLIC KEY"]);
+    for guest in &network.guests {
+        let session = guest.session_seconds.map_or_else(|| "none".to_owned(), seconds);
+        let cells = [&*guest.name, &*guest.address, "(this one)", &*session, &*guest.key];
+        table.row(cells.map(str::to_owned));
+    }
+    for peer in &network.peers {
+        for address in &peer.guests {
+            table.row(["-", address.as_str(), &*peer.node, "-", "-"].map(str::to_owned));
+        }
+    }
+    out.line("")?;
+    table.print(out)
 }
 
 fn ranges(routes: &[String]) -> String {

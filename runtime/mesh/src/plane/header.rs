@@ -3,6 +3,7 @@
 use std::net::IpAddr;
 
 const IGMP: u8 = 2;
+const UDP: u8 = 17;
 const ICMP6: u8 = 58;
 const HOP_BY_HOP: u8 = 0;
 /// Where the type of an ICMPv6 message behind a hop-by-hop header with a router alert is (RFC 3810).
@@ -27,6 +28,14 @@ pub(super) fn destination(packet: &[u8]) -> Option<IpAddr> {
 
 pub(super) fn source(packet: &[u8]) -> Option<IpAddr> {
     address(packet, 12, 8)
+}
+
+/// The port from which a datagram of UDP over IPv4 comes. Only its first fragment has it.
+pub(super) fn udp_source_port(packet: &[u8]) -> Option<u16> {
+    let &[first, _, _, _, _, _, high, low, _, protocol] = packet.first_chunk::<10>()?;
+    let is_first_fragment = high & 0x1f == 0 && low == 0;
+    let port = packet.get(usize::from(first & 0xf) * 4..)?.first_chunk()?;
+    (first >> 4 == 4 && protocol == UDP && is_first_fragment).then(|| u16::from_be_bytes(*port))
 }
 
 /// Whether a packet tells routers which groups this host has joined (IGMP, or MLD).

@@ -453,3 +453,19 @@ fn the_smallest_range_wins_and_the_first_claim_of_an_address() {
         assert_eq!(routes.find(address.into()), owner.map(|n| [n; 32]), "{address:?}");
     }
 }
+
+#[test]
+fn a_network_does_not_carry_its_own_datagrams() {
+    let (mut host, other) = (host(1), host(2));
+    host.plane.set_socket(0x1234, "10.0.0.1/24".parse().unwrap());
+    let addresses = ["10.0.0.2/32", "192.168.2.0/24"].map(|text| text.parse().unwrap()).into();
+    let config = PeerConfig { addresses, candidates: vec![other.at], ..PeerConfig::default() };
+    host.plane.set_peers(&[(other.plane.key(), config)].into());
+    let mut sends = |to, protocol, port: u16| {
+        let packet = packet_to(1, to, protocol, &port.to_be_bytes());
+        host.plane.send(&packet, Instant::now(), &mut host.wire)
+    };
+    assert!(!sends([192, 168, 2, 11], 17, 0x1234));
+    assert!(sends([192, 168, 2, 11], 17, 0x1235) && sends([192, 168, 2, 11], 6, 0x1234));
+    assert!(sends([10, 0, 0, 2], 17, 0x1234));
+}

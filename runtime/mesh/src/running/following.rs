@@ -83,7 +83,9 @@ impl Running {
     /// Takes over what the space says now.
     async fn update(self: &Arc<Self>, net: &Arc<Net>, space: &Space) -> Result<(), ErrorBody> {
         // While the space is closed, what is known of the members counts.
-        let Some(view) = self.view(net, space).await else { return Ok(()) };
+        let Some(view) = self.view(net, space).await else {
+            return self.lead_to(self.members()).await;
+        };
         let connected: Vec<PeerId> = view
             .members
             .iter()
@@ -101,10 +103,7 @@ impl Running {
         let keys = self.rotation.follow(group).await;
         let lacks_key = keys.is_empty() && !view.members.is_empty();
         self.configure(net, &view.members, &keys);
-        let connected = {
-            let (this, members) = (Arc::clone(self), view.members.clone());
-            spawn_blocking(move || this.connect(&members)).await
-        };
+        let led = self.lead_to(view.members.clone()).await;
         *lock(&self.members) = view.members;
         if !view.is_member {
             let text = format!("this node is no member of the space {}", space.name());
@@ -123,14 +122,20 @@ impl Running {
             let wanted = Some((ip, Some(self.address.bits)));
             claim(net, space, &config, self.key, wanted).await?;
         }
-        if let Ok(Err(why)) = connected {
-            return Err(error("net", why));
-        }
+        led?;
         if lacks_key {
             let text = "it waits for the network's key: no member that has it is connected";
             return Err(error("no_quorum", text));
         }
         Ok(())
+    }
+
+    async fn lead_to(self: &Arc<Self>, members: Vec<Claim>) -> Result<(), ErrorBody> {
+        let this = Arc::clone(self);
+        match spawn_blocking(move || this.connect(&members)).await {
+            Ok(Err(why)) => Err(error("net", why)),
+            _ => Ok(()),
+        }
     }
 
     async fn view(&self, net: &Net, space: &Space) -> Option<View> {
@@ -179,7 +184,7 @@ impl Running {
         };
         let with_key = members.iter().filter(|_| !keys.is_empty());
         let guest = |guest: &Guest| {
-            let key = data_encoding::BASE64.decode(guest.key.as_bytes()).ok()?.try_into().ok()?;
+            let key = guest.public_key()?;
             let addresses = vec![Prefix::of(guest.address.into())];
             Some((key, PeerConfig { addresses, is_guest: true, ..PeerConfig::default() }))
         };
