@@ -1,7 +1,8 @@
 //! Tests of an agent that several nodes run: one holds it, and a standby takes over.
 
-use crate::group::{Group, MAX_FAILOVER_TIME, time_until};
-use crate::world::SetOnDrop;
+use crate::disk::{fill, on_disk_of, with_mounts};
+use crate::group::{Group, MAX_FAILOVER_TIME, Place, SPACE, ticket, time_until};
+use crate::world::{SetOnDrop, World};
 use serde_json::{Value, json};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Instant;
@@ -48,7 +49,7 @@ fn an_agent_is_taken_over_and_no_event_is_lost_or_handled_twice() {
     let mut group = Group::of_three_with("seen", SEEN);
     let holder = group.holder("seen");
     let client = (holder + 1) % 3;
-    let victim = std::mem::replace(&mut group.places[holder], crate::group::Place::new("spare"));
+    let victim = std::mem::replace(&mut group.places[holder], Place::new("spare"));
     let mut victim = Some(victim);
     let (over, sent) = (AtomicBool::new(false), AtomicU64::new(0));
     std::thread::scope(|scope| {
@@ -102,6 +103,39 @@ fn who_holds_an_agent_hands_it_over_at_once_when_it_is_stopped_or_goes_down() {
     assert!(third != first && third != second);
     assert!(took < MAX_FAILOVER_TIME, "{took:?} after the node went down");
     check_each_once(&Group { places: vec![group.places.swap_remove(third)] }, 1);
+}
+
+#[test]
+fn who_holds_an_agent_on_a_low_disk_gives_it_up_and_is_not_ready() {
+    with_mounts("holders::who_holds_an_agent_on_a_low_disk_gives_it_up_and_is_not_ready", || {
+        let (disk, mut other) = (on_disk_of("64m"), Place::new("other"));
+        let world = World::of_folder(&disk.data);
+        other.start().post("/v1/spaces", &json!({ "name": SPACE }));
+        let low = world.up(&["--no-mdns", "--min-free", "8MiB"]);
+        world.run_ok(["space", "join", &ticket(&other, json!({}))]);
+        low.run_kept(&world.program("seen.pl", SEEN), "seen", json!({"max_time_ms": 60_000}));
+        let is_not_ready = || {
+            let ran = world.run(["status", "--ready"]);
+            assert!(ran.code == 1 && ran.stderr.contains("make room"), "{ran:?}");
+        };
+        let wait_for_room = |event: &str| {
+            let filler = fill(&world, 7 << 10);
+            is_not_ready();
+            other.node().broadcast(event);
+            low.wait_agent("seen", |agent| agent["state"] == "waiting");
+            filler
+        };
+        // Without a standby it goes on when there is room.
+        std::fs::remove_file(wait_for_room("e(1)")).unwrap();
+        low.wait_query("seen", "seen(1, 1)");
+        low.wait_agent("seen", |agent| agent["state"] == "running");
+        wait_for_room("e(2)");
+        assert_eq!(other.run("seen", SEEN).0, 200);
+        other.node().wait_query("seen", "seen(2, 1)");
+        low.wait_agent("seen", |agent| agent["state"] == "standby");
+        is_not_ready();
+        assert!(other.node().query("seen", "seen(K, N), N > 1").is_empty(), "handled twice");
+    });
 }
 
 #[test]

@@ -69,10 +69,12 @@ impl Agents {
         }
     }
 
-    /// Returns the reason for each such agent that does not run, unless it was stopped.
+    /// Returns the reason for each such agent that does not run or cannot write, unless it was stopped.
     pub fn failed_starts(&self) -> Vec<String> {
         let missing = |agent: AgentHandle| {
-            let (name, why) = (&agent.definition.name, agent.status.why_not_running()?);
+            let full = || agent.space.why_disk_is_low().filter(|_| agent.status.is_alive());
+            let (name, why) =
+                (&agent.definition.name, agent.status.why_not_running().or_else(full)?);
             self.has_autostart(name).then(|| format!("the agent {name}: {why}"))
         };
         self.context.agents().into_iter().filter_map(missing).collect()

@@ -18,6 +18,7 @@ mod feed;
 mod history;
 mod latency;
 mod links;
+mod low_disk;
 mod mailbox;
 mod observing;
 mod open;
@@ -153,7 +154,10 @@ impl Space {
     /// Proposes a command, with what it says of subjects sealed. The result is sent to `reply`, unless this returns an error.
     pub fn propose(&self, command: Bytes, reply: Reply) -> Result<(), NotProposed> {
         self.check_writes()?;
-        let command = self.sealed(command)?;
+        self.enqueue(self.sealed(command)?, reply)
+    }
+
+    fn enqueue(&self, command: Bytes, reply: Reply) -> Result<(), NotProposed> {
         if command.len() > synod_core::command::MAX_COMMAND_BYTES {
             return Err(NotProposed::TooLarge);
         }

@@ -248,7 +248,16 @@ impl Task {
     /// Proposes a command until it is decided, however long there is no quorum: the same bytes take effect once.
     /// Returns `None` if the node shuts down first, or the agent is to end.
     pub(super) async fn propose_until_decided(&mut self, command: &Command) -> Option<Ended> {
-        let bytes = command.encode();
+        let before = self.status().run_state();
+        let ended = self.propose_again_and_again(command.encode()).await;
+        // It was shown as waiting if the disk was full.
+        if let ("running", Some(pid)) = (before.state, before.pid) {
+            self.status().set_running(pid);
+        }
+        ended
+    }
+
+    async fn propose_again_and_again(&mut self, bytes: Bytes) -> Option<Ended> {
         let mut is_logged = false;
         loop {
             // On a full disk this may take long, and the node may shut down meanwhile.
@@ -261,13 +270,19 @@ impl Task {
                 () = abandoned => return None,
             };
             let why = match ended {
+                Some(Ended::NotProposed(NotProposed::Unavailable(Unavailable::DiskFull(why)))) => {
+                    self.status().set_waiting(&format!("a write waits: {why}"));
+                    if self.give_way().await {
+                        // As the space would answer.
+                        return Some(Ended::Applied(Outcome::Refused(0, Refusal::StaleEpoch)));
+                    }
+                    why
+                }
                 Some(Ended::NotProposed(
                     why @ (NotProposed::Busy
                     | NotProposed::NoQuorum
                     | NotProposed::Unavailable(
-                        Unavailable::DiskFull(_)
-                        | Unavailable::Shortened(_)
-                        | Unavailable::NoKeys(_),
+                        Unavailable::Shortened(_) | Unavailable::NoKeys(_),
                     )),
                 )) => why.to_string(),
                 None => "its outcome is not known yet".to_owned(),
@@ -285,7 +300,9 @@ impl Task {
 
     /// Whether a request has arrived that does not wait for a commit.
     fn is_end_requested(&mut self) -> bool {
-        self.deferred.extend(std::iter::from_fn(|| self.requests.try_recv().ok()));
+        let arrived = std::iter::from_fn(|| self.requests.try_recv().ok());
+        // The commit shows whether the agent is held, and these would pile up while it waits.
+        self.deferred.extend(arrived.filter(|request| !matches!(request, TaskRequest::CheckHeld)));
         let ends = |request: &TaskRequest| {
             matches!(
                 request,
@@ -296,9 +313,13 @@ impl Task {
     }
 
     pub(super) async fn release(&self) {
-        let release = Command::Release { agent: self.agent.clone(), epoch: self.epoch };
+        self.release_epoch(self.epoch).await;
+    }
+
+    pub(super) async fn release_epoch(&self, epoch: u64) {
+        let release = self.space.release_agent(self.agent.clone(), epoch);
         // Without a quorum, the leader releases the agent when it notices that this node is gone.
-        drop(tokio::time::timeout(SHUTDOWN_TIMEOUT, self.space.commit(&release)).await);
+        drop(tokio::time::timeout(SHUTDOWN_TIMEOUT, release).await);
     }
 
     /// Claims the agent for another node, which stands by. So no third one can be faster.

@@ -1,5 +1,6 @@
 //! Claims an agent again that the space has released although it runs here, because its node stood still for a
-//! while or could not be reached. Unless another node has claimed it, it goes on as if nothing had happened.
+//! while, could not be reached, or had no room on its disk. Unless another node has claimed it, it goes on as if nothing
+//! had happened.
 
 use super::{Exit, Task};
 use crate::Agents;
@@ -7,7 +8,7 @@ use crate::claim::claim_command;
 use crate::request::TaskRequest;
 use std::collections::BTreeMap;
 use synod_core::apply::{Agent, Outcome, Refusal};
-use synod_core::command::{Command, Origin};
+use synod_core::command::{Command, Mode, Origin};
 use synod_space::{Ended, Space};
 
 /// The result of claiming an agent again.
@@ -92,6 +93,23 @@ impl Task {
             Reclaimed::Yes | Reclaimed::Ending => None,
             Reclaimed::No => Some(Exit::Superseded),
         }
+    }
+
+    /// Releases the agent if this node holds it, so that a standby takes over while nothing can be written here. Returns
+    /// whether it was claimed since this epoch.
+    pub(super) async fn give_way(&self) -> bool {
+        if self.claimed.mode == Mode::Each || self.space.membership().members().len() < 2 {
+            return false;
+        }
+        let (agent, node) = (self.agent.clone(), self.context.node.clone());
+        let look = self.space.read_state(move |state| {
+            state.agents().get(&agent).map(|agent| (agent.epoch, agent.holder == Some(node)))
+        });
+        let Some((epoch, is_held_here)) = look.await.flatten() else { return false };
+        if is_held_here {
+            self.release_epoch(epoch).await;
+        }
+        epoch != self.epoch
     }
 
     /// Claims the agent again, unless another node has claimed it since this epoch.

@@ -85,6 +85,10 @@ impl Task {
                     Err(e) => {
                         self.status().set_waiting(&e.to_string());
                         self.log("info", &format!("it has not taken over: {e}"));
+                        // The log may name this node as the holder from before it was started.
+                        if self.space.why_disk_is_low().is_some() {
+                            self.give_way().await;
+                        }
                         known = None;
                     }
                 },
