@@ -5,6 +5,8 @@ mod copies;
 mod facts;
 mod failover;
 mod following;
+mod gone;
+mod histories;
 mod indexing;
 mod log;
 mod modules;
@@ -108,6 +110,8 @@ impl Node {
             node.net().await.map_err(|e| StartError::Net(e.message))?;
         }
         node.open_memberships().await?;
+        node.note_lost_ends().await;
+        node.close_gone_spaces();
         let spaces = node.spaces();
         tokio::spawn(sample(Arc::downgrade(&node.0)));
         tokio::spawn(failover::release_agents(Arc::downgrade(&node.0)));

@@ -271,6 +271,34 @@ fn a_space_without_its_files_is_closed_and_can_be_joined_again() {
     let (status, answer) = place.join(&ticket);
     assert_eq!(status, 200, "{answer}");
     wait_for("a write", || place.try_broadcast("event(back)").0 == 200);
+
+    // All of the folder is gone: first without an agent that names the space, then with one.
+    let lose = |place: &mut Place| {
+        place.down();
+        fs::remove_dir_all(space(place)).unwrap();
+        place.start();
+        for (args, code) in [(["status", "--ready"], 1), (["broadcast", "event(1)"], 2)] {
+            let ran = place.world.run(args);
+            assert!(ran.code == code && ran.stderr.contains("shared is gone. Put it"), "{ran:?}");
+        }
+    };
+    let join = |place: &Place| {
+        let (status, answer) = place.join(&ticket);
+        assert_eq!(status, 200, "{answer}");
+    };
+    lose(place);
+    assert_eq!(place.world.run(["space", "create", SPACE]).code, 2);
+    join(place);
+    assert_eq!(place.run("seen", crate::holders::SEEN).0, 200);
+    fs::remove_dir_all(place.world.data.join("opened")).unwrap();
+    lose(place);
+    join(place);
+    place.node().wait_agent("seen", |agent| agent["state"] == "running");
+    lose(place);
+    place.world.run_ok(["space", "leave", SPACE]);
+    place.down();
+    place.start();
+    place.world.run_ok(["status", "--ready"]);
 }
 
 #[test]

@@ -69,6 +69,22 @@ impl Agents {
         }
     }
 
+    /// Returns the names of the spaces that have such agents.
+    pub fn autostart_spaces(&self) -> Vec<String> {
+        let readable = self.definitions().into_iter().filter_map(|(_, definition)| definition.ok());
+        readable.map(|definition| definition.space).collect()
+    }
+
+    /// Makes the agents of a closed space no longer start with the node.
+    pub fn disable_autostart_in(&self, space: &str) -> Result<(), String> {
+        let readable = self.definitions().into_iter().filter_map(|(_, definition)| definition.ok());
+        for Definition { name, .. } in readable.filter(|definition| definition.space == space) {
+            self.disable_autostart(&name)?;
+            tracing::warn!("the agent {name} no longer starts with the node: {space} was left");
+        }
+        Ok(())
+    }
+
     /// Returns the reason for each such agent that does not run or cannot write, unless it was stopped.
     pub fn failed_starts(&self) -> Vec<String> {
         let missing = |agent: AgentHandle| {

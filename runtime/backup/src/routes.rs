@@ -101,6 +101,7 @@ async fn backup(
         let (mut source, node) = (Source { remarks, ..Source::default() }, node_name(&data)?);
         let is_whole = request.space.is_none();
         if is_whole {
+            source.add_gone(&data);
             source.add_closed(&data, opened.iter().map(|(entry, _)| entry.name.as_str()));
         }
         for (entry, reader) in opened {

@@ -11,7 +11,7 @@ use synod_api::hex::hex;
 use synod_core::log::Reader;
 use synod_core::log::disk::DiskError;
 use synod_core::snapshot::{self, SnapshotError};
-use synod_store::folder::ACCESS;
+use synod_store::folder::{ACCESS, opened_spaces};
 use synod_store::{FsDisk, files};
 
 /// The folder of an agent's definition that contains its program in a backup.
@@ -73,6 +73,15 @@ impl Source {
                 self.remarks.push(format!(
                     "the space {name} {LEFT_OUT}, for it is closed: see `synod status`"
                 ));
+            }
+        }
+    }
+
+    /// Notes the spaces of a data folder whose folders are gone.
+    pub fn add_gone(&mut self, data: &Path) {
+        for name in opened_spaces(data) {
+            if !data.join("spaces").join(&name).is_dir() {
+                self.remarks.push(format!("the space {name} {LEFT_OUT}, for its folder is gone"));
             }
         }
     }

@@ -262,6 +262,7 @@ fn of_folder(data: &Path, only: Option<String>, base: Base) -> Result<Producer, 
         source.add_space(data, SpaceEntry::new(&name, id, None), &reader).map_err(failure)?;
     }
     if only.is_none() {
+        source.add_gone(data);
         source.add_agents(data).map_err(failure)?;
         source.add_access(data).map_err(failure)?;
     }

@@ -101,7 +101,7 @@ impl Node {
             return self.members(Some(&known)).await;
         }
         self.check_not_closed(ticket.space)?;
-        self.check_name_is_free(&name)?;
+        self.check_name_is_free_or_gone(&name)?;
         let net = self.net().await?;
         let followed = synod_net::follow(&net, &ticket, &self.name()).await;
         let followed = followed.map_err(|e| error("join", e.to_string()))?;
@@ -117,6 +117,7 @@ impl Node {
             .map_err(|e| disk_error(&e))?;
         let space = open_blocking(open).await?;
         self.add_observed(space.clone(), &observer, key, &net).await;
+        self.resume_if_gone(&space);
         let mut applied = space.feed().follow();
         let begun = applied.wait_for(|index| *index >= followed.anchor.place.chain.index);
         if tokio::time::timeout(JOIN_TIMEOUT, begun).await.is_err() {
@@ -172,9 +173,7 @@ impl Node {
     ) {
         net.add_observed(space.clone(), key).await;
         let saving = save_places(Arc::downgrade(&self.0), space.clone(), observer.clone());
-        let mut spaces = self.0.spaces.write().unwrap_or_else(PoisonError::into_inner);
-        spaces.insert(space.name().to_owned(), space);
-        drop(spaces);
+        self.insert_space(space);
         tokio::spawn(saving);
     }
 

@@ -22,7 +22,7 @@ impl Node {
     ) -> Result<Members, ErrorBody> {
         check_name(name)?;
         let _guard = self.0.space_changes.lock().await;
-        self.check_name_is_free(name)?;
+        self.check_name_is_free_or_gone(name)?;
         let net = self.net().await?;
         let me = SoleMember { peer: net.me().to_bytes(), node: self.name() };
         let (node, of) = (self.clone(), name.to_owned());
@@ -53,6 +53,7 @@ impl Node {
             }
         };
         drop(tokio::time::timeout(LEAD_TIMEOUT, leads).await);
+        self.resume_if_gone(&space);
         self.members(Some(name)).await
     }
 }

@@ -160,6 +160,7 @@ impl Node {
     }
 
     pub(super) fn insert_space(&self, space: Space) {
+        self.mark_opened(space.name());
         let mut spaces = self.0.spaces.write().unwrap_or_else(PoisonError::into_inner);
         spaces.insert(space.name().to_owned(), space);
     }
@@ -262,7 +263,7 @@ impl Node {
             return self.members(Some(&known)).await;
         }
         self.check_not_closed(ticket.space)?;
-        self.check_name_is_free(&name)?;
+        self.check_name_is_free_or_gone(&name)?;
         let _joining = Joining::begin(&self.0.joining, &name);
         let net = self.net().await?;
         let nonce = self.0.folder.join_nonce(ticket.space).map_err(|e| disk_error(&e))?;
@@ -277,6 +278,7 @@ impl Node {
         let space = open_blocking(open).await?;
         self.add_space(space.clone(), &member, &net)?;
         wait_until_member(&space, &member).await;
+        self.resume_if_gone(&space);
         self.members(Some(&name)).await
     }
 
@@ -304,12 +306,17 @@ impl Node {
         refused
     }
 
-    /// Leaves a space, and returns where its data is kept.
+    /// Leaves a space, and returns where its data is kept: nowhere, if its folder is gone.
     pub async fn leave_space(&self, name: &str) -> Result<String, ErrorBody> {
         if self.is_closed(name) && !self.has_space(name) {
             // A task that rejoins the space could open it.
             let _guard = self.0.space_changes.lock().await;
             if self.mark_open(name) {
+                self.0.agents.disable_autostart_in(name).map_err(|why| error("disk", why))?;
+                if !self.0.folder.has_space(name) {
+                    self.0.folder.unmark_opened(name).map_err(|e| disk_error(&e))?;
+                    return Ok(String::new());
+                }
                 let aside = self.0.folder.archive_space(name).map_err(|e| disk_error(&e))?;
                 return Ok(aside.display().to_string());
             }

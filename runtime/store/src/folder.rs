@@ -9,6 +9,7 @@
 //! DATA/access.json    who may connect: the file of the network's key, and the allowed peers
 //! DATA/control.sock   the control API
 //! DATA/spaces/NAME/   genesis.json, member.json (or observer.json and heard.json), log/, snapshots/, as-of/
+//! DATA/opened/NAME    an empty file for each space that the node has opened and not left
 //! DATA/left/          spaces that the node has left, or whose logs were damaged: the newest 16, at most 8 GiB
 //! DATA/joining/       folders of spaces in preparation, for joining a space or replacing a damaged one
 //! DATA/asked.json     the last request to join a space, until the node is admitted
@@ -23,6 +24,7 @@ mod copies;
 mod joining;
 mod left;
 mod observers;
+mod opened;
 #[cfg(test)]
 mod tests;
 
@@ -31,6 +33,7 @@ use crate::process::is_ending;
 pub use access::{ACCESS, Access};
 pub use left::how_to_read;
 pub use observers::{ObserverFile, PlaceText};
+pub use opened::opened_spaces;
 use rustix::fs::{FlockOperation, Mode};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};

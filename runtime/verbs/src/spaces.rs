@@ -185,6 +185,8 @@ async fn leave(client: &Client, name: &str, global: &Global) -> Result<Verdict, 
     let mut out = global.out();
     if out.is_json() {
         out.json(&left)?;
+    } else if left.aside.is_empty() {
+        out.line(format_args!("left {name}; this node had nothing of it any more"))?;
     } else {
         out.line(format_args!("left {name}; what this node had of it is in {}", left.aside))?;
     }

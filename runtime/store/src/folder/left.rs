@@ -24,6 +24,7 @@ impl Folder {
         let left = self.root.join(LEFT);
         make(&left)?;
         let to = left.join(format!("{name}-{}", hex(&random()?)));
+        self.unmark_opened(name)?;
         fs::rename(&folder, &to).map_err(|e| FolderError::Io(folder, e))?;
         sync(&left)?;
         let removed = touch(&to).and_then(|()| remove_oldest(&left, &to, MAX_LEFT, MAX_LEFT_BYTES));
