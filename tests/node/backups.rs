@@ -225,10 +225,25 @@ fn a_backup_that_is_not_whole_takes_the_place_of_none_that_is() {
     is_kept_aside("the end of the space bank is left out");
 
     std::fs::remove_file(world.data.join("spaces/bank/member.json")).unwrap();
-    let _node = world.up(&[]);
+    let node = world.up(&[]);
     let aside = is_kept_aside("the space bank is left out");
     let ran = World::on_loopback().run(["restore", text(&aside)]);
     assert!(ran.code == 1 && ran.stderr.contains("bank is left out"), "{ran:?}");
+    node.down();
+
+    std::fs::remove_dir_all(world.data.join("spaces/bank")).unwrap();
+    is_kept_aside("bank is left out, for its folder is gone");
+
+    // The data folder was lost, and the node has begun anew under its name.
+    let name = std::fs::read(world.data.join("node.json")).unwrap();
+    let name = serde_json::from_slice::<Value>(&name).unwrap();
+    std::fs::remove_dir_all(&world.data).unwrap();
+    let _node = world.up(&["--node", name["name"].as_str().unwrap()]);
+    for to in [&file, &folder] {
+        let ran = world.run(["backup", text(to)]);
+        assert!(ran.code == 1 && ran.stderr.contains("has the space bank, and this"), "{ran:?}");
+    }
+    assert_eq!(std::fs::read(&file).unwrap(), good);
 }
 
 #[test]

@@ -86,6 +86,28 @@ impl Index {
         !self.remarks.iter().any(|remark| remark.contains(LEFT_OUT))
     }
 
+    /// Says what an earlier backup has and this one lacks, if there is anything. `left` are the ids of the spaces that
+    /// the node has left, which it is meant to lack.
+    pub fn lacks(&self, earlier: &Self, left: &[String]) -> Option<String> {
+        let mut used = earlier.spaces.iter().filter(|space| space.index != Some(0));
+        used.find_map(|SpaceEntry { name, id, index }| {
+            let Some(same) = self.spaces.iter().find(|space| space.id == *id) else {
+                let has_name = self.spaces.iter().any(|space| space.name == *name);
+                let has = if has_name { "another of that name" } else { "not" };
+                let lacks = format!("the space {name}, and this one has {has}");
+                return (!left.contains(id)).then_some(lacks);
+            };
+            match (index, same.index) {
+                (Some(then), Some(now)) => (now < *then)
+                    .then(|| format!("{name} at index {then}, and this one only at index {now}")),
+                // A node that does not run names no index, and may be far behind another.
+                _ => (self.node != earlier.node).then(|| {
+                    format!("{name} from the node {}, which may have more of it", earlier.node)
+                }),
+            }
+        })
+    }
+
     /// Returns what the next backup need not copy again.
     pub fn base(&self) -> Base {
         let kept = self.files.iter().filter(|file| only_grows(&file.path));
@@ -101,4 +123,36 @@ pub fn only_grows(path: &str) -> bool {
 
 fn is_zero(n: &u64) -> bool {
     *n == 0
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// A backup of a node with spaces: their names, ids and indexes.
+    fn of(node: &str, spaces: &[(&str, u8, Option<u64>)]) -> Index {
+        let spaces = spaces.iter().map(|&(name, id, at)| SpaceEntry::new(name, [id; 32], at));
+        let index = serde_json::json!({
+            "id": "", "made": "", "node": node, "synod": "", "agents": [], "files": [],
+            "spaces": spaces.collect::<Vec<_>>(),
+        });
+        serde_json::from_value(index).unwrap()
+    }
+
+    #[test]
+    fn a_backup_lacks_the_spaces_and_commands_that_only_an_earlier_one_has() {
+        let earlier = of("a", &[("bank", 1, Some(28)), ("local", 2, Some(0))]);
+        for (node, space, lacks) in [
+            ("a", ("bank", 1, Some(28)), ""),
+            ("a", ("bank", 1, None), ""),
+            ("b", ("renamed", 1, Some(29)), ""),
+            ("b", ("bank", 1, Some(19)), "bank at index 28, and this one only at index 19"),
+            ("b", ("bank", 1, None), "bank from the node a, which may have more of it"),
+            ("a", ("bank", 3, Some(99)), "the space bank, and this one has another of that name"),
+            ("a", ("local", 3, Some(0)), "the space bank, and this one has not"),
+        ] {
+            assert_eq!(of(node, &[space]).lacks(&earlier, &[]).unwrap_or_default(), lacks);
+        }
+        assert_eq!(of("a", &[]).lacks(&earlier, &[earlier.spaces[0].id.clone()]), None);
+    }
 }

@@ -48,6 +48,21 @@ pub enum TargetError {
         "the backup is not whole: it is kept as {}, and earlier backups are as they were", .0.display()
     )]
     Incomplete(PathBuf),
+    /// The backup whose place it would take has more, as when the data folder was lost or the node is cut off.
+    #[error(
+        "{earlier} has {lacks}: this backup is kept as {aside}, and earlier backups are as they were. To have it take \
+         their place all the same: mv {aside} {path}"
+    )]
+    Behind {
+        /// The earlier backup.
+        earlier: PathBuf,
+        /// What it has more.
+        lacks: String,
+        /// Where the new one is.
+        aside: PathBuf,
+        /// Where it would have been.
+        path: PathBuf,
+    },
     /// It ended too early.
     #[error(
         "the node broke off, and what arrived is not kept: see whether it still runs, and try again"
@@ -131,8 +146,8 @@ impl Target {
         Ok(())
     }
 
-    /// Gives the backup its name, once all of it is on the disk.
-    pub fn finish(mut self) -> Result<Volume, TargetError> {
+    /// Gives the backup its name, once all of it is on the disk. `left` are the ids of the spaces that the node has left.
+    pub fn finish(mut self, left: &[String]) -> Result<Volume, TargetError> {
         if !self.items.is_over {
             return Err(TargetError::Ended);
         }
@@ -141,11 +156,13 @@ impl Target {
         spool.finish().and_then(|file| file.sync_all()).map_err(io)?;
         let archive = Archive::open(self.part.path())?;
         if !archive.index().is_whole() || archive.check_logs(true).is_err() {
-            let mut aside = self.path.clone().into_os_string();
-            aside.push(INCOMPLETE);
-            fs::rename(self.part.path(), &aside).map_err(io)?;
-            File::open(folder_of(&self.path)).and_then(|f| f.sync_all()).map_err(io)?;
-            return Err(TargetError::Incomplete(aside.into()));
+            return Err(TargetError::Incomplete(self.put_aside().map_err(io)?));
+        }
+        if let Some(earlier) = self.earlier()?
+            && let Some(lacks) = archive.index().lacks(&earlier.index, left)
+        {
+            let (aside, path) = (self.put_aside().map_err(io)?, self.path.clone());
+            return Err(TargetError::Behind { earlier: earlier.path, lacks, aside, path });
         }
         if self.is_next {
             match renameat_with(CWD, self.part.path(), CWD, &self.path, RenameFlags::NOREPLACE) {
@@ -157,6 +174,22 @@ impl Target {
         }
         File::open(folder_of(&self.path)).and_then(|f| f.sync_all()).map_err(io)?;
         Ok(Volume::open(&self.path)?)
+    }
+
+    /// Returns the backup whose place this one takes: the file, or the newest readable one of the folder.
+    fn earlier(&self) -> Result<Option<Volume>, ArchiveError> {
+        let paths =
+            if self.is_next { files(folder_of(&self.path))? } else { vec![self.path.clone()] };
+        Ok(paths.iter().rev().find_map(|path| Volume::open(path).ok()))
+    }
+
+    /// Keeps the backup under a name by which it takes the place of no other, and returns that.
+    fn put_aside(&self) -> io::Result<PathBuf> {
+        let mut aside = self.path.clone().into_os_string();
+        aside.push(INCOMPLETE);
+        fs::rename(self.part.path(), &aside)?;
+        File::open(folder_of(&self.path))?.sync_all()?;
+        Ok(aside.into())
     }
 }
 

@@ -97,7 +97,7 @@ impl Bank {
             // As they arrive from a socket.
             item.chunks(1000).try_for_each(|chunk| target.push(chunk))?;
         }
-        target.finish()
+        target.finish(&[])
     }
 
     fn items(&self, base: Base) -> Vec<Vec<u8>> {
@@ -211,6 +211,26 @@ fn a_backup_goes_on_only_from_files_that_have_grown() {
 }
 
 #[test]
+fn a_backup_that_is_behind_takes_the_place_of_none_until_it_is_renamed() {
+    let (mut bank, mut stale) = (Bank::new(), Bank::new());
+    bank.grow(9);
+    stale.grow(4);
+    for (name, is_full) in [("a.synod", false), ("next/", false), ("full/", true)] {
+        let to = bank.root.path().join(name);
+        let index = || Archive::open(&to).unwrap().index().spaces[0].index;
+        bank.back_up(&to, is_full).unwrap();
+        let refused = stale.back_up(&to, is_full).unwrap_err();
+        let message = refused.to_string();
+        let TargetError::Behind { aside, path, .. } = refused else { panic!("{message}") };
+        assert!(message.ends_with(&format!("mv {} {}", aside.display(), path.display())));
+        assert_eq!(index(), Some(9), "{name}");
+        fs::rename(aside, path).unwrap();
+        assert_eq!(index(), Some(4), "{name}");
+        stale.back_up(&to, is_full).unwrap();
+    }
+}
+
+#[test]
 fn what_arrives_damaged_or_ends_early_is_not_kept() {
     let mut bank = Bank::new();
     bank.grow(3);
@@ -219,7 +239,7 @@ fn what_arrives_damaged_or_ends_early_is_not_kept() {
     let write = |bytes: &[u8]| {
         let (mut target, _) = Target::open(&file, false, |_| Ok(())).unwrap();
         bytes.chunks(97).try_for_each(|chunk| target.push(chunk))?;
-        target.finish()
+        target.finish(&[])
     };
     for place in (0..whole.len()).step_by(31) {
         let mut damaged = whole.clone();

@@ -22,7 +22,7 @@ use synod_cli::{Failure, Global, Out, Progress, Signals, Verb, Verdict, say, uni
 use synod_core::log;
 use synod_space::closed_index;
 use synod_store::FsDisk;
-use synod_store::folder::{Folder, genesis_id, random};
+use synod_store::folder::{Folder, genesis_id, left_ids, random};
 
 pub(super) const BACKUP: Verb = Verb {
     path: &["backup"],
@@ -47,7 +47,8 @@ pub(super) const RESTORE: Verb = Verb {
 /// Back up a node, or one of its spaces, whether it runs or not
 ///
 /// A folder gets a new file each time, with what is new since the last one. A file is replaced once the new backup is
-/// whole. The backup has the facts and the logs of all spaces, and the agents with their programs, but no keys.
+/// whole and has all spaces of the old one, at least as far. The backup has the facts and the logs of all spaces, and the
+/// agents with their programs, but no keys.
 #[derive(Debug, Args)]
 #[command(args_conflicts_with_subcommands = true, subcommand_negates_reqs = true)]
 struct Backup {
@@ -193,9 +194,12 @@ async fn back_up(
         })
         .await?;
     }
-    match target.finish() {
+    match target.finish(&left_ids(&global.data()?)) {
         Ok(volume) => print(&volume, &mut global.out()).map(|()| Verdict::Yes),
-        Err(ref e @ TargetError::Incomplete(ref path)) => {
+        Err(
+            ref
+            e @ (TargetError::Incomplete(ref path) | TargetError::Behind { aside: ref path, .. }),
+        ) => {
             let archive = Archive::open(path).map_err(failure)?;
             print(&archive.volumes[0], &mut global.out())?;
             if let Err(e) = archive.check_logs(true) {

@@ -31,7 +31,7 @@ mod tests;
 use crate::files;
 use crate::process::is_ending;
 pub use access::{ACCESS, Access};
-pub use left::how_to_read;
+pub use left::{how_to_read, left_ids};
 pub use observers::{ObserverFile, PlaceText};
 pub use opened::opened_spaces;
 use rustix::fs::{FlockOperation, Mode};

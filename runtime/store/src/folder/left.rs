@@ -1,7 +1,7 @@
 //! Folders of spaces that were left or damaged. They are kept for the user, within limits; those with writes
 //! that the space has lost are kept until the user removes them.
 
-use super::{Folder, FolderError, make, random, sync};
+use super::{Folder, FolderError, genesis_id, make, random, sync};
 use crate::files::SHORTENED;
 use std::fs::{self, File};
 use std::io;
@@ -42,6 +42,12 @@ impl Folder {
         found.sort();
         found
     }
+}
+
+/// Returns the ids of the spaces whose folders were put aside in a data folder, in hexadecimal.
+pub fn left_ids(root: &Path) -> Vec<String> {
+    let entries = fs::read_dir(root.join(LEFT)).into_iter().flatten().flatten();
+    entries.filter_map(|entry| genesis_id(&entry.path()).ok()).map(|id| hex(&id)).collect()
 }
 
 /// Says how to read the folder of a space that is not in its place.
