@@ -65,6 +65,19 @@ fn a_member_that_needs_what_was_let_go_catches_up_by_a_snapshot() {
         wait_for("the same answer everywhere", || place.node().query("last", &goal).len() == 1);
         assert_eq!(place.node().space(SPACE)["retain"], "1MiB", "it is kept");
     }
+    // Without its snapshots its log is of no use, and it joins anew.
+    let back = &mut group.places[away];
+    back.down();
+    std::fs::remove_dir_all(back.world.data.join("spaces").join(SPACE).join("snapshots")).unwrap();
+    back.start()
+        .wait_agent("last", |agent| agent["state"] == "standby" || agent["state"] == "running");
+    back.node().wait_query("last", &goal);
+    wait_for("it to vote under a new id", || {
+        let members = group.places[leader].members();
+        let all = members["members"].as_array().unwrap();
+        all.len() == 3 && all.iter().any(|member| member["id"] == 4 && member["part"] == "voter")
+    });
+    group.wait_whole();
     // It counts for a quorum as before.
     let other = (0..3).find(|n| *n != away && *n != group.leader()).unwrap();
     group.places[other].kill();
@@ -112,6 +125,7 @@ fn an_agent_that_fell_behind_is_told_of_the_gap_and_who_asks_what_there_is() {
     assert_ne!(world.run(["query", "last(0)", "--agent", "last", "--as-of", "3"]).code, 2);
     assert_eq!(looked(), 1);
     node.wait_query("deaf", "heard(0)");
+    world.run_ok(["rebuild", "last", &program, "--swap"]);
     node.post("/v1/agents/last/stop", &Value::Null);
     node.post("/v1/agents/deaf/stop", &Value::Null);
     retain(&node, "local", "1MiB");
@@ -121,7 +135,11 @@ fn an_agent_that_fell_behind_is_told_of_the_gap_and_who_asks_what_there_is() {
     let first = first(&node, "local");
     let kept = node.post("/v1/spaces/local/retain", &json!({"retain": "1MiB"}));
     let behind = kept["behind"].as_array().unwrap().iter().map(|behind| &behind["agent"]);
-    assert_eq!(behind.collect::<Vec<_>>(), ["deaf", "last"], "who may lose something is named");
+    assert_eq!(
+        behind.collect::<Vec<_>>(),
+        ["deaf", "last", "last.rebuild"],
+        "who may lose something is named"
+    );
     // The feed in memory is lost with the process.
     node.down();
     let node = world.up(&[]);
@@ -131,6 +149,8 @@ fn an_agent_that_fell_behind_is_told_of_the_gap_and_who_asks_what_there_is() {
     node.wait_query("last", &format!("last({MANY})"));
     let rebuilt = world.run(["rebuild", "last", &program]);
     assert!(rebuilt.code == 2 && rebuilt.stderr.contains("--from beginning"), "{rebuilt:?}");
+    let back = world.run(["rebuild", "back", "last"]);
+    assert!(back.code == 2 && back.stderr.contains("the log begins at index"), "{back:?}");
     let lost = node.query("last", "lost(From, To)");
     let [one] = &lost[..] else { panic!("{lost:?}") };
     let to: u64 = one.rsplit(' ').next().unwrap().parse().unwrap();

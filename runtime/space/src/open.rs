@@ -122,6 +122,18 @@ pub enum OpenSpaceError {
         /// The file that records this.
         mark: PathBuf,
     },
+    /// No snapshot has what retention has removed from the log.
+    #[error(
+        "the snapshots in {} are damaged or gone, and the log begins only at entry {first}: put them back, or restore \
+         a backup",
+        folder.display()
+    )]
+    SnapshotMissing {
+        /// The folder of the snapshots.
+        folder: PathBuf,
+        /// The first entry of the log.
+        first: u64,
+    },
     /// The log has lost entries that this node had acknowledged.
     #[error("{0}")]
     Shortened(String),
@@ -153,6 +165,7 @@ impl OpenSpaceError {
         match self {
             Self::Log(e) => matches!(e, OpenError::Damaged(_) | OpenError::Missing(_)),
             Self::LogMissing(_) | Self::LogShort { .. } | Self::Shortened(_) => true,
+            Self::SnapshotMissing { .. } | Self::Read(ReadError::Damaged(_)) => true,
             _ => false,
         }
     }
@@ -181,6 +194,10 @@ impl OpenSpace {
         if last < closed {
             let (log, mark) = (self.folder.join("log"), self.folder.join("closed"));
             return Err(OpenSpaceError::LogShort { log, last, closed, mark });
+        }
+        if log.before().index > applied.index {
+            let (folder, first) = (self.folder.join("snapshots"), log.before().index + 1);
+            return Err(OpenSpaceError::SnapshotMissing { folder, first });
         }
         let feed = Feed::new(state.index());
         let subjects = SpaceSubjects::open(&self.folder, &state)?;
