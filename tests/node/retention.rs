@@ -41,6 +41,8 @@ fn a_member_that_needs_what_was_let_go_catches_up_by_a_snapshot() {
     for place in &group.places {
         retain(place.node(), SPACE, "1MiB");
     }
+    let ran = group.places[0].world.run(["space", "retain", SPACE, "1MiB"]);
+    assert!(ran.code == 0 && ran.stderr.contains("while this node leads"), "{ran:?}");
     let away = (group.leader() + 1) % 3;
     group.places[0].node().broadcast("note(0, \"\")");
     group.wait_agree();

@@ -12,6 +12,11 @@ use synod_api::{
 };
 use synod_cli::{Client, Failure, Global, Table, Verdict, encode, say, units};
 use synod_core::retention::Retention;
+use synod_store::folder::LOCAL;
+
+/// What the retention of one member means for the others.
+const OF_A_LEADER: &str = "while this node leads, this also decides what members get that are behind: a snapshot in place of \
+    deleted commands, and their agents on(gap(From, To)), whatever they or other members keep";
 
 /// Create, join and leave spaces of several nodes; show and change their members
 #[derive(Debug, Subcommand)]
@@ -214,6 +219,9 @@ async fn set_retention(
             );
             let line = out.highlighted(&line);
             out.line(line)?;
+        }
+        if retain != Retention::Everything && name != LOCAL {
+            say(format_args!("synod: {OF_A_LEADER}"));
         }
     }
     Ok(Verdict::Yes)
