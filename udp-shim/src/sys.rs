@@ -37,6 +37,8 @@ pub(crate) struct Received {
     pub(crate) source: SocketAddr,
     /// The original destination, after [`enable_original_destination`].
     pub(crate) to: Option<SocketAddr>,
+    /// The time-to-live, after [`enable_ttl`].
+    pub(crate) ttl: Option<libc::c_int>,
 }
 
 /// A buffer for the control messages of a datagram: an address and two numbers.
@@ -90,7 +92,8 @@ pub(crate) fn receive_many(
     let filled = usize::try_from(filled).map_err(|_| io::Error::last_os_error())?;
     for (header, name) in headers.iter().zip(&names).take(filled) {
         let (len, source) = (header.msg_len as usize, socket_address(name));
-        received.push(Received { len, source, to: original_destination(&header.msg_hdr) });
+        let (to, ttl) = read_control(&header.msg_hdr);
+        received.push(Received { len, source, to, ttl });
     }
     Ok(())
 }
@@ -102,6 +105,11 @@ pub(crate) fn enable_original_destination(socket: BorrowedFd<'_>, is_ipv6: bool)
         false => set_option(socket, (libc::SOL_IP, libc::IP_RECVORIGDSTADDR), 1),
         true => set_option(socket, (libc::SOL_IPV6, libc::IPV6_RECVORIGDSTADDR), 1),
     }
+}
+
+/// Makes an IPv4 socket report the time-to-live of each datagram.
+pub(crate) fn enable_ttl(socket: BorrowedFd<'_>) -> io::Result<()> {
+    set_option(socket, (libc::SOL_IP, libc::IP_RECVTTL), 1)
 }
 
 /// Makes the kernel fill in the UDP checksum, which IPv6 requires, of what a raw socket sends.
@@ -129,8 +137,9 @@ fn set_option(
     if status < 0 { Err(io::Error::last_os_error()) } else { Ok(()) }
 }
 
-/// Finds a received datagram's original destination in its control messages.
-fn original_destination(header: &libc::msghdr) -> Option<SocketAddr> {
+/// Finds a received datagram's original destination and time-to-live in its control messages.
+fn read_control(header: &libc::msghdr) -> (Option<SocketAddr>, Option<libc::c_int>) {
+    let (mut to, mut ttl) = (None, None);
     // SAFETY: the kernel has written these messages and their length, and their buffer is still alive.
     let mut next = unsafe { libc::CMSG_FIRSTHDR(header) };
     // SAFETY: the macros of cmsg(3) return a complete message, or null.
@@ -140,19 +149,23 @@ fn original_destination(header: &libc::msghdr) -> Option<SocketAddr> {
                 // SAFETY: a message of this type holds such an address, possibly unaligned.
                 let name =
                     unsafe { libc::CMSG_DATA(next).cast::<libc::sockaddr_in>().read_unaligned() };
-                return Some(address_v4(&name).into());
+                to = Some(address_v4(&name).into());
             }
             (libc::SOL_IPV6, libc::IPV6_ORIGDSTADDR) => {
                 // SAFETY: as above.
                 let name = unsafe { libc::CMSG_DATA(next).cast::<RawAddress>().read_unaligned() };
-                return Some(socket_address(&name));
+                to = Some(socket_address(&name));
+            }
+            (libc::SOL_IP, libc::IP_TTL) => {
+                // SAFETY: a message of this type holds an integer, possibly unaligned.
+                ttl = Some(unsafe { libc::CMSG_DATA(next).cast::<libc::c_int>().read_unaligned() });
             }
             _ => {}
         }
         // SAFETY: as above.
         next = unsafe { libc::CMSG_NXTHDR(header, next) };
     }
-    None
+    (to, ttl)
 }
 
 /// Converts an address, without its zone.

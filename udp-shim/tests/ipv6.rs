@@ -235,7 +235,7 @@ fn where_a_firewall_lets_nothing_in_it_is_refused_with_the_reason() {
     mirroring(name, firewall, || {
         let refused = |capture| {
             let opened = Network::open(&NetworkSpec { capture, ..both(name) });
-            opened.map(|network| network.remarks().join("; ")).map_err(|e| e.to_string())
+            opened.map(|network| network.current_remarks().join("; ")).map_err(|e| e.to_string())
         };
         let error = refused(None).unwrap_err();
         assert!(

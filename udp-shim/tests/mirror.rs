@@ -175,7 +175,7 @@ fn any_number_of_groups_and_ports_is_carried_by_one_socket() {
         let mut network = Network::open(&spec).unwrap();
         let capture = network.take_captures().pop().unwrap();
         let here = bound((NIC, 0));
-        let to =
+        let to: [SocketAddrV4; 3] =
             ["230.5.5.0:1", "230.5.5.77:5000", "230.5.5.255:65535"].map(|to| to.parse().unwrap());
         for to in to {
             here.send_to(b"x", to).unwrap();
@@ -193,6 +193,12 @@ fn any_number_of_groups_and_ports_is_carried_by_one_socket() {
         let refused = Network::open(&other("230.5.5.9")).unwrap_err().to_string();
         assert!(refused.starts_with("230.5.5.9:7 is carried on this host already"), "{refused}");
         Network::open(&other("230.5.6.9")).unwrap();
+        // One that redirects is not in the way of what this one delivers.
+        let beside = NetworkSpec { capture: Some(Mode::Redirect), ..other("230.5.6.9") };
+        let (beside, member) = (Network::open(&beside).unwrap(), common::member(to[1], NIC));
+        assert_eq!(network.injector().deliver_from(&[foreign(to[1], b"far")]), 0);
+        assert_eq!(recv(&member), (b"far".to_vec(), FAR.into()));
+        drop(beside);
         let redirected = NetworkSpec { capture: Some(Mode::Redirect), ..spec.clone() };
         drop((capture, network));
         let refused = Network::open(&redirected).unwrap_err().to_string();
@@ -229,9 +235,18 @@ fn a_group_that_no_route_leads_to_has_one_to_the_card() {
         ip("link set va down");
         assert_ne!(routes(), before);
         ip("link set va up");
-        let notes = second.upkeep().unwrap().uphold();
+        let mut upkeep = second.upkeep().unwrap();
+        let notes = upkeep.uphold();
         assert!(notes.iter().any(|note| note.contains("route to 239.0.0.2")), "{notes:?}");
-        drop(second);
+        // Another interface has it only while the first is down.
+        ip("addr add 10.10.0.1/24 dev vb");
+        for (state, expected) in [("down", "vb"), ("up", "va")] {
+            ip(&format!("link set va {state}"));
+            upkeep.uphold();
+            assert!(routes().contains(&format!("239.0.0.2 dev {expected} ")), "{}", routes());
+        }
+        ip("addr del 10.10.0.1/24 dev vb");
+        drop((upkeep, second));
         assert_eq!(routes(), before);
         std::fs::remove_dir(&folder).unwrap();
     });
@@ -258,7 +273,7 @@ fn with_firewall(name: &str, chain: &str) {
         let auto = NetworkSpec { capture: None, ..spec(name, Mode::Mirror) };
         let opened = |spec: &NetworkSpec| {
             let network = Network::open(spec).unwrap();
-            (network.mode(), network.remarks().join("; "))
+            (network.mode(), network.current_remarks().join("; "))
         };
         let (mode, notes) = opened(&auto);
         assert_eq!(mode, Mode::Redirect, "{notes}");
@@ -278,11 +293,50 @@ fn with_firewall(name: &str, chain: &str) {
         nft(&format!("insert rule inet filter {chain} udp dport 20005 drop"));
         let [why] = &notes()[..] else { panic!("it is not reported") };
         assert!(why.contains("firewall of this host drops what comes to 239.0.0.2:20005"), "{why}");
+        let current = || {
+            network.firewall().unwrap().update(&[]);
+            network.current_remarks()
+        };
+        assert_eq!(current(), std::slice::from_ref(why));
         nft("add table inet other");
         assert_eq!(notes(), std::slice::from_ref(why), "it is still so");
         nft(&format!("flush chain inet filter {chain}"));
         nft(&format!("chain inet filter {chain} {{ policy accept; }}"));
         assert_eq!(notes(), [] as [String; 0]);
+        assert_eq!(current(), [] as [String; 0]);
+    });
+}
+
+#[test]
+fn what_a_firewall_does_not_let_out_is_not_captured() {
+    let name = "what_a_firewall_does_not_let_out_is_not_captured";
+    let firewall = "nft 'table inet filter { chain output { type filter hook output priority 10;
+                        oifname lo accept; udp sport 20005 drop; }; }'";
+    mirroring(name, firewall, || {
+        let mut network = Network::open(&spec(name, Mode::Mirror)).unwrap();
+        let capture = network.take_captures().pop().unwrap();
+        let forbidden = common::member(TO, NIC);
+        let question = Foreign { is_led: true, ..foreign(TO, b"question") };
+        assert_eq!(network.injector().deliver_from(&[question]), 0);
+        for to in [TO, FAR] {
+            let error = forbidden.send_to(b"forbidden", to).unwrap_err();
+            assert_eq!(error.kind(), io::ErrorKind::PermissionDenied);
+        }
+        bound((NIC, 0)).send_to(b"allowed", TO).unwrap();
+        assert_eq!(next(&capture)[0].0, b"allowed");
+    });
+}
+
+#[test]
+fn who_has_fallen_back_for_lack_of_a_card_says_when_there_is_one() {
+    let name = "who_has_fallen_back_for_lack_of_a_card_says_when_there_is_one";
+    on_cable(name, "ip link set va down; ip link set vb down", || {
+        let network = Network::open(&NetworkSpec { capture: None, ..spec(name, Mode::Mirror) });
+        let network = network.unwrap();
+        let remarks = || network.current_remarks().join("; ");
+        assert!(remarks().ends_with("no network interface but lo that is up"), "{}", remarks());
+        ip("link set va up");
+        assert!(remarks().contains("one is now: to use mirror, start the node"), "{}", remarks());
     });
 }
 
@@ -386,7 +440,10 @@ fn a_host_with_docker_and_a_second_card_is_captured_from_like_any_other() {
             socket2::SockRef::from(&socket).set_multicast_all_v4(false).unwrap();
             socket
         };
-        let (here, there) = (listener(NIC), listener(Ipv4Addr::new(10, 10, 0, 1)));
+        let there = listener(Ipv4Addr::new(10, 10, 0, 1));
+        let remarks = network.current_remarks().join("; ");
+        assert!(remarks.contains("239.0.0.2 on vc, and other hosts are heard on va"), "{remarks}");
+        let here = listener(NIC);
         deliver(&network, &[b"far"]);
         assert_eq!(recv(&here), (b"far".to_vec(), FAR.into()));
         assert!(silent(&there));

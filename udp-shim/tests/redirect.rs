@@ -13,7 +13,7 @@ use std::io::ErrorKind;
 use std::net::{Ipv4Addr, SocketAddr, SocketAddrV4, UdpSocket};
 use std::process::{Command, Stdio};
 use synod_udp_shim::MAX_DATAGRAM_BYTES;
-use synod_udp_shim::network::{MARK, Mode, Network, NetworkSpec, restore};
+use synod_udp_shim::network::{Mode, Network, NetworkSpec, REDIRECT_MARK, restore};
 use synod_udp_shim::tunnel::{Groups, virtual_address};
 
 const OTHER: SocketAddrV4 = SocketAddrV4::new(GROUP, 20006);
@@ -180,7 +180,7 @@ fn nothing_leaves_by_a_card() {
         assert!(left(0));
         // Nothing with the mark leaves either, as long as the rules are installed.
         let marked = UdpSocket::bind((NIC, 0)).unwrap();
-        socket2::SockRef::from(&marked).set_mark(MARK).unwrap();
+        socket2::SockRef::from(&marked).set_mark(REDIRECT_MARK).unwrap();
         assert!(marked.send_to(b"marked", "239.0.0.3:9").is_err());
         assert!(marked.send_to(b"marked", "10.9.0.2:9").is_err());
         assert!(left(0));

@@ -33,10 +33,22 @@ impl Default for Captured {
 impl Captured {
     /// The source, the destination and the payload of each datagram.
     pub fn datagrams(&self) -> impl Iterator<Item = (SocketAddr, SocketAddr, &[u8])> + Clone {
+        self.those(|_| true)
+    }
+
+    /// The same, without those that their senders have meant for this host alone, by a time-to-live of 0.
+    pub fn for_other_hosts(&self) -> impl Iterator<Item = (SocketAddr, SocketAddr, &[u8])> + Clone {
+        self.those(|one| one.ttl != Some(0))
+    }
+
+    fn those(
+        &self,
+        is_wanted: fn(&Received) -> bool,
+    ) -> impl Iterator<Item = (SocketAddr, SocketAddr, &[u8])> + Clone {
         let to = self.to.map(SocketAddr::V4);
         let each = self.received.iter().zip(self.buffer.chunks_exact(SLOT_BYTES));
         // [`retain`](Self::retain) sets the port of what it removes to 0.
-        let each = each.filter(|(one, _)| one.source.port() != 0);
+        let each = each.filter(move |(one, _)| one.source.port() != 0 && is_wanted(one));
         each.filter_map(move |(one, bytes)| Some((one.source, one.to.or(to)?, &bytes[..one.len])))
     }
 
@@ -80,7 +92,15 @@ impl Capture {
     /// Opens a socket to which datagrams are redirected. It does not share its port: with `SO_REUSEADDR` a socket that
     /// binds the port later would receive them instead.
     pub(super) fn redirected(to: SocketAddrV4) -> io::Result<Self> {
-        Ok(Self::new(Some(to), Mode::Redirect, socket(Family::V4)?.into()))
+        let socket = socket(Family::V4)?;
+        sys::enable_ttl(socket.as_fd())?;
+        Ok(Self::new(Some(to), Mode::Redirect, socket.into()))
+    }
+
+    /// Wraps a socket that is a member of the group.
+    pub(super) fn joined(to: SocketAddrV4, socket: UdpSocket) -> io::Result<Self> {
+        sys::enable_ttl(socket.as_fd())?;
+        Ok(Self::new(Some(to), Mode::Join, socket))
     }
 
     /// Opens a socket that receives copies of what is sent to all groups of a family, with their original addresses.

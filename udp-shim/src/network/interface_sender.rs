@@ -11,7 +11,7 @@ use super::mirror::CAPTURE_REPLIES;
 use super::multicast_interface::MulticastInterface;
 use super::rules::MARK;
 use super::sockets::{join_groups, send_all};
-use super::{NetworkError, kernel, set_transparent};
+use super::{NetworkError, kernel, members, set_transparent};
 use crate::interface::Interfaces;
 use crate::join::{MAX_DATAGRAM_BYTES, RECEIVE_BUFFER_BYTES};
 use crate::lock;
@@ -173,6 +173,12 @@ impl InterfaceSender {
         let from = Some((lock(&self.target).interface.index, source.ip()));
         let parts = [IoSlice::new(&header)];
         send_all(sender.raw.as_fd(), &[Outgoing { parts: &parts, to, from }]);
+    }
+
+    /// Names members of the groups that may not receive what is sent, since they have joined on another interface.
+    pub(super) fn unserved(&self) -> Option<String> {
+        let interface = lock(&self.target).interface.name.clone();
+        members::unserved(&members::list(), &self.groups, &interface)
     }
 
     /// Moves to the interface where the route to the groups leads now. Returns its name if it has changed.

@@ -90,7 +90,28 @@ pub(super) struct KernelConfig {
     own_rules: OwnRules,
     /// Other programs' rules, which may block what is delivered on an interface.
     other_rules: RuleWatch,
+    probed: Mutex<Probed>,
+    home: Mutex<Option<Home>>,
     _claim: Claim,
+}
+
+/// The probe of the firewall.
+#[derive(Debug, Default)]
+struct Probed {
+    /// The addresses of other hosts from which the tunnel delivers.
+    sources: Vec<Ipv4Addr>,
+    /// The interface that was probed with these.
+    interface: Option<MulticastInterface>,
+    /// What the firewall blocks.
+    blocked: Option<String>,
+}
+
+/// The interface to which the routes of a mirroring tunnel led at first. Applications have joined there.
+#[derive(Debug)]
+struct Home {
+    name: String,
+    /// Whether the routes have yet to return. They do so once, since other tunnels may share them.
+    was_down: bool,
 }
 
 impl KernelConfig {
@@ -111,9 +132,15 @@ impl KernelConfig {
             tcp_script,
             own_rules: OwnRules::default(),
             other_rules: RuleWatch::default(),
+            probed: Mutex::default(),
+            home: Mutex::default(),
             _claim,
         };
         let remarks = config.write_and_install()?;
+        if let (Rules::Mirror(..), Some(group)) = (&config.rules, config.state.routes.first()) {
+            let name = MulticastInterface::of(&[(*group).into()])?.name;
+            *lock(&config.home) = Some(Home { name, was_down: false });
+        }
         Ok((config, remarks))
     }
 
@@ -126,6 +153,10 @@ impl KernelConfig {
             }
             Err(e) => vec![e.to_string()],
         };
+        match self.return_routes() {
+            Ok(name) => reports.extend(name.map(|name| format!("the routes lead to {name} again"))),
+            Err(e) => reports.push(e.to_string()),
+        }
         match self.update_interfaces() {
             Ok(true) => reports
                 .push("there are other network interfaces now: the rules are for them, too".into()),
@@ -142,31 +173,56 @@ impl KernelConfig {
             Ok(None) => {}
             Err(e) => reports.push(e.to_string()),
         }
-        match if with_rules { self.blocked() } else { Ok(None) } {
+        match if with_rules { self.probe() } else { Ok(None) } {
             Ok(why) => reports.extend(why),
             Err(e) => reports.push(e.to_string()),
         }
         reports
     }
 
-    /// Describes what other programs' rules block of what the tunnel delivers, if they have changed since the last
-    /// call.
-    pub(super) fn blocked(&self) -> Result<Option<String>, NetworkError> {
+    /// Sets the addresses of other hosts from which the tunnel delivers. Other ones than before are probed at once,
+    /// which takes intact rules: returns the reports of that [repair](Self::repair).
+    pub(super) fn set_sources(&self, sources: &[Ipv4Addr]) -> Vec<String> {
+        let mut probed = lock(&self.probed);
+        if probed.sources == sources {
+            return Vec::new();
+        }
+        (probed.sources, probed.interface) = (sources.to_vec(), None);
+        drop(probed);
+        self.repair(true)
+    }
+
+    /// The result of the last probe.
+    pub(super) fn blocked(&self) -> Option<String> {
+        lock(&self.probed).blocked.clone()
+    }
+
+    /// Describes what other programs' rules block of what the tunnel delivers, if they, the sources or the interface
+    /// have changed since the last call.
+    pub(super) fn probe(&self) -> Result<Option<String>, NetworkError> {
         let Rules::Mirror(mirror, _) = &self.rules else { return Ok(None) };
-        if !self.other_rules.have_changed()? {
+        let interface = MulticastInterface::of(mirror.to.groups()).ok();
+        let mut probed = lock(&self.probed);
+        if !self.other_rules.have_changed()? && probed.interface == interface {
+            return Ok(None);
+        }
+        (probed.interface, probed.blocked) = (interface, None);
+        if probed.interface.is_none() {
             return Ok(None);
         }
         for family in mirror.to.families() {
             let raw = interface_sender::raw(family, mirror.own);
             let raw = raw.map_err(kernel("opening the socket that sends"))?;
-            if let Some(what) = probe::blocked(&raw, &self.state.table, (family, &mirror.to))? {
-                return Ok(Some(format!(
+            let (table, to) = (&self.state.table, (family, &mirror.to));
+            if let Some(what) = probe::blocked(&raw, table, to, &probed.sources)? {
+                probed.blocked = Some(format!(
                     "a firewall of this host drops what comes to {what}: it has to let that in, as for any program that \
                      hears other hosts"
-                )));
+                ));
+                break;
             }
         }
-        Ok(None)
+        Ok(probed.blocked.clone())
     }
 
     /// Adds the routes that are missing, since they vanish with their interface. Returns their groups.
@@ -178,6 +234,30 @@ impl KernelConfig {
             }
         }
         Ok(restored)
+    }
+
+    /// Leads the routes back to their first interface when that is up again. Returns its name if they have moved.
+    fn return_routes(&self) -> Result<Option<String>, NetworkError> {
+        let Some(home) = &mut *lock(&self.home) else { return Ok(None) };
+        let Some(index) = MulticastInterface::index_if_usable(&home.name)? else {
+            home.was_down = true;
+            return Ok(None);
+        };
+        if !std::mem::take(&mut home.was_down) {
+            return Ok(None);
+        }
+        let own = netlink::own_routes().map_err(kernel("listing the routes"))?;
+        let mut have_moved = false;
+        for group in &self.state.routes {
+            let there = netlink::interface_to((*group).into());
+            let is_away = there.map_err(kernel("asking for a route"))? != Some(index);
+            if is_away && own.contains(&(*group, self.state.address)) {
+                let moved = netlink::move_route(*group, index, self.state.address);
+                moved.map_err(kernel(format!("moving the route to {group}")))?;
+                have_moved = true;
+            }
+        }
+        Ok(have_moved.then(|| home.name.clone()))
     }
 
     /// Adds a route to a group. Returns false if there is one that is not to be replaced.

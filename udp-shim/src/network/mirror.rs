@@ -37,6 +37,10 @@ const COPY: u32 = 0x0400_0000;
 /// The bit of a packet that was forwarded to `lo` to be dropped.
 const DROPPED: u32 = 0x0200_0000;
 
+/// The priorities of the chains that copy. They follow other programs' rules, so that what these drop is not copied.
+const ANSWERED: i32 = 9_999;
+const MIRRORED: i32 = 10_000;
+
 /// The value of the UDP checksum field if replies to a datagram's source are to be captured.
 pub(super) const CAPTURE_REPLIES: u16 = 1;
 /// A group that leaves no interface.
@@ -83,7 +87,7 @@ impl Mirror {
             let own = self.own;
             script.push_str(&self.sets("ipv4_addr", interfaces));
             let set_ports = set_ports_rule("ip", batches, &self.to);
-            script.push_str(&notrack_chain(&(set_ports + &untracked(own, &to))));
+            script.push_str(&notrack_chain(&(set_ports + &untracked(MARK, own, &to))));
             let learn = format!(
                 "meta mark {MARK} udp checksum 0 delete @sources {{ ip saddr . udp sport }}\n\
                  meta mark {MARK} udp checksum {CAPTURE_REPLIES} udp checksum set 0 add @sources {{ ip saddr . udp sport }}"
@@ -158,7 +162,7 @@ impl Mirror {
             "chain answers {{\n\
              {ip} daddr . udp dport @sources update @sources {{ {ip} daddr . udp dport }} \
              meta mark set meta mark or {COPY} dup to {lo} device \"lo\" {rest} accept\n}}\n\
-             chain answered {{ type filter hook output priority -151; policy accept;\n\
+             chain answered {{ type filter hook output priority {ANSWERED}; policy accept;\n\
              {learn}\n\
              {} accept\n\
              meta mark and {COPY} == {COPY} accept\n\
@@ -193,14 +197,13 @@ fn notrack_chain(rules: &str) -> String {
     format!("chain unmarked {{ type filter hook output priority -300; policy accept;\n{rules}}}\n")
 }
 
-/// The chain that copies what is sent to the groups. It runs after other programs' rules that change datagrams, and
-/// before those that filter them. Copies pass through it too.
+/// The chain that copies what is sent to the groups. Copies pass through it too.
 fn mirror_chain(ip: &str, others: &str, to: &str, lo: &str) -> String {
     let marks = own_marks();
     let stays = format!("meta mark set meta mark and {} or {LOCAL}", !COPY);
     let sender = format!("{ip} daddr . udp sport");
     format!(
-        "chain mirrored {{ type filter hook output priority -150; policy accept;\n\
+        "chain mirrored {{ type filter hook output priority {MIRRORED}; policy accept;\n\
          {marks} accept\n\
          meta mark and {COPY} == {COPY} accept\n\
          oifname \"{DEVICE_PREFIX}*\" accept\n\
@@ -293,7 +296,7 @@ mod tests {
              ip daddr . udp dport @sources update @sources { ip daddr . udp dport } \
              meta mark set meta mark or 67108864 dup to 127.0.0.1 device \"lo\" \
              meta mark set meta mark and 4227858431 or 134217728 accept\n}\n\
-             chain answered { type filter hook output priority -151; policy accept;\n\
+             chain answered { type filter hook output priority 9999; policy accept;\n\
              meta mark 5462350 udp checksum 0 delete @sources { ip saddr . udp sport }\n\
              meta mark 5462350 udp checksum 1 udp checksum set 0 add @sources { ip saddr . udp sport }\n\
              meta mark 5462348-5462350 accept\n\
@@ -301,7 +304,7 @@ mod tests {
              oifname \"syn-*\" accept\n\
              udp sport { 1044, 20005-20006 } jump answers\n\
              udp sport @speakers jump answers\n}\n\
-             chain mirrored { type filter hook output priority -150; policy accept;\n\
+             chain mirrored { type filter hook output priority 10000; policy accept;\n\
              meta mark 5462348-5462350 accept\n\
              meta mark and 67108864 == 67108864 accept\n\
              oifname \"syn-*\" accept\n\
@@ -340,14 +343,14 @@ mod tests {
              ip6 daddr . udp dport @sources update @sources { ip6 daddr . udp dport } \
              meta mark set meta mark or 67108864 dup to ::1 device \"lo\" \
              ip6 daddr set ff11::5359 meta mark set meta mark and 4227858431 accept\n}\n\
-             chain answered { type filter hook output priority -151; policy accept;\n\
+             chain answered { type filter hook output priority 9999; policy accept;\n\
              meta mark 5462348-5462350 add @sources { ip6 saddr . udp sport }\n\
              meta mark 5462348-5462350 accept\n\
              meta mark and 67108864 == 67108864 accept\n\
              oifname \"syn-*\" accept\n\
              udp sport { 1044, 20005-20006 } jump answers\n\
              udp sport @speakers jump answers\n}\n\
-             chain mirrored { type filter hook output priority -150; policy accept;\n\
+             chain mirrored { type filter hook output priority 10000; policy accept;\n\
              meta mark 5462348-5462350 accept\n\
              meta mark and 67108864 == 67108864 accept\n\
              oifname \"syn-*\" accept\n\

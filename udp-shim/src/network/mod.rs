@@ -27,6 +27,7 @@ mod claim;
 mod device;
 mod files;
 mod firewall;
+mod firewall_watch;
 mod gateway;
 mod gso;
 mod inject;
@@ -34,6 +35,7 @@ mod interface_sender;
 mod kernel_config;
 mod leftovers;
 mod listeners;
+mod members;
 mod membership;
 mod mirror;
 mod mode;
@@ -60,6 +62,7 @@ pub use device::{
 };
 pub use files::raise_open_files;
 pub use firewall::loopback_problem;
+pub use firewall_watch::FirewallWatch;
 pub use gateway::{Gateway, Gateways, forwards};
 pub use gso::Foreign;
 pub use inject::Injector;
@@ -70,7 +73,7 @@ pub use netlink::routed;
 pub use prefix::ParsePrefixError;
 pub use prefix::Prefix;
 pub use retained::Kept;
-pub use rules::{DEVICE_PREFIX, MARK, Tcp, Tool};
+pub use rules::{DEVICE_PREFIX, REDIRECT_MARK, Tcp, Tool};
 pub use state::NetworkState;
 pub use upkeep::{UPKEEP_INTERVAL, Upkeep};
 
@@ -80,11 +83,12 @@ use crate::lock;
 use crate::spec::Interface;
 use crate::tunnel::{Family, Groups};
 use claim::Claim;
+use firewall_watch::Prober;
 use interface_sender::InterfaceSender;
 use kernel_config::KernelConfig;
 use membership::Membership;
 use monitor::{Lease, PortBinder};
-use multicast_interface::MulticastInterface;
+use multicast_interface::{MulticastInterface, NO_INTERFACE};
 use open::Opened;
 use socket2::Socket;
 use std::io;
@@ -162,6 +166,7 @@ pub struct Network {
     captures: Vec<Capture>,
     beacons: Option<BeaconSocket>,
     injector: Arc<Injector>,
+    firewall: Option<Arc<FirewallWatch>>,
 }
 
 /// The kernel's configuration, by the process that installed it, and the claims on the groups.
@@ -170,7 +175,7 @@ enum Installed {
     /// By this process. The claims are dropped last.
     Here { config: Arc<Mutex<Option<KernelConfig>>>, _claims: Vec<Claim> },
     /// By the monitor.
-    ByMonitor { _lease: Lease },
+    ByMonitor { lease: Lease },
 }
 
 impl Network {
@@ -210,7 +215,12 @@ impl Network {
         };
         let open = |to: SocketAddrV4| BeaconSocket::open(*to.ip(), mode.sends_to_segment());
         let beacons = to.filter(is_useful).map(open).transpose()?;
-        Ok(Self { installed, mode, groups, remarks, captures, beacons, injector })
+        let prober = mode.delivers_on_interface().then(|| match &installed {
+            Installed::Here { config, .. } => Prober::Here(Arc::clone(config)),
+            Installed::ByMonitor { lease } => Prober::Monitor(lease.probe()),
+        });
+        let firewall = prober.map(|prober| Arc::new(FirewallWatch::new(prober)));
+        Ok(Self { installed, mode, groups, remarks, captures, beacons, injector, firewall })
     }
 
     /// The mode in which it captures.
@@ -218,9 +228,35 @@ impl Network {
         self.mode
     }
 
-    /// Remarks for people: why this mode was chosen, and what may prevent datagrams from arriving.
+    /// Remarks for people, from when it was opened: why this mode was chosen, and what may prevent datagrams from
+    /// arriving.
     pub fn remarks(&self) -> &[String] {
         &self.remarks
+    }
+
+    /// These remarks, and those on what has changed since: the interfaces, the firewall, and the groups' members.
+    pub fn current_remarks(&self) -> Vec<String> {
+        let groups: Vec<IpAddr> = self.groups.iter().copied().map(IpAddr::V4).collect();
+        let current = |remark: &String| {
+            if !remark.ends_with(NO_INTERFACE) || MulticastInterface::of(&groups).is_err() {
+                return remark.clone();
+            }
+            // It does not change by itself: running programs have joined on `lo`, and may hear nothing elsewhere.
+            format!(
+                "it captures by {}, because no network interface but lo was up when it was opened; one is now: to \
+                 use mirror, start the node again (synod down, synod up), and then the programs that use the groups",
+                self.mode
+            )
+        };
+        let mut remarks: Vec<String> = self.remarks.iter().map(current).collect();
+        remarks.extend(self.firewall.as_ref().and_then(|firewall| firewall.blocked()));
+        remarks.extend(self.injector.interface_sender().and_then(|sender| sender.unserved()));
+        remarks
+    }
+
+    /// The watch for a firewall, if datagrams are delivered on a network interface.
+    pub fn firewall(&self) -> Option<Arc<FirewallWatch>> {
+        self.firewall.clone()
     }
 
     /// Moves the capturing sockets to the caller.

@@ -12,6 +12,9 @@ pub(super) struct MulticastInterface {
     pub(super) index: u32,
 }
 
+/// The reason why there is none.
+pub(super) const NO_INTERFACE: &str = "this host has no network interface but lo that is up";
+
 /// Every interface has a route to the IPv6 groups. So the routes to these decide: the group of all IPv4 hosts, and an
 /// address for documentation, which stands for any IPv6 host.
 const OTHER_DESTINATIONS: [IpAddr; 2] = [
@@ -39,11 +42,15 @@ impl MulticastInterface {
         let found = all.clone().find(|one| by_route == Some(one.index));
         let found = found
             .or_else(|| all.find(|one| one.is_up && one.is_multicast && one.has_address()))
-            .ok_or_else(|| {
-                let why = "this host has no network interface but lo that is up";
-                NetworkError::Cannot(why.to_owned())
-            })?;
+            .ok_or_else(|| NetworkError::Cannot(NO_INTERFACE.to_owned()))?;
         Ok(Self { name: found.name.to_string(), index: found.index })
+    }
+
+    /// The index of the interface of this name, if it is up and has an IPv4 address.
+    pub(super) fn index_if_usable(name: &str) -> Result<Option<u32>, NetworkError> {
+        let interfaces = Interfaces::list().map_err(kernel("listing the interfaces"))?;
+        let found = interfaces.non_loopback().find(|one| *one.name == *name);
+        Ok(found.filter(|one| one.is_up && one.address().is_some()).map(|one| one.index))
     }
 
     /// The reason why IPv6 groups cannot be delivered here, if IPv6 is disabled.

@@ -61,6 +61,12 @@ pub(super) fn add_route(group: Ipv4Addr, interface: u32, source: Ipv4Addr) -> io
     }
 }
 
+/// Leads a route that [`add_route`] has added to another interface, with no moment in which there is none.
+pub(super) fn move_route(group: Ipv4Addr, interface: u32, source: Ipv4Addr) -> io::Result<()> {
+    let flags = NLM_F_ACK | libc::NLM_F_REPLACE;
+    request(ROUTE, RTM_NEWROUTE, flags, &route(group, Some(interface), source), |_| {})
+}
+
 /// The interface that the route to a group leads to; none if there is no route.
 pub(super) fn interface_to(group: IpAddr) -> io::Result<Option<u32>> {
     let mut body = vec![0; ROUTE_BYTES];

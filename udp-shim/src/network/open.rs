@@ -109,7 +109,8 @@ impl Opened {
                 join => join?,
             };
             remarks.extend(join.warnings().iter().map(|warning| format!("{to}: {warning}")));
-            captures.push(Capture::new(Some(to), Mode::Join, join.into_socket()));
+            let capture = Capture::joined(to, join.into_socket());
+            captures.push(capture.map_err(kernel(format!("opening a socket for {to}")))?);
         }
         remarks.dedup();
         Ok(Self { remarks, captures, ..Self::empty(Mode::Join) })
@@ -171,14 +172,11 @@ impl Opened {
         };
         let (own, to, idle) = (spec.address, spec.groups.clone(), spec.idle);
         let rules = Rules::Mirror(Mirror { own, to, ports, idle }, Mutex::default());
-        let (config, mut remarks) =
+        let (config, remarks) =
             KernelConfig::install(state, &spec.state, (rules, tcp_script(spec)))?;
-        if let Some(why) = config.blocked()? {
-            // The fallback delivers on `lo`, which the firewall may allow.
-            match spec.capture {
-                None => return Err(NetworkError::Cannot(why)),
-                Some(_) => remarks.push(why),
-            }
+        // The fallback delivers on `lo`, which the firewall may allow.
+        if let (Some(why), None) = (config.probe()?, spec.capture) {
+            return Err(NetworkError::Cannot(why));
         }
         Ok(Self { remarks, captures, raws, config: Some(config), ..Self::empty(Mode::Mirror) })
     }

@@ -19,6 +19,10 @@ use std::time::{Duration, Instant};
 
 /// Ports that are probed, at most. Firewalls mostly treat those of one tunnel alike.
 const MAX_PORTS: usize = 16;
+/// Addresses of other hosts that are probed, at most.
+pub(super) const MAX_SOURCES: usize = 16;
+/// A value of the checksum field that tells the tunnel's rules nothing about replies to the source.
+const NO_MESSAGE: u8 = 2;
 /// How often the counters are read, and how long to wait in between.
 const READS: u32 = 10;
 const READ_INTERVAL: Duration = Duration::from_millis(10);
@@ -31,11 +35,13 @@ const TENTATIVE: u32 = 0x40;
 /// A priority after the rules of all other programs.
 const LAST_PRIORITY: i32 = 10_000;
 
-/// Describes the first port of a family that is blocked, if there is one. The tunnel's table must exist.
+/// Describes the first port of a family that is blocked, if there is one. The tunnel's table must exist. The packets
+/// come from `sources`, since firewalls tell these apart, or from a neighbour if there are none of the family.
 pub(super) fn blocked(
     raw: &Socket,
     table: &str,
     (family, groups): (Family, &Groups),
+    sources: &[Ipv4Addr],
 ) -> Result<Option<String>, NetworkError> {
     let Some(group) = groups.groups().iter().find(|group| family.has(**group)) else {
         return Ok(None);
@@ -47,54 +53,60 @@ pub(super) fn blocked(
     let interface = MulticastInterface::of(&[*group])?;
     let member = sockets::join_groups(&[*group], interface.index);
     let _member = member.map_err(kernel("joining a group"))?;
-    let ports: Vec<u16> =
-        groups.ports().iter().take(MAX_PORTS).map(|ports| ports.first()).collect();
-    execute(&nft(counting_chain(table, &ports)))?;
-    let from = (interface.index, neighbour(interface.index, family)?);
+    let has_sources = family == Family::V4 && !sources.is_empty();
+    let sources = match has_sources {
+        true => sources.iter().copied().map(IpAddr::V4).collect(),
+        false => vec![neighbour(interface.index, family)?],
+    };
+    let ports = groups.ports().iter().take(MAX_PORTS).map(|ports| ports.first());
+    let packets: Vec<(IpAddr, u16)> =
+        ports.flat_map(|port| sources.iter().map(move |source| (*source, port))).collect();
+    execute(&nft(counting_chain(table, &packets)))?;
     let deadline = Instant::now() + SETTLE_TIMEOUT;
     let missing = loop {
         let addresses = || std::fs::read_to_string(ADDRESSES).unwrap_or_default();
         let is_settled = family == Family::V4 || has_settled(&interface.name, &addresses());
-        let missing = uncounted(raw, table, *group, from, &ports);
-        let is_done = missing.as_ref().map_or(true, Vec::is_empty);
+        let missing = uncounted(raw, table, (*group, interface.index), &packets);
+        let is_done = missing.as_ref().map_or(true, Option::is_none);
         if is_settled || is_done || Instant::now() >= deadline {
             break missing;
         }
     };
     execute(&nft(format!("delete chain {table} arrived\n")))?;
-    let missing = missing?.into_iter().next();
-    Ok(missing.map(|port| format!("{} on {}", SocketAddr::new(*group, port), interface.name)))
+    Ok(missing?.map(|(source, port)| {
+        let from = if has_sources { format!(" from {source}") } else { String::new() };
+        format!("{} on {}{from}", SocketAddr::new(*group, port), interface.name)
+    }))
 }
 
-/// Sends a packet to each port, and returns the ports for which none was counted.
+/// Sends packets, each from a source to a port, and returns the first that was not counted.
 fn uncounted(
     raw: &Socket,
     table: &str,
-    group: IpAddr,
-    from: (u32, IpAddr),
-    ports: &[u16],
-) -> Result<Vec<u16>, NetworkError> {
+    (group, interface): (IpAddr, u32),
+    packets: &[(IpAddr, u16)],
+) -> Result<Option<(IpAddr, u16)>, NetworkError> {
     let list = Step::new("nft", &format!("list chain {table} arrived"));
-    for port in ports {
+    for (source, port) in packets {
         // The length is less than that of the header.
         let [high, low] = port.to_be_bytes();
-        let header = [high, low, high, low, 0, 1, 0, 0];
+        let header = [high, low, high, low, 0, 1, 0, NO_MESSAGE];
         let (parts, to) = ([IoSlice::new(&header)], SocketAddr::new(group, *port));
+        let from = Some((interface, *source));
         // If rules reject it when it is sent, it is not counted either.
-        sockets::send_all(raw.as_fd(), &[Outgoing { parts: &parts, to, from: Some(from) }]);
+        sockets::send_all(raw.as_fd(), &[Outgoing { parts: &parts, to, from }]);
     }
-    let mut missing = ports.to_vec();
+    let mut missing = None;
     for n in 0..READS {
         if n > 0 {
             std::thread::sleep(READ_INTERVAL);
         }
-        let listed = run(&list)?;
-        missing.retain(|port| !is_counted(&listed, *port));
-        if missing.is_empty() {
+        missing = first_uncounted(&run(&list)?);
+        if missing.is_none() {
             break;
         }
     }
-    Ok(missing)
+    Ok(missing.and_then(|n| packets.get(n).copied()))
 }
 
 /// Whether an interface has IPv6 addresses, all of them confirmed to be unique.
@@ -109,21 +121,23 @@ fn has_settled(interface: &str, addresses: &str) -> bool {
     !flags.is_empty() && flags.iter().all(|flags| flags & TENTATIVE == 0)
 }
 
-/// The chain that counts arrived packets by port.
-fn counting_chain(table: &str, ports: &[u16]) -> String {
+/// The chain that counts arrived packets, with a rule for each source and port.
+fn counting_chain(table: &str, packets: &[(IpAddr, u16)]) -> String {
     let mut script = format!(
         "table {table} {{\nchain arrived {{ type filter hook input priority {LAST_PRIORITY}; policy accept;\n"
     );
-    for port in ports {
-        let _ = writeln!(script, "meta mark {MARK} udp dport {port} counter");
+    for (source, port) in packets {
+        let ip = if source.is_ipv6() { "ip6" } else { "ip" };
+        let _ = writeln!(script, "meta mark {MARK} {ip} saddr {source} udp dport {port} counter");
     }
     script.push_str("}\n}\n");
     script
 }
 
-fn is_counted(listed: &str, port: u16) -> bool {
-    let is_of = |line: &&str| line.contains(&format!(" udp dport {port} "));
-    listed.lines().find(is_of).is_some_and(|line| !line.contains(" packets 0 "))
+/// The number of the first rule that has counted nothing.
+fn first_uncounted(listed: &str) -> Option<usize> {
+    let mut rules = listed.lines().filter(|line| line.contains(" counter "));
+    rules.position(|rule| rule.contains(" packets 0 "))
 }
 
 /// An address in the interface's own network, which firewalls treat like any host there.
@@ -154,7 +168,8 @@ mod tests {
         let listed = "table ip synod_1 {\n\tchain arrived {\n\
             \t\tmeta mark 0x0053594e udp dport 5353 counter packets 1 bytes 28\n\
             \t\tmeta mark 0x0053594e udp dport 53 counter packets 0 bytes 0\n";
-        assert!(is_counted(listed, 5353) && !is_counted(listed, 53) && !is_counted(listed, 5));
+        assert_eq!(first_uncounted(listed), Some(1));
+        assert_eq!(first_uncounted(&listed.replace("packets 0", "packets 10")), None);
     }
 
     #[test]

@@ -3,12 +3,10 @@
 //! where the route leads now, the kernel delivers what arrives there to these applications too (`IP_MULTICAST_ALL`,
 //! which is on by default).
 
+use super::members;
 use socket2::{Domain, InterfaceIndexOrAddress, Protocol, Socket, Type};
 use std::collections::BTreeMap;
-use std::net::Ipv4Addr;
-
-/// The kernel's list of memberships.
-const MEMBERSHIPS: &str = "/proc/thread-self/net/igmp";
+use std::net::{IpAddr, Ipv4Addr};
 
 /// Memberships by group. Each ends when it is dropped.
 #[derive(Debug, Default)]
@@ -45,45 +43,10 @@ impl Kept {
 }
 
 fn joined_on_lo() -> Vec<Ipv4Addr> {
-    groups_on("lo", &std::fs::read_to_string(MEMBERSHIPS).unwrap_or_default())
-}
-
-/// The groups in the kernel's list that are joined on an interface.
-fn groups_on(interface: &str, text: &str) -> Vec<Ipv4Addr> {
-    let (mut groups, mut is_wanted) = (Vec::new(), false);
-    for line in text.lines() {
-        let mut words = line.split_whitespace();
-        if !line.starts_with(['\t', ' ']) {
-            is_wanted = words.nth(1) == Some(interface);
-        } else if is_wanted {
-            // The bytes in network order, printed as a native integer in hexadecimal.
-            let bits = words.next().and_then(|word| u32::from_str_radix(word, 16).ok());
-            groups.extend(bits.map(|bits| Ipv4Addr::from(bits.to_ne_bytes())));
-        }
-    }
-    groups
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn the_groups_of_an_interface_are_found() {
-        let group = |a: [u8; 4]| format!("{:08X}", u32::from_ne_bytes(a));
-        let text = format!(
-            "Idx\tDevice    : Count Querier\tGroup    Users Timer\tReporter\n\
-             1\tlo        :     2      V3\n\t\t\t\t{}     1 0:00000000\t\t0\n\t\t\t\t{}     1 0:00000000\t\t0\n\
-             2\teth0      :     1      V3\n\t\t\t\t{}     1 0:00000000\t\t0\n",
-            group([239, 0, 0, 2]),
-            group([224, 0, 0, 1]),
-            group([239, 0, 0, 3])
-        );
-        assert_eq!(
-            groups_on("lo", &text),
-            [Ipv4Addr::new(239, 0, 0, 2), Ipv4Addr::new(224, 0, 0, 1)]
-        );
-        assert_eq!(groups_on("eth0", &text), [Ipv4Addr::new(239, 0, 0, 3)]);
-        assert_eq!(groups_on("eth", &text), [] as [Ipv4Addr; 0]);
-    }
+    let on_lo = members::list().into_iter().filter(|one| one.interface == "lo");
+    let groups = on_lo.filter_map(|one| match one.group {
+        IpAddr::V4(group) => Some(group),
+        IpAddr::V6(_) => None,
+    });
+    groups.collect()
 }

@@ -3,7 +3,7 @@
 //! All rules are in a table (nftables) or in chains (iptables) of Synod's own, which are named after the tunnel.
 //! Nothing else is changed, except for one jump to each chain.
 //!
-//! - What carries [`MARK`] is not tracked. A datagram that is sent again has the addresses of the redirected one, so
+//! - What carries [`REDIRECT_MARK`] is not tracked. A datagram that is sent again has the addresses of the redirected one, so
 //!   conntrack would redirect it again, whatever the rules say about marks.
 //! - What other nodes' virtual addresses send to the tunnel's groups is not tracked either. It comes from stand-ins,
 //!   whose sockets so need no mark, and no privilege. No such flow is tracked from before, since flows to the groups
@@ -30,8 +30,11 @@ use std::net::{Ipv4Addr, SocketAddrV4};
 pub(super) const VIRTUAL: &str = "127.64.0.0/10";
 /// The range of IPv4 multicast groups.
 const GROUPS: &str = "224.0.0.0/4";
-/// The mark of datagrams that Synod sends for others. Its rules do not capture them.
-pub const MARK: u32 = 0x0053_594e;
+/// The mark of datagrams that a mirroring tunnel sends for others. Its rules do not capture them.
+pub(super) const MARK: u32 = 0x0053_594e;
+/// The mark of datagrams that a redirecting tunnel sends again. It is another, since its rules confine it to `lo`, and
+/// mirroring tunnels of the same host deliver elsewhere.
+pub const REDIRECT_MARK: u32 = MARK + 1;
 /// What the names of private networks' devices begin with, so that people and rules recognize them and nobody else's
 /// is taken.
 pub const DEVICE_PREFIX: &str = "syn-";
@@ -153,15 +156,15 @@ fn redirect_script(table: &str, own: Ipv4Addr, redirects: &[(SocketAddrV4, u16)]
     let all: Vec<String> =
         redirects.iter().map(|(to, _)| format!("{} . {}", to.ip(), to.port())).collect();
     let to = format!("ip daddr . udp dport {{ {} }}", all.join(", "));
-    let untracked = untracked(own, &to);
+    let untracked = untracked(REDIRECT_MARK, own, &to);
     let mut script = format!(
         "table ip {table} {{\n\
          chain unmarked {{ type filter hook output priority -300; policy accept;\n\
-         meta mark {MARK} oifname != \"lo\" drop\n\
+         meta mark {REDIRECT_MARK} oifname != \"lo\" drop\n\
          oifname \"{DEVICE_PREFIX}*\" {to} notrack\n\
          {untracked}}}\n\
          chain captured {{ type nat hook output priority -100; policy accept;\n\
-         meta mark {MARK} accept\n"
+         meta mark {REDIRECT_MARK} accept\n"
     );
     for (to, port) in redirects {
         let (group, at) = (to.ip(), to.port());
@@ -177,9 +180,9 @@ fn redirect_script(table: &str, own: Ipv4Addr, redirects: &[(SocketAddrV4, u16)]
 
 /// The rules for what is never tracked: what Synod delivers, and what other nodes' stand-ins send to the groups (`to`)
 /// and to single hosts.
-pub(super) fn untracked(own: Ipv4Addr, to: &str) -> String {
+pub(super) fn untracked(mark: u32, own: Ipv4Addr, to: &str) -> String {
     format!(
-        "meta mark {MARK} notrack accept\n\
+        "meta mark {mark} notrack accept\n\
          ip saddr {VIRTUAL} ip saddr != {own} {to} notrack\n\
          ip saddr {VIRTUAL} ip saddr != {own} ip daddr != {GROUPS} meta l4proto udp notrack\n"
     )
@@ -202,8 +205,8 @@ fn install_iptables(chain: &str, own: Ipv4Addr, redirects: &[(SocketAddrV4, u16)
     let mut steps = Vec::new();
     let mut add = |line: String| steps.push(iptables(&line, false));
     add(format!("-t raw -N {chain}"));
-    add(format!("-t raw -A {chain} ! -o lo -m mark --mark {MARK} -j DROP"));
-    add(format!("-t raw -A {chain} -m mark --mark {MARK} -j NOTRACK"));
+    add(format!("-t raw -A {chain} ! -o lo -m mark --mark {REDIRECT_MARK} -j DROP"));
+    add(format!("-t raw -A {chain} -m mark --mark {REDIRECT_MARK} -j NOTRACK"));
     for (to, _) in redirects {
         let to = format!("-d {} --dport {}", to.ip(), to.port());
         add(format!("-t raw -A {chain} -o {DEVICE_PREFIX}+ -p udp {to} -j NOTRACK"));
@@ -216,7 +219,7 @@ fn install_iptables(chain: &str, own: Ipv4Addr, redirects: &[(SocketAddrV4, u16)
     add(format!("-t raw -A {chain} -p udp -s {VIRTUAL} ! -d {GROUPS} -j NOTRACK"));
     add(format!("-t raw -I OUTPUT -p udp -j {chain}"));
     add(format!("-t nat -N {chain}"));
-    add(format!("-t nat -A {chain} -m mark --mark {MARK} -j RETURN"));
+    add(format!("-t nat -A {chain} -m mark --mark {REDIRECT_MARK} -j RETURN"));
     for (to, port) in redirects {
         let (group, at) = (to.ip(), to.port());
         add(format!(
@@ -271,15 +274,15 @@ mod tests {
             steps[0].input,
             "table ip synod_1 {\n\
              chain unmarked { type filter hook output priority -300; policy accept;\n\
-             meta mark 5462350 oifname != \"lo\" drop\n\
+             meta mark 5462351 oifname != \"lo\" drop\n\
              oifname \"syn-*\" ip daddr . udp dport { 239.0.0.2 . 20005, 239.0.0.2 . 20006 } notrack\n\
-             meta mark 5462350 notrack accept\n\
+             meta mark 5462351 notrack accept\n\
              ip saddr 127.64.0.0/10 ip saddr != 127.70.1.2 ip daddr . udp dport \
              { 239.0.0.2 . 20005, 239.0.0.2 . 20006 } notrack\n\
              ip saddr 127.64.0.0/10 ip saddr != 127.70.1.2 ip daddr != 224.0.0.0/4 \
              meta l4proto udp notrack\n}\n\
              chain captured { type nat hook output priority -100; policy accept;\n\
-             meta mark 5462350 accept\n\
+             meta mark 5462351 accept\n\
              ip daddr 239.0.0.2 udp dport 20005 redirect to :4001\n\
              ip daddr 239.0.0.2 udp dport 20006 redirect to :4002\n}\n\
              chain kept { type nat hook postrouting priority 99; policy accept;\n\

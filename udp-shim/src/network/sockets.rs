@@ -1,6 +1,6 @@
 //! Sockets that deliver: raw ones that send from any address, and those that only hold memberships.
 
-use super::rules::MARK;
+use super::rules::REDIRECT_MARK;
 use crate::join::RECEIVE_BUFFER_BYTES;
 use crate::sys;
 use crate::sys::Outgoing;
@@ -15,7 +15,7 @@ pub(super) fn raw_sender() -> io::Result<Socket> {
     let socket = Socket::new(Domain::IPV4, Type::RAW, Some(Protocol::from(libc::IPPROTO_RAW)))?;
     socket.bind_device(Some(b"lo"))?;
     socket.set_multicast_if_v4(&Ipv4Addr::LOCALHOST)?;
-    socket.set_mark(MARK)?;
+    socket.set_mark(REDIRECT_MARK)?;
     socket.set_send_buffer_size(RECEIVE_BUFFER_BYTES)?;
     Ok(socket)
 }

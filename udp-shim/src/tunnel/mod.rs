@@ -215,6 +215,12 @@ impl Tunnel {
         }
     }
 
+    /// The addresses of all peers' hosts that this host [reaches](Self::reaches), in order.
+    pub fn reached(&self) -> Vec<Ipv4Addr> {
+        let all: BTreeSet<_> = self.peers.values().flat_map(|peer| &peer.reached).collect();
+        all.into_iter().copied().collect()
+    }
+
     /// Whether a peer takes part.
     pub fn has_peer(&self, id: &[u8]) -> bool {
         self.peers.get(&virtual_address(id)).is_some_and(|peer| *peer.id == *id)

@@ -21,7 +21,7 @@ use rustix::thread::CapabilitySet;
 use socket2::Socket;
 use std::ffi::OsStr;
 use std::io;
-use std::net::SocketAddrV4;
+use std::net::{Ipv4Addr, SocketAddrV4};
 use std::os::fd::{AsFd, OwnedFd};
 use std::os::unix::process::CommandExt;
 use std::path::Path;
@@ -71,6 +71,29 @@ impl PortBinder {
         let monitor = self.monitor.upgrade().filter(|_| at.port() < PRIVILEGED_PORTS)?;
         let (_, fds) = monitor.request(Request::Bind(self.id, at)).ok()?;
         fds.into_iter().next().map(Into::into)
+    }
+}
+
+/// Asks a monitor what a firewall blocks of a network that it has opened.
+#[derive(Debug)]
+pub(in crate::network) struct RemoteProbe {
+    monitor: Weak<Monitor>,
+    id: u32,
+}
+
+impl RemoteProbe {
+    /// Describes what is blocked of what comes from these addresses. None also if the network is closed.
+    pub(in crate::network) fn blocked(&self, sources: &[Ipv4Addr]) -> Option<String> {
+        match self.monitor.upgrade()?.request(Request::Probe(self.id, sources.to_vec())) {
+            Ok((Answer::Blocked(what), _)) => Some(what),
+            _ => None,
+        }
+    }
+}
+
+impl Lease {
+    pub(in crate::network) fn probe(&self) -> RemoteProbe {
+        RemoteProbe { monitor: Arc::downgrade(&self.monitor), id: self.id }
     }
 }
 
@@ -178,7 +201,7 @@ impl Monitor {
         let captures = to.iter().zip(fds.by_ref().take(to.len()));
         let captures = captures.map(|(to, fd)| Capture::new(*to, mode, fd.into())).collect();
         let binder = Some(PortBinder { monitor: Arc::downgrade(self), id });
-        let installed = Installed::ByMonitor { _lease: lease };
+        let installed = Installed::ByMonitor { lease };
         let raws = fds.map(Into::into).collect();
         Network::with(spec, mode, (remarks, captures), (members, raws, binder), installed)
     }

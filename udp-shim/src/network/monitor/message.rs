@@ -2,12 +2,13 @@
 //!
 //! ```text
 //! message  = version kind …            numbers are big-endian, a text follows its length
-//! node:      0 restore    1 open    2 close    3 join       4 bind    5 device    6 gateway
-//! monitor: 128 more     129 opened 130 done  131 restored 132 device  255 failed
+//! node:      0 restore    1 open    2 close    3 join       4 bind    5 device    6 gateway    7 probe
+//! monitor: 128 more     129 opened 130 done  131 restored 132 device  133 blocked  255 failed
 //! ```
 //! Sockets come with a reply, or with `more` messages before it.
 
 use crate::network::open::table_name;
+use crate::network::probe::MAX_SOURCES;
 use crate::network::state::is_synod_table;
 use crate::network::{DeviceSpec, Gateway, MAX_DEVICE_NAME, Mode, Prefix, Resolver, Tcp};
 use crate::spec::JoinSpec;
@@ -44,6 +45,8 @@ pub enum Request {
     Device(DeviceSpec),
     /// To set which ranges it leads to, and which are behind this host.
     Gateway(Gateway),
+    /// To say what a firewall blocks of what the network with this number delivers from these addresses.
+    Probe(u32, Vec<Ipv4Addr>),
 }
 
 /// The arguments of [`Request::Open`], as in [`NetworkSpec`](crate::network::NetworkSpec).
@@ -90,6 +93,8 @@ pub enum Answer {
         /// As in [`OpenDevice`](crate::network::OpenDevice).
         joins_udp: bool,
     },
+    /// A firewall blocks this.
+    Blocked(String),
     /// The request failed for this reason.
     Failed(String),
 }
@@ -209,6 +214,12 @@ fn write_request(w: &mut Vec<u8>, request: &Request) {
             write_prefixes(w, to);
             write_prefixes(w, behind);
         }
+        Request::Probe(id, sources) => {
+            w.push(7);
+            w.extend(id.to_be_bytes());
+            w.push(sources.len() as u8);
+            w.extend(sources.iter().flat_map(Ipv4Addr::octets));
+        }
     }
 }
 
@@ -252,6 +263,13 @@ fn read_request(kind: u8, r: &mut Reader<'_>) -> Result<Request, Refused> {
                 Some(why) => return Err(Refused::Forbidden(why)),
                 None => Request::Gateway(gateway),
             }
+        }
+        7 => {
+            let (id, count) = (r.u32()?, usize::from(r.u8()?));
+            if count > MAX_SOURCES {
+                return Err(Refused::Malformed);
+            }
+            Request::Probe(id, (0..count).map(|_| r.address()).collect::<Result<_, _>>()?)
         }
         _ => return Err(Refused::Malformed),
     })
@@ -354,6 +372,10 @@ fn write_answer(w: &mut Vec<u8>, answer: &Answer) {
             }
         }
         Answer::Device { joins_udp } => w.extend([132, u8::from(*joins_udp)]),
+        Answer::Blocked(what) => {
+            w.push(133);
+            write_text(w, what);
+        }
         Answer::Failed(why) => {
             w.push(255);
             write_text(w, why);
@@ -385,6 +407,7 @@ fn read_answer(kind: u8, r: &mut Reader<'_>) -> Result<Answer, Refused> {
             Answer::Restored(all)
         }
         132 => Answer::Device { joins_udp: parse_bool(r.u8()?)? },
+        133 => Answer::Blocked(r.text(MAX_TEXT_BYTES)?.to_owned()),
         255 => Answer::Failed(r.text(MAX_TEXT_BYTES)?.to_owned()),
         _ => return Err(Refused::Malformed),
     })

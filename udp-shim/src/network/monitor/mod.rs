@@ -23,8 +23,8 @@ mod serve;
 mod tests;
 mod transport;
 
-pub(super) use client::PortBinder;
 pub use client::{Lease, MONITOR_CAPABILITIES, Monitor};
+pub(super) use client::{PortBinder, RemoteProbe};
 pub use message::{Answer, MAX_MESSAGE_BYTES, Message, Open, Refused, Request, Restored, VERSION};
 pub use serve::serve;
 

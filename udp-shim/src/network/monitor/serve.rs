@@ -147,6 +147,15 @@ impl Server {
                 self.gateways.set(&gateway).map_err(|e| e.to_string())?;
                 Ok((Answer::Done, Vec::new()))
             }
+            Request::Probe(id, sources) => {
+                let Some((name, Opened { config: Some(config), .. })) = self.open.get(&id) else {
+                    return Err(format!("no tunnel with rules is open with number {id}"));
+                };
+                for report in config.set_sources(&sources) {
+                    log(&format!("tunnel {name}: {report}"));
+                }
+                Ok((config.blocked().map_or(Answer::Done, Answer::Blocked), Vec::new()))
+            }
         }
     }
 

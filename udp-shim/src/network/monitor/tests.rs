@@ -74,6 +74,8 @@ fn all() -> Vec<(Message, &'static str)> {
             "0506000573796e2d610001000b31302e322e302e302f31360000",
         ),
         (answer(Answer::Device { joins_udp: true }), "058401"),
+        (request(Request::Probe(7, vec![Ipv4Addr::new(10, 2, 0, 2)])), "050700000007010a020002"),
+        (answer(Answer::Blocked("no".to_owned())), "058500026e6f"),
         (answer(Answer::More), "0580"),
         (
             answer(opened(&["x"])),
@@ -176,7 +178,7 @@ proptest! {
     }
 
     #[test]
-    fn so_is_what_is_nearly_a_message(which in 0..13_usize, at: prop::sample::Index, byte: u8, cut: bool) {
+    fn so_is_what_is_nearly_a_message(which in 0..all().len(), at: prop::sample::Index, byte: u8, cut: bool) {
         let mut bytes = all()[which].0.encode();
         let at = at.index(bytes.len());
         if cut {
