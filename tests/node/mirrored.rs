@@ -1,6 +1,7 @@
 //! Tests of mirroring tunnels: datagrams from other hosts arrive as on one network segment.
 
-use crate::hosts::{TO, hosts, is_silent, pattern, receive};
+use crate::hosts::{TO, hosts, is_silent, output_of, pattern, receive};
+use crate::world::{SYNOD, wait_for};
 use serde_json::json;
 use std::net::{Ipv4Addr, SocketAddr, UdpSocket};
 use std::time::{Duration, Instant};
@@ -111,4 +112,22 @@ fn answers_cross_where_firewalls_let_the_nodes_alone_through() {
         }
         assert!(is_silent(&asks) && is_silent(&member));
     }
+}
+
+#[test]
+fn a_firewall_that_drops_what_peers_send_is_named_until_it_lets_that_in() {
+    let test = "mirrored::a_firewall_that_drops_what_peers_send_is_named_until_it_lets_that_in";
+    let Some(hosts) = hosts(test, 2) else { return };
+    // It admits the host's own network only.
+    let rules = "table inet filter { chain input { type filter hook input priority 0;
+                     ip saddr != 10.78.0.0/24 udp dport 20005 drop; }; }";
+    hosts.sites.filter(0, rules);
+    hosts.add_everywhere(&json!({}));
+    let what = format!("drops what comes to {TO} on eth from {}", hosts.sites.ip(1));
+    let is_named = || hosts.tunnel(0)["remarks"].to_string().contains(&what);
+    wait_for("the remark", is_named);
+    let (_, text) = output_of(hosts.sites.inside(0, SYNOD), &["doctor"], &hosts.worlds[0].data);
+    assert!(text.contains("warn tunnel t: captures by mirror") && text.contains(&what), "{text}");
+    hosts.sites.filter(0, "flush chain inet filter input");
+    wait_for("the remark to go", || !is_named());
 }

@@ -43,6 +43,15 @@ fn requests_cross_and_answers_come_back_by_unicast() {
             sources.push(source.unwrap());
         }
         assert!(is_silent(&members[0]) && is_silent(&members[1]), "nothing comes twice");
+        // What has a time-to-live of 0 is heard on its own host alone.
+        for (ttl, bytes) in [(0, b"stays"), (1, b"moves")] {
+            private[0].set_multicast_ttl_v4(ttl).unwrap();
+            private[0].send_to(bytes, TO).unwrap();
+            if (capture, at) != ("mirror", "172.21.0.2:5000") {
+                assert_eq!(receive(&members[0]).0, bytes, "{capture}");
+            }
+        }
+        assert_eq!(receive(&members[1]).0, b"moves", "{capture}");
         // Each answers the other's source. The answer has the same source as the request.
         for round in 0..3 {
             for (n, other) in [(0, 1), (1, 0)] {
@@ -66,12 +75,13 @@ fn requests_cross_and_answers_come_back_by_unicast() {
             });
             continue;
         }
-        let (stand_ins, carried) = (1, 8 + 3);
+        let (stand_ins, sent) = (1, [8 + 1 + 3, 8 + 3]);
         for n in [0, 1] {
+            let carried = sent[n];
             let tunnel = hosts.tunnel(n);
             assert_eq!(tunnel["stand_ins"], stand_ins, "{tunnel}");
             assert_eq!(tunnel["captured"]["datagrams"], carried, "{tunnel}");
-            assert_eq!(tunnel["received"]["datagrams"], carried, "{tunnel}");
+            assert_eq!(tunnel["received"]["datagrams"], sent[1 - n], "{tunnel}");
             assert!(tunnel["p99_us"].as_u64().is_some(), "{tunnel}");
             let metrics = hosts.worlds[n].metrics();
             for line in [
@@ -275,7 +285,14 @@ fn only_the_peers_that_are_named_take_part() {
     hosts.add(1, json!({}));
     hosts.add(2, json!({}));
     hosts.wait_open(1);
-    hosts.wait_open(2);
+    wait_for("one peer to take part, and the other to refuse", || {
+        let tunnel = hosts.tunnel(2);
+        let peers = tunnel["peers"].as_array().unwrap();
+        let is =
+            |node: &str, what: &str| peers.iter().any(|it| it["node"] == node && it[what] == true);
+        let is_said = tunnel["remarks"].to_string().contains("n0 exchanges nothing with this node");
+        is("n1", "open") && is("n0", "refuses") && !is("n0", "open") && is_said
+    });
     let members = [hosts.member(0), hosts.member(1), hosts.member(2)];
     let private = hosts.socket(2, "0.0.0.0:0");
     private.send_to(b"of a stranger", TO).unwrap();

@@ -1,17 +1,20 @@
 //! Frames of peers, over streams and by gossip.
 
 use super::Tunnels;
+use super::link::EXCLUDED;
 use super::running::Shared;
 use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 use synod_bridge::{PeerId, Stream};
 use synod_udp_shim::tunnel::{MAX_FRAME_BYTES, read_frame};
-use tokio::io::{AsyncReadExt, BufReader};
+use tokio::io::{AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::time::timeout;
 
 /// How long a peer may take to send the first frame.
 const FIRST_FRAME_TIMEOUT: Duration = Duration::from_secs(10);
+/// How long a peer may take to read that it is excluded.
+const EXCLUDED_TIMEOUT: Duration = Duration::from_secs(1);
 const READ_BYTES: usize = 128 << 10;
 
 const NOT_ALLOWED: &str = "it is not among the peers of the tunnel";
@@ -24,6 +27,10 @@ impl Tunnels {
         let first = read(&mut stream, &mut bytes);
         timeout(FIRST_FRAME_TIMEOUT, first).await.map_err(|_| io::ErrorKind::TimedOut)??;
         let first = read_frame(&bytes).map_err(io::Error::other)?;
+        if self.find(first.head.tunnel).is_some_and(|shared| !shared.allows(peer)) {
+            drop(timeout(EXCLUDED_TIMEOUT, exclude(&mut stream)).await);
+            return Err(io::Error::other(NOT_ALLOWED));
+        }
         let shared = self.admit(peer, first.head.tunnel).map_err(io::Error::other)?;
         shared.deliver(peer, &first);
         shared.add_inbound(peer);
@@ -85,6 +92,13 @@ impl Tunnels {
         let open = running.get(name)?.open.as_ref().ok()?;
         Some(Arc::clone(&open.shared))
     }
+}
+
+/// Tells a peer that it is excluded, and waits until it ends the stream: a reset from here could discard the byte.
+async fn exclude(stream: &mut BufReader<Stream>) -> io::Result<()> {
+    stream.write_u8(EXCLUDED).await?;
+    stream.shutdown().await?;
+    tokio::io::copy(stream, &mut tokio::io::sink()).await.map(drop)
 }
 
 /// Reads the next frame's bytes.

@@ -53,7 +53,7 @@ pub(super) fn info(running: &Running) -> TunnelInfo {
     info.sources = status.sources as u64;
     info.p50_us = shared.latency.quantile(0.5);
     info.p99_us = shared.latency.quantile(0.99);
-    info.remarks = network.remarks().iter().cloned().chain(status.remarks).collect();
+    info.remarks = network.current_remarks().into_iter().chain(status.remarks).collect();
     info.remarks.extend(shared.differences());
     info.remarks.extend(shared.ordering.as_ref().and_then(|ordering| ordering.warning()));
     info.peers = status.peers;

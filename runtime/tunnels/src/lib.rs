@@ -217,12 +217,14 @@ impl Tunnels {
             return Err(e);
         }
         let (name, shared) = (request.name.clone(), Arc::clone(&open.shared));
+        let firewall = open.network.firewall();
         let running = Running { request, open: Ok(open) };
         self.lock().insert(name.clone(), running);
         net.announce();
         drop(changing);
         // Datagrams that are sent before the peers take part are lost.
         drop(timeout(JOIN_TIMEOUT, shared.joined()).await);
+        upkeep::watch_firewall(&shared, firewall).await;
         let removed = || error("not_found", format!("{name} was removed meanwhile"));
         self.lock().get(&name).map(info).ok_or_else(removed)
     }
@@ -359,7 +361,7 @@ impl Tunnels {
             monitor::open(&spec, monitor.as_ref())
         });
         let mut network = opened.await.map_err(|e| error("internal", e.to_string()))??;
-        for remark in network.remarks() {
+        for remark in network.current_remarks() {
             tracing::warn!("tunnel {}: {remark}", request.name);
         }
         let tunnel = Tunnel::new(groups, &me, file.boot).forgetting_after(idle_timeout(request));
@@ -386,7 +388,8 @@ impl Tunnels {
             let run = ordering.run(name, node, Arc::clone(host));
             tasks.push(tokio::spawn(run).abort_handle());
         }
-        tasks.push(tokio::spawn(upkeep::run(request.name.clone(), upkeep)).abort_handle());
+        let run = upkeep::run(Arc::clone(&shared), upkeep, network.firewall());
+        tasks.push(tokio::spawn(run).abort_handle());
         if let Some(socket) = network.take_beacons() {
             let (shared, net) = (Arc::clone(&shared), Arc::downgrade(net));
             let exchange = beacons::exchange(shared, socket, net, file.boot);

@@ -17,6 +17,10 @@ use tokio::task::AbortHandle;
 
 /// The stream's protocol.
 pub(crate) const STREAM: &str = "synod/tunnel/1";
+/// The only byte that a peer sends on the stream: its tunnel is for other nodes only.
+pub(crate) const EXCLUDED: u8 = 1;
+/// For how long that holds. The peer repeats it on each stream.
+const EXCLUDED_TIME: Duration = Duration::from_secs(3);
 const MAX_QUEUE_BYTES: usize = 8 << 20;
 /// How long a frame may wait.
 const MAX_AGE: Duration = Duration::from_secs(2);
@@ -41,6 +45,8 @@ struct Queue {
     waiting: Mutex<Waiting>,
     changed: Notify,
     is_open: AtomicBool,
+    /// When the peer has last sent [`EXCLUDED`].
+    excluded: Mutex<Option<Instant>>,
     /// Dropped datagrams that are not yet counted by the tunnel.
     dropped: AtomicU64,
 }
@@ -92,6 +98,11 @@ impl Link {
         self.queue.is_open.load(Ordering::Relaxed)
     }
 
+    /// Whether the peer says that its tunnel is for other nodes only.
+    pub(super) fn is_excluded(&self) -> bool {
+        self.queue.excluded().is_some_and(|at| at.elapsed() < EXCLUDED_TIME)
+    }
+
     /// Returns the number of datagrams that were dropped since the last call.
     pub(super) fn take_dropped(&self) -> u64 {
         self.queue.dropped.swap(0, Ordering::Relaxed)
@@ -107,6 +118,10 @@ impl Drop for Link {
 impl Queue {
     fn lock(&self) -> MutexGuard<'_, Waiting> {
         self.waiting.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn excluded(&self) -> MutexGuard<'_, Option<Instant>> {
+        self.excluded.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Returns the next frame that is not too old, if one is waiting.
@@ -185,11 +200,15 @@ async fn write_to(
         for (at, datagrams) in written.drain(..) {
             latency.count(at.elapsed(), datagrams);
         }
-        // The peer sends nothing on this stream, so that reading only returns when it ends.
+        // Reading only returns when the peer ends the stream, perhaps with a reason.
         tokio::select! {
             () = changed => {}
             read = stream.read_u8() => {
-                return Err(read.err().unwrap_or_else(|| io::Error::other("unexpected data")));
+                if read? != EXCLUDED {
+                    return Err(io::Error::other("unexpected data"));
+                }
+                *queue.excluded() = Some(Instant::now());
+                return Err(io::Error::other("its tunnel is for other nodes only"));
             }
         }
     }

@@ -22,6 +22,14 @@ pub(super) fn held_ports(groups: &Groups, bound: impl Iterator<Item = u16>) -> O
     })
 }
 
+/// Says that a peer's tunnel is for other nodes only.
+pub(super) fn excluded_by(node: &str) -> String {
+    format!(
+        "{node} exchanges nothing with this node, which its `tunnel add --peer` does not name: to change that, remove \
+         the tunnel there, and add it with the id that `synod peer id` shows here"
+    )
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -159,6 +159,11 @@ impl Shared {
         self.lock().tunnel.source_addresses()
     }
 
+    /// The addresses of peers' hosts whose datagrams are delivered without stand-ins.
+    pub(super) fn reached(&self) -> Vec<Ipv4Addr> {
+        self.lock().tunnel.reached()
+    }
+
     /// Ends the streams of peers.
     pub(super) fn close(&self) {
         self.is_closed.send_replace(true);
@@ -188,17 +193,20 @@ impl Shared {
             peer: link.place.peer.to_string(),
             node: link.place.node.clone(),
             address: *address,
-            open: link.is_open(),
+            open: link.is_open() && !link.is_excluded(),
+            refuses: link.is_excluded(),
             near: segment.has(now, &link.place.peer.to_bytes()),
         };
         let held = remarks::held_ports(tunnel.groups(), sockets.values().map(|one| one.port));
+        let excluding = links.values().filter(|link| link.is_excluded());
+        let excluding = excluding.map(|link| remarks::excluded_by(&link.place.node));
         Status {
             counters: tunnel.counters().clone(),
             address: tunnel.address(),
             stand_ins: tunnel.stand_ins(),
             sources: tunnel.sources(),
             peers: links.iter().map(peer).collect(),
-            remarks: refused.values().cloned().chain(held).collect(),
+            remarks: refused.values().cloned().chain(excluding).chain(held).collect(),
         }
     }
 
@@ -332,7 +340,7 @@ impl Shared {
             links.iter().for_each(|link| link.send(frame.clone()));
         };
         let mut ordered: BTreeMap<SocketAddrV4, Vec<_>> = BTreeMap::new();
-        for (source, to, bytes) in batch.datagrams() {
+        for (source, to, bytes) in batch.for_other_hosts() {
             if !to.ip().is_multicast() {
                 let reply = tunnel.replied_to_source(now, source, to, bytes.len());
                 if reply.is_some_and(|reply| reply.is_last) {

@@ -116,6 +116,9 @@ pub struct TunnelPeer {
     pub address: Ipv4Addr,
     /// Whether datagrams can be sent to it now.
     pub open: bool,
+    /// Whether its tunnel is for other nodes only.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub refuses: bool,
     /// Whether it is on the same network segment, so that it receives captured datagrams without the tunnel.
     pub near: bool,
 }

@@ -162,6 +162,13 @@ impl Add {
             out.line(format_args!("tunnel {} captures by {}{into}", info.name, info.capture))?;
         }
         remarks(&info);
+        if info.capture == Mode::Redirect.name() {
+            say(format_args!(
+                "synod: tunnel {}: while it redirects, its groups are cut off from this host's network segment, at \
+                 their other ports too",
+                info.name
+            ));
+        }
         Ok(Verdict::Yes)
     }
 }
@@ -207,6 +214,7 @@ async fn list(client: &Client, global: &Global) -> Result<Verdict, Failure> {
 fn row(tunnel: &TunnelInfo) -> [String; 12] {
     let peer = |peer: &TunnelPeer| match peer.open {
         true => peer.node.clone(),
+        false if peer.refuses => format!("{} (refuses)", peer.node),
         false => format!("{} (away)", peer.node),
     };
     let way = if tunnel.by_gossip { " by gossip" } else { "" };

@@ -56,7 +56,7 @@ impl Shared {
         self.lock().inbound.insert(peer);
     }
 
-    /// Waits until all peers whose records name the tunnel send and receive frames.
+    /// Waits until all peers whose records name the tunnel send and receive frames, or have refused to.
     pub(crate) async fn joined(&self) {
         while !self.is_joined() {
             sleep(JOINED_INTERVAL).await;
@@ -70,7 +70,10 @@ impl Shared {
         let is_open = |peer: PeerId| {
             state.links.values().any(|link| link.place.peer == peer && link.is_open())
         };
-        peers.into_iter().map(|place| place.peer).all(|peer| {
+        let is_excluded = |peer: &PeerId| {
+            state.links.values().any(|link| link.place.peer == *peer && link.is_excluded())
+        };
+        peers.into_iter().map(|place| place.peer).filter(|peer| !is_excluded(peer)).all(|peer| {
             is_open(peer) && state.inbound.contains(&peer) && self.reachability.is_known(peer)
         })
     }
