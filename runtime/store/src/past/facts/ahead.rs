@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
 use std::thread;
 use synod_core::apply::Chain;
-use synod_core::command::{Command, Op, Transaction};
+use synod_core::command::{Command, Op};
 use synod_core::kb::Indicator;
 
 /// The maximum number of threads.
@@ -16,8 +16,8 @@ const MAX_THREADS: usize = 4;
 /// The maximum number of blocks that each thread has ready.
 const READY: usize = 4;
 
-/// The transactions of a block that write to the predicate, unless they had no effect.
-pub(super) type Written = Vec<(Chain, Transaction)>;
+/// The transactions and exchanges of a block that write to the predicate, unless they had no effect.
+pub(super) type Written = Vec<(Chain, Command)>;
 
 /// The transactions of the blocks, in the order of the blocks.
 pub(super) struct Ahead {
@@ -74,11 +74,9 @@ fn read<'a>(
     for block in blocks {
         let written = read_block(past, base, block).map(|commands| {
             let commands = commands.iter().filter(|(place, _)| !block.is_void(place.index));
-            let written = commands.filter_map(|(place, bytes)| match Command::decode(bytes) {
-                Ok(Command::Transact(transaction)) => Some((*place, transaction)),
-                _ => None,
-            });
-            written.filter(|(_, transaction)| writes_to(transaction, predicate)).collect()
+            let decoded =
+                commands.filter_map(|(place, bytes)| Some((*place, Command::decode(bytes).ok()?)));
+            decoded.filter(|(_, command)| writes_to(command, predicate)).collect()
         });
         let is_over = written.is_err();
         if to.send(written).is_err() || is_over {
@@ -87,10 +85,16 @@ fn read<'a>(
     }
 }
 
-fn writes_to(transaction: &Transaction, predicate: &Indicator) -> bool {
-    transaction.ops.iter().any(|op| match op {
-        Op::Assert { fact, .. } => Indicator::of(fact).as_ref() == Some(predicate),
-        Op::Retract { predicate: of, .. } => of == predicate,
-        Op::Emit { .. } => false,
-    })
+fn writes_to(command: &Command, predicate: &Indicator) -> bool {
+    match command {
+        Command::Transact(transaction) => transaction.ops.iter().any(|op| match op {
+            Op::Assert { fact, .. } => Indicator::of(fact).as_ref() == Some(predicate),
+            Op::Retract { predicate: of, .. } => of == predicate,
+            Op::Emit { .. } => false,
+        }),
+        Command::Exchange(exchange) => {
+            exchange.predicates.iter().any(|(one, other)| one == predicate || other == predicate)
+        }
+        _ => false,
+    }
 }

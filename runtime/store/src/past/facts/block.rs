@@ -13,6 +13,8 @@ use synod_core::term::shape;
 pub(super) const BLOCK: u32 = 256;
 /// The size of the hash at the end of an encoded block.
 const CHECK: usize = 8;
+/// The key of a block with an exchange, which may change facts with any key.
+const EXCHANGE: Key = Key(0);
 
 /// What is known of some successive commands.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -28,7 +30,7 @@ pub(super) struct Block {
     pub(super) skip: u32,
     /// Parts of the keys of all facts that were changed, ascending.
     keys: Bytes,
-    /// The transactions that had no effect, by their places in the block, ascending.
+    /// The transactions and exchanges that had no effect, by their places in the block, ascending.
     void: Bytes,
     /// The clause order that the block's first `asserta/1` and its first `assertz/1` gave, by predicate.
     orders: BTreeMap<(u64, bool), i64>,
@@ -48,8 +50,12 @@ fn place_in_block(before: &Chain, index: u64) -> [u8; 4] {
 pub(super) fn keys_read(predicate: &Indicator, goal: &[u8]) -> Vec<Key> {
     let first = shape::argument(goal, 1);
     let keys = first.map(|argument| Keyer::new(predicate, 1).read(argument));
-    let keys: Vec<Key> = keys.iter().flat_map(|keys| keys.iter()).collect();
-    if keys.is_empty() { vec![whole(predicate)] } else { keys }
+    let mut keys: Vec<Key> = keys.iter().flat_map(|keys| keys.iter()).collect();
+    if keys.is_empty() {
+        keys.push(whole(predicate));
+    }
+    keys.push(EXCHANGE);
+    keys
 }
 
 impl Block {
@@ -64,7 +70,7 @@ impl Block {
         keys.iter().any(|key| parts.binary_search(&part(*key)).is_ok())
     }
 
-    /// Whether the transaction at this index had no effect.
+    /// Whether the transaction or exchange at this index had no effect.
     pub(super) fn is_void(&self, index: u64) -> bool {
         let (places, _) = self.void.as_chunks::<4>();
         places.binary_search(&place_in_block(&self.before, index)).is_ok()
@@ -141,12 +147,15 @@ impl Builder {
         let command = Command::decode(bytes).ok();
         let known = self.keys.len();
         let mut orders = Vec::new();
-        let is_transaction = matches!(command, Some(Command::Transact(_)));
+        let writes = matches!(command, Some(Command::Transact(_) | Command::Exchange(_)));
         if let Some(Command::Transact(transaction)) = &command {
             transaction.ops.iter().for_each(|op| self.note(op, &mut orders));
         }
         let applied = self.state.apply_decoded(&place, command);
-        if is_transaction && applied.outcome != Outcome::Committed(place.index) {
+        if applied.is_break {
+            self.keys.push(part(EXCHANGE));
+        }
+        if writes && applied.outcome != Outcome::Committed(place.index) {
             self.keys.truncate(known);
             self.void.push(place_in_block(&self.before, place.index));
         } else {

@@ -7,20 +7,23 @@ use super::commands::Log;
 use super::index::Index;
 use crate::past::filter::written;
 use crate::past::opener::{Opener, shown};
-use crate::past::{Past, PastError, Span};
+use crate::past::{At, Past, PastError, Span};
 use bytes::Bytes;
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 use synod_api::{LogEffect, LogEntry};
-use synod_core::command::{Op, Transaction};
+use synod_core::apply::State;
+use synod_core::command::{Command, Op, Transaction};
 use synod_core::kb::key::{Key, whole};
-use synod_core::kb::{End, Indicator, Pattern};
+use synod_core::kb::{End, Indicator};
+
+/// Facts by their clause orders.
+type Facts = BTreeMap<i64, Bytes>;
 
 /// The commands that changed a fact that matches a goal, with these changes only.
 pub struct FactChanges {
     log: Log,
-    predicate: Indicator,
-    pattern: Pattern,
+    goal: FactGoal,
     whole: Key,
     span: Span,
     /// The blocks that may have changed a matching fact, and their transactions.
@@ -28,8 +31,8 @@ pub struct FactChanges {
     read: Ahead,
     /// How many of them were searched.
     searched: usize,
-    /// The matching facts that exist, by their clause orders.
-    live: BTreeMap<i64, Bytes>,
+    /// The matching facts that exist.
+    live: Facts,
     /// The clause orders that the predicate gives next.
     ends: (i64, i64),
     found: VecDeque<LogEntry>,
@@ -50,26 +53,21 @@ impl FactChanges {
         if let Some(asked) = span.from.filter(|from| *from > last) {
             return Err(PastError::Ahead { asked, last });
         }
-        let FactGoal { predicate, encoded, pattern } = goal.clone();
-        let facts = index.base.as_ref().and_then(|(state, _)| state.kb().predicate(&predicate));
-        let ends = facts.map_or_else(|| ends_of_new(&predicate), |facts| facts.ends());
-        let live = facts.into_iter().flat_map(|facts| facts.facts_after(None));
+        let FactGoal { predicate, encoded, .. } = goal;
         let opener = past.opener();
-        let live = live.filter_map(|(order, fact)| Some((order, opener.open(&fact.bytes)?)));
-        let live = live.filter(|(_, fact)| pattern.matches(fact)).collect();
+        let (live, ends) = matching(index.base.as_ref().map(|(state, _)| state), goal, &opener);
         let base = index.base.map(|(state, entry)| (state.place(), entry));
-        let (keys, whole) = (keys_read(&predicate, &opener.call(&encoded)), whole(&predicate));
+        let (keys, whole) = (keys_read(predicate, &opener.call(encoded)), whole(predicate));
         let all = Arc::new(index.blocks);
         let within = all.iter().take_while(|block| !span.ends_before(&block.before));
         let blocks = within.enumerate().filter(|(_, block)| block.may_have(&keys));
         let blocks = Arc::new(blocks.map(|(nth, _)| nth).collect());
-        let read = Ahead::new(past, base, &all, &blocks, &predicate)?;
+        let read = Ahead::new(past, base, &all, &blocks, predicate)?;
         let log = Log::new(past.clone(), all, base);
         let (searched, found) = (0, VecDeque::new());
         Ok(Self {
             log,
-            predicate,
-            pattern,
+            goal: goal.clone(),
             whole,
             span,
             blocks,
@@ -94,7 +92,7 @@ impl FactChanges {
 
     /// Adds the entries of a block.
     fn search(&mut self, nth: usize) -> Result<(), PastError> {
-        let transactions = self.read.next_block()?;
+        let commands = self.read.next_block()?;
         let blocks = Arc::clone(&self.log.blocks);
         let block = &blocks[nth];
         // Of a block that begins before the base, only the rest is there, and the base has the clause orders.
@@ -102,10 +100,13 @@ impl FactChanges {
             let order = |end, next: i64| block.order(self.whole, end).unwrap_or(next);
             self.ends = (order(End::First, self.ends.0), order(End::Last, self.ends.1));
         }
-        for (place, transaction) in transactions {
-            let effects = self.changes(&transaction);
+        for (place, command) in commands {
+            let effects = match &command {
+                Command::Transact(transaction) => self.changes(transaction),
+                _ => self.exchanged(place.index)?,
+            };
             if !effects.is_empty() && self.span.holds(&place) {
-                let entry = self.log.entry(&place, transaction, effects)?;
+                let entry = self.log.entry(&place, command, effects)?;
                 self.found.push_back(entry);
             }
         }
@@ -118,7 +119,7 @@ impl FactChanges {
         for (n, op) in (0..).zip(&transaction.ops) {
             let (what, fact) = match op {
                 Op::Assert { end, fact }
-                    if Indicator::of(fact).as_ref() == Some(&self.predicate) =>
+                    if Indicator::of(fact).as_ref() == Some(&self.goal.predicate) =>
                 {
                     let order = match end {
                         End::First => {
@@ -131,21 +132,59 @@ impl FactChanges {
                         }
                     };
                     let opened = self.opener.open(fact);
-                    let Some(fact) = opened.filter(|fact| self.pattern.matches(fact)) else {
+                    let Some(fact) = opened.filter(|fact| self.goal.matches(fact)) else {
                         continue;
                     };
                     self.live.insert(order, fact.clone());
                     ("assert", fact)
                 }
-                Op::Retract { predicate, order } if *predicate == self.predicate => {
+                Op::Retract { predicate, order } if *predicate == self.goal.predicate => {
                     let Some(fact) = self.live.remove(order) else { continue };
                     ("retract", fact)
                 }
                 _ => continue,
             };
-            let functor = Some(written(&self.predicate));
-            effects.push(LogEffect { n, what: what.to_owned(), functor, term: shown(&fact) });
+            effects.push(self.effect(n, what, &fact));
         }
         effects
     }
+
+    /// Takes the facts that the exchange at an index has brought, and returns how they differ from those before. The command
+    /// does not have them, so they are read from the state.
+    fn exchanged(&mut self, index: u64) -> Result<Vec<LogEffect>, PastError> {
+        let state = self.log.past.state_at(At::Index(index))?;
+        let before = std::mem::take(&mut self.live);
+        (self.live, self.ends) = matching(Some(&state), &self.goal, &self.opener);
+        let gone = only_in(&before, &self.live).map(|fact| ("retract", fact));
+        let come = only_in(&self.live, &before).map(|fact| ("assert", fact));
+        let all = (0..).zip(gone.chain(come));
+        Ok(all.map(|(n, (what, fact))| self.effect(n, what, fact)).collect())
+    }
+
+    fn effect(&self, n: u32, what: &str, fact: &[u8]) -> LogEffect {
+        let functor = Some(written(&self.goal.predicate));
+        LogEffect { n, what: what.to_owned(), functor, term: shown(fact) }
+    }
+}
+
+/// Returns the facts of a state that match a goal, and the clause orders that their predicate gives next.
+fn matching(state: Option<&State>, goal: &FactGoal, opener: &Opener) -> (Facts, (i64, i64)) {
+    let facts = state.and_then(|state| state.kb().predicate(&goal.predicate));
+    let ends = facts.map_or_else(|| ends_of_new(&goal.predicate), |facts| facts.ends());
+    let all = facts.into_iter().flat_map(|facts| facts.facts_after(None));
+    let opened = all.filter_map(|(order, fact)| Some((order, opener.open(&fact.bytes)?)));
+    (opened.filter(|(_, fact)| goal.matches(fact)).collect(), ends)
+}
+
+/// Returns the facts that `others` has not, or not as often.
+fn only_in<'a>(facts: &'a Facts, others: &'a Facts) -> impl Iterator<Item = &'a Bytes> {
+    let mut counts: BTreeMap<&Bytes, usize> = BTreeMap::new();
+    others.values().for_each(|fact| *counts.entry(fact).or_default() += 1);
+    facts.values().filter(move |fact| match counts.get_mut(*fact) {
+        Some(count) if *count > 0 => {
+            *count -= 1;
+            false
+        }
+        _ => true,
+    })
 }

@@ -10,7 +10,7 @@ use std::sync::Arc;
 use synod_api::hex::hex;
 use synod_api::{HandledEvent, Handler, LogEffect, LogEntry, rfc3339};
 use synod_core::apply::Chain;
-use synod_core::command::{Command, Op, Origin, Transaction};
+use synod_core::command::{Command, Op, Origin};
 use synod_core::kb::Position;
 
 /// The maximum number of events that an entry names as what it handled. An agent handles up to 256 together.
@@ -25,7 +25,7 @@ type Commands = Arc<Vec<(Chain, Bytes)>>;
 
 /// Access to single commands by their indexes.
 pub(super) struct Log {
-    past: Past,
+    pub(super) past: Past,
     pub(super) blocks: Arc<Vec<Block>>,
     /// The place of the oldest state, if the log does not go back to the beginning, and the entry after it.
     pub(super) base: Option<(Chain, u64)>,
@@ -100,11 +100,11 @@ impl Log {
         Ok(found.and_then(|(_, bytes)| Command::decode(bytes).ok()))
     }
 
-    /// Describes a transaction with these of its effects.
+    /// Describes a command with these of its effects.
     pub(super) fn entry(
         &mut self,
         place: &Chain,
-        transaction: Transaction,
+        command: Command,
         effects: Vec<LogEffect>,
     ) -> Result<LogEntry, PastError> {
         let mut entry = LogEntry {
@@ -115,13 +115,15 @@ impl Log {
             ..LogEntry::default()
         };
         let mut label = None;
-        match &transaction.origin {
-            origin @ (Origin::Session { .. } | Origin::Sessions(_)) => {
+        let origin = if let Command::Transact(it) = &command { Some(&it.origin) } else { None };
+        match origin {
+            None => {}
+            Some(origin @ (Origin::Session { .. } | Origin::Sessions(_))) => {
                 if let Some(id) = origin.session() {
                     label = self.label(id)?;
                 }
             }
-            Origin::Agent { name, epoch, from, to, letter, .. } => {
+            Some(Origin::Agent { name, epoch, from, to, letter, .. }) => {
                 entry.handler = self.handler(name, *epoch)?;
                 entry.events = match letter {
                     Some(at) => self.events(*at, Position { n: at.n + 1, ..*at })?,
@@ -129,7 +131,7 @@ impl Log {
                 };
             }
         }
-        describe_command(&mut entry, Command::Transact(transaction), label, &self.opener);
+        describe_command(&mut entry, command, label, &self.opener);
         Ok(entry)
     }
 

@@ -16,7 +16,7 @@ use synod_core::apply::State;
 use synod_core::cbor::Reader;
 
 /// The file begins with this. The number is the version of the format; other versions are made anew.
-const MAGIC: &[u8] = b"synod-facts 1\n";
+const MAGIC: &[u8] = b"synod-facts 2\n";
 /// The size of encoded blocks that are written at once, in bytes.
 const WRITTEN: usize = 1 << 20;
 
