@@ -21,7 +21,7 @@ pub use run::{Comparison, Line, Mark};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 use synod_core::apply::{Change, Effect, Outcome, State};
-use synod_core::command::{Command, Origin, Record};
+use synod_core::command::{Command, Exchange, Origin, Record};
 use synod_core::kb::{Indicator, Kb, Position};
 use synod_core::subject::Opened;
 use synod_core::term::Term;
@@ -128,6 +128,11 @@ impl Replay {
         self.counts
     }
 
+    /// Counts only the runs from now on.
+    pub fn reset_counts(&mut self) {
+        self.counts = Told::default();
+    }
+
     /// Returns the index of the last command.
     pub fn index(&self) -> u64 {
         self.state.index()
@@ -144,6 +149,10 @@ impl Replay {
         let compared = match command {
             // A malformed command is refused when it is applied, and does no harm.
             Err(why) if is_done => return Err(ReplayError::Command { index, why }),
+            Ok(Command::Exchange(exchange)) if applied.is_break => {
+                self.exchange(index, &exchange);
+                None
+            }
             Ok(command) if is_done => self.compare(index, time, command, change.as_deref())?,
             _ => None,
         };
@@ -161,6 +170,13 @@ impl Replay {
             self.follow(index);
         }
         Ok(compared)
+    }
+
+    /// Exchanges the facts of an agent and its rebuild. No change tells of that, so the engine is replaced, as on a node.
+    fn exchange(&mut self, index: u64, exchange: &Exchange) {
+        self.engine = None;
+        self.follow(index);
+        exchange.predicates.iter().for_each(|(one, other)| self.replica.exchange(one, other));
     }
 
     /// Returns a change as it was written, and notes which of its events nobody can read any more.
@@ -207,6 +223,10 @@ impl Replay {
                 self.watches.clear();
                 self.follow(index);
                 self.is_claimed = true;
+                return Ok(None);
+            }
+            Command::Rewind(rewind) if rewind.agent == self.agent => {
+                self.cursor = rewind.to;
                 return Ok(None);
             }
             Command::PublishModule { name, text, .. } => {

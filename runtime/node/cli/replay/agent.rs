@@ -163,13 +163,15 @@ impl Replay {
                 return Ok(false);
             }
             let new = || synod::replay::Replay::new(program.clone(), agent, space);
-            let compared = replay.get_or_insert_with(new).command(time, command);
-            let compared = compared.map_err(|e| Failure::error(e.to_string()))?;
+            let replay = replay.get_or_insert_with(new);
+            let compared =
+                replay.command(time, command).map_err(|e| Failure::error(e.to_string()))?;
             progress.at(index);
-            let Some(compared) = compared.filter(|run| self.from.is_none_or(|at| run.index >= at))
-            else {
+            if self.from.is_some_and(|from| index < from) {
+                replay.reset_counts();
                 return Ok(true);
-            };
+            }
+            let Some(compared) = compared else { return Ok(true) };
             if self.pace == Pace::Original
                 && let Some(last) = last_time.replace(time)
             {
