@@ -65,6 +65,8 @@ fn a_new_agent_may_begin_with_the_past() {
     last(&node, 1);
     node.wait_query("bank", "seen(1)");
     assert_eq!(accounts(&node, "bank"), sums, "the past and what came since, without a seam");
+    let replayed = world.run_ok(["replay", "--agent", &path, "--all"]);
+    assert!(replayed.contains("assertz(seen(0))"), "the past is replayed, too: {replayed}");
     // From an index on, under another name and with facts of its own.
     let late = bank(0).replace("account", "late").replace("seen", "late_seen");
     let path = world.program("late.pl", &late);
@@ -168,6 +170,73 @@ fn a_rebuilt_agent_takes_over_in_one_step_and_back() {
     assert!(gone.code == 1 && gone.stderr.contains("no program from before"), "{gone:?}");
     let facts = node.post("/v1/facts", &json!({"pattern": "'rebuild:bank:account'(_, _)"}));
     assert_eq!(facts["facts"].as_array().map(Vec::len), Some(0), "{facts}");
+    node.down();
+}
+
+#[test]
+fn the_way_back_has_the_program_and_all_facts_from_before() {
+    let world = World::new();
+    let text = bank(1).replace("account/2", "account/2+subject(1)");
+    let node = world.up_with("bank", &text);
+    node.broadcast("deposit(ann, 10)");
+    node.broadcast("deposit(bob, 10)");
+    node.wait_query("bank", "account(bob, 9)");
+    // The file is changed in place, and a predicate is renamed.
+    let path = world.program("bank.pl", &text.replace("account", "balance"));
+    let rebuilt = world.run(["rebuild", "bank", &path]);
+    assert!(rebuilt.stderr.contains("does not declare account/2, whose 2 facts"), "{rebuilt:?}");
+    assert!(rebuilt.stderr.contains("no longer has the program from before"), "{rebuilt:?}");
+    let back = world.run(["rebuild", "back", "bank"]);
+    assert!(back.code == 1 && back.stderr.contains("no program from before"), "{back:?}");
+    world.run_ok(["rebuild", "accept", "bank"]);
+    node.post("/v1/forget", &json!({"subject": "bob"}));
+    let aside = node.post("/v1/facts", &json!({"pattern": "'rebuild:bank:account'(_, _)"}));
+    assert_eq!(aside["facts"].as_array().map(Vec::len), Some(1), "{aside}");
+    node.broadcast("deposit(ann, 10)");
+    let back = world.run(["rebuild", "back", "bank"]);
+    assert!(back.code == 2 && back.stderr.contains("put that text there again"), "{back:?}");
+    world.program("bank.pl", &text);
+    world.run_ok(["rebuild", "back", "bank"]);
+    assert_eq!(world.run_ok(["facts", "account/2"]), "account(ann,18).\n");
+    node.down();
+}
+
+#[test]
+fn an_exchange_tells_what_it_does_not_do_and_the_past_knows_of_it() {
+    let world = World::new();
+    let throwing = |when: &str| {
+        let body = format!("( {when} -> throw(bug) ; true ), Sum is");
+        bank(0).replace("Sum is", &body) + "\n:- agent(letters(errors)).\n"
+    };
+    let node = world.up_with("bank", &throwing("Amount > 90"));
+    node.broadcast("deposit(1, 10)");
+    let letter = node.broadcast("deposit(1, 99)");
+    last(&node, 1);
+    node.wait_query("bank", "seen(1)");
+    let broken = world.program("broken.pl", &throwing("true"));
+    let swap = world.run(["rebuild", "bank", &broken, "--swap"]);
+    assert!(swap.code == 2 && swap.stderr.contains("no facts of account/2"), "{swap:?}");
+    assert!(world.run_ok(["rebuild", "diff", "bank"]).contains(", 2 handlers failed"));
+    world.run_ok(["rebuild", "drop", "bank"]);
+    // The rebuild that was dropped had this predicate as its own.
+    let reader = ":- use_module(library(synod)).\n:- replicated(seen/1).";
+    node.run_agent(&world.program("reader.pl", reader), "reader", json!({}));
+    let new = world.program("new_bank.pl", &bank(0));
+    let swap = world.run(["rebuild", "bank", &new, "--swap"]);
+    assert!(swap.code == 0 && !swap.stdout.contains("with its facts"), "{swap:?}");
+    let letter = format!("deposit(1,99) at {letter}.0");
+    for told in ["seen/1 is not rebuilt", "only read it: reader", "is never sent", &letter] {
+        assert!(swap.stderr.contains(told), "{told} in {swap:?}");
+    }
+    assert_eq!(node.query("bank", "seen(X)"), ["X = 1"]);
+    let from = node.broadcast("deposit(1, 1)").to_string();
+    node.wait_query("bank", "account(1, 110)");
+    let changes = world.run_ok(["log", "show", "--fact", "account(1, _)"]);
+    for change in ["exchange -account(1,10) +account(1,109)", "-account(1,109) +account(1,110)"] {
+        assert!(changes.contains(change), "{change} in {changes}");
+    }
+    let replayed = world.run_ok(["replay", "--agent", &new, "--name", "bank", "--from", &from]);
+    assert!(replayed.contains(" triggers replayed; 0 would"), "{replayed}");
     node.down();
 }
 

@@ -222,7 +222,7 @@ async fn saved_hash(path: &Path, known: Option<[u8; 32]>) -> Result<[u8; 32], Lo
 }
 
 /// Returns the hash of a program's text.
-async fn hash_of(path: &Path) -> Result<[u8; 32], LoadError> {
+pub(super) async fn hash_of(path: &Path) -> Result<[u8; 32], LoadError> {
     let path = path.to_path_buf();
     let read = tokio::task::spawn_blocking(move || program_text(&path)).await;
     let gone = |_| LoadError::Died("was given up".to_owned());

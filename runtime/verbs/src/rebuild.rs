@@ -4,7 +4,7 @@ use clap::{Args, Subcommand};
 use serde_json::Value;
 use std::path::PathBuf;
 use std::time::Duration;
-use synod_api::{AgentInfo, RebuildInfo, RebuildRequest};
+use synod_api::{AgentInfo, Problem, RebuildInfo, RebuildRequest};
 use synod_cli::{Client, Failure, Global, Out, Progress, Table, Verdict, encode, say, units};
 use tokio::time::sleep;
 
@@ -14,7 +14,7 @@ const INTERVAL: Duration = Duration::from_millis(200);
 /// Run a changed program over an agent's history, beside the agent and on facts of its own; then
 /// compare the facts, and have program and facts take the agent's place in one step
 ///
-/// What the new program would send, publish or broadcast meanwhile is held back, and named in its log
+/// What the new program would send, publish or broadcast meanwhile is never sent, and named in its log
 /// (synod agent logs NAME.rebuild). Its facts can be queried: synod query GOAL --agent NAME.rebuild
 #[derive(Debug, Args)]
 #[command(verbatim_doc_comment, args_conflicts_with_subcommands = true)]
@@ -30,7 +30,7 @@ pub(crate) struct Rebuild {
     /// Begin with the events from an index or a time on [default: beginning, if the log is whole]
     #[arg(long, env = "SYNOD_FROM", value_name = "PLACE", hide_env = true)]
     from: Option<String>,
-    /// Take the agent's place as soon as it has caught up
+    /// Take the agent's place as soon as it has caught up, unless handlers failed and a predicate would be emptied
     #[arg(long, env = "SYNOD_SWAP", hide_env = true, value_parser = units::switch())]
     swap: bool,
 }
@@ -71,7 +71,7 @@ impl Rebuild {
                     Ok(info) => info,
                     Err(error) => return error.into_verdict(),
                 };
-                return show(&info, &mut out);
+                return show(&info, &[], &mut out);
             }
             Some(Then::Accept { name }) => {
                 return took_place(&client, &format!("{}/accept", path(&name)), &mut out).await;
@@ -96,9 +96,10 @@ impl Rebuild {
         super::lines::print_warnings(&begun.warnings);
         let info = caught_up(&client, &path(&name), &name).await?;
         if self.swap {
+            check_swap(&info)?;
             return took_place(&client, &format!("{}/accept", path(&name)), &mut out).await;
         }
-        let verdict = show(&info, &mut out)?;
+        let verdict = show(&info, &begun.warnings, &mut out)?;
         say(format_args!(
             "synod: nothing has changed yet: synod rebuild accept {name}, or synod rebuild drop {name}"
         ));
@@ -127,6 +128,22 @@ async fn caught_up(client: &Client, path: &str, name: &str) -> Result<RebuildInf
     }
 }
 
+/// Returns an error if a rebuild looks broken, since with `--swap` nobody has seen its facts. Failures alone are no sign
+/// of that: many handlers refuse an event by failing.
+fn check_swap(info: &RebuildInfo) -> Result<(), Failure> {
+    let failed = info.rebuild.as_ref().map_or(0, |rebuild| rebuild.failed);
+    let emptied = info.predicates.iter().filter(|of| of.old > 0 && of.new == 0);
+    let emptied: Vec<&str> = emptied.map(|of| &*of.predicate).collect();
+    if failed == 0 || emptied.is_empty() {
+        return Ok(());
+    }
+    let (name, emptied) = (&info.agent, emptied.join(", "));
+    Err(Failure::error(format!(
+        "nothing has changed, since {failed} handlers of the new program failed or threw, and it has no facts of \
+         {emptied}: synod agent logs {name}.rebuild says why; then synod rebuild drop {name}, or synod rebuild accept {name}"
+    )))
+}
+
 async fn took_place(client: &Client, path: &str, out: &mut Out) -> Result<Verdict, Failure> {
     let agent: AgentInfo = match client.post(path, &Value::Null).await {
         Ok(agent) => agent,
@@ -137,12 +154,14 @@ async fn took_place(client: &Client, path: &str, out: &mut Out) -> Result<Verdic
     } else {
         super::lines::print_warnings(&agent.warnings);
         let AgentInfo { name, program, .. } = &agent;
-        out.line(format_args!("agent {name} runs {program}, with its facts"))?;
+        let how = if agent.warnings.is_empty() { "with its facts" } else { "but see the warnings" };
+        out.line(format_args!("agent {name} runs {program}, {how}"))?;
     }
     Ok(Verdict::Yes)
 }
 
-fn show(info: &RebuildInfo, out: &mut Out) -> Result<Verdict, Failure> {
+/// Prints how the facts differ, and the warnings that are not `told` already.
+fn show(info: &RebuildInfo, told: &[Problem], out: &mut Out) -> Result<Verdict, Failure> {
     if out.is_json() {
         out.json(info)?;
         return Ok(Verdict::Yes);
@@ -162,8 +181,12 @@ fn show(info: &RebuildInfo, out: &mut Out) -> Result<Verdict, Failure> {
         }
     }
     if let Some(rebuild) = &info.rebuild {
-        let lag = rebuild.lag;
-        out.line(format_args!("{lag} commands behind, {} terms held back", info.held_back))?;
+        let (lag, held_back, failed) = (rebuild.lag, info.held_back, rebuild.failed);
+        out.line(format_args!(
+            "{lag} commands behind, {held_back} terms held back, {failed} handlers failed"
+        ))?;
+        let new = rebuild.warnings.iter().filter(|warning| !told.contains(warning));
+        super::lines::print_warnings(&new.cloned().collect::<Vec<_>>());
     }
     Ok(Verdict::Yes)
 }

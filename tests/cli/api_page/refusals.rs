@@ -299,6 +299,8 @@ pub(super) const ELSEWHERE: &[(&str, &[&str])] = &[
     ("POST /v1/agents/{name}/stop", &["disk"]),
     ("POST /v1/agents/place", &["program", "unreachable"]),
     ("POST /v1/agents/{name}/rebuild", &["refused"]),
+    ("POST /v1/agents/{name}/rebuild/accept", &["refused"]),
+    ("POST /v1/agents/{name}/rebuild/back", &["refused"]),
     ("POST /v1/agents/{name}/move", &["refused", "unreachable"]),
     ("POST /v1/modules", &["engine"]),
     ("GET /v1/log", &["too_large"]),

@@ -1,6 +1,6 @@
 //! How the facts of a rebuild differ from those of its agent.
 
-use crate::alias::prefix;
+use super::predicates::pairs;
 use crate::{rebuilt, stopping};
 use std::collections::{BTreeSet, HashMap};
 use synod_api::json::text_of;
@@ -19,9 +19,13 @@ const MAX_EXAMPLES: usize = 10;
 type Balance = HashMap<[u8; 16], (i64, Vec<u8>)>;
 
 /// Compares the facts of a rebuild with its agent's. Facts in another order are equal.
-pub(super) async fn of(space: &Space, agent: &str) -> Result<Vec<FactsDifference>, ErrorBody> {
+pub(super) async fn of(
+    space: &Space,
+    agent: &str,
+    shared: Vec<String>,
+) -> Result<Vec<FactsDifference>, ErrorBody> {
     let mut all = Vec::new();
-    let pairs = pairs(space, agent).await?.into_iter();
+    let pairs = pairs(space, agent, shared).await?.into_iter();
     for (known, stored) in pairs.filter(|(known, _)| *known != rebuilt::predicate(agent)) {
         let mut balance = Balance::new();
         let old = add(space, &known, -1, &mut balance).await?;
@@ -49,23 +53,6 @@ pub(super) async fn of(space: &Space, agent: &str) -> Result<Vec<FactsDifference
         all.push(FactsDifference { predicate, old, new, removed, added, examples });
     }
     Ok(all)
-}
-
-/// Returns the predicates of an agent's rebuild by the names that the program knows, and those in the space.
-pub(super) async fn pairs(
-    space: &Space,
-    agent: &str,
-) -> Result<Vec<(Indicator, Indicator)>, ErrorBody> {
-    let prefix = prefix(agent);
-    let look = space.read_state(move |state| {
-        let stored = state.kb().predicates().map(|(stored, _)| stored);
-        let pair = |stored: &Indicator| {
-            let known = stored.name.strip_prefix(&*prefix)?;
-            Some((Indicator::new(known, stored.arity), stored.clone()))
-        };
-        stored.filter_map(pair).collect()
-    });
-    look.await.ok_or_else(stopping)
 }
 
 async fn add(

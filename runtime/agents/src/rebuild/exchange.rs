@@ -1,7 +1,7 @@
 //! The exchange of an agent and its rebuild. The space exchanges their facts, and this node which program each has. A file
 //! says that both are to happen, so that a node that ends between them finishes the exchange when it starts.
 
-use super::difference::pairs;
+use super::predicates::{pairs, shared_by};
 use crate::context::AgentHandle;
 use crate::definition::Definition;
 use crate::draft::commit_draft;
@@ -15,6 +15,7 @@ use synod_api::{AgentOptions, ErrorBody, REBUILD_SUFFIX, error};
 use synod_core::apply::Outcome;
 use synod_core::command::{Command, Exchange};
 use synod_core::transaction::Draft;
+use synod_prolog::frame::Declaration;
 use synod_space::{Ended, NotProposed, Space, proposal_error};
 use synod_store::folder::replace_file;
 use tokio::time::sleep;
@@ -39,6 +40,7 @@ impl Agents {
         agent: &AgentHandle,
         rebuild: &AgentHandle,
     ) -> Result<(), ErrorBody> {
+        self.seal_alike(agent, rebuild).await?;
         let (space, node) = (&agent.space, self.context.node.clone());
         let names = [agent, rebuild].map(|handle| handle.definition.name.clone());
         let look = space.read_state(move |state| {
@@ -56,6 +58,24 @@ impl Agents {
         let begun = Begun { agent: with(agent, old), rebuild: with(rebuild, new) };
         save(&self.begun_file(&agent.definition.name), &begun)?;
         self.finish_exchange(space, &agent.definition.name).await
+    }
+
+    /// Has the agent's facts stay sealed when they are the rebuild's, also those that its program does not declare.
+    /// Otherwise they would not be found when their subject is forgotten.
+    async fn seal_alike(
+        &self,
+        agent: &AgentHandle,
+        rebuild: &AgentHandle,
+    ) -> Result<(), ErrorBody> {
+        let space = &agent.space;
+        let pairs = pairs(space, &agent.definition.name, shared_by(&rebuild.definition)).await?;
+        let declared = space.subjects().declared();
+        let sealed = pairs.iter().filter_map(|(known, stored)| {
+            let keys = declared.arguments(known)?.to_vec();
+            Some(Declaration { name: stored.name.to_string(), arity: stored.arity, keys })
+        });
+        let sealed: Vec<Declaration> = sealed.collect();
+        self.context.declare_subjects(space, &sealed).await.map(drop).map_err(|e| e.body())
     }
 
     /// Finishes the exchange of an agent, if one has begun. It waits for a quorum.
@@ -93,7 +113,7 @@ impl Agents {
                 continue;
             }
             let (name, epoch) = (agent.0.clone(), with.1);
-            let predicates = pairs(space, &name).await?;
+            let predicates = pairs(space, &name, shared_by(&begun.rebuild.0)).await?;
             let exchange = Exchange { agent: agent.clone(), with: with.clone(), predicates };
             match space.commit(&Command::Exchange(exchange)).await {
                 Some(Ended::Applied(Outcome::Committed(_))) => return Ok(Ok(())),

@@ -8,7 +8,9 @@
 
 mod difference;
 mod exchange;
+mod predicates;
 mod swap;
+mod warnings;
 
 use super::alias::prefix;
 use super::context::AgentHandle;
@@ -16,14 +18,12 @@ use super::definition::definition_of;
 use super::draft::{Committed, commit_draft};
 use super::log::AgentLog;
 use super::{Agents, StartReason, beginning, stopping};
-use std::collections::BTreeSet;
 use std::sync::Arc;
 use synod_api::{
     AgentInfo, AgentOptions, ErrorBody, REBUILD_SUFFIX, RebuildInfo, RebuildOf, RebuildRequest,
     RunRequest, error,
 };
 use synod_core::command::{Command, Op};
-use synod_core::kb::Indicator;
 use synod_core::transaction::Draft;
 use synod_prolog::frame::Role;
 use synod_space::Space;
@@ -52,7 +52,7 @@ impl Agents {
             Some(from) => from,
             None => whole_history(&agent.space).await?,
         };
-        let shared = shared_predicates(&agent.space, name).await?;
+        let shared = predicates::shared(&agent.space, name).await?;
         let rebuild = Some(RebuildOf { agent: name.to_owned(), shared });
         let options = AgentOptions {
             rebuild,
@@ -94,7 +94,11 @@ impl Agents {
     pub async fn rebuild_info(&self, name: &str) -> Result<RebuildInfo, ErrorBody> {
         let agent = self.agent(name)?;
         let rebuild = self.rebuild_of(name);
-        let predicates = difference::of(&agent.space, name).await?;
+        let shared = match &rebuild {
+            Some(rebuild) => predicates::shared_by(&rebuild.definition),
+            None => predicates::shared(&agent.space, name).await?,
+        };
+        let predicates = difference::of(&agent.space, name, shared).await?;
         if rebuild.is_none() && predicates.iter().all(|predicate| predicate.new == 0) {
             return Err(not_rebuilt(name));
         }
@@ -102,7 +106,11 @@ impl Agents {
             agent: name.to_owned(),
             held_back: rebuild.as_ref().map_or(0, |rebuild| rebuild.status.held_back()),
             rebuild: match &rebuild {
-                Some(rebuild) => Some(self.info(rebuild).await),
+                Some(rebuild) => {
+                    let mut info = self.info(rebuild).await;
+                    info.warnings.extend(self.warn_of_exchange(&agent, rebuild).await?);
+                    Some(info)
+                }
                 None => None,
             },
             predicates,
@@ -211,16 +219,4 @@ async fn whole_history(space: &Space) -> Result<String, ErrorBody> {
 fn not_rebuilt(name: &str) -> ErrorBody {
     let text = format!("{name} is not being rebuilt: `synod rebuild {name} FILE` begins it");
     error("not_found", text)
-}
-
-/// Returns the predicates that other agents of a space declare, as `name/arity`.
-async fn shared_predicates(space: &Space, agent: &str) -> Result<Vec<String>, ErrorBody> {
-    let (own, rebuild) = (agent.to_owned(), format!("{agent}{REBUILD_SUFFIX}"));
-    let look = space.read_state(move |state| {
-        let others = state.agents().iter().filter(|(name, _)| **name != own && **name != rebuild);
-        let declared = others.flat_map(|(_, agent)| &agent.declared);
-        let all: BTreeSet<&Indicator> = declared.map(|declared| &declared.predicate).collect();
-        all.into_iter().map(Indicator::to_string).collect()
-    });
-    look.await.ok_or_else(stopping)
 }

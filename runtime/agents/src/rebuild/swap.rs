@@ -2,6 +2,7 @@
 
 use super::exchange::PREVIOUS_FILE;
 use super::not_rebuilt;
+use super::warnings::{has_changed, warning};
 use crate::context::AgentHandle;
 use crate::definition::Definition;
 use crate::letters::opened;
@@ -14,6 +15,7 @@ use synod_api::{AgentInfo, ErrorBody, Problem, REBUILD_SUFFIX, RunRequest, error
 use synod_core::apply::Outcome;
 use synod_core::command::Command;
 use synod_space::{Ended, Space, proposal_error, unknown_outcome};
+use synod_store::past::PastError;
 use tokio::sync::oneshot;
 use tokio::time::timeout;
 
@@ -40,16 +42,18 @@ impl Agents {
     /// come since.
     pub async fn take_rebuild_back(&self, name: &str) -> Result<AgentInfo, ErrorBody> {
         let agent = self.rebuildable(name)?;
+        // A rebuild that runs without this file is a new one, and no way back.
+        let folder = self.context.folder_of(&format!("{name}{REBUILD_SUFFIX}"));
+        let previous = std::fs::read(folder.join(PREVIOUS_FILE)).map_err(|_| {
+            let text = format!("there is no program from before for {name} to go back to");
+            error("not_found", text)
+        })?;
         let rebuild = match self.rebuild_of(name) {
             Some(rebuild) => rebuild,
             None => {
-                let folder = self.context.folder_of(&format!("{name}{REBUILD_SUFFIX}"));
-                let previous = std::fs::read(folder.join(PREVIOUS_FILE)).map_err(|_| {
-                    let text = format!("there is no program from before for {name} to go back to");
-                    error("not_found", text)
-                })?;
                 let previous: Definition = serde_json::from_slice(&previous)
                     .map_err(|e| error("damaged", format!("{PREVIOUS_FILE}: {e}")))?;
+                check_way_back(&agent.space, name, &previous).await?;
                 let run = self.run_request(&previous);
                 let run = RunRequest { keep: true, ..run };
                 self.start_for(agent.space.clone(), run, StartReason::Requested).await?;
@@ -85,6 +89,15 @@ impl Agents {
             let text = format!("the rebuild is {lag} commands behind: wait until it has caught up");
             return Err(error("behind", text));
         }
+        let missed = rebuild.status.missed();
+        if missed > 0 {
+            let text = format!(
+                "retention has removed {missed} commands before the rebuild handled them, so its facts lack what came of \
+                 these: `synod rebuild drop {}` gives it up",
+                agent.definition.name
+            );
+            return Err(error("refused", text));
+        }
         let agents = self.clone();
         let swapped = tokio::spawn(async move { agents.stop_and_swap(&agent, &rebuild).await });
         swapped.await.map_err(|_| stopping())?
@@ -105,19 +118,27 @@ impl Agents {
         let exchanged = async {
             stopped.map_err(|_| too_long())??;
             drop_unanswered(agent, rebuild).await?;
-            self.exchange(agent, rebuild).await
+            let warnings = self.warn_of_exchange(agent, rebuild).await?;
+            self.exchange(agent, rebuild).await.map(|()| warnings)
         };
-        if let Err(why) = exchanged.await {
-            // Both go on as they were. An exchange that is still open is finished when the node starts.
-            for run in [old, new].into_iter().filter(|_| !self.is_exchanging(name)) {
-                if let Err(e) = self.start_for(space.clone(), run, StartReason::Requested).await {
-                    tracing::error!("an agent was not started after a rebuild was refused: {e}");
+        let warnings = match exchanged.await {
+            Ok(warnings) => warnings,
+            Err(why) => {
+                // Both go on as they were. An exchange that is still open is finished when the node starts.
+                for run in [old, new].into_iter().filter(|_| !self.is_exchanging(name)) {
+                    if let Err(e) = self.start_for(space.clone(), run, StartReason::Requested).await
+                    {
+                        tracing::error!(
+                            "an agent was not started after a rebuild was refused: {e}"
+                        );
+                    }
                 }
+                return Err(why);
             }
-            return Err(why);
-        }
+        };
         let run = RunRequest { program: new.program, from: None, ..old };
         let mut info = self.start_for(space.clone(), run, StartReason::Requested).await?;
+        info.warnings.extend(warnings);
         info.warnings.extend(self.warn_of_standbys(&info, space));
         Ok(info)
     }
@@ -136,9 +157,35 @@ impl Agents {
             agent.name,
             others.join(", ")
         );
-        let (severity, file) = ("warning".to_owned(), agent.program.clone());
-        (!others.is_empty()).then_some(Problem { severity, file, line: 0, column: 0, text })
+        (!others.is_empty()).then(|| warning(&agent.program, text))
     }
+}
+
+/// Returns an error unless the program from before is still there, and so are the events that it has not handled.
+async fn check_way_back(space: &Space, name: &str, previous: &Definition) -> Result<(), ErrorBody> {
+    let (rebuild, file) = (previous.name.clone(), previous.program.display().to_string());
+    let look =
+        space.read_state(move |state| state.agents().get(&rebuild).map(|it| it.cursor.index));
+    let next = look.await.flatten().ok_or_else(stopping)?;
+    match space.history(next.saturating_sub(1)).await {
+        Ok(_) => {}
+        Err(PastError::Gone { first }) => {
+            let text = format!(
+                "the facts from before are those of index {next}, and the log begins at index {first}, so they would lack \
+                 what came of the events between: to go on with the facts as they are and the program from before, \
+                 `synod agent stop {name}` and run that program"
+            );
+            return Err(error("refused", text));
+        }
+        Err(e) => return Err(e.body()),
+    }
+    if has_changed(space, &previous.name, &previous.program).await? {
+        let text = format!(
+            "{file} no longer has the program from before, and the node keeps no copy: put that text there again"
+        );
+        return Err(error("refused", text));
+    }
+    Ok(())
 }
 
 /// Has both handle the events up to the same one, so that the new program does nothing again and misses nothing.

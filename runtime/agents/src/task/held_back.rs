@@ -1,4 +1,4 @@
-//! What a rebuild would do outside of its own facts is held back: the old agent did it long ago.
+//! What a rebuild would do outside of its own facts is held back for good: the old agent did it long ago.
 
 use super::Task;
 use crate::alias::prefix;

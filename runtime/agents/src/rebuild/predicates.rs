@@ -1,0 +1,61 @@
+//! The predicates whose facts an agent and its rebuild exchange, and those that they leave to others.
+
+use crate::alias::prefix;
+use crate::definition::Definition;
+use crate::stopping;
+use std::collections::BTreeSet;
+use synod_api::{ErrorBody, REBUILD_SUFFIX};
+use synod_core::apply::State;
+use synod_core::kb::Indicator;
+use synod_space::Space;
+
+/// A predicate by the name that programs know, and by the one under which the space has the rebuild's facts.
+pub(super) type Pair = (Indicator, Indicator);
+
+/// Returns the predicates that an agent has declared, by their names in the space.
+pub(super) fn declared<'a>(state: &'a State, agent: &str) -> BTreeSet<&'a Indicator> {
+    let all = state.agents().get(agent).into_iter().flat_map(|known| &known.declared);
+    all.map(|declared| &declared.predicate).collect()
+}
+
+/// Returns the predicates that other agents of a space declare, as `name/arity`.
+pub(super) async fn shared(space: &Space, agent: &str) -> Result<Vec<String>, ErrorBody> {
+    let (own, rebuild) = (agent.to_owned(), format!("{agent}{REBUILD_SUFFIX}"));
+    let look = space.read_state(move |state| {
+        let others = state.agents().keys().filter(|name| **name != own && **name != rebuild);
+        let all: BTreeSet<&Indicator> = others.flat_map(|name| declared(state, name)).collect();
+        all.into_iter().map(Indicator::to_string).collect()
+    });
+    look.await.ok_or_else(stopping)
+}
+
+/// Returns the predicates that were shared when a rebuild began.
+pub(super) fn shared_by(rebuild: &Definition) -> Vec<String> {
+    rebuild.options.rebuild.as_ref().map(|of| of.shared.clone()).unwrap_or_default()
+}
+
+/// Returns the predicates that an agent and its rebuild exchange. Those that only the agent declares are among them, since
+/// its program looks for their facts among the rebuild's on the way back. Names that an earlier rebuild has left are not.
+pub(super) async fn pairs(
+    space: &Space,
+    agent: &str,
+    shared: Vec<String>,
+) -> Result<Vec<Pair>, ErrorBody> {
+    let (agent, prefix) = (agent.to_owned(), prefix(agent));
+    let look = space.read_state(move |state| {
+        let filled = state.kb().predicates().filter(|(_, facts)| !facts.is_empty());
+        let rebuild = declared(state, &format!("{agent}{REBUILD_SUFFIX}"));
+        let of_rebuild = filled.map(|(stored, _)| stored).chain(rebuild).filter_map(|stored| {
+            Some(Indicator::new(stored.name.strip_prefix(&*prefix)?, stored.arity))
+        });
+        let of_agent = declared(state, &agent).into_iter();
+        let of_agent = of_agent.filter(|known| !shared.contains(&known.to_string()));
+        let all: BTreeSet<Indicator> = of_rebuild.chain(of_agent.cloned()).collect();
+        let pair = |known: Indicator| {
+            let stored = Indicator::new(&format!("{prefix}{}", known.name), known.arity);
+            (known, stored)
+        };
+        all.into_iter().map(pair).collect()
+    });
+    look.await.ok_or_else(stopping)
+}

@@ -1,0 +1,137 @@
+//! What somebody who exchanges an agent and its rebuild would not expect.
+
+use super::predicates::{declared, pairs, shared_by};
+use crate::context::AgentHandle;
+use crate::load::hash_of;
+use crate::{Agents, stopping};
+use std::path::Path;
+use synod_api::{ErrorBody, Problem};
+use synod_space::Space;
+
+/// Letters that a warning names, at most.
+const MAX_NAMED: usize = 10;
+
+impl Agents {
+    /// Returns warnings of what an exchange of the two would do now.
+    pub(super) async fn warn_of_exchange(
+        &self,
+        agent: &AgentHandle,
+        rebuild: &AgentHandle,
+    ) -> Result<Vec<Problem>, ErrorBody> {
+        let mut texts = of_predicates(agent, rebuild).await?;
+        texts.extend(of_failures(rebuild));
+        texts.extend(self.of_letters(agent, rebuild).await?);
+        texts.extend(of_programs(agent, rebuild).await?);
+        let file = rebuild.definition.program.display().to_string();
+        Ok(texts.into_iter().map(|text| warning(&file, text)).collect())
+    }
+
+    /// Names the letters that only the agent has. They cannot stay: the rebuild's facts have what came of them, and their
+    /// handlers would add that again.
+    async fn of_letters(
+        &self,
+        agent: &AgentHandle,
+        rebuild: &AgentHandle,
+    ) -> Result<Option<String>, ErrorBody> {
+        let mut gone = self.letters(&agent.definition.name).await?;
+        let kept = self.letters(&rebuild.definition.name).await?;
+        gone.retain(|letter| kept.iter().all(|other| other.position != letter.position));
+        if gone.is_empty() {
+            return Ok(None);
+        }
+        let named =
+            gone.iter().take(MAX_NAMED).map(|it| format!("{} at {}", it.event, it.position));
+        let more = (gone.len() > MAX_NAMED).then(|| format!("and {} more", gone.len() - MAX_NAMED));
+        Ok(Some(format!(
+            "letters of {} end with the exchange, and what their handlers would broadcast, publish or send is never \
+             sent, so send it yourself if it is due: {}",
+            agent.definition.name,
+            named.chain(more).collect::<Vec<_>>().join(", ")
+        )))
+    }
+}
+
+/// Returns a warning about a program as a whole.
+pub(super) fn warning(file: &str, text: String) -> Problem {
+    Problem { severity: "warning".to_owned(), file: file.to_owned(), line: 0, column: 0, text }
+}
+
+/// Whether a file has another text than the program that the space knows an agent by.
+pub(super) async fn has_changed(
+    space: &Space,
+    agent: &str,
+    file: &Path,
+) -> Result<bool, ErrorBody> {
+    let agent = agent.to_owned();
+    let look = space.read_state(move |state| state.agents().get(&agent).map(|known| known.program));
+    let known = look.await.ok_or_else(stopping)?;
+    Ok(hash_of(file).await.ok() != known)
+}
+
+/// Names the predicates that are not rebuilt, and those whose facts leave with the agent's program.
+async fn of_predicates(
+    agent: &AgentHandle,
+    rebuild: &AgentHandle,
+) -> Result<Vec<String>, ErrorBody> {
+    let (name, of_rebuild) = (agent.definition.name.clone(), rebuild.definition.name.clone());
+    let shared = shared_by(&rebuild.definition);
+    let pairs = pairs(&agent.space, &name, shared.clone()).await?;
+    let look = agent.space.read_state(move |state| {
+        let (old, new) = (declared(state, &name), declared(state, &of_rebuild));
+        let mut texts = Vec::new();
+        for predicate in new.iter().filter(|of| shared.contains(&of.to_string())) {
+            let others = state.agents().keys().filter(|other| {
+                **other != name && **other != of_rebuild && declared(state, other).contains(predicate)
+            });
+            let others: Vec<&str> = others.map(String::as_str).collect();
+            let why = match others.is_empty() {
+                true => "another agent declared it when the rebuild began".to_owned(),
+                false => format!(
+                    "other agents declare it, too, even if they are stopped or only read it: {}",
+                    others.join(", ")
+                ),
+            };
+            texts.push(format!("{predicate} is not rebuilt and keeps its facts, since {why}"));
+        }
+        for (known, stored) in &pairs {
+            let count = state.kb().predicate(known).map_or(0, |facts| facts.len());
+            if count > 0 && old.contains(known) && !new.contains(stored) {
+                texts.push(format!(
+                    "it does not declare {known}, whose {count} facts the exchange puts aside: `synod rebuild back \
+                     {name}` returns them"
+                ));
+            }
+        }
+        texts
+    });
+    look.await.ok_or_else(stopping)
+}
+
+fn of_failures(rebuild: &AgentHandle) -> Option<String> {
+    let (_, failed, _) = rebuild.status.counts();
+    (failed > 0).then(|| {
+        format!(
+            "{failed} of its handlers failed or threw: its facts lack what these would have written"
+        )
+    })
+}
+
+/// Names the programs whose files are not what made their facts.
+async fn of_programs(agent: &AgentHandle, rebuild: &AgentHandle) -> Result<Vec<String>, ErrorBody> {
+    let (old, new) = (&agent.definition, &rebuild.definition);
+    let mut texts = Vec::new();
+    if has_changed(&agent.space, &old.name, &old.program).await? {
+        texts.push(format!(
+            "{} no longer has the program from before: `synod rebuild back {}` needs that text there",
+            old.program.display(),
+            old.name
+        ));
+    }
+    if has_changed(&agent.space, &new.name, &new.program).await? {
+        texts.push(
+            "it has changed since the rebuild loaded it: the facts are those of the text before"
+                .to_owned(),
+        );
+    }
+    Ok(texts)
+}
