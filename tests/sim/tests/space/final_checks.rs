@@ -38,7 +38,14 @@ impl World {
             // A learner of an older generation that no member of this one knows neither sends nor receives frames.
             let is_isolated = run.shell.leader.2.is_none();
             let is_current = run.generation() == generation;
-            assert!(is_current || is_out || is_isolated, "node {m} does not know of the recovery");
+            // A node that was removed before it recovered the space is not believed.
+            let survivor = leader.membership().recovery().map(|recovery| &recovery.node);
+            let is_apart = leader.membership().members().values().any(|member| {
+                Some(&member.node) == survivor
+                    && run.membership().removed_peer(&member.peer).is_some()
+            });
+            let knows = is_current || is_out || is_isolated;
+            assert!(knows || is_apart, "node {m} does not know of the recovery");
         }
         for c in 0..self.clients.len() {
             assert!(self.clients[c].is_done, "client {c} cannot write when all is well");

@@ -363,6 +363,12 @@ impl<T, A> Coordinator<T, A> {
             Frame::Raft(message) => {
                 return self.receive_raft(cx, &peer, message, with_snapshot);
             }
+            // A removed node keeps the key, and may go on by itself in a history in which this node is the removed one.
+            Frame::Recovered { .. } | Frame::Removed { .. }
+                if cx.membership.removed_peer(&peer).is_some() =>
+            {
+                return self.actions.push_back(Action::Refused("its sender was removed"));
+            }
             // The sender need not be a known member: its token proves that it has the space's key.
             Frame::Recovered { generation } => return self.superseded(cx, generation),
             frame => frame,

@@ -523,6 +523,18 @@ fn a_node_that_is_told_of_a_recovery_without_it_acknowledges_nothing_more_and_do
 }
 
 #[test]
+fn a_removed_node_excludes_nobody() {
+    let mut node = Node::new(Role::Leader, Some(1));
+    node.machine.me.contacts.insert(3, peer(3));
+    let configure = Configure { removed: [3].into(), ..Configure::default() };
+    node.state.apply(0, &Command::Configure(configure).encode());
+    for frame in [Frame::Recovered { generation: 1 }, Frame::Removed { member: 1, index: 9 }] {
+        assert!(matches!(node.frame(3, frame)[..], [Action::Refused(_)]));
+    }
+    assert!(!node.machine.is_excluded());
+}
+
+#[test]
 fn a_survivor_ignores_its_removal_in_the_log_before_the_recovery() {
     let mut node = Node::new(Role::Follower, None);
     node.machine.set_generation(1);
