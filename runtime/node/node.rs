@@ -9,6 +9,7 @@ mod gone;
 mod histories;
 mod indexing;
 mod log;
+mod lost_end;
 mod modules;
 mod observing;
 mod opening;
@@ -206,6 +207,10 @@ impl Node {
         };
         warnings.extend(self.0.net.get().map(|net| net.warnings()).unwrap_or_default());
         let open = self.spaces();
+        for name in open.keys() {
+            warnings.extend(self.lost_end(name));
+            warnings.extend(self.two_histories(name).map(|two| format!("{name}: {two}")));
+        }
         let of_spaces = |why: fn(&Space) -> Option<String>| {
             open.values().filter_map(move |s| Some(format!("{}: {}", s.name(), why(s)?)))
         };

@@ -63,7 +63,13 @@ async fn reach(space: &Space, min_index: u64, is_local: bool) -> Result<(), Erro
     }
     if !space.wait_for_index(min_index).await {
         let index = space.feed().applied();
-        let text = format!("index {min_index} was asked for, and this node is at {index}");
+        let mut text = format!("index {min_index} was asked for, and this node is at {index}");
+        if !is_local {
+            text.push_str(
+                ", as the leader is. If that index was acknowledged, the space has lost writes; the command line asks \
+                 for it until its file is removed: cli/ID.index in the data folder, with the space's id",
+            );
+        }
         return Err(error("behind", text));
     }
     Ok(())

@@ -6,6 +6,10 @@ pub const BEGUN: &str = "begun";
 pub const SHORTENED: &str = "shortened";
 /// Exists if this folder is a copy, and another node is the member.
 pub const RESTORED: &str = "restored.json";
+/// Exists if a recovery has left another history of the space on another node.
+pub const TWO_HISTORIES: &str = "two-histories";
+/// Exists if the log of a sole voter has lost acknowledged commands, and has gone on without them.
+pub const LOST_END: &str = "lost-end";
 /// The retention, as users write it. Without this file, everything is kept.
 pub const RETENTION: &str = "retention";
 /// The keys of the space's subjects. Whoever has them can read what the log says about these.

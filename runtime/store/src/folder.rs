@@ -22,6 +22,7 @@
 mod access;
 mod copies;
 mod joining;
+mod last_index;
 mod left;
 mod observers;
 mod opened;
@@ -31,6 +32,7 @@ mod tests;
 use crate::files;
 use crate::process::is_ending;
 pub use access::{ACCESS, Access};
+pub use last_index::{last_index_file, read_last_index};
 pub use left::{how_to_read, left_ids};
 pub use observers::{ObserverFile, PlaceText};
 pub use opened::opened_spaces;

@@ -1,12 +1,14 @@
 //! The last index of a space that a command has seen, stored in `DATA/cli`.
 //!
 //! Later queries wait for that index, so that users read their own writes, whichever node answers. If the file cannot
-//! be read or written, nothing fails: the next query does not wait.
+//! be read or written, nothing fails: the next query does not wait. The node removes the file when the space may
+//! continue from an earlier index.
 
 use std::io;
 use std::path::PathBuf;
 use synod_api::SpaceInfo;
 use synod_cli::Global;
+use synod_store::folder::{last_index_file, read_last_index};
 
 /// The last seen index of a space.
 #[derive(Debug)]
@@ -17,13 +19,11 @@ pub(crate) struct LastIndex {
 }
 
 impl LastIndex {
-    /// Loads the index. The file is named after the space's id, since names can be reused.
+    /// Loads the index.
     pub(crate) fn load(global: &Global, space: &SpaceInfo) -> Self {
-        let path = global.data().ok();
-        let path = path.map(|data| data.join("cli").join(format!("{}.index", space.id)));
-        let text = path.as_ref().and_then(|path| std::fs::read_to_string(path).ok());
-        let text = text.unwrap_or_default();
-        Self { path, index: text.trim().parse().unwrap_or(0) }
+        let path = global.data().ok().map(|data| last_index_file(&data, &space.id));
+        let index = path.as_deref().map_or(0, read_last_index);
+        Self { path, index }
     }
 
     /// Returns the index, or 0.

@@ -23,6 +23,9 @@ impl Folder {
         let folder = self.root.join("spaces").join(name);
         let left = self.root.join(LEFT);
         make(&left)?;
+        if let Ok(id) = genesis_id(&folder) {
+            self.forget_last_index(&id);
+        }
         let to = left.join(format!("{name}-{}", hex(&random()?)));
         self.unmark_opened(name)?;
         fs::rename(&folder, &to).map_err(|e| FolderError::Io(folder, e))?;
