@@ -11,6 +11,25 @@ fn recover(place: &Place, words: &str) -> (u16, Value) {
     place.node().ask("POST", &path, &json!({ "understood": words })).unwrap()
 }
 
+fn warnings(place: &Place) -> String {
+    place.node().get("/v1/status")["warnings"].to_string()
+}
+
+/// Makes all nodes know the members after a kill, too: a commit is stored with the next entry.
+fn store_members(group: &Group) {
+    group.wait_agree();
+    assert_eq!(group.places[0].try_broadcast("next").0, 200);
+    group.wait_agree();
+}
+
+/// Connects two nodes that are no members of one history, and so do not look for each other.
+fn connect(from: &Place, to: &Place) {
+    wait_for("a connection", || {
+        let request = json!({ "address": to.address() });
+        from.node().ask("POST", "/v1/peers/connect", &request).unwrap().0 == 200
+    });
+}
+
 /// Returns the entries of this kind in the space's log.
 fn entries(place: &Place, kind: &str) -> Vec<Value> {
     let mut entries = json_lines(&place.world.run_ok(["log", "show", "--space", SPACE, "--json"]));
@@ -123,19 +142,90 @@ fn a_learner_may_be_who_goes_on() {
     fourth.start();
     assert_eq!(fourth.join(&ticket(&group.places[0], json!({}))).0, 200);
     wait_for("a learner", || fourth.part("delta").as_deref() == Some("learner"));
-    assert_eq!(group.places[0].try_broadcast("before").0, 200);
     group.places.push(fourth);
-    group.wait_agree();
-    for place in &mut group.places[..3] {
+    store_members(&group);
+    let stale = group.follower();
+    group.places[stale].kill();
+    assert_eq!(group.places[3].try_broadcast("before").0, 200);
+    for place in group.places[..3].iter_mut().filter(|place| place.is_running()) {
         place.kill();
     }
-    let fourth = &group.places[3];
+    group.places[stale].start();
+    let (stale, fourth) = (&group.places[stale], &group.places[3]);
+    connect(stale, fourth);
+    wait_for("the learner to count", || {
+        let members = stale.members();
+        members["members"][3]["is_connected"] == true
+    });
+    let (status, answer) = recover(stale, WORDS);
+    assert_eq!((status, &answer["code"]), (409, &json!("refused")), "{answer}");
+    assert!(answer["message"].as_str().unwrap().contains("delta has more"), "{answer}");
     // A learner does not notice that the leader is gone.
     let (status, answer) = recover(fourth, WORDS);
     assert_eq!(status, 200, "{answer}");
     assert_eq!(answer["recovered"]["dropped"], json!(["alpha", "beta", "gamma"]));
     assert_eq!(fourth.try_broadcast("after").0, 200);
     assert_eq!(fourth.part("delta").as_deref(), Some("voter"));
+    wait_for("the other to be told", || stale.members()["gone_on"] == 1);
+}
+
+#[test]
+fn two_that_were_recovered_go_on_and_warn_until_one_has_left() {
+    let mut group = Group::of_three();
+    store_members(&group);
+    group.places.iter_mut().for_each(Place::kill);
+    for place in &mut group.places[..2] {
+        place.start();
+        assert_eq!(recover(place, WORDS).0, 200);
+        place.kill();
+    }
+    let [kept, other, _] = &mut group.places[..] else { panic!() };
+    kept.start();
+    other.start();
+    connect(kept, other);
+    for place in [&*kept, other] {
+        wait_for("the warning", || warnings(place).contains("two histories"));
+        assert_eq!(place.try_broadcast("apart").0, 200);
+    }
+    other.kill();
+    kept.kill();
+    kept.start();
+    assert!(warnings(kept).contains("two histories"), "it lasts");
+
+    other.start();
+    let good = ticket(kept, json!({}));
+    assert_eq!(other.join(&good).0, 409);
+    other.node().post(&format!("/v1/spaces/{SPACE}/leave"), &Value::Null);
+    assert_eq!(other.join(&good).0, 200);
+    wait_for("the warning to end", || !warnings(kept).contains("two histories"));
+    assert!(!warnings(other).contains("two histories"));
+}
+
+#[test]
+fn a_sole_voter_whose_log_has_lost_its_end_says_so_until_that_is_noted() {
+    let mut place = Place::new("alpha");
+    place.start().post("/v1/spaces", &json!({ "name": SPACE }));
+    let folder = place.world.data.join("spaces").join(SPACE);
+    let log = std::fs::read_dir(folder.join("log")).unwrap().next().unwrap().unwrap().path();
+    place.kill();
+    let early = std::fs::read(&log).unwrap();
+    place.start();
+    place.world.run_ok(["broadcast", "lost"]);
+    place.kill();
+    place.start();
+    assert!(!warnings(&place).contains("data loss"));
+    place.kill();
+    std::fs::write(&log, early).unwrap();
+    for _ in 0..2 {
+        place.start();
+        assert!(warnings(&place).contains("has lost its end"), "{}", warnings(&place));
+        let facts = place.world.run(["facts", "any(_)"]);
+        assert!(!facts.stderr.contains("was asked for"), "{facts:?}");
+        place.kill();
+    }
+    std::fs::remove_file(folder.join("lost-end")).unwrap();
+    place.start();
+    assert!(!warnings(&place).contains("data loss"));
 }
 
 #[test]
@@ -162,10 +252,17 @@ fn who_leads_beside_a_recovered_member_is_told_so_and_leaves_at_once() {
         leader = others.into_iter().find(leads).unwrap_or(leader);
         leads(&leader) && group.places[leader].try_broadcast("beside").0 == 200
     });
+    // More than the recovered node has, by which the command line is ahead of it.
+    for _ in 0..5 {
+        group.places[leader].world.run_ok(["broadcast", "ahead"]);
+    }
     group.places[alone].start();
     let place = &group.places[leader];
     wait_for("it to be told", || {
         place.node().get("/v1/status")["warnings"].to_string().contains("generation 1")
+    });
+    wait_for("it to know what is at stake", || {
+        warnings(place).contains("lacks what this side has")
     });
     // It is a member of the old generation, and must leave before it can join the new one.
     let (status, answer) = place.join(&good);
@@ -176,4 +273,6 @@ fn who_leads_beside_a_recovered_member_is_told_so_and_leaves_at_once() {
     place.node().post(&format!("/v1/spaces/{SPACE}/leave"), &Value::Null);
     assert_eq!(place.join(&good).0, 200);
     wait_for("it to be a member", || place.members()["generation"] == 1);
+    let id = place.members()["id"].as_str().unwrap().to_owned();
+    assert!(!place.world.data.join("cli").join(format!("{id}.index")).exists());
 }

@@ -1,7 +1,7 @@
 //! Streams that peers have opened, and JSON messages on streams.
 
 use super::service::Service;
-use super::{Net, join, keys, observing, snapshot};
+use super::{Net, join, keys, observing, snapshot, standing};
 use std::io;
 use std::sync::Arc;
 use synod_bridge::{PeerId, Stream};
@@ -31,6 +31,7 @@ impl Net {
             join::OBSERVER_STREAM => join::serve_observer(&self, peer, stream).await,
             observing::STREAM => observing::serve(&self, peer, stream).await,
             keys::STREAM => keys::serve(&self, peer, stream).await,
+            standing::STREAM => standing::serve(&self, peer, stream).await,
             snapshot::STREAM => snapshot::receive(&self.routes, peer, stream).await,
             _ => match service {
                 Some((service, protocol)) => {

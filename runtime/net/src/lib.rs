@@ -25,6 +25,7 @@ mod routes;
 mod service;
 pub mod signature;
 mod snapshot;
+mod standing;
 pub mod ticket;
 pub mod verify;
 
@@ -44,6 +45,7 @@ pub use rejoin::{Lost, rejoin};
 pub use rights::Rights;
 use routes::Routes;
 pub use service::{Service, Serving};
+pub use standing::Standing;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 use std::path::PathBuf;

@@ -124,22 +124,43 @@ impl Routes {
     /// older, the notice for the sender is returned, at most once per [`NOTICE_INTERVAL`].
     fn of_other_generation(&self, peer: PeerId, token: [u8; 16]) -> Option<Bytes> {
         let (me, id, tokens) = (self.me.to_bytes(), peer.to_bytes(), self.tokens_of(peer));
-        let mut spaces = self.all().into_iter();
-        let (space, key, theirs) = spaces.find_map(|(space, key)| {
-            let theirs = group::generation_of(&key, space.generation(), (&id, &me), &token)?;
-            Some((space, key, theirs))
-        })?;
+        let (space, key, theirs) = self.of_any_generation(peer, &token)?;
         let ours = space.generation();
-        if theirs > ours {
-            let notice = Frame::Recovered { generation: theirs };
-            space.receive(id.clone().into(), notice.encode(&group::token(&key, ours, &id, &me)));
-        }
+        self.report_generation(&space, &key, peer, theirs);
         let mut last = tokens.last_notice.lock().unwrap_or_else(PoisonError::into_inner);
         if theirs >= ours || last.is_some_and(|at| at.elapsed() < NOTICE_INTERVAL) {
             return None;
         }
         *last = Some(Instant::now());
         Some(Frame::Recovered { generation: ours }.encode(&group::token(&key, theirs, &me, &id)))
+    }
+
+    /// The space for which a peer has computed this token, its key, and the peer's generation.
+    pub(super) fn of_any_generation(
+        &self,
+        peer: PeerId,
+        token: &[u8; 16],
+    ) -> Option<(Space, [u8; 32], u64)> {
+        let (me, id) = (self.me.to_bytes(), peer.to_bytes());
+        self.all().into_iter().find_map(|(space, key)| {
+            let theirs = group::generation_of(&key, space.generation(), (&id, &me), token)?;
+            Some((space, key, theirs))
+        })
+    }
+
+    /// Notifies a space of a peer's generation, if that is newer than its own.
+    pub(super) fn report_generation(
+        &self,
+        space: &Space,
+        key: &[u8; 32],
+        peer: PeerId,
+        theirs: u64,
+    ) {
+        let (id, ours) = (peer.to_bytes(), space.generation());
+        if theirs > ours {
+            let token = group::token(key, ours, &id, &self.me.to_bytes());
+            space.receive(id.into(), Frame::Recovered { generation: theirs }.encode(&token));
+        }
     }
 
     /// Counts a rejected frame or stream.

@@ -2,9 +2,11 @@
 
 use super::opening::JOIN_TIMEOUT;
 use super::{Inner, Node};
+use futures_util::future::join_all;
 use std::sync::Weak;
 use std::time::Duration;
 use synod_api::{ErrorBody, Members, error, recovery_words};
+use synod_bridge::PeerId;
 use synod_core::apply::{Member, MemberRole};
 use synod_net::Net;
 use synod_space::{OBSERVER_ERROR, Space, Unavailable};
@@ -32,7 +34,9 @@ impl Node {
         }
         let net = self.net().await?;
         self.check_recovery(&space, &net).await?;
+        check_nobody_has_more(&space, &net).await?;
         space.recover(words).await.map_err(|why| error("refused", why))?;
+        self.0.folder.forget_last_index(&space.id());
         net.renew_tokens();
         let mut applied = space.feed().follow();
         let generation = space.generation();
@@ -91,6 +95,30 @@ impl Node {
             return Err(error("quorum", text));
         }
         Ok(())
+    }
+}
+
+/// Fails if a member that can be reached would lose less by a recovery. One that does not answer counts as lost.
+async fn check_nobody_has_more(space: &Space, net: &Net) -> Result<(), ErrorBody> {
+    let membership = space.membership();
+    let there = membership.members().values().filter(|m| net.reaches(&m.peer, &space.id()));
+    let asked = there.map(|member| async move {
+        let peer = PeerId::from_bytes(&member.peer).ok()?;
+        let theirs = net.standing_of(space, peer).await.ok()??;
+        let end = theirs.log_end.filter(|_| theirs.generation == space.generation())?;
+        Some((end, &member.node))
+    });
+    let most = join_all(asked).await.into_iter().flatten().max();
+    match (most, space.log_end().await) {
+        (Some((end, node)), Some(own)) if end > (own.term, own.index) => {
+            let text = format!(
+                "{node} has more of {} than this node: recover it there. To give up what only {node} has, stop that \
+                 node first",
+                space.name()
+            );
+            Err(error("refused", text))
+        }
+        _ => Ok(()),
     }
 }
 

@@ -1,5 +1,6 @@
 //! Spaces of several nodes: creating, joining and leaving them, their tickets and members.
 
+use super::histories::watch_histories;
 use super::opening::{check_name, disk_error, open_blocking};
 use super::recovering::renew_engines;
 use super::rejoining::{
@@ -154,8 +155,9 @@ impl Node {
             ));
         }
         let watching = watch_membership(Arc::downgrade(&self.0), space.clone(), member.clone());
-        self.insert_space(space);
+        self.insert_space(space.clone());
         tokio::spawn(watching);
+        tokio::spawn(watch_histories(Arc::downgrade(&self.0), space));
         Ok(())
     }
 
@@ -249,7 +251,9 @@ impl Node {
             if known.is_observed() {
                 return Err(observing::observer_error(known));
             }
-            if let Some(two) = known.divergence_warning() {
+            let is_foreign = known.membership().of_peer(&ticket.peer).is_none();
+            let apart = || self.two_histories(known.name()).filter(|_| is_foreign);
+            if let Some(two) = known.divergence_warning().or_else(apart) {
                 let name = known.name();
                 let text = format!(
                     "this node is a member of the space already, as {name}, and {two}: if the ticket is of the \
@@ -272,6 +276,8 @@ impl Node {
         let member = member_file(&joined, &nonce);
         let folder = self.0.folder.join_space(&name, ticket.space, &member);
         let folder = folder.map_err(|e| disk_error(&e))?;
+        // The folder of an earlier membership may have been removed by hand.
+        self.0.folder.forget_last_index(&ticket.space);
         let open = self
             .space_options(&name, ticket.space, folder, &member, &net)
             .map_err(|e| disk_error(&e))?;
@@ -279,7 +285,16 @@ impl Node {
         self.add_space(space.clone(), &member, &net)?;
         wait_until_member(&space, &member).await;
         self.resume_if_gone(&space);
-        self.members(Some(&name)).await
+        let mut members = self.members(Some(&name)).await?;
+        let agents = self.agents().await.into_iter();
+        let stopped = agents.filter(|agent| agent.space == name && agent.state == "stopped");
+        members.remarks.extend(stopped.map(|agent| {
+            let agent = agent.name;
+            format!(
+                "the agent {agent} is stopped since this node left {name}: `synod run` it again"
+            )
+        }));
+        Ok(members)
     }
 
     /// Transfers the leadership of a space to another voter. Active, connected voters with the least lag are tried
@@ -391,6 +406,7 @@ impl Node {
         let index = space.read_state(|state| state.index()).await.ok_or_else(stopping_error)?;
         let is_waiting =
             leader.is_none() && !space.is_observed() && membership.members().is_empty();
+        let waiting = is_waiting.then(|| NO_LOG_YET.to_owned());
         let info = |(&id, member): (&u64, &synod_core::apply::Member)| {
             let reached = reached.get(&id).filter(|_| Some(id) != me);
             MemberInfo {
@@ -427,7 +443,7 @@ impl Node {
             gone_on: space.superseded_by(),
             members: membership.members().iter().map(info).collect(),
             observers: observing::observers(&self.0.folder.name, &space, &net, index),
-            remarks: is_waiting.then(|| NO_LOG_YET.to_owned()).into_iter().collect(),
+            remarks: waiting.into_iter().chain(self.two_histories(space.name())).collect(),
         })
     }
 

@@ -29,8 +29,9 @@ pub enum Unavailable {
     Removed(u64),
     /// The space was recovered without this node, and is in this generation now.
     #[error(
-        "this space was recovered at generation {0}, without this node: leave it (synod space leave) and \
-         join again by a new ticket"
+        "this space was recovered at generation {0}, without this node, and lacks the writes that had not reached \
+         the recovered node. To give those up, leave it (synod space leave) and join again by a new ticket. To keep \
+         them, have the nodes of the recovered side leave, and start those of this side again"
     )]
     Superseded(u64),
     /// The log has lost entries that this node had acknowledged.

@@ -75,7 +75,7 @@ use synod_core::group::observer::Places;
 use synod_core::kb::MAX_PREDICATES;
 use synod_core::member::Input;
 pub use synod_core::member::MarkSchedule;
-use synod_core::order::SnapshotMeta;
+use synod_core::order::{Position, SnapshotMeta};
 use synod_core::retention::Retention;
 use synod_core::subject::{KeyRing, SealError};
 use synod_store::past::{At, Past, PastError};
@@ -391,6 +391,13 @@ impl Space {
     /// Follows how often the state was rebuilt.
     pub fn rebuilds(&self) -> tokio::sync::watch::Receiver<u64> {
         self.inner.shared.rebuilds()
+    }
+
+    /// The last entry of this member's log, committed or not. None if nothing can be appended to it.
+    pub async fn log_end(&self) -> Option<Position> {
+        let (reply, end) = oneshot::channel();
+        self.inner.order.send(OrderInput::LogEnd(reply)).ok()?;
+        end.await.ok()
     }
 
     /// Makes this node the only member, for good, as a person has confirmed with this text.

@@ -20,6 +20,7 @@ use std::sync::mpsc::RecvTimeoutError;
 use std::time::{Duration, Instant};
 use synod_core::log::Reader;
 use synod_core::member::{Input, Sequencer, SequencerDriver, Step};
+use synod_core::order::Position;
 use synod_store::FsDisk;
 use tokio::sync::oneshot;
 
@@ -34,6 +35,8 @@ pub(super) enum OrderInput {
     Member(Input<OrderDriver>),
     /// Return a reader of the log.
     Reader(oneshot::Sender<Reader<FsDisk>>),
+    /// Return the last entry of a member's log, committed or not.
+    LogEnd(oneshot::Sender<Position>),
     /// Make this node the only member, for good, as a person has confirmed with this text.
     Recover(String, ResultSender),
     /// An observer has received gossip from this author.
@@ -139,6 +142,7 @@ impl OrderThread {
                 self.sequencer.handle(&mut self.driver, input);
             }
             OrderInput::Reader(reply) => drop(reply.send(self.driver.writer.log.reader())),
+            OrderInput::LogEnd(reply) => drop(reply.send(self.sequencer.order().last())),
             OrderInput::Recover(words, reply) => {
                 let result = self.recover(words);
                 if let Err(why) = &result {

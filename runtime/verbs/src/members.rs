@@ -32,8 +32,9 @@ pub(super) fn show(members: &Members, global: &Global) -> Result<Verdict, Failur
     }
     if let Some(generation) = members.gone_on {
         say(format_args!(
-            "this space was recovered at generation {generation}, without this node: leave it (synod space \
-             leave {space}) and join again by a new ticket"
+            "this space was recovered at generation {generation}, without this node, and lacks the writes that had \
+             not reached the recovered node. To give those up, leave it (synod space leave {space}) and join again by \
+             a new ticket. To keep them, have the nodes of the recovered side leave, and start those of this side again"
         ));
     }
     let here = members.observers.iter().find(|observer| observer.is_here);

@@ -121,6 +121,8 @@ impl LogWriter {
                     pending.end(Ended::NotProposed(Unavailable::DiskFull(why.to_owned()).into()));
                 }
                 OrderInput::Reader(reply) => drop(reply.send(self.log.reader())),
+                // The space cannot be recovered here.
+                OrderInput::LogEnd(_) => {}
                 OrderInput::Recover(_, reply) => drop(reply.send(Err(why.to_owned()))),
                 input => return Some(input),
             }
