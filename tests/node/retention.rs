@@ -119,6 +119,7 @@ fn an_agent_that_fell_behind_is_told_of_the_gap_and_who_asks_what_there_is() {
     let deaf = world.program("deaf.pl", &deaf.replace("last(", "heard("));
     node.run_agent(&program, "last", json!({}));
     node.run_agent(&deaf, "deaf", json!({}));
+    world.run_ok(["rebuild", "last", &program, "--swap"]);
     note(&node, 0..=0);
     node.wait_query("last", "last(0)");
     // A query of the past stores a state on disk.
@@ -127,7 +128,6 @@ fn an_agent_that_fell_behind_is_told_of_the_gap_and_who_asks_what_there_is() {
     assert_ne!(world.run(["query", "last(0)", "--agent", "last", "--as-of", "3"]).code, 2);
     assert_eq!(looked(), 1);
     node.wait_query("deaf", "heard(0)");
-    world.run_ok(["rebuild", "last", &program, "--swap"]);
     node.post("/v1/agents/last/stop", &Value::Null);
     node.post("/v1/agents/deaf/stop", &Value::Null);
     retain(&node, "local", "1MiB");
@@ -137,11 +137,7 @@ fn an_agent_that_fell_behind_is_told_of_the_gap_and_who_asks_what_there_is() {
     let first = first(&node, "local");
     let kept = node.post("/v1/spaces/local/retain", &json!({"retain": "1MiB"}));
     let behind = kept["behind"].as_array().unwrap().iter().map(|behind| &behind["agent"]);
-    assert_eq!(
-        behind.collect::<Vec<_>>(),
-        ["deaf", "last", "last.rebuild"],
-        "who may lose something is named"
-    );
+    assert_eq!(behind.collect::<Vec<_>>(), ["deaf", "last"], "who may lose something is named");
     // The feed in memory is lost with the process.
     node.down();
     let node = world.up(&[]);
@@ -153,6 +149,9 @@ fn an_agent_that_fell_behind_is_told_of_the_gap_and_who_asks_what_there_is() {
     assert!(rebuilt.code == 2 && rebuilt.stderr.contains("--from beginning"), "{rebuilt:?}");
     let back = world.run(["rebuild", "back", "last"]);
     assert!(back.code == 2 && back.stderr.contains("the log begins at index"), "{back:?}");
+    // This one begins after the place where the last rebuild ended.
+    world.run_ok(["rebuild", "last", &program, "--from", "beginning"]);
+    world.run_ok(["rebuild", "drop", "last"]);
     let lost = node.query("last", "lost(From, To)");
     let [one] = &lost[..] else { panic!("{lost:?}") };
     let to: u64 = one.rsplit(' ').next().unwrap().parse().unwrap();

@@ -4,7 +4,7 @@ use super::context::Context;
 use super::program::LoadError;
 use synod_api::{ErrorBody, error};
 use synod_core::apply::Outcome;
-use synod_core::command::{Command, Rewind};
+use synod_core::command::{Command, Origin, Record, Rewind, Transaction};
 use synod_core::kb::Position;
 use synod_net::HISTORY_SINCE;
 use synod_space::{Ended, Space};
@@ -84,8 +84,16 @@ pub(super) async fn rewind(
     epoch: u64,
     (from, to): (Position, Position),
 ) -> Result<(), LoadError> {
-    let rewind = Rewind { agent: agent.to_owned(), epoch, seq: 1, from, to };
-    match space.commit(&Command::Rewind(rewind)).await {
+    let (name, seq) = (agent.to_owned(), 1);
+    // A rebuild has the cursor of the one before it, which may have ended earlier than this one begins.
+    let command = if to > from {
+        let record = Record::default();
+        let origin = Origin::Agent { name, epoch, seq, from, to, record, letter: None };
+        Command::Transact(Transaction { origin, version: 0, reads: Vec::new(), ops: Vec::new() })
+    } else {
+        Command::Rewind(Rewind { agent: name, epoch, seq, from, to })
+    };
+    match space.commit(&command).await {
         Some(Ended::Applied(Outcome::Committed(_))) => Ok(()),
         Some(Ended::Applied(Outcome::Refused(_, why))) => {
             Err(LoadError::NotClaimed(why.to_string()))
