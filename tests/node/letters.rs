@@ -268,6 +268,8 @@ fn no_letter_is_dropped_for_another_one_unnoticed() {
     node.run_kept(&world.program("a.pl", &text("true")), "a", json!({}));
     let other = text("true").replace("seen", "other");
     node.run_kept(&world.program("b.pl", &other), "b", json!({ "pause_after": 0 }));
+    let deadly = |wrong: &str| text(wrong).replace("seen", "third");
+    node.run_kept(&world.program("c.pl", &deadly("( X < 9 -> true ; halt(1) )")), "c", json!({}));
     // Eight fit.
     for x in 1..=9 {
         node.broadcast(&format!("n({x}, '{}')", "x".repeat(500_000)));
@@ -283,5 +285,11 @@ fn no_letter_is_dropped_for_another_one_unnoticed() {
     node.post("/v1/agents/a/reload", &Value::Null);
     node.wait_query("a", "seen(9)");
     assert_eq!(numbers(&node), (1..=9).collect::<Vec<_>>());
+    // The same holds for an event on which engines die.
+    node.wait_agent("c", |agent| agent["state"] == "paused");
+    world.program("c.pl", &deadly("fail"));
+    node.post("/v1/agents/c/reload", &Value::Null);
+    node.wait_query("c", "third(9)");
+    assert_eq!(node.query("c", "third(X)"), node.query("a", "seen(X)"));
     node.down();
 }

@@ -30,14 +30,14 @@ impl Task {
         if !self.is_started {
             return Some(vec![Item::unpositioned(Trigger::Start)]);
         }
-        if let Some(suspect) = self.suspects.pop_front() {
-            return Some(vec![suspect]);
-        }
         if self.begins_with_letters {
             if let Some(letter) = self.next_retry().await {
                 return Some(vec![letter]);
             }
             self.begins_with_letters = false;
+        }
+        if let Some(suspect) = self.suspects.pop_front() {
+            return Some(vec![suspect]);
         }
         // Other triggers are handled between letters, which have waited already.
         if self.batches % BATCHES_PER_RETRY == 1
