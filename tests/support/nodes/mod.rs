@@ -15,8 +15,8 @@ use std::path::Path;
 use std::process::{Command, Stdio};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
-/// The mount options of the small disk.
-const DISK: &str = "size=512m,mode=0700";
+/// The size of the last node's disk, which holds the log of a long run. It takes only the memory that is used.
+const DISK_BYTES: u64 = 16 << 30;
 /// The number of commands in a request for the log.
 const PAGE: u64 = 500;
 /// A day in seconds.
@@ -81,17 +81,26 @@ impl Cluster {
             let is_ahead = n + 1 == cluster.members.len();
             cluster.clocks.set(member.world.path(), if is_ahead { A_DAY } else { 0 });
         }
-        cluster.mount("mount", &["-t", "tmpfs", "-o", DISK, "tmpfs"]);
+        let options = format!("size={DISK_BYTES},mode=0700");
+        cluster.mount("mount", &["-t", "tmpfs", "-o", &options, "tmpfs"]);
         Ok(cluster)
     }
 
-    /// Returns the last node's data folder, which is on a small disk.
-    fn small_disk(&self) -> &Path {
+    /// Leaves the last node's disk so many bytes to be filled, or all that it had.
+    fn limit_disk(&self, free: Option<u64>) {
+        let disk = rustix::fs::statvfs(self.own_disk()).unwrap();
+        let used = (disk.f_blocks - disk.f_bfree) * disk.f_frsize;
+        let size = free.map_or(DISK_BYTES, |free| used + free);
+        self.mount("mount", &["-o", &format!("remount,size={size}")]);
+    }
+
+    /// Returns the last node's data folder, which is on a disk of its own.
+    fn own_disk(&self) -> &Path {
         &self.members[self.members.len() - 1].world.data
     }
 
     fn mount(&self, program: &str, flags: &[&str]) {
-        let folder = self.small_disk();
+        let folder = self.own_disk();
         std::fs::create_dir_all(folder).unwrap();
         let done = Command::new(program).args(flags).arg(folder).status();
         assert!(done.unwrap().success(), "{program} {}", folder.display());

@@ -69,10 +69,12 @@ impl<'a> Nemesis<'a> {
                 format!("n{victim} was killed and its log torn: {torn}")
             }
             7 => {
-                let filler = cluster.small_disk().join("filler");
+                let filler = cluster.own_disk().join("filler");
+                cluster.limit_disk(Some(128 << 20));
                 let filled = fill(&filler);
                 self.pause();
                 let removed = std::fs::remove_file(&filler);
+                cluster.limit_disk(None);
                 format!("the disk of n{} was filled: {filled:?}, {removed:?}", count - 1)
             }
             8 | 9 => {
