@@ -74,6 +74,7 @@ export type Result = End & {
 export type Once = {
     session: number;
     seq: number;
+    proof?: string;
 };
 export type Stoppable = {
     signal?: AbortSignal;
@@ -121,6 +122,7 @@ export type LogOptions = Stoppable & {
     functor?: string;
     fact?: string;
     follow?: boolean;
+    onresume?: () => Promise<void>;
 };
 export type Options = {
     /**
@@ -247,7 +249,7 @@ export declare class Synod {
         space?: string;
     }): Promise<Once>;
     /**
-     * The outcome of a write: the `id` of an error, or its number.
+     * The outcome of a write, by its number or by the `id` of an error. Only a number is never taken for somebody else's.
      *
      * @param {string | Once} id
      * @param {Stoppable & { space?: string }} [options]
@@ -268,12 +270,12 @@ export declare class Synod {
     changes({ signal, after, ...rest }?: ChangesOptions): AsyncGenerator<FactChange, void, void>;
     /**
      * Reads the commands of a space's log. With `follow` it goes on with those that come; without `from` or `since`, it
-     * has only these.
+     * has only these. After a break it waits for `onresume`, which may end it by throwing.
      *
      * @param {LogOptions} [options]
      * @returns {AsyncGenerator<Command, void, void>}
      */
-    log({ signal, ...rest }?: LogOptions): AsyncGenerator<Command, void, void>;
+    log({ signal, onresume, ...rest }?: LogOptions): AsyncGenerator<Command, void, void>;
     /**
      * What `synod status` shows.
      *

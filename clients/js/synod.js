@@ -8,8 +8,8 @@
 /** @typedef {{ text: string, bindings: Record<string, any>, residuals?: string[] }} Answer */
 /** @typedef {{ succeeded: boolean, more: boolean, index?: number }} End */
 /**
- * How the answers of a live goal have changed. With `error` the goal cannot be solved as the facts are now, and its
- * answers count until it can.
+ * How the answers of a live goal have changed. With `error` the goal cannot be solved as the facts are now, or the node
+ * cannot be reached. Its answers count until the next change without one, which may be empty.
  * @typedef {{ index?: number, added: Answer[], removed: Answer[], error?: SynodError }} LiveChange
  */
 /** @typedef {{ text: string, args: any[] }} Fact */
@@ -24,7 +24,7 @@
  * `answers` is empty.
  * @typedef {End & { answers: Answer[], output?: string, is_repeat?: boolean }} Result
  */
-/** The number of a write. @typedef {{ session: number, seq: number }} Once */
+/** The number of a write. @typedef {{ session: number, seq: number, proof?: string }} Once */
 /** @typedef {{ signal?: AbortSignal }} Stoppable */
 /** Text and numbers by the names of variables. @typedef {Record<string, string | number>} Bindings */
 /** @typedef {Stoppable & { agent?: string, space?: string, bindings?: Bindings }} GoalOptions */
@@ -38,7 +38,7 @@
 /** @typedef {Stoppable & { space?: string, predicate?: string, after?: number }} ChangesOptions */
 /**
  * @typedef {Stoppable & { space?: string, from?: number, to?: number, since?: string, until?: string, agent?: string,
- *   functor?: string, fact?: string, follow?: boolean }} LogOptions
+ *   functor?: string, fact?: string, follow?: boolean, onresume?: () => Promise<void> }} LogOptions
  */
 /**
  * @typedef {object} Options
@@ -194,16 +194,19 @@ export class Synod {
    * @returns {AsyncGenerator<LiveChange, void, void>}
    */
   async *live(goal, { signal, ...rest } = {}) {
-    const [answers, request] = [new Answers(), post('/v1/live', { goal, ...rest })];
+    const answers = new Answers();
+    let request = post('/v1/live', { goal, ...rest });
     const ask = () => {
       answers.isWhole = true;
       return request;
     };
     // An agent starts after its node, and the facts may not suit the goal just then.
     const isFinal = (/** @type {SynodError} */ error) => FINAL.has(error.status ?? 0);
-    for await (const { event, ...data } of this.#follow(ask, signal, isFinal)) {
-      if (event === 'error') yield { added: [], removed: [], error: new SynodError(data) };
-      else if (event === 'change') yield* answers.take(data);
+    for await (const { event, agent, ...data } of this.#follow(ask, signal, { isFinal, tellsFailures: true })) {
+      // After a break other agents may run, too.
+      if (agent) request = post('/v1/live', { ...request.body, agent });
+      if (event === 'change') yield* answers.take(data);
+      else if (event === 'error' || event === 'failure') yield answers.fail(data.error ?? new SynodError(data));
     }
   }
 
@@ -256,7 +259,7 @@ export class Synod {
   }
 
   /**
-   * The outcome of a write: the `id` of an error, or its number.
+   * The outcome of a write, by its number or by the `id` of an error. Only a number is never taken for somebody else's.
    *
    * @param {string | Once} id
    * @param {Stoppable & { space?: string }} [options]
@@ -264,7 +267,8 @@ export class Synod {
    */
   outcome(id, { signal, space } = {}) {
     const name = typeof id === 'string' ? id : `${id.session}-${id.seq}`;
-    return this.#read(get(`/v1/outcome/${encodeURIComponent(name)}`, { space }), signal);
+    const proof = typeof id === 'string' ? undefined : id.proof;
+    return this.#read(get(`/v1/outcome/${encodeURIComponent(name)}`, { space, proof }), signal);
   }
 
   /**
@@ -298,18 +302,18 @@ export class Synod {
 
   /**
    * Reads the commands of a space's log. With `follow` it goes on with those that come; without `from` or `since`, it
-   * has only these.
+   * has only these. After a break it waits for `onresume`, which may end it by throwing.
    *
    * @param {LogOptions} [options]
    * @returns {AsyncGenerator<Command, void, void>}
    */
-  async *log({ signal, ...rest } = {}) {
+  async *log({ signal, onresume, ...rest } = {}) {
     if (!rest.follow || rest.to !== undefined || rest.until !== undefined) {
       return yield* this.#once(get('/v1/log', rest), signal);
     }
     let query = rest;
     if ((rest.from ?? rest.since) === undefined) query = { ...rest, from: (await this.#end(rest.space, signal)) + 1 };
-    for await (const command of this.#follow(() => get('/v1/log', query), signal)) {
+    for await (const command of this.#follow(() => get('/v1/log', query), signal, { onresume })) {
       query = { ...rest, since: undefined, from: command.index + 1 };
       yield command;
     }
@@ -495,22 +499,31 @@ export class Synod {
    *
    * @param {() => Request} ask
    * @param {AbortSignal} [signal]
-   * @param {(error: SynodError) => boolean} [isFinal]
+   * @param {object} [how]
+   * @param {(error: SynodError) => boolean} [how.isFinal]
+   * @param {boolean} [how.tellsFailures] Whether the event `failure` tells each new reason why it cannot go on.
+   * @param {() => Promise<void>} [how.onresume]
    * @returns {AsyncGenerator<any, void, void>}
    */
-  async *#follow(ask, signal, isFinal = ({ status = 0 }) => status === 404 || FINAL.has(status)) {
+  async *#follow(ask, signal, { isFinal = endsStream, tellsFailures = false, onresume } = {}) {
     const task = this.#begin(signal);
-    let [isOpen, isFirst, pause] = [false, true, SHORTEST_PAUSE];
+    let [isOpen, isFirst, pause, told] = [false, true, SHORTEST_PAUSE, ''];
     try {
       for (;;) {
+        let hasWorked = false;
         try {
+          if (!isFirst) await onresume?.();
           for await (const event of this.#events(ask(), task.signal, () => void (isOpen = true))) {
-            [isFirst, pause] = [false, SHORTEST_PAUSE];
+            [isFirst, hasWorked, pause, told] = [false, true, SHORTEST_PAUSE, ''];
             yield event;
           }
         } catch (error) {
           if (task.signal.aborted || !(error instanceof SynodError) || isFinal(error)) throw error;
           if (isFirst && (!isOpen || error.status)) throw error;
+          if (tellsFailures && !hasWorked && told !== error.code) {
+            told = error.code;
+            yield { event: 'failure', error };
+          }
         }
         isFirst = false;
         await sleep(pause, task.signal);
@@ -598,7 +611,13 @@ class Writer {
   async write(request, once, spaceOf, signal) {
     if (once === false) return this.#writeUnnumbered(request, signal);
     const until = Date.now() + this.#patience;
-    if (once) return new Write(this.#node, request, () => once, spaceOf, true).settle(until, signal);
+    if (once) {
+      return new Write(this.#node, request, () => once, spaceOf, true).settle(until, signal).catch((error) => {
+        // Further numbers of its session would be of no use.
+        if (isOver(error.cause)) this.#reserved.clear();
+        throw error;
+      });
+    }
     try {
       return await this.#writeAnew(request, spaceOf, until, signal);
     } catch (error) {
@@ -618,7 +637,7 @@ class Writer {
   async reserve(where, signal) {
     const space = where.agent === undefined ? where.space : await this.spaceOf(where);
     const session = await this.#session(this.#reserved, space, Date.now() + this.#patience, signal);
-    return { session: session.id, seq: session.next() };
+    return { session: session.id, seq: session.next(), proof: session.proof };
   }
 
   /**
@@ -648,7 +667,7 @@ class Writer {
     const space = await persist(spaceOf, until, signal);
     const session = await this.#session(this.#sessions, space, until, signal);
     const seq = session.next();
-    const once = () => ({ session: session.id, seq, acked: session.acked });
+    const once = () => ({ session: session.id, seq, acked: session.acked, proof: session.proof });
     let isSettled = true;
     try {
       return await new Write(this.#node, request, once, async () => space, false).settle(until, signal);
@@ -702,7 +721,7 @@ class Writer {
   #open(sessions, space) {
     const body = { label: this.#label, space };
     const opened = inTime((signal) => this.#node.request('POST', '/v1/session', body, { signal }));
-    const session = opened.then(({ session }) => new Session(session));
+    const session = opened.then(({ session, proof }) => new Session(session, proof));
     sessions.set(space, session);
     session.catch(() => sessions.get(space) === session && sessions.delete(space));
     return session;
@@ -798,9 +817,13 @@ class Session {
   /** In the order of their numbers. @type {Set<number>} */
   #unsettled = new Set();
 
-  /** @param {number} id */
-  constructor(id) {
+  /**
+   * @param {number} id
+   * @param {string} proof
+   */
+  constructor(id, proof) {
     this.id = id;
+    this.proof = proof;
   }
 
   next() {
@@ -965,7 +988,8 @@ class Mailbox {
 class Answers {
   /** @type {Map<string, Answer[]>} */
   #known = new Map();
-  #isFirst = true;
+  /** Whether the reader waits for a change, even for an empty one: at first, and after an error. */
+  #isAwaited = true;
   /** Whether the next change has all answers, as the first one of a connection. */
   isWhole = true;
 
@@ -977,10 +1001,19 @@ class Answers {
    */
   take({ index, added, removed }) {
     const change = this.isWhole ? { index, ...this.#replace(added) } : { index, added, removed };
-    const isNews = this.#isFirst || change.added.length + change.removed.length > 0;
+    const isNews = this.#isAwaited || change.added.length + change.removed.length > 0;
     if (!this.isWhole) this.#apply(change);
-    this.#isFirst = this.isWhole = false;
+    this.#isAwaited = this.isWhole = false;
     return isNews ? [change] : [];
+  }
+
+  /**
+   * @param {SynodError} error
+   * @returns {LiveChange}
+   */
+  fail(error) {
+    this.#isAwaited = true;
+    return { added: [], removed: [], error };
   }
 
   /** @param {{ added: Answer[], removed: Answer[] }} change */
@@ -1205,9 +1238,14 @@ function closed() {
  */
 function unknown(number, cause) {
   const id = number && `${number.session}-${number.seq}`;
-  const once = number && { session: number.session, seq: number.seq };
+  const once = number && { session: number.session, seq: number.seq, proof: number.proof };
   const message = `it is not known whether ${id ?? 'the write'} was done: ${/** @type {Error} */ (cause).message}`;
   return new SynodError({ code: 'unknown', message, id, once }, { cause });
+}
+
+/** @param {SynodError} error */
+function endsStream({ status = 0 }) {
+  return status === 404 || FINAL.has(status);
 }
 
 /** @param {unknown} error */

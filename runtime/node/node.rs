@@ -22,6 +22,7 @@ mod readers;
 mod recovering;
 mod rejoining;
 mod removing;
+mod sessions;
 mod spaces;
 mod start;
 mod tail;
@@ -43,14 +44,13 @@ pub use synod_agents::SolveKind;
 use synod_agents::{Agents, Committed, commit_draft};
 use synod_api::{
     AgentInfo, ChangeEvent, ErrorBody, GoalEvent, GoalRequest, LetterInfo, LettersRequest,
-    LiveEvent, LiveRequest, LogLine, Once, PredicateInfo, Reloaded, RetriedLetter, RunRequest,
-    SpaceInfo, Status, error,
+    LiveEvent, LiveRequest, LogLine, Once, PredicateInfo, Proof, Reloaded, RetriedLetter,
+    RunRequest, SpaceInfo, Status, error,
 };
 use synod_bridge::IDENTITY_FILE;
 use synod_capability::Part;
 use synod_core::apply::{Outcome, Refusal};
-use synod_core::command::{Command, MAX_NAME_BYTES, Op, Origin, Transaction};
-use synod_core::datagrams::SESSION_PREFIX;
+use synod_core::command::{Command, Op, Origin, Transaction};
 use synod_core::kb::Indicator;
 use synod_core::term::shape::is_variable;
 use synod_core::transaction::Draft;
@@ -244,11 +244,6 @@ impl Node {
         }
     }
 
-    /// Opens a client's session and returns its number.
-    pub async fn open_session(&self, space: Option<&str>, label: &str) -> Result<u64, ErrorBody> {
-        open_session(&self.space(space)?, label).await
-    }
-
     /// Commits an encoded term as an event.
     pub async fn broadcast(
         &self,
@@ -263,6 +258,7 @@ impl Node {
             ));
         }
         let space = self.space(space)?;
+        sessions::check(&space, once).await?;
         let ops = vec![Op::Emit { event: term }];
         let draft = Draft { version: 0, reads: Vec::new(), ops };
         Ok(match commit_draft(&space, once.as_slice(), draft).await {
@@ -286,8 +282,14 @@ impl Node {
         space: Option<&str>,
         session: u64,
         seq: u64,
+        proof: Option<Proof>,
     ) -> Result<Option<synod_api::Outcome>, ErrorBody> {
         let space = self.space(space)?;
+        if let Some(proof) = proof
+            && !sessions::is_open(&space, session, proof).await?
+        {
+            return Ok(None);
+        }
         let seen = space.read_state(move |state| state.outcome(session, seq).cloned()).await;
         let seen = seen.ok_or_else(stopping_error)?;
         let seen = seen.or_else(|| space.node_session().late(session, seq));
@@ -301,8 +303,11 @@ impl Node {
     pub async fn solve(
         &self,
         kind: SolveKind,
-        goal: GoalRequest,
+        mut goal: GoalRequest,
     ) -> Result<mpsc::Receiver<GoalEvent>, ErrorBody> {
+        if kind == SolveKind::Transact {
+            self.keep_to_session(&mut goal).await?;
+        }
         let space = goal.space.clone();
         let solved = self.0.agents.solve(kind, goal).await;
         solved.map_err(|e| match self.space(space.as_deref()) {
@@ -504,7 +509,7 @@ pub struct Proposer {
 impl Proposer {
     /// Opens a session and returns its number.
     pub async fn open_session(&self, label: &str) -> Result<u64, ErrorBody> {
-        open_session(&self.space, label).await
+        Ok(sessions::open(&self.space, label).await?.session)
     }
 
     /// Proposes a transaction. Its number and outcome are sent to `reply`; `None` means that the outcome is unknown.
@@ -526,24 +531,4 @@ impl Proposer {
         }
         self.space.propose(command.encode(), Reply::Stream(reply.clone(), seq))
     }
-}
-
-async fn open_session(space: &Space, label: &str) -> Result<u64, ErrorBody> {
-    if label.is_empty() || label.len() > MAX_NAME_BYTES {
-        return Err(error(
-            "name",
-            format!(
-                "a session's label has 1 to {MAX_NAME_BYTES} bytes, and this has {}",
-                label.len()
-            ),
-        ));
-    }
-    if label.starts_with(SESSION_PREFIX) {
-        let text =
-            format!("a session's label does not begin with {SESSION_PREFIX}: tunnels have those");
-        return Err(error("name", text));
-    }
-    let nonce = random()
-        .map_err(|e| error("internal", format!("no random number for the session: {e}")))?;
-    committed(space.commit(&Command::OpenSession { label: label.to_owned(), nonce }).await)
 }

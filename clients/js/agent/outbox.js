@@ -5,6 +5,7 @@ import { SynodError } from '../synod.js';
 
 /** @typedef {import('./store.js').Store} Store */
 /** @typedef {import('./store.js').Write & { isNew?: boolean }} Write */
+/** @typedef {{ session: number, proof: string }} Session */
 
 /** What another attempt may do. */
 const PASSING = new Set(['behind', 'busy', 'internal', 'no_quorum', 'rebuilding', 'slow', 'stopping', 'unknown', 'unreachable']);
@@ -18,7 +19,7 @@ export class Outbox {
   #space;
   #label;
   #report;
-  /** @type {number | undefined} */
+  /** @type {Session | undefined} */
   #session;
   /** @type {Write[]} */
   #writes;
@@ -32,7 +33,7 @@ export class Outbox {
    * @param {Store} it.store
    * @param {string} [it.space]
    * @param {string} it.label
-   * @param {number} [it.session] The session of earlier writes.
+   * @param {Session} [it.session] The session of earlier writes.
    * @param {Write[]} it.writes Those that an earlier page has left.
    * @param {number} it.last The number of the last write.
    * @param {(text: string) => void} it.report
@@ -83,7 +84,7 @@ export class Outbox {
     const session = (this.#session ??= await this.#open());
     const { seq, term, isNew } = write;
     write.isNew = false;
-    const once = { session, seq, acked: this.#acked };
+    const once = { ...session, seq, acked: this.#acked };
     try {
       await this.#synod.broadcast(term, { space: this.#space, once });
     } catch (error) {
@@ -98,11 +99,11 @@ export class Outbox {
     }
   }
 
-  /** @returns {Promise<number>} */
+  /** @returns {Promise<Session>} */
   async #open() {
     const body = { label: this.#label, space: this.#space };
-    const { session } = await this.#synod.request('POST', '/v1/session', body);
-    await this.#store.commit({ state: { session } });
-    return session;
+    const { session, proof } = await this.#synod.request('POST', '/v1/session', body);
+    await this.#store.commit({ state: { opened: { session, proof } } });
+    return { session, proof };
   }
 }

@@ -42,6 +42,7 @@ for (const { way, WebSocket, skip } of ways) {
 
     between.isDown = true;
     between.cut();
+    assert.equal((await live.next()).value.error.code, 'unreachable');
     const next = live.next();
     await pay(direct, yours, 20);
     between.isDown = false;
@@ -149,6 +150,21 @@ for (const { way, WebSocket, skip } of ways) {
     await assert.rejects(live.next(), { code: 'unauthorized' });
   });
 }
+
+test('a live goal stays with the agent that the node has chosen, and tells when a break is over', async (t) => {
+  const between = await proxy(t);
+  const asked = [];
+  const noted = (address, init) => (asked.push(JSON.parse(init.body).agent), fetch(address, init));
+  const live = client(t, { fetch: noted }, between.url).live('X = 1');
+  await live.next();
+  between.isDown = true;
+  between.cut();
+  assert.equal((await live.next()).value.error.code, 'unreachable');
+  between.isDown = false;
+  const { value } = await live.next();
+  assert.deepEqual([value.error, value.added, value.removed], [undefined, [], []]);
+  assert.deepEqual([asked[0], asked.at(-1)], [undefined, 'bank']);
+});
 
 test('changes that the node has not at hand any more come from the log', async (t) => {
   const direct = client(t);

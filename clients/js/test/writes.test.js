@@ -121,6 +121,20 @@ test('a token for one agent writes once, too', async (t) => {
   assert.equal(await balance(client(t), { ...mine, bindings }), 4);
 });
 
+test('a session whose number has become that of another one is given up', async (t) => {
+  const other = client(t);
+  const mine = await account(other);
+  const { bindings } = mine;
+  const once = await other.number();
+  await other.broadcast('deposit(Name, 1)', { bindings, once });
+  // So it is after an older copy of the data folder was put back.
+  const stale = [{ session: once.session, proof: '00'.repeat(16) }];
+  const rolledBack = (address, init) =>
+    address.endsWith('/v1/session') && stale.length > 0 ? Promise.resolve(Response.json(stale.pop())) : fetch(address, init);
+  await client(t, { fetch: rolledBack }).broadcast('deposit(Name, 1)', { bindings });
+  assert.equal(await deposits(other, mine), 2);
+});
+
 test('a write without a number is sent a single time', async (t) => {
   const between = await proxy(t);
   const synod = client(t, {}, between.url);

@@ -31,7 +31,8 @@ class Answer:
 class Change:
     """How the answers of a live goal have changed.
 
-    With an `error` the goal cannot be solved now, and its answers stay until it can.
+    With an `error` the goal cannot be solved now, or the node cannot be reached. Its answers stay
+    until the next change without one, which may be empty.
     """
 
     added: tuple[Answer, ...]

@@ -7,6 +7,7 @@ import unittest
 from support import LIMIT, NodeTest, Proxy, eventually
 
 import synod
+from synod.protocol.streams import Live
 
 
 def texts(answers: tuple[synod.Answer, ...]) -> list[str]:
@@ -29,11 +30,17 @@ class Streams(NodeTest):
         with Proxy() as proxy, self.through(proxy).live(goal, Name=name) as changes:
             self.assertEqual(len(next(changes).added), 4)
             proxy.cut(is_away=True)
+            self.assertIsInstance(next(changes).error, synod.Disconnected)
             self.client.broadcast("deposit(Name, 1)", Name=name)
             eventually(lambda: self.balance(name) == 2, "the deposit")
             proxy.come_back()
             change = next(changes)
             self.assertEqual((texts(change.added), texts(change.removed)), (["X = 2"], ["X = 1"]))
+
+    def test_a_live_goal_stays_with_the_agent_that_the_node_has_chosen(self) -> None:
+        live = Live({"goal": "true", "agent": None})
+        list(live.take({"event": "change", "index": 1, "added": [], "removed": [], "agent": "a"}))
+        self.assertEqual(live.request().body, {"goal": "true", "agent": "a"})
 
     def test_a_live_goal_that_fails_for_a_while_keeps_its_answers(self) -> None:
         name = self.account(1)

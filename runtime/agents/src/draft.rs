@@ -26,7 +26,7 @@ pub async fn commit_draft(space: &Space, numbers: &[Once], draft: Draft) -> Comm
         Some(once) => Ok((*once, None)),
         None => space.node_session().next(space).await.map(|own| (own.once, Some(own))),
     };
-    let (Once { session, seq, acked }, own) = match number {
+    let (Once { session, seq, acked, .. }, own) = match number {
         Ok(number) => number,
         Err(Some(Ended::NotProposed(why))) => return Committed::NotProposed(why),
         Err(Some(Ended::Applied(Outcome::Refused(_, why)))) => {

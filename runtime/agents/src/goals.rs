@@ -115,6 +115,12 @@ impl Agents {
         Err(error("not_found", text))
     }
 
+    /// Returns the space of the agent of this node that would solve a goal.
+    pub fn space_for_goal(&self, request: &GoalRequest) -> Result<Space, ErrorBody> {
+        let (name, space) = (request.agent.as_deref(), request.space.as_deref());
+        Ok(self.agent_for_goal(name, space, scope_of(request.visitor.as_ref()))?.space.clone())
+    }
+
     pub(super) fn agent_for_goal(
         &self,
         name: Option<&str>,

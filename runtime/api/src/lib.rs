@@ -14,6 +14,7 @@ pub mod near;
 mod peers;
 mod rebuild;
 pub mod rfc3339;
+mod session;
 mod socket;
 mod solved;
 mod space;
@@ -36,6 +37,7 @@ pub use peers::{
 pub use rebuild::{FactsDifference, REBUILD_SUFFIX, RebuildInfo, RebuildOf, RebuildRequest};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
+pub use session::{Once, Proof, SessionOpened, SessionRequest};
 pub use socket::{PathTooLong, SOCKET_NAME, socket_path};
 pub use solved::Solved;
 pub use space::{
@@ -64,37 +66,6 @@ pub struct BroadcastRequest {
     /// Text or numbers to put in the place of variables of the term, by their names.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub bindings: BTreeMap<String, Binding>,
-}
-
-/// The number of a transaction in a client's session.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
-pub struct Once {
-    /// The session, from `POST /v1/session`.
-    pub session: u64,
-    /// Counted by the client from 1.
-    pub seq: u64,
-    /// The client no longer needs the outcomes up to this number.
-    #[serde(default)]
-    pub acked: u64,
-}
-
-/// A request to open a session.
-#[derive(Clone, Debug, Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
-pub struct SessionRequest {
-    /// The name of the client; events contain it as their `From`.
-    pub label: String,
-    /// The space.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub space: Option<String>,
-}
-
-/// A session that was opened.
-#[derive(Clone, Debug, Serialize, Deserialize)]
-pub struct SessionOpened {
-    /// Its number.
-    pub session: u64,
 }
 
 /// The outcome of a proposal.
@@ -217,6 +188,9 @@ pub enum LiveEvent {
         added: Vec<Answer>,
         /// The answers that have gone.
         removed: Vec<Answer>,
+        /// In the first event: the agent, if the node has chosen it.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        agent: Option<String>,
     },
     /// The goal cannot be solved now. It is tried again, and its answers count until then.
     Error(ErrorBody),

@@ -18,8 +18,9 @@ use serde_json::{Value, json};
 use std::sync::Arc;
 use synod_api::{
     AgentInfo, BroadcastRequest, GoalRequest, LetterInfo, LettersRequest, ModuleInfo, ModuleText,
-    ModuleVersionInfo, MoveRequest, Outcome, PlaceRequest, Placed, PredicateInfo, PublishRequest,
-    Published, Reloaded, RetriedLetter, RunRequest, SessionOpened, SessionRequest, Status, Visitor,
+    ModuleVersionInfo, MoveRequest, Once, Outcome, PlaceRequest, Placed, PredicateInfo, Proof,
+    PublishRequest, Published, Reloaded, RetriedLetter, RunRequest, SessionOpened, SessionRequest,
+    Status, Visitor,
 };
 use synod_capability::{ApiError, JsonBody};
 use synod_core::kb::Indicator;
@@ -75,6 +76,7 @@ pub(super) fn router(node: Node, slots: Slots) -> Router {
         .merge(bounded)
         .fallback(no_such_path)
         .method_not_allowed_fallback(no_such_method)
+        .layer(from_fn(keep_ports_closed))
         .layer(from_fn(cbor::negotiate))
         .layer(from_fn(linger))
 }
@@ -91,6 +93,14 @@ async fn keep_to_scope(
         node.agents_here().check_scope(&name?, scope)?;
     }
     Ok(next.run(request).await)
+}
+
+/// Lets no request of a visitor make the node join the network, which would open ports.
+async fn keep_ports_closed(request: Request, next: Next) -> Response {
+    match request.extensions().get::<Visitor>() {
+        Some(_) => Node::without_joining(next.run(request)).await,
+        None => next.run(request).await,
+    }
 }
 
 async fn status(State(node): State<Node>) -> Json<Status> {
@@ -111,14 +121,24 @@ async fn open_session(
     State(node): State<Node>,
     JsonBody(request): JsonBody<SessionRequest>,
 ) -> Reply<SessionOpened> {
-    let session = node.open_session(request.space.as_deref(), &request.label).await?;
-    Ok(Json(SessionOpened { session }))
+    Ok(Json(node.open_session(request.space.as_deref(), &request.label).await?))
+}
+
+/// Keeps visitors to their own sessions. Administrators may use any.
+fn require_proof(is_visitor: bool, once: Option<Once>) -> Result<(), ApiError> {
+    if is_visitor && once.is_some_and(|once| once.proof.is_none()) {
+        let why = "with this token, `once` takes the `proof` that POST /v1/session has given";
+        return Err(ApiError::new("forbidden", why));
+    }
+    Ok(())
 }
 
 async fn broadcast(
     State(node): State<Node>,
+    visitor: Option<Extension<Visitor>>,
     JsonBody(request): JsonBody<BroadcastRequest>,
 ) -> Reply<Outcome> {
+    require_proof(visitor.is_some(), request.once)?;
     let term = read_term(&bound(&request.term, &request.bindings)?)?;
     Ok(Json(node.broadcast(request.space.as_deref(), term, request.once).await?))
 }
@@ -139,6 +159,7 @@ async fn transact(
     visitor: Option<Extension<Visitor>>,
     JsonBody(goal): JsonBody<GoalRequest>,
 ) -> Result<Response, ApiError> {
+    require_proof(visitor.is_some(), goal.once)?;
     let (once, goal) = (goal.once, with_bindings(by(visitor, goal))?);
     goal_response(&headers, once, node.solve(SolveKind::Transact, goal).await?).await
 }
@@ -189,8 +210,19 @@ async fn predicates(State(node): State<Node>, name: InPath) -> Reply<Vec<Predica
     Ok(Json(node.predicates(&name).await?))
 }
 
-async fn outcome(State(node): State<Node>, id: InPath, query: InQuery<InSpace>) -> Reply<Outcome> {
-    let (Path(id), Query(InSpace { space })) = (id?, query?);
+#[derive(Debug, Deserialize)]
+#[serde(deny_unknown_fields)]
+struct OutcomeQuery {
+    space: Option<String>,
+    proof: Option<Proof>,
+}
+
+async fn outcome(
+    State(node): State<Node>,
+    id: InPath,
+    query: InQuery<OutcomeQuery>,
+) -> Reply<Outcome> {
+    let (Path(id), Query(OutcomeQuery { space, proof })) = (id?, query?);
     let numbers = id
         .split_once('-')
         .and_then(|(session, seq)| Some((session.parse::<u64>().ok()?, seq.parse::<u64>().ok()?)));
@@ -198,7 +230,7 @@ async fn outcome(State(node): State<Node>, id: InPath, query: InQuery<InSpace>) 
         let why = format!("`{id}` is no proposal's id: those are SESSION-NUMBER, as in 12-1");
         return Err(ApiError::new("bad_request", why));
     };
-    match node.outcome(space.as_deref(), session, seq).await? {
+    match node.outcome(space.as_deref(), session, seq, proof).await? {
         Some(outcome) => Ok(Json(outcome)),
         None => {
             let why = format!("{id} was not committed, or so long ago that it is no longer known");

@@ -248,7 +248,7 @@ mod tests {
         let json = accept("application/json");
         assert_eq!(code(goal_response(&HeaderMap::new(), None, none()).await), "stopping");
         assert_eq!(code(goal_response(&json, None, cut()).await), "stopping");
-        let once = Some(Once { session: 12, seq: 3, acked: 0 });
+        let once = Some(Once { session: 12, seq: 3, acked: 0, proof: None });
         for goal in [none(), cut()] {
             let ApiError(error) = goal_response(&json, once, goal).await.unwrap_err();
             assert_eq!((error.code.as_str(), error.id.as_deref()), ("unknown", Some("12-3")));

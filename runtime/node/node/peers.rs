@@ -17,10 +17,25 @@ const MAX_WAITING_ENTRIES: usize = 64;
 /// How often a client that follows the peer log looks whether the node has joined the network.
 const JOIN_CHECK_INTERVAL: Duration = Duration::from_millis(200);
 
+tokio::task_local! {
+    /// Set while a request is answered that must not make the node join the network.
+    static STAYS_OUT: ();
+}
+
 impl Node {
+    /// Does work that may use the network only if the node has joined it already.
+    pub(crate) async fn without_joining<T>(work: impl Future<Output = T>) -> T {
+        STAYS_OUT.scope((), work).await
+    }
+
     /// Returns the network. The first call joins it.
     pub(crate) async fn net(&self) -> Result<Arc<Net>, ErrorBody> {
         self.check_identity()?;
+        if !self.0.net.initialized() && STAYS_OUT.try_with(|()| ()).is_ok() {
+            let text = "this node has not joined the network, and only its administrator can have it \
+                        join, as by `synod peer id`";
+            return Err(error("forbidden", text));
+        }
         let Inner { folder, net_config, agents, parts, .. } = &*self.0;
         let start = || async {
             let mut services: Vec<Arc<dyn Service>> = vec![Arc::new(agents.clone())];

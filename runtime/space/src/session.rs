@@ -55,7 +55,7 @@ impl NodeSession {
         let seq = numbers.last;
         let acked = numbers.in_use.first().map_or(seq, |&first| first) - 1;
         numbers.in_use.insert(seq);
-        Ok(SessionNumber { session: self, once: Once { session, seq, acked } })
+        Ok(SessionNumber { session: self, once: Once { session, seq, acked, proof: None } })
     }
 
     async fn open(&self, space: &Space) -> Result<u64, Option<Ended>> {

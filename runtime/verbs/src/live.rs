@@ -25,14 +25,16 @@ pub(crate) async fn follow(
         Err(CallError::ErrorReply(error)) => return Err(Failure::in_text(error, &request.goal)),
         events => events?,
     };
-    let mut out = global.out();
+    let (mut out, mut request) = (global.out(), request.clone());
     let mut known: Option<Known> = None;
     loop {
         // The first change since the node was asked has all answers.
         let mut is_whole = true;
         while let Ok(Some(event)) = events.next().await {
             match event {
-                LiveEvent::Change { index, added, removed } => {
+                LiveEvent::Change { index, added, removed, agent } => {
+                    // After a break other agents may run, too.
+                    request.agent = request.agent.or(agent);
                     let sign = if known.is_some() { "+ " } else { "" };
                     let known = known.get_or_insert_default();
                     let (added, removed) = match std::mem::take(&mut is_whole) {
@@ -45,7 +47,7 @@ pub(crate) async fn follow(
                         known.entry(answer.text.clone()).or_insert_with(new).1 += 1;
                     }
                     if out.is_json() {
-                        out.json(&LiveEvent::Change { index, added, removed })?;
+                        out.json(&LiveEvent::Change { index, added, removed, agent: None })?;
                         continue;
                     }
                     for answer in removed {
@@ -58,7 +60,7 @@ pub(crate) async fn follow(
                 LiveEvent::Error(why) => say(format_args!("synod: {}", why.message)),
             }
         }
-        events = again(client, request).await?;
+        events = again(client, &request).await?;
     }
 }
 

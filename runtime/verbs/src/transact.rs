@@ -33,7 +33,7 @@ pub(crate) async fn open_session(
 ) -> Result<Once, Failure> {
     let request = SessionRequest { label: label.label.clone(), space: space.space.clone() };
     let opened = client.post("/v1/session", &request).await;
-    let SessionOpened { session } = opened.map_err(|error| match error {
+    let SessionOpened { session, proof } = opened.map_err(|error| match error {
         CallError::NoReply(why) => {
             Failure::error(format!("{why}; nothing was written: send it again"))
         }
@@ -43,7 +43,7 @@ pub(crate) async fn open_session(
         ),
         error => error.into(),
     })?;
-    Ok(Once { session, seq: FIRST_SEQ, acked: 0 })
+    Ok(Once { session, seq: FIRST_SEQ, acked: 0, proof })
 }
 
 /// Run a goal once, as one transaction: all that it writes, or nothing

@@ -55,7 +55,8 @@ class Operations:
             exchange.close()
 
     def live(self, variables: Values, **body: Any) -> Flow[Change]:
-        return watch(self._link, Live({**body, "bindings": _checked(variables)}))
+        live = Live({**body, "bindings": _checked(variables)})
+        return watch(self._link, live, live.fail)
 
     def facts(self, **body: Any) -> Steps[Facts]:
         return Facts.of((yield from self._link.fetch(Request("POST", "/v1/facts", body))))

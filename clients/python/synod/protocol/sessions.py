@@ -16,8 +16,9 @@ MAX_SPREAD = 1024
 class Session:
     """Numbers the writes of a session."""
 
-    def __init__(self, id: int) -> None:
+    def __init__(self, id: int, proof: str | None) -> None:
         self.id = id
+        self.proof = proof
         self._last = 0
         self._in_use: set[int] = set()
         self._lock = threading.Lock()
@@ -46,10 +47,11 @@ class Number:
     def __init__(self, session: Session, seq: int, acked: int) -> None:
         self.session = session
         self.id = f"{session.id}-{seq}"
-        self.once = {"session": session.id, "seq": seq, "acked": acked}
+        self.once = {"session": session.id, "seq": seq, "acked": acked, "proof": session.proof}
+        self._seq = seq
 
     def release(self) -> None:
-        self.session.release(self.once["seq"])
+        self.session.release(self._seq)
 
 
 class Sessions:
@@ -78,7 +80,7 @@ class Sessions:
             try:
                 body = {"label": self._label, "space": space}
                 opened = yield from self._link.fetch(Request("POST", "/v1/session", body))
-                self._open[space] = Session(opened["session"])
+                self._open[space] = Session(opened["session"], opened.get("proof"))
             finally:
                 self._opening.discard(space)
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import time
 from collections import Counter
-from collections.abc import Iterable, Mapping
+from collections.abc import Callable, Iterable, Mapping
 from typing import Any, Protocol, TypeVar
 
 from ..errors import Disconnected, SynodError, error_of
@@ -33,14 +33,20 @@ class Source(Protocol[T_co]):
     def take(self, event: Mapping[str, Any]) -> Iterable[T_co]: ...
 
 
-def watch(link: Link, source: Source[T]) -> Flow[T]:
-    """Yields what a source makes of its events, over as many connections as it takes."""
+def watch(link: Link, source: Source[T], fail: Callable[[SynodError], T] | None = None) -> Flow[T]:
+    """Yields what a source makes of its events, over as many connections as it takes.
+
+    It also yields what `fail` makes of each new reason why there is no connection.
+    """
     has_begun = False
+    told = None
     alone_since = None
     waits = pauses()
     while True:
+        exchange = None
         try:
             exchange = yield from link.begin(source.request(), link.timeout)
+            told = None
             try:
                 if not has_begun:
                     has_begun = True
@@ -62,6 +68,9 @@ def watch(link: Link, source: Source[T]) -> Flow[T]:
                 alone_since = time.monotonic()
             elif time.monotonic() - alone_since > PATIENCE:
                 raise
+            if fail is not None and exchange is None and told != error.code:
+                told = error.code
+                yield Emit(fail(error))
         yield Sleep(next(waits))
 
 
@@ -71,7 +80,7 @@ class Live:
     is_endless = True
 
     def __init__(self, body: Mapping[str, Any]) -> None:
-        self._request = Request("POST", "/v1/live", body, accept=STREAM)
+        self._body = body
         self._known: Counter[str] = Counter()
         self._answers: dict[str, Answer] = {}
         self._index = 0
@@ -80,12 +89,20 @@ class Live:
 
     def request(self) -> Request:
         self._is_first = True
-        return self._request
+        return Request("POST", "/v1/live", self._body, accept=STREAM)
+
+    def fail(self, error: SynodError) -> Change:
+        # The next change says that it is over, even if it is empty.
+        self._has_told = False
+        return Change((), (), self._index, error)
 
     def take(self, event: Mapping[str, Any]) -> Iterable[Change]:
         if event["event"] == "error":
-            yield Change((), (), self._index, error_of(event))
+            yield self.fail(error_of(event))
             return
+        if "agent" in event:
+            # After a break other agents may run, too.
+            self._body = {**self._body, "agent": event["agent"]}
         self._index = event["index"]
         added = [Answer.of(answer) for answer in event["added"]]
         removed = [Answer.of(answer) for answer in event["removed"]]

@@ -27,8 +27,8 @@ class Writer:
     def __init__(self, link: Link, label: str) -> None:
         self._link = link
         self._sessions = Sessions(link, label)
-        # The spaces of writes whose outcomes were reported as unknown.
-        self._unknown: dict[str, str | None] = {}
+        # The spaces and proofs of writes whose outcomes were reported as unknown.
+        self._unknown: dict[str, tuple[str | None, str | None]] = {}
 
     def write(self, path: str, body: Mapping[str, Any], space: str | None) -> Steps[Any]:
         """Sends a write until its outcome is known or the time is up. Returns the API's answer."""
@@ -42,7 +42,11 @@ class Writer:
 
     def outcome(self, id: str, space: str | None) -> Steps[int | None]:
         """Returns where a write was committed, or None if it was not."""
-        query = {"space": space or self._unknown.get(id)}
+        known, proof = self._unknown.get(id, (None, None))
+        return (yield from self._outcome(id, space or known, proof))
+
+    def _outcome(self, id: str, space: str | None, proof: str | None) -> Steps[int | None]:
+        query = {"space": space, "proof": proof}
         try:
             answer = yield from self._link.fetch(Request("GET", f"/v1/outcome/{id}", query=query))
         except SynodError as error:
@@ -78,7 +82,7 @@ class Writer:
                     raise SessionOver from failure
                 raise failure
             if is_over or (end is not None and time.monotonic() + pause > end):
-                self._unknown[number.id] = body["space"]
+                self._unknown[number.id] = (body["space"], number.session.proof)
                 why = f"the outcome of {number.id} is unknown: {failure.message}"
                 raise OutcomeUnknown(why, number.id) from failure
             yield Sleep(pause)
@@ -100,7 +104,7 @@ class Writer:
             if is_passing(error) or _is_over(error):
                 raise
             failure = error
-        index = yield from self.outcome(number.id, space)
+        index = yield from self._outcome(number.id, space, number.session.proof)
         if index is not None:
             return {"outcome": "committed", "answers": [], "succeeded": True, "index": index}
         if failure is not None:

@@ -41,8 +41,10 @@ synod_live(Goal, OnChange, Options) :-
     must_be(callable, Goal),
     connection(Options, Connection),
     term_text(Goal, Text, Names),
-    body([goal-Text], [agent, space], Options, Body),
-    background(Connection, post, '/v1/live', Body, tell(known([]), Goal-Names, OnChange), Options).
+    body([goal-Text], [agent, space], Options, Asked),
+    put_dict(Asked, _{agent:null}, Body),
+    Tell = tell(known([]), Body, Goal-Names, OnChange),
+    background(Connection, post, '/v1/live', Body, Tell, Options).
 
 % The first connection is made here, so that what is wrong with the request is thrown here.
 background(Connection, Method, Path, Body, Take, Options) :-
@@ -62,7 +64,9 @@ synod_stop(Thread) :-
 ended(synod_stop) :- !.
 ended(Error) :- print_message(error, Error).
 
-tell(State, Template, OnChange, IsFirst, Event) :-
+tell(State, Body, Template, OnChange, IsFirst, Event) :-
+    % After a break other agents may run, too.
+    ( get_dict(agent, Event, Agent) -> nb_set_dict(agent, Body, Agent) ; true ),
     (   Event.event == "error"
     ->  atom_string(Code, Event.code),
         print_message(warning, error(synod(Code, Event.message), Event))

@@ -93,7 +93,29 @@ synod_number(Number, Options) :-
     ;   default_space(Connection, Space)
     ),
     open_session(Connection, Space, Session),
-    format(atom(Number), "~w-1", [Session]).
+    once_of(Session, 1, Once),
+    number_text(Once, Number).
+
+once_of(session(Id, Proof), Seq, _{session:Id, seq:Seq, proof:Proof}).
+
+number_text(Once, Number) :-
+    Once.proof == null, !,
+    atomic_list_concat([Once.session, Once.seq], -, Number).
+number_text(Once, Number) :- atomic_list_concat([Once.session, Once.seq, Once.proof], -, Number).
+
+% The ids that others print have no proof.
+text_number(Number, Once) :-
+    atomic_list_concat([Session, Seq|Rest], -, Number),
+    atom_number(Session, Id), atom_number(Seq, N),
+    ( Rest = [Text] -> atom_string(Text, Proof) ; Proof = null ),
+    once_of(session(Id, Proof), N, Once).
+
+% Fails if the node has not seen the write.
+fetch_outcome(Connection, Once, Query0, Answer) :-
+    ( Once.proof == null -> Query = Query0 ; Query = [proof=Once.proof|Query0] ),
+    format(atom(Path0), "/v1/outcome/~w-~w", [Once.session, Once.seq]),
+    path_query(Path0, Query, Path),
+    catch(fetch(Connection, get, Path, null, Answer), error(synod(not_found, _), _), fail).
 
 %!  synod_outcome(+Number, -Outcome) is det.
 %!  synod_outcome(+Number, -Outcome, +Options) is det.
@@ -105,9 +127,8 @@ synod_outcome(Number, Outcome) :- synod_outcome(Number, Outcome, []).
 synod_outcome(Number, Outcome, Options) :-
     connection(Options, Connection),
     (   option(space(Space), Options), nonvar(Space) -> Query = [space=Space] ; Query = [] ),
-    atom_concat('/v1/outcome/', Number, Path0),
-    path_query(Path0, Query, Path),
-    catch(fetch(Connection, get, Path, null, Answer), error(synod(not_found, _), _), true),
+    ( text_number(Number, Once) -> true ; domain_error(synod_number, Number) ),
+    ignore(fetch_outcome(Connection, Once, Query, Answer)),
     (   var(Answer) -> Outcome = none
     ;   Answer.outcome == "committed" -> Outcome = committed(Answer.index)
     ;   Answer.outcome == "refused" -> Outcome = refused(Answer.why)
@@ -122,22 +143,21 @@ write_once(Connection, Path, Body0, Space, Options, Answer) :-
     get_time(Now),
     ( Timeout == infinite -> End = infinite ; End is Now + Timeout ),
     (   option(once(Number), Options)
-    ->  atomic_list_concat([Session, Seq], -, Number),
-        atom_number(Session, SessionId), atom_number(Seq, N),
-        Once = _{session:SessionId, seq:N},
+    ->  text_number(Number, Once),
         send(sure, Connection, Path, Body, Once, End, 0.02, Answer)
-    ;   take(Connection, Space, SessionId, Last),
+    ;   take(Connection, Space, Session, Last),
         N is Last + 1,
-        Once = _{session:SessionId, seq:N, acked:Last},
+        once_of(Session, N, Bare),
+        Once = Bare.put(acked, Last),
         catch(send(sure, Connection, Path, Body, Once, End, 0.02, Answer0), Error, true),
         (   var(Error)
-        ->  release(URL, Space, SessionId, N),
+        ->  release(URL, Space, Session, N),
             Answer = Answer0
         ;   is_over(Error)
         ->  write_once(Connection, Path, Body0, Space, Options, Answer)
         ;   % A session whose last write is in doubt is left alone: its outcome can be asked for.
             ( Error = error(synod(Code, _), _), Code \== unknown
-            ->  release(URL, Space, SessionId, N) ; true ),
+            ->  release(URL, Space, Session, N) ; true ),
             throw(Error)
         )
     ).
@@ -152,8 +172,9 @@ send(Doubt0, Connection, Path, Body, Once, End, Pause, Answer) :-
         (   Doubt == sure
         ->  throw(Error)
         ;   ( is_over(Error) ; End \== infinite, Now + Pause > End )
-        ->  format(atom(Id), "~w-~w", [Once.session, Once.seq]),
-            format(string(Why), "the outcome of ~w is unknown: ~w", [Id, Message]),
+        ->  number_text(Once, Id),
+            format(string(Why), "the outcome of ~w-~w is unknown: ~w",
+                   [Once.session, Once.seq, Message]),
             throw(error(synod(unknown, Why), _{id:Id}))
         ;   is_passing(Error)
         ->  sleep(Pause),
@@ -182,12 +203,9 @@ attempt(in_doubt, Connection, Path, Body, Once, Answer) :-
     ->  Answer = Answer0
     ;   nonvar(Error), ( is_passing(Error) ; is_over(Error) ; Error \= error(synod(_, _), _) )
     ->  throw(Error)
-    ;   format(atom(Id), "~w-~w", [Once.session, Once.seq]),
-        ( get_dict(space, Body, Space) -> Query = [space=Space] ; Query = [] ),
-        atom_concat('/v1/outcome/', Id, Path1),
-        path_query(Path1, Query, Path2),
-        catch(fetch(Connection, get, Path2, null, Outcome), error(synod(not_found, _), _), true),
-        nonvar(Outcome), Outcome.outcome == "committed"
+    ;   ( get_dict(space, Body, Space) -> Query = [space=Space] ; Query = [] ),
+        fetch_outcome(Connection, Once, Query, Outcome),
+        Outcome.outcome == "committed"
     ->  Answer = _{answers:[], succeeded:true, index:Outcome.index}
     ;   nonvar(Error)
     ->  throw(Error)
@@ -208,7 +226,7 @@ open_session(Connection, Space, Session) :-
     option(label(Label), Options, swipl),
     ( var(Space) -> Body = _{label:Label} ; Body = _{label:Label, space:Space} ),
     fetch(Connection, post, '/v1/session', Body, Answer),
-    Session = Answer.session.
+    Session = session(Answer.session, Answer.proof).
 
 % A session's numbers count in its space, so a write names the space that the node would choose.
 default_space(Connection, Space) :-

@@ -24,6 +24,7 @@ impl Agents {
         let scope = scope_of(request.visitor.as_ref());
         let agent =
             self.agent_for_goal(request.agent.as_deref(), request.space.as_deref(), scope)?;
+        let mut chosen = request.agent.is_none().then(|| agent.definition.name.clone());
         let goal = Asked::Text(request.goal);
         let is_visitor = request.visitor.is_some();
         let mut subscription = subscribe(&self.context, &agent, goal, is_visitor, scope.cloned())?;
@@ -34,7 +35,7 @@ impl Agents {
         let (sender, receiver) = mpsc::channel(1);
         tokio::spawn(async move {
             while let Some(news) = next {
-                if sender.send(event(news)).await.is_err() {
+                if sender.send(event(news, chosen.take())).await.is_err() {
                     return;
                 }
                 next = tokio::select! {
@@ -47,11 +48,11 @@ impl Agents {
     }
 }
 
-fn event(news: News) -> LiveEvent {
+fn event(news: News, agent: Option<String>) -> LiveEvent {
     let texts = |found: Vec<Found>| found.into_iter().map(|found| found.answer).collect();
     match news {
         News::Change { index, added, removed } => {
-            LiveEvent::Change { index, added: texts(added), removed: texts(removed) }
+            LiveEvent::Change { index, added: texts(added), removed: texts(removed), agent }
         }
         News::Error(why) => LiveEvent::Error(why),
     }

@@ -92,7 +92,7 @@ impl CallRequest {
         w.uint(self.at_least);
         write_optional(&mut w, self.as_of);
         match self.once {
-            Some(Once { session, seq, acked }) => {
+            Some(Once { session, seq, acked, .. }) => {
                 w.array(3).uint(session).uint(seq).uint(acked);
             }
             None => drop(w.null()),
@@ -135,7 +135,7 @@ impl CallRequest {
             true => None,
             false => {
                 r.array_of(3)?;
-                Some(Once { session: r.uint()?, seq: r.uint()?, acked: r.uint()? })
+                Some(Once { session: r.uint()?, seq: r.uint()?, acked: r.uint()?, proof: None })
             }
         };
         let depth = r.uint32()?;
@@ -353,7 +353,7 @@ mod tests {
             limit: Some(3),
             at_least: 9,
             as_of: None,
-            once: Some(Once { session: 1, seq: 2, acked: 0 }),
+            once: Some(Once { session: 1, seq: 2, acked: 0, proof: None }),
             depth: 1,
             caller: String::new(),
             is_visitor: false,

@@ -16,7 +16,7 @@ pub struct Session {
     /// The name of the client, for people and for `From` in events.
     pub label: String,
     /// Identifies the request that opened it.
-    pub(super) nonce: [u8; 16],
+    pub nonce: [u8; 16],
     /// The index of the last command that used it.
     pub(super) used: u64,
     /// The client has acknowledged the outcomes up to this number, which are no longer kept.

@@ -1,0 +1,106 @@
+//! The sessions of clients, and the proof that one is a client's own.
+//!
+//! A session's number is an index of the log. Anybody can guess it, and it is given out again if a data folder is replaced
+//! by an older copy. So a session comes with a random proof, whose hash is the nonce in the command that opens it. Every
+//! member can check that, without a key, and who reads the log cannot make it.
+
+use super::Node;
+use super::outcome::{committed, stopping_error};
+use synod_api::{ErrorBody, GoalRequest, Once, Proof, SessionOpened, error};
+use synod_core::apply::Refusal;
+use synod_core::command::{Command, MAX_NAME_BYTES};
+use synod_core::datagrams::SESSION_PREFIX;
+use synod_space::{Reading, Space};
+use synod_store::folder::random;
+
+impl Node {
+    /// Opens a client's session.
+    pub async fn open_session(
+        &self,
+        space: Option<&str>,
+        label: &str,
+    ) -> Result<SessionOpened, ErrorBody> {
+        open(&self.space(space)?, label).await
+    }
+
+    /// Checks the proof of a transaction, and names the space for which it holds: in another one, the same number is
+    /// somebody else's.
+    pub(super) async fn keep_to_session(&self, goal: &mut GoalRequest) -> Result<(), ErrorBody> {
+        let Some(Once { session, proof: Some(proof), .. }) = goal.once else { return Ok(()) };
+        let space = match (&goal.space, self.0.agents.space_for_goal(goal)) {
+            (Some(name), _) => self.space(Some(name))?,
+            (None, Ok(space)) => space,
+            (None, Err(why)) if goal.agent.is_none() => return Err(why),
+            // The agent may run on another node.
+            (None, Err(_)) => self.space_with(session, proof).await?,
+        };
+        check(&space, goal.once).await?;
+        goal.space = Some(space.name().to_owned());
+        Ok(())
+    }
+
+    /// Returns the space that has a session, or else the default one.
+    async fn space_with(&self, session: u64, proof: Proof) -> Result<Space, ErrorBody> {
+        for space in self.spaces().into_values() {
+            if has(&space, session, proof).await? {
+                return Ok(space);
+            }
+        }
+        self.space(None)
+    }
+}
+
+pub(super) async fn open(space: &Space, label: &str) -> Result<SessionOpened, ErrorBody> {
+    if label.is_empty() || label.len() > MAX_NAME_BYTES {
+        return Err(error(
+            "name",
+            format!(
+                "a session's label has 1 to {MAX_NAME_BYTES} bytes, and this has {}",
+                label.len()
+            ),
+        ));
+    }
+    if label.starts_with(SESSION_PREFIX) {
+        let text =
+            format!("a session's label does not begin with {SESSION_PREFIX}: tunnels have those");
+        return Err(error("name", text));
+    }
+    let proof = random()
+        .map(Proof)
+        .map_err(|e| error("internal", format!("no random number for the session: {e}")))?;
+    let command = Command::OpenSession { label: label.to_owned(), nonce: nonce_of(proof) };
+    Ok(SessionOpened { session: committed(space.commit(&command).await)?, proof: Some(proof) })
+}
+
+/// Refuses a number whose proof is not that of its session. For its client, the session is over.
+pub(super) async fn check(space: &Space, once: Option<Once>) -> Result<(), ErrorBody> {
+    let Some(Once { session, proof: Some(proof), .. }) = once else { return Ok(()) };
+    match is_open(space, session, proof).await? {
+        true => Ok(()),
+        false => Err(error("refused", Refusal::NoSession.to_string())),
+    }
+}
+
+/// Whether the session is open that came with a proof.
+pub(super) async fn is_open(space: &Space, session: u64, proof: Proof) -> Result<bool, ErrorBody> {
+    if has(space, session, proof).await? {
+        return Ok(true);
+    }
+    // This node may be behind, and a client that was told no would write again in another session.
+    space.check_reads(Reading::Newest).map_err(|why| why.body())?;
+    if space.read_index().await.is_none() {
+        let text = "no leader has answered in time whether the session is open: send it again";
+        return Err(error("no_quorum", text));
+    }
+    has(space, session, proof).await
+}
+
+async fn has(space: &Space, session: u64, proof: Proof) -> Result<bool, ErrorBody> {
+    let nonce = space.read_state(move |state| state.session(session).map(|it| it.nonce)).await;
+    Ok(nonce.ok_or_else(stopping_error)? == Some(nonce_of(proof)))
+}
+
+fn nonce_of(Proof(secret): Proof) -> [u8; 16] {
+    let hash = blake3::derive_key("synod session proof", &secret);
+    std::array::from_fn(|i| hash[i])
+}
