@@ -187,6 +187,7 @@ fn a_token_lets_its_holder_do_what_its_role_says() {
         let (status, answer) = door.ask(token, "POST /v1/query", &json!({ "goal": goal }));
         (status, answer.to_string())
     };
+    assert_eq!(door.ask(&read, "GET /v1/peers/id", &json!({})).0, 200);
     let facts = json!({"pattern": "account(_, _)"});
     assert_eq!(door.ask(&read, "POST /v1/facts", &facts).1["facts"][0]["text"], "account(ada,5)");
     assert_eq!(query(&read, "account(ada, B)").0, 403);
@@ -232,7 +233,12 @@ fn a_token_lets_its_holder_do_what_its_role_says() {
     assert_eq!(names(&socket.next()["data"]), ["bank"]);
     assert_eq!(names(&told("GET /v1/spaces")), ["local"]);
     assert_eq!(names(&told("GET /v1/status")["agents"]), ["bank"]);
-    assert_eq!(door.ask(&local, "GET /v1/agents/bank/logs", &json!({})).0, 200);
+    for about in ["logs", "letters", "predicates", "rebuild"] {
+        assert_eq!(door.ask(&local, &format!("GET /v1/agents/bank/{about}"), &json!({})).0, 403);
+    }
+    let past = json!({"goal": "rich(X)", "agent": "bank", "as_of": 1});
+    assert_eq!(door.ask(&local, "POST /v1/query", &past).0, 403);
+    assert_eq!(door.ask(&ask, "POST /v1/query", &past).0, 200);
     assert_eq!(door.ask(&local, "GET /v1/agents/other/logs", &json!({})).0, 403);
     assert_eq!(door.ask(&local, "GET /v1/peers/known", &json!({})).0, 403);
     assert_eq!(door.ask(&local, "POST /v1/broadcast", &event).0, 403);
@@ -240,6 +246,21 @@ fn a_token_lets_its_holder_do_what_its_role_says() {
     assert_eq!(door.ask(&space, "GET /v1/log?to=2", &json!({})).0, 200);
     assert_eq!(door.ask(&space, "GET /v1/log?space=x", &json!({})).0, 403);
     assert_ne!(door.ask(&space, "GET /v1/log?sp%61ce=x", &json!({})).0, 200);
+}
+
+#[test]
+fn only_an_administrator_makes_a_node_join_the_network() {
+    let world = World::new();
+    let node = world.up(&["--web", "127.0.0.1:0"]);
+    let at = world.run_ok(["web", "url"]).trim().strip_prefix("http://").unwrap().to_owned();
+    let door = Door { world, node, at };
+    let token = door.token(&["--role", "write"]);
+    for path in ["peers/id", "peers/own", "groups/members?group=a", "files/search"] {
+        // A build may lack groups and files.
+        let (status, why) = door.ask(&token, &format!("GET /v1/{path}"), &json!({}));
+        assert!(matches!(status, 403 | 404), "{path}: {why}");
+    }
+    assert!(door.node.get("/v1/status")["net"].is_null());
 }
 
 /// It exports nothing, and its own predicates use other agents.
@@ -254,7 +275,7 @@ take(Agent) :- Agent::grab(eve).
 fn the_limits_of_a_token_hold_for_all_that_its_goal_calls() {
     let door = Door::open();
     let other = World::on_loopback();
-    let _node = other.up(&[]);
+    let member = other.up(&[]);
     door.world.run_ok(["space", "create", "app"]);
     let ticket = door.world.run_ok(["space", "ticket", "app"]);
     other.run_ok(["space", "join", ticket.trim()]);
@@ -291,6 +312,32 @@ fn the_limits_of_a_token_hold_for_all_that_its_goal_calls() {
         assert_eq!(get(&space, &format!("/v1/agents/till/{about}")).0, 200);
         assert_eq!(get(&space, &format!("/v1/agents/bank/{about}")).0, 404);
     }
+    // A session is its opener's, and of one space.
+    let open = |space: &str| {
+        let mut once =
+            door.ask(&all, "POST /v1/session", &json!({"label": "me", "space": space})).1;
+        once["seq"] = json!(1);
+        once
+    };
+    let (mine, yours) = (open("app"), open("app"));
+    let guessed = json!({"session": yours["session"], "seq": 1});
+    let borrowed = json!({"session": yours["session"], "seq": 1, "proof": mine["proof"]});
+    for (once, status) in [(&guessed, 403), (&borrowed, 409), (&open("local"), 409), (&mine, 200)] {
+        let event = json!({"term": "hello", "space": "app", "once": once});
+        assert_eq!(door.ask(&all, "POST /v1/broadcast", &event).0, status, "{once}");
+        for agent in ["till", "far"] {
+            let goal = json!({"goal": "account(ada, _)", "agent": agent, "once": once});
+            let (told, why) = door.ask(&all, "POST /v1/transact", &goal);
+            // The agent of the other node is looked for in the space of the session.
+            assert!(told == status || (agent, told, status) == ("far", 404, 409), "{once} {why}");
+        }
+    }
+    for (proof, status) in [(&mine["proof"], 200), (&yours["proof"], 404)] {
+        let path = format!("/v1/outcome/{}-1?proof={}", mine["session"], proof.as_str().unwrap());
+        assert_eq!(get(&space, &path).0, status);
+    }
+    let event = json!({"term": "hello", "space": "app", "once": yours});
+    assert_eq!(member.post("/v1/broadcast", &event)["outcome"], "committed");
     says(get(&front, "/v1/log").1.to_string(), "made without --agent");
     let remark = |names: &[&str]| {
         door.world.run([&["web", "token", "--role", "ask"], names].concat()).stderr

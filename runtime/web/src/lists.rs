@@ -46,7 +46,7 @@ async fn narrow(token: &Token, path: &str, response: Response) -> Response {
             .into_response();
     };
     match (path, &mut told) {
-        (AGENTS, agents) => keep(agents, |agent| is_agent(token, agent)),
+        (AGENTS, agents) => narrow_agents(token, agents),
         (SPACES, spaces) => keep(spaces, |space| is_space(token, space)),
         (_, Value::Object(status)) => {
             // They may name others.
@@ -56,10 +56,7 @@ async fn narrow(token: &Token, path: &str, response: Response) -> Response {
             if let Some(warnings) = status.get_mut("warnings") {
                 *warnings = Value::Array(Vec::new());
             }
-            status
-                .get_mut("agents")
-                .into_iter()
-                .for_each(|all| keep(all, |it| is_agent(token, it)));
+            status.get_mut("agents").into_iter().for_each(|all| narrow_agents(token, all));
             status
                 .get_mut("spaces")
                 .into_iter()
@@ -70,6 +67,16 @@ async fn narrow(token: &Token, path: &str, response: Response) -> Response {
     parts.headers.remove(CONTENT_LENGTH);
     parts.headers.insert(CONTENT_TYPE, axum::http::HeaderValue::from_static("application/json"));
     Response::from_parts(parts, Body::from(told.to_string()))
+}
+
+fn narrow_agents(token: &Token, agents: &mut Value) {
+    keep(agents, |agent| is_agent(token, agent));
+    if token.agent.is_some() {
+        for agent in agents.as_array_mut().into_iter().flatten().filter_map(Value::as_object_mut) {
+            // They may quote events, facts and the program.
+            agent.retain(|name, _| !matches!(name.as_str(), "why" | "warnings"));
+        }
+    }
 }
 
 fn keep(list: &mut Value, is_kept: impl Fn(&Map<String, Value>) -> bool) {
@@ -88,4 +95,19 @@ fn is_space(token: &Token, space: &Map<String, Value>) -> bool {
 
 fn is(wanted: &Option<String>, named: Option<&Value>) -> bool {
     wanted.as_ref().is_none_or(|wanted| named.and_then(Value::as_str) == Some(wanted))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use serde_json::json;
+
+    #[test]
+    fn a_token_for_an_agent_is_not_told_what_the_agent_has_failed_at() {
+        let token = json!({"id": "", "hash": "", "role": "ask", "space": "local", "agent": "app"});
+        let mut agents =
+            json!([{"name": "app", "space": "local", "why": "signup(ann,secret) threw"}]);
+        narrow_agents(&serde_json::from_value(token).unwrap(), &mut agents);
+        assert_eq!(agents, json!([{"name": "app", "space": "local"}]));
+    }
 }

@@ -29,7 +29,8 @@ const IN_BODY: &[&str] = &["/v1/broadcast", "/v1/facts", "/v1/session"];
 const NUMBERS: &[&str] = &["/v1/outcome/*", "/v1/session"];
 /// Requests with `space` and `agent` in the body.
 const GOALS: &[&str] = &["/v1/live", "/v1/query", "/v1/transact"];
-/// Requests about an agent. The node looks whether it is in the token's space.
+/// Requests about an agent. The node looks whether it is in the token's space. They tell of facts and events that the agent
+/// does not export, so they are not for a token that is kept to it.
 const OF_AGENT: &[&str] = &[
     "/v1/agents/*/letters",
     "/v1/agents/*/letters/drop",
@@ -60,12 +61,7 @@ pub(crate) async fn confine(request: Request, token: &Token) -> Result<Request, 
             parts.headers.insert(header::ACCEPT, HeaderValue::from_static("application/json"));
             Ok(Request::from_parts(parts, body))
         }
-        Method::GET | Method::POST if is_one_of(OF_AGENT) => match &token.agent {
-            Some(agent) if path.split('/').nth(3) != Some(&*encode(agent)) => {
-                Err(elsewhere("agent", agent).into())
-            }
-            _ => Ok(request),
-        },
+        Method::GET | Method::POST if is_free && is_one_of(OF_AGENT) => Ok(request),
         Method::GET if is_free && is_one_of(IN_QUERY) => {
             let (mut parts, body) = request.into_parts();
             if let Some(space) = &token.space {
@@ -78,6 +74,15 @@ pub(crate) async fn confine(request: Request, token: &Token) -> Result<Request, 
             let asked = JsonBody::from_request(Request::new(body), &()).await;
             let JsonBody(mut asked): JsonBody<Map<String, Value>> = asked?;
             let agent = token.agent.as_ref().filter(|_| is_goal);
+            if let Some(agent) = agent
+                && asked.get("as_of").is_some_and(|index| !index.is_null())
+            {
+                let text = format!(
+                    "the token is for the agent {agent} only: as_of shows what was retracted, and takes one that \
+                     was made without --agent"
+                );
+                return Err(ApiError::new("forbidden", text));
+            }
             for (name, wanted) in [("space", token.space.as_ref()), ("agent", agent)] {
                 if let Some(wanted) = wanted {
                     let named = asked.insert(name.to_owned(), Value::from(wanted.as_str()));
@@ -92,7 +97,7 @@ pub(crate) async fn confine(request: Request, token: &Token) -> Result<Request, 
         _ => {
             let (limit, without) = match (&token.agent, token.space.as_deref().unwrap_or_default())
             {
-                (Some(agent), _) if is_one_of(IN_QUERY) || is_one_of(IN_BODY) => {
+                (Some(agent), _) if [IN_QUERY, IN_BODY, OF_AGENT].into_iter().any(is_one_of) => {
                     (format!("agent {agent}"), "--agent")
                 }
                 (Some(agent), _) => (format!("agent {agent}"), "--agent and --space"),
