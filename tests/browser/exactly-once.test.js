@@ -1,7 +1,7 @@
 // @ts-check
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { answered, events, openAgent, query, startNode, started, told } from './shared.js';
+import { answered, events, openAgent, problem, query, startNode, started, told } from './shared.js';
 
 const COUNT = 300;
 
@@ -71,6 +71,24 @@ test('an agent runs in one tab, and goes on in the next one', async (t) => {
   await node.broadcast('ask(2)');
   await answered(second, 'seen(2)');
   assert.deepEqual((await query(second, 'seen(N)')).map(({ N }) => N), [1, 2]);
+});
+
+test('an agent begins anew if the node comes back with an older copy of its folder', async (t) => {
+  const node = await startNode(t);
+  const page = await openAgent(t, node, 'copy.pl', PROGRAM.replace(', broadcast(reply(N))', ''), /begins anew/);
+  const putBack = await node.copy();
+  await node.broadcast('ask(1)');
+  await answered(page, 'seen(1)');
+  // Its answer comes when all before it is kept.
+  await page.evaluate(`agent.run('assertz(seen(0))')`);
+  await putBack();
+  await told(page, 'other_log');
+  for (const n of [2, 3]) await node.broadcast(`ask(${n})`);
+  await page.reload();
+  await started(page);
+  await problem(page, /begins anew/);
+  await answered(page, 'seen(3)');
+  assert.deepEqual((await query(page, 'seen(N)')).map(({ N }) => N), [2, 3]);
 });
 
 test('an agent that was away for too long is told which events are gone', async (t) => {

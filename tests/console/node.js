@@ -3,7 +3,7 @@
 
 import { execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { cpSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { request } from 'node:http';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -50,6 +50,20 @@ export class TestNode {
     this.#process.kill('SIGKILL');
     await ended;
     this.#process = null;
+  }
+
+  /** Copies its data folder while it is down, and starts it. Returns what starts it with the copy. */
+  async copy() {
+    const [data, copy] = [this.#env.SYNOD_DATA, join(this.#folder, 'copy')];
+    await this.kill();
+    cpSync(data, copy, { recursive: true, filter: (path) => !path.endsWith('.sock') });
+    await this.start();
+    return async () => {
+      await this.kill();
+      rmSync(data, { recursive: true, maxRetries: 10 });
+      cpSync(copy, data, { recursive: true });
+      await this.start();
+    };
   }
 
   /** Ends it for good. */

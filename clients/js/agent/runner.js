@@ -4,7 +4,7 @@
 import { Synod, SynodError } from '../synod.js';
 import { Outbox } from './outbox.js';
 import { Prolog, ProgramError } from './prolog.js';
-import { resume } from './resume.js';
+import { isKnown, resume } from './resume.js';
 
 /** @typedef {import('./prolog.js').Trigger} Trigger */
 /** @typedef {import('./prolog.js').Effect} Effect */
@@ -40,6 +40,7 @@ const PAUSE_MS = 500;
 const LONGEST_ANSWER_MS = 30_000;
 /** How long live goals wait at most while there is more to do. */
 const REFRESH_MS = 100;
+const OTHER_LOG = "the node's log is not the one that the agent has read";
 
 /** @param {any} message */
 const tell = (message) => self.postMessage(message);
@@ -84,6 +85,8 @@ class Runner {
   #index;
   /** Where the log ended at first. */
   #end;
+  /** The last place of the log that it knows. @type {import('./resume.js').Place} */
+  #place;
   /** The number of the last write. */
   #last;
   /** @type {Map<number, Live>} */
@@ -101,7 +104,7 @@ class Runner {
    * @param {Prolog} prolog
    * @param {Kept} kept
    */
-  constructor({ name, space, program }, synod, prolog, { store, state, clauses, writes }) {
+  constructor({ name, space, program }, synod, prolog, { store, state, clauses, writes, isAnew }) {
     this.#space = space;
     this.#synod = synod;
     this.#prolog = prolog;
@@ -114,8 +117,10 @@ class Runner {
     this.#read = state.next;
     this.#index = state.next[0] - 1;
     this.#end = state.place.index;
+    this.#place = state.place;
+    if (isAnew) this.#report({ severity: 'warning', file: '', line: 0, column: 0, text: `${OTHER_LOG}: it begins anew` });
     const report = (/** @type {string} */ text) => this.#report({ severity: 'error', file: '', line: 0, column: 0, text });
-    this.#outbox = new Outbox({ synod, store, space, label: name, session: state.session, writes, last: this.#last, report });
+    this.#outbox = new Outbox({ synod, store, space, label: name, session: state.opened, writes, last: this.#last, report });
   }
 
   async start() {
@@ -137,7 +142,10 @@ class Runner {
     try {
       return await this.#bring(space);
     } catch (error) {
-      if (!(error instanceof SynodError) || error.status !== 404) throw error;
+      if (!(error instanceof SynodError) || (error.status !== 404 && error.code !== 'unreachable')) throw error;
+      await this.#checkLog();
+      // The node went away before the stream had begun.
+      if (error.code === 'unreachable') return pause().then(() => this.#follow());
     }
     // The node has removed the beginning of its log, or is behind another one that was there before.
     for await (const { index } of this.#synod.log({ space })) {
@@ -152,13 +160,15 @@ class Runner {
 
   /** @param {string} [space] */
   async #bring(space) {
-    try {
-      // What waits for the agent comes faster by a request of its own than by the socket of all streams.
-      if (this.#end - this.#read[0] > BATCH) await this.#take(this.#synod.log({ space, from: this.#read[0], to: this.#end }));
-    } catch (error) {
-      if (!(error instanceof SynodError) || error.code !== 'unreachable') throw error;
-    }
-    await this.#take(this.#synod.log({ space, from: this.#read[0], follow: true }));
+    // What waits for the agent comes faster by a request of its own than by the socket of all streams.
+    if (this.#end - this.#read[0] > BATCH) await this.#take(this.#synod.log({ space, from: this.#read[0], to: this.#end }));
+    await this.#take(this.#synod.log({ space, from: this.#read[0], follow: true, onresume: () => this.#checkLog() }));
+  }
+
+  /** Fails if the node has come back with another data folder, or with an older copy. */
+  async #checkLog() {
+    if (await isKnown(this.#place, this.#synod, this.#space)) return;
+    throw new SynodError({ code: 'other_log', message: `${OTHER_LOG}: run it again, and it begins anew` }, { status: 410 });
   }
 
   /** @param {AsyncIterable<import('../synod.js').Command>} commands */
@@ -168,6 +178,7 @@ class Runner {
       const [index, n] = this.#read;
       if (command.index < index) continue;
       this.#index = command.index;
+      if (command.index > this.#place.index) this.#place = { index: command.index, micros: command.micros };
       for (const effect of command.effects ?? []) {
         if (effect.what !== 'emit' || (command.index === index && effect.n < n)) continue;
         this.#put(['event', command.index, effect.n, command.by, effect.term]);
@@ -204,7 +215,8 @@ class Runner {
         else if (kind === 'gap') this.#next = [Number(n) + 1, 0];
       }
       this.#waiting.splice(0, count);
-      const keeping = this.#keep(effects, this.#next === before ? {} : { next: this.#next }).catch((error) => this.#stop(error))
+      const state = this.#next === before ? {} : { next: this.#next, place: this.#place };
+      const keeping = this.#keep(effects, state).catch((error) => this.#stop(error))
         .finally(() => this.#keeping.delete(keeping));
       if (this.#keeping.add(keeping).size === MAX_KEEPING) await Promise.race(this.#keeping);
       if (this.#waiting.length <= MAX_WAITING) this.#hasRoom();
