@@ -194,7 +194,9 @@ async fn back_up(
         })
         .await?;
     }
-    match target.finish(&left_ids(&global.data()?)) {
+    // Which spaces a node elsewhere has left is not known here.
+    let left = global.data().map(|data| left_ids(&data)).unwrap_or_default();
+    match target.finish(&left) {
         Ok(volume) => print(&volume, &mut global.out()).map(|()| Verdict::Yes),
         Err(
             ref
