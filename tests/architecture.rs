@@ -102,6 +102,7 @@ const PACKAGES: &[(&str, &str, &[&str])] = &[
             "synod-core",
             "synod-net",
             "synod-space",
+            "synod-store",
         ],
     ),
     (
