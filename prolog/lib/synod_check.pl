@@ -384,8 +384,8 @@ check_directive(replicated(PIs), _, File, _, From) :-
     ).
 check_directive(table(_), _, File, _, _) :-
     !,
-    (   has(File, tabling) -> true
-    ;   assertz(has(File, tabling))
+    (   has(File, synod_tabling) -> true
+    ;   assertz(has(File, synod_tabling))
     ).
 check_directive(agent(Options), _, File, _, From) :-
     !,

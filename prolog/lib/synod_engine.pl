@@ -507,39 +507,11 @@ fabricate([Var|Vars], N, Names0, Names) :-
         )
     ).
 
-% The variables of a term. term_variables/2 takes [a,Y] for ground.
+% The variables of a term that can be written.
 variables(Term, Vars) :-
-    (   acyclic(Term) -> variables(Term, [], Vars0), reversed(Vars0, [], Vars)
+    (   acyclic(Term) -> term_variables(Term, Vars)
     ;   Vars = []
     ).
-
-variables(Term, Vars0, Vars) :-
-    (   var(Term) ->
-        (   known(Vars0, Term) -> Vars = Vars0
-        ;   Vars = [Term|Vars0]
-        )
-    ;   Term = [Head|Tail] ->
-        variables(Head, Vars0, Vars1),
-        variables(Tail, Vars1, Vars)
-    ;   compound(Term) ->
-        Term =.. [_|Arguments],
-        all_variables(Arguments, Vars0, Vars)
-    ;   Vars = Vars0
-    ).
-
-all_variables([], Vars, Vars).
-all_variables([Term|Terms], Vars0, Vars) :-
-    variables(Term, Vars0, Vars1),
-    all_variables(Terms, Vars1, Vars).
-
-known([V|Vs], Var) :-
-    (   V == Var -> true
-    ;   known(Vs, Var)
-    ).
-
-reversed([], Ys, Ys).
-reversed([X|Xs], Ys0, Ys) :-
-    reversed(Xs, [X|Ys0], Ys).
 
 term_chars(Term, Names, Chars) :-
     '$write_term_to_chars'(Chars, Term, false, true, true, Names, 0, true).

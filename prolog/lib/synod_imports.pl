@@ -81,6 +81,7 @@ same_directive(public(_), initialization(true)).
 
 % Libraries of SWI-Prolog, and where their predicates are here.
 other_library(clpfd, clpz).
+other_library(tabling, synod_tabling).
 other_library(dcg/basics, dcg_basics).
 other_library(Name, swi) :-
     member(Name, [
@@ -204,6 +205,7 @@ directive(File, Used, _, (:- use_module(library(Library)))) :-
     Library \== swi,
     \+ member(Library, Used),
     % It expands directives, which are read before it would be loaded.
+    load_library(Library),
     catch(use_module(library(Library)), _, true).
 % Other systems only warn of clauses that do not stand together; the loader would keep the last group.
 directive(File, _, _, (:- discontiguous(Name/Arity))) :-

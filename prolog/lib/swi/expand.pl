@@ -220,8 +220,6 @@ stand_in(atom_codes(X, Cs), atom_codes_(X, Cs)).
 stand_in(number_codes(X, Cs), number_codes_(X, Cs)).
 stand_in(atom_concat(A, B, C), atom_concat_(A, B, C)).
 stand_in(sub_atom(X, B, L, A, S), sub_atom_(X, B, L, A, S)).
-stand_in(ground(X), ground_(X)).
-stand_in(term_variables(X, Vs), variables(X, Vs)).
 
 assertz_(Clause) :-
     note_asserted(Clause),
@@ -241,7 +239,7 @@ clause_(Head, Body) :-
     (   Body0 == true -> Body = true
     ;   original(Body0, Body1),
         (   has_difference(Body1) ->
-            variables(Head, Vars),
+            term_variables(Head, Vars),
             with_sums(Body1, Vars, Head-Body1, Body)
         ;   Body = Body1
         )
@@ -302,7 +300,7 @@ with_sums(Body0, Vars, Clause, Body) :-
     ;   Body0 = (A0, B0) ->
         Body = (A, B),
         with_sums(A0, Vars, Clause, A),
-        variables(Vars-A0, Vars1),
+        term_variables(Vars-A0, Vars1),
         with_sums(B0, Vars1, Clause, B)
     ;   Body0 = (A0 ; B0) ->
         Body = (A ; B),
@@ -336,7 +334,7 @@ portray_clause(Stream, Clause) :- clause_text(Clause, Chars), put_text(Stream, C
 
 clause_text(Clause, Chars) :-
     copy_term_nat(Clause, Copy),
-    variables(Copy, Vars),
+    term_variables(Copy, Vars),
     named(Vars, Copy, 0, Names),
     clause_text(Copy, Names, Chars, ".\n").
 
@@ -491,9 +489,9 @@ clause_original(Head, Body) :-
 
 list_clause(Clause, Sources) :-
     Clause = (Head :- Body0),
-    variables(Head, Vars),
+    term_variables(Head, Vars),
     with_sums(Body0, Vars, Clause, Body),
-    variables(Clause, Vars1),
+    term_variables(Clause, Vars1),
     (   member(source(Clause1, Names0), Sources), Clause1 =@= Clause ->
         Clause1 = Clause,
         all_named(Vars1, Names0, Names)

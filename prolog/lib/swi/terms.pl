@@ -1,34 +1,5 @@
 %%%% Terms, global variables, errors, time and chance.
 
-% The engine's ground/1 and term_variables/2 overlook variables that follow a character in a list.
-ground_(Term) :-
-    copy_term_nat(Term, Copy),
-    Term == Copy.
-
-variables(Term, Vars) :-
-    '$term_variables'(Term, Vars0),
-    copy_term_nat(Term-Vars0, Copy-Vars1),
-    bound(Vars1),
-    (   ground_(Copy) -> Vars = Vars0
-    ;   variables(Term, [], Vars2),
-        reverse(Vars2, Vars)
-    ).
-
-bound([]).
-bound([x|Vars]) :-
-    bound(Vars).
-
-variables(Term, Vars0, Vars) :-
-    (   var(Term) ->
-        (   member(V, Vars0), V == Term -> Vars = Vars0
-        ;   Vars = [Term|Vars0]
-        )
-    ;   compound(Term) ->
-        Term =.. [_|Terms],
-        foldl(variables, Terms, Vars0, Vars)
-    ;   Vars = Vars0
-    ).
-
 %% =@=(@A, @B) is semidet.
 %
 % True if A and B differ in the names of their variables only.
@@ -44,7 +15,7 @@ A =@= B :-
 A \=@= B :- \+ A =@= B.
 
 numbervars(Term, Start, End) :-
-    variables(Term, Vars),
+    term_variables(Term, Vars),
     numbered_vars(Vars, Start, End).
 
 numbered_vars([], N, N).
@@ -248,7 +219,7 @@ is_of_type(constant, X) :- atomic(X).
 is_of_type(acyclic, X) :- acyclic_term(X).
 is_of_type(cyclic, X) :- \+ acyclic_term(X).
 is_of_type(float, X) :- float(X).
-is_of_type(ground, X) :- ground_(X).
+is_of_type(ground, X) :- ground(X).
 is_of_type(integer, X) :- integer(X).
 is_of_type(list, X) :- complete(X).
 is_of_type(proper_list, X) :- complete(X).

@@ -426,7 +426,7 @@ write_canonical_(Stream, Term) :- canonical(Term, Chars), put_text(Stream, Chars
 % Variables that occur once are `_`, the others A, B, …
 canonical(Term, Chars) :-
     copy_term_nat(Term, Copy),
-    variables(Copy, Vars),
+    term_variables(Copy, Vars),
     named(Vars, Copy, 0, Names),
     styled(Copy, style(true, false, Names, false, ","), Chars).
 

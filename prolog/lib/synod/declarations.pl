@@ -76,6 +76,14 @@ expansions(M, [
     (goal_expansion(set_prolog_flag(Flag, Value), synod:set_flag(Flag, Value)) :- true)
 ]).
 
+% The loader applies the expansions of `user` in other modules, too, where they would write to `user`. So a module that is
+% loaded after them gets its own. The declaration is expanded once more, as a part of the result.
+module_expansion(Module, Declaration, [Declaration, (:- discontiguous(goal_expansion/2))|Expansions]) :-
+    prepared(user),
+    \+ retract(declaring(Module)),
+    assertz(declaring(Module)),
+    expansions(Module, Expansions).
+
 agent_expansion(Options, Nothing) :-
     (   '$skip_max_list'(_, _, Options, Tail), Tail == [], Options \== [] -> agent_options(Options)
     ;   agent_option(Options)

@@ -6,6 +6,9 @@ user:term_expansion((:- use_module(Library)), Terms) :-
 user:term_expansion((:- use_module(Library, Exports)), Terms) :-
     nonvar(Library),
     synod:expansion(synod:use_expansion(Library, Exports, Terms), Terms).
+user:term_expansion((:- module(Module, Exports)), Terms) :-
+    atom(Module),
+    synod:module_expansion(Module, (:- module(Module, Exports)), Terms).
 user:term_expansion((:- replicated(PIs)), Terms) :-
     synod:expansion(synod:replicated_expansion(PIs, Terms), Terms).
 user:term_expansion((:- exported(PIs)), Terms) :-

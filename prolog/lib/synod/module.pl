@@ -114,8 +114,6 @@ Files are read as UTF-8, or as UTF-16 if that is what they are. One in ISO 8859-
 
 - Use strings or integers for keys from an open set, such as customers, and atoms for the vocabulary of the program.
   Each new atom of more than six bytes slows down Scryer's atom table. Use integers for money.
-- `sort/2`, `compare/3` and `@</2` put the longer of two strings that begin alike first: `"Dune Messiah"` before
-  `"Dune"`. Where the order matters, sort their codes (`maplist(char_code, String, Codes)`) or atoms.
 - Two transactions conflict if one writes a key that the other has read. A fact whose first argument is unbound
   conflicts with every key. `replicated(job/3+key(2))` declares a further key.
 - A predicate that is looked up by its first argument far more often than it is written is copied into the engine:
@@ -126,7 +124,8 @@ Files are read as UTF-8, or as UTF-16 if that is what they are. One in ISO 8859-
   large numbers runs in Scryer from its beginning. Expansions, tables, `meta_predicate/1` and `library(swi)` in a program
   keep all of it there.
 - Each handler, goal and transaction begins with empty tables (`:- table`), also when it runs again. Its own writes do
-  not change a table that it has filled: `abolish_all_tables/0` empties them.
+  not change a table that it has filled: `abolish_all_tables/0` empties them. A tabled predicate may negate or collect
+  another one that does not depend on it. Answers have no constraints, and tables no modes such as `min`.
 - A goal that is built at run time from a bare name, such as `G = maplist(assertz)`, is not translated by this library.
   On a replicated predicate it throws a permission_error.
 */
@@ -188,6 +187,7 @@ Files are read as UTF-8, or as UTF-16 if that is what they are. One in ISO 8859-
 :- meta_predicate(as_of(?, 0)).
 :- meta_predicate(once_outside(?, 0)).
 
+:- dynamic(declaring/1).        % the module whose declaration is being expanded
 :- dynamic(prepared/1).         % modules that have their expansions
 :- dynamic(replicated_pi/2).    % Name, Arity
 :- dynamic(sources_allowed/0).  % goals of pengines may bring clauses

@@ -29,6 +29,7 @@ use super::renewal::RenewalPolicy;
 use super::replica::Replica;
 use super::reply::ReplyVariable;
 use super::run::{Phase, Proposed, RunState, conflict};
+use super::tables::Tables;
 use super::values::Shape;
 use super::watchdog::Watchdog;
 use super::{cbor, exit, libraries, recorded, text};
@@ -59,6 +60,7 @@ pub(super) struct Host {
     loading: Loading,
     batch: Batch,
     goals: Goals,
+    tables: Tables,
     pub(super) renewal: RenewalPolicy,
     /// Runs clauses without the machine, if the program allows it.
     pub(super) evaluator: Option<Evaluator>,
@@ -112,6 +114,7 @@ impl Host {
             loading,
             batch: Batch::default(),
             goals: Goals::default(),
+            tables: Tables::default(),
             renewal: RenewalPolicy::default(),
             evaluator: None,
             variable: None,
@@ -287,6 +290,7 @@ impl Host {
                 let event = encoded(&arg)?;
                 self.write(|facts| facts.emit(&event))
             }
+            "table" => self.tables.request(&arg).map(Reply::Term),
             "begin" => self.begin(is_true(&arg)),
             "threw" => self.handler_ended(Some(chars(&arg))),
             "last" => self.answered_values(false, &arg),

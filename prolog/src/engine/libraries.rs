@@ -22,11 +22,12 @@ const SWI: &str = concat!(
 );
 
 /// The libraries that are loaded when a program needs them.
-pub(super) const TEXTS: [(&str, &str); 5] = [
+pub(super) const TEXTS: [(&str, &str); 6] = [
     ("swi", SWI),
     ("dcg_basics", include_str!("../../lib/dcg_basics.pl")),
     ("synod_grammar", include_str!("../../lib/synod_grammar.pl")),
     ("synod_listing", include_str!("../../lib/synod_listing.pl")),
+    ("synod_tabling", include_str!("../../lib/synod_tabling.pl")),
     ("synod_test", include_str!("../../lib/synod_test.pl")),
 ];
 

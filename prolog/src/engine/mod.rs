@@ -44,6 +44,7 @@ mod simple_goal;
 mod source_text;
 mod subject_keys;
 mod syntax;
+mod tables;
 mod template;
 mod text;
 mod trigger;

@@ -15,6 +15,7 @@ crate::tests! {
     a_partial_goal_is_a_permission_error_and_never_a_silent_clause
     large_enumerations_come_in_pages
     modules_see_the_same_facts
+    a_module_changes_its_own_clauses
     a_declared_key_is_read_by_from_the_first_load_on
 }
 
@@ -315,4 +316,16 @@ fn a_declared_key_is_read_by_from_the_first_load_on() {
     assert_eq!(answers, ["N = 2, S = open"]);
     // The stamps of the key's value, of facts with a variable there, and of the key's declaration.
     assert_eq!(node.reads, 3);
+}
+
+fn a_module_changes_its_own_clauses() {
+    let plain = ":- module(plain, [kept/1]).\n:- dynamic(c/1).\n\
+        kept(L) :- assertz(c(1)), G = asserta(c(2)), call(G), retract(c(1)), findall(X, c(X), L).\n";
+    let other = ":- module(other, []).\n:- use_module(plain).\n";
+    let files = vec![("plain.pl", plain.into()), ("other.pl", other.into())];
+    let program = format!("{PROGRAM}:- use_module(plain).\n:- use_module(other).\n");
+    let mut node = Node::start(&program, Options { files, ..Options::side() });
+    assert_eq!(all(&mut node, "kept(L)"), ["L = [2]"]);
+    // Its library is loaded for the goal, and has clauses of its own, too.
+    assert_eq!(all(&mut node, "time(X = 1)"), ["X = 1"]);
 }

@@ -25,7 +25,9 @@ mod sandbox;
 mod speed;
 #[path = "../../../tests/support/mod.rs"]
 mod support;
+mod tables;
 mod template;
+mod terms;
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::process::ExitCode;
@@ -68,7 +70,9 @@ fn main() -> ExitCode {
         queries::TESTS,
         sandbox::TESTS,
         speed::TESTS,
+        tables::TESTS,
         template::TESTS,
+        terms::TESTS,
     ]
     .concat();
     let has = |flag: &str| args.iter().any(|arg| arg == flag);

@@ -320,18 +320,7 @@ impl Store {
                     pending.extend(args.map(|n| (self.at(x + n), self.at(y + n))));
                     n.cmp(&m).then_with(|| self.name(f).cmp(self.name(g)))
                 }
-                // Of two strings that begin alike, the machine takes the longer one for the lesser. It has its own order for
-                // strings and other lists, too.
-                (Cell::Text(t, i), Cell::Text(u, j)) => {
-                    let (a, b) = (self.rest(t, i), self.rest(u, j));
-                    match a != b && (a.starts_with(b) || b.starts_with(a)) {
-                        true => return Err(Beyond),
-                        false => a.cmp(b),
-                    }
-                }
-                (Cell::Text(..), Cell::List(_)) | (Cell::List(_), Cell::Text(..)) => {
-                    return Err(Beyond);
-                }
+                (Cell::Text(t, i), Cell::Text(u, j)) => self.rest(t, i).cmp(self.rest(u, j)),
                 (Cell::Compound(x), _) => self.compare_functor(x),
                 (_, Cell::Compound(y)) => self.compare_functor(y).reverse(),
                 _ => {

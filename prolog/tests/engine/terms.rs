@@ -1,0 +1,57 @@
+//! The order of terms and their variables, where lists begin with characters.
+
+use super::node::{Node, Options};
+
+crate::tests! {
+    lists_that_begin_with_characters_are_terms_like_others
+}
+
+const PROGRAM: &str = "
+:- use_module(library(assoc)).
+:- use_module(library(dif)).
+route([a,x], 1). route([a,y], 2). route([a,x], 3).
+loose(_, 1). loose(_, 2). loose(f(A, A), 3). loose(f(_, _), 4). loose(f(B, B), 5).
+cells(String, Cells) :- findall(C, member(C, String), Cells).
+";
+
+/// Goals that are true in the standard, and in SWI-Prolog.
+const TRUE: &[&str] = &[
+    r"\+ ( dif([a,X], [a,b]), X = b )",
+    r"\+ ground([a,_])",
+    r"\+ subsumes_term([a,b], [a,_])",
+    "term_variables([a,X,b,f(Y),X|Y], L), L == [X,Y]",
+    "T = f([a,X]), acyclic_term(T), X = 1, T == f([a,1])",
+    r"T = f(T), \+ acyclic_term(T), compare(=, T, T)",
+    "cells([a,b,c], Y), compare(>, [a,b,d], Y), compare(<, Y, [a,b,d])",
+    r"[a] @< [a,b], f([a,b]) @> f([a]), [a,b] @=< [a,b], \+ [a] @>= [a,b]",
+    "sort([[a,b],[a],[a,b,c],[a,b]], [[a],[a,b],[a,b,c]])",
+    "sort([b,f(x),1,a], [1,a,b,f(x)])",
+    "cells([b,o,b], B), sort([B,[a,n,n],[b,o,b]], [[a,n,n],[b,o,b]])",
+    "keysort([[a,b]-1,[a]-2,[a,b]-0], [[a]-2,[a,b]-1,[a,b]-0])",
+    "maplist(sort, [[[a,b],[a]]], [[[a],[a,b]]])",
+    "G = sort([[a,b],[a]]), call(G, [[a],[a,b]])",
+    "cells([b,o,b], B), list_to_assoc([[a,n]-1,[b,o,b]-2,[b,o]-3,[c]-4], A), get_assoc(B, A, 2)",
+    "findall(X-L, bagof(N, route([a,X], N), L), [x-[1,3],y-[2]])",
+    "setof(N, X^route([a,X], N), [1,2,3])",
+    "G = X^route([a,X], N), setof(N, G, [1,2,3])",
+    "setof(X-Ns, setof(N, route([a,X], N), Ns), [x-[1,3],y-[2]])",
+    "findall(L, bagof(N, loose(_, N), L), Ls), sort(Ls, [[1,2],[3,5],[4]])",
+    r"\+ bagof(_, fail, _)",
+    "catch(( bagof(_, _, _), fail ), error(instantiation_error, _), true)",
+    "catch(( sort([a|_], _), fail ), error(instantiation_error, _), true)",
+    "catch(( keysort([a], _), fail ), error(type_error(pair, a), _), true)",
+    "catch(( compare(x, f(1), f(2)), fail ), error(domain_error(order, x), _), true)",
+];
+
+fn lists_that_begin_with_characters_are_terms_like_others() {
+    let clause = |(n, goal)| format!("holds({n}) :- {goal}.\n");
+    let clauses: String = TRUE.iter().enumerate().map(clause).collect();
+    for evaluates in [false, true] {
+        let options = Options { evaluates, ..Options::side() };
+        let mut node = Node::start(&format!("{PROGRAM}{clauses}"), options);
+        for (n, goal) in TRUE.iter().enumerate() {
+            assert_eq!(node.query(&format!("once(holds({n}))")).0, ["true"], "{goal}");
+            assert_eq!(node.query(&format!(r"\+ \+ ( {goal} )")).0.len(), 1, "as a query: {goal}");
+        }
+    }
+}
