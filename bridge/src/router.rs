@@ -1,4 +1,5 @@
-//! libp2p's gossip router, which also reports the peers whose messages it drops for their signatures.
+//! libp2p's gossip router, which also reports the peers whose messages it drops for their signatures, and loses no
+//! subscription with a connection.
 
 use libp2p::core::Endpoint;
 use libp2p::core::transport::PortUse;
@@ -6,6 +7,7 @@ use libp2p::gossipsub::{self, ValidationError};
 use libp2p::gossipsub::{
     AllowAllSubscriptionFilter, IdentityTransform, MaxCountSubscriptionFilter,
 };
+use libp2p::swarm::behaviour::ConnectionEstablished;
 use libp2p::swarm::{
     ConnectionDenied, ConnectionId, FromSwarm, NetworkBehaviour, THandler, THandlerInEvent,
     THandlerOutEvent, ToSwarm,
@@ -78,6 +80,19 @@ impl NetworkBehaviour for Router {
 
     fn on_swarm_event(&mut self, event: FromSwarm<'_>) {
         self.inner.on_swarm_event(event);
+        // It tells a peer of each subscription once, by any of their connections, and one that closes may take that with it.
+        // It tells of all when it takes a connection for the first.
+        if let FromSwarm::ConnectionClosed(closed) = event
+            && closed.remaining_established > 0
+        {
+            self.inner.on_swarm_event(FromSwarm::ConnectionEstablished(ConnectionEstablished {
+                peer_id: closed.peer_id,
+                connection_id: closed.connection_id,
+                endpoint: closed.endpoint,
+                failed_addresses: &[],
+                other_established: 0,
+            }));
+        }
     }
 
     fn on_connection_handler_event(&mut self, peer: PeerId, id: ConnectionId, event: HandlerEvent) {

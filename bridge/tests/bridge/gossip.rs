@@ -258,3 +258,34 @@ async fn a_reader_that_does_not_read_loses_gossip_and_nothing_else() {
     one.bridge.send(other.id(), synod_bridge::Lane::Normal, b"a message".to_vec()).unwrap();
     other.until("the message", |event| matches!(event, Event::Message { .. }).then_some(())).await;
 }
+
+/// Of two connections one is closed, with whatever is on its way.
+#[tokio::test(flavor = "multi_thread")]
+async fn no_subscription_is_lost_with_a_redundant_connection() {
+    for _ in 0..10 {
+        let (one, mut other) = (Node::start(&defaults), Node::start(&defaults));
+        let (to_one, to_other) = (one.address().await, other.address().await);
+        let mut topics = BTreeSet::new();
+        let subscribe = async {
+            while topics.len() < 200 {
+                let topic = format!("t{}", topics.len());
+                other.bridge.subscribe(&topic).await.unwrap();
+                topics.insert(topic);
+                tokio::task::yield_now().await;
+            }
+        };
+        let (a, b, ()) =
+            tokio::join!(one.bridge.add(to_other), other.bridge.add(to_one), subscribe);
+        assert!(a.is_ok() && b.is_ok());
+        until("gossip on each topic", async || {
+            topics.iter().for_each(|topic| one.bridge.publish(topic, b"x").unwrap());
+            while let Some(event) = other.events.try_recv() {
+                if let Event::Gossip { topic, .. } = event {
+                    topics.remove(&*topic);
+                }
+            }
+            topics.is_empty()
+        })
+        .await;
+    }
+}
