@@ -522,6 +522,7 @@ initialization_expansion(Goal, Terms) :-
     Terms = [(:- initialization(synod_check:begins(At))), (:- initialization(Expanded))].
 
 begins(At) :-
+    synod_terms:note_term(true),
     bb_put(synod_at, At).
 
 %% read_goal(+File, -Goal, -VariableNames) is semidet.

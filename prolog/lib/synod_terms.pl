@@ -2,11 +2,14 @@
 
 The machine stores the characters with which a list begins as one string, also in `[a, X]`. Its term_variables/2 and ground/1
 do not look behind such a string, its compare/3 swaps the terms when it meets one, its sort/2 refuses `[a, f(x)]`, and its
-acyclic_term/1 damages the term. The loader does not let anybody redefine them, so goal expansion puts these in their place:
-in programs, and in the libraries that are loaded later, such as dif and assoc.
+acyclic_term/1 damages the heap. The loader does not let anybody redefine them, so goal expansion puts these in their place:
+in programs, and in the libraries that are loaded later, such as dif and assoc. Dynamic rules keep their goals, since
+programs read them with clause/2.
 */
 
 :- module(synod_terms, []).
+
+:- use_module(library(iso_ext), [bb_get/2, bb_put/2]).
 
 %%%% Variables.
 
@@ -31,15 +34,43 @@ subsumes(General, Specific) :-
     ).
 
 is_acyclic(Term) :-
-    (   compound(Term) -> \+ \+ ( '$copy_term_without_attr_vars'(Term, Copy), acyclic_term(Copy) )
-    ;   true
+    is_acyclic(Term, 0).
+
+is_acyclic(Term, Depth0) :-
+    (   \+ compound(Term) -> true
+    ;   Depth0 == 10000 -> acyclic_term(Term)
+    ;   Depth is Depth0+1,
+        (   Term = [_|_] ->
+            '$skip_max_list'(_, _, Term, Tail),
+            \+ ( nonvar(Tail), Tail = [_|_] ),
+            acyclic_items(Term, Depth)
+        ;   functor(Term, _, Arity),
+            acyclic_arguments(Arity, Term, Depth)
+        )
+    ).
+
+acyclic_items(List, Depth) :-
+    (   nonvar(List), List = [Item|Items] ->
+        (   compound(Item) -> is_acyclic(Item, Depth)
+        ;   true
+        ),
+        acyclic_items(Items, Depth)
+    ;   is_acyclic(List, Depth)
+    ).
+
+acyclic_arguments(N, Term, Depth) :-
+    (   N == 0 -> true
+    ;   arg(N, Term, Argument),
+        is_acyclic(Argument, Depth),
+        N1 is N-1,
+        acyclic_arguments(N1, Term, Depth)
     ).
 
 %%%% The standard order.
 
 order(Order, A, B) :-
     (   compound(A), compound(B), ( var(Order) ; is_order(Order) ) ->
-        term_order(A, B, Order0),
+        term_order(A, B, 1, Order0),
         Order = Order0
     ;   compare(Order, A, B)
     ).
@@ -54,36 +85,40 @@ before(A, B) :-
 not_before(A, B) :-
     \+ order(<, A, B).
 
-% The terms differ, so this ends even if their lists are cyclic.
-compound_order(A, B, Order) :-
-    (   A = [X|Xs], B = [Y|Ys] ->
-        term_order(X, Y, Order0),
-        (   Order0 \== (=) -> Order = Order0
-        ;   compound(Xs), compound(Ys) -> compound_order(Xs, Ys, Order)
-        ;   compare(Order, Xs, Ys)
+% Equal terms may be cyclic. They are looked for at each depth that is a power of two: at all it would take quadratic time.
+term_order(A, B, Depth, Order) :-
+    (   compound(A), compound(B), ( Depth /\ (Depth-1) > 0 -> true ; A \== B ) ->
+        Deeper is Depth+1,
+        (   A = [_|_], B = [_|_] -> list_order(A, B, Deeper, Order)
+        ;   functor(A, Name, Arity), functor(B, Name, Arity) -> argument_order(1, A, B, Deeper, Order)
+        ;   compare(Order, A, B)
         )
-    ;   functor(A, Name, Arity), functor(B, Name, Arity) -> argument_order(1, A, B, Order)
     ;   compare(Order, A, B)
     ).
 
-argument_order(N, A, B, Order) :-
+list_order(A, B, Depth, Order) :-
+    A = [X|Xs],
+    B = [Y|Ys],
+    (   atomic(X) -> compare(Order0, X, Y)
+    ;   term_order(X, Y, Depth, Order0)
+    ),
+    (   Order0 == (=) -> term_order(Xs, Ys, Depth, Order)
+    ;   Order = Order0
+    ).
+
+argument_order(N, A, B, Depth, Order) :-
     (   arg(N, A, X), arg(N, B, Y) ->
-        term_order(X, Y, Order0),
-        (   Order0 == (=) -> N1 is N+1, argument_order(N1, A, B, Order)
+        term_order(X, Y, Depth, Order0),
+        (   Order0 == (=) -> N1 is N+1, argument_order(N1, A, B, Depth, Order)
         ;   Order = Order0
         )
     ;   Order = (=)
     ).
 
-term_order(A, B, Order) :-
-    (   compound(A), compound(B), A \== B -> compound_order(A, B, Order)
-    ;   compare(Order, A, B)
-    ).
-
 %%%% Sorting. The machine sorts copies that have no strings.
 
 sorted(List, Sorted) :-
-    (   is_finite_list(List), \+ lacks_strings(List) ->
+    (   is_list(List), \+ plain_items(List), is_acyclic(List) ->
         builtins:can_be_list(Sorted, sort/2),
         keyed(List, Pairs0),
         keysort(Pairs0, Pairs),
@@ -93,7 +128,7 @@ sorted(List, Sorted) :-
     ).
 
 keysorted(List, Sorted) :-
-    (   is_finite_list(List), \+ keys_lack_strings(List), keyed_pairs(List, Pairs0) ->
+    (   is_list(List), \+ plain_keys(List), keyed_pairs(List, Pairs0) ->
         builtins:can_be_list(Sorted, keysort/2),
         keysort(Pairs0, Pairs),
         values(Pairs, Sorted0),
@@ -101,38 +136,23 @@ keysorted(List, Sorted) :-
     ;   keysort(List, Sorted)
     ).
 
-is_finite_list(List) :-
+is_list(List) :-
     '$skip_max_list'(_, _, List, Tail),
-    Tail == [],
-    is_acyclic(List).
+    Tail == [].
 
-lacks_strings(Term) :-
-    (   compound(Term) ->
-        (   Term = [X|Xs] ->
-            (   atom(X) -> \+ atom_length(X, 1)
-            ;   lacks_strings(X)
-            ),
-            lacks_strings(Xs)
-        ;   functor(Term, _, Arity),
-            arguments_lack_strings(Arity, Term)
-        )
-    ;   true
-    ).
+plain_items([]).
+plain_items([Item|Items]) :-
+    (   atom(Item) -> \+ atom_length(Item, 1)
+    ;   \+ compound(Item)
+    ),
+    plain_items(Items).
 
-arguments_lack_strings(N, Term) :-
-    (   N == 0 -> true
-    ;   arg(N, Term, Argument),
-        lacks_strings(Argument),
-        N1 is N-1,
-        arguments_lack_strings(N1, Term)
-    ).
-
-keys_lack_strings([]).
-keys_lack_strings([Pair|Pairs]) :-
+plain_keys([]).
+plain_keys([Pair|Pairs]) :-
     nonvar(Pair),
     Pair = Key-_,
-    lacks_strings(Key),
-    keys_lack_strings(Pairs).
+    \+ compound(Key),
+    plain_keys(Pairs).
 
 % The copy shares the variables. Its lists are made cell by cell.
 without_strings(Term, Copy) :-
@@ -166,6 +186,7 @@ keyed_pairs([], []).
 keyed_pairs([Pair|Pairs0], [Key-Pair|Pairs]) :-
     nonvar(Pair),
     Pair = Key0-_,
+    is_acyclic(Key0),
     without_strings(Key0, Key),
     keyed_pairs(Pairs0, Pairs).
 
@@ -256,20 +277,64 @@ witnessed([], _, []).
 witnessed([Witness-Template|Pairs], Witness, [Template|Templates]) :-
     witnessed(Pairs, Witness, Templates).
 
-%%%% This comes last: from here on it receives every goal that is loaded.
+%%%% Expansions.
 
-user:goal_expansion(term_variables(Term, Vars), synod_terms:variables(Term, Vars)).
-user:goal_expansion(ground(Term), synod_terms:is_ground(Term)).
-user:goal_expansion(acyclic_term(Term), synod_terms:is_acyclic(Term)).
-user:goal_expansion(subsumes_term(General, Specific), synod_terms:subsumes(General, Specific)).
-user:goal_expansion(compare(Order, A, B), synod_terms:order(Order, A, B)).
-user:goal_expansion(A @< B, synod_terms:before(A, B)).
-user:goal_expansion(A @> B, synod_terms:before(B, A)).
-user:goal_expansion(A @>= B, synod_terms:not_before(A, B)).
-user:goal_expansion(A @=< B, synod_terms:not_before(B, A)).
-user:goal_expansion(sort(List, Sorted), synod_terms:sorted(List, Sorted)).
-user:goal_expansion(keysort(List, Sorted), synod_terms:keysorted(List, Sorted)).
-user:goal_expansion(bagof(Template, Goal, Bag), Expanded) :-
-    synod_terms:solutions_expansion(bag, Template, Goal, Bag, Expanded).
-user:goal_expansion(setof(Template, Goal, Set), Expanded) :-
-    synod_terms:solutions_expansion(set, Template, Goal, Set, Expanded).
+expansion(term_variables(Term, Vars), synod_terms:variables(Term, Vars)).
+expansion(ground(Term), synod_terms:is_ground(Term)).
+expansion(acyclic_term(Term), synod_terms:is_acyclic(Term)).
+expansion(subsumes_term(General, Specific), synod_terms:subsumes(General, Specific)).
+expansion(compare(Order, A, B), synod_terms:order(Order, A, B)).
+expansion(A @< B, synod_terms:before(A, B)).
+expansion(A @> B, synod_terms:before(B, A)).
+expansion(A @>= B, synod_terms:not_before(A, B)).
+expansion(A @=< B, synod_terms:not_before(B, A)).
+expansion(sort(List, Sorted), synod_terms:sorted(List, Sorted)).
+expansion(keysort(List, Sorted), synod_terms:keysorted(List, Sorted)).
+expansion(bagof(Template, Goal, Bag), Expanded) :- solutions_expansion(bag, Template, Goal, Bag, Expanded).
+expansion(setof(Template, Goal, Set), Expanded) :- solutions_expansion(set, Template, Goal, Set, Expanded).
+
+replaced(Goal, Expanded) :-
+    \+ ( bb_get(synod_rule, Rule), keeps_goals(Rule) ),
+    expansion(Goal, Expanded).
+
+keeps_goals(asserted).
+% It may have been the last one of a file that is loaded by now.
+keeps_goals((dynamic)) :-
+    prolog_load_context(stream, _).
+
+% note_term(+Term): the goals that are expanded next are those of Term.
+note_term(Term) :-
+    (   nonvar(Term), Term = (Head :- _), callable(Head),
+        functor(Head, Name, Arity),
+        ( prolog_load_context(module, Module) -> true ; Module = user ),
+        '$dynamic_property'(Module, Name, Arity) -> bb_put(synod_rule, (dynamic))
+    ;   bb_put(synod_rule, static)
+    ).
+
+% asserted_body(+Body0, +Module, -Body): expands the goals of a rule that is asserted, except these.
+asserted_body(Body0, Module, Body) :-
+    bb_put(synod_rule, asserted),
+    catch(loader:expand_goal(Body0, Module, Body), Ball, true),
+    bb_put(synod_rule, static),
+    (   var(Ball) -> true
+    ;   throw(Ball)
+    ).
+
+%%%% This comes last: from here on it receives every term and goal that is loaded. The loader needs a clause for each functor.
+
+user:goal_expansion(term_variables(A, B), G) :- synod_terms:replaced(term_variables(A, B), G).
+user:goal_expansion(ground(A), G) :- synod_terms:replaced(ground(A), G).
+user:goal_expansion(acyclic_term(A), G) :- synod_terms:replaced(acyclic_term(A), G).
+user:goal_expansion(subsumes_term(A, B), G) :- synod_terms:replaced(subsumes_term(A, B), G).
+user:goal_expansion(compare(A, B, C), G) :- synod_terms:replaced(compare(A, B, C), G).
+user:goal_expansion(A @< B, G) :- synod_terms:replaced(A @< B, G).
+user:goal_expansion(A @> B, G) :- synod_terms:replaced(A @> B, G).
+user:goal_expansion(A @>= B, G) :- synod_terms:replaced(A @>= B, G).
+user:goal_expansion(A @=< B, G) :- synod_terms:replaced(A @=< B, G).
+user:goal_expansion(sort(A, B), G) :- synod_terms:replaced(sort(A, B), G).
+user:goal_expansion(keysort(A, B), G) :- synod_terms:replaced(keysort(A, B), G).
+user:goal_expansion(bagof(A, B, C), G) :- synod_terms:replaced(bagof(A, B, C), G).
+user:goal_expansion(setof(A, B, C), G) :- synod_terms:replaced(setof(A, B, C), G).
+user:term_expansion(Term, _) :-
+    synod_terms:note_term(Term),
+    fail.

@@ -66,7 +66,7 @@ clause_parts(Module0, Clause, Module, Head, Body) :-
     ;   Clause = M:Clause1, atom(M) -> clause_parts(M, Clause1, Module, Head, Body)
     ;   Clause = (Head0 :- Body0) ->
         head_parts(Module0, Head0, Module, Head),
-        (   callable(Body0) -> loader:expand_goal(Body0, Module, Body)
+        (   callable(Body0) -> synod_terms:asserted_body(Body0, Module, Body)
         ;   Body = Body0
         )
     ;   head_parts(Module0, Clause, Module, Head),

@@ -4,6 +4,8 @@ use super::node::{Node, Options};
 
 crate::tests! {
     lists_that_begin_with_characters_are_terms_like_others
+    large_and_cyclic_terms_are_ordered
+    dynamic_rules_keep_their_goals
 }
 
 const PROGRAM: &str = "
@@ -54,4 +56,32 @@ fn lists_that_begin_with_characters_are_terms_like_others() {
             assert_eq!(node.query(&format!(r"\+ \+ ( {goal} )")).0.len(), 1, "as a query: {goal}");
         }
     }
+}
+
+fn large_and_cyclic_terms_are_ordered() {
+    let program = r"
+many :- findall(Cs, ( between(1, 50000, N), number_chars(N, Cs) ), L), sort(L, [[_],[_,_]|_]).
+sum(0, T, T) :- !.
+sum(N, A, T) :- M is N-1, sum(M, A+N, T).
+deep :- sum(50000, a, A), sum(50000, b, B), A @< B.
+cyclic :- C = f(C, C), L = [1|L], g(C, L, 1) @< g(C, L, 2), sort([C,C], [_]), \+ acyclic_term(h(L)).
+";
+    let mut node = Node::start(program, Options { evaluates: false, ..Options::side() });
+    for goal in ["many", "deep", "cyclic"] {
+        assert_eq!(node.query(goal).0, ["true"], "{goal}");
+    }
+}
+
+fn dynamic_rules_keep_their_goals() {
+    let program = "
+:- use_module(library(synod)).
+:- dynamic([less/2, ordered/1]).
+:- initialization(( G = ([a] @< [a,b]), G )).
+less(A, B) :- A @< B.
+";
+    let mut node = Node::start(program, Options { evaluates: false, ..Options::side() });
+    assert_eq!(node.query("clause(less(1, 2), B)").0, ["B = (1@<2)"]);
+    let asserted =
+        "assertz(( ordered(L) :- sort(L, L) )), clause(ordered([]), B), [a] @< [a,b], L = []";
+    assert_eq!(node.query(asserted).0, ["L = [], B = sort([],[])"]);
 }
