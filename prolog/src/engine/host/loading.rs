@@ -424,6 +424,9 @@ fn message(what: &Term) -> String {
                 unquoted(what).replace("(replicated)/", "replicated/")
             )
         }
+        Some(("no_directive", 1)) if arg(0).starts_with("begin_tests/") => {
+            "there is no plunit: `synod test` runs the clauses of test/1 without begin_tests and end_tests".into()
+        }
         Some(("no_directive", 1)) => format!(
             "{} is no directive: a goal that is to run when the program has been loaded is \
              `:- initialization(Goal).`",
