@@ -55,7 +55,8 @@ impl<'a> Iterator for Pieces<'a> {
             }
             _ => (PieceKind::Other, first.len_utf8()),
         };
-        self.is_after_symbol = u8::try_from(first).is_ok_and(is_symbol) || is_swi_symbol(first);
+        self.is_after_symbol = kind != PieceKind::Comment
+            && (u8::try_from(first).is_ok_and(is_symbol) || is_swi_symbol(first));
         let (piece, rest) = text.split_at(len);
         self.rest = rest;
         Some((kind, piece))
@@ -115,6 +116,7 @@ mod tests {
     fn pieces_end_where_the_reader_ends_them() {
         let pieces = |text| Pieces::new(text).map(|(_, piece)| piece).collect::<Vec<_>>();
         assert_eq!(pieces("/*/ ' */a"), ["/*/ ' */", "a"]);
+        assert_eq!(pieces("/*a*//*X*/"), ["/*a*/", "/*X*/"]);
         // SWI-Prolog needs no backslash behind digits, and has more symbols.
         assert_eq!(pieces(r"'\0a\'',"), [r"'\0a\''", ","]);
         assert_eq!(pieces("×/*)"), ["×", "/", "*", ")"]);
