@@ -152,6 +152,8 @@ pub(crate) struct Process {
 
 /// The number of a process's lines that a panic shows. Logs of CI shorten a longer list.
 const LINES_IN_PANIC: usize = 12;
+/// How long the threads that read the lines of a process may take after its end.
+const LAST_LINES_TIMEOUT: Duration = Duration::from_secs(5);
 
 impl Process {
     /// Starts a command and reads its stdout, and its stderr if `with_stderr`.
@@ -231,7 +233,11 @@ impl Process {
 
     /// Reads the lines that it has printed so far. Returns all lines.
     pub(crate) fn rest(&mut self) -> Vec<String> {
-        self.seen.extend(self.lines.get_mut().unwrap().try_iter());
+        // The last lines of one that has ended may still be on their way. Its children may keep the streams open.
+        let has_ended = self.child.try_wait().unwrap().is_some();
+        let patience = if has_ended { LAST_LINES_TIMEOUT } else { Duration::ZERO };
+        let lines = self.lines.get_mut().unwrap();
+        self.seen.extend(std::iter::from_fn(|| lines.recv_timeout(patience).ok()));
         self.seen.clone()
     }
 }
