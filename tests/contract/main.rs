@@ -128,13 +128,13 @@ fn collect(cluster: &Cluster, plan: &Plan) -> Result<(Vec<Event>, Vec<Agent>), S
         let letters: Vec<At> =
             program.nodes.iter().flat_map(|n| letters(cluster, *n, &program.name)).collect();
         for name in program.agents(|n| cluster.members[n].name.clone()) {
-            let facts =
-                |pattern: &str| facts(cluster, &pattern.replace("ME", &format!("'{name}'")));
+            let facts = |predicate, arity| facts(cluster, program, &name, predicate, arity);
+            let rows = solutions(cluster, program, &format!("rows('{name}', I, _)"))?;
             agents.push(Agent {
-                done: facts("done(ME,_,_,_)")?,
-                got: facts("got(ME,_,_,_)")?,
-                shared: facts("shared(ME,_)")?,
-                rows: rows(cluster, program, &name)?,
+                done: facts("done", 4)?,
+                got: facts("got", 4)?,
+                shared: facts("shared", 2)?,
+                rows: rows.iter().filter_map(|row| row["I"].as_u64()).collect(),
                 letters: letters.clone(),
                 name,
             });
@@ -144,30 +144,28 @@ fn collect(cluster: &Cluster, plan: &Plan) -> Result<(Vec<Event>, Vec<Agent>), S
     Ok((events, agents))
 }
 
-/// Returns the arguments of each matching fact, except the first.
-fn facts(cluster: &Cluster, pattern: &str) -> Result<Vec<Vec<Value>>, String> {
-    let answer = cluster.ask(0, "/v1/facts", &json!({ "pattern": pattern }));
-    let (status, answer) = answer.map_err(|e| e.to_string())?;
-    if status != 200 {
-        return Err(format!("{pattern}: {answer}"));
-    }
-    assert_eq!(answer["more"], false, "more facts than are given at a time: {pattern}");
-    let facts = answer["facts"].as_array().unwrap().iter();
-    Ok(facts.map(|fact| fact["args"].as_array().unwrap()[1..].to_vec()).collect())
+/// Returns the other arguments of each fact whose first one is the agent's name.
+fn facts(
+    cluster: &Cluster,
+    program: &Program,
+    agent: &str,
+    predicate: &str,
+    arity: usize,
+) -> Result<Vec<Vec<Value>>, String> {
+    let variables: Vec<String> = (2..=arity).map(|n| format!("A{n}")).collect();
+    let goal = format!("{predicate}('{agent}', {})", variables.join(", "));
+    let arguments = |found: &Value| variables.iter().map(|name| found[name].clone()).collect();
+    Ok(solutions(cluster, program, &goal)?.iter().map(arguments).collect())
 }
 
-/// Returns the index of the event for each of an agent's rows.
-fn rows(cluster: &Cluster, program: &Program, name: &str) -> Result<Vec<u64>, String> {
-    let goal = format!("findall(I, rows('{name}', I, _), Is)");
+/// Returns the bindings of each answer of a goal. `/v1/facts` gives fewer than a long run has.
+fn solutions(cluster: &Cluster, program: &Program, goal: &str) -> Result<Vec<Value>, String> {
     let body = json!({"goal": goal, "agent": program.name});
     let answer = cluster.ask(program.nodes[0], "/v1/query", &body);
     let (status, answer) = answer.map_err(|e| e.to_string())?;
-    match answer["answers"][0]["bindings"]["Is"].as_array() {
-        Some(rows) if status == 200 => Ok(rows.iter().filter_map(Value::as_u64).collect()),
-        // The empty list is an empty string in JSON.
-        _ if status == 200 => Ok(Vec::new()),
-        _ => Err(format!("{goal}: {answer}")),
-    }
+    let answers = answer["answers"].as_array().filter(|_| status == 200);
+    let answers = answers.ok_or_else(|| format!("{goal}: {answer}"))?;
+    Ok(answers.iter().map(|answer| answer["bindings"].clone()).collect())
 }
 
 /// Returns the positions of an agent's dead letters. Each must have a reason.
