@@ -9,18 +9,16 @@ hold after each. Its exit status is 1 if the last quarter of the rounds needs mo
 
 import os
 import statistics
-import subprocess
 import sys
 import tempfile
-import time
-from collections.abc import Callable
 from contextlib import ExitStack
 from pathlib import Path
+
+from hosts import Host, run, wait_for
 
 ROUNDS = 40
 KEYS = 10_000
 DATAGRAMS = 200
-TIMEOUT_SECONDS = 300
 # Allocators and snapshots make the figures waver by so much.
 SPARE_SHARE, SPARE_MIB, SPARE_DESCRIPTORS = 0.1, 8, 8
 
@@ -42,54 +40,6 @@ for _ in range({DATAGRAMS}):
 WEB = "127.0.0.1:7600"
 
 
-def run(*command: str) -> str:
-    """Runs a command that must succeed, and returns its output."""
-    done = subprocess.run(command, capture_output=True, text=True, timeout=TIMEOUT_SECONDS, check=False)
-    if done.returncode != 0:
-        sys.exit(f"{' '.join(command)}: {done.stdout}{done.stderr}")
-    return done.stdout.strip()
-
-
-def wait_for(what: str, is_so: Callable[[], bool]) -> None:
-    until = time.monotonic() + TIMEOUT_SECONDS
-    while not is_so():
-        if time.monotonic() > until:
-            sys.exit(f"waited too long for {what}")
-        time.sleep(0.1)
-
-
-class Host:
-    """A network namespace with a node."""
-
-    def __init__(self, stack: ExitStack, binary: str, folder: Path, name: str) -> None:
-        self.stack, self.name, self.namespace = stack, name, f"soak{os.getpid()}{name}"
-        self.inside = ["ip", "netns", "exec", self.namespace]
-        self.program = [*self.inside, "env", f"SYNOD_DATA={folder / name}", binary]
-        self.pid = 0
-        run("ip", "netns", "add", self.namespace)
-        stack.callback(run, "ip", "netns", "del", self.namespace)
-
-    def ip(self, arguments: str) -> None:
-        run("ip", "-n", self.namespace, *arguments.split())
-
-    def synod(self, *arguments: str) -> str:
-        return run(*self.program, *arguments)
-
-    def succeeds(self, *arguments: str) -> bool:
-        return subprocess.run([*self.program, *arguments], capture_output=True, check=False).returncode == 0
-
-    def start(self, *arguments: str) -> int:
-        """Starts a command that runs until the end, and returns its process."""
-        process = subprocess.Popen([*self.program, *arguments], stdout=subprocess.DEVNULL)
-        self.stack.callback(process.wait)
-        self.stack.callback(process.terminate)
-        return process.pid
-
-    def up(self, *options: str) -> None:
-        self.pid = self.start("up", "--no-mdns", "--node", self.name, "--listen", "/ip4/0.0.0.0/tcp/4001", *options)
-        wait_for(f"the node {self.name}", lambda: self.succeeds("status"))
-
-
 def holdings(pid: int) -> tuple[float, int]:
     """Returns the anonymous memory, in MiB, and the descriptors of a process and its descendants."""
     process = Path(f"/proc/{pid}")
@@ -107,7 +57,7 @@ def set_up(a: Host, b: Host, folder: Path) -> str:
     """Connects the hosts and turns everything on. Returns a token for the web."""
     a.ip(f"link add eth type veth peer name eth netns {b.namespace}")
     for host, own, other in (a, 1, 2), (b, 2, 1):
-        for change in "link set lo up", f"addr add 10.79.0.{own}/24 dev eth", "link set eth up":
+        for change in f"addr add 10.79.0.{own}/24 dev eth", "link set eth up":
             host.ip(change)
         host.ip(f"route add default via 10.79.0.{other}")
     a.up("--web", WEB, "--gateway", "--introducer", "--relay")
