@@ -31,7 +31,6 @@ const PRINTED: u64 = 10_000;
 /// Goals that an agent has another node's agent solve: one answer, many answers, the first of many; and
 /// goals of many clients at once; beside SWI-Prolog's server of pengines if swipl is installed
 #[derive(Debug, Args)]
-#[command(verbatim_doc_comment)]
 pub(crate) struct Call {
     /// Clients at once
     #[arg(long, env = "SYNOD_CLIENTS", value_name = "N", default_value_t = 64, hide_env = true)]

@@ -24,7 +24,6 @@ const SETTLE_TIME: Duration = Duration::from_secs(15);
 /// A space of several nodes on this machine: 256-byte events one at a time and many in flight,
 /// beside etcd if it is installed; a leader killed; a cluster that does nothing
 #[derive(Debug, Args)]
-#[command(verbatim_doc_comment)]
 pub(crate) struct Cluster {
     /// Nodes
     #[arg(long, env = "SYNOD_NODES", value_name = "N", default_value_t = 3, hide_env = true)]

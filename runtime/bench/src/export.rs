@@ -19,7 +19,6 @@ const MB: f64 = 1e6;
 /// Exporting a log, verifying the export and importing it, against reading the file and hashing its
 /// chain alone
 #[derive(Debug, Args)]
-#[command(verbatim_doc_comment)]
 pub(crate) struct Export {
     /// Commands
     #[arg(long, env = "SYNOD_COUNT", value_name = "N", default_value = "2M",

@@ -30,7 +30,6 @@ const MIB: f64 = (1 << 20) as f64;
 /// copies and without, against clauses in the program's text; how fast a node starts with the facts and
 /// without, and what it takes when idle
 #[derive(Debug, Args)]
-#[command(verbatim_doc_comment)]
 pub(crate) struct Lookup {
     /// Facts
     #[arg(long, env = "SYNOD_FACTS", value_name = "N", default_value = "1M",

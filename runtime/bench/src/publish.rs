@@ -23,7 +23,6 @@ const POLL_INTERVAL: Duration = Duration::from_millis(50);
 /// Terms published at one node, as the lines of one request, and read by a subscriber at another:
 /// signed, batched, at most once
 #[derive(Debug, Args)]
-#[command(verbatim_doc_comment)]
 pub(crate) struct Publish {
     /// Messages
     #[arg(long, env = "SYNOD_COUNT", value_name = "N", default_value = "1M",

@@ -27,7 +27,6 @@ const REPETITIONS: usize = 5;
 /// Keyed look-ups of facts that do not change, and the nodes that can be reached in a graph of them,
 /// against the same program over clauses in its own text: with native copies of the facts, and without
 #[derive(Debug, Args)]
-#[command(verbatim_doc_comment)]
 pub(crate) struct Reach {
     /// Edges of the graph
     #[arg(long, env = "SYNOD_FACTS", value_name = "N", default_value = "50k",

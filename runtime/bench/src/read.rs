@@ -26,7 +26,6 @@ const STRIDE: u64 = 7919;
 /// all earlier writes are seen, beside etcd if it is installed; and from the state of the node that is
 /// asked
 #[derive(Debug, Args)]
-#[command(verbatim_doc_comment)]
 pub(crate) struct Read {
     /// Nodes
     #[arg(long, env = "SYNOD_NODES", value_name = "N", default_value_t = 3, hide_env = true)]

@@ -20,7 +20,6 @@ const REPETITIONS: usize = 3;
 /// Replaying commands of one assertz each into the facts, against reading the file and hashing its
 /// chain alone; and the past of a long log, asked for at random
 #[derive(Debug, Args)]
-#[command(verbatim_doc_comment)]
 pub(crate) struct Replay {
     /// Commands that are replayed
     #[arg(long, env = "SYNOD_COUNT", value_name = "N", default_value = "2M",

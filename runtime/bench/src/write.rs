@@ -22,7 +22,6 @@ const ROUNDS: u64 = 20;
 /// Events from one client: one at a time against a bare fdatasync, many in flight, and as HTTP
 /// requests
 #[derive(Debug, Args)]
-#[command(verbatim_doc_comment)]
 pub(crate) struct Write {
     /// Events written one at a time
     #[arg(long, env = "SYNOD_SINGLE", value_name = "N", default_value = "4k",

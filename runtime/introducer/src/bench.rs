@@ -40,7 +40,6 @@ pub(crate) const BENCH: Verb = Verb {
 /// An introducer: registrations a second, checked and on disk, without the network, since one host
 /// may not have so many; then a node with them: its start after kill -9, and discoveries by TCP
 #[derive(Debug, Args)]
-#[command(verbatim_doc_comment)]
 struct Introducer {
     /// How many peers register
     #[arg(long, env = "SYNOD_REGISTRATIONS", value_name = "N", default_value = "100000", hide_env = true,

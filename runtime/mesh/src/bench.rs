@@ -41,7 +41,6 @@ pub(super) const BENCH: Verb = Verb {
 /// trips, directly and by a relay, beside wireguard-go if that is installed. Needs root to create
 /// the namespaces, and removes them afterwards
 #[derive(Debug, Args)]
-#[command(verbatim_doc_comment)]
 struct Net {
     /// How long each stream is sent
     #[arg(long, env = "SYNOD_TIME", value_name = "TIME", default_value = "3s",

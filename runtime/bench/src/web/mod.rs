@@ -19,7 +19,6 @@ const ACCOUNTS: &str = include_str!("accounts.pl");
 /// and transfers between accounts, beside PostgreSQL and SQLite behind an HTTP server if these are
 /// installed
 #[derive(Debug, Args)]
-#[command(verbatim_doc_comment)]
 pub(crate) struct Web {
     /// Only this part; may be repeated
     #[arg(long, env = "SYNOD_ONLY", value_enum, value_name = "PART", hide_env = true)]

@@ -34,7 +34,6 @@ pub(crate) const BENCH: Verb = Verb {
 /// A file from one peer, beside scp and curl if they are installed; from three peers with 100 Mbit/s
 /// each; after an interruption; and the memory of the nodes. Needs four times the size on the disk
 #[derive(Debug, Args)]
-#[command(verbatim_doc_comment)]
 struct Bench {
     /// The size of the file
     #[arg(long, env = "SYNOD_SIZE", value_name = "SIZE", default_value = "1GiB",

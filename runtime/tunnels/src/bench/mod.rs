@@ -47,7 +47,6 @@ pub(super) const BENCH: Verb = Verb {
 /// loss, compared with a relay by socat; the added latency; a burst; library(paxos) of stock
 /// SWI-Prologs. Needs root to create the namespaces, and removes them afterwards
 #[derive(Debug, Args)]
-#[command(verbatim_doc_comment)]
 struct Tunnel {
     /// How long each rate is kept up
     #[arg(long, env = "SYNOD_TIME", value_name = "TIME", default_value = "2s",
