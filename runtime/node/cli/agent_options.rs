@@ -32,18 +32,11 @@ pub(super) struct OptionArgs {
     max_inferences: Option<u64>,
     /// Which events become letters (synod agent letters): those that end engines or pass a limit, or
     /// errors: also those whose handler throws or fails [default: as the program says, else fatal]
-    #[arg(
-        long,
-        env = "SYNOD_LETTERS",
-        value_name = "WHICH",
-        hide_env = true,
-        verbatim_doc_comment
-    )]
+    #[arg(long, env = "SYNOD_LETTERS", value_name = "WHICH", hide_env = true)]
     letters: Option<Kept>,
     /// Pause the agent after so many events in a row whose handlers throw or fail; 0 never does
     /// [default: 100 with --letters errors, else 0]
-    #[arg(long, env = "SYNOD_PAUSE_AFTER", value_name = "N", value_parser = units::count, hide_env = true,
-          verbatim_doc_comment)]
+    #[arg(long, env = "SYNOD_PAUSE_AFTER", value_name = "N", value_parser = units::count, hide_env = true)]
     pause_after: Option<u64>,
     /// Run everything in the machine, and have every call of a replicated predicate looked up: no native copies
     #[arg(long, env = "SYNOD_NO_COPIES", hide_env = true, value_parser = units::switch())]

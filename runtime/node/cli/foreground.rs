@@ -102,7 +102,7 @@ pub(crate) struct NodeArgs {
     /// Whose programs this node starts as agents when they ask for it (synod run --on): members of their
     /// space, or none
     #[arg(long, env = "SYNOD_ACCEPT", value_name = "WHO", default_value = "none", hide_env = true,
-          value_parser = ["members", "none"], verbatim_doc_comment)]
+          value_parser = ["members", "none"])]
     accept: String,
     /// The data folder is a copy of another node's: give this one an identity of its own
     #[arg(long, env = "SYNOD_RESTORED", hide_env = true, value_parser = units::switch(),

@@ -37,7 +37,6 @@ const END_TIMEOUT: Duration = Duration::from_secs(10);
 /// Run a program as an agent. If a node runs on the data folder, it gets the program and this
 /// command shows its output; else this command is the node. Ctrl-C stops the agent.
 #[derive(Debug, Args)]
-#[command(verbatim_doc_comment)]
 pub(crate) struct Run {
     /// The Prolog program
     file: PathBuf,
@@ -68,14 +67,7 @@ pub(crate) struct Run {
     watch: bool,
     /// Run it on another member of the space, which has to accept it (synod up --accept); any is the first
     /// that does. It goes on when this node is down
-    #[arg(
-        long,
-        env = "SYNOD_ON",
-        value_name = "NODE",
-        hide_env = true,
-        conflicts_with = "watch",
-        verbatim_doc_comment
-    )]
+    #[arg(long, env = "SYNOD_ON", value_name = "NODE", hide_env = true, conflicts_with = "watch")]
     on: Option<String>,
     /// Have it stand by on so many further members, for failover
     #[arg(

@@ -21,7 +21,6 @@ pub(crate) enum Agent {
     /// A new engine takes over, in a new epoch: on(start) runs again, and there are no timers, watches
     /// and subscriptions at first. A running handler is aborted, and the new program handles its event.
     /// If the new program does not load, the old one goes on.
-    #[command(verbatim_doc_comment)]
     Restart(Named),
     /// Load an agent's changed program, which takes over between two events
     ///
@@ -30,13 +29,11 @@ pub(crate) enum Agent {
     /// on(start) does not run again; on(engine) does, as in every engine. If the program's own text has
     /// changed, or it declares other predicates or keys, that is a new epoch of the agent. A program that
     /// does not load is refused with file, line and column, and the old one goes on.
-    #[command(verbatim_doc_comment)]
     Reload(Named),
     /// Hand an agent over to another member of its space, which has to accept it (synod up --accept)
     ///
     /// The program goes there with its files, and the agent with its facts and its place in the log. It
     /// leaves this node between two events: none is lost or handled twice.
-    #[command(verbatim_doc_comment)]
     Move(Move),
     /// List what others may call: the predicates that an agent's program exports
     Exports(Named),

@@ -11,7 +11,6 @@ use synod_cli::{Client, Failure, Global, Out, Verdict, encode, units};
 /// transaction that commits the handler's writes, so it is handled once. If the handler fails, throws or
 /// ends its engine again, the letter stays. Exit 1 if any stays.
 #[derive(Debug, Args)]
-#[command(verbatim_doc_comment)]
 pub(crate) struct Letters {
     /// The agent
     name: String,

@@ -17,7 +17,7 @@ const INTERVAL: Duration = Duration::from_millis(200);
 /// What the new program would send, publish or broadcast meanwhile is never sent, and named in its log
 /// (synod agent logs NAME.rebuild). Its facts can be queried: synod query GOAL --agent NAME.rebuild
 #[derive(Debug, Args)]
-#[command(verbatim_doc_comment, args_conflicts_with_subcommands = true)]
+#[command(args_conflicts_with_subcommands = true)]
 pub(crate) struct Rebuild {
     #[command(subcommand)]
     then: Option<Then>,

@@ -32,7 +32,6 @@ const PEER_TIMEOUT: Duration = Duration::from_secs(5);
 /// line for each: ok, warn or bad. Exit 1 if anything is bad. The node may run or not; while it runs, its
 /// peers' clocks are compared with this one's, and each known peer is dialed.
 #[derive(Debug, Args)]
-#[command(verbatim_doc_comment)]
 pub(crate) struct Doctor {
     /// Only remove what a killed node has left in the kernel: routes, rules, tracked flows
     #[arg(long, env = "SYNOD_FIX_NETWORK", hide_env = true,
