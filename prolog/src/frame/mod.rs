@@ -22,14 +22,16 @@
 //!
 //! Terms, changes and drafts are byte strings here. `synod_core` defines their contents.
 
+mod effect;
 mod from_engine;
 mod shared;
 mod to_engine;
 mod wire;
 
+pub use effect::Effect;
 pub use from_engine::{
-    Answer, Ask, Binding, Called, Declaration, Effect, End, Export, Failed, FromEngine,
-    GroupResult, Mode, Problem, Reading, Renewal, Run, Severity, Solved, Wanted,
+    Answer, Ask, Binding, Called, Declaration, End, Export, Failed, FromEngine, GroupResult, Mode,
+    Problem, Reading, Renewal, Run, Severity, Solved, Wanted,
 };
 pub use shared::{Changes, GoalText, Level, Position};
 pub use to_engine::{
