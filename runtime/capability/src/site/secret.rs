@@ -13,10 +13,9 @@ pub fn secret_of(headers: &HeaderMap) -> Result<String, ErrorBody> {
     let text = |name: HeaderName| headers.get(name).and_then(|value| value.to_str().ok());
     let missing =
         || error("unauthorized", "this takes a token, which `Authorization: Bearer TOKEN` carries");
-    if let Some(protocols) = text(SEC_WEBSOCKET_PROTOCOL) {
-        let mut protocols = protocols.split(',').map(str::trim);
-        let token = protocols.find_map(|protocol| protocol.strip_prefix(PROTOCOL));
-        return token.map(str::to_owned).ok_or_else(missing);
+    let mut protocols = text(SEC_WEBSOCKET_PROTOCOL).unwrap_or_default().split(',');
+    if let Some(token) = protocols.find_map(|protocol| protocol.trim().strip_prefix(PROTOCOL)) {
+        return Ok(token.to_owned());
     }
     let (scheme, value) =
         text(AUTHORIZATION).and_then(|it| it.split_once(' ')).ok_or_else(missing)?;
@@ -71,7 +70,10 @@ mod tests {
         assert_eq!(secret(&[("authorization", &basic), ("sec-fetch-site", "cross-site")]), refused);
         let protocols = ("sec-websocket-protocol", "synod, synod-token.synod_1");
         assert_eq!(secret(&[protocols]), Ok("synod_1".to_owned()));
-        assert_eq!(secret(&[("sec-websocket-protocol", "synod")]), refused);
+        let plain = ("sec-websocket-protocol", "synod");
+        assert_eq!(secret(&[plain]), refused);
+        assert_eq!(secret(&[plain, ("authorization", "Bearer synod_1")]), Ok("synod_1".to_owned()));
+        assert_eq!(secret(&[plain, ("authorization", &basic), ("origin", "http://a")]), refused);
         assert_eq!(secret(&[("authorization", "Basic ???")]), refused);
         assert_eq!(secret(&[]), refused);
     }
