@@ -21,18 +21,20 @@ impl Door {
     /// Returns the door of a listener on this host. `flag` has named the other pages that may ask.
     pub fn new(
         scheme: &'static str,
-        origins: Vec<String>,
+        mut origins: Vec<String>,
         flag: &'static str,
     ) -> Result<Self, ErrorBody> {
         let mut names =
             vec![rustix::system::uname().nodename().to_string_lossy().to_ascii_lowercase()];
-        for origin in &origins {
-            names.push(host_of(origin).ok_or_else(|| {
+        for origin in &mut origins {
+            let (host, as_sent) = read_origin(origin).ok_or_else(|| {
                 let text = format!(
                     "{flag} {origin}: it is no page's origin, as in https://app.example.org"
                 );
                 error("address", text)
-            })?);
+            })?;
+            names.push(host);
+            *origin = as_sent;
         }
         Ok(Self { scheme, names, origins, flag })
     }
@@ -77,17 +79,51 @@ impl Door {
     }
 }
 
-/// Returns the host of an origin, which has no path.
-fn host_of(origin: &str) -> Option<String> {
-    let rest = origin.strip_prefix("https://").or_else(|| origin.strip_prefix("http://"))?;
-    let host = rest.rsplit_once(':').map_or(rest, |(host, _)| host);
-    let is_host = !host.is_empty() && !rest.contains(['/', '?', '#', '@']);
-    is_host.then(|| host.to_ascii_lowercase())
+/// Returns the host of an origin, and the origin as browsers send it: in lower case, without the port of its scheme.
+/// It has no path and no wildcard.
+fn read_origin(origin: &str) -> Option<(String, String)> {
+    let origin = origin.to_ascii_lowercase();
+    let (scheme, rest) = origin.split_once("://")?;
+    let usual = match scheme {
+        "http" => 80,
+        "https" => 443,
+        _ => return None,
+    };
+    let (host, port) = match rest.rsplit_once(':').filter(|_| !rest.ends_with(']')) {
+        Some((host, port)) => (host, port.parse::<u16>().ok()?),
+        None => (rest, usual),
+    };
+    let port = if port == usual { String::new() } else { format!(":{port}") };
+    let is_host = !host.is_empty() && !host.contains(['/', '?', '#', '@', '*', ',']);
+    is_host.then(|| (host.to_owned(), format!("{scheme}://{host}{port}")))
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn an_origin_lets_its_pages_in_or_is_refused() {
+        let door = |origin: &str| Door::new("http", vec![origin.to_owned()], "--web-origin");
+        for (given, sent) in [
+            ("https://App.example.org", "https://app.example.org"),
+            ("https://example.org:443", "https://example.org"),
+            ("http://example.org:80", "http://example.org"),
+            ("http://example.org:443", "http://example.org:443"),
+            ("http://[::1]", "http://[::1]"),
+            ("http://[::1]:5173", "http://[::1]:5173"),
+        ] {
+            let headers = [(header::HOST, "localhost"), (header::ORIGIN, sent)];
+            let headers = headers.map(|(name, value)| (name, value.parse().unwrap()));
+            let page = door(given).unwrap().admit(&HeaderMap::from_iter(headers));
+            assert_eq!(page.ok(), Some(Some(sent.to_owned())), "{given}");
+        }
+        for given in
+            ["https://*.example.org", "http://a:*", "http://a/", "http://a,b", "ftp://a", "a"]
+        {
+            assert!(door(given).is_err(), "{given}");
+        }
+    }
 
     #[test]
     fn only_known_names_and_pages_get_in() {
