@@ -45,7 +45,11 @@ impl Files<'_> {
             // Relative links of its page would lead elsewhere.
             if !request.uri.path().ends_with('/') {
                 // A second slash at its beginning would name another host.
-                let to = format!("/{}/", request.uri.path().trim_start_matches('/'));
+                let folder = request.uri.path().trim_start_matches('/');
+                let to = match request.uri.query() {
+                    Some(query) => format!("/{folder}/?{query}"),
+                    None => format!("/{folder}/"),
+                };
                 return Ok(Redirect::permanent(&to).into_response());
             }
             path = self.find(&format!("{name}/index.html")).await.ok_or_else(missing)?;
@@ -128,5 +132,21 @@ pub fn content_type(name: &str) -> &'static str {
         "mp4" => "video/mp4",
         "webmanifest" => "application/manifest+json",
         _ => "application/octet-stream",
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use axum::http::Request;
+
+    #[tokio::test]
+    async fn a_folder_gets_its_slash_and_keeps_its_query() {
+        let folders = [find_folder("", env!("CARGO_MANIFEST_DIR")).unwrap()];
+        for (asked, to) in [("/src", "/src/"), ("//src?room=7", "/src/?room=7")] {
+            let (request, ()) = Request::get(asked).body(()).unwrap().into_parts();
+            let response = Files { folders: &folders, hidden: &[] }.get("src", &request).await;
+            assert_eq!(response.unwrap().headers()["location"], to);
+        }
     }
 }
