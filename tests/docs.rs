@@ -138,8 +138,16 @@ fn the_page_of_the_api_names_every_route() {
     let files = files.filter(|path| path.extension().is_some_and(|is| is == "rs"));
     let routes: String = files.map(|path| fs::read_to_string(path).unwrap()).collect();
     let mut known = BTreeSet::new();
-    for route in routes.lines().filter_map(|line| line.split_once(".route(\"").map(|it| it.1)) {
-        let (path, methods) = route.split_once("\", ").unwrap();
+    // rustfmt joins short routes on one line, and breaks long ones.
+    let routes: String = routes.split_whitespace().collect();
+    for route in routes.split(".route(\"").skip(1) {
+        let (path, rest) = route.split_once("\",").unwrap();
+        let mut depth = 0;
+        let is_inside = |c: &char| {
+            depth += i32::from(*c == '(') - i32::from(*c == ')');
+            depth >= 0
+        };
+        let methods: String = rest.chars().take_while(is_inside).collect();
         // Files are no part of the API.
         let folders = ["/console/", "/client/", "/files"];
         if path == "/" || folders.iter().any(|folder| path.starts_with(folder)) {
