@@ -135,15 +135,7 @@ const PACKAGES: &[(&str, &str, &[&str])] = &[
     (
         "synod-introducer",
         "runtime/introducer",
-        &[
-            "synod-api",
-            "synod-bench",
-            "synod-bridge",
-            "synod-capability",
-            "synod-cli",
-            "synod-net",
-            "synod-store",
-        ],
+        &["synod-api", "synod-bench", "synod-bridge", "synod-capability", "synod-cli", "synod-net"],
     ),
     (
         "synod-files",
@@ -185,14 +177,7 @@ const PACKAGES: &[(&str, &str, &[&str])] = &[
     (
         "synod-pengines",
         "runtime/pengines",
-        &[
-            "synod-api",
-            "synod-bridge",
-            "synod-capability",
-            "synod-core",
-            "synod-net",
-            "synod-store",
-        ],
+        &["synod-api", "synod-capability", "synod-core", "synod-net", "synod-store"],
     ),
     ("synod-prolog", "prolog", &["synod-core"]),
     ("synod-sim", "tests/sim", &["synod-core"]),
@@ -230,6 +215,9 @@ const PACKAGES: &[(&str, &str, &[&str])] = &[
 /// Packages whose tests do not depend on others of this workspace either.
 const INDEPENDENT: &[&str] = &["synod-bridge", "synod-udp-shim"];
 
+/// Dependencies that no code names. They turn on a feature for another one.
+const FOR_FEATURES: &[&str] = &["ciborium-io"];
+
 /// The only folder that may use the consensus library.
 const ORDER: &str = "runtime/core/src/order";
 const ORDER_ONLY: &[&str] = &["raft", "protobuf"];
@@ -266,6 +254,49 @@ fn packages_depend_along_the_arrows_only() {
         }
     }
     assert_none("dependencies against the arrows", &violations);
+}
+
+#[test]
+fn every_dependency_is_used() {
+    let (files, mut unused) = (rust(), Vec::new());
+    for (name, folder, _) in PACKAGES {
+        let manifest = fs::read_to_string(root().join(folder).join("Cargo.toml")).unwrap();
+        let folders = if folder.is_empty() { vec!["runtime/node", "tests"] } else { vec![*folder] };
+        let own = files.iter().filter(|file| folders.iter().any(|it| file.path.starts_with(it)));
+        let code: String = own.map(|file| file.code.as_str()).collect();
+        for (_, dependency) in dependencies(&manifest) {
+            let library = dependency.replace('-', "_");
+            let is_named = [format!("{library}::"), format!("use {library}")]
+                .iter()
+                .any(|it| code.contains(it));
+            if !is_named && !FOR_FEATURES.contains(&&*dependency) {
+                unused.push(format!("{name} has {dependency}"));
+            }
+        }
+    }
+    assert_none("dependencies that no code names", &unused);
+}
+
+#[test]
+fn the_lists_of_triggers_agree() {
+    let read = |path| fs::read_to_string(root().join(path)).unwrap();
+    let indicator = |term: &str| match term.split_once('(') {
+        Some((name, arguments)) => format!("{name}/{}", arguments.split(',').count()),
+        None => format!("{term}/0"),
+    };
+    let page = read("prolog/lib/synod/module.pl");
+    let rows = page.lines().skip_while(|line| !line.starts_with("| `on(Trigger)`")).skip(2);
+    let documented: BTreeSet<_> =
+        rows.map_while(|row| row.split('`').nth(1)).map(indicator).collect();
+    let check = read("prolog/lib/synod_calls.pl");
+    let known =
+        check.lines().filter_map(|line| line.strip_prefix("is_trigger(")?.strip_suffix(")."));
+    assert_eq!(known.map(indicator).collect::<BTreeSet<_>>(), documented, "is_trigger/1");
+    let near = read("prolog/src/engine/near.rs");
+    let list = near.split("const TRIGGERS").nth(1).unwrap().split_once('=').unwrap().1;
+    let parts: Vec<_> = words(list.split(';').next().unwrap()).collect();
+    let suggested: BTreeSet<_> = parts.chunks(2).map(|pair| pair.join("/")).collect();
+    assert_eq!(suggested, documented, "TRIGGERS");
 }
 
 #[test]
