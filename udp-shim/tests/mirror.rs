@@ -280,6 +280,7 @@ fn with_firewall(name: &str, chain: &str) {
         assert!(notes.contains("firewall of this host drops what comes to 239.0.0.2:20005 on va"));
         let (mode, notes) = opened(&spec(name, Mode::Mirror));
         assert!(mode == Mode::Mirror && notes.starts_with("a firewall"), "{notes}");
+        assert!(notes.contains("output chain"), "{notes}");
         let rule = format!("add rule inet filter {chain} ip daddr {GROUP} udp dport 20005 accept");
         assert!(Command::new("nft").arg(rule).status().unwrap().success());
         assert_eq!(opened(&auto), (Mode::Mirror, String::new()));

@@ -21,13 +21,17 @@ pub fn loopback_problem(group: Ipv4Addr) -> Result<Option<String>, JoinError> {
     sender.set_multicast_ttl_v4(0).map_err(kernel("setting IP_MULTICAST_TTL"))?;
     // Other processes may do the same check now. The source port identifies this one's datagram.
     let port = sender.local_addr().map_err(kernel("asking for a port"))?.port();
-    let shut = |how| {
-        let text = "nothing that a tunnel carries is heard here; let it accept what goes out and comes in by lo \
-                    (`nft insert rule inet filter input iifname lo accept`, or as it is called there)";
-        Ok(Some(format!("a firewall of this host {how} what is sent on lo: {text}")))
+    let shut = |how, rule| {
+        Ok(Some(format!(
+            "a firewall of this host {how} what is sent on lo: nothing that a tunnel carries is heard here; let it \
+             accept what goes out and comes in by lo (`nft insert rule inet filter {rule} lo accept`, or as it is \
+             called there)"
+        )))
     };
     match sender.send_to(b"", to) {
-        Err(e) if e.kind() == io::ErrorKind::PermissionDenied => return shut("refuses"),
+        Err(e) if e.kind() == io::ErrorKind::PermissionDenied => {
+            return shut("refuses", "output oifname");
+        }
         sent => sent.map_err(kernel("sending on lo"))?,
     };
     let (mut buffer, deadline) = (Box::new([0; MAX_DATAGRAM_BYTES]), Instant::now() + TIMEOUT);
@@ -36,7 +40,7 @@ pub fn loopback_problem(group: Ipv4Addr) -> Result<Option<String>, JoinError> {
         let received =
             join.recv(&mut buffer, Some(remaining)).map_err(kernel("receiving on lo"))?;
         match received {
-            None => return shut("drops"),
+            None => return shut("drops", "input iifname"),
             Some(received) if received.source.port() == port => return Ok(None),
             Some(_) => {}
         }
