@@ -320,6 +320,30 @@ fn a_membership_goes_where_the_route_goes() {
 }
 
 #[test]
+fn a_lost_route_and_a_loopback_that_is_down_are_told_of() {
+    let name = "a_lost_route_and_a_loopback_that_is_down_are_told_of";
+    if !support::installed("nft") {
+        return support::skip(name, "nft is not installed");
+    }
+    support::in_namespace(name, CABLE, || {
+        for mode in [Mode::Mirror, Mode::Join] {
+            ip("route add default via 10.9.0.2");
+            let network = Network::open(&spec(name, mode)).unwrap();
+            let remarks = || network.current_remarks().join("; ");
+            ip("route del default");
+            assert!(remarks().contains("no route leads to 239.0.0.2"), "{}", remarks());
+            assert!(remarks().contains("`ip route add 224.0.0.0/4 dev va`"), "{}", remarks());
+            ip("route add 224.0.0.0/4 dev va");
+            assert_eq!(network.current_remarks(), network.remarks());
+            ip("link set lo down");
+            assert!(remarks().contains("lo is down"), "{}", remarks());
+            ip("link set lo up");
+            ip("route del 224.0.0.0/4");
+        }
+    });
+}
+
+#[test]
 fn a_firewall_that_shuts_the_loopback_is_told_of() {
     let name = "a_firewall_that_shuts_the_loopback_is_told_of";
     if lacks(name, "iptables") {
@@ -334,6 +358,8 @@ fn a_firewall_that_shuts_the_loopback_is_told_of() {
                 let notes: Vec<&String> = notes.collect();
                 assert_eq!(notes.len(), 1, "{:?}", network.remarks());
                 assert!(notes[0].contains(&format!("host {how} what is sent on lo")), "{notes:?}");
+                let rule = if how == "refuses" { "output oifname lo" } else { "input iifname lo" };
+                assert!(notes[0].contains(rule), "{notes:?}");
             }
         });
     }

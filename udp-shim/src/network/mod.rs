@@ -43,6 +43,7 @@ pub mod monitor;
 mod multicast_interface;
 mod namespace;
 mod netlink;
+mod obstacles;
 mod open;
 mod own_rules;
 mod prefix;
@@ -234,7 +235,7 @@ impl Network {
         &self.remarks
     }
 
-    /// These remarks, and those on what has changed since: the interfaces, the firewall, and the groups' members.
+    /// These remarks, and those on what has changed since: interfaces, routes, the firewall, and the groups' members.
     pub fn current_remarks(&self) -> Vec<String> {
         let groups: Vec<IpAddr> = self.groups.iter().copied().map(IpAddr::V4).collect();
         let current = |remark: &String| {
@@ -249,6 +250,10 @@ impl Network {
             )
         };
         let mut remarks: Vec<String> = self.remarks.iter().map(current).collect();
+        remarks.extend(obstacles::loopback_down());
+        if !remarks.iter().any(|remark| remark.starts_with(obstacles::NO_ROUTE_LED)) {
+            remarks.extend(obstacles::missing_route(&groups));
+        }
         remarks.extend(self.firewall.as_ref().and_then(|firewall| firewall.blocked()));
         remarks.extend(self.injector.interface_sender().and_then(|sender| sender.unserved()));
         remarks

@@ -3,6 +3,7 @@
 use super::claim::{CLEANUP_TIMEOUT, Claim, claim_error};
 use super::kernel_config::{KernelConfig, Rules};
 use super::mirror::Mirror;
+use super::obstacles::NO_ROUTE_LED;
 use super::sockets::raw_sender;
 use super::{
     Capture, Mode, Namespace, NetworkError, NetworkSpec, NetworkState, Tool, interface_sender,
@@ -99,7 +100,7 @@ impl Opened {
             let join = match Join::open(&JoinSpec::new(to, Interface::ByRoute)) {
                 Err(JoinError::NoRoute(_)) => {
                     remarks.push(format!(
-                        "no route led to {0} when the tunnel was opened: until one does only what is sent \
+                        "{NO_ROUTE_LED} {0} when the tunnel was opened: until one does only what is sent \
                          to it on lo is heard; `ip route add {0}/32 dev lo` lets applications that choose \
                          no interface send",
                         to.ip()
