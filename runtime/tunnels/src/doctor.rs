@@ -94,16 +94,8 @@ fn tunnel(tunnel: &TunnelInfo) -> Option<Finding> {
     let found = format!("captures by {}; {open} of {all} peers take part", tunnel.capture);
     match &tunnel.remarks[..] {
         _ if tunnel.capture == "none" => None,
-        [] if open == 0 => {
-            let how = match all {
-                0 => {
-                    "add it on others, and see with `synod peer connections` whether they are connected"
-                }
-                _ => {
-                    "they have it: see with `synod peer connections` whether they are connected, and whether their \
-                      `tunnel add --peer` has left this node out"
-                }
-            };
+        [] if all == 0 => {
+            let how = "add it on others, and see with `synod peer connections` whether they are connected";
             Some(Finding::new(&what, Finding::WARN, found, Some(how.to_owned())))
         }
         [] => Some(Finding::new(&what, Finding::OK, found, None)),

@@ -1,7 +1,7 @@
 //! The state of a tunnel in the control API.
 
 use super::request::idle_timeout;
-use super::{Open, Running};
+use super::{Open, Running, remarks};
 use crate::types::{TunnelInfo, TunnelRequest, TunnelTraffic};
 use std::collections::BTreeMap;
 use std::net::Ipv4Addr;
@@ -56,6 +56,7 @@ pub(super) fn info(running: &Running) -> TunnelInfo {
     info.remarks = network.current_remarks().into_iter().chain(status.remarks).collect();
     info.remarks.extend(shared.differences());
     info.remarks.extend(shared.ordering.as_ref().and_then(|ordering| ordering.warning()));
+    info.remarks.extend(remarks::away(&status.peers));
     info.peers = status.peers;
     info
 }

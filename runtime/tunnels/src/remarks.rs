@@ -1,5 +1,6 @@
 //! What users are told of a tunnel that is open, and may not do what they expect. No I/O.
 
+use crate::types::TunnelPeer;
 use std::collections::BTreeSet;
 use synod_udp_shim::tunnel::Groups;
 
@@ -30,6 +31,19 @@ pub(super) fn excluded_by(node: &str) -> String {
     )
 }
 
+/// Names the peers that have the tunnel, and to which no stream is open.
+pub(super) fn away(peers: &[TunnelPeer]) -> Option<String> {
+    let away = peers.iter().filter(|peer| !peer.open && !peer.refuses);
+    let away: Vec<&str> = away.map(|peer| peer.node.as_str()).collect();
+    (!away.is_empty()).then(|| {
+        format!(
+            "there is no stream to {}: nodes that run and cannot dial each other, as behind two NATs, need a third one \
+             that runs with --relay, among the `signallers` of their peers.json",
+            away.join(", ")
+        )
+    })
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -45,5 +59,21 @@ mod tests {
             |ports| held_ports(&groups("239.1.1.1", ports), [7000, 40_000, 7000].into_iter());
         assert!(held("7000-7001").unwrap().starts_with("stand-ins have port 7000, as"));
         assert_eq!((held("7001"), held("any")), (None, None));
+    }
+
+    #[test]
+    fn a_relay_is_advised_for_peers_that_are_away() {
+        let peer = |(node, open, refuses): (&str, bool, bool)| TunnelPeer {
+            peer: String::new(),
+            node: node.to_owned(),
+            address: [127, 64, 0, 1].into(),
+            open,
+            refuses,
+            near: false,
+        };
+        let peers = [("a", true, false), ("b", false, true), ("c", false, false)].map(peer);
+        let text = away(&peers).unwrap();
+        assert!(text.starts_with("there is no stream to c:") && text.contains("--relay"), "{text}");
+        assert_eq!(away(&peers[..2]), None);
     }
 }
