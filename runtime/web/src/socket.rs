@@ -71,6 +71,12 @@ struct Asked {
     end: bool,
 }
 
+/// What can still be read of a message that is wrong otherwise.
+#[derive(Deserialize)]
+struct Numbered {
+    id: u64,
+}
+
 /// Opens a socket for the holder of a token, which closes when that ends.
 pub(crate) async fn open(
     State(api): State<Router>,
@@ -125,7 +131,11 @@ fn begin(
     requests: &mut HashMap<u64, AbortHandle>,
 ) -> Result<(), String> {
     let refused = |id: u64, why: String| refusal(id, error("bad_request", why));
-    let asked: Asked = serde_json::from_str(asked).map_err(|e| refused(0, e.to_string()))?;
+    let asked: Asked = serde_json::from_str(asked).map_err(|e| {
+        // The client waits for an answer with its id.
+        let id = serde_json::from_str(asked).map_or(0, |Numbered { id }| id);
+        refused(id, e.to_string())
+    })?;
     let id = asked.id;
     if asked.end {
         if let Some(request) = requests.remove(&id) {
