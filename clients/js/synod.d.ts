@@ -144,7 +144,7 @@ export type Request = {
     path: string;
     body?: object;
 };
-/** An error of the API, or `unreachable`, `closed` or `unknown` from the client itself. */
+/** An error of the API, or `unreachable`, `closed`, `unknown` or `other_log` from the client itself. */
 export declare class SynodError extends Error {
     /** What programs should look at; docs/api.md lists the codes. */
     code: string;

@@ -48,6 +48,7 @@
  * @property {typeof globalThis.fetch} [fetch]
  */
 /** @typedef {{ method: 'GET' | 'POST', path: string, body?: object }} Request */
+/** A place in a log, a command or a change. @typedef {Partial<FactChange> & { index: number, micros?: number }} Seen */
 
 /** The tasks that end with a signal. @type {WeakMap<AbortSignal, Set<AbortController>>} */
 const tasksOf = new WeakMap();
@@ -60,8 +61,12 @@ const LONGEST_ATTEMPT = 15_000;
 const SILENCE = 30_000;
 /** Events that wait for a slow reader. A stream with more is ended, and continued later. */
 const MAX_WAITING = 1000;
+/** Characters of a request that surely fit into a message. One of more than 1 MiB would close the WebSocket for all. */
+const MAX_ASKED = 300_000;
 /** The node takes 64 requests on a WebSocket. One is left to ask whether it works. */
 const MAX_FOLLOWED = 63;
+/** What the log shows of a fact whose subject is forgotten. */
+const FORGOTTEN = 'forgotten';
 /** The node keeps 4096 outcomes of a session. */
 const MAX_UNSETTLED = 4000;
 /** Codes of the client itself and of the node after which a write may have been done, or may be done later. */
@@ -71,7 +76,7 @@ const UNSETTLED = new Set([
 /** Statuses that another attempt would get, too. */
 const FINAL = new Set([400, 401, 403, 405, 410, 413, 421]);
 
-/** An error of the API, or `unreachable`, `closed` or `unknown` from the client itself. */
+/** An error of the API, or `unreachable`, `closed`, `unknown` or `other_log` from the client itself. */
 export class SynodError extends Error {
   /**
    * @param {{ code: string, message: string, problems?: Problem[], id?: string, once?: Once }} body
@@ -153,6 +158,7 @@ export class Synod {
    */
   constructor(url, token, options = {}) {
     this.#url = new URL(url).href.replace(/\/+$/, '');
+    if (typeof token !== 'string') throw new TypeError('the token is missing: `synod web token` makes one');
     this.#token = token.trim();
     this.#label = options.label ?? 'synod.js';
     // Browsers refuse a `fetch` that is called as a method of something else.
@@ -278,17 +284,18 @@ export class Synod {
    * @returns {AsyncGenerator<FactChange, void, void>}
    */
   async *changes({ signal, after, ...rest } = {}) {
-    const { space, predicate } = rest;
-    let index = after ?? (await this.#end(space, signal));
+    const { predicate } = rest;
+    let index = after ?? -1;
     let [n, isMissed] = [Infinity, false];
-    const ask = () => {
+    const ask = (/** @type {string} */ space, /** @type {number} */ end) => {
+      if (index < 0) index = end;
       // The stream may have ended between two changes with one index.
       const known = n === Infinity ? index : index - 1;
-      if (!isMissed) return get('/v1/changes', { ...rest, after: known });
+      if (!isMissed) return get('/v1/changes', { ...rest, space, after: known });
       isMissed = false;
       return get('/v1/log', { space, from: known + 1 });
     };
-    for await (const event of this.#follow(ask, signal)) {
+    for await (const event of this.#followLog(ask, rest.space, signal)) {
       // The node has only recent changes at hand. Older ones are in the log.
       if (event.event === 'missed') isMissed = true;
       for (const change of changesOf(event, predicate)) {
@@ -312,8 +319,9 @@ export class Synod {
       return yield* this.#once(get('/v1/log', rest), signal);
     }
     let query = rest;
-    if ((rest.from ?? rest.since) === undefined) query = { ...rest, from: (await this.#end(rest.space, signal)) + 1 };
-    for await (const command of this.#follow(() => get('/v1/log', query), signal, { onresume })) {
+    const ask = (/** @type {string} */ space, /** @type {number} */ end) =>
+      get('/v1/log', { ...query, space, ...((query.from ?? query.since) === undefined && { from: end + 1 }) });
+    for await (const command of this.#followLog(ask, rest.space, signal, onresume)) {
       query = { ...rest, since: undefined, from: command.index + 1 };
       yield command;
     }
@@ -445,14 +453,82 @@ export class Synod {
   }
 
   /**
-   * The index at which a log ends. What is followed from there on has no gap if it breaks before its first event.
+   * The place at which a log ends.
    *
-   * @param {string | undefined} space
-   * @param {AbortSignal} [signal]
-   * @returns {Promise<number>}
+   * @param {string} space
+   * @param {AbortSignal} signal
+   * @returns {Promise<{ index: number, micros: number }>}
    */
-  async #end(space, signal) {
-    return (await this.#read(get('/v1/log/place', { at: 'now', space }), signal)).index;
+  #end(space, signal) {
+    return this.#read(get('/v1/log/place', { at: 'now', space }), signal);
+  }
+
+  /**
+   * The space that the node would choose now.
+   *
+   * @param {AbortSignal} signal
+   */
+  async #defaultSpace(signal) {
+    /** @type {{ name: string }[]} */
+    const spaces = await this.#read(get('/v1/spaces'), signal);
+    const others = spaces.filter(({ name }) => name !== 'local');
+    return others.length === 1 ? others[0].name : 'local';
+  }
+
+  /**
+   * Follows a stream that goes on at an index, which means something in only one history of one space.
+   *
+   * @param {(space: string, end: number) => Request} ask Gets the index at which the log ended at first. What is followed
+   *   from there on has no gap if it breaks before its first event.
+   * @param {string | undefined} named
+   * @param {AbortSignal} [signal]
+   * @param {() => Promise<void>} [onresume]
+   */
+  async *#followLog(ask, named, signal, onresume) {
+    let [space, end] = ['', 0];
+    /** @type {Seen | undefined} */
+    let seen;
+    const prepare = async (/** @type {AbortSignal} */ signal) => {
+      const last = seen;
+      if (last) {
+        await onresume?.();
+        if (await this.#isInLog(last, space, signal)) return;
+        const message = `the space ${space} no longer has what it had at index ${last.index}, as after a restore: read it anew`;
+        throw new SynodError({ code: 'other_log', message }, { status: 410 });
+      }
+      space = named ?? (await this.#defaultSpace(signal));
+      seen = await this.#end(space, signal);
+      end = seen.index;
+    };
+    for await (const event of this.#follow(() => ask(space, end), signal, { prepare })) {
+      if (event.event !== 'missed') seen = { ...event };
+      yield event;
+    }
+  }
+
+  /**
+   * Whether a log still has what it had. A command is known by its time, and a change, which has none, by its fact.
+   *
+   * @param {Seen} seen
+   * @param {string} space
+   * @param {AbortSignal} signal
+   */
+  async #isInLog({ index, micros, event, n, fact }, space, signal) {
+    if (index === 0) return true;
+    if (index > (await inTime((signal) => this.#end(space, signal), signal)).index) {
+      // The node may only be behind. A read of any facts waits until it is not.
+      if (index > (await this.facts('synod_place(_)', { space, signal })).index) return false;
+    }
+    try {
+      for await (const command of this.log({ space, from: index, to: index, signal })) {
+        if (micros !== undefined) return command.micros === micros;
+        return changesOf(command).some((it) => it.n === n && it.event === event && [fact, FORGOTTEN].includes(it.fact));
+      }
+    } catch (error) {
+      if (codeOf(error) !== 'not_found') throw error;
+    }
+    // The node has removed the beginning of its log.
+    return true;
   }
 
   /**
@@ -502,17 +578,17 @@ export class Synod {
    * @param {object} [how]
    * @param {(error: SynodError) => boolean} [how.isFinal]
    * @param {boolean} [how.tellsFailures] Whether the event `failure` tells each new reason why it cannot go on.
-   * @param {() => Promise<void>} [how.onresume]
+   * @param {(signal: AbortSignal) => Promise<void>} [how.prepare] What is done before each request.
    * @returns {AsyncGenerator<any, void, void>}
    */
-  async *#follow(ask, signal, { isFinal = endsStream, tellsFailures = false, onresume } = {}) {
+  async *#follow(ask, signal, { isFinal = endsStream, tellsFailures = false, prepare } = {}) {
     const task = this.#begin(signal);
     let [isOpen, isFirst, pause, told] = [false, true, SHORTEST_PAUSE, ''];
     try {
       for (;;) {
         let hasWorked = false;
         try {
-          if (!isFirst) await onresume?.();
+          await prepare?.(task.signal);
           for await (const event of this.#events(ask(), task.signal, () => void (isOpen = true))) {
             [isFirst, hasWorked, pause, told] = [false, true, SHORTEST_PAUSE, ''];
             yield event;
@@ -543,7 +619,7 @@ export class Synod {
    * @returns {AsyncGenerator<any, void, void>}
    */
   async *#events(request, signal, opened) {
-    if (!this.#WebSocket) return yield* this.#stream(request, signal, opened);
+    if (!this.#WebSocket || JSON.stringify(request).length > MAX_ASKED) return yield* this.#stream(request, signal, opened);
     const socket = this.#socket();
     try {
       yield* socket.events(request, signal, opened);

@@ -133,6 +133,18 @@ for (const { way, WebSocket, skip } of ways) {
     });
   }
 
+  test(`a request that the node cannot take fails, and disturbs no other, by ${way}`, { skip }, async (t) => {
+    const opened = [];
+    const synod = client(t, noting(opened, WebSocket));
+    const live = (Text) => synod.live('X = Text', { agent: 'bank', bindings: { Text } }).next();
+    await live('other');
+    await assert.rejects(live('🐟'.slice(0, 1)), { code: 'bad_request' });
+    // The node may close the connection before all is sent.
+    await assert.rejects(live('x'.repeat(1 << 20)), ({ code }) => ['too_large', 'unreachable'].includes(code));
+    await live('other');
+    if (WebSocket) assert.equal(opened.filter((address) => address.startsWith('ws')).length, 1);
+  });
+
   test(`messages come by ${way}`, { skip }, async (t) => {
     const synod = client(t, { WebSocket, label: 'tester' });
     const messages = synod.subscribe('js');
@@ -171,8 +183,9 @@ test('changes that the node has not at hand any more come from the log', async (
   const mine = await account(direct, 0);
   const asked = [];
   const forgetful = async (address, init) => {
-    asked.push(new URL(address).pathname);
-    if (asked.length > 1) return fetch(address, init);
+    const { pathname, searchParams } = new URL(address);
+    const isFollowed = ['/v1/changes', '/v1/log'].includes(pathname) && !searchParams.has('to');
+    if (!isFollowed || asked.push(pathname) > 1) return fetch(address, init);
     return new Response(`data: {"event":"missed","after":${mine.index}}\n\n`);
   };
   const read = async (options, last) => {
@@ -188,6 +201,46 @@ test('changes that the node has not at hand any more come from the log', async (
   await upTo(changes, ({ fact }) => fact.includes(mine.name) && fact.endsWith(',4)'));
   assert.deepEqual(asked.slice(0, 3), ['/v1/changes', '/v1/log', '/v1/changes']);
 });
+
+/** A node that has these spaces. Its log has the commands of one history for the first stream, and then those of another. */
+function changing(before, after, spaces = [['local'], ['local']]) {
+  let streams = 0;
+  const events = (all) => new Response(all.map((it) => `data: ${JSON.stringify(it)}\n\n`).join(''));
+  return async (address) => {
+    const { pathname, searchParams: query } = new URL(address);
+    const log = (streams === 0 ? before : after).map(([micros, term], i) => {
+      return { index: i + 1, micros, kind: 'transaction', effects: [{ n: 0, what: 'assert', functor: 'p/1', term }] };
+    });
+    if (pathname === '/v1/spaces') return Response.json(spaces[Math.min(streams, 1)].map((name) => ({ name })));
+    if (pathname === '/v1/facts') return Response.json({ index: log.length });
+    assert.equal(query.get('space'), 'local');
+    if (pathname === '/v1/log/place') return Response.json(log.at(-1));
+    if (query.has('to')) return events([log[query.get('to') - 1]]);
+    streams += 1;
+    if (pathname === '/v1/log') return events(log.slice(query.get('from') - 1));
+    const change = ({ index, effects }) => ({ event: 'asserted', index, n: 0, fact: effects[0].term });
+    return events(log.slice(query.get('after')).map(change));
+  };
+}
+
+for (const what of ['log', 'changes']) {
+  const before = [[1, 'p(1)'], [2, 'p(2)']];
+  const third = async (t, ...history) => {
+    const synod = client(t, { fetch: changing(before, ...history) });
+    const stream = what === 'log' ? synod.log({ from: 1, follow: true }) : synod.changes({ after: 0 });
+    await upTo(stream, ({ index }) => index === 2);
+    return (await stream.next()).value.index;
+  };
+
+  test(`the ${what} of a space that went back ends`, async (t) => {
+    await assert.rejects(third(t, [[1, 'p(1)']]), { code: 'other_log' });
+    await assert.rejects(third(t, [[1, 'p(1)'], [5, 'p(5)'], [6, 'p(6)']]), { code: 'other_log' });
+  });
+
+  test(`the ${what} goes on in its space, beyond a new space and a forgotten subject`, async (t) => {
+    assert.equal(await third(t, [[1, 'p(1)'], [2, 'forgotten'], [3, 'p(3)']], [['local'], ['local', 'shop']]), 3);
+  });
+}
 
 const { WebSocket, skip } = ways[1];
 

@@ -3,10 +3,12 @@
 import itertools
 import threading
 import unittest
+from unittest import mock
 
 from support import LIMIT, NodeTest, Proxy, eventually
 
 import synod
+from synod.protocol.link import Link
 from synod.protocol.streams import Live
 
 
@@ -108,6 +110,30 @@ class Streams(NodeTest):
                 proxy.cut()
                 second = self.client.broadcast("deposit(Name, 4)", Name=name)
                 self.assertEqual(next(log).index, second.index)
+
+    def test_changes_and_the_log_end_if_their_space_went_back(self) -> None:
+        start = self.client.transact("assertz(account(went_back, 0))").index
+        fetch = Link.fetch
+        effects = [{"n": 0, "what": "assert", "term": "other"}]
+        shorter = {"/v1/log/place": {"index": start - 1}, "/v1/facts": {"index": start - 1}}
+        rewritten = {"/v1/log": [{"index": start, "micros": 1, "effects": effects}]}
+        for answers, what in itertools.product((shorter, rewritten), ("changes", "log")):
+
+            def restored(link, request, *rest, answers=answers):
+                # The node's default may be another space by now.
+                self.assertEqual((request.body or request.query)["space"], "local")
+                return answers.get(request.path) or (yield from fetch(link, request, *rest))
+
+            with Proxy() as proxy:
+                client = self.through(proxy)
+                changes, log = client.changes(after=start - 1), client.log(start=start, follow=True)
+                with changes if what == "changes" else log as stream:
+                    self.assertEqual(next(stream).index, start)
+                    with mock.patch.object(Link, "fetch", restored):
+                        proxy.cut()
+                        with self.assertRaises(synod.SynodError) as caught:
+                            list(stream)
+            self.assertEqual(caught.exception.code, "other_log")
 
     def test_a_stream_can_be_closed_by_another_thread(self) -> None:
         messages = self.client.subscribe("silence")

@@ -12,7 +12,8 @@ from ..results import Answer, Change, Committed, Entry, FactChange, Facts, Messa
 from .effects import Emit, Flow, Ready, Steps
 from .http import Request
 from .link import Link
-from .streams import STREAM, Changes, Live, Log, Messages, watch
+from .places import end_of
+from .streams import STREAM, Changes, Live, Log, Messages, watch, watch_log
 from .writes import Writer
 
 Values = Mapping[str, str | float]
@@ -83,14 +84,20 @@ class Operations:
     def changes(
         self, predicate: str | None, space: str | None, after: int | None
     ) -> Flow[FactChange]:
+        space = space or (yield from self._default_space())
+        now = yield from end_of(self._link, space)
         if after is None:
             # Said explicitly, so that nothing is missed if a connection breaks before any change.
-            request = Request("GET", "/v1/log/place", query={"at": "now", "space": space})
-            after = (yield from self._link.fetch(request))["index"]
-        yield from watch(self._link, Changes(predicate, space, after))
+            after = now["index"]
+        yield from watch_log(self._link, Changes(predicate, space, after, now), space)
 
-    def log(self, start: int | None, end: int | None, **query: Any) -> Flow[Entry]:
-        return watch(self._link, Log({"from": start, "to": end, **query}))
+    def log(
+        self, start: int | None, end: int | None, space: str | None, **query: Any
+    ) -> Flow[Entry]:
+        space = space or (yield from self._default_space())
+        now = yield from end_of(self._link, space)
+        log = Log({"from": start, "to": end, "space": space, **query}, now)
+        yield from watch_log(self._link, log, space)
 
     def subscribe(self, topic: str) -> Flow[Message]:
         return watch(self._link, Messages(topic))

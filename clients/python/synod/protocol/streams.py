@@ -9,7 +9,8 @@ from typing import Any, Protocol, TypeVar
 
 from ..errors import Disconnected, SynodError, error_of
 from ..results import Answer, Change, Entry, FactChange, Message
-from .effects import Emit, Flow, Ready, Sleep
+from . import places
+from .effects import Emit, Flow, Ready, Sleep, Steps
 from .http import Request
 from .link import PASSING, Link, pauses
 
@@ -33,10 +34,16 @@ class Source(Protocol[T_co]):
     def take(self, event: Mapping[str, Any]) -> Iterable[T_co]: ...
 
 
-def watch(link: Link, source: Source[T], fail: Callable[[SynodError], T] | None = None) -> Flow[T]:
+def watch(
+    link: Link,
+    source: Source[T],
+    fail: Callable[[SynodError], T] | None = None,
+    resume: Callable[[], Steps[None]] | None = None,
+) -> Flow[T]:
     """Yields what a source makes of its events, over as many connections as it takes.
 
-    It also yields what `fail` makes of each new reason why there is no connection.
+    It also yields what `fail` makes of each new reason why there is no connection. After a break it
+    does `resume` first, which may end it by raising.
     """
     has_begun = False
     told = None
@@ -45,6 +52,8 @@ def watch(link: Link, source: Source[T], fail: Callable[[SynodError], T] | None 
     while True:
         exchange = None
         try:
+            if has_begun and resume is not None:
+                yield from resume()
             exchange = yield from link.begin(source.request(), link.timeout)
             told = None
             try:
@@ -72,6 +81,11 @@ def watch(link: Link, source: Source[T], fail: Callable[[SynodError], T] | None 
                 told = error.code
                 yield Emit(fail(error))
         yield Sleep(next(waits))
+
+
+def watch_log(link: Link, source: Changes | Log, space: str | None) -> Flow[Any]:
+    """Watches a source that goes on at an index, which means something in only one history."""
+    return watch(link, source, resume=lambda: places.check(link, space, source.seen))
 
 
 class Live:
@@ -142,7 +156,11 @@ class Changes:
 
     is_endless = True
 
-    def __init__(self, predicate: str | None, space: str | None, after: int) -> None:
+    def __init__(
+        self, predicate: str | None, space: str | None, after: int, end: Mapping[str, Any]
+    ) -> None:
+        # The last event, or where the log ended before the first.
+        self.seen = end
         self._predicate = predicate
         self._space = space
         # All changes up to this index were told, and of later ones those up to the last.
@@ -163,7 +181,9 @@ class Changes:
     def take(self, event: Mapping[str, Any]) -> Iterable[FactChange]:
         if event.get("event") == "missed":
             self._needs_log = True
-        elif "event" in event:
+            return
+        self.seen = event
+        if "event" in event:
             is_asserted = event["event"] == "asserted"
             yield from self._tell(
                 is_asserted, event["fact"], event["by"], event["index"], event["n"]
@@ -190,7 +210,9 @@ class Changes:
 class Log:
     """The commands of a space's log."""
 
-    def __init__(self, query: Mapping[str, Any]) -> None:
+    def __init__(self, query: Mapping[str, Any], end: Mapping[str, Any]) -> None:
+        # The last command, or where the log ended before the first.
+        self.seen = end
         self.is_endless = bool(query.get("follow"))
         self._query = query
         self._last = 0
@@ -202,6 +224,7 @@ class Log:
     def take(self, event: Mapping[str, Any]) -> Iterable[Entry]:
         if event["index"] > self._last:
             self._last = event["index"]
+            self.seen = {"index": self._last, "micros": event["micros"]}
             yield Entry(self._last, event["time"], event["kind"], event.get("by", ""), event)
 
 
