@@ -170,6 +170,14 @@ fn an_export_comes_back_as_the_same_space() {
     let bytes = std::fs::read(file).unwrap();
     let stdout = world.command(["log", "export", "-"]).output().unwrap();
     assert!(stdout.status.success() && stdout.stdout == bytes && stdout.stderr.is_empty());
+    // It takes the place of nothing but an ordinary file outside of the spaces.
+    let socket = world.path().join("socket");
+    drop(std::os::unix::net::UnixListener::bind(&socket).unwrap());
+    let segment = world.data.join("spaces/local/log/00000000000000000001.log");
+    for (path, why) in [(socket, "no ordinary file"), (segment, "folder of a space")] {
+        let refused = world.run(["log", "export", path.to_str().unwrap()]);
+        assert!(refused.code == 2 && refused.stderr.contains(why), "{refused:?}");
+    }
     let part = world.path().join("part.cbor");
     let part = part.to_str().unwrap();
     world.run_ok(["log", "export", part, "--from", "3", "--to", "6"]);
