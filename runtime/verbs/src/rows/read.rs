@@ -87,5 +87,17 @@ fn checked(event: Term) -> Result<Term, String> {
 fn terms(text: &str) -> impl Iterator<Item = Row> {
     let is_term = |line: &str| !line.trim().is_empty() && !line.trim_start().starts_with('%');
     let lines = (1..).zip(text.lines()).filter(move |(_, line)| is_term(line));
-    lines.map(|(line, text)| (line, cell::parse_term(text)))
+    lines.map(|(line, text)| (line, term_of(text)))
+}
+
+/// Reads a line as a term. A row of a table would often be one, since its separators are operators.
+fn term_of(line: &str) -> Result<Term, String> {
+    let term = cell::parse_term(line)?;
+    if matches!(term.predicate(), Some(("," | ";" | "|", 2))) && !line.trim_start().starts_with('(')
+    {
+        let why = "this looks like a row of a table: say with --term what its columns make, as in \
+                   --term 'deposit(Name, Amount)'; if it is one term, put it in parentheses";
+        return Err(why.to_owned());
+    }
+    Ok(term)
 }

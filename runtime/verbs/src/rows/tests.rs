@@ -24,6 +24,15 @@ fn deposits(text: &str) -> Result<Vec<String>, String> {
 const CLEAN: [&str; 2] = ["deposit(alice,100)", "deposit('Bob B.',-2.5)"];
 
 #[test]
+fn a_table_without_a_template_is_not_taken_for_terms() {
+    for table in ["name,amount\nalice,100\n", "name;amount\nalice;100\n"] {
+        let why = read(table.as_bytes(), None).unwrap_err();
+        assert!(why.starts_with("line 1: this looks like a row"), "{why}");
+    }
+    assert_eq!(read(b"(a, b)\nf(a, b)\n", None).unwrap(), ["a,b", "f(a,b)"]);
+}
+
+#[test]
 fn tables_read_alike_however_they_are_saved() {
     let clean = "Name,Amount\nalice,100\nBob B.,-2.5\n";
     let utf16 = |text: &str, swap: bool| -> Vec<u8> {
