@@ -126,6 +126,9 @@ pub struct Imported {
     pub chain: String,
     /// The digest of the state after the last command, in hexadecimal.
     pub digest: String,
+    /// Whether the space seals what it says of subjects. An export does not have their keys.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub sealed: bool,
 }
 
 impl LogEntry {

@@ -19,6 +19,7 @@ use synod_core::command::{Batch, Command};
 use synod_core::export::{End, Envelope, ExportError, Header, Item, Reader};
 use synod_core::log::disk::{Disk, DiskError};
 use synod_core::log::{AppendError, Entry, HardState, Limits, Log, OpenError, Position, SyncError};
+use synod_core::subject::Declared;
 
 use super::{At, Past, PastError};
 
@@ -151,6 +152,7 @@ impl Import {
             commands: index,
             chain: hex(&chain),
             digest: hex(&self.state.digest()),
+            sealed: !Declared::of(self.state.kb()).is_empty(),
         };
         self.install()?;
         Ok(imported)

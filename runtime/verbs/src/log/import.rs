@@ -7,7 +7,8 @@ use std::io::Read;
 use std::path::{Path, PathBuf};
 use synod_api::Imported;
 use synod_cli::client::parse_json;
-use synod_cli::{CallError, Client, Failure, Global, Progress, Verdict, upload};
+use synod_cli::{CallError, Client, Failure, Global, Progress, Verdict, say, upload};
+use synod_store::files::SUBJECT_KEYS;
 use synod_store::folder::LOCAL;
 use synod_store::past::import::import;
 
@@ -42,6 +43,14 @@ impl Import {
             imported.map_err(|e| Failure::error(in_file(&self.file, &e.to_string())))?
         };
         progress.clear();
+        if imported.sealed {
+            say(format_args!(
+                "synod: an export has no keys, so what this space seals can be neither read nor written: copy \
+                 {SUBJECT_KEYS} of the exported space to spaces/{}/{SUBJECT_KEYS} in the data folder while the node is \
+                 down, or move the space with `synod backup`",
+                imported.space
+            ));
+        }
         let mut out = global.out();
         if out.is_json() {
             out.json(&imported)?;
