@@ -123,6 +123,16 @@ fn facts_that_are_there_are_sealed_when_a_program_says_that_they_name_subjects()
     // What the log has from before can still be read, and that is said.
     assert!(forgotten.stderr.contains("was not sealed"), "{forgotten:?}");
     assert_eq!(node.query("registry", "person(P, _)"), ["P = erika", "P = jan"]);
+    // Its event is not sealed, so a rebuild handles it again.
+    let again = world.program("again.pl", &text("person/2"));
+    let swap = world.run(["rebuild", "registry", &again, "--swap"]);
+    assert!(swap.code == 2 && swap.stderr.contains("were forgotten: max;"), "{swap:?}");
+    assert_eq!(node.query("registry", "person(P, _)"), ["P = erika", "P = jan"]);
+    for verb in ["diff", "accept"] {
+        let told = world.run(["rebuild", verb, "registry"]);
+        assert!(told.code == 0 && told.stderr.contains("them again: max\n"), "{told:?}");
+    }
+    world.run_ok(["forget", "max"]);
     let nobody = world.run(["forget", "person(X)"]);
     assert!(nobody.code == 2 && nobody.stderr.contains("no variables"), "{nobody:?}");
     node.down();
@@ -130,6 +140,13 @@ fn facts_that_are_there_are_sealed_when_a_program_says_that_they_name_subjects()
     // Without its keys the node says what is missing.
     let file = world.path().join("data/spaces/local/subjects.keys");
     let keys = std::fs::read(&file).unwrap();
+    // An export has none, and its import says so.
+    let (export, other) = (world.path().join("log.cbor"), World::new());
+    world.run_ok(["log", "export", export.to_str().unwrap()]);
+    let told = other.run(["log", "import", export.to_str().unwrap()]);
+    assert!(told.code == 0 && told.stderr.contains("spaces/local/subjects.keys"), "{told:?}");
+    std::fs::write(other.data.join("spaces/local/subjects.keys"), &keys).unwrap();
+    assert!(other.run_ok(["replay"]).contains("person(erika,"));
     std::fs::remove_file(&file).unwrap();
     let node = world.up(&[]);
     let warned = world.run_ok(["status"]);

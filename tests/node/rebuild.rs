@@ -218,6 +218,10 @@ fn an_exchange_tells_what_it_does_not_do_and_the_past_knows_of_it() {
     assert!(swap.code == 2 && swap.stderr.contains("no facts of account/2"), "{swap:?}");
     assert!(world.run_ok(["rebuild", "diff", "bank"]).contains(", 2 handlers failed"));
     world.run_ok(["rebuild", "drop", "bank"]);
+    let deaf = world.program("deaf.pl", &bank(0).replace("deposit(", "depsit("));
+    let swap = world.run(["rebuild", "bank", &deaf, "--swap"]);
+    assert!(swap.code == 2 && swap.stderr.contains("no facts of account/2"), "{swap:?}");
+    world.run_ok(["rebuild", "drop", "bank"]);
     // The rebuild that was dropped had this predicate as its own.
     let reader = ":- use_module(library(synod)).\n:- replicated(seen/1).";
     node.run_agent(&world.program("reader.pl", reader), "reader", json!({}));

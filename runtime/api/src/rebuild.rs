@@ -38,6 +38,9 @@ pub struct RebuildInfo {
     pub held_back: u64,
     /// The predicates of both.
     pub predicates: Vec<FactsDifference>,
+    /// The subjects that were forgotten, and of which the rebuild has facts that the agent lacks.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub revived: Vec<String>,
 }
 
 /// How the facts of a predicate differ.

@@ -30,7 +30,7 @@ pub(crate) struct Rebuild {
     /// Begin with the events from an index or a time on [default: beginning, if the log is whole]
     #[arg(long, env = "SYNOD_FROM", value_name = "PLACE", hide_env = true)]
     from: Option<String>,
-    /// Take the agent's place as soon as it has caught up, unless handlers failed and a predicate would be emptied
+    /// Take the agent's place as soon as it has caught up, unless that empties a predicate or brings back a forgotten subject
     #[arg(long, env = "SYNOD_SWAP", hide_env = true, value_parser = units::switch())]
     swap: bool,
 }
@@ -128,19 +128,25 @@ async fn caught_up(client: &Client, path: &str, name: &str) -> Result<RebuildInf
     }
 }
 
-/// Returns an error if a rebuild looks broken, since with `--swap` nobody has seen its facts. Failures alone are no sign
-/// of that: many handlers refuse an event by failing.
+/// Returns an error if a rebuild looks wrong, since with `--swap` nobody has seen its facts. Failed handlers are no sign of
+/// that: many refuse an event by failing, and one with a misspelt head is never called.
 fn check_swap(info: &RebuildInfo) -> Result<(), Failure> {
-    let failed = info.rebuild.as_ref().map_or(0, |rebuild| rebuild.failed);
+    let name = &info.agent;
     let emptied = info.predicates.iter().filter(|of| of.old > 0 && of.new == 0);
     let emptied: Vec<&str> = emptied.map(|of| &*of.predicate).collect();
-    if failed == 0 || emptied.is_empty() {
+    let why = if !emptied.is_empty() {
+        format!("the new program has no facts of {}", emptied.join(", "))
+    } else if !info.revived.is_empty() {
+        format!(
+            "the rebuild has facts about subjects that were forgotten: {}",
+            info.revived.join(", ")
+        )
+    } else {
         return Ok(());
-    }
-    let (name, emptied) = (&info.agent, emptied.join(", "));
+    };
     Err(Failure::error(format!(
-        "nothing has changed, since {failed} handlers of the new program failed or threw, and it has no facts of \
-         {emptied}: synod agent logs {name}.rebuild says why; then synod rebuild drop {name}, or synod rebuild accept {name}"
+        "nothing has changed, since {why}; see synod rebuild diff {name} and synod agent logs {name}.rebuild, then \
+         synod rebuild drop {name}, or synod rebuild accept {name}"
     )))
 }
 

@@ -6,7 +6,7 @@ use std::collections::{BTreeSet, HashMap};
 use synod_api::json::text_of;
 use synod_api::{ErrorBody, FactsDifference};
 use synod_core::kb::Indicator;
-use synod_core::subject::Opened;
+use synod_core::subject::{KeyRing, Opened};
 use synod_core::term::shape;
 use synod_space::Space;
 
@@ -18,18 +18,27 @@ const MAX_EXAMPLES: usize = 10;
 /// Facts by the hash of their arguments: how many more the rebuild has than the agent, and one of them.
 type Balance = HashMap<[u8; 16], (i64, Vec<u8>)>;
 
+/// What a rebuild would change.
+pub(super) struct Difference {
+    pub(super) predicates: Vec<FactsDifference>,
+    /// The subjects of added facts that were forgotten once. Events that were not sealed bring them back.
+    pub(super) revived: Vec<String>,
+}
+
 /// Compares the facts of a rebuild with its agent's. Facts in another order are equal.
 pub(super) async fn of(
     space: &Space,
     agent: &str,
     shared: Vec<String>,
-) -> Result<Vec<FactsDifference>, ErrorBody> {
-    let mut all = Vec::new();
+) -> Result<Difference, ErrorBody> {
+    let (mut all, mut revived) = (Vec::new(), BTreeSet::new());
     let pairs = pairs(space, agent, shared).await?.into_iter();
     for (known, stored) in pairs.filter(|(known, _)| *known != rebuilt::predicate(agent)) {
         let mut balance = Balance::new();
         let old = add(space, &known, -1, &mut balance).await?;
         let new = add(space, &stored, 1, &mut balance).await?;
+        let subjects = space.subjects().get();
+        let named = subjects.declared.arguments(&stored).unwrap_or_default();
         // In the order of their text, so that the same facts are always shown alike.
         let mut differing = BTreeSet::new();
         let (mut removed, mut added) = (0, 0);
@@ -42,6 +51,11 @@ pub(super) async fn of(
                     Opened::As(opened) => opened.to_vec(),
                     Opened::Same | Opened::Forgotten => fact,
                 };
+                if count > 0 {
+                    let about = named.iter().filter_map(|n| shape::argument(&fact, *n as usize));
+                    revived
+                        .extend(about.filter(|it| was_forgotten(&subjects.keys, it)).map(text_of));
+                }
                 differing.insert((text_of(&fact), sign));
                 if differing.len() > MAX_EXAMPLES {
                     differing.pop_last();
@@ -52,7 +66,12 @@ pub(super) async fn of(
         let predicate = known.to_string();
         all.push(FactsDifference { predicate, old, new, removed, added, examples });
     }
-    Ok(all)
+    Ok(Difference { predicates: all, revived: revived.into_iter().collect() })
+}
+
+/// Whether a subject no longer has its first key, which is the one that a ring without keys names.
+fn was_forgotten(keys: &KeyRing, subject: &[u8]) -> bool {
+    keys.id_of(subject) != keys.only([]).id_of(subject)
 }
 
 async fn add(

@@ -18,6 +18,7 @@ use super::definition::definition_of;
 use super::draft::{Committed, commit_draft};
 use super::log::AgentLog;
 use super::{Agents, StartReason, beginning, stopping};
+use difference::Difference;
 use std::sync::Arc;
 use synod_api::{
     AgentInfo, AgentOptions, ErrorBody, REBUILD_SUFFIX, RebuildInfo, RebuildOf, RebuildRequest,
@@ -98,7 +99,7 @@ impl Agents {
             Some(rebuild) => predicates::shared_by(&rebuild.definition),
             None => predicates::shared(&agent.space, name).await?,
         };
-        let predicates = difference::of(&agent.space, name, shared).await?;
+        let Difference { predicates, revived } = difference::of(&agent.space, name, shared).await?;
         if rebuild.is_none() && predicates.iter().all(|predicate| predicate.new == 0) {
             return Err(not_rebuilt(name));
         }
@@ -109,11 +110,13 @@ impl Agents {
                 Some(rebuild) => {
                     let mut info = self.info(rebuild).await;
                     info.warnings.extend(self.warn_of_exchange(&agent, rebuild).await?);
+                    info.warnings.extend(warnings::of_revived(rebuild, &revived));
                     Some(info)
                 }
                 None => None,
             },
             predicates,
+            revived,
         })
     }
 

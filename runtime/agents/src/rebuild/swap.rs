@@ -1,8 +1,9 @@
 //! A rebuild takes the place of its agent, and back.
 
 use super::exchange::PREVIOUS_FILE;
-use super::not_rebuilt;
-use super::warnings::{has_changed, warning};
+use super::predicates::shared_by;
+use super::warnings::{has_changed, of_revived, warning};
+use super::{difference, not_rebuilt};
 use crate::context::AgentHandle;
 use crate::definition::Definition;
 use crate::letters::opened;
@@ -98,9 +99,18 @@ impl Agents {
             );
             return Err(error("refused", text));
         }
+        // This reads all facts, so it is done while both still run.
+        let mut revived = Vec::new();
+        if agent.space.subjects().is_used() {
+            let shared = shared_by(&rebuild.definition);
+            revived = difference::of(&agent.space, &agent.definition.name, shared).await?.revived;
+        }
+        let revived = of_revived(&rebuild, &revived);
         let agents = self.clone();
         let swapped = tokio::spawn(async move { agents.stop_and_swap(&agent, &rebuild).await });
-        swapped.await.map_err(|_| stopping())?
+        let mut info = swapped.await.map_err(|_| stopping())??;
+        info.warnings.extend(revived);
+        Ok(info)
     }
 
     async fn stop_and_swap(

@@ -8,7 +8,7 @@ use std::path::Path;
 use synod_api::{ErrorBody, Problem};
 use synod_space::Space;
 
-/// Letters that a warning names, at most.
+/// Letters or subjects that a warning names, at most.
 const MAX_NAMED: usize = 10;
 
 impl Agents {
@@ -54,6 +54,19 @@ impl Agents {
 /// Returns a warning about a program as a whole.
 pub(super) fn warning(file: &str, text: String) -> Problem {
     Problem { severity: "warning".to_owned(), file: file.to_owned(), line: 0, column: 0, text }
+}
+
+/// Names the forgotten subjects that a rebuild brings back.
+pub(super) fn of_revived(rebuild: &AgentHandle, revived: &[String]) -> Option<Problem> {
+    let more =
+        (revived.len() > MAX_NAMED).then(|| format!("and {} more", revived.len() - MAX_NAMED));
+    let named: Vec<String> = revived.iter().take(MAX_NAMED).cloned().chain(more).collect();
+    let text = format!(
+        "it adds facts about subjects that were forgotten, as events do that were not sealed; unless they have come \
+         back since, `synod forget` them again: {}",
+        named.join(", ")
+    );
+    (!named.is_empty()).then(|| warning(&rebuild.definition.program.display().to_string(), text))
 }
 
 /// Whether a file has another text than the program that the space knows an agent by.
