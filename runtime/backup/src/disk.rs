@@ -62,9 +62,19 @@ impl Archive {
                 let Some(first) = first.map(|file| &file.path).min() else { continue };
                 disk.first = Some(first.clone());
                 if folder == "log" {
-                    let (recovered, ..) = log::inspect(&disk, Path::new(folder), id)?;
+                    let (recovered, _, reader) = log::inspect(&disk, Path::new(folder), id)?;
                     if let Some(cut) = recovered.cut {
                         return Err(ContentError::Cut(cut.to_string()));
+                    }
+                    // In a log, zeros at the end are no damage. But a backup has only what was written.
+                    let read = reader.files().pop().map(|file| (file.file, file.bytes));
+                    let last = self.files.iter().rfind(|(path, _)| path.starts_with(&below));
+                    if let Some((path, stored)) = last
+                        && read != Some((path[below.len()..].into(), stored.len))
+                    {
+                        let why =
+                            format!("{path} has zeros at its end, where records were written");
+                        return Err(ContentError::Cut(why));
                     }
                     continue;
                 }

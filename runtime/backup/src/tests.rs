@@ -13,7 +13,7 @@ use std::path::{Path, PathBuf};
 use synod_core::apply::State;
 use synod_core::command::{Admit, Batch, Checkpoint, Command, Signature};
 use synod_core::group::Mark;
-use synod_core::log::{self, Entry, HardState, Limits, Log, Position};
+use synod_core::log::{Entry, HardState, Limits, Log, Position};
 use synod_core::order::Members;
 use synod_net::verify::verify;
 use synod_store::FsDisk;
@@ -101,7 +101,7 @@ impl Bank {
     }
 
     fn items(&self, base: Base) -> Vec<Vec<u8>> {
-        let (.., reader) = log::inspect(&self.disk(), Path::new("log"), Some(ID)).unwrap();
+        let reader = self.log.reader();
         let mut source = Source::default();
         let entry = SpaceEntry::new("bank", ID, Some(self.state.index()));
         source.add_space(self.root.path(), entry, &reader).unwrap();
@@ -138,6 +138,23 @@ fn commands(folder: &Path, after: u64) -> Vec<Bytes> {
     let (state, mut commands) = past.state_before(At::Index(after)).unwrap();
     assert_eq!(state.index(), after);
     std::iter::from_fn(|| commands.next_command().unwrap()).map(|(_, command)| command).collect()
+}
+
+#[test]
+fn a_log_that_has_lost_its_last_records_replaces_no_backup() {
+    let mut bank = Bank::new();
+    bank.grow(10);
+    let file = bank.root.path().join("a.synod");
+    bank.back_up(&file, false).unwrap();
+    let segment = bank.disk().root().join("log").join(&bank.log.reader().files()[0].file);
+    let mut old = fs::read(&segment).unwrap();
+    bank.grow(20);
+    old.resize(fs::read(&segment).unwrap().len(), 0);
+    fs::write(&segment, old).unwrap();
+    let backed_up = bank.back_up(&file, false);
+    let Err(TargetError::Incomplete(aside)) = backed_up else { panic!("{backed_up:?}") };
+    assert!(Archive::open(&aside).unwrap().check_logs(false).is_err());
+    restore(&file, false).unwrap();
 }
 
 #[test]
