@@ -71,6 +71,33 @@ async fn what_was_acknowledged_is_there_after_a_restart_and_happens_once() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn nothing_is_acknowledged_while_the_log_is_not_in_its_place() {
+    let folder = tempfile::tempdir().unwrap();
+    let space = open(folder.path());
+    let id = session(&space).await;
+    let log = folder.path().join("log/00000000000000000001.log");
+    let aside = folder.path().join("aside");
+    for (seq, is_replaced) in [(1, false), (2, true)] {
+        std::fs::rename(&log, &aside).unwrap();
+        if is_replaced {
+            std::fs::copy(&aside, &log).unwrap();
+        }
+        let put_back = async {
+            while space.check_writes().is_ok() {
+                assert_eq!(space.feed().applied(), seq, "it was written");
+                tokio::time::sleep(Duration::from_millis(1)).await;
+            }
+            assert!(space.why_disk_is_low().unwrap().contains("removed or replaced"));
+            std::fs::rename(&aside, &log).unwrap();
+        };
+        let command = transaction(id, seq, vec![event(1)]);
+        tokio::join!(space.commit(&command), put_back);
+        space.feed().follow().wait_for(|applied| *applied > seq).await.unwrap();
+    }
+    space.close();
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn what_is_proposed_together_is_written_together() {
     let folder = tempfile::tempdir().unwrap();
     let space = open(folder.path());

@@ -3,7 +3,7 @@
 //! Every call specifies an offset (`pread`, `pwrite`), so a file can be read while it is written. `fdatasync` makes the
 //! contents and length of a file safe, `fsync` of its folder the name.
 
-use rustix::fs::{self, Mode, OFlags};
+use rustix::fs::{self, AtFlags, CWD, Mode, OFlags, StatxFlags};
 use rustix::io::Errno;
 use std::fs::DirEntry;
 use std::os::fd::OwnedFd;
@@ -38,6 +38,14 @@ impl FsDisk {
     /// The folder that paths are relative to.
     pub fn root(&self) -> &Path {
         &self.root
+    }
+
+    /// Returns the number of a file's inode.
+    pub fn inode(&self, path: &Path) -> Result<u64, DiskError> {
+        let path = self.path(path);
+        // Not its times: once they are asked for, Linux updates them at the next write.
+        let found = again(|| fs::statx(CWD, &path, AtFlags::empty(), StatxFlags::INO));
+        found.map(|found| found.stx_ino).map_err(|e| error("find", &path, e))
     }
 
     /// The path for the operating system.

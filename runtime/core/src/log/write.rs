@@ -336,7 +336,7 @@ impl<D: Disk> Log<D> {
     }
 
     /// The files, from oldest to newest.
-    pub fn segments(&self) -> impl Iterator<Item = SegmentInfo> + '_ {
+    pub fn segments(&self) -> impl DoubleEndedIterator<Item = SegmentInfo> + '_ {
         self.index.segments.iter().map(|segment| SegmentInfo::from(&**segment))
     }
 

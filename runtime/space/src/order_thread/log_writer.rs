@@ -7,9 +7,10 @@ use crate::mailbox::Receiver;
 use crate::proposal::Ended;
 use crate::replace_file::replace_file;
 use crate::shared::Shared;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
+use synod_core::log::disk::Why;
 use synod_core::log::{self, AppendError, Log, SyncError};
 use synod_core::member::{Input, state_to_log, to_log};
 use synod_core::order::Persist;
@@ -39,13 +40,49 @@ pub(crate) struct LogWriter {
     shared: Arc<Shared>,
     /// The number of bytes written since the free space was last checked.
     unchecked_bytes: usize,
+    /// The name of the segment that was written last, and its inode.
+    segment: Option<(PathBuf, u64)>,
 }
 
 impl LogWriter {
     pub(crate) fn new(log: Log<FsDisk>, shared: Arc<Shared>) -> Self {
         shared.check_disk();
         shared.set_log_bytes(log.bytes());
-        Self { log, shared, unchecked_bytes: 0 }
+        let mut writer = Self { log, shared, unchecked_bytes: 0, segment: None };
+        writer.note_segment();
+        writer
+    }
+
+    fn inode(&self, segment: &Path) -> Result<u64, Why> {
+        self.shared.disk().inode(&Path::new("log").join(segment)).map_err(|e| e.why)
+    }
+
+    /// The noted segment, if the log still ends in it.
+    fn last_segment(&self) -> Option<&(PathBuf, u64)> {
+        let last = self.log.segments().next_back()?;
+        self.segment.as_ref().filter(|(name, _)| *name == last.file)
+    }
+
+    fn note_segment(&mut self) {
+        if self.last_segment().is_none() {
+            let name = self.log.reader().files().pop().map(|last| last.file);
+            self.segment = name.and_then(|name| self.inode(&name).ok().map(|inode| (name, inode)));
+        }
+    }
+
+    /// Says so if the open segment is no longer the file of its name. Writes to it would succeed, and be gone at the
+    /// next start.
+    fn why_displaced(&self) -> Option<String> {
+        let (name, inode) = self.last_segment()?;
+        let is_displaced =
+            self.inode(name).map_or_else(|why| why == Why::NotFound, |found| found != *inode);
+        is_displaced.then(|| {
+            format!(
+                "{} was removed or replaced while the node ran, so nothing is written; reads go on. If no other node \
+                 has the space, save its facts (`synod facts --local`). Then start the node again",
+                self.shared.disk().root().join("log").join(name).display()
+            )
+        })
     }
 
     /// Closes the log, and records its end, so that it is noticed if the log is shorter when it is opened again.
@@ -77,40 +114,43 @@ impl LogWriter {
         true
     }
 
-    /// Syncs the log. Waits while the disk is full, because nothing of this was acknowledged. Ends the process if
-    /// `fdatasync` fails, because it is then unknown what is on disk. Returns false if the space is being closed on a
-    /// full disk. `inputs` are those of the calling thread: requests that need no disk are answered meanwhile.
+    /// Syncs the log. Waits while the disk is full or the file is not in its place, because nothing of this was
+    /// acknowledged. Ends the process if `fdatasync` fails, because it is then unknown what is on disk. Returns false if
+    /// the space is closed while it waits. `inputs` are those of the calling thread: requests that need no disk are
+    /// answered meanwhile.
     pub(crate) fn sync(&mut self, inputs: &mut Receiver<OrderInput>) -> bool {
         let started = Instant::now();
         loop {
-            match self.log.sync() {
-                Ok(()) => {
-                    self.shared.unblock();
-                    self.shared.set_log_bytes(self.log.bytes());
-                    let due = self.shared.min_free() / 4;
-                    let due = due.clamp(MIN_DISK_CHECK_BYTES, MAX_DISK_CHECK_BYTES);
-                    if self.unchecked_bytes as u64 >= due || self.shared.is_full() {
-                        self.unchecked_bytes = 0;
-                        self.shared.check_disk();
+            let why = match self.why_displaced() {
+                Some(why) => why,
+                None => match self.log.sync() {
+                    Ok(()) => break,
+                    Err(SyncError::Full(e)) => {
+                        format!("the disk is full: {e}; make room; reads go on")
                     }
-                    return true;
-                }
-                Err(SyncError::Full(e)) => {
-                    let why = format!("the disk is full: {e}; make room; reads go on");
-                    self.shared.block(why.clone());
-                    if self.shared.is_closing() {
-                        tracing::error!("the space is closed on a full disk: {e}");
-                        return false;
-                    }
-                    self.answer_while_full(inputs, &why);
-                    if started.elapsed() >= FULL_TIMEOUT {
-                        self.shared.end_proposals(&Unavailable::DiskFull(why));
-                    }
-                    std::thread::sleep(FULL_RETRY_INTERVAL);
-                }
-                Err(SyncError::Failed(e)) => fatal(&e.to_string()),
+                    Err(SyncError::Failed(e)) => fatal(&e.to_string()),
+                },
+            };
+            self.shared.block(why.clone());
+            if self.shared.is_closing() {
+                tracing::error!("the space is closed, and its last writes are not made: {why}");
+                return false;
             }
+            self.answer_while_full(inputs, &why);
+            if started.elapsed() >= FULL_TIMEOUT {
+                self.shared.end_proposals(&Unavailable::DiskFull(why));
+            }
+            std::thread::sleep(FULL_RETRY_INTERVAL);
         }
+        self.note_segment();
+        self.shared.unblock();
+        self.shared.set_log_bytes(self.log.bytes());
+        let due = (self.shared.min_free() / 4).clamp(MIN_DISK_CHECK_BYTES, MAX_DISK_CHECK_BYTES);
+        if self.unchecked_bytes as u64 >= due || self.shared.is_full() {
+            self.unchecked_bytes = 0;
+            self.shared.check_disk();
+        }
+        true
     }
 
     /// Refuses queued proposals, which are in no log yet, and serves readers of the log.
