@@ -139,6 +139,7 @@ impl Node {
         folder.check_identity(IDENTITY_FILE)?;
         let copy = folder.copy_reason()?.map(std::sync::OnceLock::from).unwrap_or_default();
         let (path, id) = folder.space(LOCAL)?;
+        copies::check_spaces_differ(&folder)?;
         let open = OpenSpace {
             name: LOCAL.to_owned(),
             id,

@@ -4,12 +4,13 @@
 use super::closed::Closed;
 use super::{Inner, LOCAL, Node, StartError};
 use bytes::Bytes;
+use std::collections::BTreeMap;
 use std::sync::{Arc, Weak};
 use synod_api::hex::{fixed, unhex};
 use synod_api::{ErrorBody, error};
 use synod_net::Net;
 use synod_space::LocalMember;
-use synod_store::folder::MemberFile;
+use synod_store::folder::{Folder, FolderError, MemberFile};
 use tokio::task::spawn_blocking;
 
 /// Which of the two a node with a copied data folder is, as the user says.
@@ -25,6 +26,25 @@ pub enum Copied {
 const ADVICE: &str = "This node stays out of the network until you say which of the two it is: `synod up --restored` \
                       gives it an identity of its own, and its copies of spaces can be read; `synod up --original` is \
                       for when the other one is the copy, and is down";
+
+/// Fails if two folders have the same space. A copy would be opened as the same member, and could vote in its place.
+pub(super) fn check_spaces_differ(folder: &Folder) -> Result<(), FolderError> {
+    let members =
+        folder.memberships()?.into_iter().filter_map(|(name, m)| m.is_ok().then_some(name));
+    let observed = folder.observations()?.into_iter().map(|(name, _)| name);
+    let mut names = BTreeMap::new();
+    for name in members.chain(observed) {
+        if let Ok((path, id)) = folder.existing_space(&name)
+            && let Some(other) = names.insert(id, name.clone()).filter(|other| *other != name)
+        {
+            let why = format!(
+                "it has the same space as the folder {other} beside it: move the one that is a copy out of `spaces`"
+            );
+            return Err(FolderError::Damaged(path, why));
+        }
+    }
+    Ok(())
+}
 
 impl Node {
     /// Returns why this node stays out of the network, if it does.
