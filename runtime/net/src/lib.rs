@@ -36,7 +36,7 @@ use directory::Directory;
 pub use directory::{Agent, MAX_NAME_BYTES, Record, name};
 pub use framing::{receive_json, send_json};
 pub use join::{Joined, follow, join};
-use listen::{save_addresses, saved_addresses};
+use listen::{save_addresses, save_flags, saved_addresses};
 use listeners::Listeners;
 pub use listeners::has_kept_listeners;
 use observing::ObservedSpaces;
@@ -136,6 +136,8 @@ pub struct Net {
     identity: Identity,
     routes: Routes,
     listeners: Listeners,
+    /// The warning if the node was started without the `--listen` of its last start.
+    moved: OnceLock<String>,
     /// The spaces that this node observes.
     observed: ObservedSpaces,
     runtime: tokio::runtime::Handle,
@@ -222,6 +224,7 @@ impl Net {
             identity: identity.clone(),
             routes: Routes::new(me),
             listeners: Listeners::new(folder.root(), flags),
+            moved: OnceLock::new(),
             observed: ObservedSpaces::default(),
             node: folder.name.clone(),
             services,
@@ -239,6 +242,10 @@ impl Net {
         let handler = Arc::new(EventHandler(Arc::downgrade(&net)));
         let bridge = synod_bridge::start_with(bridge_config, handler)?;
         save_addresses(folder.root(), &asked, &bridge).await;
+        if let Some(warning) = save_flags(folder.root(), &config.listen) {
+            tracing::warn!("{warning}");
+            drop(net.moved.set(warning));
+        }
         // It cannot fail: this is the only place that sets it.
         drop(net.bridge.set(bridge.clone()));
         net.listeners.reopen(&bridge).await;
@@ -312,6 +319,7 @@ impl Net {
             .iter()
             .map(|peer| duplicate_id_warning(*peer))
             .chain(self.listeners.warnings())
+            .chain(self.moved.get().cloned())
             .collect()
     }
 

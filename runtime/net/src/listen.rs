@@ -17,12 +17,42 @@ struct ListenFile {
     asked: Vec<String>,
     /// The same with the ports that the system assigned.
     listen: Vec<String>,
+    /// What `--listen` said at the last start.
+    #[serde(default)]
+    flags: Vec<String>,
+}
+
+fn read(root: &Path) -> Option<ListenFile> {
+    serde_json::from_slice(&std::fs::read(root.join(LISTEN_FILE)).ok()?).ok()
+}
+
+fn write(root: &Path, file: &ListenFile) {
+    let bytes = serde_json::to_vec_pretty(file).unwrap_or_default();
+    if let Err(e) = std::fs::write(root.join(LISTEN_FILE), bytes) {
+        tracing::warn!("the node's ports were not saved: {e}");
+    }
+}
+
+/// Saves what `--listen` says. Returns a warning if the last start had it and this one has not.
+pub(crate) fn save_flags(root: &Path, flags: &[String]) -> Option<String> {
+    let mut file = read(root).unwrap_or_default();
+    let before = std::mem::replace(&mut file.flags, flags.to_vec());
+    if before == flags {
+        return None;
+    }
+    write(root, &file);
+    flags.is_empty().then(|| {
+        format!(
+            "this node was last started with --listen {}, and now without: it listens on other ports, where its peers \
+             may not find it. If that is not meant, start it again with the flag",
+            before.join(" --listen ")
+        )
+    })
 }
 
 /// The addresses that the node last used with the same options, if all of their ports are free.
 pub(crate) fn saved_addresses(root: &Path, asked: &[String]) -> Option<Vec<String>> {
-    let bytes = std::fs::read(root.join(LISTEN_FILE)).ok()?;
-    let file: ListenFile = serde_json::from_slice(&bytes).ok()?;
+    let file = read(root)?;
     let is_free = |address: &String| {
         let port = address.split('/').nth(4).and_then(|port| port.parse::<u16>().ok());
         let host = address.split('/').nth(2).unwrap_or_default();
@@ -46,11 +76,7 @@ pub(crate) async fn save_addresses(root: &Path, asked: &[String], bridge: &Bridg
     let listeners = bridge.listeners().await;
     let configured = listeners.iter().filter(|listener| listener.origin == Origin::Configured);
     let listen = configured.map(|listener| listener.with_port().to_string()).collect();
-    let file = ListenFile { asked: asked.to_vec(), listen };
-    let bytes = serde_json::to_vec_pretty(&file).unwrap_or_default();
-    if let Err(e) = std::fs::write(root.join(LISTEN_FILE), bytes) {
-        tracing::warn!("the node's ports were not saved: {e}");
-    }
+    write(root, &ListenFile { asked: asked.to_vec(), listen, ..read(root).unwrap_or_default() });
 }
 
 /// Reads certificates and their key from PEM files.
@@ -73,6 +99,16 @@ pub(crate) fn certificate(chain: &Path, key: &Path) -> Result<Certificate, NetEr
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_start_without_the_flags_of_the_last_one_is_warned_of() {
+        let folder = tempfile::tempdir().unwrap();
+        let start = |flags: &[String]| save_flags(folder.path(), flags);
+        let flags = ["/ip4/0.0.0.0/tcp/4001".to_owned()];
+        assert_eq!([start(&[]), start(&flags), start(&flags)], [None, None, None]);
+        assert!(start(&[]).unwrap().contains("--listen /ip4/0.0.0.0/tcp/4001, and now without"));
+        assert_eq!(start(&[]), None);
+    }
 
     #[test]
     fn a_file_that_has_no_certificate_or_no_key_is_named() {
