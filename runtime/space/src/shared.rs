@@ -219,7 +219,18 @@ impl Shared {
     }
 
     pub(super) fn leader(&self) -> Leader {
-        lock(&self.leader).0
+        let known = lock(&self.leader).0;
+        // While the order thread waits for the disk, it neither leads nor hears who has taken over.
+        let may_lead = |(id, member): (&u64, &synod_core::apply::Member)| {
+            *id != self.me && member.part == MemberRole::Voter
+        };
+        if self.is_blocked.load(Ordering::Relaxed)
+            && known.role == "leader"
+            && self.membership().members().iter().any(may_lead)
+        {
+            return Leader { role: "follower", leader: None, ..known };
+        }
+        known
     }
 
     pub(super) fn proposals(&self) -> MutexGuard<'_, Proposals<Pending>> {
