@@ -282,7 +282,7 @@ async fn stream<P: LogReader>(
         let opening = spawn_blocking(move || open(&past)).await;
         let reader = match opening {
             Ok(Ok(reader)) => reader,
-            Ok(Err(e)) => return drop(opened.send(Err(e.body()))),
+            Ok(Err(e)) => return drop(opened.send(Err(read_error(&space, &e)))),
             Err(_) => return,
         };
         if opened.send(Ok(())).is_ok()
@@ -304,9 +304,9 @@ async fn send_all<P: LogReader>(
 ) -> Result<(), ErrorBody> {
     let mut applied = space.feed().follow();
     loop {
-        let to = sender.clone();
+        let (to, of) = (sender.clone(), space.clone());
         let read = spawn_blocking(move || {
-            while let Some(item) = reader.next().map_err(|e| e.body())? {
+            while let Some(item) = reader.next().map_err(|e| read_error(&of, &e))? {
                 let is_there = match &mut permit {
                     Some(permit) => permit.send(Ok(item), &to)?,
                     None => to.blocking_send(Ok(item)).is_ok(),
@@ -336,6 +336,12 @@ async fn send_all<P: LogReader>(
         drop(sender.send(Ok(last)).await);
     }
     Ok(())
+}
+
+/// A stream that breaks off cannot say why, so the node's status has to.
+fn read_error(space: &Space, e: &PastError) -> ErrorBody {
+    space.note_damage(e);
+    e.body()
 }
 
 fn import_error(e: &ImportError) -> ErrorBody {

@@ -378,7 +378,14 @@ impl Space {
         Arc::ptr_eq(&self.inner, &other.inner)
     }
 
-    /// Why entries of the log could not be read for another member, if so.
+    /// Remembers the damage of the log that a reader has found, if that is its error.
+    pub fn note_damage(&self, e: &PastError) {
+        if let PastError::Read(synod_core::log::ReadError::Damaged(damage)) = e {
+            self.inner.shared.set_unreadable(0, damage.to_string());
+        }
+    }
+
+    /// Why entries of the log could not be read, if so.
     pub fn why_unreadable(&self) -> Option<String> {
         self.inner.shared.unreadable()
     }
