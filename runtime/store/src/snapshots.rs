@@ -1,15 +1,18 @@
 //! The snapshots of a space on disk. A thread writes them from items that `apply` produces one by one. They are read
 //! when the space is opened, when an engine starts, and for queries about the past.
 
+mod pause;
 mod requested;
 mod superfluous;
 
 use super::FsDisk;
 use bytes::Bytes;
+use pause::Pause;
 use std::path::{Path, PathBuf};
 use std::sync::mpsc::{self, SyncSender, TrySendError};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::thread::JoinHandle;
+use std::time::Instant;
 use superfluous::remove_superfluous;
 use synod_core::apply::{Chain, Restore, RestoreError, State};
 use synod_core::cbor;
@@ -61,6 +64,9 @@ pub enum SnapshotError {
     /// The thread that writes the snapshot has failed, and has logged the reason.
     #[error("the snapshot could not be written")]
     GivenUp,
+    /// The last snapshot has found the disk full, as this says, and there is no more room now.
+    #[error("{0}")]
+    Paused(String),
 }
 
 /// The snapshots of a space.
@@ -71,6 +77,7 @@ pub struct Snapshots {
     newest: Arc<watch::Sender<Option<Arc<Saved>>>>,
     /// Why the last snapshot could not be written.
     failed: Arc<watch::Sender<String>>,
+    pause: Arc<Pause>,
     /// The thread that writes a snapshot, or has written the last one.
     writer: Arc<Mutex<Option<JoinHandle<()>>>>,
     /// Held while a state of the past is written.
@@ -234,6 +241,7 @@ impl Snapshots {
             space,
             newest,
             failed: Arc::default(),
+            pause: Arc::default(),
             writer: Arc::default(),
             past: Arc::default(),
         }
@@ -316,7 +324,18 @@ impl Snapshots {
         saved: impl FnOnce(PathBuf, Vec<KeptSnapshot>) + Send + 'static,
     ) -> Result<Writing, SnapshotError> {
         let begun = self.begin_writing(index, chain, place, saved);
-        begun.inspect_err(|e| drop(self.failed.send_replace(e.to_string())))
+        begun.inspect_err(|e| self.fail(e))
+    }
+
+    fn fail(&self, e: &SnapshotError) {
+        if let SnapshotError::File(FileError::Disk(disk)) = e
+            && disk.why == Why::Full
+        {
+            // What was written of it may be what fills the disk.
+            drop(snapshot::sweep(&self.disk, folder(), usize::MAX));
+            self.pause.begin(Instant::now(), self.disk.free_space().unwrap_or(0), e.to_string());
+        }
+        self.failed.send_replace(e.to_string());
     }
 
     fn begin_writing(
@@ -328,6 +347,8 @@ impl Snapshots {
     ) -> Result<Writing, SnapshotError> {
         // Two snapshots of the same index would use the same file.
         self.settle();
+        let free = self.disk.free_space().unwrap_or(u64::MAX);
+        self.pause.check(Instant::now(), free).map_err(SnapshotError::Paused)?;
         let at = Position { term: at.term, index: at.index };
         let members = encode_members(members);
         let meta = Meta { space: self.space, index, chain, at, members };
@@ -349,7 +370,7 @@ impl Snapshots {
                 Ok(None) => {}
                 Err(e) => {
                     tracing::warn!("the snapshot of index {index} could not be written: {e}");
-                    all.failed.send_replace(e.to_string());
+                    all.fail(&e);
                 }
             })
             .map_err(SnapshotError::Thread)?;
@@ -523,6 +544,19 @@ fn write(
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_snapshot_that_finds_the_disk_full_leaves_nothing_and_pauses_the_next() {
+        let dir = tempfile::tempdir().unwrap();
+        let (snapshots, _) = Snapshots::open(FsDisk::new(dir.path()), [7; 32]).unwrap();
+        let (at, members) = (Position::default(), Bytes::new());
+        let meta = Meta { space: [7; 32], index: 1, chain: [0; 32], at, members };
+        drop(Writer::create(&snapshots.disk, folder(), &meta).unwrap());
+        let full = DiskError { operation: "write", path: PathBuf::new(), why: Why::Full };
+        snapshots.fail(&FileError::Disk(full).into());
+        assert_eq!(snapshots.disk.list(folder()).unwrap(), [""; 0]);
+        assert!(snapshots.pause.check(Instant::now(), 0).is_err());
+    }
 
     #[test]
     fn snapshots_are_read_while_others_remove_them() {

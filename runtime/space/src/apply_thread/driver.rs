@@ -167,6 +167,7 @@ impl ApplierDriver for ApplyDriver {
         };
         match self.snapshots.begin(index, state.chain(), (at, members), saved) {
             Ok(writing) => self.writing = Some(writing),
+            Err(SnapshotError::Paused(_)) => state.abandon_snapshot(),
             Err(e) => {
                 state.abandon_snapshot();
                 tracing::warn!("no snapshot was taken: {e}");
