@@ -68,6 +68,19 @@ fn wait_rejoined(place: &Place, before: u64) {
     wait_for("it to rejoin", || id(place).is_some_and(|id| id > before));
 }
 
+/// Waits until a node votes under a new id. At first it is listed twice, and the old id is the voter.
+fn wait_votes_anew(place: &Place, before: u64, witness: &Place) {
+    wait_rejoined(place, before);
+    let is_it = |member: &Value| {
+        member["node"] == place.name
+            && member["part"] == "voter"
+            && member["id"].as_u64() > Some(before)
+    };
+    wait_for("it to vote again", || {
+        witness.members()["members"].as_array().unwrap().iter().any(is_it)
+    });
+}
+
 /// Returns why the node has rejoined, each time.
 fn reasons(place: &Place) -> Vec<String> {
     let left = fs::read_dir(place.world.data.join("left")).unwrap();
@@ -91,10 +104,7 @@ fn a_voter_whose_log_is_damaged_or_gone_joins_anew_and_votes_again() {
             fs::remove_dir_all(space(&group.places[victim]).join("log")).unwrap();
         }
         group.places[victim].start();
-        wait_for("it to vote again", || {
-            let votes = group.places[2].part(group.places[victim].name);
-            votes.as_deref() == Some("voter") && id(&group.places[victim]) > Some(before)
-        });
+        wait_votes_anew(&group.places[victim], before, &group.places[2]);
         group.wait_whole();
         let all = group.places[2].members();
         let ids = all["members"].as_array().unwrap().iter().map(|member| member["id"].as_u64());
@@ -150,10 +160,7 @@ fn a_founder_whose_log_goes_back_to_when_it_was_alone_joins_anew() {
     log.set_len(72).unwrap();
     drop(log);
     group.places[0].start();
-    wait_for("it to vote again", || {
-        let votes = group.places[1].part(group.places[0].name);
-        votes.as_deref() == Some("voter") && id(&group.places[0]) > Some(before)
-    });
+    wait_votes_anew(&group.places[0], before, &group.places[1]);
     group.wait_whole();
     write(&group.places[0], 1);
     group.wait_agree();
@@ -247,6 +254,11 @@ fn a_space_without_its_files_is_closed_and_can_be_joined_again() {
     assert!(ran.code == 2 && ran.stderr.contains("identity.json: it is gone"), "{ran:?}");
     assert!(!identity.exists(), "nothing was put in its place");
     fs::rename(&aside, &identity).unwrap();
+    let beside = space(place).with_extension("bak");
+    copy(&space(place), &beside);
+    let ran = place.world.run(["up"]);
+    assert!(ran.code == 2 && ran.stderr.contains("shared.bak: it has the same space"), "{ran:?}");
+    fs::remove_dir_all(beside).unwrap();
     for (file, is_gone) in [
         ("genesis.json", true),
         ("genesis.json", false),

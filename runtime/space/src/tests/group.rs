@@ -175,6 +175,14 @@ impl Cluster {
     }
 }
 
+impl Drop for Cluster {
+    /// A space whose folder is removed under it may end the process.
+    fn drop(&mut self) {
+        let spaces = std::mem::take(&mut *self.network.spaces.write().unwrap());
+        tokio::task::block_in_place(|| spaces.values().for_each(Space::close));
+    }
+}
+
 fn committed(ended: Option<Ended>) -> u64 {
     match ended {
         Some(Ended::Applied(Outcome::Committed(index))) => index,
@@ -256,6 +264,9 @@ async fn the_leader_goes_and_comes_back_and_nothing_is_lost() {
 async fn who_is_cut_off_writes_nothing_and_says_so_and_is_right_again() {
     let (cluster, [a, b, c]) = Cluster::three().await;
     let session = write(&a, 1, 3).await;
+    a.inner.shared.block("the disk is full".to_owned());
+    assert_eq!(a.leader().leader, None, "one that waits for its disk does not claim to lead");
+    a.inner.shared.unblock();
     cluster.cut("a", true);
     let before = a.read_state(|state| state.kb().len()).await;
     let fourth = transaction(session, 4, vec![fact(1)]);
