@@ -39,7 +39,9 @@ pub enum Refusal {
     #[error("its ticket is not, or no longer, good")]
     NoTicket,
     /// Another node of the space has the same name.
-    #[error("another node of the space has its name")]
+    #[error(
+        "another node of the space has its name: to replace that node, `synod space remove` it first"
+    )]
     NameTaken,
     /// The member that it would admit has been removed, or may have been.
     #[error("the member that it would make was removed since: join anew")]
