@@ -77,12 +77,19 @@ expansions(M, [
 ]).
 
 % The loader applies the expansions of `user` in other modules, too, where they would write to `user`. So a module that is
-% loaded after them gets its own. The declaration is expanded once more, as a part of the result.
+% loaded after them gets its own. The loader expands the declaration again for each list that it has become a part of.
 module_expansion(Module, Declaration, [Declaration, (:- discontiguous(goal_expansion/2))|Expansions]) :-
     prepared(user),
-    \+ retract(declaring(Module)),
+    \+ declaring(Module),
     assertz(declaring(Module)),
     expansions(Module, Expansions).
+
+% The loader has entered the module, so its next declaration is that of another load.
+note_declared :-
+    declaring(Module),
+    Module \== user,
+    prolog_load_context(module, Module),
+    retract(declaring(Module)).
 
 agent_expansion(Options, Nothing) :-
     (   '$skip_max_list'(_, _, Options, Tail), Tail == [], Options \== [] -> agent_options(Options)

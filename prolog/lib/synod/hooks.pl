@@ -22,6 +22,9 @@ user:term_expansion((:- set_prolog_flag(Flag, Value)), Terms) :-
 user:term_expansion(Clause, Terms) :-
     synod:replicated_clause(Clause, PI),
     synod:refuse(error(permission_error(modify, replicated_procedure, PI), load/1), Terms).
+user:term_expansion(_, _) :-
+    synod:note_declared,
+    fail.
 
 % Registers the functors whose goals are looked at for expansion at all.
 user:goal_expansion(assertz(_), _) :- fail.

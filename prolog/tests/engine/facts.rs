@@ -321,11 +321,14 @@ fn a_declared_key_is_read_by_from_the_first_load_on() {
 fn a_module_changes_its_own_clauses() {
     let plain = ":- module(plain, [kept/1]).\n:- dynamic(c/1).\n\
         kept(L) :- assertz(c(1)), G = asserta(c(2)), call(G), retract(c(1)), findall(X, c(X), L).\n";
-    let other = ":- module(other, []).\n:- use_module(plain).\n";
+    // Its imports are added to its declaration, too.
+    let other = ":- module(other, [one/1]).\n:- use_module(plain).\n\
+        one(X) :- phrase(a, [X]), append([], [], _).\na --> [1].\n";
     let files = vec![("plain.pl", plain.into()), ("other.pl", other.into())];
     let program = format!("{PROGRAM}:- use_module(plain).\n:- use_module(other).\n");
     let mut node = Node::start(&program, Options { files, ..Options::side() });
     assert_eq!(all(&mut node, "kept(L)"), ["L = [2]"]);
+    assert_eq!(all(&mut node, "one(X)"), ["X = 1"]);
     // Its library is loaded for the goal, and has clauses of its own, too.
     assert_eq!(all(&mut node, "time(X = 1)"), ["X = 1"]);
 }
