@@ -91,35 +91,4 @@ sure(Request, Answer) :-
 % True unless Term is cyclic, or nested deeper than any term that can be stored. It is slow, but acyclic_term/1 damages
 % terms such as f([a,Y]).
 acyclic(Term) :-
-    acyclic(Term, 0).
-
-acyclic(Term, Depth) :-
-    (   var(Term) -> true
-    ;   atomic(Term) -> true
-    ;   Depth < 5000,
-        Depth1 is Depth+1,
-        (   Term = [_|_] ->
-            '$skip_max_list'(_, _, Term, Tail),
-            (   var(Tail) -> true
-            ;   Tail \= [_|_]
-            ),
-            acyclic_items(Term, Depth1)
-        ;   functor(Term, _, Arity),
-            acyclic_arguments(Arity, Term, Depth1)
-        )
-    ).
-
-acyclic_items(Term, Depth) :-
-    (   nonvar(Term), Term = [Item|Items] ->
-        acyclic(Item, Depth),
-        acyclic_items(Items, Depth)
-    ;   acyclic(Term, Depth)
-    ).
-
-acyclic_arguments(N, Term, Depth) :-
-    (   N =:= 0 -> true
-    ;   arg(N, Term, Argument),
-        acyclic(Argument, Depth),
-        N1 is N-1,
-        acyclic_arguments(N1, Term, Depth)
-    ).
+    synod_terms:is_acyclic(Term, 5000, refused).

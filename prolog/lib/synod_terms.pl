@@ -34,36 +34,37 @@ subsumes(General, Specific) :-
     ).
 
 is_acyclic(Term) :-
-    is_acyclic(Term, 0).
+    is_acyclic(Term, 10000, asked).
 
-is_acyclic(Term, Depth0) :-
+% is_acyclic(@Term, +Room, +Deeper): walks down Room levels. About a part below them the machine is `asked`, or it is `refused`.
+is_acyclic(Term, Room0, Deeper) :-
     (   \+ compound(Term) -> true
-    ;   Depth0 == 10000 -> acyclic_term(Term)
-    ;   Depth is Depth0+1,
+    ;   Room0 == 0 -> Deeper == asked, acyclic_term(Term)
+    ;   Room is Room0-1,
         (   Term = [_|_] ->
             '$skip_max_list'(_, _, Term, Tail),
             \+ ( nonvar(Tail), Tail = [_|_] ),
-            acyclic_items(Term, Depth)
+            acyclic_items(Term, Room, Deeper)
         ;   functor(Term, _, Arity),
-            acyclic_arguments(Arity, Term, Depth)
+            acyclic_arguments(Arity, Term, Room, Deeper)
         )
     ).
 
-acyclic_items(List, Depth) :-
+acyclic_items(List, Room, Deeper) :-
     (   nonvar(List), List = [Item|Items] ->
-        (   compound(Item) -> is_acyclic(Item, Depth)
+        (   compound(Item) -> is_acyclic(Item, Room, Deeper)
         ;   true
         ),
-        acyclic_items(Items, Depth)
-    ;   is_acyclic(List, Depth)
+        acyclic_items(Items, Room, Deeper)
+    ;   is_acyclic(List, Room, Deeper)
     ).
 
-acyclic_arguments(N, Term, Depth) :-
+acyclic_arguments(N, Term, Room, Deeper) :-
     (   N == 0 -> true
     ;   arg(N, Term, Argument),
-        is_acyclic(Argument, Depth),
+        is_acyclic(Argument, Room, Deeper),
         N1 is N-1,
-        acyclic_arguments(N1, Term, Depth)
+        acyclic_arguments(N1, Term, Room, Deeper)
     ).
 
 %%%% The standard order.
