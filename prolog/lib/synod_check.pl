@@ -61,7 +61,7 @@ check_program(File, Module) :-
 
 % Reports predicates that an agent changes and that end with its engine, unless on(engine) may fill them again.
 report_lost :-
-    (   handler_head(_),
+    (   once(handler_head(_)),
         \+ ( handler_head(Event), \+ Event \= engine ),
         directive(File, From, _, dynamic(PIs)),
         pi_of(PIs, Name/Arity),

@@ -196,6 +196,9 @@ on(event(_, _, b(X))) :- assertz(loan(X, ann)), assertz(loan(X, ann, 1)).
     let loan = (6, 34, lost("loan/2", "; did you mean loan/3?"));
     assert_eq!(warnings(program), [memo, loan.clone()]);
     assert_eq!(warnings(&format!("{program}on(engine) :- assertz(memo(0)).")), [loan]);
+    // Once, and not for each handler.
+    let declared = warnings(&format!(":- dynamic(memo/1).{program}"));
+    assert_eq!(declared.iter().filter(|(.., text)| text.starts_with("memo/1")).count(), 1);
 }
 
 fn what_is_known_in_some_way_is_no_unknown_procedure() {
