@@ -264,6 +264,8 @@ calls(findall(?, 0, ?)).
 calls(findall(?, 0, ?, ?)).
 calls(bagof(?, (^), ?)).
 calls(setof(?, (^), ?)).
+calls(aggregate(?, (^), ?)).
+calls(aggregate_all(?, 0, ?)).
 calls(catch(0, ?, 0)).
 calls(setup_call_cleanup(0, 0, 0)).
 calls(call_cleanup(0, 0)).

@@ -163,17 +163,27 @@ bind(Parameters, Arguments, Rest, Lambda) :-
 % Template is `count`, `count(_)`, `sum(E)`, `max(E)`, `min(E)`, `max(E, Witness)`, `min(E,
 % Witness)`, `bag(X)`, `set(X)`, or a compound of those.
 aggregate_all(Template, Goal, Result) :-
+    aggregation(Template, Kind, Items),
+    findall(Items, Goal, Solutions),
+    aggregated(Kind, Solutions, Result0),
+    Result = Result0.
+
+%% aggregate(+Template, :Goal, -Result) is nondet.
+%
+% As aggregate_all/3, for each binding of the free variables of Goal, as in bagof/3.
+aggregate(Template, Goal, Result) :-
+    aggregation(Template, Kind, Items),
+    bagof(Items, Goal, Solutions),
+    aggregated(Kind, Solutions, Result0),
+    Result = Result0.
+
+aggregation(Template, Kind, Items) :-
     (   var(Template) -> throw(error(instantiation_error, _))
-    ;   template(Template, Kind, Items) ->
-        findall(Items, Goal, Solutions),
-        aggregate(Kind, Solutions, Result0),
-        Result = Result0
+    ;   template(Template, Kind, Items) -> true
     ;   Template =.. [Name|Templates],
         Templates = [_|_],
         templates(Templates, Kinds, Items) ->
-        findall(Items, Goal, Solutions),
-        aggregates(Kinds, Solutions, Results),
-        Result =.. [Name|Results]
+        Kind = compound(Name, Kinds)
     ;   throw(error(domain_error(aggregate_template, Template), _))
     ).
 
@@ -196,21 +206,22 @@ templates([T|Ts], [K|Ks], [I|Is]) :-
 aggregates([], _, []).
 aggregates([K|Ks], Solutions, [R|Rs]) :-
     heads(Solutions, Heads, Tails),
-    aggregate(K, Heads, R),
+    aggregated(K, Heads, R),
     aggregates(Ks, Tails, Rs).
 
 heads([], [], []).
 heads([[H|T]|Ls], [H|Hs], [T|Ts]) :-
     heads(Ls, Hs, Ts).
 
-aggregate(count, Xs, N) :- length(Xs, N).
-aggregate(sum, Xs, Sum) :- sum_list(Xs, Sum).
-aggregate(max, [X|Xs], Max) :- Max0 is X, max_list(Xs, Max0, Max).
-aggregate(min, [X|Xs], Min) :- Min0 is X, min_list(Xs, Min0, Min).
-aggregate(max_witness, [E-W|Ps], max(Max, Witness)) :- best(Ps, E, W, >, Max, Witness).
-aggregate(min_witness, [E-W|Ps], min(Min, Witness)) :- best(Ps, E, W, <, Min, Witness).
-aggregate(bag, Xs, Xs).
-aggregate(set, Xs, Set) :- sort(Xs, Set).
+aggregated(count, Xs, N) :- length(Xs, N).
+aggregated(sum, Xs, Sum) :- sum_list(Xs, Sum).
+aggregated(max, [X|Xs], Max) :- Max0 is X, max_list(Xs, Max0, Max).
+aggregated(min, [X|Xs], Min) :- Min0 is X, min_list(Xs, Min0, Min).
+aggregated(max_witness, [E-W|Ps], max(Max, Witness)) :- best(Ps, E, W, >, Max, Witness).
+aggregated(min_witness, [E-W|Ps], min(Min, Witness)) :- best(Ps, E, W, <, Min, Witness).
+aggregated(bag, Xs, Xs).
+aggregated(set, Xs, Set) :- sort(Xs, Set).
+aggregated(compound(Name, Kinds), Xs, Result) :- aggregates(Kinds, Xs, Rs), Result =.. [Name|Rs].
 
 best([], E, W, _, X, W) :-
     X is E.

@@ -16,6 +16,10 @@ main :-
 - Strings are lists of characters. Text that stands in the program or comes from a predicate for
   strings is written as text, and a list of characters such as `[a,b]` as a list; the empty string
   is `[]`.
+- Text in a grammar rule matches codes, too, but only in a file that imports this library: to
+  import `library(dcg/basics)` is not enough.
+- There is no soft cut, `*->`. Where Goal has no side effects, `( Goal, Then ; \+ Goal, Else )`
+  does the same.
 - setarg/3 works for a term that the clause has made before, as by duplicate_term/2.
 - Built-in predicates such as write/1, and arithmetic such as `X is 4/2`, do as in SWI-Prolog, too.
   The engine does not let a library replace them, so goal expansion does, in modules that import
@@ -44,8 +48,8 @@ main :-
     proper_length/2, reverse/2, same_length/2, select/3, select/4, selectchk/3, sort/4, subset/2,
     subtract/3, succ/2, sum_list/2, sumlist/2, transpose_pairs/2, union/3,
     % Goals as arguments
-    aggregate_all/3, apply/2, call_cleanup/2, call_nth/2, convlist/3, distinct/2, exclude/3,
-    foldl/4, foldl/5, foldl/6, forall/2, ignore/1, include/3, limit/2, maplist/2, maplist/3,
+    aggregate/3, aggregate_all/3, apply/2, call_cleanup/2, call_nth/2, convlist/3, distinct/2,
+    exclude/3, foldl/4, foldl/5, foldl/6, forall/2, ignore/1, include/3, limit/2, maplist/2, maplist/3,
     maplist/4, maplist/5, maplist/6, maplist/7, option/2, option/3, order_by/2, partition/4,
     partition/5, phrase/2, phrase/3, select_option/3, select_option/4, setup_call_cleanup/3, (/)/3,
     (/)/4, (/)/5, (/)/6, (>>)/2, (>>)/3, (>>)/4, (>>)/5, (>>)/6, (>>)/7, (>>)/8, (>>)/9,
@@ -88,6 +92,7 @@ main :-
     member/2, memberchk/2, reverse/2, same_length/2
 ]).
 
+:- meta_predicate(aggregate(?, :, ?)).
 :- meta_predicate(aggregate_all(?, 0, ?)).
 :- meta_predicate(apply(:, ?)).
 :- meta_predicate(assertion(0)).
@@ -147,10 +152,12 @@ needs_no_expansion(Body) :-
     ).
 
 takes_goal((:)).
+takes_goal(aggregate).
 takes_goal(aggregate_all).
 takes_goal(apply).
 takes_goal(asserta).
 takes_goal(assertz).
+takes_goal(bagof).
 takes_goal(call).
 takes_goal(call_cleanup).
 takes_goal(call_nth).
