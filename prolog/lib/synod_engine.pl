@@ -262,11 +262,12 @@ typed_goal(File, Goal, Names) :-
 
 % library(swi) tells lists of characters from text by how they are written.
 with_lists(Goal0, Goal) :-
-    (   bb_get(swi_lists, Known), Known \== none, host(goal_lists, Lists), Lists \== [] ->
+    (   bb_get(swi_lists, Known), Known \== none, host(goal_lists, Lists), Lists \== [],
         % Its name before a colon here would make the machine believe that the module is there.
         Module = swi,
         call(Module:known_lists(Lists)),
-        call(Module:with_lists(Goal0, Goal))
+        call(Module:with_lists(Goal0, Goal1)) ->
+        Goal = Goal1
     ;   Goal = Goal0
     ).
 

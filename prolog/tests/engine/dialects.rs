@@ -8,6 +8,7 @@ crate::tests! {
     what_a_program_calls_is_imported
     an_import_that_changes_arithmetic_is_a_warning
     a_goal_gets_its_imports
+    a_goal_with_a_list_of_letters_is_solved
     a_programs_own_predicates_win
     the_listing_of_library_swi_has_the_facts
     directives_of_other_systems_do_what_they_do_there
@@ -102,6 +103,15 @@ fn a_goal_gets_its_imports() {
         assert_eq!(node.query("append(X, [2], [1,2])").0, ["X = [1]"]);
         assert_eq!(node.query("forall(member(X, [1,2]), X > 0)").0, ["true"]);
     }
+    let mut node = Node::start("q.\n", Options::side());
+    assert_eq!(node.query("aggregate(count, X^member(X, [1,2]), N)").0, ["N = 2"]);
+    assert_eq!(node.query("aggregate_all(count, between(1, 3, _), N)").0, ["N = 3"]);
+}
+
+fn a_goal_with_a_list_of_letters_is_solved() {
+    let mut node = Node::start(":- use_module(library(swi)).\n", Options::side());
+    assert_eq!(node.query("member(X, [a,b])").0, ["X = a", "X = b"]);
+    assert_eq!(node.query("memberchk(b, [a,b])").0, ["true"]);
 }
 
 fn a_programs_own_predicates_win() {
