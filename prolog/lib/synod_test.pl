@@ -38,12 +38,20 @@ in for the predicates of `use_module(remote(Agent), PIs)`.
 
 %% given(+Facts) is det.
 %
-% Adds a fact, or a list of them.
+% Adds a fact, or a list of them. The test fails if their predicate is neither replicated nor dynamic.
 given(Facts) :-
     (   Facts = [Fact|Rest] -> given(Fact), given(Rest)
     ;   Facts == [] -> true
+    ;   undeclared(Facts, PI) -> throw(failed([undeclared(PI)]))
     ;   synod:add(z, user, Facts)
     ).
+
+undeclared(Fact, Name/Arity) :-
+    Fact \= _:_,
+    Fact \= (_ :- _),
+    functor(Fact, Name, Arity),
+    \+ synod:replicated_pi(Name, Arity),
+    \+ '$dynamic_property'(user, Name, Arity).
 
 %% event(+Term) is det.
 %
@@ -111,6 +119,8 @@ attempt(Goal) :-
 
 why(Ball, Why) :-
     (   Ball = failed([expected(_:Goal)]) -> said("expected ", Goal, "", Why)
+    ;   Ball = failed([undeclared(PI)]) -> said("", PI, " is given, and neither replicated nor dynamic", Why)
+    ;   Ball = failed([options]) -> Why = "there is no plunit: write test(Name) :- Goal, with expect/1 or catch/3"
     ;   Ball = failed([no_handler(event(_, _, Term))]) ->
         said("no handler takes the event ", Term, ", or it failed", Why)
     ;   Ball = failed([no_handler(Trigger)]) -> said("on(", Trigger, ") failed", Why)
@@ -137,5 +147,14 @@ add_case(Name, Goal) :-
     loader:expand_goal(Goal, user, Expanded),
     assertz(case(Name, Expanded)).
 
+% A test with the options of plunit must not be left out without a word. A program may have a test/2 of its own.
+has_options(Name, Options) :-
+    atom(Name),
+    callable(Options),
+    synod_imports:source_file(File),
+    sub_atom(File, _, _, 0, '_test.pl').
+
 % Clauses of test/1 in two files would replace each other, so they are kept here.
 user:term_expansion((test(Name) :- Goal), (:- initialization(synod_test:add_case(Name, Goal)))).
+user:term_expansion((test(Name, Options) :- _), (test(Name) :- throw(failed([options])))) :-
+    synod_test:has_options(Name, Options).

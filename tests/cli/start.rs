@@ -1,6 +1,6 @@
 //! Tests of the first steps: `synod new`, `synod example` and `synod test`.
 
-use crate::world::{RunOutput, World, kill, wait_for};
+use crate::world::{Process, RunOutput, World, kill, wait_for};
 use rustix::process::Signal;
 use std::io::{BufRead, BufReader, Write};
 use std::process::{Child, Stdio};
@@ -184,6 +184,8 @@ test(wrong) :- given(stock(a, 1)), expect(stock(a, 2)).
 test(refused) :- event(add(b, 0)).
 test(thrown) :- event(add(b, x)).
 test(failed) :- fail.
+test(misspelt) :- given(stok(a, 1)), expect(\\+ stock(_, _)).
+test(plunit, [throws(x)]) :- throw(x).
 ";
     world.program("shop_test.pl", tests);
     let ran = here(&world, &["test", "shop.pl"]);
@@ -197,7 +199,9 @@ test(failed) :- fail.
         "FAILED  refused: no handler takes the event add(b,0), or it failed",
         "FAILED  thrown: the handler of add(b,x) threw error(type_error(evaluable,x/0),",
         "FAILED  failed: a goal of it failed; expect(Goal) says which",
-        "5 passed, 4 failed, in ",
+        "FAILED  misspelt: stok/2 is given, and neither replicated nor dynamic",
+        "FAILED  plunit: there is no plunit: write test(Name) :- Goal",
+        "5 passed, 6 failed, in ",
     ];
     let lines: Vec<_> = ran.stdout.lines().collect();
     assert_eq!((ran.code, lines.len()), (1, wanted.len()), "{ran:?}");
@@ -224,4 +228,20 @@ test(failed) :- fail.
     let ran = here(&world, &["test", "loans.pl"]);
     assert!(ran.stdout.starts_with("ok      fee\nFAILED  renews: "), "{ran:?}");
     assert!(ran.stdout.contains("write a clause that stands in for it"), "{ran:?}");
+}
+
+#[test]
+fn interrupted_tests_take_their_node_with_them() {
+    let world = World::on_loopback();
+    let program =
+        world.program("slow.pl", "test(first) :- true.\ntest(endless) :- repeat, fail.\n");
+    let temporary = world.path().join("t");
+    std::fs::create_dir(&temporary).unwrap();
+    let mut command = world.command(["test", &program]);
+    command.env("TMPDIR", &temporary);
+    let mut tests = Process::start(command, false);
+    assert_eq!(tests.line(), "ok      first");
+    tests.signal(Signal::INT);
+    assert_eq!(tests.wait(), 2);
+    assert_eq!(std::fs::read_dir(&temporary).unwrap().count(), 0);
 }

@@ -10,7 +10,7 @@ use std::time::Instant;
 use synod::scratch::Files;
 use synod_agents::sources;
 use synod_api::{AgentInfo, AgentOptions, Answers, GoalRequest, PublishRequest, RunRequest};
-use synod_cli::{Client, Failure, Global, Verdict, client};
+use synod_cli::{Client, Failure, Global, Signals, Verdict, client};
 use synod_verbs::{down, lines};
 
 /// The name of the agent whose program is tested.
@@ -46,7 +46,14 @@ impl Test {
         let data = files.path().join("data");
         detach::start(&data, &NodeArgs::for_tests(), None, 0)?;
         let client = Client::new(&data);
-        let tested = client::block_on(self.test(global, &client, &program, &file));
+        // The node is in the background, where no signal for this process reaches it.
+        let tested = client::block_on(async {
+            let mut signals = Signals::new()?;
+            tokio::select! {
+                tested = self.test(global, &client, &program, &file) => tested,
+                () = signals.next() => Err(Failure::error("the tests were interrupted")),
+            }
+        });
         client::block_on(down::stop(&client))?;
         tested
     }
