@@ -75,6 +75,10 @@ impl Behaviour {
             .with_agent_version(concat!("synod/", env!("CARGO_PKG_VERSION")).into())
             .with_push_listen_addr_updates(true);
         let ping = ping::Config::new().with_interval(PING_INTERVAL).with_timeout(PING_TIMEOUT);
+        // Left to itself, the relay turns off and on as the node's addresses change. It then tells relayed connections,
+        // too, whose tasks panic at that: they carry nothing any more, and are never reported as closed.
+        let mut relay = relay::Behaviour::new(id, relay);
+        relay.set_status(Some(relay::Status::Enable));
         Ok(Self {
             limits: connection_limits::Behaviour::new(connections),
             memory,
@@ -86,7 +90,7 @@ impl Behaviour {
             ping: ping::Behaviour::new(ping),
             mdns: Toggle::from(mdns),
             relay_client,
-            relay: relay::Behaviour::new(id, relay),
+            relay,
             dcutr: dcutr::Behaviour::new(id),
             autonat: autonat::Behaviour::new(id, autonat::Config::default()),
         })

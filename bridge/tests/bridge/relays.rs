@@ -1,6 +1,6 @@
 //! Relays, through which peers reach nodes that they cannot dial.
 
-use crate::{Change, Node, until};
+use crate::{Change, Node, TIMEOUT, until};
 use synod_bridge::{Config, Connection, Event, Identity, Lane, Multiaddr, PrivateKey, SEEDS_FILE};
 use tempfile::TempDir;
 
@@ -95,4 +95,21 @@ async fn a_relay_is_used_and_dropped_while_a_node_runs() {
     reaches(&mut hidden, through_relay, &|_| {}).await;
     hidden.bridge.use_relays(Vec::new()).await;
     until("the relay to be dropped", async || hidden.bridge.listeners().await.is_empty()).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_relayed_connection_outlives_a_change_of_addresses() {
+    let relay = Node::start(&|_| {});
+    // Neither listens, so their connection stays relayed.
+    let [mut hidden, peer] = [(); 2].map(|()| Node::start(&|config| config.listen.clear()));
+    hidden.bridge.use_relays(vec![relay.address().await]).await;
+    assert_eq!(peer.bridge.connect(relayed(&hidden).await).await, Ok(hidden.id()));
+    hidden.until_connected(peer.id()).await;
+
+    hidden.bridge.use_relays(Vec::new()).await;
+    until("its last address to go", async || hidden.bridge.listening().await.is_empty()).await;
+    let opened = tokio::time::timeout(TIMEOUT, hidden.bridge.open(peer.id(), "call")).await;
+    opened.expect("the connection is stuck").unwrap();
+    assert!(hidden.bridge.disconnect(peer.id()).await);
+    hidden.until_disconnected(peer.id()).await;
 }
