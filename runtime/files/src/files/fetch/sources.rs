@@ -1,6 +1,7 @@
 //! The peers that a fetch may ask, and what it has learnt about them. Pure.
 
 use crate::metrics::Fault;
+use crate::pieces::PIECE_BYTES;
 use synod_net::Place;
 
 /// How often in a row a peer may be gone or busy.
@@ -20,6 +21,8 @@ struct Source {
     is_overtaken: bool,
     /// The address of the relay by which it was last reached.
     relay: Option<String>,
+    /// The relay by which a piece of full size has come, and which is thus not to blame.
+    good_relay: Option<String>,
 }
 
 /// Peers, which are known by their number.
@@ -39,6 +42,7 @@ impl Sources {
             has_delivered: false,
             is_overtaken: false,
             relay: None,
+            good_relay: None,
         };
         Self { all: places.into_iter().map(source).collect(), next: 0 }
     }
@@ -56,8 +60,11 @@ impl Sources {
         self.all[n].relay = relay;
     }
 
-    pub(super) fn delivered(&mut self, n: usize, overtaken: &[usize]) {
+    pub(super) fn delivered(&mut self, n: usize, bytes: u64, overtaken: &[usize]) {
         let source = &mut self.all[n];
+        if bytes == PIECE_BYTES {
+            source.good_relay.clone_from(&source.relay);
+        }
         (source.failures, source.has_delivered, source.is_overtaken) = (0, true, false);
         overtaken.iter().for_each(|n| self.all[*n].is_overtaken = true);
     }
@@ -83,7 +90,7 @@ impl Sources {
     pub(super) fn faults(&self) -> String {
         let fault = |it: &Source| {
             let (node, fault) = (&it.place.node, it.dropped?);
-            Some(match &it.relay {
+            Some(match it.relay.as_ref().filter(|_| it.relay != it.good_relay) {
                 Some(relay) if matches!(fault, Fault::Gone | Fault::Slow) => format!(
                     "{node} {} (it is reached through the relay at {relay}, which carries no files unless it was \
                      started with --introducer or --relay)",
@@ -107,7 +114,7 @@ mod tests {
         let mut sources = Sources::new(["a", "b", "c"].map(place).into());
         let choose = |sources: &mut Sources| sources.choose(|_| false).map(|(n, ..)| n);
         assert_eq!([(); 4].map(|()| choose(&mut sources).unwrap()), [0, 1, 2, 0]);
-        sources.delivered(2, &[1]);
+        sources.delivered(2, 1, &[1]);
         assert_eq!([(); 3].map(|()| choose(&mut sources).unwrap()), [2, 0, 2], "b is slow");
         assert!(sources.failed(0, Fault::Wrong) && !sources.failed(0, Fault::Wrong));
         assert!(!sources.failed(2, Fault::Slow) && sources.failed(2, Fault::Slow));
@@ -118,5 +125,9 @@ mod tests {
         assert!(
             sources.faults().contains("b is gone or busy (it is reached through the relay at R")
         );
+        sources.delivered(1, 100, &[]);
+        assert!(sources.faults().contains("relay"), "any relay carries a small file");
+        sources.delivered(1, PIECE_BYTES, &[]);
+        assert!(!sources.faults().contains("relay"));
     }
 }

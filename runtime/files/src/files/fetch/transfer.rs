@@ -266,13 +266,13 @@ impl Transfer<'_> {
             }
             Ok(Some(is_new))
         });
+        let bytes = content.piece_bytes(piece);
         if stored.await.map_err(End::Here)?.ok_or(Fault::Wrong)? {
-            let bytes = content.piece_bytes(piece);
             self.attempt.job.count(from.peer, bytes);
             self.attempt.files.counters.fetched.fetch_add(bytes, Relaxed);
         }
         let overtaken = lock(&self.plan).done(n, piece);
-        lock(&self.attempt.sources).delivered(n, &overtaken);
+        lock(&self.attempt.sources).delivered(n, bytes, &overtaken);
         if self.missing() == 0 {
             self.complete.notify_one();
         }
