@@ -33,8 +33,10 @@ fn a_file_is_found_fetched_served_on_and_removed() {
     b.write("mine", b"mine");
     b.fails("get Report.pdf --out mine", 2, "--force");
     assert_eq!(b.read("mine"), b"mine");
+    fs::set_permissions(b.path("mine"), fs::Permissions::from_mode(0o600)).unwrap();
     assert_eq!(b.json("get Report.pdf --out mine --force")["fetched"], 0);
     assert!(b.read("mine") == bytes);
+    assert_eq!(fs::metadata(b.path("mine")).unwrap().permissions().mode() & 0o777, 0o600);
 
     a.ok("rm Report.pdf");
     a.fails("rm Report.pdf", 1, "has no");
@@ -219,8 +221,8 @@ fn what_stays_shared_under_a_name_is_told_and_can_be_withdrawn_alone() {
 fn the_data_folder_of_a_node_is_not_shared() {
     let a = Peer::new("a");
     symlink(a.path("data/spaces"), a.path("link")).unwrap();
-    for folder in ["data", "data/spaces/local", "link"] {
-        a.fails(&format!("share {folder} --open"), 2, "it is the data folder of a node");
+    for path in ["data", "data/spaces/local", "link", "data/node.json"] {
+        a.fails(&format!("share {path} --open"), 2, "it is the data folder of a node");
     }
     a.write("note", b"note");
     a.fails("share . --open --name all", 0, "data\" is left out: it is the data folder");

@@ -209,9 +209,9 @@ impl Get {
                 written.map_err(|e| write_error(&path.join(&member.path), &e))?;
             }
         } else {
-            let mut draft = folder.draft(false).map_err(io_error)?;
+            let mut draft = folder.draft(name, false).map_err(io_error)?;
             store.copy(fetched.file.hash, &mut draft.file).await.map_err(io_error)?;
-            draft.keep(name, self.force).map_err(io_error)?;
+            draft.keep(self.force).map_err(io_error)?;
         }
         Ok(Some((fetched, path)))
     }
@@ -225,9 +225,9 @@ impl Get {
         let Some(hash) = member.hash else { return root.descend(&member.path).map(drop) };
         let (parent, name) = member.path.rsplit_once('/').unwrap_or(("", &member.path));
         let folder = root.descend(parent)?;
-        let mut draft = folder.draft(member.executable)?;
+        let mut draft = folder.draft(OsStr::new(name), member.executable)?;
         store.copy(hash, &mut draft.file).await?;
-        draft.keep(OsStr::new(name), self.force)
+        draft.keep(self.force)
     }
 }
 

@@ -40,13 +40,30 @@ impl Folder {
         names.try_fold(Self(self.0.try_clone()?), |at, name| at.create(OsStr::new(name), true))
     }
 
-    /// Begins a file in this folder.
-    pub(super) fn draft(&self, is_executable: bool) -> io::Result<Draft<'_>> {
+    /// The permissions that a file may have under a name: what it replaces stays as private as it was.
+    fn allowed(&self, name: &OsStr) -> Mode {
+        let old = fs::statat(&self.0, name, AtFlags::empty()).map_or(0o777, |old| old.st_mode);
+        // Who may read it may run it.
+        Mode::from_raw_mode(0o700 | old | ((old & 0o044) >> 2))
+    }
+
+    /// Begins a file that is to have a name in this folder.
+    pub(super) fn draft<'a>(
+        &'a self,
+        target: &'a OsStr,
+        is_executable: bool,
+    ) -> io::Result<Draft<'a>> {
         let random = synod_store::folder::random().map_err(io::Error::other)?;
         let name = OsString::from(format!(".synod-{}", synod_api::hex::hex(&random[..8])));
         let flags = OFlags::WRONLY | OFlags::CREATE | OFlags::EXCL | OFlags::CLOEXEC;
-        let mode = Mode::from_raw_mode(if is_executable { 0o777 } else { 0o666 });
-        Ok(Draft { file: fs::openat(&self.0, &name, flags, mode)?.into(), folder: self, name })
+        let mode =
+            Mode::from_raw_mode(if is_executable { 0o777 } else { 0o666 }) & self.allowed(target);
+        Ok(Draft {
+            file: fs::openat(&self.0, &name, flags, mode)?.into(),
+            folder: self,
+            name,
+            target,
+        })
     }
 }
 
@@ -56,12 +73,13 @@ pub(super) struct Draft<'a> {
     pub(super) file: File,
     folder: &'a Folder,
     name: OsString,
+    target: &'a OsStr,
 }
 
 impl Draft<'_> {
     /// Gives it its name. A symbolic link of that name is replaced, and not what it points to.
-    pub(super) fn keep(self, name: &OsStr, may_replace: bool) -> io::Result<()> {
-        let at = &self.folder.0;
+    pub(super) fn keep(self, may_replace: bool) -> io::Result<()> {
+        let (at, name) = (&self.folder.0, self.target);
         if may_replace {
             return Ok(fs::renameat(at, &self.name, at, name)?);
         }

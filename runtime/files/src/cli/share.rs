@@ -57,6 +57,7 @@ impl Share {
     pub(crate) async fn send(self, client: &Client) -> Result<FileInfo, Failure> {
         let path = &self.path;
         let found = fs::metadata(path).map_err(|e| failed(path, e))?;
+        check_outside_data(path)?;
         let own_name = || {
             let named =
                 if path.file_name().is_some() { path.clone() } else { path.canonicalize().ok()? };
@@ -69,7 +70,6 @@ impl Share {
             url.extend(value.iter().map(|value| format!("&{flag}={}", encode(value))));
         }
         let (source, total): (Box<dyn Read + Send>, u64) = if found.is_dir() {
-            check_outside_data(path)?;
             let items = walk(path)?;
             let total = items.iter().filter_map(|item| item.size).sum();
             url.push_str("&folder=true");
@@ -101,10 +101,11 @@ fn is_data_folder(folder: &Path) -> bool {
     ["node.json", "version", "spaces"].iter().all(|name| folder.join(name).exists())
 }
 
-fn check_outside_data(folder: &Path) -> Result<(), Failure> {
-    let real = folder.canonicalize().map_err(|e| failed(folder, e))?;
+fn check_outside_data(path: &Path) -> Result<(), Failure> {
+    // What `/dev/stdin` leads to may be in no folder.
+    let real = path.canonicalize().unwrap_or_else(|_| path.to_owned());
     match real.ancestors().find(|it| is_data_folder(it)) {
-        Some(data) => Err(failed(data, format!("{SECRET}: share a folder outside of it"))),
+        Some(data) => Err(failed(data, format!("{SECRET}: share only what is outside of it"))),
         None => Ok(()),
     }
 }
