@@ -350,6 +350,8 @@ fn path_of(NetworkPeer { path, relay, path_seconds, silent, .. }: &NetworkPeer) 
         silent => format!("no answer at {}", silent.join(", ")),
     };
     match (path, relay) {
+        // The connection between the nodes may go through a relay.
+        (Some(path), _) if path == "stream" => format!("{path}{since}"),
         (Some(path), _) => format!("direct, {path}{since}"),
         (None, Some(relay)) => format!("by {relay}{since}: {silent}"),
         (None, None) => format!("none: {silent}"),
