@@ -401,6 +401,8 @@ fn members_reach_what_is_behind_a_host_that_shares_it() {
     };
     assert!(leads());
     hosts.sites.change(2, "addr add 192.168.77.9/24 dev end");
+    let way = hosts.sites.inside(2, "ip").args(["route", "get", "192.168.77.7"]).output().unwrap();
+    assert!(String::from_utf8_lossy(&way.stdout).contains("dev end"), "{way:?}");
     wait_for("the route to be withdrawn", || !leads());
     wait_for("the reason", || hosts.network(2)["remarks"].to_string().contains("another way"));
     hosts.sites.change(2, "addr del 192.168.77.9/24 dev end");

@@ -19,6 +19,8 @@ use std::os::fd::OwnedFd;
 
 /// Marks Synod's routes; `ip route` prints it as `proto 83`. No other program has registered it.
 const ROUTE_PROTOCOL: u8 = 83;
+/// The metric of routes to ranges, above those of DHCP clients: in the range itself, the host's own route wins at once.
+const RANGE_METRIC: u32 = 50_000;
 /// The buffer for a reply: the kernel fills 32 KiB at most.
 const REPLY_BYTES: usize = 64 << 10;
 
@@ -180,6 +182,7 @@ fn range_route(Prefix { address, bits }: Prefix, interface: u32) -> Vec<u8> {
     body.extend([RT_TABLE_MAIN, ROUTE_PROTOCOL, RT_SCOPE_LINK, RTN_UNICAST, 0, 0, 0, 0]);
     push_attribute(&mut body, RTA_DST, &octets);
     push_attribute(&mut body, RTA_OIF, &interface.to_ne_bytes());
+    push_attribute(&mut body, libc::RTA_PRIORITY, &RANGE_METRIC.to_ne_bytes());
     body
 }
 
