@@ -174,7 +174,11 @@ async fn gossip_reaches_those_beyond_the_neighbours() {
 /// Uses the most topics with the longest names. Connected peers learn of them one by one, new ones all at once.
 #[tokio::test(flavor = "multi_thread")]
 async fn every_topic_that_is_allowed_is_heard_whoever_came_first() {
-    let soon = |config: &mut Config| config.limits.beacon_interval = Duration::from_millis(500);
+    // Ten times as many beacons, and the usual time for them: on a busy machine they wait behind the subscriptions.
+    let soon = |config: &mut Config| {
+        config.limits.beacon_interval /= 10;
+        config.limits.beacons_missed *= 10;
+    };
     let (one, mut other) = pair(&soon, &soon).await;
     let topic = |n: usize| format!("{n:0>255}");
     let all = MAX_TOPICS - 1;
@@ -212,9 +216,10 @@ async fn every_topic_that_is_allowed_is_heard_whoever_came_first() {
             publishing.abort();
         }
     }
-    // Beacons were sent and acknowledged meanwhile.
-    until("some beacons", async || late.bridge.stats().beacons_in >= 6).await;
-    for node in [&one, &other, &late] {
+    // The topic for beacons has room beside all others.
+    let before = [&one, &other, &late].map(|node| (node, node.bridge.stats().beacons_in));
+    for (node, before) in before {
+        until("more beacons", async || node.bridge.stats().beacons_in >= before + 4).await;
         assert_eq!((node.bridge.stats().deaf, node.bridge.stats().disconnected), (0, 0));
     }
 }
