@@ -33,6 +33,8 @@ fn a_file_is_found_fetched_served_on_and_removed() {
     b.write("mine", b"mine");
     b.fails("get Report.pdf --out mine", 2, "--force");
     assert_eq!(b.read("mine"), b"mine");
+    drop(std::os::unix::net::UnixListener::bind(b.path("socket")).unwrap());
+    b.fails("get Report.pdf --out socket --force", 2, "no ordinary file");
     fs::set_permissions(b.path("mine"), fs::Permissions::from_mode(0o600)).unwrap();
     assert_eq!(b.json("get Report.pdf --out mine --force")["fetched"], 0);
     assert!(b.read("mine") == bytes);

@@ -233,6 +233,10 @@ fn next_in(
 
 /// Fails if there is a file that is no backup.
 fn check_replaceable(path: &Path) -> Result<(), TargetError> {
+    // Opening a pipe would wait for a writer, and a device may read as an empty backup.
+    if path.metadata().is_ok_and(|it| !it.is_file()) {
+        return Err(TargetError::Occupied(path.to_owned()));
+    }
     match Volume::open(path) {
         Err(ArchiveError::Foreign(_)) => Err(TargetError::Occupied(path.to_owned())),
         Err(ArchiveError::Io(_, e)) if e.kind() != io::ErrorKind::NotFound => {

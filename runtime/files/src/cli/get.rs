@@ -193,6 +193,9 @@ impl Get {
         let (name, parent) = (path.file_name().unwrap_or_default(), path.parent());
         let parent = parent.filter(|it| !it.as_os_str().is_empty()).unwrap_or(Path::new("."));
         let folder = Folder::open(parent).map_err(|e| failed(parent, e))?;
+        if path.metadata().is_ok_and(|it| !it.is_file() && !it.is_dir()) {
+            return Err(failed(&path, "it is no ordinary file: name another with --out"));
+        }
         if !self.force && path.symlink_metadata().is_ok() {
             return Err(io_error(ErrorKind::AlreadyExists.into()));
         }
