@@ -75,6 +75,7 @@ pub use remote::only_observed;
 use request::{LoadReason, Release, TaskRequest};
 use std::path::PathBuf;
 use std::sync::Arc;
+use synod_api::clock::unix_micros;
 use synod_api::{AgentInfo, ErrorBody, LogLine, Reloaded, RunRequest, error};
 use synod_prolog::Template;
 use synod_space::Space;
@@ -349,7 +350,7 @@ impl Agents {
                 let line = match line {
                     Ok(line) => opened(line),
                     Err(broadcast::error::RecvError::Lagged(missed)) => LogLine {
-                        time: log::now_micros(),
+                        time: unix_micros(),
                         level: "warning".to_owned(),
                         text: format!("{missed} lines were missed: the log came too fast"),
                     },

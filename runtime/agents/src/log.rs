@@ -6,8 +6,8 @@ use std::fs::{File, OpenOptions};
 use std::io::{Read, Seek, SeekFrom, Write};
 use std::path::{Path, PathBuf};
 use std::sync::{Mutex, MutexGuard, PoisonError};
-use std::time::{SystemTime, UNIX_EPOCH};
 use synod_api::LogLine;
+use synod_api::clock::unix_micros;
 use synod_prolog::frame;
 use tokio::sync::broadcast;
 
@@ -134,7 +134,7 @@ impl AgentLog {
             Some(seal) => seal(text),
             None => text.to_owned(),
         };
-        let line = LogLine { time: now_micros(), level: level.to_owned(), text };
+        let line = LogLine { time: unix_micros(), level: level.to_owned(), text };
         inner.write(&line);
         inner.kept.push_back(line.clone());
         if inner.kept.len() > KEPT_LINES {
@@ -166,12 +166,6 @@ impl Inner {
             self.written += text.len() as u64;
         }
     }
-}
-
-/// Microseconds since 1970 (UTC).
-pub(super) fn now_micros() -> u64 {
-    let time = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
-    u64::try_from(time.as_micros()).unwrap_or(u64::MAX)
 }
 
 struct LineEnd {

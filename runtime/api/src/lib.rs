@@ -2,6 +2,7 @@
 
 mod agent;
 mod binding;
+pub mod clock;
 mod doctor;
 mod error;
 mod facts;

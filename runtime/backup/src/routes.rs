@@ -17,7 +17,7 @@ use futures_util::stream;
 use serde::{Deserialize, Serialize};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use std::time::{SystemTime, UNIX_EPOCH};
+use synod_api::clock::unix_micros;
 use synod_api::{ErrorBody, Members, error, rfc3339};
 use synod_capability::{ApiError, Host, JsonBody, SoleMember};
 use synod_store::folder::{LOCAL, random};
@@ -156,7 +156,7 @@ async fn restore(
             name: &new,
             founder,
             recent,
-            now: now(),
+            now: unix_micros(),
             progress: &mut |_| true,
         };
         restore.run(to).map(drop).map_err(|e| restore_error(&e))
@@ -185,12 +185,6 @@ fn choose<'a>(
         let (path, names) = (archive.path().display(), names.join(", "));
         error("not_found", format!("{path} has these spaces: {names}; say which with --space"))
     })
-}
-
-/// The time in microseconds since 1970 (UTC).
-pub(crate) fn now() -> u64 {
-    let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
-    u64::try_from(now.as_micros()).unwrap_or(u64::MAX)
 }
 
 fn internal(e: tokio::task::JoinError) -> ApiError {

@@ -5,7 +5,7 @@ use super::error::ArchiveError;
 use super::index::{Base, Index, LEFT_OUT, SpaceEntry};
 use super::node::{RestoreNode, RestoredNode, Which};
 use super::producer::{Label, Producer};
-use super::routes::{BackupRequest, MEDIA_TYPE, now};
+use super::routes::{BackupRequest, MEDIA_TYPE};
 use super::source::Source;
 use super::target::{Target, TargetError};
 use clap::{Args, Subcommand};
@@ -15,6 +15,7 @@ use std::fmt::Display;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use synod_api::clock::unix_micros;
 use synod_api::rfc3339;
 use synod_cli::client::block_on;
 use synod_cli::table::{Table, bytes};
@@ -386,7 +387,7 @@ impl Restore {
                 name: node.as_deref(),
                 agents,
                 recent,
-                now: now(),
+                now: unix_micros(),
                 progress: &mut progress,
             };
             Ok((restore.run().map_err(failure)?, archive.index().clone()))

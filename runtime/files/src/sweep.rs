@@ -7,8 +7,9 @@ use bytes::Bytes;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 use std::sync::{Arc, Weak};
-use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use std::time::Duration;
 use synod_api::ErrorBody;
+use synod_api::clock::unix_time;
 use synod_capability::Host;
 use synod_core::apply::State;
 use synod_core::retention::{MIN_AGE, Retention};
@@ -74,7 +75,7 @@ async fn sweep(files: &Files, host: &dyn Host) -> Result<(), ErrorBody> {
         }
     }
     for (id, blobs) in blobs {
-        let since = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().as_secs();
+        let since = unix_time().as_secs();
         let found = match host.spaces().into_iter().find(|space| space.id() == id.0) {
             Some(space) => survey(space, &blobs, since).await,
             None => {

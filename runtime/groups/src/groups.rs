@@ -7,7 +7,8 @@ use crate::table::{Member, Table};
 use std::collections::HashMap;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError, Weak};
-use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use std::time::Duration;
+use synod_api::clock::unix_micros;
 use synod_api::{ErrorBody, error};
 use synod_bridge::{Bridge, PeerId};
 use synod_capability::ARRIVAL_TIME;
@@ -145,8 +146,7 @@ impl Groups {
             let Some(left) = state.farewells.checked_sub(1) else { return };
             state.farewells = left;
         }
-        let clock = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
-        state.time = u64::try_from(clock.as_micros()).unwrap_or_default().max(state.time + 1);
+        state.time = unix_micros().max(state.time + 1);
         let record =
             Record { time: state.time, node: net.node().to_owned(), groups: state.own.clone() };
         drop(state);

@@ -21,15 +21,13 @@ mod wire;
 pub use part::CAPABILITY;
 
 use std::sync::{Mutex, MutexGuard, PoisonError};
-use std::time::SystemTime;
 
 /// The namespace under which nodes register.
 const NAMESPACE: &str = "synod";
 
 /// Returns the seconds since 1970.
 fn unix_time() -> i64 {
-    let since = SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default();
-    i64::try_from(since.as_secs()).unwrap_or_default()
+    i64::try_from(synod_api::clock::unix_time().as_secs()).unwrap_or_default()
 }
 
 /// Locks a mutex, even after a panic: no update in this crate can be left half done.

@@ -12,7 +12,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
-use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
+use std::time::{Duration, Instant};
+use synod_api::clock::unix_micros;
 use synod_api::hex::{fixed, hex};
 use synod_api::{ErrorBody, error};
 use synod_bridge::{PeerId, Stream};
@@ -187,7 +188,7 @@ impl Rotation {
             let state = self.lock();
             (state.version, state.epochs.clone())
         };
-        let now = unix_millis();
+        let now = unix_micros() / 1000;
         let step = self.choose(group, &epochs, now);
         let mut epoch = match step {
             Step::Nothing => return Ok(()),
@@ -308,9 +309,4 @@ async fn exchange(group: Group<'_>, peer: PeerId, request: Keys) -> io::Result<K
 
 fn read_keys(keys: &BTreeMap<u64, String>) -> Secrets {
     keys.iter().filter_map(|(number, key)| Some((*number, fixed(key)?))).collect()
-}
-
-fn unix_millis() -> u64 {
-    let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
-    u64::try_from(now.as_millis()).unwrap_or(u64::MAX)
 }

@@ -4,7 +4,8 @@ use super::directory::{self, Directory, ReceivedRecord, Record, SpaceRecord};
 use super::{AGENT_TOPICS, Net, Place, peer_address};
 use bytes::Bytes;
 use std::sync::{Arc, MutexGuard, PoisonError, Weak};
-use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use std::time::Duration;
+use synod_api::clock::unix_micros;
 use synod_bridge::{Bridge, Multiaddr, PeerId};
 use synod_space::Space;
 use tokio::time::{MissedTickBehavior, interval, timeout};
@@ -156,10 +157,4 @@ pub(super) async fn publish_records(net: Weak<Net>) {
             tracing::debug!("this node's record was not published: {e}");
         }
     }
-}
-
-/// This node's clock, in microseconds since 1970.
-pub(super) fn unix_micros() -> u64 {
-    let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
-    u64::try_from(now.as_micros()).unwrap_or(u64::MAX)
 }

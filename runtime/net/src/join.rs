@@ -14,6 +14,7 @@ use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::time::{Duration, Instant};
+use synod_api::clock::unix_micros;
 use synod_api::hex::{fixed, hex, unhex};
 use synod_bridge::{Bridge, PeerId, Stream};
 use synod_core::apply::{MemberRole, Membership, Outcome};
@@ -295,7 +296,7 @@ async fn admit_observer(
     let Some((space, key)) = net.routes.find(&id) else { return Err(NO_TICKET.to_owned()) };
     let (place, membership) = newest_membership(&space).await?;
     let ticket = membership.tickets().get(&ticket);
-    let ticket = ticket.filter(|ticket| ticket.until >= super::gossip::unix_micros());
+    let ticket = ticket.filter(|ticket| ticket.until >= unix_micros());
     if is_barred(&membership, &peer.to_bytes(), ticket.ok_or(NO_TICKET)?) {
         return Err(BARRED.to_owned());
     }

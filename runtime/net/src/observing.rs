@@ -4,13 +4,14 @@
 //! are served at once is limited, in total and for each peer. The others are answered with [`Answer::Busy`].
 
 use super::framing::{read_message, write_message};
-use super::{Net, gossip, snapshot};
+use super::{Net, snapshot};
 use crate::framing::with_timeout;
 use bytes::Bytes;
 use std::collections::BTreeMap;
 use std::io;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Mutex, PoisonError, RwLock};
+use synod_api::clock::unix_micros;
 use synod_api::hex::hex;
 use synod_bridge::{Bridge, PeerId, Stream};
 use synod_core::group::observer::{
@@ -160,7 +161,7 @@ impl Net {
 
     /// A signed head for a log position.
     pub(super) fn head(&self, space: &Space, place: Place) -> Head {
-        let now = gossip::unix_micros();
+        let now = unix_micros();
         let next = |last: u64| now.max(last.saturating_add(1));
         let update = |last| Some(next(last));
         let last = self.last_head_time.fetch_update(Ordering::Relaxed, Ordering::Relaxed, update);

@@ -10,10 +10,11 @@ use serde_json::Value;
 use std::path::{Path, PathBuf};
 use std::pin::pin;
 use std::sync::Arc;
-use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use std::time::{Duration, SystemTime};
 use synod::api::{AgentInfo, ErrorBody, LogLine, Reloaded, RunRequest, SpaceInfo};
 use synod::node::{JOINING, Node};
 use synod_api::SOCKET_NAME;
+use synod_api::clock::unix_micros;
 use synod_cli::{Client, Failure, Global, Signals, Verdict, client, encode, say, units};
 use synod_udp_shim::network::monitor::Monitor;
 use synod_verbs::{SpaceArg, down, lines};
@@ -193,7 +194,7 @@ async fn run_attached(
     let mut signals = Signals::new()?;
     setup.apply(client, &mut request).await?;
     // The log of the agent may have lines of earlier runs. Node and command share a clock.
-    let mut begins = now_micros();
+    let mut begins = unix_micros();
     let watch = watch(&request, is_watched)?;
     let AgentInfo { name, space, .. } = client.post("/v1/run", &request).await?;
     let path = format!("/v1/agents/{}", encode(&name));
@@ -216,7 +217,7 @@ async fn run_attached(
                 }
             }
             Ok(None) => {
-                begins = now_micros();
+                begins = unix_micros();
                 let joined = tokio::select! {
                     joined = rejoined(client, &space) => joined,
                     () = signals.next() => break Ok(()),
@@ -331,7 +332,7 @@ async fn run_here(
     request: RunRequest,
     watch: Option<Watch>,
 ) -> Result<Ended, Failure> {
-    let mut begins = now_micros();
+    let mut begins = unix_micros();
     let node = foreground.node.clone();
     let mut is_reported = false;
     let AgentInfo { name, space, state, .. } = loop {
@@ -370,7 +371,7 @@ async fn run_here(
                 return Ok(Ended::Agent(Err(failure)));
             },
         }
-        begins = now_micros();
+        begins = unix_micros();
         // The agent resumes once its space is rejoined.
         while node.is_rejoining(&space) {
             tokio::select! {
@@ -466,9 +467,4 @@ fn verdict(agents: &[AgentInfo], name: &str) -> Result<Verdict, Failure> {
         }
         _ => Ok(Verdict::Yes),
     }
-}
-
-fn now_micros() -> u64 {
-    let since = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
-    u64::try_from(since.as_micros()).unwrap_or(u64::MAX)
 }

@@ -1,7 +1,8 @@
 //! Removing a member of a space on a person's request.
 
 use super::Node;
-use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use std::time::Duration;
+use synod_api::clock::unix_micros;
 use synod_api::{ErrorBody, MemberInfo, Members, error};
 use synod_core::group::LeaderRequest;
 use synod_space::Space;
@@ -82,9 +83,9 @@ async fn ban(space: &Space, id: u64) -> bool {
 
 /// Says how many tickets are open after a removal, if any are.
 pub(super) fn open_tickets(space: &Space, is_banned: bool) -> Option<String> {
-    let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().as_micros();
+    let now = unix_micros();
     let membership = space.membership();
-    let open = membership.tickets().values().filter(|ticket| u128::from(ticket.until) >= now);
+    let open = membership.tickets().values().filter(|ticket| ticket.until >= now);
     let (count, them) = match open.count() {
         0 => return None,
         1 => ("1 ticket is".to_owned(), "it"),

@@ -9,7 +9,8 @@ use super::rejoining::{
 use super::{LOCAL, Node, StartError, observing, stopping_error};
 use bytes::Bytes;
 use std::sync::{Arc, Mutex, PoisonError};
-use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use std::time::Duration;
+use synod_api::clock::unix_time;
 use synod_api::hex::{fixed, hex, unhex};
 use synod_api::{ErrorBody, MemberInfo, Members, Recovered, Retained, TicketInfo, error, rfc3339};
 use synod_core::apply::{MemberRole, Outcome};
@@ -209,8 +210,7 @@ impl Node {
         let (space, net) = (self.shared_space(space)?, self.net().await?);
         let secret = random().map_err(|e| disk_error(&e))?;
         let time = seconds.map_or(TICKET_TIME, Duration::from_secs);
-        let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
-        let until = u64::try_from((now + time).as_micros()).unwrap_or(u64::MAX);
+        let until = u64::try_from(unix_time().saturating_add(time).as_micros()).unwrap_or(u64::MAX);
         let uses = uses.unwrap_or(TICKET_USES);
         let mut addresses = Vec::new();
         if let Some(bridge) = net.bridge() {

@@ -1,7 +1,7 @@
-//! The clocks of a space.
+//! The clock of a space.
 
 use std::sync::OnceLock;
-use std::time::{Instant, SystemTime, UNIX_EPOCH};
+use std::time::Instant;
 use synod_core::time::Time;
 
 /// The time of the state machines: microseconds since the process opened its first space. All spaces share it, so that
@@ -10,10 +10,4 @@ pub(super) fn now() -> Time {
     static ORIGIN: OnceLock<Instant> = OnceLock::new();
     let elapsed = ORIGIN.get_or_init(Instant::now).elapsed();
     Time::from_micros(u64::try_from(elapsed.as_micros()).unwrap_or(u64::MAX))
-}
-
-/// Microseconds since 1970 (UTC).
-pub(super) fn wall_clock() -> u64 {
-    let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
-    u64::try_from(now.as_micros()).unwrap_or(u64::MAX)
 }

@@ -46,7 +46,8 @@ use std::io;
 use std::net::{IpAddr, Ipv4Addr};
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
-use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use std::time::Duration;
+use synod_api::clock::unix_micros;
 use synod_api::hex::hex;
 use synod_api::{ErrorBody, error};
 use synod_bridge::PeerId;
@@ -454,6 +455,5 @@ fn remove_leftovers() -> Result<String, String> {
 
 /// The next boot number. It is also derived from the clock, so that it increases even if `tunnels.json` is lost.
 fn next_boot(last: u64) -> u64 {
-    let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
-    u64::try_from(now.as_micros()).unwrap_or(0).max(last.saturating_add(1))
+    unix_micros().max(last.saturating_add(1))
 }

@@ -6,7 +6,8 @@ use serde::{Deserialize, Serialize};
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
-use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use std::time::Duration;
+use synod_api::clock::unix_micros;
 use synod_api::{ErrorBody, error};
 use synod_store::folder::{random_key, write_json};
 use tokio::sync::watch;
@@ -86,7 +87,7 @@ impl Tokens {
         let secret = format!("{PREFIX}{}", BASE64URL_NOPAD.encode(&secret));
         let hash = hash_of(&secret);
         let TokenRequest { role, space, agent, valid_ms } = request;
-        let until = valid_ms.map(|valid| now().saturating_add(valid.saturating_mul(1000)));
+        let until = valid_ms.map(|valid| unix_micros().saturating_add(valid.saturating_mul(1000)));
         let token = Token { id: hash[..ID_DIGITS].to_owned(), hash, role, space, agent, until };
         self.change(|all| {
             all.retain(is_valid);
@@ -115,8 +116,9 @@ impl Tokens {
         let (tokens, mut changed) = (Arc::clone(self), self.changed.subscribe());
         async move {
             while tokens.list().is_ok_and(|all| all.contains(&token)) {
-                let left =
-                    token.until.map(|until| Duration::from_micros(until.saturating_sub(now())));
+                let left = token
+                    .until
+                    .map(|until| Duration::from_micros(until.saturating_sub(unix_micros())));
                 // Either way it is looked at again.
                 drop(timeout(left.unwrap_or(MAX_WAIT).min(MAX_WAIT), changed.changed()).await);
             }
@@ -185,16 +187,11 @@ impl Tokens {
 }
 
 fn is_valid(token: &Token) -> bool {
-    token.until.is_none_or(|until| now() < until)
+    token.until.is_none_or(|until| unix_micros() < until)
 }
 
 fn hash_of(secret: &str) -> String {
     blake3::hash(secret.as_bytes()).to_hex().to_string()
-}
-
-fn now() -> u64 {
-    let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
-    u64::try_from(now.as_micros()).unwrap_or(u64::MAX)
 }
 
 #[cfg(test)]

@@ -10,9 +10,10 @@ use std::io::Write;
 use std::net::{TcpListener, UdpSocket};
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
-use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
+use std::time::{Duration, Instant};
 use synod::api::{Finding, KnownPeer, LogEntry, NodeRecord, PeerAnswer, Status};
 use synod::capabilities::CAPABILITIES;
+use synod_api::clock::unix_micros;
 use synod_bridge::IDENTITY_FILE;
 use synod_cli::{CallError, Client, Failure, Global, Out, Verdict, encode, units};
 
@@ -204,8 +205,7 @@ async fn clock_of_log(client: &Client) -> Result<Finding, Failure> {
         let entries: Vec<LogEntry> = client.get(&path).await.unwrap_or_default();
         last = last.max(entries.iter().map(|entry| entry.micros).max().unwrap_or(0));
     }
-    let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
-    Ok(findings::clock(u64::try_from(now.as_micros()).unwrap_or(u64::MAX), last))
+    Ok(findings::clock(unix_micros(), last))
 }
 
 /// Checks a running node.

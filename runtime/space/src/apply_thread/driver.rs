@@ -9,6 +9,7 @@ use crate::subjects::SpaceSubjects;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Instant;
+use synod_api::clock::unix_micros;
 use synod_core::apply::{Applied, Membership, Outcome, State};
 use synod_core::command::{Batch, Checkpoint};
 use synod_core::log::Reader;
@@ -49,7 +50,7 @@ impl ApplyDriver {
     }
 
     pub(super) fn is_snapshot_due_by_age(&self, state: &State) -> bool {
-        let (now, retention) = (clock::wall_clock(), self.shared.retention());
+        let (now, retention) = (unix_micros(), self.shared.retention());
         self.writing.is_none() && retention.is_snapshot_due(now, self.snapshot_time, state.time())
     }
 

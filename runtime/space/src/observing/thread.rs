@@ -13,6 +13,7 @@ use crate::order_thread::LogWriter;
 use std::sync::Arc;
 use std::sync::mpsc::RecvTimeoutError;
 use std::time::{Duration, Instant};
+use synod_api::clock::unix_micros;
 use synod_core::group::Head;
 use synod_core::group::observer::{Action, Context, Fetched, Input, Memory, Observer, Request};
 use synod_core::log::{self, Position};
@@ -301,7 +302,7 @@ impl ObserverThread {
         let kept: Vec<KeptSnapshot> =
             self.kept.iter().filter(|kept| kept.raft_index <= self.snapshot).copied().collect();
         let log = &mut self.writer.log;
-        let (now, agreed) = (clock::wall_clock(), self.shared.agreed());
+        let (now, agreed) = (unix_micros(), self.shared.agreed());
         let cut = self.shared.retention().cut(now, &kept, agreed, |index| log.bytes_after(index));
         let Some(cut) = cut else { return };
         if kept.last().is_some_and(|oldest| oldest.index < cut.index) {

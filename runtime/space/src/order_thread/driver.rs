@@ -16,6 +16,7 @@ use bytes::Bytes;
 use std::path::Path;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
+use synod_api::clock::unix_micros;
 use synod_core::apply::Membership;
 use synod_core::group::{ProposalError, Proposals};
 use synod_core::log::{Log, ReadError, Reader};
@@ -73,7 +74,7 @@ impl SequencerDriver for OrderDriver {
     }
 
     fn wall_clock(&self) -> u64 {
-        clock::wall_clock()
+        unix_micros()
     }
 
     fn membership(&self) -> Arc<Membership> {

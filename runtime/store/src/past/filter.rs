@@ -2,7 +2,7 @@
 
 use super::{At, FactGoal};
 use serde::{Deserialize, Serialize};
-use std::time::{SystemTime, UNIX_EPOCH};
+use synod_api::clock::unix_micros;
 use synod_api::{LogEffect, LogEntry, moment};
 use synod_core::apply::Chain;
 use synod_core::kb::Indicator;
@@ -119,9 +119,8 @@ pub(super) fn written(indicator: &Indicator) -> String {
 
 /// Parses a time, which may depend on the clock: `2h ago`.
 pub fn time(text: &str) -> Result<u64, String> {
-    let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
-    let now = u64::try_from(now.as_micros()).unwrap_or(u64::MAX);
-    moment::parse(text, now).ok_or_else(|| format!("no time: those are as in {}", moment::EXAMPLES))
+    moment::parse(text, unix_micros())
+        .ok_or_else(|| format!("no time: those are as in {}", moment::EXAMPLES))
 }
 
 #[cfg(test)]

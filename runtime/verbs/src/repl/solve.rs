@@ -6,7 +6,7 @@ use crate::last_index::LastIndex;
 use serde_json::Value;
 use std::collections::VecDeque;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::time::{SystemTime, UNIX_EPOCH};
+use synod_api::clock::unix_time;
 use synod_api::{Answer, ErrorBody, GoalEvent, GoalRequest};
 use synod_cli::{CallError, Client, Events, Failure, Out, Verdict, encode, eprint};
 use synod_core::term::text::{self, Dialect};
@@ -274,8 +274,7 @@ fn is_error(ball: &str) -> bool {
 
 /// Returns an id for a goal, made of the process id and the time.
 fn unique_id() -> String {
-    let since = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
-    format!("{}-{}", std::process::id(), since.as_nanos())
+    format!("{}-{}", std::process::id(), unix_time().as_nanos())
 }
 
 #[cfg(test)]
