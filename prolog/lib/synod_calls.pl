@@ -25,6 +25,7 @@ Clauses of on/1 for which there is no trigger are also reported.
 :- dynamic(known/2).            % Name, Arity: declared in the text, or clauses are asserted
 :- dynamic(spec/3).             % Name, Arity, Spec: declared by meta_predicate/1
 :- dynamic(module_of/2).        % File, Module
+:- dynamic(has_open_module/1).  % File: it has a goal whose module is a variable
 :- dynamic(expanded/2).         % Kind (term or goal), Pattern: what an expansion of the program matches
 
 %% note_module(+File, +Module) is det.
@@ -137,7 +138,6 @@ calls_of(Goal, PIs) :-
 goals(Goal, P) :-
     callable(Goal),
     (   Goal = Module:Goal1 ->
-        atom(Module),
         within(Module, P, P1),
         goals(Goal1, P1)
     ;   \+ is_expanded(goal, Goal),
@@ -189,7 +189,11 @@ format_text(format(Text, _), Text).
 format_text(format(_, Text, _), Text).
 
 % Fails for a goal, since only calls in its own module count.
-within(Module, p(File, From, To, _, Via), p(File, From, To, Module, Via)).
+within(Module, p(File, From, To, _, Via), p(File, From, To, Module, Via)) :-
+    (   var(Module), \+ has_open_module(File) -> assertz(has_open_module(File))
+    ;   true
+    ),
+    atom(Module).
 
 by(Name, Arity, P, P1) :-
     (   ( control(Name, Arity) ; P == goal ) -> P1 = P
@@ -291,7 +295,6 @@ closure(Extra, Goal, P) :-
     (   Extra =:= 0 -> goals(Goal, P)
     ;   callable(Goal),
         (   Goal = Module:Goal1 ->
-            atom(Module),
             within(Module, P, P1),
             closure(Extra, Goal1, P1)
         ;   functor(Goal, Name, Arity),

@@ -28,6 +28,7 @@ It also reads the text of queries, with the operators at the program's end.
 :- use_module(library(synod_operators)).
 
 :- dynamic(checked/1).          % File
+:- dynamic(checking/1).         % File: it has not been read to its end
 :- dynamic(seen/2).             % File, PI: it has clauses in the file
 :- dynamic(apart/2).            % File, PI: declared discontiguous
 :- dynamic(handler_head/1).     % Event: on(Event) is the head of a clause of the program
@@ -102,7 +103,9 @@ check_file(File, Kind) :-
             (   IsConverted == true, Kind == used -> note_converted(File)
             ;   true
             ),
+            assertz(checking(File)),
             check_clauses(Stream, File, Kind),
+            retractall(checking(File)),
             close(Stream)
         )
     ).
@@ -429,7 +432,7 @@ check_use(What, File, From) :-
     ;   What = remote(_) -> true
     ;   What = net(Name) ->
         % The loader reports an invalid name.
-        (   atom(Name), catch(synod_host:host(module(Name), Used), _, fail) -> check_used(Used)
+        (   atom(Name), catch(synod_host:host(module(Name), Used), _, fail) -> check_used(Used, File, From)
         ;   true
         )
     ;   path_atom(What, Path) ->
@@ -437,7 +440,7 @@ check_use(What, File, From) :-
         (   Used0 == [] ->
             host_do(problem(error, File, From, From, no_file(Path)))
         ;   atom_chars(Used, Used0),
-            check_used(Used)
+            check_used(Used, File, From)
         )
     ;   true
     ).
@@ -460,6 +463,12 @@ use_library(library(Library)) :-
     ;   true
     ),
     use_module(library(Library)).
+
+% The loader would follow a circle of files for ever.
+check_used(Used, File, From) :-
+    (   checking(Used) -> host_do(problem(error, File, From, From, circle))
+    ;   check_used(Used)
+    ).
 
 % A module's users get only the operators that it exports.
 check_used(File) :-

@@ -15,6 +15,7 @@ may need anything that an earlier one has left. What has to be kept is with the 
 :- use_module(library(synod_culprit)).
 :- use_module(library(synod_host)).
 :- use_module(library(synod_imports)).
+:- use_module(library(synod_qualified)).
 :- use_module(library(synod_tables)).
 :- use_module(library(synod_warnings)).
 :- use_module(library(synod_writes)).
@@ -385,7 +386,9 @@ expanded_goal(Kind, Goal0, Module, Goal) :-
     (   Kind == transact -> Goal = synod:transaction(Module:Goal1, [fresh])
     ;   Goal = Module:Goal1
     ),
-    (   callable(Goal0) -> loader:expand_goal(Goal0, Module, Goal1)
+    (   callable(Goal0) ->
+        late_modules(Goal0, Late, _),
+        loader:expand_goal(Late, Module, Goal1)
     ;   Goal1 = Goal0
     ).
 

@@ -30,6 +30,7 @@ A goal gets its imports just before it is solved.
 :- dynamic(takes_swi/2).        % File, PI: library(swi) is imported by a plan, for this predicate
 :- dynamic(no_imports/0).       % the program imports nothing by itself
 :- dynamic(planned/2).          % File, Directives: to put before its first clause
+:- dynamic(plain/3).            % File, Offset, Directives: to put behind the import that ends there
 :- dynamic(converted/1).        % File: the machine reads a converted text in its place
 :- dynamic(reads/2).            % Path, File: the text of the file is read from there
 :- dynamic(declared/1).         % Op: an operator of declare_directives/0
@@ -137,13 +138,35 @@ note_no_imports :-
 %
 % To be called when all files of the program have been checked.
 plan_imports :-
-    (   \+ no_imports,
-        findall(File, synod_check:checked(File), Files),
+    (   findall(File, synod_check:checked(File), Files),
         member(File, Files),
-        plan_imports(File),
+        (   plan_plain(File)
+        ;   \+ no_imports, plan_imports(File)
+        ),
         fail
     ;   true
     ).
+
+% An import declares meta-predicates even if the file defines others with their names, whose arguments would then get
+% modules. So these are declared anew behind the last import.
+plan_plain(File) :-
+    findall(Directive, plain_directive(File, Directive), Directives),
+    Directives \== [],
+    synod_check:directive(File, _, To, Import),
+    is_import(Import),
+    \+ ( synod_check:directive(File, _, Later, Other), Later > To, is_import(Other) ),
+    assertz(plain(File, To, Directives)).
+
+is_import(Directive) :-
+    nonvar(Directive),
+    ( Directive = use_module(_) -> true ; Directive = use_module(_, _) -> true ; Directive = ensure_loaded(_) ).
+
+plain_directive(File, (:- meta_predicate(Spec))) :-
+    synod_check:seen(File, Name/Arity),
+    '$meta_predicate_property'(user, Name, Arity, _),
+    \+ synod_calls:spec(Name, Arity, _),
+    findall((?), synod_calls:number_to(1, Arity, _), Kinds),
+    Spec =.. [Name|Kinds].
 
 plan_imports(File) :-
     findall(PI, needed(File, PI), PIs0),
@@ -173,15 +196,28 @@ needed(File, Name/Arity) :-
     synod_calls:called(_, _, File, [], Name, Arity, Via),
     \+ synod_calls:known(Name, Arity),
     \+ '$built_in_property'(Name, Arity),
-    \+ synod_check:seen(_, Name/Arity),
+    \+ is_defined_for(File, Name/Arity),
     \+ synod_check:replicates(Name/Arity),
     \+ ( member(PI, Via), synod_calls:is_other(PI) ),
     \+ ( imported(File, _, PIs), PIs \== all, member(PI, PIs), PI == Name/Arity ).
 
-directive(_, _, Imports, (:- use_module(library(swi), PIs))) :-
+% Whether the program defines a predicate, other than as the private one of another module.
+is_defined_for(File, PI) :-
+    synod_check:seen(Other, PI),
+    \+ ( Other \== File, is_private(Other, PI) ),
+    !.
+
+is_private(File, Name/Arity) :-
+    synod_check:directive(File, _, _, Directive),
+    nonvar(Directive),
+    Directive = module(_, Exports),
+    Fewer is Arity-2,
+    \+ ( member(PI, Exports), ( var(PI) ; PI == Name/Arity ; PI == Name//Fewer ) ).
+
+directive(File, _, Imports, (:- use_module(library(swi), PIs))) :-
     member(import(swi, _), Imports),
     load_library(swi),
-    undefined_exports(swi, PIs).
+    undefined_exports(File, swi, PIs).
 % The machine takes a list of characters for a string, and the library writes it as the program does.
 directive(File, Used, Imports, (:- swi_lists(Lists))) :-
     (   member(import(swi, _), Imports) -> true
@@ -207,14 +243,17 @@ directive(File, Used, _, (:- use_module(library(Library)))) :-
     % It expands directives, which are read before it would be loaded.
     load_library(Library),
     catch(use_module(library(Library)), _, true).
+% The check pass has imported into user what other files import.
+directive(File, _, _, Directive) :-
+    plain_directive(File, Directive).
 % Other systems only warn of clauses that do not stand together; the loader would keep the last group.
 directive(File, _, _, (:- discontiguous(Name/Arity))) :-
     synod_check:scattered(File, Name/Arity).
 
 % What a library exports and the program does not define.
-undefined_exports(Library, PIs) :-
+undefined_exports(File, Library, PIs) :-
     host(exports(Library), PIs0),
-    findall(PI, ( member(PI, PIs0), \+ synod_check:seen(_, PI), \+ synod_check:replicates(PI) ), PIs).
+    findall(PI, ( member(PI, PIs0), \+ is_defined_for(File, PI), \+ synod_check:replicates(PI) ), PIs).
 
 % A goal that an expansion of the program may match is not among those that are called.
 halts(File, Arity) :-
@@ -323,6 +362,21 @@ files([], []).
 files([File|Files], [(:- use_module(File))|Terms]) :-
     files(Files, Terms).
 
+% The machine takes one meta-predicate in a directive, and not all kinds of arguments. Fails if it takes Specs.
+standard_specs(Specs, Terms) :-
+    compound(Specs),
+    (   Specs = (A, B) -> Terms = [(:- meta_predicate(A)), (:- meta_predicate(B))]
+    ;   Specs =.. [Name|Kinds0],
+        member(Kind, Kinds0), other_kind(Kind, _) ->
+        findall(K, ( member(K0, Kinds0), ( other_kind(K0, K) -> true ; K = K0 ) ), Kinds),
+        Spec =.. [Name|Kinds],
+        Terms = (:- meta_predicate(Spec))
+    ).
+
+other_kind(Kind, Standard) :-
+    atom(Kind),
+    member(Kind-Standard, [(^)-0, (//)-2, (*)-(?)]).
+
 % Imports have to be there before the first clause is expanded. A module's can follow its declaration; others are made
 % here, in the module user.
 with_imports(Term, Terms) :-
@@ -333,6 +387,13 @@ with_imports(Term, Terms) :-
     ;   findall(Directive, ( member(Directive, Directives), \+ imports_now(Directive) ), Rest),
         append_term(Rest, Term, Terms)
     ).
+
+with_plain(Import, [Import|Directives]) :-
+    plain(_, _, _),
+    source_file(File),
+    prolog_load_context(stream, Stream),
+    synod_check:position(Stream, To),
+    retract(plain(File, To, Directives)).
 
 imports_now((:- use_module(Library, PIs))) :-
     use_module(Library, PIs).
@@ -347,12 +408,15 @@ append_term([Directive|Directives], Term, [Directive|Terms]) :-
 
 user:term_expansion(Term, Terms) :-
     synod_imports:with_imports(Term, Terms).
+user:term_expansion((:- Import), Terms) :-
+    synod_imports:with_plain((:- Import), Terms).
 % The machine takes `0 is 3 mod 2` in a clause for true, whatever number is on the left.
 user:goal_expansion((N is Expression), (Value is Expression, N = Value)) :-
     number(N).
 user:term_expansion((:- use_module(library(Library))), (:- use_module(library(Library), PIs))) :-
     Library == swi,
-    synod_imports:undefined_exports(Library, PIs).
+    ( synod_imports:source_file(File) -> true ; File = [] ),
+    synod_imports:undefined_exports(File, Library, PIs).
 user:term_expansion((:- use_module(What)), (:- use_module(Path))) :-
     synod_imports:path_of(What, Path).
 user:term_expansion((:- use_module(What, PIs)), (:- use_module(Path, PIs))) :-
@@ -362,6 +426,8 @@ user:term_expansion((:- Directive), Terms) :-
     (   Directive = [_|_] -> synod_imports:files(Directive, Terms)
     ;   synod_imports:same_directive(Directive, Standard),
         Terms = (:- Standard)
+    ;   Directive = meta_predicate(Specs),
+        synod_imports:standard_specs(Specs, Terms)
     ;   synod_imports:is_goal(Directive),
         Terms = (:- initialization(Directive))
     ).

@@ -556,7 +556,7 @@ user:term_expansion(Clause, _) :-
 user:term_expansion((:- swi_lists(Strings)), (:- initialization(true))) :-
     swi:known_lists(Strings).
 user:goal_expansion((X = Y), swi:terminal(Y, X)) :- var(X), swi:is_terminal(Y), swi:active(_).
-user:goal_expansion(assert(C), assertz(C)) :- swi:active(_).
+user:goal_expansion(assert(C), assertz(C1)) :- swi:active(M), ( M == user -> C1 = C ; C1 = M:C ).
 user:goal_expansion(assertz(C), swi:assertz_(C)) :- swi:active_alone.
 user:goal_expansion(asserta(C), swi:asserta_(C)) :- swi:active_alone.
 user:goal_expansion(clause(H, B), swi:clause_(H, B)) :- swi:active_alone.

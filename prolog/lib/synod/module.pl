@@ -107,6 +107,9 @@ taken as in SWI-Prolog, too: `:- dynamic p/1.`, `:- Goal.`, `?- Goal.`, `:- [fil
 `initialization/2`, `library(clpfd)`, quoted text over several lines, back-quoted codes, and `\+` in grammar rules.
 Directives that are goals run when the program has been loaded. `halt/0` while a program is loaded ends it as a script.
 
+These differ: files cannot load each other in a circle; there is no `:- if`; `|` in a grammar rule needs an import of
+`library(dcgs)`; and a cut in the condition of an if-then-else also cuts its else branch, so use `once/1` there.
+
 Files are read as UTF-8, or as UTF-16 if that is what they are. One in ISO 8859-1 says so in its first clause:
 `:- encoding(iso_latin_1).`
 

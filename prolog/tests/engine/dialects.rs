@@ -10,6 +10,9 @@ crate::tests! {
     a_goal_gets_its_imports
     a_goal_with_a_list_of_letters_is_solved
     a_programs_own_predicates_win
+    own_predicates_with_the_names_of_meta_predicates_are_plain
+    goals_are_solved_in_their_modules
+    files_that_load_each_other_are_refused
     the_listing_of_library_swi_has_the_facts
     directives_of_other_systems_do_what_they_do_there
     a_number_left_of_is_is_compared
@@ -169,6 +172,66 @@ codes(`ab`).
     ] {
         assert_eq!(node.query(goal).0, answers, "{goal}");
     }
+}
+
+fn own_predicates_with_the_names_of_meta_predicates_are_plain() {
+    let program = "
+:- use_module(library(synod)).
+:- use_module(library(swi)).
+p(X, Y) :- transaction(t1, X), when(Y, friday).
+transaction(t1, 100).
+when(party, friday).
+";
+    let mut node = Node::start(program, Options::side());
+    assert_eq!(node.query("p(X, Y), transaction(t1, X)").0, ["X = 100, Y = party"]);
+}
+
+fn goals_are_solved_in_their_modules() {
+    let program = "
+:- use_module(library(synod)).
+:- use_module(m).
+h(user).
+open_module(L, X) :- findall(Y, ( member(M, [m]), M:h(Y) ), L), N = m, call(N:h, X).
+expanded(L) :- m:sort([2,1], L).
+imported(X) :- vertices([2-[], 1-[]], X).
+";
+    let module = "
+:- module(m, [all/3, asserted/1, twice//1]).
+:- use_module(library(swi)).
+:- meta_predicate all(*, ^, -), twice(//, ?, ?).
+:- dynamic(d/1).
+h(m).
+vertices(_, private).
+all(X, Goal, L) :- setof(X, Goal, L).
+twice(Body) --> Body, Body.
+asserted(X) :- assert(d(1)), retract(d(X)).
+";
+    let mut options = Options::side();
+    options.files.push(("m.pl", module.into()));
+    let mut node = Node::start(program, options);
+    for (goal, answer) in [
+        ("open_module([X], Y)", "X = m, Y = m"),
+        ("M = m, M:h(X)", "M = m, X = m"),
+        ("expanded(L)", "L = [1,2]"),
+        ("imported(L)", "L = [2,1]"),
+        ("asserted(X)", "X = 1"),
+        ("all(X, h(X), L), X = 1", "X = 1, L = [user]"),
+        ("phrase(twice([1]), L)", "L = [1,1]"),
+    ] {
+        assert_eq!(node.query(goal).0, [answer], "{goal}");
+    }
+}
+
+fn files_that_load_each_other_are_refused() {
+    let mut options = Options::side();
+    options.files.push(("a.pl", ":- module(a, []).\n:- use_module(b).\n".into()));
+    options.files.push(("b.pl", ":- module(b, []).\n:- use_module(a).\n".into()));
+    let mut node = Node::launch(":- use_module(a).\n", options);
+    let FromEngine::NotLoaded { problems, .. } = node.next_frame() else { panic!() };
+    assert!(
+        problems.iter().any(|problem| problem.text.contains("cannot load each other")),
+        "{problems:?}"
+    );
 }
 
 fn a_number_left_of_is_is_compared() {

@@ -399,6 +399,9 @@ fn message(what: &Term) -> String {
         Some(("no_file", 1)) => format!("file {} does not exist", arg(0)),
         Some(("encoding", 1)) => unquoted(what),
         Some(("cannot_open", 0)) => "the file cannot be opened".into(),
+        Some(("circle", 0)) => {
+            "files cannot load each other: drop this import, and call its predicates as Module:Goal".into()
+        }
         Some(("variable_clause", 0)) => "a clause is a variable".into(),
         Some(("no_head", 0)) => {
             "a clause begins with an atom or a compound: a number or a variable is no head".into()
