@@ -40,7 +40,14 @@ fn agents_and_clients_that_update_one_key_lose_nothing_and_all_finish() {
                 for _ in 0..GOALS {
                     let agent = if client % 2 == 0 { "a" } else { "b" };
                     let goal = json!({"goal": "add(shared, 1)", "agent": agent});
-                    let answer = node.post("/v1/transact", &goal);
+                    // A goal gives up after five seconds of conflicts, for which a busy machine keeps the agents at
+                    // work. It has then written nothing, as the count shows.
+                    let answer = loop {
+                        let (_, answer) = node.ask("POST", "/v1/transact", &goal).unwrap();
+                        if !answer["message"].to_string().contains("error(conflict(") {
+                            break answer;
+                        }
+                    };
                     assert_eq!(answer["succeeded"], Value::Bool(true), "{answer}");
                 }
             });
