@@ -2,7 +2,7 @@
 //! At the end, each agent has handled each committed event exactly once and in order, or has it as a dead letter.
 //!
 //! `CONTRACT_SEED` repeats the programs, events and faults. `CONTRACT_SECONDS` sets the duration (45), `CONTRACT_NODES`
-//! the number of nodes (3).
+//! the number of nodes (3). A long run has rounds, each with new nodes and the next seed.
 #![allow(clippy::panic, clippy::unwrap_used, reason = "a test that cannot go on has failed")]
 
 mod clients;
@@ -34,6 +34,8 @@ const MAX_FAULT_TIME: Duration = Duration::from_secs(6);
 /// kills its engine takes some seconds on a busy machine.
 const PROGRESS_TIMEOUT: Duration = Duration::from_secs(100);
 
+/// The longest round. In a longer one, agents have more dead letters than are kept, and logs of gigabytes.
+const ROUND_SECONDS: u64 = 120;
 /// How many violations are printed at most.
 const MAX_SHOWN: usize = 20;
 
@@ -45,7 +47,13 @@ fn setting<T: FromStr<Err: Debug>>(name: &str, usual: T) -> T {
 fn each_committed_event_is_handled_once_in_order_or_is_a_letter() {
     let count: usize = setting("CONTRACT_NODES", 3);
     let seed: u64 = setting("CONTRACT_SEED", 1);
-    let time = Duration::from_secs(setting("CONTRACT_SECONDS", 45));
+    let seconds: u64 = setting("CONTRACT_SECONDS", 45);
+    for (seed, begin) in (seed..).zip((0..seconds).step_by(ROUND_SECONDS as usize)) {
+        round(seed, count, Duration::from_secs(ROUND_SECONDS.min(seconds - begin)));
+    }
+}
+
+fn round(seed: u64, count: usize, time: Duration) {
     eprintln!("CONTRACT_SEED={seed} CONTRACT_NODES={count} CONTRACT_SECONDS={}", time.as_secs());
     let cluster = match Cluster::new("contract", count) {
         Ok(cluster) => cluster,
