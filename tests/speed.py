@@ -24,9 +24,7 @@ KEYS = 10_000
 REPLAYED = 150_000
 REBUILT = 1_000_000
 RESTORED = 1_000_000
-ORDERED = 600_000
-# Less than what a tunnel lets wait for the log, so that nothing is dropped.
-BURST = 30_000
+SENDING_SECONDS = 5
 PINGS_A_SECOND = 100
 
 PROGRAM = """
@@ -36,12 +34,11 @@ on(event(_, _, add(K, N))) :- ( retract(sum(K, S0)) -> true ; S0 = 0 ), S is S0+
 on(event(_, _, ping(N))) :- ( retract(pong(_)) -> true ; true ), assertz(pong(N)).
 """
 
-SENDER = """
-import socket, sys
-sender = socket.socket(socket.AF_INET, socket.SOCK_DGRAM)
-for line in sys.stdin:
-    for _ in range(int(line)):
-        sender.sendto(b"x" * 100, ("239.0.0.2", 20005))
+SENDER = f"""
+import socket, time
+sender, until = socket.socket(socket.AF_INET, socket.SOCK_DGRAM), time.monotonic() + {SENDING_SECONDS}
+while time.monotonic() < until:
+    sender.sendto(b"x" * 100, ("239.0.0.2", 20005))
 """
 
 
@@ -135,25 +132,19 @@ def ordered(new_host: Callable[[str], Host], _folder: Path) -> None:
     for host in hosts:
         host.synod("tunnel", "add", "t", "--group", "239.0.0.2", "--port", "20005", "--order", "plant")
 
-    def in_the_log(control: Control) -> int:
-        return int(json.load(control.ask("/v1/tunnels"))[0]["order"]["datagrams"])
-
     for senders in hosts, hosts[:1]:
-        with ExitStack() as stack:
-            sending = [
-                stack.enter_context(subprocess.Popen([*host.inside, sys.executable, "-c", SENDER], stdin=subprocess.PIPE))
-                for host in senders
-            ]
-            controls = [Control(host) for host in senders]
-            before, started = sum(map(in_the_log, controls)), time.monotonic()
-            for sent in range(BURST, ORDERED + 1, BURST):
-                for sender in sending:
-                    assert sender.stdin
-                    os.write(sender.stdin.fileno(), f"{BURST // len(senders)}\n".encode())
-                # The next burst follows before this one is done, so that the nodes always have work.
-                due = sent if sent == ORDERED else sent - BURST // 2
-                wait_for("the datagrams", lambda: sum(map(in_the_log, controls)) - before >= due)
-            print(f"ordered, sent from {len(senders)} of 3 hosts: {ORDERED / (time.monotonic() - started):,.0f} datagrams/s")
+        controls = [Control(host) for host in senders]
+
+        def counted(what: str) -> int:
+            return sum(json.load(control.ask("/v1/tunnels"))[0]["order"][what] for control in controls)
+
+        before, started = counted("datagrams"), time.monotonic()
+        sending = [subprocess.Popen([*host.inside, sys.executable, "-c", SENDER]) for host in senders]
+        if any([sender.wait() for sender in sending]):
+            sys.exit("a sender failed")
+        wait_for("the datagrams", lambda: counted("waiting") == 0)
+        rate = (counted("datagrams") - before) / (time.monotonic() - started)
+        print(f"ordered, sent from {len(senders)} of 3 hosts at full speed: {rate:,.0f} datagrams/s")
 
 
 def main() -> None:
