@@ -51,6 +51,31 @@ fn many_agents_start_with_their_node_and_it_is_ready_when_they_run() {
 }
 
 #[test]
+fn who_is_stopped_while_it_starts_with_its_node_stays_stopped() {
+    let world = World::new();
+    let program = world.program("slow.pl", SLOW);
+    let node = world.up(&[]);
+    node.run_kept(&program, "a0", json!({}));
+    node.down();
+    let names: Vec<String> = (0..8).map(|n| format!("a{n}")).collect();
+    names[1..].iter().for_each(|name| copy(&world.data, "a0", name));
+    let node = world.up(&[]);
+    // Some load their program, and the others wait for their turn.
+    std::thread::scope(|scope| {
+        for name in &names {
+            scope.spawn(|| node.post(&format!("/v1/agents/{}/stop", name.as_str()), &Value::Null));
+        }
+    });
+    node.run_kept(&program, "last", json!({}));
+    for name in &names {
+        let agent = node.agent(name);
+        assert_eq!(agent["state"], "stopped", "{agent}");
+        assert!(!world.data.join("agents").join(name).join("agent.json").exists(), "{name}");
+    }
+    node.down();
+}
+
+#[test]
 fn one_that_cannot_be_started_is_tried_again_until_it_can_or_is_stopped() {
     let world = World::new();
     let program = world.program("a.pl", ":- use_module(library(synod)).\n");

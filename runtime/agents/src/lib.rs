@@ -161,7 +161,12 @@ impl Agents {
         if let Err(known) = self.context.register(&handle) {
             return Err(already_runs(&name, &known));
         }
-        let was_known = self.has_autostart(&name) || before.is_some();
+        let has_autostart = self.has_autostart(&name);
+        if matches!(reason, StartReason::Autostart(_)) && !has_autostart {
+            handle.status.set_stopped("stopped");
+            return Ok(self.info(&handle).await);
+        }
+        let was_known = has_autostart || before.is_some();
         match self
             .start(&definition, &space, &handle, receiver, (reason, run.keep, begins_at))
             .await
@@ -249,8 +254,15 @@ impl Agents {
     }
 
     async fn stop_for(&self, name: &str, release: Release) -> Result<(), ErrorBody> {
+        self.agent(name)?;
+        // A start with the node may be under way. It registers the agent and then looks for this, so either it gives up or
+        // its agent is the one that ends here. That may save its definition once more, and an error is told below.
+        drop(self.disable_autostart(name));
         let agent = self.agent(name)?;
         self.end(&agent, release).await;
+        if agent.status.is_starting() {
+            agent.status.set_stopped("stopped");
+        }
         if agent.definition.options.toplevel {
             self.context.unregister(name);
         }
