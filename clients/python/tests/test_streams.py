@@ -3,6 +3,7 @@
 import itertools
 import threading
 import unittest
+from typing import Any
 from unittest import mock
 
 from support import LIMIT, NodeTest, Proxy, eventually
@@ -119,7 +120,7 @@ class Streams(NodeTest):
         rewritten = {"/v1/log": [{"index": start, "micros": 1, "effects": effects}]}
         for answers, what in itertools.product((shorter, rewritten), ("changes", "log")):
 
-            def restored(link, request, *rest, answers=answers):
+            def restored(link: Link, request: Any, *rest: Any, answers: Any = answers) -> Any:
                 # The node's default may be another space by now.
                 self.assertEqual((request.body or request.query)["space"], "local")
                 return answers.get(request.path) or (yield from fetch(link, request, *rest))
@@ -127,7 +128,8 @@ class Streams(NodeTest):
             with Proxy() as proxy:
                 client = self.through(proxy)
                 changes, log = client.changes(after=start - 1), client.log(start=start, follow=True)
-                with changes if what == "changes" else log as stream:
+                stream: Any = changes if what == "changes" else log
+                with stream:
                     self.assertEqual(next(stream).index, start)
                     with mock.patch.object(Link, "fetch", restored):
                         proxy.cut()
