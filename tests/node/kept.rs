@@ -21,6 +21,17 @@ fn copy(data: &Path, of: &str, name: &str) {
     std::fs::write(folder(name).join("agent.json"), definition.to_string()).unwrap();
 }
 
+/// Leaves a data folder with eight agents that start with its node. Returns their names.
+fn keep_slow_agents(world: &World) -> Vec<String> {
+    let program = world.program("slow.pl", SLOW);
+    let node = world.up(&[]);
+    node.run_kept(&program, "a0", json!({}));
+    node.down();
+    let names: Vec<String> = (0..8).map(|n| format!("a{n}")).collect();
+    names[1..].iter().for_each(|name| copy(&world.data, "a0", name));
+    names
+}
+
 fn why_not_ready(node: &Node) -> String {
     node.get("/v1/ready")["why"].to_string()
 }
@@ -28,12 +39,7 @@ fn why_not_ready(node: &Node) -> String {
 #[test]
 fn many_agents_start_with_their_node_and_it_is_ready_when_they_run() {
     let world = World::new();
-    let program = world.program("slow.pl", SLOW);
-    let node = world.up(&[]);
-    node.run_kept(&program, "a0", json!({}));
-    node.down();
-    let names: Vec<String> = (0..8).map(|n| format!("a{n}")).collect();
-    names[1..].iter().for_each(|name| copy(&world.data, "a0", name));
+    let names = keep_slow_agents(&world);
     let node = world.up(&[]);
     let shown = node.get("/v1/agents");
     assert_eq!(shown.as_array().unwrap().len(), names.len(), "{shown}");
@@ -53,12 +59,7 @@ fn many_agents_start_with_their_node_and_it_is_ready_when_they_run() {
 #[test]
 fn who_is_stopped_while_it_starts_with_its_node_stays_stopped() {
     let world = World::new();
-    let program = world.program("slow.pl", SLOW);
-    let node = world.up(&[]);
-    node.run_kept(&program, "a0", json!({}));
-    node.down();
-    let names: Vec<String> = (0..8).map(|n| format!("a{n}")).collect();
-    names[1..].iter().for_each(|name| copy(&world.data, "a0", name));
+    let names = keep_slow_agents(&world);
     let node = world.up(&[]);
     // Some load their program, and the others wait for their turn.
     std::thread::scope(|scope| {
@@ -66,7 +67,7 @@ fn who_is_stopped_while_it_starts_with_its_node_stays_stopped() {
             scope.spawn(|| node.post(&format!("/v1/agents/{}/stop", name.as_str()), &Value::Null));
         }
     });
-    node.run_kept(&program, "last", json!({}));
+    node.run_kept(&world.program("last.pl", SLOW), "last", json!({}));
     for name in &names {
         let agent = node.agent(name);
         assert_eq!(agent["state"], "stopped", "{agent}");
