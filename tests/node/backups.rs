@@ -186,7 +186,7 @@ fn what_is_damaged_cut_or_foreign_is_refused_and_leaves_nothing() {
     let socket = world.path().join("socket");
     drop(std::os::unix::net::UnixListener::bind(&socket).unwrap());
     let ran = world.run(["backup", text(&socket)]);
-    assert!(ran.code == 2 && ran.stderr.contains("is no backup"), "{ran:?}");
+    assert!(ran.code == 2 && ran.stderr.contains("no ordinary file"), "{ran:?}");
     let ran = world.run(["space", "create", "new", "--from", text(&bad)]);
     assert!(ran.code == 2 && ran.stderr.contains("has no end"), "{ran:?}");
     assert!(node.space("new").is_null());

@@ -21,7 +21,7 @@ impl Part {
         for entry in fs::read_dir(folder)? {
             let entry = entry?;
             let found = entry.file_name().to_string_lossy().into_owned();
-            if found.starts_with(&*name) && found.ends_with(SUFFIX) {
+            if is_part_of(&found, &name) {
                 remove_if_left(&entry.path());
             }
         }
@@ -37,6 +37,13 @@ impl Part {
     pub(crate) fn path(&self) -> &Path {
         &self.0
     }
+}
+
+/// Whether a name is `NAME.PID.part`. Other programs, such as browsers, use the suffix, too.
+fn is_part_of(found: &str, name: &str) -> bool {
+    let pid =
+        found.strip_prefix(name).and_then(|rest| rest.strip_prefix('.')?.strip_suffix(SUFFIX));
+    pid.is_some_and(|pid| pid.parse::<u32>().is_ok())
 }
 
 /// Removes an unfinished file that nobody writes any more.

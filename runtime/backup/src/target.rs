@@ -11,6 +11,7 @@ use std::fs::{self, DirBuilder, File};
 use std::io;
 use std::os::unix::fs::DirBuilderExt;
 use std::path::{Path, PathBuf};
+use synod_cli::check_replaceable;
 use synod_store::past::spool::Spool;
 
 /// What is added to the name of a backup that is not whole. Such a file is none of a folder's backups.
@@ -25,6 +26,9 @@ pub enum TargetError {
     /// The newest backup in the folder cannot be continued.
     #[error("{0}; or begin anew beside it with --full")]
     Continue(ArchiveError),
+    /// No file may be written there.
+    #[error("{}: {}: choose another name", .0.display(), .1)]
+    Unfit(PathBuf, &'static str),
     /// There is a file that is no backup.
     #[error("{} is there, and is no backup: choose another name", .0.display())]
     Occupied(PathBuf),
@@ -103,7 +107,9 @@ impl Target {
         let (file, base) = match is_folder {
             true => next_in(path, is_full, subject)?,
             false => {
-                check_replaceable(path)?;
+                // This comes first, since opening a pipe would wait for a writer.
+                check_replaceable(path).map_err(|why| TargetError::Unfit(path.to_owned(), why))?;
+                check_is_backup(path)?;
                 (path.to_owned(), Base::default())
             }
         };
@@ -232,11 +238,7 @@ fn next_in(
 }
 
 /// Fails if there is a file that is no backup.
-fn check_replaceable(path: &Path) -> Result<(), TargetError> {
-    // Opening a pipe would wait for a writer, and a device may read as an empty backup.
-    if path.metadata().is_ok_and(|it| !it.is_file()) {
-        return Err(TargetError::Occupied(path.to_owned()));
-    }
+fn check_is_backup(path: &Path) -> Result<(), TargetError> {
     match Volume::open(path) {
         Err(ArchiveError::Foreign(_)) => Err(TargetError::Occupied(path.to_owned())),
         Err(ArchiveError::Io(_, e)) if e.kind() != io::ErrorKind::NotFound => {

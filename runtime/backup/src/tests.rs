@@ -275,3 +275,26 @@ fn what_arrives_damaged_or_ends_early_is_not_kept() {
     assert_eq!(write(&whole).unwrap().bytes, whole.len() as u64);
     assert_eq!(names(), 1);
 }
+
+#[test]
+fn a_backup_leaves_the_unfinished_files_of_others() {
+    let folder = tempfile::tempdir().unwrap();
+    let others = ["bank.part", "bank-photos.tar.part", "bank.zip.part", "bank2.17.part"];
+    for name in others {
+        fs::write(folder.path().join(name), "x").unwrap();
+    }
+    Target::open(&folder.path().join("bank"), false, |_| Ok(())).unwrap();
+    for name in others {
+        assert!(folder.path().join(name).exists(), "{name}");
+    }
+}
+
+#[test]
+fn a_backup_is_not_written_among_the_files_of_a_space() {
+    let folder = tempfile::tempdir().unwrap();
+    let space = folder.path().join("spaces/bank");
+    fs::create_dir_all(&space).unwrap();
+    fs::write(space.join("genesis.json"), "{}").unwrap();
+    let refused = Target::open(&space.join("retention"), false, |_| Ok(())).unwrap_err();
+    assert!(refused.to_string().contains("folder of a space"), "{refused}");
+}

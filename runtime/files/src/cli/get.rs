@@ -15,7 +15,9 @@ use std::io::{self, ErrorKind, Read, Write};
 use std::path::{Path, PathBuf};
 use std::time::Instant;
 use synod_cli::table::bytes;
-use synod_cli::{CallError, Client, Failure, Global, Progress, Signals, Verdict, say, units};
+use synod_cli::{
+    CallError, Client, Failure, Global, Progress, Signals, Verdict, check_replaceable, say, units,
+};
 
 /// The bytes that are copied between two looks at the signals.
 const STEP_BYTES: u64 = 32 << 20;
@@ -193,8 +195,13 @@ impl Get {
         let (name, parent) = (path.file_name().unwrap_or_default(), path.parent());
         let parent = parent.filter(|it| !it.as_os_str().is_empty()).unwrap_or(Path::new("."));
         let folder = Folder::open(parent).map_err(|e| failed(parent, e))?;
-        if path.metadata().is_ok_and(|it| !it.is_file() && !it.is_dir()) {
-            return Err(failed(&path, "it is no ordinary file: name another with --out"));
+        if !path.is_dir()
+            && let Err(why) = check_replaceable(&path)
+        {
+            return Err(failed(
+                &path,
+                format!("{why}: name another with --out, or `-` for stdout"),
+            ));
         }
         if !self.force && path.symlink_metadata().is_ok() {
             return Err(io_error(ErrorKind::AlreadyExists.into()));

@@ -3,7 +3,7 @@
 use std::fs::File;
 use std::io::{self, Stdout};
 use std::path::{Path, PathBuf};
-use synod_cli::Failure;
+use synod_cli::{Failure, check_replaceable};
 use synod_store::past::spool::Spool;
 
 /// The output: stdout, or a temporary file that is renamed when it is complete. Writing happens in a separate thread,
@@ -27,7 +27,12 @@ impl Target {
         let sink = if path == Path::new("-") {
             Sink::Stdout(Spool::start(io::stdout())?)
         } else {
-            check_replaceable(path)?;
+            check_replaceable(path).map_err(|why| {
+                Failure::error(format!(
+                    "{}: {why}: name another, or `-` for stdout",
+                    path.display()
+                ))
+            })?;
             let mut name = path.as_os_str().to_owned();
             name.push(format!(".{}.part", std::process::id()));
             let name = PathBuf::from(name);
@@ -77,26 +82,6 @@ impl Drop for Temporary {
         // Fails if the file has been renamed.
         drop(std::fs::remove_file(&self.0));
     }
-}
-
-/// Refuses what a file must not take the place of: a device, a pipe, or what a space is stored in.
-fn check_replaceable(path: &Path) -> Result<(), Failure> {
-    let refused = |why: &str| Err(Failure::error(format!("{}: {why}", path.display())));
-    let folder = std::path::absolute(path).ok().and_then(|it| it.parent()?.canonicalize().ok());
-    let folder = folder.unwrap_or_default();
-    // `/dev/stdout` may be a link to an ordinary file.
-    if folder == Path::new("/dev") || path.metadata().is_ok_and(|it| !it.is_file()) {
-        return refused("this is no ordinary file: name one, or `-` for stdout");
-    }
-    let is_space = |it: &Path| {
-        it.parent().is_some_and(|all| all.ends_with("spaces")) && it.join("genesis.json").exists()
-    };
-    if folder.ancestors().any(is_space) {
-        return refused(
-            "this is in the folder of a space, whose files are the node's: name another",
-        );
-    }
-    Ok(())
 }
 
 fn file_error(path: &Path, e: &io::Error) -> Failure {
