@@ -13,6 +13,7 @@ mod listening;
 mod metrics;
 pub mod site;
 mod term;
+mod threads;
 
 pub use arrival::ARRIVAL_TIME;
 use axum::Router;
@@ -32,6 +33,7 @@ use synod_net::{Net, Service};
 use synod_space::Space;
 use synod_udp_shim::network::monitor::Monitor;
 pub use term::{read_text, text_of};
+pub use threads::{blocking, lock};
 
 /// The entry of a capability in the node's list.
 #[derive(Clone, Copy)]

@@ -6,7 +6,7 @@ pub(crate) mod find;
 mod serve;
 mod share;
 
-use crate::locks::{Locks, lock};
+use crate::locks::Locks;
 use crate::metrics::Counters;
 use crate::store::Store;
 use blobs::BlobFetches;
@@ -16,7 +16,8 @@ use std::fmt;
 use std::path::Path;
 use std::sync::{Arc, Mutex, OnceLock, Weak};
 use std::time::Instant;
-use synod_api::{ErrorBody, error};
+use synod_api::ErrorBody;
+use synod_capability::{blocking, lock};
 use synod_net::Net;
 
 /// The files of a node.
@@ -66,11 +67,4 @@ impl Files {
     pub(crate) fn joined(&self) -> Option<Arc<Net>> {
         lock(&self.net).upgrade()
     }
-}
-
-/// Runs work for the disk on a thread that may block.
-pub(crate) async fn blocking<T: Send + 'static>(
-    work: impl FnOnce() -> Result<T, ErrorBody> + Send + 'static,
-) -> Result<T, ErrorBody> {
-    tokio::task::spawn_blocking(work).await.map_err(|e| error("internal", e.to_string()))?
 }

@@ -2,13 +2,9 @@
 
 use crate::types::Hash;
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
+use std::sync::{Arc, Mutex, Weak};
+use synod_capability::lock;
 use tokio::sync::{Mutex as AsyncMutex, OwnedMutexGuard};
-
-/// Locks a mutex, also after a panic of a thread that held it.
-pub(crate) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
-}
 
 /// The locks that are held or waited for.
 #[derive(Debug, Default)]

@@ -1,7 +1,6 @@
 //! The registration with the node.
 
 use crate::files::{Files, blobs, find};
-use crate::locks::lock;
 use crate::types::{Audience, Offer};
 use crate::{bench, cli, routes, sweep, wire};
 use axum::Router;
@@ -11,7 +10,7 @@ use std::sync::atomic::Ordering::Relaxed;
 use std::time::Instant;
 use synod_api::ErrorBody;
 use synod_bridge::{PeerId, Stream};
-use synod_capability::{Call, Capability, Checks, Host, Metrics, Part, Settings, Tab};
+use synod_capability::{Call, Capability, Checks, Host, Metrics, Part, Settings, Tab, lock};
 use synod_core::term::Term;
 use synod_net::{Net, Record, Service, Serving};
 use synod_store::folder::LOCAL;

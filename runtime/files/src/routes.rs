@@ -5,7 +5,6 @@ use crate::describe::describer;
 use crate::files::Files;
 use crate::files::fetch::Job;
 use crate::files::find::Search;
-use crate::locks::lock;
 use crate::names::MAX_NAME_BYTES;
 use crate::pace::MIN_RATE;
 use crate::sweep;
@@ -30,7 +29,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 use synod_api::error;
-use synod_capability::{ApiError, Host, JsonBody};
+use synod_capability::{ApiError, Host, JsonBody, lock};
 use tokio::task::spawn_blocking;
 use tokio::time::timeout;
 

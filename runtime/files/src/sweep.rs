@@ -1,6 +1,6 @@
 //! Removing the blobs that no fact has named for as long as their space keeps its past.
 
-use crate::files::{Files, blocking};
+use crate::files::Files;
 use crate::store::Unnamed;
 use crate::types::{Audience, Hash, Kind, Offer};
 use bytes::Bytes;
@@ -10,7 +10,7 @@ use std::sync::{Arc, Weak};
 use std::time::Duration;
 use synod_api::ErrorBody;
 use synod_api::clock::unix_time;
-use synod_capability::Host;
+use synod_capability::{Host, blocking};
 use synod_core::apply::State;
 use synod_core::retention::{MIN_AGE, Retention};
 use synod_core::subject::Opened;

@@ -11,10 +11,9 @@ use std::time::Duration;
 use synod_api::clock::unix_micros;
 use synod_api::{ErrorBody, error};
 use synod_bridge::{Bridge, PeerId};
-use synod_capability::ARRIVAL_TIME;
+use synod_capability::{ARRIVAL_TIME, blocking};
 use synod_net::Net;
 use tokio::sync::watch;
-use tokio::task::spawn_blocking;
 use tokio::time::{Instant, MissedTickBehavior, interval, sleep, sleep_until};
 
 /// How often a node with groups says so. Gossip may be lost, and who is silent counts as gone.
@@ -126,8 +125,7 @@ impl Groups {
             return Ok(());
         }
         let (file, kept) = (self.file.clone(), own.clone());
-        let written = spawn_blocking(move || kept::write(&file, kept)).await;
-        written.map_err(|e| error("internal", e.to_string()))??;
+        blocking(move || kept::write(&file, kept)).await?;
         self.set_own(own);
         Ok(())
     }

@@ -20,17 +20,10 @@ mod wire;
 
 pub use part::CAPABILITY;
 
-use std::sync::{Mutex, MutexGuard, PoisonError};
-
 /// The namespace under which nodes register.
 const NAMESPACE: &str = "synod";
 
 /// Returns the seconds since 1970.
 fn unix_time() -> i64 {
     i64::try_from(synod_api::clock::unix_time().as_secs()).unwrap_or_default()
-}
-
-/// Locks a mutex, even after a panic: no update in this crate can be left half done.
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }

@@ -1,8 +1,8 @@
 //! A node's side: it registers with each introducer among the peers that the user gave it, and learns of others.
 
+use crate::client;
 use crate::schedule::{Schedule, addresses_for, needs_relay};
 use crate::wire::PROTOCOL;
-use crate::{client, lock};
 use futures_util::future::join_all;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, Weak};
@@ -10,6 +10,7 @@ use std::time::{Duration, Instant};
 use synod_bridge::book::MAX_ADDRESSES;
 use synod_bridge::peer_record::Record;
 use synod_bridge::{Bridge, Identified, Multiaddr, PeerId};
+use synod_capability::lock;
 use synod_net::Net;
 use tokio::task::JoinHandle;
 use tokio::time::{sleep_until, timeout};

@@ -2,7 +2,7 @@
 
 use crate::rules::{LIMITS, Refusal, Search};
 use crate::store::{Change, Row, Store};
-use crate::{lock, unix_time};
+use crate::unix_time;
 use std::hash::{BuildHasher, RandomState};
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicI64, Ordering};
@@ -10,6 +10,7 @@ use std::sync::mpsc::{Receiver, RecvTimeoutError, SyncSender, sync_channel};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use synod_bridge::PeerId;
+use synod_capability::lock;
 use tokio::sync::oneshot;
 
 /// The requests that may wait: more than there may be streams, each of which has one at a time.

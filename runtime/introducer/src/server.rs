@@ -4,10 +4,10 @@ use crate::registry::Registry;
 use crate::rules::{self, LIMITS, Refusal, Start};
 use crate::slots::Slots;
 use crate::store::{Change, Row};
+use crate::unix_time;
 use crate::wire::{
     self, Discover, DiscoverResponse, Message, Register, RegisterResponse, Status, Type,
 };
-use crate::{lock, unix_time};
 use futures_util::AsyncWriteExt;
 use std::collections::BTreeMap;
 use std::io;
@@ -15,7 +15,7 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use synod_bridge::PeerId;
 use synod_bridge::raw::{Incoming, Stream};
-use synod_capability::{Kind, Metrics};
+use synod_capability::{Kind, Metrics, lock};
 use tokio::time::timeout;
 
 /// The bytes of a request: room to tell a peer that its record or its namespace is somewhat too long.

@@ -2,12 +2,12 @@
 
 use super::claim::Claim;
 use super::config::Guest;
-use super::lock::lock;
 use super::plane::{Path, PeerStats};
 use super::running::{Running, shared};
 use super::types::{NetworkGuest, NetworkInfo, NetworkPeer};
 use std::net::SocketAddr;
 use std::time::Duration;
+use synod_capability::lock;
 
 /// Describes a network that is open.
 pub(crate) fn info(running: &Running) -> NetworkInfo {

@@ -21,7 +21,6 @@ mod epochs;
 mod guests;
 mod info;
 mod join;
-mod lock;
 mod metrics;
 mod networks;
 pub mod offload;

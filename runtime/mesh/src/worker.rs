@@ -1,7 +1,6 @@
 //! The thread of a network, which carries packets between its device and its socket.
 
 use super::device::Device;
-use super::lock::lock;
 use super::offload::{HEADER_BYTES, Header, Joiner, MAX_PACKET, split};
 use super::plane::{Key, Output, Plane};
 use super::socket::Batch;
@@ -11,9 +10,10 @@ use std::io;
 use std::net::SocketAddr;
 use std::os::fd::OwnedFd;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
+use std::sync::{Arc, Mutex, MutexGuard, Weak};
 use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
+use synod_capability::lock;
 use tokio::sync::mpsc::Sender;
 
 /// How often sessions are looked after.
@@ -67,7 +67,7 @@ impl std::fmt::Debug for Shared {
 
 impl Shared {
     fn plane(&self) -> MutexGuard<'_, Plane> {
-        self.plane.lock().unwrap_or_else(PoisonError::into_inner)
+        lock(&self.plane)
     }
 
     fn take_over(&self, from: Option<SocketAddr>, datagram: Vec<u8>) {

@@ -9,9 +9,8 @@ use axum::{Json, Router};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use std::sync::{Arc, OnceLock};
-use synod_api::{ErrorBody, error, rfc3339};
-use synod_capability::{ApiError, JsonBody};
-use tokio::task::spawn_blocking;
+use synod_api::rfc3339;
+use synod_capability::{ApiError, JsonBody, blocking};
 
 /// What is told of a token.
 #[derive(Debug, Serialize, Deserialize)]
@@ -74,12 +73,6 @@ async fn revoke(
     let Path(id) = id?;
     blocking(move || tokens.revoke(&id)).await?;
     Ok(Json(json!({})))
-}
-
-async fn blocking<T: Send + 'static>(
-    work: impl FnOnce() -> Result<T, ErrorBody> + Send + 'static,
-) -> Result<T, ErrorBody> {
-    spawn_blocking(work).await.map_err(|e| error("internal", e.to_string()))?
 }
 
 fn info(secret: Option<String>, token: Token) -> TokenInfo {

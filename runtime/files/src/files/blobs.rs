@@ -2,7 +2,6 @@
 
 use super::Files;
 use super::find::Search;
-use crate::locks::lock;
 use crate::store::Intake;
 use crate::types::{Audience, Hash, Wanted};
 use futures_util::FutureExt;
@@ -13,7 +12,7 @@ use std::io::Seek;
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex};
 use synod_api::{ErrorBody, error};
-use synod_capability::{Call, Host, text_of};
+use synod_capability::{Call, Host, lock, text_of};
 use synod_core::term::Term;
 use synod_space::Space;
 use synod_store::folder::LOCAL;

@@ -2,7 +2,6 @@
 
 use super::Files;
 use crate::access::may_have;
-use crate::locks::lock;
 use crate::pace::Pace;
 use crate::pieces::MAX_ENCODED_BYTES;
 use crate::store::Opened;
@@ -14,6 +13,7 @@ use std::sync::atomic::Ordering::Relaxed;
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 use synod_bridge::{PeerId, Stream};
+use synod_capability::lock;
 use synod_net::framing::read_message;
 use synod_net::{Net, send_json};
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};

@@ -2,7 +2,6 @@
 //! brought nothing yet.
 
 use super::{Key, OUTBOARD, Stamp, Store, discard, disk_error};
-use crate::locks::lock;
 use crate::pieces::Content;
 use crate::types::{Audience, Hash, Offer};
 use std::fs::{self, File};
@@ -10,6 +9,7 @@ use std::io::{self, BufReader, ErrorKind};
 use std::os::unix::fs::MetadataExt;
 use std::path::Path;
 use synod_api::{ErrorBody, error};
+use synod_capability::lock;
 
 const BUFFER_BYTES: usize = 256 << 10;
 

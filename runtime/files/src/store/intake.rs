@@ -1,7 +1,6 @@
 //! Copying files into the store.
 
 use super::{Key, OUTBOARD, Store, discard, disk_error};
-use crate::locks::lock;
 use crate::pieces::{Content, MAX_FILE_BYTES};
 use crate::types::Audience;
 use std::fs::File;
@@ -9,6 +8,7 @@ use std::io::{self, BufReader, BufWriter, ErrorKind, Read, Seek, Write};
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use synod_api::{ErrorBody, error};
+use synod_capability::lock;
 
 /// The bytes that are copied between two checks of the room.
 const STEP_BYTES: u64 = 1 << 20;

@@ -2,7 +2,6 @@
 
 use super::partial::Record;
 use super::{Entry, OUTBOARD, Store, discard, id_of};
-use crate::locks::lock;
 use crate::manifest;
 use crate::pieces::Content;
 use crate::types::{Audience, Hash, Kind};
@@ -11,6 +10,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::Ordering::Relaxed;
 use synod_api::ErrorBody;
+use synod_capability::lock;
 
 fn paths_in(folder: &Path) -> impl Iterator<Item = PathBuf> + use<> {
     fs::read_dir(folder).into_iter().flatten().flatten().map(|entry| entry.path())

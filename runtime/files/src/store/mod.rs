@@ -19,7 +19,6 @@ mod partial;
 mod room;
 mod unnamed;
 
-use crate::locks::lock;
 use crate::manifest::{self, Member};
 use crate::pieces::Content;
 use crate::types::{Audience, Hash, Kind, Offer, Wanted};
@@ -39,6 +38,7 @@ use std::sync::atomic::AtomicBool;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::SystemTime;
 use synod_api::{ErrorBody, error};
+use synod_capability::lock;
 use synod_store::folder::replace_file;
 pub(crate) use unnamed::Unnamed;
 

@@ -7,7 +7,6 @@
 //! The record is replaced after the pieces that it names are synced, so it is never ahead of the disk.
 
 use super::{Key, PARTIAL, Store, discard, disk_error};
-use crate::locks::lock;
 use crate::pieces::{Content, MAX_FILE_BYTES, PIECE_BYTES, Verified};
 use crate::types::{Audience, Hash};
 use std::fs::{self, File};
@@ -15,6 +14,7 @@ use std::io::{self, IoSlice};
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex};
 use synod_api::ErrorBody;
+use synod_capability::lock;
 use synod_store::folder::replace_file;
 use tokio::sync::OwnedMutexGuard;
 

@@ -1,7 +1,6 @@
 //! The limits of a store, and how much of the disk it takes.
 
 use super::{disk_error, make_folder};
-use crate::locks::lock;
 use crate::types::Limits;
 use serde::{Deserialize, Serialize};
 use std::io::ErrorKind;
@@ -9,6 +8,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use synod_api::{ErrorBody, error};
+use synod_capability::lock;
 use synod_cli::table::bytes;
 use synod_store::folder::replace_file;
 

@@ -1,6 +1,6 @@
 //! The fetches that are under way: how far each is, and how it is stopped.
 
-use crate::locks::{Locks, lock};
+use crate::locks::Locks;
 use crate::types::Hash;
 use std::collections::BTreeSet;
 use std::sync::atomic::AtomicU64;
@@ -9,6 +9,7 @@ use std::sync::{Arc, Mutex, Weak};
 use std::time::Duration;
 use synod_api::{ErrorBody, error};
 use synod_bridge::PeerId;
+use synod_capability::lock;
 use tokio::sync::{OwnedMutexGuard, Semaphore, watch};
 
 /// The fetches that are under way or wait for their turn.

@@ -9,7 +9,6 @@ use super::Files;
 use super::find::{Found, Search};
 use crate::choice::{HERE, check_origin, only_hash};
 use crate::describe::describer;
-use crate::locks::lock;
 use crate::metrics::Fault;
 use crate::pieces::{Content, PIECE_BYTES};
 use crate::store::{Held, damage_error};
@@ -23,7 +22,7 @@ use std::sync::Mutex;
 use std::sync::atomic::Ordering::Relaxed;
 use synod_api::{ErrorBody, error};
 use synod_bridge::PeerId;
-use synod_capability::Host;
+use synod_capability::{Host, lock};
 use synod_net::{Net, Place};
 
 /// The files of a folder that are fetched at once, if each has one piece.

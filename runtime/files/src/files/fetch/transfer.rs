@@ -2,8 +2,6 @@
 
 use super::Attempt;
 use super::plan::Plan;
-use crate::files::blocking;
-use crate::locks::lock;
 use crate::metrics::Fault;
 use crate::pieces::{Content, MAX_ENCODED_BYTES};
 use crate::store::Partial;
@@ -17,6 +15,7 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use synod_api::{ErrorBody, error};
 use synod_bridge::{Bridge, Stream};
+use synod_capability::{blocking, lock};
 use synod_net::framing::read_message;
 use synod_net::{Place, send_json};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
