@@ -29,10 +29,11 @@ use super::request::{LoadReason, Release, Retry, TaskRequest};
 use super::status::Status;
 use super::triggers::{Item, Scan, Watches};
 use failures::Failures;
-use std::collections::VecDeque;
+use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
 use synod_core::kb::Position;
+use synod_core::subject::KeyId;
 use synod_prolog::frame::{FromEngine, ToEngine};
 use synod_prolog::{Death, trigger_term};
 use synod_space::Space;
@@ -108,6 +109,8 @@ struct Batch {
     done: usize,
     /// The timers that its handlers have cancelled. The engine leaves the rest of a batch that has one of them.
     cancelled: Vec<Vec<u8>>,
+    /// The keys of the subjects that the items name. Not known if one was forgotten while the batch was made.
+    about: Option<BTreeSet<KeyId>>,
 }
 
 /// Why the task no longer serves an engine.
@@ -468,18 +471,20 @@ impl Task {
         self.batches += 1;
         let number = self.batches;
         let triggers = items.iter().map(|item| item.trigger.clone()).collect();
-        self.seal_log(&items);
+        let terms = items.iter().filter_map(|item| trigger_term(&item.trigger));
+        let about = self.space.subjects().named_in(terms);
+        self.seal_log(about.clone());
+        let about = (about.is_empty() || !self.scan.is_outdated(&self.space)).then_some(about);
         // Stored first: if this engine is too far behind, the next one handles the batch.
-        self.batch = Some(Batch { number, items, done: 0, cancelled: Vec::new() });
+        self.batch = Some(Batch { number, items, done: 0, cancelled: Vec::new(), about });
         let (changes, watched) = (engine.changes()?, engine.watched(&self.agent));
         let triggers = ToEngine::Triggers { batch: number, changes, items: triggers, watched };
         engine.send(&triggers).await
     }
 
-    /// Seals what is logged while these items are handled, if they are about subjects.
-    fn seal_log(&self, items: &[Item]) {
+    /// Seals what is logged from now on by the keys of these subjects, if there are any.
+    fn seal_log(&self, about: BTreeSet<KeyId>) {
         let subjects = Arc::clone(self.space.subjects());
-        let about = subjects.named_in(items.iter().filter_map(|item| trigger_term(&item.trigger)));
         let seal: Option<Seal> = match about.is_empty() {
             true => None,
             false => Some(Box::new(move |text| subjects.seal_text(text, &about))),

@@ -89,6 +89,10 @@ pub(super) struct Scan {
     warnings: Vec<String>,
     /// The last index whose triggers are taken, if the agent is to stop there.
     last: Option<u64>,
+    /// The index of the space when triggers were first taken.
+    begun: Option<u64>,
+    /// How many keys of subjects had been destroyed before the waiting triggers were read.
+    destroyed: u64,
 }
 
 impl Scan {
@@ -100,6 +104,8 @@ impl Scan {
             history: None,
             warnings: Vec::new(),
             last: None,
+            begun: None,
+            destroyed: 0,
         }
     }
 
@@ -122,6 +128,20 @@ impl Scan {
         items.rev().for_each(|item| self.ready.push_front(item));
     }
 
+    /// Whether triggers that were read may be about a subject that was forgotten since.
+    pub(super) fn is_outdated(&self, space: &Space) -> bool {
+        self.destroyed != space.subjects().destroyed()
+    }
+
+    /// Has the waiting triggers read again, without those about forgotten subjects.
+    pub(super) fn rewind(&mut self, space: &Space) {
+        self.destroyed = space.subjects().destroyed();
+        if !self.ready.is_empty() {
+            (self.next, self.history) = (self.next(), None);
+            self.ready.clear();
+        }
+    }
+
     /// Returns the next triggers, `max` at most.
     pub(super) async fn take(
         &mut self,
@@ -129,9 +149,10 @@ impl Scan {
         filter: Filter<'_>,
         max: usize,
     ) -> Result<Vec<Item>, PastError> {
+        let begun = *self.begun.get_or_insert_with(|| space.feed().applied());
         while self.ready.len() < max {
-            let before = self.next;
-            match space.feed().changes_after(self.next.index.saturating_sub(1), MAX_FEED_BYTES) {
+            let (before, after) = (self.next, self.next.index.saturating_sub(1));
+            match space.subjects().changes_after(space.feed(), after, MAX_FEED_BYTES, begun) {
                 Some(changes) => {
                     self.history = None;
                     self.read_changes(&changes, filter);

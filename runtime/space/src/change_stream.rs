@@ -21,14 +21,15 @@ impl Space {
         after: Option<u64>,
     ) -> mpsc::Receiver<ChangeEvent> {
         let (sender, receiver) = mpsc::channel(MAX_EVENTS);
-        let feed = Arc::clone(self.feed());
+        let (feed, subjects) = (Arc::clone(self.feed()), Arc::clone(self.subjects()));
         let mut applied = feed.follow();
-        let mut at = after.unwrap_or_else(|| feed.applied());
+        let begun = feed.applied();
+        let mut at = after.unwrap_or(begun);
         let watch = feed.watched().watch(predicate.clone(), None);
         tokio::spawn(async move {
             let _watch = watch;
             loop {
-                let Some(next) = feed.changes_after(at, READ_BYTES) else {
+                let Some(next) = subjects.changes_after(&feed, at, READ_BYTES, begun) else {
                     drop(sender.send(ChangeEvent::Missed { after: at }).await);
                     return;
                 };

@@ -27,15 +27,36 @@ pub struct Feed {
 struct Buffer {
     /// All changes after this index are in the buffer.
     base: u64,
-    changes: VecDeque<Arc<Change>>,
+    changes: VecDeque<Published>,
     bytes: usize,
+}
+
+/// A change in the feed.
+#[derive(Clone, Debug)]
+pub struct Published {
+    /// As it could be read when it was applied.
+    pub(super) change: Arc<Change>,
+    /// As the log has it, if that is sealed, and how many keys had been destroyed when it was opened.
+    pub(super) sealed: Option<(Arc<Change>, u64)>,
+}
+
+impl From<Change> for Published {
+    fn from(change: Change) -> Self {
+        Self { change: Arc::new(change), sealed: None }
+    }
+}
+
+impl Published {
+    fn size(&self) -> usize {
+        size(&self.change) + self.sealed.as_ref().map_or(0, |(sealed, _)| size(sealed))
+    }
 }
 
 /// Consecutive changes.
 #[derive(Clone, Debug)]
-pub struct Changes {
+pub struct Changes<T = Arc<Change>> {
     /// In order.
-    pub changes: Vec<Arc<Change>>,
+    pub changes: Vec<T>,
     /// The index of the space after them.
     pub to: u64,
     /// Whether later changes are available already.
@@ -61,7 +82,7 @@ impl Feed {
         &self,
         index: u64,
         applied: impl IntoIterator<Item = &'a mut Applied>,
-        read: impl Fn(Change) -> Change,
+        read: impl Fn(Change) -> Published,
     ) {
         let mut changes = Vec::new();
         for applied in applied {
@@ -69,22 +90,22 @@ impl Feed {
                 changes.clear();
                 self.restart(applied.index);
             }
-            changes.extend(applied.change.take().map(|change| Arc::new(read(change))));
+            changes.extend(applied.change.take().map(&read));
         }
         self.push(index, changes);
     }
 
     /// Adds the changes of the commands up to `index`.
-    pub fn push(&self, index: u64, changes: impl IntoIterator<Item = Arc<Change>>) {
+    pub fn push(&self, index: u64, changes: impl IntoIterator<Item = Published>) {
         let mut buffer = self.write();
         for change in changes {
-            buffer.bytes += size(&change);
+            buffer.bytes += change.size();
             buffer.changes.push_back(change);
         }
         while buffer.bytes > MAX_BYTES || buffer.changes.len() > MAX_CHANGES {
             let Some(oldest) = buffer.changes.pop_front() else { break };
-            buffer.bytes -= size(&oldest);
-            buffer.base = oldest.index;
+            buffer.bytes -= oldest.size();
+            buffer.base = oldest.change.index;
         }
         drop(buffer);
         self.applied.send_replace(index);
@@ -100,23 +121,34 @@ impl Feed {
     }
 
     /// Returns the changes after `index`: as many as fit into `max_bytes`, but at least one. `None` if some of them are
-    /// no longer in the feed.
+    /// no longer in the feed. They may say something of subjects that were forgotten since: what is told to programs
+    /// and clients comes from [`SpaceSubjects::changes_after`](super::SpaceSubjects::changes_after).
     pub fn changes_after(&self, index: u64, max_bytes: usize) -> Option<Changes> {
+        self.map_after(index, max_bytes, |published| Arc::clone(&published.change))
+    }
+
+    /// As [`Self::changes_after`], with what `take` returns for each. The feed is locked meanwhile.
+    pub(super) fn map_after<T>(
+        &self,
+        index: u64,
+        max_bytes: usize,
+        take: impl Fn(&Published) -> T,
+    ) -> Option<Changes<T>> {
         // Read before the lock is taken, so that the buffer contains all changes up to there.
         let applied = *self.applied.borrow();
         let buffer = self.read();
         if index < buffer.base {
             return None;
         }
-        let start = buffer.changes.partition_point(|change| change.index <= index);
+        let start = buffer.changes.partition_point(|published| published.change.index <= index);
         let (mut changes, mut bytes, mut to) = (Vec::new(), 0, index);
-        for change in buffer.changes.range(start..) {
-            bytes += size(change);
+        for published in buffer.changes.range(start..) {
+            bytes += size(&published.change);
             if bytes > max_bytes && !changes.is_empty() {
                 return Some(Changes { changes, to, more: true });
             }
-            to = change.index;
-            changes.push(Arc::clone(change));
+            to = published.change.index;
+            changes.push(take(published));
         }
         Some(Changes { changes, to: applied.max(to), more: false })
     }
@@ -173,9 +205,9 @@ mod tests {
     use bytes::Bytes;
     use synod_core::apply::Outcome;
 
-    fn change(index: u64, bytes: usize) -> Arc<Change> {
+    fn change(index: u64, bytes: usize) -> Published {
         let event = Effect::Emitted { event: Bytes::from(vec![0; bytes]) };
-        Arc::new(Change { index, by: String::new(), effects: vec![(0, event)] })
+        Change { index, by: String::new(), effects: vec![(0, event)] }.into()
     }
 
     #[test]
@@ -198,14 +230,14 @@ mod tests {
             index,
             time: 0,
             outcome: Outcome::Committed(index),
-            change: (!is_break).then(|| Arc::unwrap_or_clone(change(index, 8))),
+            change: (!is_break).then(|| Arc::unwrap_or_clone(change(index, 8).change)),
             is_break,
         };
         let feed = Feed::new(0);
         feed.push_applied(
             4,
             &mut [applied(1, false), applied(2, false), applied(3, true), applied(4, false)],
-            |change| change,
+            Published::from,
         );
         assert!(feed.changes_after(2, usize::MAX).is_none());
         let later = feed.changes_after(3, usize::MAX).unwrap();

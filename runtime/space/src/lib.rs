@@ -41,7 +41,7 @@ use crate::rates::Meter;
 use apply_thread::ApplyInput;
 pub use availability::{Reading, Restrictions, Unavailable};
 use bytes::Bytes;
-pub use feed::{Changes, Feed};
+pub use feed::{Changes, Feed, Published};
 pub use history::History;
 pub use links::Answered;
 pub use links::{Done, Lane, Links, NoLinks, Offer};

@@ -3,6 +3,7 @@
 //!
 //! The keys are a file of the space's folder, beside the log. A member that has none gets it from another one.
 
+use super::feed::{Changes, Feed, Published};
 use std::collections::BTreeSet;
 use std::fs::{self, OpenOptions};
 use std::io::{self, Write};
@@ -28,6 +29,8 @@ pub struct SpaceSubjects {
     is_used: AtomicBool,
     /// How often it has changed which terms name subjects.
     changes: AtomicU64,
+    /// How many keys were destroyed since the space was opened.
+    destroyed: AtomicU64,
     /// Whether the file is older than what is in memory.
     is_stale: AtomicBool,
     /// Held while the file is written.
@@ -61,6 +64,7 @@ impl SpaceSubjects {
             file,
             is_used: AtomicBool::new(false),
             changes: AtomicU64::new(0),
+            destroyed: AtomicU64::new(0),
             is_stale: AtomicBool::new(false),
             writing: Mutex::default(),
             inner: RwLock::new(Inner { subjects: Arc::new(subjects), expected: None }),
@@ -85,18 +89,25 @@ impl SpaceSubjects {
         };
         inner.expected = facts(KEYS).find_map(|(_, fact)| number_in(&fact.bytes));
         for id in facts(FORGOTTEN).filter_map(|(_, fact)| number_in(&fact.bytes)) {
-            is_changed |= Arc::make_mut(&mut inner.subjects).keys.destroy(KeyId(id));
+            is_changed |= self.destroy(&mut inner, id);
         }
         self.is_stale.fetch_or(is_changed, Ordering::Release);
         self.is_used.store(!inner.subjects.declared.is_empty(), Ordering::Release);
     }
 
+    /// Destroys a key. Returns whether it was there.
+    fn destroy(&self, inner: &mut Inner, id: u64) -> bool {
+        let was_there = Arc::make_mut(&mut inner.subjects).keys.destroy(KeyId(id));
+        self.destroyed.fetch_add(u64::from(was_there), Ordering::Release);
+        was_there
+    }
+
     /// Opens a change for its readers, and follows what it says of subjects.
-    pub(super) fn publish(&self, change: Change) -> Change {
+    pub(super) fn publish(&self, change: Change) -> Published {
         let is_about = |predicate: &Indicator| predicate.name.starts_with('$');
         let is_used = self.is_used();
         if !is_used && !change.predicates().any(is_about) {
-            return change;
+            return change.into();
         }
         let followed = change.effects.iter().filter(|(_, effect)| match effect {
             Effect::Asserted { predicate, .. } => is_about(predicate),
@@ -104,11 +115,39 @@ impl SpaceSubjects {
         });
         let followed: Vec<Effect> = followed.map(|(_, effect)| effect.clone()).collect();
         // What a transaction says when it forgets a subject can still be read.
-        let change = if is_used { self.open_change(change) } else { change };
+        let (opened, destroyed) = (self.open_change(change.clone()), self.destroyed());
         if !followed.is_empty() {
             self.follow(&followed);
         }
-        change
+        let sealed = (opened != change).then(|| (Arc::new(change), destroyed));
+        Published { change: Arc::new(opened), sealed }
+    }
+
+    /// As [`Feed::changes_after`], without what the log would no longer tell of forgotten subjects. `begun` is the index
+    /// at which the reader began to follow the space. Of later changes only events are left out: it needs the
+    /// retractions to remove its own copies of the facts.
+    pub fn changes_after(
+        &self,
+        feed: &Feed,
+        index: u64,
+        max_bytes: usize,
+        begun: u64,
+    ) -> Option<Changes> {
+        let Changes { changes, to, more } = feed.map_after(index, max_bytes, Published::clone)?;
+        let destroyed = self.destroyed();
+        let readable = |Published { change, sealed }| {
+            let Some((sealed, _)) = sealed.filter(|(_, then)| *then != destroyed) else {
+                return change;
+            };
+            let mut again = Arc::unwrap_or_clone(sealed);
+            let lost_events = self.read().subjects.open_change(&mut again);
+            if change.index > begun {
+                again = Arc::unwrap_or_clone(change);
+                again.effects.retain(|(n, _)| lost_events.binary_search(n).is_err());
+            }
+            Arc::new(again)
+        };
+        Some(Changes { changes: changes.into_iter().map(readable).collect(), to, more })
     }
 
     /// Opens a change for its readers.
@@ -130,9 +169,7 @@ impl SpaceSubjects {
             match &*predicate.name {
                 KEYS if inner.expected.is_none() => inner.expected = number_in(fact),
                 FORGOTTEN => {
-                    let id = number_in(fact);
-                    let subjects = Arc::make_mut(&mut inner.subjects);
-                    is_changed |= id.is_some_and(|id| subjects.keys.destroy(KeyId(id)));
+                    is_changed |= number_in(fact).is_some_and(|id| self.destroy(&mut inner, id));
                 }
                 _ => {}
             }
@@ -184,6 +221,11 @@ impl SpaceSubjects {
     /// How often it has changed which terms name subjects.
     pub fn changes(&self) -> u64 {
         self.changes.load(Ordering::Acquire)
+    }
+
+    /// How many keys were destroyed since the space was opened. What was opened before that changed may be forgotten.
+    pub fn destroyed(&self) -> u64 {
+        self.destroyed.load(Ordering::Acquire)
     }
 
     /// Seals a command. `applied` is an index that the state had reached before this call. `None` if there is nothing to

@@ -40,7 +40,7 @@ impl Task {
         draft: Vec<u8>,
         effects: Vec<Effect>,
     ) -> Result<Option<Exit>, EngineError> {
-        if engine.has_old_subjects() {
+        if engine.has_old_subjects() || self.has_forgotten_subject() {
             return Ok(Some(Exit::Behind));
         }
         let Ok(draft) = Draft::read(&Bytes::from(draft)) else {

@@ -8,6 +8,7 @@ use std::collections::VecDeque;
 use synod_core::apply::Outcome;
 use synod_core::command::{Command, Letter, MAX_REASON_BYTES, Record, Transaction};
 use synod_core::kb::Position;
+use synod_core::subject::KeyId;
 use synod_prolog::frame::{Run, Trigger};
 use synod_space::Ended;
 use synod_store::past::PastError;
@@ -24,6 +25,9 @@ pub(crate) const MAX_CURSOR_LAG: u64 = 8192;
 impl Task {
     /// Returns the engine's next batch, or `None` if nothing waits.
     pub(super) async fn next_batch(&mut self, is_new: &mut bool) -> Option<Vec<Item>> {
+        if self.scan.is_outdated(&self.space) {
+            self.read_again();
+        }
         if std::mem::take(is_new) && !self.skips_engine {
             return Some(vec![Item::unpositioned(Trigger::Engine)]);
         }
@@ -82,6 +86,24 @@ impl Task {
             return None;
         }
         Some(unpositioned(triggers))
+    }
+
+    /// Has all that waits read from the log again: an event about a forgotten subject would bring it back.
+    fn read_again(&mut self) {
+        let (unpositioned, positioned): (VecDeque<Item>, VecDeque<Item>) =
+            self.suspects.drain(..).partition(|item| item.position.is_none());
+        self.suspects = unpositioned;
+        self.scan.put_back(positioned.into_iter());
+        self.scan.rewind(&self.space);
+    }
+
+    /// Whether the engine's batch may be about a subject that was forgotten after it was read.
+    pub(super) fn has_forgotten_subject(&self) -> bool {
+        let is_destroyed = |id: &KeyId| self.space.subjects().keys_of([*id]).is_missing();
+        let batch = self.batch.as_ref().filter(|_| self.scan.is_outdated(&self.space));
+        batch.is_some_and(|batch| {
+            batch.about.as_ref().is_none_or(|ids| ids.iter().any(is_destroyed))
+        })
     }
 
     /// Moves an idle agent's cursor if it is far behind, so that little is read again at the next start.
