@@ -2,17 +2,16 @@
 
 use synod_api::RebuildOf;
 use synod_prolog::frame::{self, Predicate};
-
-const PREFIX: &str = "rebuild:";
+use synod_store::past::REBUILD_PREFIX;
 
 /// Returns what the names of a rebuild's facts begin with.
 pub(super) fn prefix(agent: &str) -> String {
-    format!("{PREFIX}{agent}:")
+    format!("{REBUILD_PREFIX}{agent}:")
 }
 
 /// Whether a predicate of this name has the facts of a rebuild.
 pub fn is_of_rebuild(name: &str) -> bool {
-    name.starts_with(PREFIX)
+    name.starts_with(REBUILD_PREFIX)
 }
 
 /// Returns how a rebuild's program knows its facts.

@@ -5,7 +5,7 @@ use serde_json::json;
 use std::fs::File;
 use std::io::Read;
 use synod::past::kb::replay;
-use synod::past::{At, Filter, Span};
+use synod::past::{At, Filter, Span, is_bookkeeping};
 use synod::process::this_program;
 use synod::scratch::{Limits, PastEngine, PastGoalError};
 use synod_cli::{Failure, Global, Out, Progress, Verdict};
@@ -80,7 +80,7 @@ fn replayed(
     Ok(replay(source, until, |index| progress.at(index))?.state)
 }
 
-/// Prints all facts, in the order of their predicates and clauses, except for those about forgotten subjects.
+/// Prints all facts of programs, in the order of their predicates and clauses, except for those about forgotten subjects.
 fn print_facts(
     state: &State,
     subjects: Option<&Subjects>,
@@ -88,7 +88,7 @@ fn print_facts(
     out: &mut Out,
 ) -> Result<Verdict, Failure> {
     let mut left = limit.unwrap_or(u64::MAX);
-    for (indicator, predicate) in state.kb().predicates() {
+    for (indicator, predicate) in state.kb().predicates().filter(|(of, _)| !is_bookkeeping(of)) {
         for (_, fact) in predicate.facts_after(None) {
             if left == 0 {
                 return Ok(Verdict::Yes);

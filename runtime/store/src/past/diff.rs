@@ -2,7 +2,7 @@
 
 use super::filter::written;
 use super::opener::shown;
-use super::{At, FactGoal, Past, PastError};
+use super::{At, FactGoal, Past, PastError, is_bookkeeping};
 use bytes::Bytes;
 use std::collections::BTreeMap;
 use synod_api::FactDiff;
@@ -52,7 +52,10 @@ fn facts_at(past: &Past, at: At, goal: Option<&FactGoal>) -> Result<Facts, PastE
     let (state, opener) = (past.state_at(at)?, past.opener());
     let mut facts = Facts::new();
     let predicates = state.kb().predicates();
-    let wanted = predicates.filter(|(of, _)| goal.is_none_or(|goal| goal.predicate() == *of));
+    let wanted = predicates.filter(|(of, _)| match goal {
+        Some(goal) => goal.predicate() == *of,
+        None => !is_bookkeeping(of),
+    });
     for (_, fact) in wanted.flat_map(|(_, predicate)| predicate.facts_after(None)) {
         let Some(fact) = opener.open(&fact.bytes) else { continue };
         if goal.is_none_or(|goal| goal.matches(&fact)) {

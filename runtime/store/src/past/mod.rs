@@ -1,6 +1,7 @@
 //! The history of a space, from its log and its snapshots: for spaces that are open on a node, and for folders that are
 //! not in use.
 
+mod bookkeeping;
 mod diff;
 mod entries;
 mod entry;
@@ -14,6 +15,7 @@ mod opener;
 mod pipeline;
 pub mod spool;
 
+pub use bookkeeping::{REBUILD_PREFIX, is_bookkeeping};
 pub use diff::diff;
 pub use entries::Told;
 pub use entry::Describer;
