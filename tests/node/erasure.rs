@@ -2,8 +2,10 @@
 
 use crate::group::{Group, Place, SPACE};
 use crate::observers::observer;
-use crate::world::{World, wait_for};
+use crate::world::{TIMEOUT, World, wait_for};
 use serde_json::json;
+use std::io::{BufRead, BufReader, Write};
+use std::os::unix::net::UnixStream;
 use std::path::{Path, PathBuf};
 
 const REGISTRY: &str = "
@@ -214,6 +216,113 @@ fn a_rebuild_seals_what_its_agent_does_though_its_program_does_not_say_so() {
     assert_eq!(since("erika_m"), before);
     world.run_ok(["rebuild", "back", "registry"]);
     assert_eq!(node.query("registry", "person(P, _, _)"), [""; 0]);
+    node.down();
+}
+
+#[test]
+fn whoever_reads_the_recent_past_learns_nothing_of_a_forgotten_subject() {
+    let world = World::new();
+    let node = world.up_with("registry", REGISTRY);
+    node.broadcast("registered(erika, 'Erika', berlin)");
+    node.wait_query("registry", "person(erika, _, _)");
+    world.run_ok(["agent", "stop", "registry"]);
+    node.broadcast("registered(jan, 'Jan', berlin)");
+    for subject in ["erika", "jan"] {
+        world.run_ok(["forget", subject]);
+    }
+    node.broadcast("registered(max, 'Max', berlin)");
+    let program = world.program("registry.pl", REGISTRY);
+    world.run_ok(["run", "--detach", &program]);
+    node.wait_query("registry", "person(max, _, _)");
+    assert_eq!(node.query("registry", "person(P, _, _)"), ["P = max"]);
+
+    world.run_ok(["rebuild", "registry", &program, "--swap"]);
+    assert_eq!(node.query("registry", "person(P, _, _)"), ["P = max"]);
+    // The list of all facts has only those of programs.
+    assert_eq!(world.run_ok(["replay"]), "citizens(berlin,1).\nperson(max,'Max',berlin).\n");
+    let diff = world.run_ok(["diff", "0", "now"]);
+    assert_eq!(diff, "+citizens(berlin,1)\n+person(max,'Max',berlin)\n");
+    assert_eq!(world.run_ok(["diff", "0", "now", "'$forgotten'(_)"]).lines().count(), 2);
+    node.down();
+}
+
+#[test]
+fn a_stream_of_changes_tells_of_a_forgotten_subject_only_those_who_followed_before() {
+    let world = World::new();
+    let node = world.up_with("registry", REGISTRY);
+    let follow = || {
+        let mut socket = UnixStream::connect(world.data.join("control.sock")).unwrap();
+        socket.set_read_timeout(Some(TIMEOUT)).unwrap();
+        socket.write_all(b"GET /v1/changes?after=0 HTTP/1.1\r\nHost: synod\r\n\r\n").unwrap();
+        let mut lines = BufReader::new(socket).lines().map(Result::unwrap);
+        assert!(lines.next().unwrap().contains("200"));
+        lines.take_while(|line| !line.contains("Max")).filter(|line| line.contains("Erika"))
+    };
+    let early = follow();
+    node.broadcast("registered(erika, 'Erika', berlin)");
+    node.wait_query("registry", "person(erika, _, _)");
+    world.run_ok(["forget", "erika"]);
+    node.broadcast("registered(max, 'Max', berlin)");
+    assert_eq!((early.count(), follow().count()), (2, 0));
+    node.down();
+}
+
+#[test]
+fn events_that_an_agent_has_taken_up_do_not_bring_a_forgotten_subject_back() {
+    let world = World::new();
+    let node = world.up_with("registry", REGISTRY);
+    world.run_ok(["agent", "stop", "registry"]);
+    // The first handler waits for a file. Its batch has the next event, too, and the last about erika waits for its turn.
+    let others = (0..300).map(|n| format!("other({n})\n")).collect::<String>();
+    let events = format!(
+        "wait\nregistered(erika, a, berlin)\n{others}registered(erika, b, bonn)\nregistered(max, c, bonn)\n"
+    );
+    world.run_ok(["broadcast", "--lines", &world.program("events.txt", &events)]);
+    let signs = world.path().join("signs");
+    std::fs::create_dir(&signs).unwrap();
+    let (waits, go) = (signs.join("waits"), signs.join("go"));
+    let waiting = format!(
+        ":- use_module(library(files)).\n:- use_module(library(time)).\n\
+         on(event(_, _, wait)) :- open({waits:?}, write, S), close(S), repeat, sleep(0.02), file_exists({go:?}), !.\n\
+         on(event(_, _, other(_))).\n\
+         on(event(_, _, registered"
+    );
+    let program = REGISTRY.replace("on(event(_, _, registered", &waiting);
+    let (program, signs) = (world.program("registry.pl", &program), signs.to_str().unwrap());
+    world.run_ok(["run", "--detach", "--max-time", "10m", "--allow-write", signs, &program]);
+    wait_for("the handler", || waits.exists());
+    world.run_ok(["forget", "erika"]);
+    std::fs::write(go, "").unwrap();
+    node.wait_query("registry", "person(max, _, _)");
+    assert_eq!(node.query("registry", "person(P, _, _)"), ["P = max"]);
+    assert!(node.letters("registry").is_empty());
+    node.down();
+}
+
+#[test]
+fn a_rebuild_is_refused_that_would_write_in_clear_text_what_was_sealed() {
+    let world = World::new();
+    let text = |declared: &str, fact: &str| {
+        format!(
+            ":- use_module(library(synod)).\n:- replicated([{declared}]).\n\
+             :- agent(events([joined/1+subject(1)])).\non(event(_, _, joined(P))) :- atom(P), assertz({fact})."
+        )
+    };
+    let node = world.up_with("a", &text("person/1+subject(1)", "person(P)"));
+    node.broadcast("joined(erika_m)");
+    node.wait_query("a", "person(erika_m)");
+    for (declared, fact, is_refused) in [
+        ("client/1", "client(P)", true),
+        ("person/2, other/1+subject(1)", "person(P, 1)", true),
+        ("client/1+subject(1), count/1", "client(P)", false),
+        ("person/1, count/1", "count(1)", false),
+    ] {
+        let told = world.run(["rebuild", "a", &world.program("b.pl", &text(declared, fact))]);
+        assert_eq!(told.code, if is_refused { 2 } else { 0 }, "{told:?}");
+        assert_eq!(told.stderr.contains("in clear text"), is_refused, "{told:?}");
+        assert_eq!(files_with(&world.data, "erika_m"), [] as [PathBuf; 0]);
+        world.run_ok(["rebuild", "drop", "a"]);
+    }
     node.down();
 }
 

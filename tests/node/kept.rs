@@ -77,6 +77,19 @@ fn who_is_stopped_while_it_starts_with_its_node_stays_stopped() {
 }
 
 #[test]
+fn a_rebuild_is_accepted_as_soon_as_it_has_started_with_its_node() {
+    let world = World::new();
+    let node = world.up(&[]);
+    node.run_kept(&world.program("old.pl", SLOW), "a", json!({}));
+    world.run_ok(["rebuild", "a", &world.program("new.pl", SLOW)]);
+    node.down();
+    let node = world.up(&[]);
+    let told = world.run_ok(["rebuild", "accept", "a"]);
+    assert!(told.contains("new.pl"), "{told}");
+    node.down();
+}
+
+#[test]
 fn one_that_cannot_be_started_is_tried_again_until_it_can_or_is_stopped() {
     let world = World::new();
     let program = world.program("a.pl", ":- use_module(library(synod)).\n");

@@ -9,6 +9,7 @@
 mod difference;
 mod exchange;
 mod predicates;
+mod sealing;
 mod swap;
 mod warnings;
 
@@ -20,6 +21,7 @@ use super::log::AgentLog;
 use super::{Agents, StartReason, beginning, stopping};
 use difference::Difference;
 use std::sync::Arc;
+use std::time::Duration;
 use synod_api::{
     AgentInfo, AgentOptions, ErrorBody, REBUILD_SUFFIX, RebuildInfo, RebuildOf, RebuildRequest,
     RunRequest, error,
@@ -29,9 +31,13 @@ use synod_core::transaction::Draft;
 use synod_prolog::frame::Role;
 use synod_space::Space;
 use tokio::sync::mpsc;
+use tokio::time::{Instant, sleep};
 
 /// Facts that are removed at a time.
 const MAX_REMOVED: usize = 4096;
+/// How long an agent or its rebuild is waited for while it is being started, and how often it is looked at.
+const START_TIMEOUT: Duration = Duration::from_secs(60);
+const START_INTERVAL: Duration = Duration::from_millis(50);
 
 impl Agents {
     /// Begins to rebuild an agent.
@@ -40,7 +46,7 @@ impl Agents {
         name: &str,
         request: RebuildRequest,
     ) -> Result<AgentInfo, ErrorBody> {
-        let agent = self.rebuildable(name)?;
+        let agent = self.rebuildable(name).await?;
         beginning::check_members(&self.context, &agent.space)?;
         if self.rebuild_of(name).is_some() {
             let text = format!(
@@ -69,13 +75,14 @@ impl Agents {
             keep: true,
             from: Some(from),
         };
-        self.try_program(&agent.space, &run).await?;
+        self.try_program(&agent, &run).await?;
         self.forget_rebuild(&agent).await?;
         self.start_for(agent.space.clone(), run, StartReason::Requested).await
     }
 
     /// Loads a program without running it, so that a wrong one does not cost the way back from the last rebuild.
-    async fn try_program(&self, space: &Space, run: &RunRequest) -> Result<(), ErrorBody> {
+    async fn try_program(&self, agent: &AgentHandle, run: &RunRequest) -> Result<(), ErrorBody> {
+        let space = &agent.space;
         if let Some(from) = &run.from {
             beginning::find(space, from).await?;
         }
@@ -88,11 +95,13 @@ impl Agents {
         let role = Role::Side { agent: definition.name.clone(), lasting: false };
         let loaded = self.context.load_as(&definition, space, &handle, role, None).await;
         handle.log.close();
-        loaded.map(drop).map_err(|e| e.body())
+        let (_, loaded) = loaded.map_err(|e| e.body())?;
+        sealing::check(agent, &definition, &loaded).await
     }
 
     /// Returns how far a rebuild is, and how its facts differ from the agent's.
     pub async fn rebuild_info(&self, name: &str) -> Result<RebuildInfo, ErrorBody> {
+        self.wait_for_start(name).await?;
         let agent = self.agent(name)?;
         let rebuild = self.rebuild_of(name);
         let shared = match &rebuild {
@@ -123,8 +132,9 @@ impl Agents {
     /// Gives a rebuild up, with its facts.
     pub async fn drop_rebuild(&self, name: &str) -> Result<(), ErrorBody> {
         let agent = self.agent(name)?;
-        if self.rebuild_of(name).is_some() {
-            self.stop(&format!("{name}{REBUILD_SUFFIX}")).await?;
+        let rebuild = format!("{name}{REBUILD_SUFFIX}");
+        if self.rebuild_of(name).is_some() || self.is_starting(&rebuild) {
+            self.stop(&rebuild).await?;
         }
         self.forget_rebuild(&agent).await
     }
@@ -135,8 +145,29 @@ impl Agents {
         rebuild.filter(|rebuild| rebuild.status.is_alive())
     }
 
+    fn is_starting(&self, name: &str) -> bool {
+        self.context.agent(name).is_some_and(|agent| agent.status.is_starting())
+    }
+
+    /// Waits while an agent or its rebuild is being started, as both are with their node.
+    async fn wait_for_start(&self, name: &str) -> Result<(), ErrorBody> {
+        let (rebuild, end) = (format!("{name}{REBUILD_SUFFIX}"), Instant::now() + START_TIMEOUT);
+        while let Some(late) = [name, &rebuild].into_iter().find(|name| self.is_starting(name)) {
+            if self.context.is_stopping() {
+                return Err(stopping());
+            }
+            if Instant::now() >= end {
+                let text = format!("{late} is still being started: try again when it runs");
+                return Err(error("stopped", text));
+            }
+            sleep(START_INTERVAL).await;
+        }
+        Ok(())
+    }
+
     /// Returns an agent that runs here and on no other node.
-    fn rebuildable(&self, name: &str) -> Result<AgentHandle, ErrorBody> {
+    async fn rebuildable(&self, name: &str) -> Result<AgentHandle, ErrorBody> {
+        self.wait_for_start(name).await?;
         let agent = self.agent(name)?;
         if agent.definition.options.rebuild.is_some() {
             let text = format!("{name} is itself a rebuild: name the agent that it is of");

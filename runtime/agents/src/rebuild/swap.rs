@@ -34,7 +34,7 @@ pub(super) fn forget_previous(folder: &Path) {
 impl Agents {
     /// Has a rebuild take the place of its agent, with its facts. Returns the agent.
     pub async fn accept_rebuild(&self, name: &str) -> Result<AgentInfo, ErrorBody> {
-        let agent = self.rebuildable(name)?;
+        let agent = self.rebuildable(name).await?;
         let rebuild = self.rebuild_of(name).ok_or_else(|| not_rebuilt(name))?;
         self.swap(agent, rebuild).await
     }
@@ -42,7 +42,7 @@ impl Agents {
     /// Has the program and the facts from before the last exchange take the agent's place again. They handle first what has
     /// come since.
     pub async fn take_rebuild_back(&self, name: &str) -> Result<AgentInfo, ErrorBody> {
-        let agent = self.rebuildable(name)?;
+        let agent = self.rebuildable(name).await?;
         // A rebuild that runs without this file is a new one, and no way back.
         let folder = self.context.folder_of(&format!("{name}{REBUILD_SUFFIX}"));
         let previous = std::fs::read(folder.join(PREVIOUS_FILE)).map_err(|_| {
