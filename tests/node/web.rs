@@ -86,6 +86,7 @@ fn nobody_gets_in_by_another_name_from_another_page_or_without_a_token() {
     assert!(code == 403 && !head.contains("access-control-allow-origin"), "{head}");
     let (code, head, _) = door.send("GET /v1/status", &[&token, page], "");
     assert!(code == 200 && head.contains("access-control-allow-origin"), "{head}");
+    assert!(head.contains("x-accel-buffering: no"), "{head}");
     // One that is revoked is out at once, and others are known after a start.
     let id = door.world.run_ok(["web", "list"]);
     let id = id.lines().last().unwrap().split(' ').next().unwrap().to_owned();

@@ -12,7 +12,7 @@ use axum::http::header::{
     ACCESS_CONTROL_MAX_AGE, CACHE_CONTROL, CONTENT_TYPE, ORIGIN, VARY, WWW_AUTHENTICATE,
     X_CONTENT_TYPE_OPTIONS,
 };
-use axum::http::{HeaderValue, Method};
+use axum::http::{HeaderName, HeaderValue, Method};
 use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
 use futures_util::StreamExt;
@@ -111,6 +111,8 @@ fn with_headers(mut response: Response, page: Option<&str>) -> Response {
     let mut set = |name, value| drop(headers.insert(name, HeaderValue::from_static(value)));
     set(X_CONTENT_TYPE_OPTIONS, "nosniff");
     set(VARY, "origin");
+    // Otherwise nginx holds back the events of a stream until they fill its buffer.
+    set(HeaderName::from_static("x-accel-buffering"), "no");
     if let Some(page) = page.and_then(|page| HeaderValue::from_str(page).ok()) {
         set(ACCESS_CONTROL_ALLOW_HEADERS, "accept, authorization, content-type");
         set(ACCESS_CONTROL_ALLOW_METHODS, "GET, POST");
