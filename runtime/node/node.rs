@@ -258,8 +258,7 @@ impl Node {
                 "an event is a term, not a variable: give the variable a value",
             ));
         }
-        let space = self.space(space)?;
-        sessions::check(&space, once).await?;
+        let space = self.space_for_event(space, once).await?;
         let ops = vec![Op::Emit { event: term }];
         let draft = Draft { version: 0, reads: Vec::new(), ops };
         Ok(match commit_draft(&space, once.as_slice(), draft).await {
@@ -285,7 +284,10 @@ impl Node {
         seq: u64,
         proof: Option<Proof>,
     ) -> Result<Option<synod_api::Outcome>, ErrorBody> {
-        let space = self.space(space)?;
+        let space = match (space, proof) {
+            (None, Some(proof)) => self.space_with(session, proof).await?,
+            _ => self.space(space)?,
+        };
         if let Some(proof) = proof
             && !sessions::is_open(&space, session, proof).await?
         {

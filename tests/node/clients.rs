@@ -63,3 +63,20 @@ fn the_client_for_swi_prolog_does_what_it_says() {
     let file = "clients/swi/test/test_synod.pl";
     test("SWI-Prolog's client", "swipl", &["-g", "run_tests", "-t", "halt", file]);
 }
+
+#[test]
+fn a_write_is_known_by_its_proof_when_the_default_space_has_changed() {
+    let world = World::on_loopback();
+    let node = world.up(&[]);
+    let opened = node.post("/v1/session", &json!({"label": "me"}));
+    let (session, proof) = (&opened["session"], opened["proof"].as_str().unwrap());
+    let event = |seq: u64| json!({"term": "hello", "once": {"session": session, "seq": seq, "proof": proof}});
+    let done = node.post("/v1/broadcast", &event(1));
+    assert_eq!(done["outcome"], "committed");
+    world.run_ok(["space", "create", "app"]);
+    assert_eq!(node.get(&format!("/v1/outcome/{session}-1?proof={proof}")), done);
+    assert_eq!(node.post("/v1/broadcast", &event(1)), done);
+    // A new event is for the new default, where its client has to open a session.
+    let (status, why) = node.ask("POST", "/v1/broadcast", &event(2)).unwrap();
+    assert_eq!((status, why["code"].as_str()), (409, Some("refused")));
+}

@@ -39,8 +39,31 @@ impl Node {
         Ok(())
     }
 
+    /// Returns the space of an event, and checks its proof. The default may have changed since the event was first sent:
+    /// then the space that has its outcome answers. A new event is refused, so that its client follows the default.
+    pub(super) async fn space_for_event(
+        &self,
+        name: Option<&str>,
+        once: Option<Once>,
+    ) -> Result<Space, ErrorBody> {
+        let checked = async {
+            let space = self.space(name)?;
+            check(&space, once).await.map(|()| space)
+        };
+        let why = match checked.await {
+            Ok(space) => return Ok(space),
+            Err(why) => why,
+        };
+        if let (None, Some(Once { session, seq, proof: Some(proof), .. })) = (name, once)
+            && self.outcome(None, session, seq, Some(proof)).await?.is_some()
+        {
+            return self.space_with(session, proof).await;
+        }
+        Err(why)
+    }
+
     /// Returns the space that has a session, or else the default one.
-    async fn space_with(&self, session: u64, proof: Proof) -> Result<Space, ErrorBody> {
+    pub(super) async fn space_with(&self, session: u64, proof: Proof) -> Result<Space, ErrorBody> {
         for space in self.spaces().into_values() {
             if has(&space, session, proof).await? {
                 return Ok(space);
@@ -73,7 +96,7 @@ pub(super) async fn open(space: &Space, label: &str) -> Result<SessionOpened, Er
 }
 
 /// Refuses a number whose proof is not that of its session. For its client, the session is over.
-pub(super) async fn check(space: &Space, once: Option<Once>) -> Result<(), ErrorBody> {
+async fn check(space: &Space, once: Option<Once>) -> Result<(), ErrorBody> {
     let Some(Once { session, proof: Some(proof), .. }) = once else { return Ok(()) };
     match is_open(space, session, proof).await? {
         true => Ok(()),
