@@ -130,7 +130,7 @@ export type Options = {
      */
     label?: string;
     /**
-     * For how many milliseconds a write is sent again while its outcome is unknown.
+     * For how many milliseconds a write is waited for, and sent again while its outcome is unknown.
      */
     patience?: number;
     /**

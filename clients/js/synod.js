@@ -43,7 +43,7 @@
 /**
  * @typedef {object} Options
  * @property {string} [label] What events have as their `From`.
- * @property {number} [patience] For how many milliseconds a write is sent again while its outcome is unknown.
+ * @property {number} [patience] For how many milliseconds a write is waited for, and sent again while its outcome is unknown.
  * @property {any} [WebSocket] The class for WebSockets, or `null` to do without.
  * @property {typeof globalThis.fetch} [fetch]
  */
@@ -57,6 +57,8 @@ const tasksOf = new WeakMap();
 const SHORTEST_PAUSE = 100;
 const LONGEST_PAUSE = 10_000;
 const LONGEST_ATTEMPT = 15_000;
+/** A longer timer would end at once. */
+const LONGEST_TIMER = 2 ** 31 - 1;
 /** A WebSocket that is silent for so long is asked whether it still works. */
 const SILENCE = 30_000;
 /** Events that wait for a slow reader. A stream with more is ended, and continued later. */
@@ -73,6 +75,8 @@ const MAX_UNSETTLED = 4000;
 const UNSETTLED = new Set([
   'unreachable', 'unknown', 'busy', 'stopping', 'no_quorum', 'behind', 'rebuilding', 'slow', 'internal',
 ]);
+/** Codes of refusals that come before the node looks at the number of a write: those of a proxy, and of the token. */
+const TURNED_AWAY = new Set(['http', 'unauthorized']);
 /** Statuses that another attempt would get, too. */
 const FINAL = new Set([400, 401, 403, 405, 410, 413, 421]);
 
@@ -724,7 +728,7 @@ class Writer {
   async spaceOf({ agent, space }) {
     if (space !== undefined || this.#spaces.has(agent)) return space ?? this.#spaces.get(agent);
     /** @type {{ name: string, space: string, state: string }[] | undefined} */
-    const agents = await this.#node.request('GET', '/v1/agents').catch((error) => {
+    const agents = await inTime((signal) => this.#node.request('GET', '/v1/agents', undefined, { signal })).catch((error) => {
       if (!isForbidden(error)) throw error;
     });
     const found = agents?.filter(({ name, state }) => (agent === undefined ? state === 'running' : name === agent));
@@ -835,17 +839,21 @@ class Write {
    */
   async settle(until, signal) {
     try {
-      return await persist(() => this.#attempt(signal), until, signal, (error) => this.#isTransient(error));
+      return await persist(() => this.#attempt(until, signal), until, signal, (error) => this.#isTransient(error));
     } catch (error) {
-      const isUnknown = isUnsettled(error) || (this.#mayBeDone && isOver(error));
+      const isTurnedAway = this.#wasAway && TURNED_AWAY.has(codeOf(error));
+      const isUnknown = isUnsettled(error) || isTurnedAway || (this.#mayBeDone && isOver(error));
       throw signal.aborted || !isUnknown ? error : unknown(this.#once(), error);
     }
   }
 
-  /** @param {AbortSignal} signal */
-  async #attempt(signal) {
+  /**
+   * @param {number} until
+   * @param {AbortSignal} signal
+   */
+  async #attempt(until, signal) {
     try {
-      const answer = await this.#send(signal);
+      const answer = await this.#send(until, signal);
       if (answer.outcome === 'unknown') throw new SynodError({ code: 'unknown', message: 'there is no result yet' });
       const isRepeat = this.#mayBeDone && answer.succeeded && answer.answers.length === 0;
       return isRepeat ? { ...answer, is_repeat: true } : answer;
@@ -862,20 +870,23 @@ class Write {
     return this.#request.path === '/v1/transact';
   }
 
-  /** @param {AbortSignal} signal */
-  #send(signal) {
+  /**
+   * @param {number} until
+   * @param {AbortSignal} signal
+   */
+  #send(until, signal) {
     const { method, path } = this.#request;
     const body = { ...this.#request.body, once: this.#once() };
     // Only goals may take long.
-    if (this.#isGoal) return this.#node.request(method, path, body, { signal });
-    return inTime((signal) => this.#node.request(method, path, body, { signal }), signal);
+    const limit = Math.max(LONGEST_ATTEMPT, this.#isGoal ? until - Date.now() : 0);
+    return inTime((signal) => this.#node.request(method, path, body, { signal }), signal, limit);
   }
 
   /** @param {AbortSignal} signal */
   async #outcome(signal) {
     const space = await this.#spaceOf();
-    return this.#node.outcome(this.#once(), { space, signal }).catch((error) => {
-      if (error.status !== 404) throw error;
+    return inTime((signal) => this.#node.outcome(this.#once(), { space, signal }), signal).catch((error) => {
+      if (codeOf(error) !== 'not_found') throw error;
     });
   }
 
@@ -1225,11 +1236,12 @@ async function persist(attempt, until, signal, isTransient = isUnsettled) {
  * @template T
  * @param {(signal: AbortSignal) => Promise<T>} attempt
  * @param {AbortSignal} [signal]
+ * @param {number} [limit]
  */
-async function inTime(attempt, signal) {
+async function inTime(attempt, signal, limit = LONGEST_ATTEMPT) {
   const task = new AbortController();
   if (signal) endWith(task, signal);
-  const timer = setTimeout(() => task.abort(unreachable('the node does not answer')), LONGEST_ATTEMPT);
+  const timer = setTimeout(() => task.abort(unreachable('the node does not answer')), Math.min(limit, LONGEST_TIMER));
   try {
     return await attempt(task.signal);
   } finally {
@@ -1292,7 +1304,7 @@ function refusal(text, status) {
   } catch {
     // Something between the client and the node has answered.
   }
-  const code = status >= 502 ? 'unreachable' : 'http';
+  const code = status >= 500 ? 'unreachable' : 'http';
   return new SynodError({ code, message: `HTTP status ${status}: ${text.slice(0, 200)}` }, { status });
 }
 
@@ -1320,8 +1332,9 @@ function unknown(number, cause) {
 }
 
 /** @param {SynodError} error */
-function endsStream({ status = 0 }) {
-  return status === 404 || FINAL.has(status);
+function endsStream({ code, status = 0 }) {
+  // Some proxies answer 404 while their node is away.
+  return (status === 404 && code !== 'http') || FINAL.has(status);
 }
 
 /** @param {unknown} error */

@@ -67,7 +67,8 @@ export class Outbox {
         await this.#send(write);
       } catch (error) {
         if (!(error instanceof SynodError) || OF_TOKEN.has(error.code)) throw error;
-        if (PASSING.has(error.code)) {
+        // A proxy may refuse anything while the node is away. Only what is too large for it stays so.
+        if (PASSING.has(error.code) || (error.code === 'http' && error.status !== 413)) {
           await new Promise((resolve) => setTimeout(resolve, PAUSE_MS));
           continue;
         }

@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { Outbox } from '../agent/outbox.js';
 import { Synod } from '../synod.js';
 import { account, balance, client, proxy, until } from './help.js';
 
@@ -141,4 +142,57 @@ test('a write without a number is sent a single time', async (t) => {
   between.losesAnswer = first('/v1/transact');
   await assert.rejects(synod.transact('true', { agent: 'bank', once: false }), { code: 'unknown', id: undefined });
   assert.equal(between.losesAnswer.count, 1);
+});
+
+/** A `fetch` whose first transaction arrives. A proxy answers it, and then all requests, with these statuses. */
+function refusing(...statuses) {
+  let hasBegun = false;
+  return async (address, init) => {
+    if (!hasBegun && address.endsWith('/v1/transact')) {
+      hasBegun = true;
+      await (await fetch(address, init)).text();
+    }
+    return hasBegun && statuses.length > 0 ? new Response('<h1>Sorry</h1>', { status: statuses.shift() }) : fetch(address, init);
+  };
+}
+
+for (const status of [500, 502]) {
+  test(`a transaction happens once if a proxy answers it with ${status}`, async (t) => {
+    const { agent, bindings } = await account(client(t));
+    const synod = client(t, { fetch: refusing(status) });
+    assert.ok((await synod.transact('retract(account(Name, _))', { agent, bindings })).is_repeat);
+  });
+}
+
+test('a write that is turned away when it is sent again may have happened', async (t) => {
+  const { agent, bindings } = await account(client(t));
+  const synod = client(t, { fetch: refusing(502, 404, 404) });
+  const error = await synod.transact('retract(account(Name, _))', { agent, bindings }).catch((error) => error);
+  assert.equal(error.code, 'unknown');
+  assert.equal((await synod.outcome(error.once)).outcome, 'committed');
+});
+
+test('the agent of a page keeps an event that a proxy turns away', async (t) => {
+  const mine = await account(client(t));
+  const { session, proof } = await client(t).number();
+  const statuses = [429, 429];
+  const limited = async (address, init) => (statuses.length > 0 ? new Response('', { status: statuses.pop() }) : fetch(address, init));
+  const synod = client(t, { fetch: limited });
+  const writes = [{ seq: 1, term: `deposit("${mine.name}", 1)` }];
+  await new Promise((settle, report) => {
+    const store = { settle: async () => settle() };
+    new Outbox({ synod, store, label: 'page', session: { session, proof }, writes, last: 1, report }).run().catch(report);
+  });
+  assert.equal(await deposits(synod, mine), 1);
+});
+
+test('a transaction is given up if its connection leads nowhere', async (t) => {
+  const realTimeout = setTimeout;
+  const silent = async (address, { signal }) => {
+    if (address.endsWith('/v1/session')) return Response.json({ session: 1, proof: '00' });
+    return new Promise((_, reject) => signal.addEventListener('abort', () => reject(signal.reason)));
+  };
+  t.mock.method(globalThis, 'setTimeout', (run, delay, ...args) => realTimeout(run, delay >= 15_000 ? 1 : delay, ...args));
+  const synod = client(t, { fetch: silent, patience: 0 });
+  await assert.rejects(synod.transact('true', { space: 'local' }), { code: 'unknown', id: '1-1' });
 });

@@ -61,7 +61,9 @@ class OutcomeUnknown(SynodError):
 def error_of(body: Any, status: int = 0) -> SynodError:
     """The exception for an error of the API, or for a body that is none, such as a proxy's."""
     if not isinstance(body, Mapping) or "code" not in body:
-        return SynodError("http", f"the answer has the status {status} and is not the API's")
+        why = f"the answer has the status {status} and is not the API's"
+        # A proxy that has lost the node may have passed the request on.
+        return Disconnected(why, True) if status >= 500 else SynodError("http", why)
     code, message = str(body["code"]), str(body.get("message", ""))
     if code == "unknown":
         return OutcomeUnknown(message, body.get("id"))

@@ -80,6 +80,8 @@ class Proxy:
         self._listener = socket.create_server(("127.0.0.1", 0))
         self.url = f"http://127.0.0.1:{self._listener.getsockname()[1]}"
         self.seen: list[str] = []
+        # The statuses with which it answers the next requests itself, as a reverse proxy does.
+        self.refusals: list[int] = []
         self._lost: dict[str, str] = {}
         self._is_away = False
         self._open: list[socket.socket] = []
@@ -138,6 +140,10 @@ class Proxy:
                     path = data.split(b" ", 2)[1].decode().partition("?")[0]
                     self.seen.append(path)
                     state["loses"] = self._lost.pop(path, "")
+                    if self.refusals and not state["loses"]:
+                        head = b"HTTP/1.1 %d Sorry\r\nConnection: close\r\n\r\n"
+                        source.sendall(head % self.refusals.pop(0))
+                        break
                 if state["loses"] == ("request" if is_request else "answer"):
                     break
                 if state["loses"] == "all" and not is_request:

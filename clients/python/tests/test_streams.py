@@ -40,6 +40,15 @@ class Streams(NodeTest):
             change = next(changes)
             self.assertEqual((texts(change.added), texts(change.removed)), (["X = 2"], ["X = 1"]))
 
+    def test_a_live_goal_goes_on_after_refusals_of_a_proxy(self) -> None:
+        with Proxy() as proxy, self.through(proxy).live("true") as changes:
+            next(changes)
+            proxy.refusals = [502, 500, 404]
+            proxy.cut()
+            self.assertIsInstance(next(changes).error, synod.Disconnected)
+            self.assertEqual(getattr(next(changes).error, "code", None), "http")
+            self.assertIsNone(next(changes).error)
+
     def test_a_live_goal_stays_with_the_agent_that_the_node_has_chosen(self) -> None:
         live = Live({"goal": "true", "agent": None})
         list(live.take({"event": "change", "index": 1, "added": [], "removed": [], "agent": "a"}))

@@ -61,6 +61,28 @@ class Writes(NodeTest):
             self.assertIsNotNone(client.outcome(caught.exception.id))
             self.assertIsNone(client.outcome(caught.exception.id + "9"))
 
+    def test_a_write_goes_on_after_refusals_of_a_proxy(self) -> None:
+        name = self.account()
+        with Proxy() as proxy:
+            client = self.through(proxy)
+            client.broadcast("deposit(Name, 1)", Name=name, space="local")
+            proxy.lose("/v1/broadcast", "answer")
+            proxy.refusals = [502, 500]
+            client.broadcast("deposit(Name, 1)", Name=name, space="local")
+            self.assertEqual((self.deposits(name), proxy.refusals), (2, []))
+
+    def test_a_write_that_is_turned_away_when_it_is_sent_again_is_unknown(self) -> None:
+        name = self.account()
+        with Proxy() as proxy:
+            client = self.through(proxy)
+            client.broadcast("deposit(Name, 1)", Name=name, space="local")
+            proxy.lose("/v1/broadcast", "answer")
+            proxy.refusals = [404, 404]
+            with self.assertRaises(synod.OutcomeUnknown) as caught:
+                client.broadcast("deposit(Name, 1)", Name=name, space="local")
+            assert caught.exception.id is not None
+            self.assertIsNotNone(client.outcome(caught.exception.id))
+
     def test_a_session_that_is_over_is_replaced(self) -> None:
         name = self.account(10)
         for write in ("broadcast", "transact"):

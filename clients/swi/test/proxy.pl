@@ -2,6 +2,7 @@
           [ proxy/2,            % +URL, -ProxyURL
             lose_answers/1,     % +Count
             lost_answers/1,     % -Count
+            refuse/1,           % +Statuses
             break_all/0
           ]).
 :- use_module(library(readutil)).
@@ -11,7 +12,7 @@
 /** <module> A way to the node that breaks when tests want it to
 */
 
-:- dynamic to_lose/1, lost/1, open_pair/2.
+:- dynamic to_lose/1, lost/1, open_pair/2, refusal/1.
 
 to_lose(0).
 lost(0).
@@ -38,6 +39,12 @@ lose_answers(Count) :-
     retractall(lost(_)), assertz(lost(0)).
 
 lost_answers(Count) :- lost(Count).
+
+%!  refuse(+Statuses) is det.
+%
+%   Passes the next requests on, and answers them with these statuses, as a reverse proxy may.
+
+refuse(Statuses) :- forall(member(Status, Statuses), assertz(refusal(Status))).
 
 %!  break_all is det.
 %
@@ -91,6 +98,11 @@ answer(Request, NodeIn, _) :-
     !,
     get_code(NodeIn, _),        % the node has answered, so the write has happened
     with_mutex(proxy, ( retract(lost(L)), L1 is L + 1, assertz(lost(L1)) )).
+answer(_, NodeIn, Out) :-
+    retract(refusal(Status)),
+    !,
+    get_code(NodeIn, _),
+    format(Out, "HTTP/1.1 ~w Sorry\r\nContent-Length: 0\r\n\r\n", [Status]), flush_output(Out).
 answer(_, NodeIn, Out) :-
     repeat,
     fill_buffer(NodeIn),

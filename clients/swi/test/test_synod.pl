@@ -109,6 +109,13 @@ test(transaction_once_after_lost_answer, A-Lost == 40-1) :-
 test(answer_lost, throws(error(synod(answer_lost, _), _))) :-
     customer(From), customer(To), via_proxy, lose_answers(1),
     synod_transaction((transfer(From, To, 60), _ = 1), [node(proxy)]).
+test(once_after_refusals_of_a_proxy, A == 40) :-
+    customer(From), customer(To), via_proxy, synod_number(Number, []), refuse([502, 500]),
+    synod_transaction(transfer(From, To, 60), [node(proxy), space(local), once(Number)]),
+    once(account(From, A)).
+test(turned_away_when_sent_again, throws(error(synod(unknown, _), _))) :-
+    customer(Name), via_proxy, synod_number(Number, []), refuse([502, 404, 404]),
+    synod_broadcast(deposit(Name, 1), [node(proxy), once(Number)]).
 test(number, I == J) :-
     customer(Name), synod_number(Number, []),
     synod_broadcast(deposit(Name, 1), [once(Number), index(I)]),

@@ -17,8 +17,8 @@ from .link import PASSING, Link, pauses
 T = TypeVar("T")
 T_co = TypeVar("T_co", covariant=True)
 
-# What a node may answer while it starts its agents again.
-STARTING = PASSING | {"ambiguous", "engine", "not_found", "stopped", "threw"}
+# What a node, or a proxy before it, may answer while it starts its agents again.
+STARTING = PASSING | {"ambiguous", "engine", "http", "not_found", "stopped", "threw"}
 PATIENCE = 30.0
 STREAM = "text/event-stream"
 

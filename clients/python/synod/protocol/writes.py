@@ -16,6 +16,9 @@ from .http import Request
 from .link import Link, is_passing, pauses
 from .sessions import Number, Sessions
 
+# Refusals that come before the node looks at the number: those of a proxy, and of the token.
+TURNED_AWAY = frozenset({"http", "unauthorized"})
+
 
 class SessionOver(Exception):
     """The node has closed the session, and the write has not happened."""
@@ -76,12 +79,13 @@ class Writer:
                 failure = error
             in_doubt |= isinstance(failure, OutcomeUnknown) or _was_sent(failure)
             is_over = _is_over(failure)
-            if not in_doubt or not (is_over or is_passing(failure)):
+            stays_unknown = is_over or failure.code in TURNED_AWAY
+            if not in_doubt or not (stays_unknown or is_passing(failure)):
                 number.release()
                 if is_over:
                     raise SessionOver from failure
                 raise failure
-            if is_over or (end is not None and time.monotonic() + pause > end):
+            if stays_unknown or (end is not None and time.monotonic() + pause > end):
                 self._unknown[number.id] = (body["space"], number.session.proof)
                 why = f"the outcome of {number.id} is unknown: {failure.message}"
                 raise OutcomeUnknown(why, number.id) from failure

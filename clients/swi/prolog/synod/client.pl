@@ -157,7 +157,10 @@ refused(In, Status) :-
     (   catch(json_read_dict(In, Answer), error(_, _), fail), is_dict(Answer), get_dict(code, Answer, _)
     ->  api_error(Answer)
     ;   format(string(Message), "the answer has the status ~w and is not the API's", [Status]),
-        throw(error(synod(http, Message), _{status:Status}))
+        (   Status >= 500       % a proxy that has lost the node may have passed the request on
+        ->  throw(error(synod(disconnected, Message), _{status:Status, sent:true}))
+        ;   throw(error(synod(http, Message), _{status:Status}))
+        )
     ).
 
 %!  api_error(+Answer:dict)

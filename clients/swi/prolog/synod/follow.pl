@@ -85,4 +85,4 @@ is_away(error(synod(disconnected, _), _)).
 
 is_starting(Error) :- is_passing(Error), !.
 is_starting(error(synod(Code, _), _)) :-
-    memberchk(Code, [ambiguous, engine, not_found, stopped, threw]).
+    memberchk(Code, [ambiguous, engine, http, not_found, stopped, threw]).

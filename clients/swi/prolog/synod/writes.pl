@@ -45,7 +45,10 @@ synod_broadcast(Term, Options) :-
     term_text(Term, Text, Names),
     ( Names == [] -> true ; instantiation_error(Term) ),
     connection(Options, Connection),
-    ( option(space(Space), Options) -> true ; default_space(Connection, Space) ),
+    (   option(space(Space), Options) -> true
+    ;   option(once(_), Options) -> true        % the node finds the write, whatever its default is by now
+    ;   default_space(Connection, Space)
+    ),
     write_once(Connection, '/v1/broadcast', _{term:Text}, Space, Options, Answer),
     index(Answer, Options).
 
@@ -171,7 +174,7 @@ send(Doubt0, Connection, Path, Body, Once, End, Pause, Answer) :-
         get_time(Now),
         (   Doubt == sure
         ->  throw(Error)
-        ;   ( is_over(Error) ; End \== infinite, Now + Pause > End )
+        ;   ( is_over(Error) ; is_turned_away(Code) ; End \== infinite, Now + Pause > End )
         ->  number_text(Once, Id),
             format(string(Why), "the outcome of ~w-~w is unknown: ~w",
                    [Once.session, Once.seq, Message]),
@@ -184,6 +187,9 @@ send(Doubt0, Connection, Path, Body, Once, End, Pause, Answer) :-
         )
     ;   throw(Error)
     ).
+
+% Refusals that come before the node looks at the number: those of a proxy, and of the token.
+is_turned_away(Code) :- memberchk(Code, [http, unauthorized]).
 
 maybe_sent(unknown, _).
 maybe_sent(disconnected, Details) :- Details.sent == true.
