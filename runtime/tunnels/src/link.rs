@@ -8,9 +8,8 @@ use std::io;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 use std::time::{Duration, Instant};
-use synod_bridge::Stream;
 use synod_net::{Net, Place};
-use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use tokio::runtime::Handle;
 use tokio::sync::Notify;
 use tokio::task::AbortHandle;
@@ -172,7 +171,7 @@ async fn write(
 }
 
 async fn write_to(
-    mut stream: Stream,
+    mut stream: impl AsyncRead + AsyncWrite + Unpin,
     queue: &Queue,
     latency: &Latency,
     first: &[u8],
@@ -195,11 +194,12 @@ async fn write_to(
             }
             stream.write_all(&bytes).await?;
             bytes.clear();
+            // After each write, since the queue for a slow peer may never be empty.
+            for (at, datagrams) in written.drain(..) {
+                latency.count(at.elapsed(), datagrams);
+            }
         }
         stream.flush().await?;
-        for (at, datagrams) in written.drain(..) {
-            latency.count(at.elapsed(), datagrams);
-        }
         // Reading only returns when the peer ends the stream, perhaps with a reason.
         tokio::select! {
             () = changed => {}
@@ -220,4 +220,26 @@ fn append(to: &mut Vec<u8>, frame: &[u8]) -> io::Result<()> {
     to.extend_from_slice(&len.to_be_bytes());
     to.extend_from_slice(frame);
     Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn what_is_written_is_counted_while_more_waits() {
+        let (queue, latency) = (Queue::default(), Latency::default());
+        // These do not grow too old, however slowly the test runs.
+        let at = Instant::now() + Duration::from_secs(3600);
+        let frame = Queued { bytes: vec![0; WRITE_BYTES].into(), datagrams: 1, at };
+        *queue.lock() = Waiting { frames: vec![frame; 4].into(), bytes: 4 * WRITE_BYTES };
+        let (stream, mut slow) = tokio::io::duplex(1024);
+        let mut half = vec![0; 2 * WRITE_BYTES];
+        tokio::select! {
+            ended = write_to(stream, &queue, &latency, b"first") => panic!("{ended:?}"),
+            read = slow.read_exact(&mut half) => assert_eq!(read.unwrap(), 2 * WRITE_BYTES),
+        }
+        assert!(!queue.lock().frames.is_empty());
+        assert!(latency.quantile(0.5).is_some());
+    }
 }
