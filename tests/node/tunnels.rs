@@ -359,6 +359,34 @@ fn by_gossip_each_datagram_comes_once_too_and_is_answered() {
 }
 
 #[test]
+fn gossip_reaches_a_peer_without_a_stream_before_it_has_settled() {
+    let test = "tunnels::gossip_reaches_a_peer_without_a_stream_before_it_has_settled";
+    let apart = "add table ip apart; add chain ip apart f { type filter hook forward priority 0; }; \
+                 add rule ip apart f iifname != r0 oifname != r0 drop";
+    let star = |count| Sites::new(count).inspect(|sites| sites.filter(count, apart));
+    let Some(hosts) = hosts_on(test, 3, star) else { return };
+    let members = [hosts.member(0), hosts.member(1)];
+    let private = hosts.socket(2, "0.0.0.0:0");
+    (0..3).for_each(|n| drop(hosts.add(n, json!({ "carry": "gossip" }))));
+    wait_for("a datagram to pass the host in the middle", || {
+        private.send_to(b"early", TO).unwrap();
+        !is_silent(&members[1])
+    });
+    let tunnel = hosts.tunnel(2);
+    assert_eq!(tunnel["by_gossip"], false, "it has not settled");
+    let mut peers = tunnel["peers"].as_array().unwrap().iter();
+    assert!(peers.any(|peer| peer["node"] == "n1" && peer["open"] == false), "{tunnel}");
+    // The host in the middle gets each datagram both ways, and delivers it once.
+    for bytes in [b"once", b"last"] {
+        private.send_to(bytes, TO).unwrap();
+        for member in &members {
+            let mut heard = std::iter::repeat_with(|| receive(member).0);
+            assert_eq!(heard.find(|heard| heard != b"early").unwrap(), bytes);
+        }
+    }
+}
+
+#[test]
 fn a_burst_crosses_whole_and_so_do_many_sources() {
     let test = "tunnels::a_burst_crosses_whole_and_so_do_many_sources";
     for capture in ["mirror", "redirect"] {

@@ -38,7 +38,8 @@ pub(super) fn away(peers: &[TunnelPeer]) -> Option<String> {
     (!away.is_empty()).then(|| {
         format!(
             "there is no stream to {}: nodes that run and cannot dial each other, as behind two NATs, need a third one \
-             that runs with --relay, among the `signallers` of their peers.json",
+             that runs with --introducer, as their --peer; without NAT, one that runs with --relay, among the \
+             `signallers` of their peers.json",
             away.join(", ")
         )
     })
@@ -74,6 +75,7 @@ mod tests {
         let peers = [("a", true, false), ("b", false, true), ("c", false, false)].map(peer);
         let text = away(&peers).unwrap();
         assert!(text.starts_with("there is no stream to c:") && text.contains("--relay"), "{text}");
+        assert!(text.contains("--introducer, as their --peer"), "{text}");
         assert_eq!(away(&peers[..2]), None);
     }
 }

@@ -324,20 +324,23 @@ impl Shared {
         let links = all.values().filter(|link| accepts(link) && !is_near(link));
         let links: Vec<&Link> = links.collect();
         let mut writer: Option<FrameWriter> = None;
-        let (by_gossip, max_bytes) = (self.topic.is_used(), self.topic.max_frame_bytes());
+        let ways = self.topic.ways(links.iter().any(|link| !link.is_open()));
+        let max_bytes = ways.max_frame_bytes();
         let mut lost = 0;
         let mut send = |writer: Option<FrameWriter>| {
             let Some(writer) = writer else { return };
             let datagrams = writer.len() as u64;
-            if by_gossip {
-                match self.topic.publish(is_ipv6, &writer.into_vec()) {
+            let bytes = writer.into_vec();
+            if ways.gossip {
+                match self.topic.publish(is_ipv6, &bytes) {
                     Ok(()) => self.latency.count(at.elapsed(), datagrams),
                     Err(_) => lost += datagrams,
                 }
-                return;
             }
-            let frame = Queued { bytes: writer.into_vec().into(), datagrams, at };
-            links.iter().for_each(|link| link.send(frame.clone()));
+            if ways.streams {
+                let frame = Queued { bytes: bytes.into(), datagrams, at };
+                links.iter().for_each(|link| link.send(frame.clone()));
+            }
         };
         let mut ordered: BTreeMap<SocketAddrV4, Vec<_>> = BTreeMap::new();
         for (source, to, bytes) in batch.for_other_hosts() {

@@ -9,8 +9,8 @@ use synod_bridge::limits::MAX_GOSSIP;
 use synod_bridge::{Bridge, PublishError};
 use synod_udp_shim::tunnel::{MAX_FRAME_BYTES, MAX_SINGLE_BYTES};
 
-// Both transports can carry the largest datagram.
-const _: () = assert!(MAX_SINGLE_BYTES <= MAX_GOSSIP && MAX_SINGLE_BYTES <= MAX_FRAME_BYTES);
+// Gossip can carry the largest datagram, and streams all that gossip can.
+const _: () = assert!(MAX_SINGLE_BYTES <= MAX_GOSSIP && MAX_GOSSIP <= MAX_FRAME_BYTES);
 
 /// With `auto`, gossip begins above the first number of peers, and ends at the second.
 const MAX_STREAMED: usize = 16;
@@ -59,6 +59,20 @@ impl Transport {
     }
 }
 
+/// The transports that frames take at the moment: one, or both.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct Ways {
+    pub(super) streams: bool,
+    pub(super) gossip: bool,
+}
+
+impl Ways {
+    /// The maximum length of a frame.
+    pub(super) fn max_frame_bytes(self) -> usize {
+        if self.gossip { MAX_GOSSIP } else { MAX_FRAME_BYTES }
+    }
+}
+
 /// The name of the tunnel that a topic belongs to.
 pub(crate) fn tunnel_of_topic(topic: &str) -> Option<&str> {
     PREFIXES.iter().find_map(|prefix| topic.strip_prefix(prefix))
@@ -70,6 +84,9 @@ pub(super) struct Topic {
     names: Vec<String>,
     transport: Transport,
     bridge: Option<Bridge>,
+    /// Whether gossip is the choice for the number of peers.
+    is_chosen: AtomicBool,
+    /// Whether it is, and its mesh has had the time to form.
     is_used: AtomicBool,
     subscribed: OnceLock<Instant>,
 }
@@ -86,6 +103,7 @@ impl Topic {
             names: names.map(|prefix| format!("{prefix}{tunnel}")).collect(),
             transport,
             bridge: bridge.cloned(),
+            is_chosen: AtomicBool::new(false),
             is_used: AtomicBool::new(false),
             subscribed: OnceLock::new(),
         }
@@ -94,18 +112,22 @@ impl Topic {
     /// Chooses the transport for this number of peers.
     pub(super) fn set_peers(&self, peers: usize) {
         let has_settled = self.subscribed.get().is_some_and(|at| at.elapsed() >= SETTLING_TIME);
-        let is_used = has_settled && self.transport.uses_gossip(self.is_used(), peers);
-        self.is_used.store(is_used, Ordering::Relaxed);
+        let is_chosen = self.transport.uses_gossip(self.is_chosen.load(Ordering::Relaxed), peers);
+        self.is_chosen.store(is_chosen, Ordering::Relaxed);
+        self.is_used.store(is_chosen && has_settled, Ordering::Relaxed);
     }
 
-    /// Whether frames are currently sent by gossip.
+    /// Whether frames are currently sent by gossip alone.
     pub(super) fn is_used(&self) -> bool {
         self.is_used.load(Ordering::Relaxed)
     }
 
-    /// The maximum length of a frame with the current transport.
-    pub(super) fn max_frame_bytes(&self) -> usize {
-        if self.is_used() { MAX_GOSSIP } else { MAX_FRAME_BYTES }
+    /// How to send. While the mesh forms, gossip is still the only way to a peer that has no stream. The other peers
+    /// drop the second copy.
+    pub(super) fn ways(&self, is_any_away: bool) -> Ways {
+        let is_used = self.is_used();
+        let is_needed = is_any_away && self.is_chosen.load(Ordering::Relaxed);
+        Ways { streams: !is_used, gossip: is_used || is_needed }
     }
 
     pub(super) fn publish(&self, is_ipv6: bool, frame: &[u8]) -> Result<(), PublishError> {
@@ -158,6 +180,21 @@ mod tests {
         for peers in [0, 255] {
             assert!(!Transport::Streams.uses_gossip(true, peers));
             assert!(Transport::Gossip.uses_gossip(false, peers));
+        }
+    }
+
+    #[test]
+    fn gossip_that_has_not_settled_is_added_for_peers_that_are_away() {
+        for (transport, peers, gossip) in [
+            (Transport::Gossip, 2, true),
+            (Transport::Auto, 17, true),
+            (Transport::Auto, 16, false),
+            (Transport::Streams, 17, false),
+        ] {
+            let topic = Topic::new("prices", false, transport, None);
+            topic.set_peers(peers);
+            assert_eq!(topic.ways(true), Ways { streams: true, gossip }, "{transport:?} {peers}");
+            assert_eq!(topic.ways(false), Ways { streams: true, gossip: false });
         }
     }
 
