@@ -121,6 +121,24 @@ fn a_sweep_removes_the_blobs_that_no_fact_has_named_for_the_retention() {
         "{list}"
     );
     assert_eq!(node.stored(), "atomstringnew".len() as u64);
-    node.fails(&format!("rm {atom}"), 0, "a fact of the space local still has its hash");
+    node.fails(&format!("rm {atom}"), 2, "--force");
+    node.fails(&format!("rm {atom} --force"), 0, "a fact of the space local still has its hash");
     assert!(!node.file(&format!("rm {new}")).stderr.contains("fact"));
+}
+
+#[test]
+fn the_last_copy_of_what_a_fact_names_is_removed_only_by_force() {
+    let node = Peer::new("a");
+    node.node.run_agent(&node.world.program("a.pl", PROGRAM), "a", json!({}));
+    let hash = node.share("scans/one", b"scan", "--space local");
+    node.ok("share scans --space local");
+    node.ok("share scans/one --open");
+    node.node.broadcast(&format!("keep({hash:?})"));
+    wait_for("the fact", || node.node.query("a", "has(X)").len() == 1);
+    node.ok("rm one");
+    node.fails("rm scans", 2, &format!("a fact of the space local has the hash {hash}"));
+    node.ok("get scans --out copy");
+    assert_eq!(node.read("copy/one"), b"scan");
+    node.ok("rm scans --force");
+    assert_eq!(node.stored(), 0);
 }

@@ -30,6 +30,7 @@ use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 use synod_api::error;
 use synod_capability::{ApiError, Host, JsonBody, lock};
+use synod_space::Space;
 use tokio::task::spawn_blocking;
 use tokio::time::timeout;
 
@@ -198,7 +199,7 @@ async fn content(
 
 async fn remove(
     State((files, host)): State<Node>,
-    JsonBody(Removal { file, audience }): JsonBody<Removal>,
+    JsonBody(Removal { file, audience, force }): JsonBody<Removal>,
 ) -> Answer<Vec<FileInfo>> {
     let (wanted, describe) = (Wanted::parse(bounded(&file)?), describer(&*host));
     let selected = wanted.clone();
@@ -213,26 +214,42 @@ async fn remove(
         let how = "`synod file list` shows what it has";
         error("not_found", format!("this node has no {wanted}{of}: {how}"))
     })?;
-    let _turn = files.jobs.stop(hash).await;
     let offers: Vec<Offer> = held.into_iter().map(|held| held.offer).collect();
+    let mut bereft = Vec::new();
+    for space in host.spaces() {
+        let (audience, name) = (Audience::Space(Hash(space.id())), space.name().to_owned());
+        let Some(named) = first_named(&files, space, offers.clone()).await? else { continue };
+        if !force {
+            let why = format!(
+                "a fact of the space {name} has the hash {named}, and this may be the only copy: retract the fact \
+                 first, or remove it all the same with --force"
+            );
+            return Err(ApiError::new("refused", why));
+        }
+        bereft.push(audience);
+    }
+    let _turn = files.jobs.stop(hash).await;
     let removed =
         files.in_store(|store| offers.iter().try_for_each(|it| store.remove(it)).map(|()| offers));
-    let mut infos = Vec::new();
-    for offer in removed.await? {
-        let audience = offer.audience.clone();
-        let (_, is_kept) = files.in_store(move |store| Ok(store.stored(&audience, hash))).await?;
-        let named = !is_kept && is_named(&*host, &offer).await;
-        infos.push(FileInfo { named, ..describe(offer, None) });
-    }
-    Ok(sorted(infos))
+    let info = |offer: Offer| FileInfo {
+        named: bereft.contains(&offer.audience),
+        ..describe(offer, None)
+    };
+    Ok(sorted(removed.await?.into_iter().map(info).collect()))
 }
 
-async fn is_named(host: &dyn Host, offer: &Offer) -> bool {
-    let mut spaces = host.spaces().into_iter();
-    let Some(space) = spaces.find(|it| offer.audience == Audience::Space(Hash(it.id()))) else {
-        return false;
-    };
-    sweep::named(space, [offer.hash].into()).await.is_some_and(|(_, named)| !named.is_empty())
+/// Returns a hash that a fact of a space has, and whose bytes would go with these entries.
+async fn first_named(
+    files: &Files,
+    space: Space,
+    offers: Vec<Offer>,
+) -> Result<Option<Hash>, ApiError> {
+    let audience = Audience::Space(Hash(space.id()));
+    let freed = files.in_store(move |store| Ok(store.freed_by(&audience, &offers))).await?;
+    if freed.is_empty() {
+        return Ok(None);
+    }
+    Ok(sweep::named(space, freed).await.and_then(|(_, mut named)| named.pop_first()))
 }
 
 async fn limits(State((files, _)): State<Node>) -> Json<LimitsInfo> {

@@ -222,6 +222,9 @@ pub(crate) struct Removal {
     pub(crate) file: String,
     /// The only audience that loses it, as [`FileInfo`] has it.
     pub(crate) audience: Option<String>,
+    /// Whether bytes go, too, whose hash a fact has.
+    #[serde(default)]
+    pub(crate) force: bool,
 }
 
 /// An event of a fetch. The last one is `done` or `failed`.

@@ -281,7 +281,7 @@ pub(super) const ELSEWHERE: &[(&str, &[&str])] = &[
     ("GET /v1/files/search", &["net"]),
     ("POST /v1/files/fetch", &["ambiguous", "busy", "net", "disk", "damaged"]),
     ("GET /v1/files/content/{hash}", &["not_found", "disk", "damaged"]),
-    ("POST /v1/files/remove", &["ambiguous", "disk"]),
+    ("POST /v1/files/remove", &["ambiguous", "refused", "disk"]),
     ("POST /v1/files/limits", &["disk"]),
     ("POST /v1/run", &["not_claimed"]),
     ("GET /v1/agents/{name}/predicates", &["engine"]),

@@ -33,6 +33,9 @@ pub(super) struct Remove {
     /// Only what is shared with anyone on the network
     #[arg(long, env = "SYNOD_FILE_OPEN", hide_env = true, group = "audience", value_parser = units::switch())]
     open: bool,
+    /// Also if a fact has its hash, or that of a file in it
+    #[arg(long, env = "SYNOD_FILE_RM_FORCE", hide_env = true, value_parser = units::switch())]
+    force: bool,
 }
 
 impl Remove {
@@ -40,7 +43,7 @@ impl Remove {
         let audience = (self.space.map(|name| format!("space {name}")))
             .or(self.group.map(|name| format!("group {name}")))
             .or(self.open.then(|| "open".to_owned()));
-        let removal = Removal { file: self.file, audience };
+        let removal = Removal { file: self.file, audience, force: self.force };
         let removed = match client.post::<Vec<FileInfo>>("/v1/files/remove", &removal).await {
             Ok(removed) => removed,
             Err(e) => return e.into_verdict(),

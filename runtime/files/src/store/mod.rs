@@ -28,7 +28,7 @@ pub(crate) use intake::Intake;
 pub(crate) use partial::Partial;
 pub(crate) use room::Room;
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, DirBuilder, File, Permissions};
 use std::io::{self, ErrorKind};
 use std::os::unix::fs::{DirBuilderExt, PermissionsExt};
@@ -249,6 +249,22 @@ impl Store {
             contents.iter().for_each(|(hash, _)| index.acquire(&offer.audience, *hash));
         }
         Ok((offer, contents.into_iter().map(|(hash, size)| Content { hash, size }).collect()))
+    }
+
+    /// The whole bytes of an audience that would go with these entries, since no other one needs them.
+    pub(crate) fn freed_by(&self, audience: &Audience, offers: &[Offer]) -> BTreeSet<Hash> {
+        let (index, mut uses) = (lock(&self.index), BTreeMap::<Hash, usize>::new());
+        let offers = offers.iter().filter(|offer| offer.audience == *audience);
+        for Entry { offer, members, .. } in offers.filter_map(|it| index.entries.get(&id_of(it))) {
+            for hash in members.iter().flatten().map(|(hash, _)| *hash).chain([offer.hash]) {
+                *uses.entry(hash).or_default() += 1;
+            }
+        }
+        uses.retain(|hash, uses| {
+            let stored = index.stored.get(&(audience.clone(), *hash));
+            stored.is_some_and(|stored| stored.is_whole && stored.uses == *uses)
+        });
+        uses.into_keys().collect()
     }
 
     /// Removes an entry, and the bytes that no other one needs.
