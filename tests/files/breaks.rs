@@ -53,6 +53,20 @@ fn a_fetch_goes_on_after_a_signal_and_after_a_crash() {
 }
 
 #[test]
+fn a_fetch_waits_for_its_only_sender_to_return_at_another_address() {
+    let taker = Peer::new("taker");
+    let giver = slow_giver(&taker);
+    let mut get = begin(&taker, MIB);
+    giver.node.kill();
+    wait_for("the giver to be dropped", || taker.dropped("gone") == 1);
+    let giver = Peer::start(giver.world, &[]);
+    giver.ok("serve --rate 0");
+    giver.connect(&taker.address());
+    assert_eq!(get.wait(), 0);
+    assert!(taker.read("big") == noise(SIZE));
+}
+
+#[test]
 fn the_limit_of_the_disk_ends_a_fetch_and_its_part_is_kept() {
     let taker = Peer::new("taker");
     let giver = slow_giver(&taker);

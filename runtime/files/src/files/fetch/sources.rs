@@ -33,6 +33,11 @@ pub(super) struct Sources {
     next: usize,
 }
 
+/// Whether a fault may be that of the way to a peer.
+fn is_loss(fault: Fault) -> bool {
+    matches!(fault, Fault::Gone | Fault::Slow)
+}
+
 impl Sources {
     pub(super) fn new(places: Vec<Place>) -> Self {
         let source = |place| Source {
@@ -69,8 +74,8 @@ impl Sources {
         overtaken.iter().for_each(|n| self.all[*n].is_overtaken = true);
     }
 
-    /// Notes a fault. Returns whether the peer is dropped by it. What can happen to an honest peer is forgiven for a
-    /// while: a broken connection, and one stall after a piece.
+    /// Notes a fault. Returns whether the peer is dropped by it, unless it was recalled and is still lost. What can happen
+    /// to an honest peer is forgiven for a while: a broken connection, and one stall after a piece.
     pub(super) fn failed(&mut self, n: usize, fault: Fault) -> bool {
         let source = &mut self.all[n];
         source.failures += 1;
@@ -83,7 +88,20 @@ impl Sources {
         if is_dropped {
             source.dropped = Some(fault);
         }
-        is_dropped
+        is_dropped && !(is_loss(fault) && source.failures > MAX_ATTEMPTS)
+    }
+
+    /// Gives one more try to those that had sent pieces before they were lost, as a laptop is that changes its place.
+    /// Returns whether there are any.
+    pub(super) fn recall(&mut self) -> bool {
+        let mut is_any = false;
+        for source in &mut self.all {
+            if source.has_delivered && source.dropped.is_some_and(is_loss) {
+                (source.dropped, source.failures) = (None, MAX_ATTEMPTS);
+                is_any = true;
+            }
+        }
+        is_any
     }
 
     /// Says why the peers were dropped.
@@ -91,7 +109,7 @@ impl Sources {
         let fault = |it: &Source| {
             let (node, fault) = (&it.place.node, it.dropped?);
             Some(match it.relay.as_ref().filter(|_| it.relay != it.good_relay) {
-                Some(relay) if matches!(fault, Fault::Gone | Fault::Slow) => format!(
+                Some(relay) if is_loss(fault) => format!(
                     "{node} {} (it is reached through the relay at {relay}, which carries no files unless it was \
                      started with --introducer or --relay)",
                     fault.text()
@@ -129,5 +147,24 @@ mod tests {
         assert!(sources.faults().contains("relay"), "any relay carries a small file");
         sources.delivered(1, PIECE_BYTES, &[]);
         assert!(!sources.faults().contains("relay"));
+    }
+
+    #[test]
+    fn only_who_was_lost_after_a_piece_is_recalled() {
+        let place = |node: &str| Place { peer: PeerId::random(), node: node.to_owned() };
+        let mut sources = Sources::new(["silent", "liar", "lost"].map(place).into());
+        sources.delivered(1, 1, &[]);
+        sources.delivered(2, 1, &[]);
+        assert!(sources.failed(0, Fault::Slow) && sources.failed(1, Fault::Wrong));
+        assert!(!sources.failed(2, Fault::Slow) && sources.failed(2, Fault::Slow));
+        for (fault, is_counted) in
+            [(Fault::Gone, false), (Fault::Slow, false), (Fault::Wrong, true)]
+        {
+            assert!(sources.recall());
+            assert_eq!(sources.choose(|_| false).map(|(n, ..)| n), Some(2));
+            assert_eq!(sources.failed(2, fault), is_counted);
+            assert_eq!(sources.choose(|_| false), None);
+        }
+        assert!(!sources.recall());
     }
 }

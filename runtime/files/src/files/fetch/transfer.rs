@@ -29,6 +29,9 @@ const MAX_IN_FLIGHT: usize = 8;
 const MAX_IN_FLIGHT_OF_ALL: usize = 16;
 /// How often the pieces are recorded; also how long a piece is left to one peer while another has nothing to do.
 const TICK: Duration = Duration::from_millis(500);
+/// How long after the last piece lost peers are asked again, if there is no other. A node that has changed its address is
+/// connected again after some 20 s.
+const RETURN_TIME: Duration = Duration::from_secs(60);
 const MAX_ANSWER_BYTES: usize = 64;
 
 /// Why a worker has ended.
@@ -131,7 +134,7 @@ impl Transfer<'_> {
         let (mut workers, mut saving) = (FuturesUnordered::new(), FuturesUnordered::new());
         let mut ticks = interval_at(Instant::now() + TICK, TICK);
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
-        let mut before = self.missing();
+        let (mut before, mut came_at) = (self.missing(), Instant::now());
         let mut wanted = before.min(MAX_WORKERS as u64) as usize;
         while self.missing() > 0 {
             while workers.len() < wanted {
@@ -142,6 +145,9 @@ impl Transfer<'_> {
                 workers.push(self.work(n, place, failures).map(move |end| (n, end)));
             }
             if workers.is_empty() {
+                if came_at.elapsed() < RETURN_TIME && lock(sources).recall() {
+                    continue;
+                }
                 return Err(error("unreachable", lock(sources).faults()));
             }
             tokio::select! {
@@ -153,6 +159,8 @@ impl Transfer<'_> {
                     // Nothing comes: another peer may be quicker.
                     if std::mem::replace(&mut before, self.missing()) == self.missing() {
                         wanted = MAX_WORKERS.min(wanted + 1);
+                    } else {
+                        came_at = Instant::now();
                     }
                     if saving.is_empty() {
                         let partial = Arc::clone(&self.partial);
