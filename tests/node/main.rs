@@ -74,6 +74,7 @@ mod rejoin;
 mod released;
 mod reload;
 mod replay;
+mod restores;
 mod retention;
 mod rights;
 #[cfg(all(

@@ -6,12 +6,13 @@ use super::source::PROGRAM;
 use super::space::{Founder, RestoreSpace, RestoreSpaceError};
 use serde::Serialize;
 use serde_json::Value;
+use std::ffi::{OsStr, OsString};
 use std::fs;
 use std::io;
 use std::path::{Component, Path, PathBuf};
 use synod_api::hex::hex;
 use synod_bridge::{Identity, KeyError};
-use synod_store::folder::{self, ACCESS, Folder, FolderError, LOCAL};
+use synod_store::folder::{self, ACCESS, Folder, FolderError, LOCAL, RESTORING};
 
 /// Which agents of a backup start with the restored node.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, clap::ValueEnum)]
@@ -94,31 +95,39 @@ pub enum RestoreError {
     Io(PathBuf, io::Error),
 }
 
-/// The folder in which a node is restored, which is removed on drop.
-struct Aside(PathBuf);
+/// The folder in which a node is restored. It is inside of the data folder, which cannot be replaced if it is a mount
+/// point or a link, or if its parent is another user's.
+struct Aside<'a> {
+    data: &'a Path,
+    path: PathBuf,
+    /// Whether the data folder was created for it.
+    is_data_new: bool,
+    /// Whether something may have been moved out of it. Until then, it is removed on drop.
+    is_moving: bool,
+}
 
 impl RestoreNode<'_> {
     /// Restores the node. Blocks.
     pub fn run(self) -> Result<RestoredNode, RestoreError> {
         check_empty(self.data)?;
-        let aside = Aside::beside(self.data)?;
+        let aside = Aside::within(self.data)?;
         let index = self.archive.index();
         let name = match self.name {
             Some(name) => name.to_owned(),
             None => format!("{}-{}", index.node, &hex(&folder::random()?)[..4]),
         };
-        let held = Folder::open(&aside.0, Some(&name))?;
+        let held = Folder::open(&aside.path, Some(&name))?;
         let mut spaces = Vec::new();
         for space in &index.spaces {
             let founder = match &*space.name {
                 LOCAL => None,
                 _ => {
-                    let peer = Identity::of_folder(&aside.0)?.id().to_bytes().into();
+                    let peer = Identity::of_folder(&aside.path)?.id().to_bytes().into();
                     Some(Founder { peer, node: name.clone() })
                 }
             };
             let name = checked(self.archive, &space.name)?;
-            let to = aside.0.join("spaces").join(name);
+            let to = aside.path.join("spaces").join(name);
             folder::make(&to)?;
             let (archive, name, recent, now) =
                 (self.archive, space.name.as_str(), self.recent, self.now);
@@ -129,19 +138,15 @@ impl RestoreNode<'_> {
         }
         let (mut agents, mut idle) = (Vec::new(), Vec::new());
         for agent in &index.agents {
-            let starts = self.agent(agent, &aside.0)?;
+            let starts = self.agent(agent, &aside.path)?;
             if starts { &mut agents } else { &mut idle }.push(agent.clone());
         }
         if let Some(access) = self.archive.read(ACCESS)? {
-            let path = aside.0.join(ACCESS);
+            let path = aside.path.join(ACCESS);
             folder::replace_file(&path, &access).map_err(|e| RestoreError::Io(path, e))?;
         }
+        aside.move_up()?;
         drop(held);
-        fs::rename(&aside.0, self.data).map_err(|e| RestoreError::Io(self.data.to_owned(), e))?;
-        let parent = self.data.parent().unwrap_or(Path::new("/"));
-        fs::File::open(parent)
-            .and_then(|parent| parent.sync_all())
-            .map_err(|e| RestoreError::Io(parent.to_owned(), e))?;
         Ok(RestoredNode {
             node: name,
             data: self.data.display().to_string(),
@@ -209,22 +214,25 @@ fn checked(archive: &Archive, path: &str) -> Result<PathBuf, ArchiveError> {
 }
 
 fn check_empty(data: &Path) -> Result<(), RestoreError> {
-    match fs::read_dir(data) {
-        Ok(mut entries) => match entries.next() {
-            None => Ok(()),
-            Some(_) => Err(RestoreError::Occupied(data.to_owned())),
-        },
-        Err(e) if e.kind() == io::ErrorKind::NotFound => Ok(()),
-        Err(e) => Err(RestoreError::Io(data.to_owned(), e)),
+    // The root of a new file system has `lost+found`.
+    let is_data = |name: &OsStr| name != RESTORING && name != "lost+found";
+    match names_in(data) {
+        Ok(names) if names.iter().any(|name| is_data(name)) => {
+            Err(RestoreError::Occupied(data.to_owned()))
+        }
+        Err(e) if e.kind() != io::ErrorKind::NotFound => Err(RestoreError::Io(data.to_owned(), e)),
+        _ => Ok(()),
     }
 }
 
-impl Aside {
-    /// Creates the folder beside a data folder. What a killed process has left there is removed.
-    fn beside(data: &Path) -> Result<Self, RestoreError> {
-        let mut path = data.as_os_str().to_owned();
-        path.push(".restoring");
-        let path = PathBuf::from(path);
+fn names_in(folder: &Path) -> io::Result<Vec<OsString>> {
+    fs::read_dir(folder)?.map(|entry| Ok(entry?.file_name())).collect()
+}
+
+impl<'a> Aside<'a> {
+    /// Creates the folder. What a killed process has left there is removed.
+    fn within(data: &'a Path) -> Result<Self, RestoreError> {
+        let (path, is_data_new) = (data.join(RESTORING), !data.exists());
         if path.exists() {
             if let Err(e @ FolderError::Held { .. }) = Folder::open(&path, None) {
                 return Err(e.into());
@@ -232,13 +240,37 @@ impl Aside {
             fs::remove_dir_all(&path).map_err(|e| RestoreError::Io(path.clone(), e))?;
         }
         folder::make(&path)?;
-        Ok(Self(path))
+        Ok(Self { data, path, is_data_new, is_moving: false })
+    }
+
+    /// Moves its contents into the data folder. It is removed last, so that no node starts on a part of them.
+    fn move_up(mut self) -> Result<(), RestoreError> {
+        let data = self.data;
+        let io = |e| RestoreError::Io(data.to_owned(), e);
+        check_empty(data)?;
+        folder::sync(data)?;
+        self.is_moving = true;
+        for name in names_in(&self.path).map_err(io)? {
+            fs::rename(self.path.join(&name), data.join(&name)).map_err(io)?;
+        }
+        folder::sync(data)?;
+        fs::remove_dir(&self.path).map_err(io)?;
+        folder::sync(data)?;
+        if let Some(parent) = data.parent().filter(|_| self.is_data_new) {
+            folder::sync(parent)?;
+        }
+        Ok(())
     }
 }
 
-impl Drop for Aside {
+impl Drop for Aside<'_> {
     fn drop(&mut self) {
-        // Fails if it has been renamed.
-        drop(fs::remove_dir_all(&self.0));
+        if self.is_moving {
+            return;
+        }
+        drop(fs::remove_dir_all(&self.path));
+        if self.is_data_new {
+            drop(fs::remove_dir(self.data));
+        }
     }
 }

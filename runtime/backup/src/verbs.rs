@@ -12,6 +12,7 @@ use clap::{Args, Subcommand};
 use http_body_util::BodyExt;
 use serde::Serialize;
 use std::fmt::Display;
+use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -372,8 +373,9 @@ fn spaces(volume: &Volume) -> String {
 impl Restore {
     async fn run(self, global: &Global) -> Result<Verdict, Failure> {
         let Self { from, node, agents, recent } = self;
-        // Without a `/` at the end, since a folder beside it is named after it.
         let data: PathBuf = global.data()?.components().collect();
+        let owner = data.metadata().map(|data| data.uid()).ok();
+        let other_owner = owner.filter(|owner| *owner != 0 && rustix::process::geteuid().is_root());
         let restored = interruptible(move |is_stopped| {
             let archive = Archive::open(&from).map_err(failure)?;
             let mut shown = Progress::new("restoring");
@@ -397,6 +399,12 @@ impl Restore {
             .remarks
             .iter()
             .for_each(|remark| say(format_args!("synod: in this backup, {remark}")));
+        if let Some(owner) = other_owner {
+            let data = &restored.data;
+            say(format_args!(
+                "synod: the folder is another user's, and its files are root's: for that user's node, chown -R {owner} {data}/"
+            ));
+        }
         let mut out = global.out();
         if out.is_json() {
             out.json(&restored)?;

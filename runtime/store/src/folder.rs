@@ -12,6 +12,7 @@
 //! DATA/opened/NAME    an empty file for each space that the node has opened and not left
 //! DATA/left/          spaces that the node has left, or whose logs were damaged: the newest 16, at most 8 GiB
 //! DATA/joining/       folders of spaces in preparation, for joining a space or replacing a damaged one
+//! DATA/node.restoring/   the contents of the folder while a backup is restored, which keeps nodes from starting
 //! DATA/asked.json     the last request to join a space, until the node is admitted
 //! DATA/copy.json      exists if the folder is a copy, which keeps the node out of the network
 //! DATA/identity.json  the node's identity in the network; the address book and the ports are beside it
@@ -54,6 +55,8 @@ use synod_core::plain_text::decode;
 pub const LOCAL: &str = "local";
 /// The folder with the records of a node's changes to the kernel.
 pub const NETWORK: &str = "network";
+/// The folder in which a restore prepares the contents of the data folder.
+pub const RESTORING: &str = "node.restoring";
 /// The version of the format.
 pub const VERSION: u32 = 4;
 
@@ -84,6 +87,12 @@ pub enum FolderError {
     /// The version of its format is not supported.
     #[error("{} is of format {}, and this Synod knows {VERSION}: use the Synod that wrote it", .0.display(), .1)]
     OtherVersion(PathBuf, String),
+    /// A restore into it has not ended.
+    #[error(
+        "a backup is being restored into {}: wait for that; if it was interrupted, empty the folder and restore it \
+         again", .0.display()
+    )]
+    Restoring(PathBuf),
     /// The node's name is invalid.
     #[error(
         "{0:?} is no name for a node: give it 1 to {MAX_NAME_BYTES} bytes without control characters that do not \
@@ -151,6 +160,9 @@ impl Folder {
     pub fn open(root: &Path, name: Option<&str>) -> Result<Self, FolderError> {
         make(root)?;
         let root = root.canonicalize().map_err(|e| FolderError::Io(root.to_path_buf(), e))?;
+        if root.join(RESTORING).exists() {
+            return Err(FolderError::Restoring(root));
+        }
         let lock = lock(&root)?;
         check_version(&root)?;
         make(&root.join("spaces"))?;
@@ -482,7 +494,8 @@ pub fn replace_file(path: &Path, bytes: &[u8]) -> io::Result<()> {
     sync_folder(path.parent().unwrap_or(Path::new("/")))
 }
 
-fn sync(folder: &Path) -> Result<(), FolderError> {
+/// Waits until the names in a folder are on the disk.
+pub fn sync(folder: &Path) -> Result<(), FolderError> {
     sync_folder(folder).map_err(|e| FolderError::Io(folder.to_path_buf(), e))
 }
 
