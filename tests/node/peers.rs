@@ -327,3 +327,19 @@ fn each_listener_has_its_own_port_again_after_a_restart() {
     assert_eq!(first.len(), 3, "{first:?}");
     assert_eq!(listening(), first);
 }
+
+#[test]
+fn a_start_without_listen_keeps_the_addresses_of_the_last_one() {
+    let world = World::new();
+    let listening = |flags: &[&str]| {
+        let node = world.up(flags);
+        let own = world.run_ok(["peer", "own"]);
+        node.down();
+        own
+    };
+    let first = listening(&["--listen", "/ip4/127.0.0.2/tcp/0"]);
+    assert_eq!(listening(&[]), first);
+    let other = listening(&["--listen", "/ip4/127.0.0.3/tcp/0"]);
+    assert!(other.contains("127.0.0.3") && !other.contains("127.0.0.2"), "{other}");
+    assert_eq!(listening(&[]), other);
+}

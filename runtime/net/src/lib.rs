@@ -136,8 +136,8 @@ pub struct Net {
     identity: Identity,
     routes: Routes,
     listeners: Listeners,
-    /// The warning if the node was started without the `--listen` of its last start.
-    moved: OnceLock<String>,
+    /// The warning if the node cannot listen where an earlier `--listen` said.
+    moved: Option<String>,
     /// The spaces that this node observes.
     observed: ObservedSpaces,
     runtime: tokio::runtime::Handle,
@@ -191,18 +191,19 @@ impl Net {
         let private = config.private.as_deref().map(PrivateKey::read).transpose()?;
         let network = private.as_ref().map(PrivateKey::fingerprint);
         let is_tcp_only = private.is_some();
-        let asked = match config.listen.is_empty() {
+        let (given, moved) = listen::flags(folder.root(), config);
+        let asked = match given.is_empty() {
             true => DEFAULT_LISTEN.map(str::to_owned).to_vec(),
-            false => config.listen.clone(),
+            false => given.clone(),
         };
         let listen =
             addresses(&saved_addresses(folder.root(), &asked).unwrap_or_else(|| asked.clone()))?;
         let is_udp = |address: &Multiaddr| address.to_string().contains("/udp/");
         let is_supported =
-            |address: &Multiaddr| !(is_tcp_only && config.listen.is_empty() && is_udp(address));
+            |address: &Multiaddr| !(is_tcp_only && given.is_empty() && is_udp(address));
         let allow =
             config.allow.iter().map(|id| peer_id(id)).collect::<Result<BTreeSet<_>, _>>()?;
-        let flags = listen.iter().cloned().zip(config.listen.iter().cloned()).collect();
+        let flags = listen.iter().cloned().zip(given.iter().cloned()).collect();
         let files = config.certificate.as_ref();
         let bridge_config = Config {
             certificate: files.map(|(chain, key)| listen::certificate(chain, key)).transpose()?,
@@ -224,7 +225,7 @@ impl Net {
             identity: identity.clone(),
             routes: Routes::new(me),
             listeners: Listeners::new(folder.root(), flags),
-            moved: OnceLock::new(),
+            moved,
             observed: ObservedSpaces::default(),
             node: folder.name.clone(),
             services,
@@ -242,9 +243,9 @@ impl Net {
         let handler = Arc::new(EventHandler(Arc::downgrade(&net)));
         let bridge = synod_bridge::start_with(bridge_config, handler)?;
         save_addresses(folder.root(), &asked, &bridge).await;
-        if let Some(warning) = save_flags(folder.root(), &config.listen) {
+        save_flags(folder.root(), &config.listen);
+        if let Some(warning) = &net.moved {
             tracing::warn!("{warning}");
-            drop(net.moved.set(warning));
         }
         // It cannot fail: this is the only place that sets it.
         drop(net.bridge.set(bridge.clone()));
@@ -319,7 +320,7 @@ impl Net {
             .iter()
             .map(|peer| duplicate_id_warning(*peer))
             .chain(self.listeners.warnings())
-            .chain(self.moved.get().cloned())
+            .chain(self.moved.clone())
             .collect()
     }
 

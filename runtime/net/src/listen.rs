@@ -1,12 +1,13 @@
-//! Where a node listens: the ports that it had before, and its certificate.
+//! Where a node listens: the addresses and ports that it had before, and its certificate.
 
-use super::NetError;
+use super::{NetConfig, NetError};
 use rustls_pki_types::pem::PemObject;
 use rustls_pki_types::{CertificateDer, PrivateKeyDer};
 use serde::{Deserialize, Serialize};
 use std::net::{TcpListener, UdpSocket};
 use std::path::Path;
 use synod_bridge::{Bridge, Certificate, Origin};
+use synod_store::folder::replace_file;
 
 /// The file in the data folder with the ports that the system assigned, so that the node uses them again.
 const LISTEN_FILE: &str = "listen.json";
@@ -17,7 +18,7 @@ struct ListenFile {
     asked: Vec<String>,
     /// The same with the ports that the system assigned.
     listen: Vec<String>,
-    /// What `--listen` said at the last start.
+    /// What `--listen` said when it was last given.
     #[serde(default)]
     flags: Vec<String>,
 }
@@ -28,42 +29,58 @@ fn read(root: &Path) -> Option<ListenFile> {
 
 fn write(root: &Path, file: &ListenFile) {
     let bytes = serde_json::to_vec_pretty(file).unwrap_or_default();
-    if let Err(e) = std::fs::write(root.join(LISTEN_FILE), bytes) {
+    if let Err(e) = replace_file(&root.join(LISTEN_FILE), &bytes) {
         tracing::warn!("the node's ports were not saved: {e}");
     }
 }
 
-/// Saves what `--listen` says. Returns a warning if the last start had it and this one has not.
-pub(crate) fn save_flags(root: &Path, flags: &[String]) -> Option<String> {
-    let mut file = read(root).unwrap_or_default();
-    let before = std::mem::replace(&mut file.flags, flags.to_vec());
-    if before == flags {
-        return None;
+/// Returns what `--listen` says, or else what it said last, since peers and firewalls know these addresses. Those that
+/// would keep the node from starting are left out, with a warning.
+pub(crate) fn flags(root: &Path, config: &NetConfig) -> (Vec<String>, Option<String>) {
+    if !config.listen.is_empty() {
+        return (config.listen.clone(), None);
     }
-    write(root, &file);
-    flags.is_empty().then(|| {
+    let is_usable = |address: &String| {
+        let has = |name: &str| address.split('/').any(|part| part == name);
+        let lacks_certificate = config.certificate.is_none() && (has("tls") || has("wss"));
+        let lacks_transport = config.private.is_some() && has("udp");
+        !lacks_certificate && !lacks_transport && is_free(address)
+    };
+    let before = read(root).unwrap_or_default().flags;
+    let (usable, lost): (Vec<_>, Vec<_>) = before.into_iter().partition(is_usable);
+    let warning = (!lost.is_empty()).then(|| {
         format!(
-            "this node was last started with --listen {}, and now without: it listens on other ports, where its peers \
-             may not find it. If that is not meant, start it again with the flag",
-            before.join(" --listen ")
+            "this node cannot listen as at an earlier start with --listen {}, and its peers may not find it: start it \
+             with that flag to see why, or with another --listen",
+            lost.join(" --listen ")
         )
-    })
+    });
+    (usable, warning)
+}
+
+/// Saves what `--listen` says, if it is given.
+pub(crate) fn save_flags(root: &Path, flags: &[String]) {
+    let file = read(root).unwrap_or_default();
+    if !flags.is_empty() && file.flags != flags {
+        write(root, &ListenFile { flags: flags.to_vec(), ..file });
+    }
+}
+
+fn is_free(address: &str) -> bool {
+    let port = address.split('/').nth(4).and_then(|port| port.parse::<u16>().ok());
+    let host = address.split('/').nth(2).unwrap_or_default();
+    match (port, address.contains("/udp/")) {
+        (Some(port), true) => UdpSocket::bind((host, port)).is_ok(),
+        (Some(port), false) => TcpListener::bind((host, port)).is_ok(),
+        (None, _) => false,
+    }
 }
 
 /// The addresses that the node last used with the same options, if all of their ports are free.
 pub(crate) fn saved_addresses(root: &Path, asked: &[String]) -> Option<Vec<String>> {
     let file = read(root)?;
-    let is_free = |address: &String| {
-        let port = address.split('/').nth(4).and_then(|port| port.parse::<u16>().ok());
-        let host = address.split('/').nth(2).unwrap_or_default();
-        match (port, address.contains("/udp/")) {
-            (Some(port), true) => UdpSocket::bind((host, port)).is_ok(),
-            (Some(port), false) => TcpListener::bind((host, port)).is_ok(),
-            (None, _) => false,
-        }
-    };
     let is_usable = file.asked == asked && !file.listen.is_empty();
-    (is_usable && file.listen.iter().all(is_free)).then_some(file.listen)
+    (is_usable && file.listen.iter().all(|address| is_free(address))).then_some(file.listen)
 }
 
 /// Saves the ports that the system assigned.
@@ -101,13 +118,24 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_start_without_the_flags_of_the_last_one_is_warned_of() {
+    fn remembered_addresses_that_cannot_be_used_are_left_out_and_not_forgotten() {
         let folder = tempfile::tempdir().unwrap();
-        let start = |flags: &[String]| save_flags(folder.path(), flags);
-        let flags = ["/ip4/0.0.0.0/tcp/4001".to_owned()];
-        assert_eq!([start(&[]), start(&flags), start(&flags)], [None, None, None]);
-        assert!(start(&[]).unwrap().contains("--listen /ip4/0.0.0.0/tcp/4001, and now without"));
-        assert_eq!(start(&[]), None);
+        let start = || {
+            save_flags(folder.path(), &[]);
+            flags(folder.path(), &NetConfig::default())
+        };
+        assert_eq!(start(), (Vec::new(), None));
+        let other = TcpListener::bind("127.0.0.1:0").unwrap();
+        let taken = format!("/ip4/127.0.0.1/tcp/{}", other.local_addr().unwrap().port());
+        let (free, secure) = ("/ip4/127.0.0.1/tcp/0", "/ip4/127.0.0.1/tcp/0/wss");
+        save_flags(folder.path(), &[free, &taken, secure].map(str::to_owned));
+        for _ in 0..2 {
+            let (usable, warning) = start();
+            assert_eq!(usable, [free]);
+            assert!(warning.unwrap().contains(&format!("--listen {taken} --listen {secure},")));
+        }
+        save_flags(folder.path(), &[free.to_owned()]);
+        assert_eq!(start(), (vec![free.to_owned()], None));
     }
 
     #[test]
