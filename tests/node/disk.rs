@@ -4,7 +4,7 @@ use crate::support::{installed, skip};
 use crate::world::{Node, Process, RunOutput, World, ask, wait_for};
 use serde_json::{Value, json};
 use std::fs;
-use std::os::unix::fs::PermissionsExt;
+use std::os::unix::fs::{FileExt, PermissionsExt};
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::sync::Arc;
@@ -307,4 +307,18 @@ fn damage_in_the_log_is_named_and_a_torn_end_is_cut() {
     assert_eq!(process.wait(), 0);
     fs::write(&segment, b"").unwrap();
     assert!(refused(&world).contains("local"), "an empty segment");
+}
+
+#[test]
+fn log_show_names_the_damage_that_a_running_node_meets() {
+    let world = World::on_loopback();
+    let node = world.up(&[]);
+    (1..=5).for_each(|n| assert!(node.broadcast(&format!("p({n})")) > 0));
+    let log = world.data.join("spaces/local/log/00000000000000000001.log");
+    let whole = fs::read(&log).unwrap();
+    let middle = whole.iter().rposition(|byte| *byte != 0).unwrap() / 2;
+    let opened = fs::OpenOptions::new().write(true).open(&log).unwrap();
+    opened.write_all_at(&[!whole[middle]], middle as u64).unwrap();
+    let ran = world.run(["log", "show"]);
+    assert!(ran.code == 2 && ran.stderr.contains("is damaged at byte"), "{ran:?}");
 }

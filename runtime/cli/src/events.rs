@@ -1,7 +1,7 @@
 //! Server-sent events, each with one JSON value.
 
 use crate::CallError;
-use crate::call_error::{bad_json, no_reply};
+use crate::call_error::bad_json;
 use bytes::{Buf, BytesMut};
 use http_body_util::BodyExt;
 use hyper::body::Incoming;
@@ -30,7 +30,9 @@ impl<T: DeserializeOwned> Events<T> {
             match self.body.frame().await {
                 None if self.buffer.bytes.is_empty() => return Ok(None),
                 None => return Err(CallError::NoReply("the node broke off".to_owned())),
-                Some(Err(error)) => return Err(no_reply(error)),
+                Some(Err(error)) => {
+                    return Err(CallError::NoReply(format!("the node broke off ({error})")));
+                }
                 Some(Ok(frame)) => {
                     if let Ok(chunk) = frame.into_data() {
                         self.buffer.add(&chunk);

@@ -1,14 +1,14 @@
 //! The commands of a log as entries, from a node or from a folder.
 
 use super::super::space_arg::SpaceArg;
-use super::source::{Source, past, path};
+use super::source::{Source, past, path, with_warnings};
 use synod_api::LogEntry;
-use synod_cli::{Events, Failure, Progress};
+use synod_cli::{Client, Events, Failure, Progress};
 use synod_store::past::{FactChanges, Filter, PastError, Span, Told, filter};
 
 /// A stream of entries.
 pub(super) enum Entries {
-    Node(Events<LogEntry>),
+    Node(Box<Client>, Events<LogEntry>),
     Folder(Box<Told>),
     /// The changes of facts in a folder, which the rest of the filter has yet to admit.
     Facts(Box<FactChanges>, Filter),
@@ -24,8 +24,10 @@ impl Entries {
     ) -> Result<Self, Failure> {
         let folder = match source {
             Source::Node(client) => {
-                let events = client.get_events(&path(space, &span, &filter, false)).await?;
-                return Ok(Self::Node(events));
+                return match client.get_events(&path(space, &span, &filter, false)).await {
+                    Ok(events) => Ok(Self::Node(Box::new(client), events)),
+                    Err(error) => Err(with_warnings(&client, error).await),
+                };
             }
             Source::Folder(folder) => past(&folder)?,
         };
@@ -41,7 +43,10 @@ impl Entries {
     /// Returns the next entry, or `None` at the end.
     pub(super) async fn next(&mut self) -> Result<Option<LogEntry>, Failure> {
         match self {
-            Self::Node(events) => Ok(events.next().await?),
+            Self::Node(client, events) => match events.next().await {
+                Ok(entry) => Ok(entry),
+                Err(error) => Err(with_warnings(client, error).await),
+            },
             Self::Folder(told) => {
                 let next = told.next_entry().map_err(failure)?;
                 if next.is_none() {

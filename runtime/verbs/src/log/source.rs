@@ -7,8 +7,8 @@ use http_body_util::BodyExt;
 use hyper::body::Incoming;
 use std::io::{self, Read};
 use std::path::{Path, PathBuf};
-use synod_api::default_space;
-use synod_cli::{Client, Failure, Global, encode};
+use synod_api::{Status, default_space};
+use synod_cli::{CallError, Client, Failure, Global, encode};
 use synod_store::past::{Filter, Past, Span, filter};
 use tokio::sync::mpsc;
 
@@ -139,6 +139,19 @@ pub fn path(space: &SpaceArg, span: &Span, filter: &Filter, follow: bool) -> Str
     format!("/v1/log?{}", parts.into_iter().flatten().collect::<Vec<_>>().join("&"))
 }
 
+/// Converts the error of a request for a log. A stream that breaks off cannot say why, but a node that has met damage
+/// warns of it.
+pub(super) async fn with_warnings(client: &Client, error: CallError) -> Failure {
+    if matches!(error, CallError::NoReply(_))
+        && let Ok(Status { warnings, .. }) = client.check::<Status>("/v1/status").await
+        && !warnings.is_empty()
+    {
+        let line = "the node broke off while it read the log, and warns:".to_owned();
+        return Failure::Error { line, details: warnings };
+    }
+    error.into()
+}
+
 /// The body of a reply, as a blocking reader.
 #[derive(Debug)]
 pub struct Chunks {
@@ -155,7 +168,9 @@ pub fn chunks(mut body: Incoming) -> Chunks {
                 Ok(Ok(data)) => Ok(data),
                 // Trailers are ignored.
                 Ok(Err(_)) => continue,
-                Err(e) => Err(io::Error::other(format!("the node broke off ({e})"))),
+                Err(e) => Err(io::Error::other(format!(
+                    "the node broke off ({e}): `synod status` shows whether it still runs, or has met damage"
+                ))),
             };
             if sender.send(chunk).await.is_err() {
                 return;
