@@ -303,6 +303,20 @@ fn an_address_or_a_range_that_cannot_be_had_is_refused_before_anything_is_set() 
 }
 
 #[test]
+fn a_vpn_that_takes_the_place_of_the_default_route_takes_no_range() {
+    let Some(hosts) = Hosts::at_home("a private network beside a VPN", 2) else { return };
+    for n in 0..2 {
+        for half in ["0.0.0.0/1", "128.0.0.0/1"] {
+            hosts.sites.change(n, &format!("route add {half} via 10.78.{n}.1"));
+        }
+        hosts.sites.change(n, "route add fc00::/7 dev end");
+    }
+    let address = hosts.take_part(0, json!({}));
+    hosts.take_part(1, json!({}));
+    hosts.wait_ping(1, ip_of(&address));
+}
+
+#[test]
 fn a_stock_client_takes_part_by_a_member() {
     let test = "a guest in a private network";
     for program in ["wireguard-go", "wg"] {

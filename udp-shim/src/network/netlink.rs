@@ -21,6 +21,8 @@ use std::os::fd::OwnedFd;
 const ROUTE_PROTOCOL: u8 = 83;
 /// The metric of routes to ranges, above those of DHCP clients: in the range itself, the host's own route wins at once.
 const RANGE_METRIC: u32 = 50_000;
+/// A route with fewer bits is a part of a default route: VPNs take its place by 0.0.0.0/1 and 128.0.0.0/1, or fc00::/7.
+const MIN_RANGE_BITS: u8 = 8;
 /// The buffer for a reply: the kernel fills 32 KiB at most.
 const REPLY_BYTES: usize = 64 << 10;
 
@@ -209,7 +211,8 @@ fn range_of(body: &[u8]) -> Option<Prefix> {
     };
     let is_link_local = matches!(address, IpAddr::V6(ip) if ip.is_unicast_link_local());
     let is_of_note = table == RT_TABLE_MAIN && kind == RTN_UNICAST && !is_link_local;
-    (is_of_note && bits > 0 && !address.is_multicast()).then_some(Prefix { address, bits })
+    let is_range = bits >= MIN_RANGE_BITS && !address.is_multicast();
+    (is_of_note && is_range).then_some(Prefix { address, bits })
 }
 
 fn octets(address: IpAddr) -> (u8, Vec<u8>) {
