@@ -1,12 +1,14 @@
 //! Runs instructions: calls, alternatives, and the facts of the space.
 
 mod clauses;
+mod lookups;
 mod outside;
 
 use super::arithmetic;
 use super::program::{Clause, Instruction, Key, Program, Shape};
 use super::store::{Cell, EMPTY, Level, Store};
 use super::{Answers, Beyond, Facts, World};
+use lookups::Lookups;
 use synod_core::term::Term;
 
 /// The most calls that wait for others, and the most alternatives.
@@ -95,6 +97,7 @@ pub(super) struct Run {
     collections: Vec<Vec<Term>>,
     /// The list that was collected last.
     collected: Option<Cell>,
+    lookups: Lookups,
 }
 
 impl Run {
@@ -104,6 +107,7 @@ impl Run {
         self.frames.clear();
         self.choices.clear();
         self.collections.clear();
+        self.lookups.clear();
         (self.next, self.barrier, self.steps) = (NONE, 0, 0);
     }
 

@@ -32,8 +32,9 @@ impl World for Listed {
     fn find(&mut self, goal: Term) -> Result<Facts, Beyond> {
         let mut facts = self.matching(&goal);
         let rest = facts.split_off(facts.len().min(2));
+        let more = (facts.len() == 2).then_some(self.open.len() as u64);
         self.open.push((goal, rest));
-        Ok(Facts { facts, more: Some(self.open.len() as u64 - 1) })
+        Ok(Facts { facts, more })
     }
 
     fn more(&mut self, number: u64) -> Result<Facts, Beyond> {
@@ -250,6 +251,27 @@ fn facts_are_read_and_written_as_by_the_machine() {
     let goal = "broadcast(f(1)), publish(prices, 2), send(bert, X), X = 1";
     assert_eq!(answers_with(&mut world, "", goal), "beyond");
     assert_eq!(world.done, ["emit(f(1))", "publish(prices,2)"]);
+}
+
+#[test]
+fn a_key_that_is_looked_up_often_is_asked_for_until_it_is_kept_and_again_after_writes() {
+    let often = "often(K) :- ( between(1, 1000, _), g(K, _), fail ; true ).\n";
+    for (goal, wanted) in [
+        ("often(1), g(1, X)", "a"),
+        ("often(\"k\"), g(\"k\", X)", "b"),
+        ("often(k), g(k, X)", "c"),
+        ("often(1), \\+ g(1, b), g(1, X)", "a"),
+        ("often(1), assertz(g(1, d)), g(1, X)", "a d"),
+        ("often(2), assertz(g(2, d)), g(2, X)", "d"),
+        ("often(1), retractall(g(_, a)), g(1, X)", ""),
+        ("retract(g(_, _)), often(k), g(k, X)", "c c"),
+    ] {
+        let facts = ["g(1, a)", "g(\"k\", b)", "g(k, c)"];
+        let facts = facts.map(|text| read(text, Dialect::Scryer).unwrap()).into();
+        let mut world = Listed { facts, ..Listed::default() };
+        assert_eq!(answers_with(&mut world, often, goal), wanted, "{goal}");
+        assert!(world.open.len() < 50, "{goal}: {}", world.open.len());
+    }
 }
 
 #[test]

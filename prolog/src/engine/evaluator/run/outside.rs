@@ -2,7 +2,7 @@
 
 use super::{Alternative, Run};
 use crate::engine::evaluator::program::{Program, Shape};
-use crate::engine::evaluator::store::Cell;
+use crate::engine::evaluator::store::{Cell, Symbol};
 use crate::engine::evaluator::{Answers, Beyond, Facts, World};
 use synod_core::term::Term;
 
@@ -13,7 +13,16 @@ impl Run {
         self.fact_of(program, fact)
     }
 
-    pub(super) fn fact_of(&self, program: &Program, fact: Cell) -> Result<Term, Beyond> {
+    /// Returns a fact that is about to be written.
+    pub(super) fn fact_of(&mut self, program: &Program, fact: Cell) -> Result<Term, Beyond> {
+        match program.facts.contains(&self.written(fact)?) {
+            true => self.store.export(fact),
+            false => Err(Beyond),
+        }
+    }
+
+    /// Returns the predicate of a fact that is written, and forgets what was found of it.
+    fn written(&mut self, fact: Cell) -> Result<(Symbol, u32), Beyond> {
         let predicate = match self.store.value(fact) {
             Cell::Atom(name) => (name, 0),
             Cell::Compound(at) => match self.store.at(at) {
@@ -22,14 +31,19 @@ impl Run {
             },
             _ => return Err(Beyond),
         };
-        match program.facts.contains(&predicate) {
-            true => self.store.export(fact),
-            false => Err(Beyond),
-        }
+        self.lookups.forget(predicate);
+        Ok(predicate)
     }
 
     pub(super) fn call_fact(&mut self, world: &mut dyn World, goal: Cell) -> Result<bool, Beyond> {
+        let key = self.lookups.key(&self.store, goal);
+        if let Some(facts) = key.as_ref().and_then(|key| self.lookups.get(key)) {
+            return self.next_fact(world, goal, Facts { facts: facts.clone(), more: None });
+        }
         let facts = world.find(self.store.export(goal)?)?;
+        if let (Some(key), None) = (key, facts.more) {
+            self.lookups.keep(key, &facts.facts);
+        }
         self.next_fact(world, goal, facts)
     }
 
@@ -85,6 +99,8 @@ impl Run {
         goal: Cell,
         mut answers: Answers,
     ) -> Result<bool, Beyond> {
+        // The other agent may have written facts.
+        self.lookups.clear();
         let answer = loop {
             if let Some(answer) = answers.goals.pop_front() {
                 break answer;
@@ -112,6 +128,7 @@ impl Run {
         found: (bytes::Bytes, Option<u64>),
     ) -> Result<bool, Beyond> {
         let (fact, more) = found;
+        self.written(goal)?;
         if let Some(number) = more {
             self.push(Alternative::Retract { goal, number })?;
         }
