@@ -228,7 +228,7 @@ best([], E, W, _, X, W) :-
 best([E1-W1|Ps], E, W, Order, Best, Witness) :-
     X1 is E1,
     X is E,
-    (   compare(Order, X1, X) -> best(Ps, X1, W1, Order, Best, Witness)
+    (   compared_(Order, X1, X) -> best(Ps, X1, W1, Order, Best, Witness)
     ;   best(Ps, X, W, Order, Best, Witness)
     ).
 
