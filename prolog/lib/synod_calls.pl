@@ -25,7 +25,8 @@ Clauses of on/1 for which there is no trigger are also reported.
 :- dynamic(known/2).            % Name, Arity: declared in the text, or clauses are asserted
 :- dynamic(spec/3).             % Name, Arity, Spec: declared by meta_predicate/1
 :- dynamic(module_of/2).        % File, Module
-:- dynamic(has_open_module/1).  % File: it has a goal whose module is a variable
+:- dynamic(has_control/1).      % File: it has a goal that synod_control rewrites
+:- dynamic(cleared/3).          % File, Name, Arity: a goal is retractall/1 of it
 :- dynamic(expanded/2).         % Kind (term or goal), Pattern: what an expansion of the program matches
 
 %% note_module(+File, +Module) is det.
@@ -146,6 +147,8 @@ goals(Goal, P) :-
         ;   P \== goal, adds(Goal, Head0), head_of(Head0, Head), functor(Head, Name1, Arity1), know(Name1, Arity1)
         ;   note_added(Goal, P)
         ;   note_division(Goal, P)
+        ;   note_cleared(Goal, P)
+        ;   is_rewritten(Goal), note_control(P)
         ;   P \== goal, asks(Goal, PI), declared(PI)
         ;   P = p(File, _, _, _, _), format_text(Goal, Text), atom(Text), Text \== [],
             \+ synod_check:has(File, swi),
@@ -161,6 +164,38 @@ note_added(Goal, p(File, From, To, _, Via)) :-
     head_of(Clause, Head),
     functor(Head, Name, Arity),
     assertz(added(File, From, To, Name, Arity, [Adder/1|Via])).
+
+note_cleared(retractall(Head), p(File, _, _, [], _)) :-
+    callable(Head),
+    Head \= _:_,
+    functor(Head, Name, Arity),
+    \+ cleared(File, Name, Arity),
+    assertz(cleared(File, Name, Arity)).
+
+is_rewritten('*->'(_, _)).
+is_rewritten((Condition -> _)) :-
+    has_cut(Condition).
+is_rewritten(Var = Goal) :-
+    is_open_binding(Var, Goal).
+
+is_open_binding(Var, Goal) :-
+    var(Var),
+    nonvar(Goal),
+    Goal = Module:_,
+    var(Module).
+
+note_control(p(File, _, _, _, _)) :-
+    (   has_control(File) -> true
+    ;   assertz(has_control(File))
+    ).
+
+% Whether a goal has a cut that would reach beyond it.
+has_cut(Goal) :-
+    nonvar(Goal),
+    (   Goal == ! -> true
+    ;   ( Goal = (A, B) ; Goal = (A ; B) ) -> ( has_cut(A) -> true ; has_cut(B) )
+    ;   ( Goal = (_ -> B) ; Goal = '*->'(_, B) ; Goal = _:B ) -> has_cut(B)
+    ).
 
 note_division(_ is Expression, p(File, From, To, _, _)) :-
     division(Expression, Operator),
@@ -190,7 +225,7 @@ format_text(format(_, Text, _), Text).
 
 % Fails for a goal, since only calls in its own module count.
 within(Module, p(File, From, To, _, Via), p(File, From, To, Module, Via)) :-
-    (   var(Module), \+ has_open_module(File) -> assertz(has_open_module(File))
+    (   var(Module) -> note_control(p(File, From, To, [], Via))
     ;   true
     ),
     atom(Module).
@@ -224,6 +259,7 @@ control(call, N) :- N > 0.
 
 % The arguments that a goal calls. Its last Extra arguments are added when it is called.
 arguments(Goal, Name, Arity, Extra, P0) :-
+    Arity > 0,
     Whole is Arity+Extra,
     by(Name, Whole, P0, P),
     (   Name == catch, Whole =:= 3, expects_none(Goal) ->
@@ -261,6 +297,7 @@ calls('|'(0, 0)).
 calls((0 -> 0)).
 calls('*->'(0, 0)).
 calls(\+(0)).
+calls(not(0)).
 calls(once(0)).
 calls(ignore(0)).
 calls(forall(0, 0)).
@@ -351,7 +388,7 @@ nonterminals(Body, P) :-
     Body \= _:_,
     \+ is_expanded(goal, Body),
     (   ( Body = (A, B) ; Body = (A ; B) ; Body = (A -> B) ; Body = '|'(A, B) ) ->
-        ( nonterminals(A, P) ; nonterminals(B, P) )
+        ( nonterminals(A, P) ; nonterminals(B, P) ; is_rewritten(Body), note_control(P) )
     ;   Body = (\+ A) -> nonterminals(A, P)
     % No condition: (-)//1 is called, too.
     ;   Body = -A, nonterminals(A, P)

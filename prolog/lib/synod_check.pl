@@ -23,6 +23,7 @@ It also reads the text of queries, with the operators at the program's end.
 :- use_module(library(synod_calls)).
 :- use_module(library(synod_changes)).
 :- use_module(library(synod_clauses)).
+:- use_module(library(synod_conditional)).
 :- use_module(library(synod_host)).
 :- use_module(library(synod_imports)).
 :- use_module(library(synod_operators)).
@@ -100,11 +101,11 @@ check_file(File, Kind) :-
             ;   host_do(problem(error, File, 0, 0, cannot_open))
             )
         ;   bb_put(synod_previous, []),
-            (   IsConverted == true, Kind == used -> note_converted(File)
-            ;   true
-            ),
             assertz(checking(File)),
             check_clauses(Stream, File, Kind),
+            (   ( end_conditionals(File) ; IsConverted == true ), Kind == used -> note_converted(File)
+            ;   true
+            ),
             retractall(checking(File)),
             close(Stream)
         )
@@ -141,6 +142,9 @@ check_next(Stream, File, Kind, End) :-
             (   Behind > From -> End = false
             ;   End = true
             )
+        ;   is_conditional(Term) ->
+            End = false,
+            check_conditional(Term, Stream, File, From)
         ;   End = false,
             check_singletons(Singletons, File, From, To),
             standard_term(Term, Standard),
@@ -148,6 +152,7 @@ check_next(Stream, File, Kind, End) :-
             note_changes(Term),
             send_clause(Standard, Kind),
             note_directive(Term, File, From, To),
+            note_gap(Term),
             check_term(Term, Names, File, Kind, From)
         )
     ;   End = true
@@ -193,6 +198,13 @@ next_clause(Stream, Clause, From, End) :-
 
 note_directive(Term, File, From, To) :-
     (   nonvar(Term), Term = (:- Directive) -> assertz(directive(File, From, To, Directive))
+    ;   true
+    ).
+
+% The loader ends a predicate at whatever is no clause of it, such as a directive.
+note_gap(Term) :-
+    (   ( Term = (:- _) ; Term = (?- _) ; \+ clause_pi(Term, _, _) ), bb_get(synod_previous, Name/Arity) ->
+        bb_put(synod_previous, gap(Name/Arity))
     ;   true
     ).
 
@@ -308,13 +320,14 @@ check_clause(PI, Head, File, Kind, From) :-
     (   PI == Previous -> true
     ;   replicates(PI) ->
         host_do(problem(error, File, From, From, replicated_clause(PI)))
-    ;   seen(File, PI), \+ apart(File, PI), PI \== on/1 ->
-        host_do(problem(warning, File, From, From, discontiguous(PI))),
+    ;   \+ seen(File, PI) -> assertz(seen(File, PI))
+    ;   ( apart(File, PI) ; PI == on/1, uses_synod ) -> true
+    ;   (   ( Previous == gap(PI) ; PI == on/1 ) -> true
+        ;   host_do(problem(warning, File, From, From, discontiguous(PI)))
+        ),
         (   scattered(File, PI) -> true
         ;   assertz(scattered(File, PI))
         )
-    ;   seen(File, PI) -> true
-    ;   assertz(seen(File, PI))
     ),
     bb_put(synod_previous, PI).
 
@@ -538,17 +551,30 @@ begins(At) :-
 %
 % Reads the only term of File. Fails after reporting a problem to the host.
 read_goal(File, Goal, Names) :-
-    open(File, read, Stream),
-    (   next_term(Stream, Goal, Names, _, From, To, Error) -> true
-    ;   From = 0, To = 0, Error = no_goal
+    first_term(File, Goal0, Names0, _, To0, Error0),
+    (   var(Error0) -> Goal = Goal0, Names = Names0, To = To0
+    ;   read_with_soft_cut(File, Goal, Names, To)
     ),
-    close(Stream),
+    host(read_to(To), true).
+
+% Few goals need the operator, and each would pay for its declaration.
+read_with_soft_cut(File, Goal, Names, To) :-
+    synod_imports:declare_soft_cut,
+    first_term(File, Goal, Names, From, To, Error),
     (   nonvar(Error) ->
         send_operators,
-        host_do(problem(error, '', From, To, Error)),
-        fail
-    ;   host(read_to(To), true)
-    ).
+        host_do(problem(error, '', From, To, Error))
+    ;   true
+    ),
+    forget_directives,
+    var(Error).
+
+first_term(File, Term, Names, From, To, Error) :-
+    open(File, read, Stream),
+    (   next_term(Stream, Term, Names, _, From, To, Error) -> true
+    ;   From = 0, To = 0, Error = no_goal
+    ),
+    close(Stream).
 
 % This comes last: from here on it receives every term that is loaded.
 user:term_expansion(Term, _) :-

@@ -12,10 +12,10 @@ may need anything that an earlier one has left. What has to be kept is with the 
 :- use_module(library(synod_changes)).
 :- use_module(library(synod_check)).
 :- use_module(library(synod_clauses)).
+:- use_module(library(synod_control)).
 :- use_module(library(synod_culprit)).
 :- use_module(library(synod_host)).
 :- use_module(library(synod_imports)).
-:- use_module(library(synod_qualified)).
 :- use_module(library(synod_tables)).
 :- use_module(library(synod_warnings)).
 :- use_module(library(synod_writes)).
@@ -387,8 +387,9 @@ expanded_goal(Kind, Goal0, Module, Goal) :-
     ;   Goal = Module:Goal1
     ),
     (   callable(Goal0) ->
-        late_modules(Goal0, Late, _),
-        loader:expand_goal(Late, Module, Goal1)
+        standard_control(Goal0, Standard, _),
+        in_module(Module, Standard, Qualified),
+        loader:expand_goal(Qualified, Module, Goal1)
     ;   Goal1 = Goal0
     ).
 

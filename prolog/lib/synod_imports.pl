@@ -33,27 +33,34 @@ A goal gets its imports just before it is solved.
 :- dynamic(plain/3).            % File, Offset, Directives: to put behind the import that ends there
 :- dynamic(converted/1).        % File: the machine reads a converted text in its place
 :- dynamic(reads/2).            % Path, File: the text of the file is read from there
-:- dynamic(declared/1).         % Op: an operator of declare_directives/0
+:- dynamic(declared/2).         % Type, Name: an operator of declare_directives/0
 
 %%%% Directives.
 
 %% declare_directives is det.
 %
-% Declares directives as operators, as in `:- dynamic foo/1.`, while a program is read.
+% Declares directives as operators, as in `:- dynamic foo/1.`, and the soft cut, while a program is read.
 declare_directives :-
     (   member(Name, [dynamic, discontiguous, exported, initialization, meta_predicate, multifile, replicated, table]),
-        \+ current_op(_, fx, Name),
-        op(1150, fx, Name),
-        assertz(declared(Name)),
+        declare(1150, fx, Name),
         fail
-    ;   true
+    ;   declare_soft_cut
+    ).
+
+declare_soft_cut :-
+    declare(1050, xfy, *->).
+
+declare(Priority, Type, Name) :-
+    (   current_op(_, Type, Name) -> true
+    ;   op(Priority, Type, Name),
+        assertz(declared(Type, Name))
     ).
 
 %% forget_directives is det.
 %
 % Removes these operators, since they change how terms are written.
 forget_directives :-
-    (   retract(declared(Name)), op(0, fx, Name), fail
+    (   retract(declared(Type, Name)), op(0, Type, Name), fail
     ;   true
     ).
 
@@ -141,7 +148,9 @@ plan_imports :-
     (   findall(File, synod_check:checked(File), Files),
         member(File, Files),
         (   plan_plain(File)
-        ;   \+ no_imports, plan_imports(File)
+        ;   findall(Directive, needed_directive(File, Directive), Directives),
+            Directives \== [],
+            assertz(planned(File, Directives))
         ),
         fail
     ;   true
@@ -168,20 +177,27 @@ plain_directive(File, (:- meta_predicate(Spec))) :-
     findall((?), synod_calls:number_to(1, Arity, _), Kinds),
     Spec =.. [Name|Kinds].
 
-plan_imports(File) :-
+needed_directive(File, Directive) :-
+    (   \+ no_imports, import_directive(File, Directive)
+    ;   missing_declaration(File, Directive)
+    ).
+
+import_directive(File, Directive) :-
     findall(PI, needed(File, PI), PIs0),
     sort(PIs0, PIs),
     findall(Library, imported(File, library(Library), all), Used),
     host(imports(PIs, Used), Imports0),
-    (   ( member(import(swi, _), Imports0) ; synod_check:has(File, swi) ), \+ member(swi, Used) ->
-        note_swi(File, Imports0),
+    (   ( member(import(swi, _), Imports0) ; synod_check:has(File, swi) ; is_for_swi(File) ), \+ member(swi, Used) ->
+        ( is_for_swi(File) -> true ; note_swi(File, Imports0) ),
         host(imports(PIs, [swi|Used]), Imports1),
         Imports = [import(swi, [])|Imports1]
     ;   Imports = Imports0
     ),
-    findall(Directive, directive(File, Used, Imports, Directive), Directives),
-    Directives \== [],
-    assertz(planned(File, Directives)).
+    directive(File, Used, Imports, Directive).
+
+% Its grammar rules are about codes.
+is_for_swi(File) :-
+    imported(File, library(dcg_basics), _).
 
 note_swi(File, Imports) :-
     member(import(swi, [PI|_]), Imports),
@@ -246,9 +262,23 @@ directive(File, Used, _, (:- use_module(library(Library)))) :-
 % The check pass has imported into user what other files import.
 directive(File, _, _, Directive) :-
     plain_directive(File, Directive).
+
 % Other systems only warn of clauses that do not stand together; the loader would keep the last group.
-directive(File, _, _, (:- discontiguous(Name/Arity))) :-
+missing_declaration(File, (:- discontiguous(Name/Arity))) :-
     synod_check:scattered(File, Name/Arity).
+% In the standard, retractall/1 makes a predicate that is not there. The machine's does not.
+missing_declaration(File, (:- dynamic(Name/Arity))) :-
+    synod_calls:cleared(File, Name, Arity),
+    \+ synod_check:seen(_, Name/Arity),
+    \+ synod_check:replicates(Name/Arity),
+    \+ synod_clauses:is_dynamic(Name, Arity),
+    \+ synod_calls:expanded(term, _),
+    \+ '$built_in_property'(Name, Arity),
+    % Files that are no modules share it.
+    (   synod_calls:module_of(File, _) -> true
+    ;   once(( synod_check:checked(First), synod_calls:cleared(First, Name, Arity), \+ synod_calls:module_of(First, _) )),
+        First == File
+    ).
 
 % What a library exports and the program does not define.
 undefined_exports(File, Library, PIs) :-

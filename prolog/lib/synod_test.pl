@@ -81,8 +81,8 @@ handler_module(Module) :-
 %% effect(?Effect) is nondet.
 %
 % What the handlers of this test have done outside of the facts: `after(Seconds, Term)`, `every(Seconds, Term)`,
-% `cancel(Term)`, `broadcast(Term)`, `publish(Topic, Term)`, `send(Agent, Term)`, `subscribe(Topic)`, `unsubscribe(Topic)`, `watch(PI)` or
-% `unwatch(PI)`. Whole seconds are integers.
+% `cancel(Term)`, `broadcast(Term)`, `publish(Topic, Term)`, `send(Agent, Term)`, `udp_send(Scope, Term)`, `subscribe(Topic)`,
+% `unsubscribe(Topic)`, `watch(PI)` or `unwatch(PI)`. Whole seconds are integers.
 effect(Effect) :-
     host(effects, Effects),
     member(Effect, Effects).
@@ -152,7 +152,10 @@ has_options(Name, Options) :-
     atom(Name),
     callable(Options),
     synod_imports:source_file(File),
-    sub_atom(File, _, _, 0, '_test.pl').
+    (   sub_atom(File, _, _, 0, '_test.pl') -> true
+    ;   synod_check:seen(File, test/1),
+        \+ synod_calls:called(_, _, _, _, test, 2, _)
+    ).
 
 % Clauses of test/1 in two files would replace each other, so they are kept here.
 user:term_expansion((test(Name) :- Goal), (:- initialization(synod_test:add_case(Name, Goal)))).

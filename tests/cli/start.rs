@@ -228,6 +228,12 @@ test(plunit, [throws(x)]) :- throw(x).
     let ran = here(&world, &["test", "loans.pl"]);
     assert!(ran.stdout.starts_with("ok      fee\nFAILED  renews: "), "{ran:?}");
     assert!(ran.stdout.contains("write a clause that stands in for it"), "{ran:?}");
+
+    let program = ":- use_module(library(synod)).\n\
+                   test(sends) :- udp_send('239.0.0.2:20005', hi), effect(udp_send(_, hi)).\n\
+                   test(sum, X == 3) :- X is 1+1.\n";
+    let ran = here(&world, &["test", &world.program("own.pl", program)]);
+    assert!(ran.stdout.starts_with("ok      sends\nFAILED  sum: there is no plunit"), "{ran:?}");
 }
 
 #[test]

@@ -16,10 +16,8 @@ main :-
 - Strings are lists of characters. Text that stands in the program or comes from a predicate for
   strings is written as text, and a list of characters such as `[a,b]` as a list; the empty string
   is `[]`.
-- Text in a grammar rule matches codes, too, but only in a file that imports this library: to
-  import `library(dcg/basics)` is not enough.
-- There is no soft cut, `*->`. Where Goal has no side effects, `( Goal, Then ; \+ Goal, Else )`
-  does the same.
+- Text in a grammar rule matches codes, too, but only in a file that imports this library, or has
+  it imported by itself, as one that uses `library(dcg/basics)` does.
 - setarg/3 works for a term that the clause has made before, as by duplicate_term/2.
 - Built-in predicates such as write/1, and arithmetic such as `X is 4/2`, do as in SWI-Prolog, too.
   The engine does not let a library replace them, so goal expansion does, in modules that import

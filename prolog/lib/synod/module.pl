@@ -104,11 +104,15 @@ turns this off.
 too. It is imported by itself, at the cost of about 0.2 s, if a program calls something that only it has. A warning
 says so if the file computes with `/` or `**`, since `4/2` is then 2 and not 2.0. These are
 taken as in SWI-Prolog, too: `:- dynamic p/1.`, `:- Goal.`, `?- Goal.`, `:- [file].`, `include/1`, `ensure_loaded/1`,
-`initialization/2`, `library(clpfd)`, quoted text over several lines, back-quoted codes, and `\+` in grammar rules.
+`initialization/2`, `:- if`, `library(clpfd)`, `*->`, `not/1`, quoted text over several lines, back-quoted codes, and `\+`
+in grammar rules.
 Directives that are goals run when the program has been loaded. `halt/0` while a program is loaded ends it as a script.
 
-These differ: files cannot load each other in a circle; there is no `:- if`; `|` in a grammar rule needs an import of
-`library(dcgs)`; and a cut in the condition of an if-then-else also cuts its else branch, so use `once/1` there.
+These differ: files cannot load each other in a circle, and `|` in a grammar rule needs an import of `library(dcgs)`.
+Sorting puts all floats before all integers, as the standard says: compare numbers of both kinds by `</2`. The condition
+of `:- if` is decided before the program is loaded, by built-in predicates, `current_predicate/1` and `exists_source/1`.
+Grammar rules, and goals and rules that are built at run time, have no `*->`; in these goals and rules a cut in the
+condition of an if-then-else also cuts its else branch, so use `once/1` there.
 
 Files are read as UTF-8, or as UTF-16 if that is what they are. One in ISO 8859-1 says so in its first clause:
 `:- encoding(iso_latin_1).`

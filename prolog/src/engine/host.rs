@@ -384,6 +384,10 @@ impl Host {
                 self.compile_clauses(is_true(has_library), &indicators(dynamic));
                 Ok(Reply::Done)
             }
+            ("left_out", [file, from, to]) => {
+                self.leave_out(chars(file), index(from)?..index(to)?);
+                Ok(Reply::Done)
+            }
             ("imports", [predicates, used]) => {
                 Ok(Reply::Term(libraries::imports(predicates, used)))
             }

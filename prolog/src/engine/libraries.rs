@@ -25,8 +25,8 @@ const SWI: &str = concat!(
 pub(super) const TEXTS: [(&str, &str); 6] = [
     ("swi", SWI),
     ("dcg_basics", include_str!("../../lib/dcg_basics.pl")),
-    ("synod_grammar", include_str!("../../lib/synod_grammar.pl")),
     ("synod_listing", include_str!("../../lib/synod_listing.pl")),
+    ("synod_negation", include_str!("../../lib/synod_negation.pl")),
     ("synod_tabling", include_str!("../../lib/synod_tabling.pl")),
     ("synod_test", include_str!("../../lib/synod_test.pl")),
 ];

@@ -12,6 +12,7 @@ pub(super) fn goal_of(effect: &Effect) -> Option<Term> {
     let (name, args) = match effect {
         Effect::Publish { topic, term: bytes } => ("publish", vec![atom(topic), term(bytes)?]),
         Effect::Send { agent, term: bytes } => ("send", vec![atom(agent), term(bytes)?]),
+        Effect::UdpSend { scope, term: bytes } => ("udp_send", vec![atom(scope), term(bytes)?]),
         Effect::After { micros, term: bytes } => ("after", vec![seconds(*micros), term(bytes)?]),
         Effect::Every { micros, term: bytes } => ("every", vec![seconds(*micros), term(bytes)?]),
         Effect::Cancel { term: bytes } => ("cancel", vec![term(bytes)?]),
@@ -22,7 +23,7 @@ pub(super) fn goal_of(effect: &Effect) -> Option<Term> {
         Effect::Subscribe { topic } => ("subscribe", vec![atom(topic)]),
         Effect::Unsubscribe { topic } => ("unsubscribe", vec![atom(topic)]),
         Effect::Capability { goal } => return term(goal),
-        _ => return None,
+        Effect::Log { .. } | Effect::Output { .. } => return None,
     };
     Some(Term::Compound(name.into(), args))
 }

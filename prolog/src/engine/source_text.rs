@@ -5,6 +5,7 @@
 use super::grammar_text::{Change, GrammarText};
 use super::text::SYMBOLS;
 use std::borrow::Cow;
+use std::ops::Range;
 use synod_core::plain_text::{TextError, decode, from_latin_1};
 use synod_core::term::Term;
 use synod_core::term::text::{self, Dialect, PieceKind, Pieces, escape_len};
@@ -140,6 +141,13 @@ fn codes(item: &str) -> Option<String> {
     };
     let codes: Vec<String> = text.chars().map(|code| u32::from(code).to_string()).collect();
     Some(format!("[{}]", codes.join(",")))
+}
+
+/// Replaces a part of a text by as many spaces, and keeps its lines.
+pub(super) fn blank(text: &mut String, part: Range<usize>) {
+    let Some(bytes) = text.get(part.clone()).map(str::bytes) else { return };
+    let spaces: String = bytes.map(|byte| if byte == b'\n' { '\n' } else { ' ' }).collect();
+    text.replace_range(part, &spaces);
 }
 
 /// Returns the byte offset of a line and a column, which count from 1.

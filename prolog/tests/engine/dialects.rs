@@ -18,6 +18,7 @@ crate::tests! {
     a_number_left_of_is_is_compared
     tell_and_see_can_be_nested
     negation_and_open_conditions_are_parts_of_grammar_rules
+    text_in_a_grammar_with_dcg_basics_matches_codes
     files_in_other_encodings_are_read_or_refused_by_name
 }
 
@@ -35,6 +36,15 @@ last(X) --> \"b\" -> { X = b } ; \"c\" -> { X = c }.
     assert_eq!(node.query("phrase(last(X), \"c\")").0, ["X = c"]);
     assert!(node.query("phrase(last(X), \"d\")").0.is_empty());
     assert_eq!(warnings(program), []);
+}
+
+fn text_in_a_grammar_with_dcg_basics_matches_codes() {
+    let program = "
+:- use_module(library(dcg/basics)).
+pair(K-V) --> string_without(`=`, Ks), \"=\", integer(V), { atom_codes(K, Ks) }.
+read_pair(Text, Pair) :- atom_codes(Text, Codes), phrase(pair(Pair), Codes).
+";
+    assert_eq!(Node::start(program, Options::side()).query("read_pair('a=12', X)").0, ["X = a-12"]);
 }
 
 fn files_in_other_encodings_are_read_or_refused_by_name() {

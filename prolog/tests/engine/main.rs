@@ -10,6 +10,7 @@
 )]
 
 mod agent;
+mod control;
 mod copies;
 mod deaths;
 mod dialects;
@@ -58,6 +59,7 @@ fn main() -> ExitCode {
     }
     let all = [
         agent::TESTS,
+        control::TESTS,
         copies::TESTS,
         deaths::TESTS,
         dialects::TESTS,

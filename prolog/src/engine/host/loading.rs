@@ -11,6 +11,7 @@ use crate::engine::{exit, near, sandbox, syntax};
 use crate::frame::{Declaration, Export, FromEngine, Mode, Problem, Role, Severity};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::File;
+use std::ops::Range;
 use std::path::Path;
 use synod_core::kb::Indicator;
 use synod_core::term::Term;
@@ -41,6 +42,8 @@ pub(super) struct Loading {
     problems: Vec<Problem>,
     /// The texts of the files with problems.
     texts: BTreeMap<String, String>,
+    /// The bytes of files that conditional compilation leaves out.
+    pub(super) left_out: BTreeMap<String, Vec<Range<usize>>>,
     /// The operators that the machine knows now.
     operators: BTreeSet<String>,
     /// Whether the program has declared none.
@@ -402,6 +405,13 @@ fn message(what: &Term) -> String {
         Some(("circle", 0)) => {
             "files cannot load each other: drop this import, and call its predicates as Module:Goal".into()
         }
+        Some(("no_if", 0)) => "there is no `:- if(Goal).` to which this belongs".into(),
+        Some(("no_endif", 0)) => "the file ends before this has its `:- endif.`".into(),
+        Some(("no_condition", 1)) => format!(
+            "a condition is decided before the program is loaded, and cannot call {}: it can call built-in predicates, \
+             current_predicate/1 and exists_source/1",
+            arg(0)
+        ),
         Some(("variable_clause", 0)) => "a clause is a variable".into(),
         Some(("no_head", 0)) => {
             "a clause begins with an atom or a compound: a number or a variable is no head".into()

@@ -6,8 +6,9 @@ use crate::engine::arguments::chars;
 use crate::engine::errors::{self, Ball};
 use crate::engine::libraries::TEXTS;
 use crate::engine::run::Phase;
-use crate::engine::source_text::{converted, decoded};
+use crate::engine::source_text::{blank, converted, decoded};
 use crate::frame::Ask;
+use std::ops::Range;
 use std::path::Path;
 use synod_core::plain_text::TextError;
 use synod_core::term::Term;
@@ -39,18 +40,23 @@ impl Host {
             Ok(text) => text,
             Err(error) => return Err(self.undecodable(file, &bytes, &error)),
         };
-        let text = match converted(&text) {
-            Some(text) => text,
-            None if text.as_bytes() == bytes => return Ok(Term::EMPTY),
-            None => text.into_owned(),
-        };
+        let mut text = converted(&text).unwrap_or_else(|| text.into_owned());
+        for part in self.loading.left_out.get(file).into_iter().flatten() {
+            blank(&mut text, part.clone());
+        }
+        if text.as_bytes() == bytes {
+            return Ok(Term::EMPTY);
+        }
         let path = self.file_of(&text);
         self.loading.set_text(file, text);
         path
     }
-}
 
-impl Host {
+    /// Leaves some bytes of a file out of the text that [`Host::source`] gives.
+    pub(super) fn leave_out(&mut self, file: String, part: Range<usize>) {
+        self.loading.left_out.entry(file).or_default().push(part);
+    }
+
     /// Returns `error(encoding(Offset, Why), _)`.
     fn undecodable(&mut self, file: &str, bytes: &[u8], error: &TextError) -> Ball {
         let (offset, why) = match error {
