@@ -44,6 +44,7 @@
  * @typedef {object} Options
  * @property {string} [label] What events have as their `From`.
  * @property {number} [patience] For how many milliseconds a write is waited for, and sent again while its outcome is unknown.
+ *   They count from the end of the write before it.
  * @property {any} [WebSocket] The class for WebSockets, or `null` to do without.
  * @property {typeof globalThis.fetch} [fetch]
  */
@@ -669,6 +670,8 @@ class Writer {
   #reserved = new Map();
   /** The spaces of agents. @type {Map<string | undefined, string | undefined>} */
   #spaces = new Map();
+  /** Fulfilled when all writes so far have ended. @type {Promise<unknown>} */
+  #earlier = Promise.resolve();
 
   /**
    * @param {Synod} node
@@ -682,13 +685,29 @@ class Writer {
   }
 
   /**
+   * Writes when all earlier writes have ended. Requests overtake each other, and an older edit would replace a newer one.
+   *
    * @param {Request} request
    * @param {Once | false | undefined} once
    * @param {() => Promise<string | undefined>} spaceOf
    * @param {AbortSignal} signal
    * @returns {Promise<any>}
    */
-  async write(request, once, spaceOf, signal) {
+  write(request, once, spaceOf, signal) {
+    const written = waitFor(this.#earlier, signal).then(() => this.#writeNow(request, once, spaceOf, signal));
+    // One that is stopped while it waits ends before those ahead of it.
+    this.#earlier = Promise.allSettled([this.#earlier, written]).then(() => {});
+    return written;
+  }
+
+  /**
+   * @param {Request} request
+   * @param {Once | false | undefined} once
+   * @param {() => Promise<string | undefined>} spaceOf
+   * @param {AbortSignal} signal
+   * @returns {Promise<any>}
+   */
+  async #writeNow(request, once, spaceOf, signal) {
     if (once === false) return this.#writeUnnumbered(request, signal);
     const until = Date.now() + this.#patience;
     if (once) {
@@ -1161,8 +1180,10 @@ function get(path, query = {}) {
  * @returns {Request}
  */
 function post(path, body) {
-  checkBindings(/** @type {{ bindings?: Bindings }} */ (body).bindings);
-  return { method: 'POST', path, body };
+  const { bindings } = /** @type {{ bindings?: Bindings }} */ (body);
+  checkBindings(bindings);
+  // The request is sent later, and again, when the caller may have changed its object.
+  return { method: 'POST', path, body: { ...body, bindings: bindings && { ...bindings } } };
 }
 
 /**
@@ -1265,6 +1286,18 @@ function endWith(task, signal) {
   tasks.add(task);
   task.signal.addEventListener('abort', () => tasks.delete(task));
   if (signal.aborted) task.abort(signal.reason);
+}
+
+/**
+ * @param {Promise<unknown>} promise
+ * @param {AbortSignal} signal That of a task, which takes the listener with it when it ends.
+ */
+function waitFor(promise, signal) {
+  return new Promise((resolve, reject) => {
+    signal.throwIfAborted();
+    signal.addEventListener('abort', () => reject(signal.reason));
+    promise.then(resolve, reject);
+  });
 }
 
 /**

@@ -63,7 +63,8 @@ test('speed', async (t) => {
   const address = page.url();
   await page.goto('about:blank');
   for (let n = 1; n <= count; n += AT_ONCE) {
-    await Promise.all(Array.from({ length: Math.min(AT_ONCE, count - n + 1) }, (_, i) => synod.broadcast(`tick(${n + i})`)));
+    const terms = Array.from({ length: Math.min(AT_ONCE, count - n + 1) }, (_, i) => `tick(${n + i})`);
+    await Promise.all(terms.map((term) => synod.request('POST', '/v1/broadcast', { term })));
   }
   await synod.broadcast(`tick(${count + 1})`);
   await page.goto(address);

@@ -68,6 +68,43 @@ test('many writes at once all happen', async (t) => {
   await until(async () => (await balance(synod, mine)) === 50);
 });
 
+const SET = 'retract(account(Name, _)), assertz(account(Name, N))';
+
+test('a write that is sent again is not overtaken by later ones', async (t) => {
+  const between = await proxy(t);
+  const synod = client(t, {}, between.url);
+  const mine = await account(synod);
+  const set = (N, signal) => synod.transact(SET, { agent: 'bank', bindings: { ...mine.bindings, N }, signal });
+  between.losesRequest = first('/v1/transact');
+  const stop = new AbortController();
+  const writes = [set(1), set(2, stop.signal), synod.broadcast('no term('), set(3)];
+  stop.abort();
+  const ends = await Promise.allSettled(writes);
+  assert.deepEqual(ends.map(({ reason }) => reason?.name), [undefined, 'AbortError', 'SynodError', undefined]);
+  assert.equal(await balance(synod, mine), 3);
+});
+
+test('a write that waits for its turn ends with its signal, and with the client', async (t) => {
+  const silent = (_, { signal }) => new Promise((_, reject) => signal.addEventListener('abort', () => reject(signal.reason)));
+  const synod = client(t, { fetch: silent });
+  const stop = new AbortController();
+  const [ahead, stopped, behind] = [undefined, stop.signal, undefined].map((signal) => synod.broadcast('a', { signal }));
+  stop.abort();
+  await assert.rejects(stopped, { name: 'AbortError' });
+  synod.close();
+  await Promise.all([ahead, behind].map((write) => assert.rejects(write, { code: 'closed' })));
+});
+
+test('a write has the bindings that it was called with', async (t) => {
+  const synod = client(t);
+  const mine = await account(synod);
+  const bindings = { ...mine.bindings, N: 1 };
+  const written = synod.transact(SET, { agent: 'bank', bindings });
+  bindings.N = 2;
+  await written;
+  assert.equal(await balance(synod, mine), 1);
+});
+
 test('a write whose outcome is unknown tells its number, and can be sent again by another client', async (t) => {
   const between = await proxy(t);
   const synod = client(t, { patience: 300 }, between.url);
