@@ -131,3 +131,21 @@ fn a_firewall_that_drops_what_peers_send_is_named_until_it_lets_that_in() {
     hosts.sites.filter(0, "flush chain inet filter input");
     wait_for("the remark to go", || !is_named());
 }
+
+#[test]
+fn a_peer_that_cannot_be_dialed_hears_again_as_soon_as_it_has_connected() {
+    let test = "mirrored::a_peer_that_cannot_be_dialed_hears_again_as_soon_as_it_has_connected";
+    let Some(mut hosts) = hosts(test, 2) else { return };
+    hosts.add_everywhere(&json!({}));
+    let rules = "table inet filter { chain input { type filter hook input priority 0;
+                     tcp flags & (syn | ack) == syn drop; }; }";
+    hosts.sites.filter(1, rules);
+    drop(hosts.take(1));
+    wait_for("the peer to be away", || hosts.tunnel(0)["peers"][0]["open"] == false);
+    hosts.start(1);
+    hosts.wait_open(1);
+    let connected = Instant::now();
+    hosts.wait_open(0);
+    // The dial that gets no answer lasts for ten seconds.
+    assert!(connected.elapsed() < Duration::from_secs(4), "{:?}", connected.elapsed());
+}

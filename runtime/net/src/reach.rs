@@ -34,7 +34,12 @@ impl Net {
     ) -> Result<(Stream, &'static str), String> {
         let bridge = self.bridge().ok_or("the network is down")?;
         if bridge.free(place.peer, synod_bridge::Lane::Normal).is_none() {
-            bridge.reach(place.peer, self.addresses_of(place.peer)).await?;
+            // A peer behind NAT or a firewall may connect long before a dial to it times out.
+            tokio::select! {
+                biased;
+                () = bridge.wait_connected(place.peer) => {}
+                reached = bridge.reach(place.peer, self.addresses_of(place.peer)) => reached?,
+            }
         }
         let mut why = "no protocol was named".to_owned();
         for name in names {
