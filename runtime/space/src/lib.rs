@@ -307,7 +307,7 @@ impl Space {
         self.inner.shared.leader()
     }
 
-    /// For how long this node has known no leader; none if it knows one. For an observer, the age of its state.
+    /// For how long this node has heard no leader; none if it hears one. For an observer, the age of its state.
     pub fn leaderless_for(&self) -> Option<Duration> {
         match self.observer_status() {
             Some(status) => Some(status.age),

@@ -17,6 +17,8 @@ use tokio::sync::watch;
 
 /// How often a full disk is checked while writes are requested.
 const DISK_CHECK_INTERVAL: Duration = Duration::from_millis(100);
+/// How long a write may take before the disk counts as hung. By then the other voters go on without this node.
+pub(super) const HUNG_WRITE: Duration = Duration::from_secs(2);
 /// The maximum size of peers' frames that wait for the order thread, in bytes.
 const MAX_INBOX_BYTES: usize = 64 << 20;
 
@@ -51,6 +53,8 @@ pub(super) struct Shared {
     is_full: AtomicBool,
     /// Whether a write waits for free space.
     is_blocked: AtomicBool,
+    /// When the write began that is under way, if one is.
+    writing_since: Mutex<Option<Instant>>,
     is_closing: AtomicBool,
     /// Why nothing can be written, if so, and when that was checked.
     full: Mutex<(Option<String>, Instant)>,
@@ -102,6 +106,7 @@ impl Shared {
             min_free,
             is_full: AtomicBool::new(false),
             is_blocked: AtomicBool::new(false),
+            writing_since: Mutex::default(),
             is_closing: AtomicBool::new(false),
             full: Mutex::new((None, Instant::now())),
             leader: Mutex::new((leader, Instant::now())),
@@ -157,14 +162,21 @@ impl Shared {
         *lock(&self.full) = (why, Instant::now());
     }
 
+    /// Called before a write.
+    pub(super) fn begin_write(&self, now: Instant) {
+        *lock(&self.writing_since) = Some(now);
+    }
+
     /// Called when a write has found the disk full and waits for free space.
     pub(super) fn block(&self, why: String) {
+        lock(&self.writing_since).get_or_insert_with(Instant::now);
         self.is_blocked.store(true, Ordering::Relaxed);
         self.set_full(Some(why));
     }
 
     /// Called after a write.
     pub(super) fn unblock(&self) {
+        *lock(&self.writing_since) = None;
         if self.is_blocked.swap(false, Ordering::Relaxed) {
             self.check_disk();
         }
@@ -213,21 +225,25 @@ impl Shared {
         known.0 = leader;
     }
 
+    /// For how long the order thread has waited for a full or hung disk, if other voters can write meanwhile. It then
+    /// neither leads nor hears of them.
+    fn deaf_for(&self) -> Option<Duration> {
+        let waited = lock(&self.writing_since).map(|since| since.elapsed())?;
+        let may_lead = |(id, member): (&u64, &synod_core::apply::Member)| {
+            *id != self.me && member.part == MemberRole::Voter
+        };
+        let is_stuck = self.is_blocked.load(Ordering::Relaxed) || waited >= HUNG_WRITE;
+        (is_stuck && self.membership().members().iter().any(may_lead)).then_some(waited)
+    }
+
     pub(super) fn leaderless_for(&self) -> Option<Duration> {
         let (leader, since) = *lock(&self.leader);
-        leader.leader.is_none().then(|| since.elapsed())
+        leader.leader.is_none().then(|| since.elapsed()).max(self.deaf_for())
     }
 
     pub(super) fn leader(&self) -> Leader {
         let known = lock(&self.leader).0;
-        // While the order thread waits for the disk, it neither leads nor hears who has taken over.
-        let may_lead = |(id, member): (&u64, &synod_core::apply::Member)| {
-            *id != self.me && member.part == MemberRole::Voter
-        };
-        if self.is_blocked.load(Ordering::Relaxed)
-            && known.role == "leader"
-            && self.membership().members().iter().any(may_lead)
-        {
+        if known.role == "leader" && self.deaf_for().is_some() {
             return Leader { role: "follower", leader: None, ..known };
         }
         known

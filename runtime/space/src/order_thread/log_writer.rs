@@ -120,6 +120,7 @@ impl LogWriter {
     /// answered meanwhile.
     pub(crate) fn sync(&mut self, inputs: &mut Receiver<OrderInput>) -> bool {
         let started = Instant::now();
+        self.shared.begin_write(started);
         loop {
             let why = match self.why_displaced() {
                 Some(why) => why,

@@ -288,6 +288,27 @@ async fn who_is_cut_off_writes_nothing_and_says_so_and_is_right_again() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn who_waits_for_a_full_or_hung_disk_says_that_its_state_may_be_stale() {
+    use crate::shared::{HUNG_WRITE, Leader, Shared};
+    let (cluster, [_a, _b, c]) = Cluster::three().await;
+    // Apart from the members' threads, whose own writes would end the wait.
+    let disk = c.inner.shared.disk().clone();
+    let shared = Shared::new(disk, 0, (*c.membership()).clone(), (FOUNDER, 0));
+    ["a", "b", "c"].into_iter().for_each(|name| cluster.stop(name));
+    for (role, leader) in [("leader", FOUNDER), ("follower", FOUNDER + 1)] {
+        shared.set_leader(Leader { role, term: 1, leader: Some(leader) });
+        shared.block("the disk is full".to_owned());
+        assert!(shared.leaderless_for().is_some(), "{role}");
+        shared.unblock();
+        shared.begin_write(Instant::now() - HUNG_WRITE);
+        assert!(shared.leaderless_for() >= Some(HUNG_WRITE), "{role}");
+        assert_eq!(shared.leader().role, "follower");
+        shared.unblock();
+        assert_eq!((shared.leaderless_for(), shared.leader().role), (None, role));
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn who_will_never_hear_of_its_writes_says_at_once_that_nobody_knows() {
     let shorten = |space: &Space| space.inner.shared.set_shortened("a disk forgot".to_owned());
     let remove = |space: &Space| space.inner.shared.set_removed(9);
