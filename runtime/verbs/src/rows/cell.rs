@@ -32,6 +32,15 @@ pub(super) fn cell(text: &str) -> Cell {
     }
 }
 
+/// Parses the text of a cell that stood in quotes. Spaces around it belong to it, unless it becomes a number.
+pub(super) fn quoted(text: &str) -> Cell {
+    match cell(text) {
+        Cell::Number(number, _) => Cell::Number(number, text.to_owned()),
+        Cell::Doubtful(_) => Cell::Doubtful(text.to_owned()),
+        _ => Cell::Text(unguarded(text).to_owned()),
+    }
+}
+
 /// Parses what JSON takes for a number (RFC 8259, section 6). So `007` and `+49` are text.
 pub(super) fn number(text: &str) -> Option<Term> {
     let digits = text.strip_prefix('-').unwrap_or(text);
@@ -86,7 +95,7 @@ impl Cell {
                 "`{text}` may be a number or a text, and numbers are written as 1234.5"
             )),
             (Self::Text(text), Kind::Auto) => Ok(Term::atom(text)),
-            (Self::Text(text) | Self::Doubtful(text), Kind::Number) => match number(&text) {
+            (Self::Text(text) | Self::Doubtful(text), Kind::Number) => match number(text.trim()) {
                 Some(number) => Ok(number),
                 None => Err(format!("`{text}` is no number: those are written as 1234.5")),
             },
@@ -96,6 +105,8 @@ impl Cell {
                 Kind::Auto | Kind::Atom | Kind::Number => Ok(Term::atom(text)),
             },
             (Self::Other(term), Kind::Auto | Kind::Term) => Ok(term),
+            // The empty string is the empty list, and is exported as that.
+            (Self::Other(term), Kind::String) if term == Term::EMPTY => Ok(term),
             (Self::Other(term), Kind::Atom | Kind::String | Kind::Number) => {
                 Err(format!("`{term}` is neither a number nor a text"))
             }

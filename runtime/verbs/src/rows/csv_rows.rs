@@ -1,7 +1,7 @@
 //! Rows of CSV as people and spreadsheets save it.
 
 use super::Template;
-use super::cell::{Cell, cell, has_thousands};
+use super::cell::{Cell, cell, has_thousands, quoted};
 use super::columns::{Maker, Target};
 use super::row::Row;
 use super::template::Kind;
@@ -84,18 +84,25 @@ impl Layout {
                 Err(e) => return Some((line_of(text, e.position()), Err(e.to_string()))),
             };
             let line = line_of(text, record.position());
-            if let Err(why) = check_quotes(text, &record, self.separator) {
-                return Some((line, Err(why)));
-            }
+            let quotes = match check_quotes(text, &record, self.separator) {
+                Ok(quotes) => quotes,
+                Err(why) => return Some((line, Err(why))),
+            };
             if record.iter().all(|cell| cell.trim().is_empty()) {
                 return None;
             }
-            let event = self.cells(&record, target).and_then(|cells| maker.event(line, cells));
+            let event =
+                self.cells(&record, &quotes, target).and_then(|cells| maker.event(line, cells));
             Some((line, event))
         })
     }
 
-    fn cells(&self, record: &StringRecord, target: Target<'_>) -> Result<Vec<Cell>, String> {
+    fn cells(
+        &self,
+        record: &StringRecord,
+        quotes: &[Option<&str>],
+        target: Target<'_>,
+    ) -> Result<Vec<Cell>, String> {
         if let Some(more) = record.iter().skip(self.width).find(|cell| !cell.trim().is_empty()) {
             return Err(format!(
                 "there are more cells than the header has, as `{}`: a cell that contains {} must stand in quotes",
@@ -108,7 +115,11 @@ impl Layout {
         }
         let read = self.places.iter().enumerate().map(|(column, place)| {
             let text = record.get(*place).ok_or("the row has fewer cells than the header")?;
-            let cell = cell(text);
+            let cell = match quotes.get(*place).copied().flatten() {
+                // The reader adds what follows the closing quote to the cell.
+                Some(behind) => quoted(text.strip_suffix(behind).unwrap_or(text)),
+                None => cell(text),
+            };
             let is_doubtful = self.separator == b';' && has_thousands(text);
             if is_doubtful && matches!(cell, Cell::Number(..)) && is_auto(target, column) {
                 return Ok(Cell::Doubtful(text.trim().to_owned()));
@@ -132,13 +143,20 @@ fn records(text: &str, separator: u8) -> impl Iterator<Item = csv::Result<String
 
 /// Refuses a cell that begins with a quote and does not end with one. The reader takes all up to the next quote for a
 /// part of it, and so the rows that follow.
-fn check_quotes(text: &str, record: &StringRecord, separator: u8) -> Result<(), String> {
+///
+/// Returns for each cell, if it stands in quotes, the spaces behind them.
+fn check_quotes<'t>(
+    text: &'t str,
+    record: &StringRecord,
+    separator: u8,
+) -> Result<Vec<Option<&'t str>>, String> {
     const HOW: &str =
         "a cell that contains a quote stands in quotes and has it twice, as \"5\"\" nail\"";
     let start = record.position().and_then(|position| usize::try_from(position.byte()).ok());
     let rest = start.and_then(|start| text.get(start..)).unwrap_or_default();
     let mut rest = rest.trim_start_matches(['\r', '\n']);
     let separator = char::from(separator);
+    let mut quotes = Vec::with_capacity(record.len());
     loop {
         let is_quoted = rest.starts_with('"');
         // A quote that stands twice is like one that closes and one that opens.
@@ -150,9 +168,10 @@ fn check_quotes(text: &str, record: &StringRecord, separator: u8) -> Result<(), 
         if is_quoted && !cell.trim().is_empty() {
             return Err(format!("a quote is not closed at the end of its cell: {HOW}"));
         }
+        quotes.push(is_quoted.then_some(cell));
         match after.strip_prefix(separator) {
             Some(next) => rest = next,
-            None => return Ok(()),
+            None => return Ok(quotes),
         }
     }
 }

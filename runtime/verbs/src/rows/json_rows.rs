@@ -10,6 +10,9 @@ use synod_core::term::Term;
 /// Integers up to this size are exact in whatever wrote the JSON: 2^53.
 const MAX_EXACT: f64 = 9_007_199_254_740_992.0;
 
+const NO_TERM: &str = "an object is no term: make columns of its members first, as `jq -c '. + .data'` does with \
+                       those of `data`, or write it as the page of the API says";
+
 /// Returns the events of all lines.
 pub(super) fn rows<'a>(text: &'a str, target: Target<'a>) -> impl Iterator<Item = Row> + 'a {
     let mut maker = Maker::new(target);
@@ -73,7 +76,10 @@ fn term(value: Value) -> Result<Term, String> {
         Value::Array(items) => Ok(Term::list(all(items)?)),
         Value::Object(mut object) => {
             let mut take = |name: &str| object.remove(name);
-            match (take("functor"), take("args"), take("list"), take("tail"), take("number")) {
+            let known = (take("functor"), take("args"), take("list"), take("tail"), take("number"));
+            match known {
+                // An address with a `number` is not that number.
+                _ if !object.is_empty() => Err(NO_TERM.to_owned()),
                 (Some(Value::String(name)), Some(Value::Array(args)), None, None, None) => {
                     Term::compound(name, all(args)?).map_err(|e| e.to_string())
                 }
@@ -86,8 +92,7 @@ fn term(value: Value) -> Result<Term, String> {
                         .then_some(read)
                         .ok_or_else(|| format!("`{digits}` is no number"))
                 }
-                _ => Err("an object is no term: the page of the API says how terms are written"
-                    .to_owned()),
+                _ => Err(NO_TERM.to_owned()),
             }
         }
     }

@@ -144,6 +144,27 @@ fn a_template_can_say_the_types() {
 }
 
 #[test]
+fn an_object_is_not_taken_for_one_of_its_members() {
+    let moved = |to: &str| read(format!("{{\"to\":{to}}}").as_bytes(), Some("moved(To)"));
+    assert_eq!(moved(r#"{"number":"12"}"#).unwrap(), ["moved(12)"]);
+    for object in [
+        r#"{"street":"Main St","number":"12"}"#,
+        r#"[{"type":"mobile","number":"0170"}]"#,
+        r#"{"functor":"f","args":[1],"id":2}"#,
+    ] {
+        let said = moved(object).unwrap_err();
+        assert!(said.contains("an object is no term: make columns"), "{object}: {said}");
+    }
+}
+
+#[test]
+fn spaces_in_quotes_belong_to_a_text() {
+    let text = b"A,B\n\" a \" ,\" 1 \"\n b ,\" 1e2\"\n\" 12\",3\n";
+    let events = read(text, Some("p(A:string, B:number)")).unwrap();
+    assert_eq!(events, ["p(\" a \",1)", "p(\"b\",100.0)", "p(\" 12\",3)"]);
+}
+
+#[test]
 fn text_of_a_file_is_never_code() {
     let hostile = "x), halt, p(";
     let read = deposits(&format!("Name,Amount\n\"{hostile}\",1\n")).unwrap();
@@ -230,6 +251,16 @@ proptest! {
             let back: Vec<Term> = rows.events().map(|row| row.unwrap().1).collect();
             prop_assert_eq!(&back, &events, "{:?}", text);
             prop_assert_eq!(read(text.as_bytes(), None).unwrap(), expected.clone());
+        }
+    }
+
+    #[test]
+    fn an_exported_text_is_read_again(text in "['\"=,\\-\t\r\n a1]{0,6}") {
+        let event = Term::structure("p", [Term::string(text)]);
+        for format in [Format::Csv, Format::Jsonl] {
+            let of = Some("p(Text:string)");
+            let file = written(format, of, std::slice::from_ref(&event));
+            prop_assert_eq!(read(file.as_bytes(), of).unwrap(), [event.to_string()], "{:?}", file);
         }
     }
 

@@ -2,7 +2,7 @@
 
 use super::cell::{guarded, text_of};
 use super::{Format, TERM, Template};
-use csv::{Terminator, WriterBuilder};
+use csv::{QuoteStyle, Terminator, WriterBuilder};
 use serde_json::{Map, Value, json as value};
 use synod_api::{LogEffect, LogEntry, json, rfc3339};
 use synod_core::term::Term;
@@ -120,8 +120,13 @@ impl RowWriter {
 }
 
 /// Appends a record, which ends in CRLF.
-fn record(text: Vec<u8>, cells: &[impl AsRef<[u8]>]) -> Result<Vec<u8>, csv::Error> {
-    let mut writer = WriterBuilder::new().terminator(Terminator::CRLF).from_writer(text);
+fn record(text: Vec<u8>, cells: &[impl AsRef<str>]) -> Result<Vec<u8>, csv::Error> {
+    let cells = cells.iter().map(AsRef::<str>::as_ref);
+    // Spaces around a text are read again only in quotes, and the writer has one style for all cells.
+    let has_spaces = cells.clone().any(|cell| cell.trim() != cell);
+    let style = if has_spaces { QuoteStyle::NonNumeric } else { QuoteStyle::Necessary };
+    let mut writer =
+        WriterBuilder::new().terminator(Terminator::CRLF).quote_style(style).from_writer(text);
     writer.write_record(cells)?;
     writer.into_inner().map_err(|e| e.into_error().into())
 }
