@@ -140,7 +140,10 @@ fn only_members_find_and_fetch_what_is_for_a_space() {
     }
 
     assert!(!b.file("search plan").stderr.contains("could not be asked"));
+    assert!(!b.file("get plan --force").stderr.contains("could not be asked"));
     a.node.kill();
+    b.fails("get plan --force", 0, "there may be a newer \"plan\", since a could not be asked");
+    assert!(!b.file(&format!("get {hash} --out -")).stderr.contains("could not be asked"));
     b.fails("search plan", 0, "a could not be asked");
     b.fails("search diary", 1, "no node that answered");
     b.fails("get diary", 1, "a could not be asked");

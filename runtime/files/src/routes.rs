@@ -151,7 +151,7 @@ async fn fetch(
     let watched = Watched(Arc::clone(&job));
     // A task of its own records its pieces when it is stopped.
     let task = tokio::spawn(async move {
-        let names = located.names();
+        let (names, unasked) = (located.names(), located.unasked());
         let offer = files.fetch(&*host, located, &job).await?;
         let (store, stored) = (files.store.folder(&offer.audience), Some(offer.total));
         let name = |peer| names.get(peer).cloned().unwrap_or_else(|| ToString::to_string(peer));
@@ -159,7 +159,7 @@ async fn fetch(
         nodes.sort();
         let (fetched, peers) = (job.fetched.load(Relaxed), nodes.len());
         let file = FileInfo { nodes, ..describer(&*host)(offer, stored) };
-        Ok(Fetched { file, fetched, peers, store })
+        Ok(Fetched { file, fetched, peers, store, unasked })
     });
     let events = stream::unfold(Some((task, watched)), |state| async {
         let (mut task, watched) = state?;

@@ -246,6 +246,9 @@ pub(crate) struct Fetched {
     pub(crate) peers: usize,
     /// The folder of the node's host that has each file under its hash.
     pub(crate) store: PathBuf,
+    /// The members of the node's spaces that could not be asked for the name.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) unasked: Vec<String>,
 }
 
 /// The limits of a node; 0 for none.

@@ -4,7 +4,7 @@ use super::output::Folder;
 use super::share::failed;
 use crate::manifest::{self, Member};
 use crate::names::check_name;
-use crate::types::{Fetched, Fetching, FileRequest, Hash, Kind, some_of};
+use crate::types::{Fetched, Fetching, FileRequest, Hash, Kind, some_of, unasked_text};
 use clap::Args;
 use http_body_util::BodyExt;
 use rustix::fs::{Access, access};
@@ -163,7 +163,12 @@ impl Get {
             progress.share((stored as f64 / bytes.max(1) as f64).min(1.0), seconds);
             true
         };
-        fetch(client, &self.file, show).await.or_else(|e| e.into_verdict().map(|_| None))
+        let got =
+            fetch(client, &self.file, show).await.or_else(|e| e.into_verdict().map(|_| None))?;
+        if let Some(text) = got.as_ref().and_then(|got| unasked_text(&got.unasked)) {
+            say(format_args!("synod: there may be a newer {:?}, since {text}", self.file));
+        }
+        Ok(got)
     }
 
     /// Fetches it, and writes it to stdout.

@@ -77,6 +77,14 @@ impl Located {
     pub(crate) fn names(&self) -> BTreeMap<PeerId, String> {
         self.found.offers.iter().map(|(place, _)| (place.peer, place.node.clone())).collect()
     }
+
+    /// The members that are away, and may have another file of the name. A hash means the same to all.
+    pub(crate) fn unasked(&self) -> Vec<String> {
+        match self.search.wanted {
+            Wanted::Hash(_) => Vec::new(),
+            _ => self.found.absent_members.clone(),
+        }
+    }
 }
 
 impl Files {
