@@ -35,13 +35,17 @@ fn node(client: &Client) -> BoxFuture<'_, Result<Vec<Finding>, Failure>> {
     })
 }
 
+fn is_direct(peer: &NetworkPeer) -> bool {
+    peer.path.as_ref().is_some_and(|path| path != "stream")
+}
+
 /// What there is to say about a network: itself, and each member that is not reached directly.
 fn network(network: &NetworkInfo) -> Vec<Finding> {
     let NetworkInfo { name, address, device, port, peers, remarks, .. } = network;
     let finding = |level: &'static str, found: String, how: Option<String>| {
         Finding::new("private network", level, found, how)
     };
-    let direct = peers.iter().filter(|peer| peer.path.is_some()).count();
+    let direct = peers.iter().filter(|peer| is_direct(peer)).count();
     let about = format!(
         "{name}: {address} on {device}, UDP port {port}; {direct} of {} members are reached directly",
         peers.len()
@@ -50,7 +54,7 @@ fn network(network: &NetworkInfo) -> Vec<Finding> {
     all.extend(remarks.iter().map(|why| finding(Finding::BAD, format!("{name}: {why}"), None)));
     all.extend(peers.iter().filter_map(|peer| {
         let (level, way) = match peer {
-            NetworkPeer { path: Some(path), .. } if path != "stream" => return None,
+            _ if is_direct(peer) => return None,
             NetworkPeer { path: Some(_), .. } => {
                 (Finding::WARN, "is reached by the connection between the nodes, which is slower".to_owned())
             }
@@ -64,4 +68,23 @@ fn network(network: &NetworkInfo) -> Vec<Finding> {
         Some(finding(level, found, Some(how)))
     }));
     all
+}
+
+#[cfg(test)]
+mod tests {
+    use super::network;
+    use serde_json::json;
+
+    #[test]
+    fn a_member_on_a_stream_is_not_counted_as_direct() {
+        let peers = ["192.0.2.1:4000", "stream"].map(|path| {
+            json!({"node": "b", "peer": "", "address": "", "ipv6": "", "path": path, "sent": 0, "received": 0})
+        });
+        let info = json!({
+            "name": "office", "space": "home", "address": "", "ipv6": "", "device": "", "port": 1,
+            "accepts": false, "open": true, "peers": peers,
+        });
+        let said = json!(network(&serde_json::from_value(info).unwrap())).to_string();
+        assert!(said.contains("1 of 2 members are reached directly"), "{said}");
+    }
 }
