@@ -34,6 +34,11 @@ fn write(root: &Path, file: &ListenFile) {
     }
 }
 
+/// Returns what `--listen` said when a node of this data folder was last started with it.
+pub fn remembered_listen(root: &Path) -> Vec<String> {
+    read(root).unwrap_or_default().flags
+}
+
 /// Returns what `--listen` says, or else what it said last, since peers and firewalls know these addresses. Those that
 /// would keep the node from starting are left out, with a warning.
 pub(crate) fn flags(root: &Path, config: &NetConfig) -> (Vec<String>, Option<String>) {
@@ -46,8 +51,12 @@ pub(crate) fn flags(root: &Path, config: &NetConfig) -> (Vec<String>, Option<Str
         let lacks_transport = config.private.is_some() && has("udp");
         !lacks_certificate && !lacks_transport && is_free(address)
     };
-    let before = read(root).unwrap_or_default().flags;
-    let (usable, lost): (Vec<_>, Vec<_>) = before.into_iter().partition(is_usable);
+    let (mut usable, lost): (Vec<_>, Vec<_>) =
+        remembered_listen(root).into_iter().partition(is_usable);
+    // Without any address the node would listen on all interfaces.
+    if usable.is_empty() && !lost.is_empty() {
+        usable.push(other_port(&lost));
+    }
     let warning = (!lost.is_empty()).then(|| {
         format!(
             "this node cannot listen as at an earlier start with --listen {}, and its peers may not find it: start it \
@@ -64,6 +73,16 @@ pub(crate) fn save_flags(root: &Path, flags: &[String]) {
     if !flags.is_empty() && file.flags != flags {
         write(root, &ListenFile { flags: flags.to_vec(), ..file });
     }
+}
+
+/// Returns a free port of the first of these hosts that is still this one's, or else of loopback.
+fn other_port(addresses: &[String]) -> String {
+    let on_host = |address: &String| {
+        let host: Vec<&str> = address.split('/').take(3).collect();
+        format!("{}/tcp/0", host.join("/"))
+    };
+    let found = addresses.iter().map(on_host).find(|address| is_free(address));
+    found.unwrap_or_else(|| "/ip4/127.0.0.1/tcp/0".to_owned())
 }
 
 fn is_free(address: &str) -> bool {
@@ -133,6 +152,10 @@ mod tests {
             let (usable, warning) = start();
             assert_eq!(usable, [free]);
             assert!(warning.unwrap().contains(&format!("--listen {taken} --listen {secure},")));
+        }
+        for lost in [&*taken, "/ip4/192.0.2.1/tcp/4001"] {
+            save_flags(folder.path(), &[lost.to_owned()]);
+            assert_eq!(start().0, [free], "no further interface is opened for {lost}");
         }
         save_flags(folder.path(), &[free.to_owned()]);
         assert_eq!(start(), (vec![free.to_owned()], None));

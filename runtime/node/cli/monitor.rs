@@ -9,6 +9,7 @@ use std::os::fd::OwnedFd;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use synod::folder::NETWORK;
+use synod::net::remembered_listen;
 use synod::process::this_program;
 use synod_cli::{Failure, Global, Verdict};
 use synod_udp_shim::network::monitor::{MONITOR_CAPABILITIES, Monitor as Process, serve};
@@ -59,7 +60,11 @@ pub(crate) fn separate_privileges(
     let monitor = has_privileges.then(|| start(data)).transpose()?;
     // The node may join a network, and so listen on a port below 1024, at any time and from any thread. No thread can
     // drop the capabilities of another, so this one is kept as long as the node runs.
-    let keep = match node.listen().iter().any(|address| is_privileged(address)) {
+    let listen = match node.listen() {
+        [] => remembered_listen(data),
+        given => given.to_vec(),
+    };
+    let keep = match listen.iter().any(|address| is_privileged(address)) {
         true => CapabilitySet::NET_BIND_SERVICE,
         false => CapabilitySet::empty(),
     };
