@@ -43,6 +43,18 @@ fn a_toplevel_needs_neither_a_node_nor_a_program() {
 }
 
 #[test]
+fn a_toplevel_shows_once_what_a_file_prints_when_it_is_loaded() {
+    let world = World::on_loopback();
+    world.program("first.pl", ":- initialization((write(hello), nl)).\n");
+    world.program("second.pl", ":- write(again), nl.\n");
+    let input = world.program("typed", "X = 1.\n[second].\n");
+    let mut command = world.command(["repl", "first.pl"]);
+    command.current_dir(world.path()).stdin(std::fs::File::open(input).unwrap());
+    let ran: RunOutput = command.output().unwrap().into();
+    assert_eq!(ran.stdout, "hello\nX = 1.\nagain\ntrue.\n", "{ran:?}");
+}
+
+#[test]
 fn at_a_toplevel_of_its_own_what_goals_change_lasts() {
     let world = World::on_loopback();
     let program =

@@ -348,6 +348,7 @@ impl Host {
             "letters" => self.loading.letters |= chars(arg) == "errors",
             "batch" => self.loading.max_batch = Some(index(arg)?),
             "datagrams" => self.loading.datagrams = true,
+            "print_loaded" => self.print_loaded(),
             "events" => {
                 let named =
                     indicators(arg).into_iter().map(|(name, arity)| format!("{name}/{arity}"));

@@ -11,6 +11,7 @@ use crate::engine::{exit, near, sandbox, syntax};
 use crate::frame::{Declaration, Export, FromEngine, Mode, Problem, Role, Severity};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::File;
+use std::io::Write;
 use std::ops::Range;
 use std::path::Path;
 use synod_core::kb::Indicator;
@@ -44,6 +45,8 @@ pub(super) struct Loading {
     texts: BTreeMap<String, String>,
     /// The bytes of files that conditional compilation leaves out.
     pub(super) left_out: BTreeMap<String, Vec<Range<usize>>>,
+    /// What the program of a toplevel has printed while it was loaded.
+    printed: Vec<u8>,
     /// The operators that the machine knows now.
     operators: BTreeSet<String>,
     /// Whether the program has declared none.
@@ -266,6 +269,9 @@ impl Host {
             return Ok(false.into());
         }
         let output = program_output(&self.output.drain());
+        if matches!(self.start.role, Role::Side { lasting: true, .. }) {
+            self.loading.printed.clone_from(&output);
+        }
         // In the order of the text, since unknown names were found last.
         let order = |p: &Problem| (p.file.clone(), p.line, p.column);
         self.loading.problems.sort_by_cached_key(order);
@@ -302,6 +308,12 @@ impl Host {
         let text = message(what);
         self.loading.problems.push(Problem { severity, file, line: 0, column: 0, text });
         Ok(Reply::Done)
+    }
+
+    /// Prints what was printed while the program was loaded, as output of the running goal.
+    pub(super) fn print_loaded(&mut self) {
+        // It fails only at the engine's memory limit.
+        drop(std::io::stdout().write_all(&self.loading.printed));
     }
 
     /// Ends a load that has failed.
@@ -367,6 +379,11 @@ fn message(what: &Term) -> String {
             "{} changes in the engine alone, and is lost with it: `:- replicated({}).` keeps it (or fill it again in \
              on(engine))",
             arg(0),
+            arg(0)
+        ),
+        Some(("runs_later", 1)) => format!(
+            "this directive runs when the program has been loaded, and so after the clauses of {} below it: put it \
+             behind them if that is meant, or drop it, since a program begins without earlier clauses",
             arg(0)
         ),
         Some(("as_in_swi", 2)) => format!(

@@ -323,13 +323,14 @@ impl Session<'_> {
         };
         let mut consulted = Ok(());
         for source in sources {
-            consulted = match source {
+            let printed = match source {
                 Source::File(name) => scratch.add_file(&self.client, &name).await,
                 Source::User => {
                     let clauses = self.typed_clauses().await;
                     scratch.add(&self.client, &clauses).await
                 }
             };
+            consulted = printed.and_then(|text| solve::show_output(&mut self.out, &text));
             if consulted.is_err() {
                 break;
             }

@@ -31,6 +31,8 @@ pub(super) struct Scratch {
     declarations: Vec<String>,
     file: PathBuf,
     text: String,
+    /// What the program has printed when it was last loaded.
+    printed: String,
 }
 
 /// Something to consult.
@@ -82,7 +84,8 @@ impl Scratch {
             let folder = folder.to_string_lossy().replace('\\', "\\\\").replace('"', "\\\"");
             text.push_str(&format!(":- initialization(working_directory(_, \"{folder}\")).\n"));
         }
-        let scratch = Self { name, has_solved: false, declarations: Vec::new(), file, text };
+        let (declarations, printed) = (Vec::new(), String::new());
+        let scratch = Self { name, has_solved: false, declarations, file, text, printed };
         scratch.write(&scratch.text)?;
         let request = RunRequest {
             program: scratch.file.to_string_lossy().into_owned(),
@@ -109,8 +112,8 @@ impl Scratch {
         written.map_err(|e| Failure::error(format!("{}: {e}", self.file.display())))
     }
 
-    /// Adds clauses to the program. If they are wrong, it stays as it was.
-    pub(super) async fn add(&mut self, client: &Client, clauses: &str) -> Result<(), Failure> {
+    /// Adds clauses to the program, and returns what loading them prints. If they are wrong, it stays as it was.
+    pub(super) async fn add(&mut self, client: &Client, clauses: &str) -> Result<String, Failure> {
         let typed =
             if self.has_solved { self.typed(client).await.unwrap_or_default() } else { None };
         let text = format!("{}{clauses}\n", self.text);
@@ -127,7 +130,7 @@ impl Scratch {
                     // What the new program defines itself may be refused.
                     drop(self.ask(client, goal).await);
                 }
-                Ok(())
+                self.newly_printed(client).await
             }
             Err(mut error) => {
                 self.write(&self.text)?;
@@ -139,6 +142,14 @@ impl Scratch {
                 Err(error.into())
             }
         }
+    }
+
+    /// The whole program is loaded anew each time, and prints again what it has printed before.
+    async fn newly_printed(&mut self, client: &Client) -> Result<String, Failure> {
+        let goal = "synod_host:host_do(print_loaded(true))".to_owned();
+        let before = std::mem::take(&mut self.printed);
+        self.printed = self.ask(client, goal).await?.output;
+        Ok(self.printed.strip_prefix(&before).unwrap_or(&self.printed).to_owned())
     }
 
     /// Notes a goal that was solved.
@@ -163,7 +174,11 @@ impl Scratch {
     }
 
     /// Adds a file, which is named relative to this process's folder.
-    pub(super) async fn add_file(&mut self, client: &Client, name: &str) -> Result<(), Failure> {
+    pub(super) async fn add_file(
+        &mut self,
+        client: &Client,
+        name: &str,
+    ) -> Result<String, Failure> {
         let found = [name.to_owned(), format!("{name}.pl")]
             .into_iter()
             .find_map(|name| Path::new(&name).canonicalize().ok().filter(|path| path.is_file()));

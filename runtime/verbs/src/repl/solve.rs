@@ -103,7 +103,7 @@ impl Goal<'_> {
                         count += 1;
                         self.answer(&answer, count, "\n")?;
                     }
-                    self.output(&text)?;
+                    show_output(self.out, &text)?;
                 }
                 Some(GoalEvent::End { succeeded, index, .. }) => {
                     match pending.take() {
@@ -133,14 +133,6 @@ impl Goal<'_> {
 
     fn is_terminal(&self) -> bool {
         self.interrupts.is_some()
-    }
-
-    fn output(&mut self, text: &str) -> Result<(), Failure> {
-        if self.out.is_json() {
-            eprint(text);
-            return Ok(());
-        }
-        self.out.text(text)
     }
 
     /// Shows answer number `count`, on a terminal followed by `end`.
@@ -261,6 +253,15 @@ async fn interruptible<T>(
 /// Returns what is printed before an answer if `count` answers precede it.
 fn prefix(count: u64) -> &'static str {
     if count == 0 { "   " } else { ";  " }
+}
+
+/// Shows what a program has printed.
+pub(super) fn show_output(out: &mut Out, text: &str) -> Result<(), Failure> {
+    if out.is_json() {
+        eprint(text);
+        return Ok(());
+    }
+    out.text(text)
 }
 
 /// Whether a thrown term is an ISO error term, which the toplevel shows without `throw/1`.
