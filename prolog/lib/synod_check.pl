@@ -153,6 +153,7 @@ check_next(Stream, File, Kind, End) :-
             send_clause(Standard, Kind),
             note_directive(Term, File, From, To),
             note_gap(Term),
+            synod_warnings:note_order(Term, File, From),
             check_term(Term, Names, File, Kind, From)
         )
     ;   End = true

@@ -99,7 +99,7 @@ holds(Goal) :-
     ;   Goal = (A ; B), nonvar(A), A = (If -> Then) -> ( holds(If) -> holds(Then) ; holds(B) )
     ;   Goal = (A ; B) -> ( holds(A) ; holds(B) )
     ;   Goal = (\+ A) -> \+ holds(A)
-    ;   Goal = catch(A, Ball, B) -> catch(synod_conditional:holds(A), Ball, synod_conditional:holds(B))
+    ;   Goal = catch(A, Ball, B) -> catch(synod_conditional:holds(A), Thrown, synod_conditional:caught(Thrown, Ball, B))
     ;   Goal = current_prolog_flag(_, _) -> catch(Goal, error(domain_error(_, _), _), fail)
     ;   Goal = current_predicate(PI) -> is_defined(PI)
     ;   Goal = exists_source(Source) -> exists_source(Source)
@@ -107,6 +107,12 @@ holds(Goal) :-
         (   '$built_in_property'(Name, Arity) -> call(Goal)
         ;   throw(not_loaded(Name/Arity))
         )
+    ).
+
+% The program's own predicates cannot be called yet, which is no answer about them.
+caught(Thrown, Ball, Recovery) :-
+    (   \+ ( Thrown = not_loaded(PI), synod_check:seen(_, PI) ), Thrown = Ball -> holds(Recovery)
+    ;   throw(Thrown)
     ).
 
 % By the text so far, or by a library from which it would be imported.

@@ -108,7 +108,9 @@ is_goal(Directive) :-
     (   synod_calls:control(Name, Arity) -> true
     ;   '$built_in_property'(Name, Arity) -> true
     ;   synod_check:seen(_, Name/Arity) -> true
-    ;   brought(Name/Arity)
+    ;   brought(Name/Arity) -> true
+    ;   prolog_load_context(module, Module),
+        synod_calls:defines(Module, Name, Arity)
     ).
 
 declaration(agent, 1).

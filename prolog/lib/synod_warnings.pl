@@ -9,6 +9,25 @@ They are found when the program has been loaded, from what the check pass has no
 :- use_module(library(synod_host)).
 
 :- dynamic(told/2).             % File, What
+:- dynamic(writes/4).           % Name, Arity, File, From: a directive does
+:- dynamic(precedes/3).         % File, From, PI: such a directive stands before a clause of it
+
+%% note_order(+Term, +File, +From) is det.
+%
+% To be called by the check pass for each term.
+note_order(Term, File, From) :-
+    (   nonvar(Term),
+        (   Term = (:- Goal) ->
+            synod_writes:written(Goal, user, _, Name, Arity),
+            assertz(writes(Name, Arity, File, From))
+        ;   \+ \+ writes(_, _, _, _),
+            synod_check:clause_pi(Term, _, Name/Arity),
+            retract(writes(Name, Arity, File, At)),
+            assertz(precedes(File, At, Name/Arity))
+        ),
+        fail
+    ;   true
+    ).
 
 %% report_surprises(+Module) is det.
 %
@@ -46,6 +65,8 @@ surprise(Program, File, From, To, unshared(Name, Arity)) :-
     module_of(File, Program, Module),
     \+ synod:prepared(Module),
     lacks_facts(Module, Name, Arity).
+surprise(_, File, From, From, runs_later(PI)) :-
+    precedes(File, From, PI).
 % The call of one predicate changes what the rest of its file computes.
 surprise(_, File, From, To, as_in_swi(Operator, PI)) :-
     synod_imports:takes_swi(File, PI),

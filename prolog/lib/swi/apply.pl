@@ -83,6 +83,9 @@ foldl_([X|Xs], [Y|Ys], [Z|Zs], Goal, V0, V) :-
     call(Goal, X, Y, Z, V0, V1),
     foldl_(Xs, Ys, Zs, Goal, V1, V).
 
+not(Goal) :-
+    \+ Goal.
+
 ignore(Goal) :-
     (   call(Goal) -> true
     ;   true

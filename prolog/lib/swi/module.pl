@@ -48,7 +48,7 @@ main :-
     % Goals as arguments
     aggregate/3, aggregate_all/3, apply/2, call_cleanup/2, call_nth/2, convlist/3, distinct/2,
     exclude/3, foldl/4, foldl/5, foldl/6, forall/2, ignore/1, include/3, limit/2, maplist/2, maplist/3,
-    maplist/4, maplist/5, maplist/6, maplist/7, option/2, option/3, order_by/2, partition/4,
+    maplist/4, maplist/5, maplist/6, maplist/7, not/1, option/2, option/3, order_by/2, partition/4,
     partition/5, phrase/2, phrase/3, select_option/3, select_option/4, setup_call_cleanup/3, (/)/3,
     (/)/4, (/)/5, (/)/6, (>>)/2, (>>)/3, (>>)/4, (>>)/5, (>>)/6, (>>)/7, (>>)/8, (>>)/9,
     (\\)/3,
@@ -99,6 +99,7 @@ main :-
 :- meta_predicate(exclude(1, ?, ?)).
 :- meta_predicate(foldl(5, ?, ?, ?, ?, ?)).
 :- meta_predicate(ignore(0)).
+:- meta_predicate(not(0)).
 :- meta_predicate(include(1, ?, ?)).
 :- meta_predicate(limit(?, 0)).
 :- meta_predicate(mapargs(2, ?, ?)).
@@ -166,6 +167,7 @@ takes_goal(findall).
 takes_goal(foldl).
 takes_goal(forall).
 takes_goal(ignore).
+takes_goal(not).
 takes_goal(include).
 takes_goal(maplist).
 takes_goal(once).

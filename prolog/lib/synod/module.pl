@@ -97,7 +97,8 @@ not replicated. It gives file, line and the name that may have been meant.
 A program need not import what it calls: what it does not define is imported from the library of Scryer Prolog that has
 it, as SWI-Prolog's autoloader does. What the program defines always wins. Predicates for files, processes and the
 network, and those of `library(clpz)`, have to be imported; a warning names the library. `:- agent(autoload(false)).`
-turns this off.
+turns this off. A goal that stands only in data, as in the rules of an interpreter, is not seen: import its library, such
+as `library(lists)`, or `library(swi)` for `not/1`.
 
 `library(swi)` has the everyday predicates of SWI-Prolog that Scryer lacks: strings, `format/2` with atoms, lambdas,
 `aggregate_all/3` and so on. In a file that imports it, `write/1`, `is/2` and other built-in predicates behave as there,
@@ -106,9 +107,11 @@ says so if the file computes with `/` or `**`, since `4/2` is then 2 and not 2.0
 taken as in SWI-Prolog, too: `:- dynamic p/1.`, `:- Goal.`, `?- Goal.`, `:- [file].`, `include/1`, `ensure_loaded/1`,
 `initialization/2`, `:- if`, `library(clpfd)`, `*->`, `not/1`, quoted text over several lines, back-quoted codes, and `\+`
 in grammar rules.
-Directives that are goals run when the program has been loaded. `halt/0` while a program is loaded ends it as a script.
+Directives that are goals run when the program has been loaded; a warning says so if one changes clauses below it.
+`halt/0` while a program is loaded ends it as a script.
 
 These differ: files cannot load each other in a circle, and `|` in a grammar rule needs an import of `library(dcgs)`.
+A module does not see the predicates of `user`: it calls `user:Goal`, or declares arguments by `meta_predicate/1`.
 Sorting puts all floats before all integers, as the standard says: compare numbers of both kinds by `</2`. The condition
 of `:- if` is decided before the program is loaded, by built-in predicates, `current_predicate/1` and `exists_source/1`.
 Grammar rules, and goals and rules that are built at run time, have no `*->`; in these goals and rules a cut in the

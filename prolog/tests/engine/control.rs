@@ -10,6 +10,8 @@ crate::tests! {
     a_query_calls_the_arguments_of_meta_predicates_in_the_programs_module
     retractall_makes_a_predicate
     a_directive_between_clauses_loses_none
+    a_directive_calls_what_is_imported
+    a_directive_that_changes_the_clauses_below_it_is_a_warning
     conditions_choose_the_clauses_that_are_loaded
     conditions_that_cannot_be_decided_are_refused_at_their_place
 }
@@ -98,6 +100,22 @@ fn a_directive_between_clauses_loses_none() {
     }
 }
 
+fn a_directive_calls_what_is_imported() {
+    let goals =
+        ":- nb_setval(k, 1).\n:- forall(between(1, 2, X), writeln(X)).\nk(X) :- nb_getval(k, X).\n";
+    for head in ["", ":- module(m, []).\n", ":- use_module(library(swi)).\n"] {
+        let mut node = Node::start(&format!("{head}{goals}"), Options::side());
+        assert_eq!(node.query("k(X)").0, ["X = 1"], "{head}");
+    }
+}
+
+fn a_directive_that_changes_the_clauses_below_it_is_a_warning() {
+    let found = warnings(":- dynamic(h/1).\n:- retractall(h(_)).\nh(2).\nh(3).\n");
+    let [(2, 1, text)] = found.as_slice() else { panic!("{found:?}") };
+    assert!(text.contains("after the clauses of h/1 below it"), "{text}");
+    assert_eq!(warnings(":- dynamic(h/1).\nh(2).\n:- retractall(h(_)).\n"), []);
+}
+
 fn conditions_choose_the_clauses_that_are_loaded() {
     let program = "
 :- use_module(used).
@@ -133,6 +151,7 @@ fn conditions_that_cannot_be_decided_are_refused_at_their_place() {
         ("a.\n:- if(fail).\nb.\n", 2, "the file ends before"),
         ("a.\n\n:- else.\n", 3, "there is no `:- if(Goal).`"),
         ("a.\n:- if(a).\n:- endif.\n", 2, "cannot call a/0"),
+        ("a.\n:- if(catch(a, _, fail)).\n:- endif.\n", 2, "cannot call a/0"),
         (":- if(_ > 1).\n:- endif.\n", 1, "instantiation_error"),
     ] {
         let mut node = Node::launch(program, Options::side());
