@@ -1,6 +1,6 @@
 /** Negation as other systems have it. library(dcgs) refuses `\+`, so that the host writes `-` for it when it reads a program. */
 
-:- module(synod_negation, [(-)/3, not/1]).
+:- module(synod_negation, [(-)/3, (not)/1]).
 
 :- use_module(library(dcgs), [phrase/3]).
 

@@ -48,7 +48,7 @@ main :-
     % Goals as arguments
     aggregate/3, aggregate_all/3, apply/2, call_cleanup/2, call_nth/2, convlist/3, distinct/2,
     exclude/3, foldl/4, foldl/5, foldl/6, forall/2, ignore/1, include/3, limit/2, maplist/2, maplist/3,
-    maplist/4, maplist/5, maplist/6, maplist/7, not/1, option/2, option/3, order_by/2, partition/4,
+    maplist/4, maplist/5, maplist/6, maplist/7, (not)/1, option/2, option/3, order_by/2, partition/4,
     partition/5, phrase/2, phrase/3, select_option/3, select_option/4, setup_call_cleanup/3, (/)/3,
     (/)/4, (/)/5, (/)/6, (>>)/2, (>>)/3, (>>)/4, (>>)/5, (>>)/6, (>>)/7, (>>)/8, (>>)/9,
     (\\)/3,
@@ -167,7 +167,7 @@ takes_goal(findall).
 takes_goal(foldl).
 takes_goal(forall).
 takes_goal(ignore).
-takes_goal(not).
+takes_goal((not)).
 takes_goal(include).
 takes_goal(maplist).
 takes_goal(once).

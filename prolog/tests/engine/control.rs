@@ -8,6 +8,7 @@ crate::tests! {
     control_constructs_answer_as_in_other_systems
     a_soft_cut_leaves_no_choice_point_of_its_own
     a_query_calls_the_arguments_of_meta_predicates_in_the_programs_module
+    not_may_be_an_operator
     retractall_makes_a_predicate
     a_directive_between_clauses_loses_none
     a_directive_calls_what_is_imported
@@ -80,6 +81,13 @@ fn a_query_calls_the_arguments_of_meta_predicates_in_the_programs_module() {
     let mut node = Node::start(":- module(m, []).\n:- use_module(used).\nn(2).\nn(1).\n", options);
     for goal in ["twice(n(X))", "twice(twice(( n(X), X > 0 )))", "n(X), twice(sort([X], [_]))"] {
         assert_eq!(node.query(&format!("findall(X, ( {goal} ), L)")).0, ["L = [2,1]"], "{goal}");
+    }
+}
+
+fn not_may_be_an_operator() {
+    for more in ["", "q :- writeln(q).\n"] {
+        let program = format!(":- op(900, fy, not).\n{FACTS}p(X) :- n(X), not odd(X).\n{more}");
+        assert_eq!(Node::start(&program, Options::side()).query("p(X), !").0, ["X = 2"], "{more}");
     }
 }
 
