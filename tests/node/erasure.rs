@@ -2,7 +2,8 @@
 
 use crate::group::{Group, Place, SPACE};
 use crate::observers::observer;
-use crate::world::{TIMEOUT, World, wait_for};
+use crate::world::{TIMEOUT, World, kill, wait_for};
+use rustix::process::Signal;
 use serde_json::json;
 use std::io::{BufRead, BufReader, Write};
 use std::os::unix::net::UnixStream;
@@ -267,17 +268,8 @@ fn a_stream_of_changes_tells_of_a_forgotten_subject_only_those_who_followed_befo
     node.down();
 }
 
-#[test]
-fn events_that_an_agent_has_taken_up_do_not_bring_a_forgotten_subject_back() {
-    let world = World::new();
-    let node = world.up_with("registry", REGISTRY);
-    world.run_ok(["agent", "stop", "registry"]);
-    // The first handler waits for a file. Its batch has the next event, too, and the last about erika waits for its turn.
-    let others = (0..300).map(|n| format!("other({n})\n")).collect::<String>();
-    let events = format!(
-        "wait\nregistered(erika, a, berlin)\n{others}registered(erika, b, bonn)\nregistered(max, c, bonn)\n"
-    );
-    world.run_ok(["broadcast", "--lines", &world.program("events.txt", &events)]);
+/// Runs the registry until it handles the event `wait`. Returns the file whose creation lets it go on.
+fn run_until_waiting(world: &World, space: &str) -> PathBuf {
     let signs = world.path().join("signs");
     std::fs::create_dir(&signs).unwrap();
     let (waits, go) = (signs.join("waits"), signs.join("go"));
@@ -289,8 +281,58 @@ fn events_that_an_agent_has_taken_up_do_not_bring_a_forgotten_subject_back() {
     );
     let program = REGISTRY.replace("on(event(_, _, registered", &waiting);
     let (program, signs) = (world.program("registry.pl", &program), signs.to_str().unwrap());
-    world.run_ok(["run", "--detach", "--max-time", "10m", "--allow-write", signs, &program]);
+    let flags = ["--space", space, "--max-time", "10m", "--allow-write", signs];
+    world.run_ok(["run", "--detach", &program].into_iter().chain(flags));
     wait_for("the handler", || waits.exists());
+    go
+}
+
+#[test]
+fn a_write_that_waits_for_a_quorum_does_not_bring_a_forgotten_subject_back() {
+    let mut group = Group::of_three();
+    let [holder, first, second] = &mut group.places[..] else { unreachable!() };
+    assert_eq!(holder.run("registry", REGISTRY).0, 200);
+    holder.world.run_ok(["agent", "stop", "registry"]);
+    let events = holder.world.program("events.txt", "wait\nregistered(erika, a, berlin)\n");
+    holder.world.run_ok(["broadcast", "--space", SPACE, "--lines", &events]);
+    let go = run_until_waiting(&holder.world, SPACE);
+    let index = holder.node().space(SPACE)["index"].as_u64();
+    for other in [&mut *first, &mut *second] {
+        wait_for("the keys and the claim", || other.members()["index"].as_u64() >= index);
+        other.kill();
+    }
+    std::fs::write(go, "").unwrap();
+    wait_for("the write", || holder.node().space(SPACE)["proposals"] != 0);
+    kill(holder.node().pid(), Signal::STOP);
+
+    first.start();
+    second.start();
+    let releases = || {
+        let log = first.world.run_ok(["log", "show", "--space", SPACE]);
+        log.lines().filter(|line| line.contains("release")).count()
+    };
+    // The first is that of `agent stop`.
+    wait_for("the release of the agent", || releases() >= 2);
+    first.world.run_ok(["forget", "erika", "--space", SPACE]);
+    first.node().broadcast("registered(max, c, bonn)");
+    kill(holder.node().pid(), Signal::CONT);
+    let people = || first.world.run(["facts", "person/3", "--space", SPACE]).stdout;
+    wait_for("the next event", || people().contains("max"));
+    assert_eq!(people(), "person(max,c,bonn).\n");
+}
+
+#[test]
+fn events_that_an_agent_has_taken_up_do_not_bring_a_forgotten_subject_back() {
+    let world = World::new();
+    let node = world.up_with("registry", REGISTRY);
+    world.run_ok(["agent", "stop", "registry"]);
+    // The first handler waits for a file. Its batch has the next event, too, and the last about erika waits for its turn.
+    let others = (0..300).map(|n| format!("other({n})\n")).collect::<String>();
+    let events = format!(
+        "wait\nregistered(erika, a, berlin)\n{others}registered(erika, b, bonn)\nregistered(max, c, bonn)\n"
+    );
+    world.run_ok(["broadcast", "--lines", &world.program("events.txt", &events)]);
+    let go = run_until_waiting(&world, "local");
     world.run_ok(["forget", "erika"]);
     std::fs::write(go, "").unwrap();
     node.wait_query("registry", "person(max, _, _)");

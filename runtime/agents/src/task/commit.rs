@@ -8,6 +8,7 @@ use crate::record::{UNRECORDED, sent_term};
 use crate::request::{LoadReason, Release, TaskRequest};
 use crate::triggers::Item;
 use bytes::Bytes;
+use std::sync::Arc;
 use std::time::Duration;
 use synod_api::json::text_of;
 use synod_core::apply::{Outcome, Refusal};
@@ -15,6 +16,7 @@ use synod_core::command::{
     Command, MAX_RECORD_BYTES, MAX_RECORD_TERMS, Origin, Record, Transaction,
 };
 use synod_core::kb::Position;
+use synod_core::subject::Subjects;
 use synod_core::term::Term;
 use synod_core::transaction::Draft;
 use synod_prolog::frame::{self, Effect, Failed, Run, ToEngine, Trigger};
@@ -40,6 +42,8 @@ impl Task {
         draft: Vec<u8>,
         effects: Vec<Effect>,
     ) -> Result<Option<Exit>, EngineError> {
+        // Taken before the check, so that it has the keys of the batch's subjects.
+        let keys = self.keys_of_batch();
         if engine.has_old_subjects() || self.has_forgotten_subject() {
             return Ok(Some(Exit::Behind));
         }
@@ -74,6 +78,10 @@ impl Task {
                 "proposed a term that is not in canonical form".to_owned(),
             )));
         }
+        // Each attempt would seal it anew, and a subject that is forgotten meanwhile would come back with another key.
+        // What cannot be sealed is refused when it is proposed.
+        let sealed = keys.and_then(|(applied, keys)| keys.seal_command(&command, applied).ok()?);
+        let command = sealed.unwrap_or(command);
         let refused = |why: &str| (frame::Outcome::Refused { error: resource_error(why) }, false);
         let (outcome, is_committed) = match self.commit(&command).await {
             Some(Ended::Applied(Outcome::Committed(index))) => {
@@ -118,6 +126,12 @@ impl Task {
         let changes = engine.changes()?;
         engine.send(&ToEngine::Outcome { proposal, outcome, changes }).await?;
         Ok(None)
+    }
+
+    /// Returns an index that is applied, and the keys after it, if the current batch is about subjects.
+    fn keys_of_batch(&self) -> Option<(u64, Arc<Subjects>)> {
+        let about = self.batch.as_ref()?.about.as_ref()?;
+        (!about.is_empty()).then(|| (self.space.feed().applied(), self.space.subjects().get()))
     }
 
     /// Returns the origin of the epoch's next command, which moves the cursor to `to`.

@@ -25,9 +25,9 @@ impl Subjects {
             }
             Command::Letter(letter) => {
                 let mut used = BTreeSet::new();
-                let Some(event) = self.seal_event(&letter.event, &mut used)? else {
-                    return Ok(None);
-                };
+                let event = self.seal_event(&letter.event, &mut used)?;
+                // No key is used if it is sealed already, or has a variable where a subject would be.
+                let Some(event) = event.filter(|_| !used.is_empty()) else { return Ok(None) };
                 // An error often names what it is about.
                 let mut len = letter.reason.len().min(MAX_REASON_BYTES / 2);
                 len = letter.reason.floor_char_boundary(len);

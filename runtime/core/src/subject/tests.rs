@@ -109,6 +109,10 @@ fn a_command_says_nothing_of_subjects_and_conflicts_with_forgetting_them() {
     assert!(!holds(&sealed.event, "erika") && !sealed.reason.contains("erika"));
     assert_eq!(subjects.open_text(&sealed.reason).unwrap(), "no such person: erika");
     assert_eq!(subjects.open_text("plain").unwrap(), "plain");
+    let nobody = Letter { event: term("person(_, a, b)").into(), ..sealed.clone() };
+    for letter in [sealed, nobody] {
+        assert_eq!(subjects.seal_command(&Command::Letter(letter), 9), Ok(None));
+    }
 }
 
 proptest! {
