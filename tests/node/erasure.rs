@@ -105,6 +105,26 @@ fn a_subject_is_known_until_it_is_forgotten_and_stands_in_no_file() {
 }
 
 #[test]
+fn a_replay_of_the_default_space_has_the_keys_of_that_space() {
+    let world = World::on_loopback();
+    let node = world.up(&[]);
+    world.run_ok(["space", "create", "town"]);
+    let program = world.program("registry.pl", REGISTRY);
+    world.run_ok(["run", "--detach", &program]);
+    node.broadcast("registered(max, 'Max', berlin)");
+    node.wait_query("registry", "person(max, _, _)");
+    let is_read = || {
+        assert_eq!(world.run_ok(["replay"]), "citizens(berlin,1).\nperson(max,'Max',berlin).\n");
+        assert_eq!(world.run_ok(["replay", "-q", "person(max, Name, _)"]), "Name = 'Max'.\n");
+        let runs = world.run_ok(["replay", "--agent", &program, "--all"]);
+        assert!(runs.contains("assertz(person(max,'Max',berlin))"), "{runs}");
+    };
+    is_read();
+    node.down();
+    is_read();
+}
+
+#[test]
 fn facts_that_are_there_are_sealed_when_a_program_says_that_they_name_subjects() {
     let world = World::new();
     let text = |declared: &str| {

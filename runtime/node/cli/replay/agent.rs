@@ -20,7 +20,6 @@ use synod_cli::{Failure, Global, Out, Progress, Verdict};
 use synod_core::command::Command;
 use synod_core::export::{self, Item, MEDIA_TYPE};
 use synod_core::subject::Subjects;
-use synod_store::folder::LOCAL;
 use synod_store::past::subjects_of;
 use synod_verbs::log::{Source, chunks, past, path};
 
@@ -79,7 +78,7 @@ impl Replay {
             file,
             modules: files.path().to_owned(),
             space: self.space.space.clone().unwrap_or_else(|| "replay".to_owned()),
-            subjects: self.subjects(global)?,
+            subjects: self.subjects(global).await?,
             max_time_ms: self.max_time.unwrap_or(0),
             max_memory: MAX_MEMORY,
         };
@@ -108,11 +107,11 @@ impl Replay {
     }
 
     /// Returns the subjects of the space, whose keys are not in an export.
-    pub(super) fn subjects(&self, global: &Global) -> Result<Option<Arc<Subjects>>, Failure> {
+    pub(super) async fn subjects(&self, global: &Global) -> Result<Option<Arc<Subjects>>, Failure> {
         if self.file.is_some() {
             return Ok(None);
         }
-        let space = self.space.space.as_deref().unwrap_or(LOCAL);
+        let space = Source::find(global, &self.space).await?.name(&self.space).await?;
         Ok(subjects_of(&global.data()?.join("spaces").join(space)))
     }
 

@@ -49,7 +49,7 @@ impl Source {
 
 impl Source {
     /// Returns the name of the space.
-    pub(super) async fn name(&self, space: &SpaceArg) -> Result<String, Failure> {
+    pub async fn name(&self, space: &SpaceArg) -> Result<String, Failure> {
         match self {
             Self::Node(client) => Ok(space.find(client).await?.name),
             Self::Folder(folder) => Ok(folder
