@@ -202,6 +202,21 @@ fn the_way_back_has_the_program_and_all_facts_from_before() {
 }
 
 #[test]
+fn an_event_that_ends_the_engines_of_a_rebuild_counts_as_failed() {
+    let world = World::new();
+    let node = world.up_with("bank", &bank(0));
+    node.broadcast("deposit(1, 10)");
+    node.broadcast("deposit(2, 20)");
+    node.wait_query("bank", "account(2, _)");
+    let halting = bank(0).replace("Sum is", "( Who == 2 -> halt(3) ; true ), Sum is");
+    let told = world.run_ok(["rebuild", "bank", &world.program("halting.pl", &halting)]);
+    assert!(told.contains(", 1 handlers failed"), "{told}");
+    let accepted = world.run(["rebuild", "accept", "bank"]);
+    assert!(accepted.stderr.contains("1 of its handlers failed"), "{accepted:?}");
+    node.down();
+}
+
+#[test]
 fn an_exchange_tells_what_it_does_not_do_and_the_past_knows_of_it() {
     let world = World::new();
     let throwing = |when: &str| {

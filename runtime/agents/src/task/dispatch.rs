@@ -182,6 +182,7 @@ impl Task {
             self.cursor = to;
             // The delay before the next engine does not grow over a series of such events.
             self.has_progressed = true;
+            self.status().add_handled(0, 1);
             self.log_letter(why, &displaced);
         }
         Ok(())
