@@ -40,3 +40,32 @@ fn a_module_that_is_published_anew_is_every_handlers_and_every_querys_from_there
     assert!(ran.code == 0 && ran.stdout.ends_with("; 0 would have been another\n"), "{ran:?}");
     node.down();
 }
+
+#[test]
+fn events_of_the_past_are_handled_with_the_version_of_their_time() {
+    let world = World::new();
+    let node = world.up(&[]);
+    let publish_and_ask = |rate: u32| {
+        let text = format!(":- module(rates, [rate/1]).\nrate({rate}).\n");
+        world.run_ok(["module", "publish", "rates", &world.program("rates.pl", &text)]);
+        node.broadcast(&format!("ask({rate})"));
+    };
+    let has_asked_up_to = |last: u32| {
+        node.wait_query("asks", &format!("asked({last}, _)"));
+        let all = (1..=last).map(|rate| format!("N = {rate}, R = {rate}"));
+        assert_eq!(node.query("asks", "asked(N, R)"), all.collect::<Vec<_>>());
+    };
+    // The log begins before there is a module.
+    node.broadcast("opened");
+    (1..=3).for_each(publish_and_ask);
+    let program = world.program("asks.pl", PROGRAM);
+    world.run_ok(["run", "--detach", "--from", "beginning", &program]);
+    has_asked_up_to(3);
+    world.run_ok(["agent", "stop", "asks"]);
+    (4..=5).for_each(publish_and_ask);
+    world.run_ok(["run", "--detach", &program]);
+    has_asked_up_to(5);
+    world.run_ok(["rebuild", "asks", &program, "--swap"]);
+    has_asked_up_to(5);
+    node.down();
+}

@@ -3,6 +3,7 @@
 use super::goal::Goal;
 use super::log::AgentLog;
 use super::open_call::OpenCall;
+use super::versions::versions;
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::os::fd::OwnedFd;
@@ -206,11 +207,18 @@ impl Engine {
         let look = self.space.read_state(move |state| {
             let newer = modules.iter().filter_map(|(name, known)| {
                 let published = state.modules().get(name)?.index;
-                (published > *known).then_some(published)
+                (published > *known).then(|| (name.clone(), *known, published))
             });
-            newer.min()
+            newer.collect::<Vec<_>>()
         });
-        look.await.flatten()
+        let mut indexes = Vec::new();
+        for (name, known, last) in look.await? {
+            // The state has only the last publication, and an agent that is behind meets those before it, too.
+            let versions = versions(&self.space, &name).await.unwrap_or_default();
+            let next = versions.iter().map(|version| version.index).find(|index| *index > known);
+            indexes.push(next.unwrap_or(last));
+        }
+        indexes.into_iter().min()
     }
 
     /// Whether the engine does not know of all facts that are sealed. What it reads of them would not be noticed.

@@ -40,9 +40,13 @@ pub(super) async fn module_text(
     if begins_at == 0 || published < begins_at {
         return Ok((text, now));
     }
-    let before = text_before(space, name.to_owned(), begins_at).await;
-    // The current text is used if the log no longer has the old one, or if the module did not exist yet.
-    Ok(before.map_or((text, now), |before| (before, begins_at)))
+    if let Some(before) = text_before(space, name.to_owned(), begins_at).await {
+        return Ok((before, begins_at));
+    }
+    // The log no longer has the old text, or the module did not exist yet: then its first version counts.
+    let versions = versions::versions(space, name).await.unwrap_or_default();
+    let version = versions.iter().rfind(|version| version.index <= begins_at).or(versions.first());
+    Ok(version.map_or((text, now), |version| (version.text.clone(), version.index.max(begins_at))))
 }
 
 /// Returns a module's text as it was at an index.

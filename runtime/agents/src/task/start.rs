@@ -31,7 +31,10 @@ impl Agents {
             StartReason::Requested => (true, None),
             StartReason::Autostart(permit) => (false, Some(permit)),
         };
-        handle.status.set_next_index(self.context.cursor_index(&definition.name, space).await);
+        handle.status.set_next_index(match begins_at {
+            Some(first) => first.index,
+            None => self.context.cursor_index(&definition.name, space).await,
+        });
         let (engine, loaded): (Engine, Loaded) = tokio::select! {
             loaded = self.context.load(definition, space, handle, 0, None) => loaded?,
             () = self.context.wait_for_stop() => {
