@@ -80,6 +80,19 @@ pub(super) fn has_thousands(text: &str) -> bool {
     text.trim().split_once('.').is_some_and(|(_, decimals)| decimals.len() == 3)
 }
 
+/// Whether a decimal loses digits as a float. Programs that print floats write the shortest text that names one, perhaps
+/// with zeros behind it, or its digits up to some place.
+fn is_rounded(text: &str) -> bool {
+    /// No float has more digits behind its point.
+    const MAX_DECIMALS: usize = 1074;
+    let (Some((_, decimals)), Ok(float)) = (text.split_once('.'), text.parse::<f64>()) else {
+        return false;
+    };
+    !decimals.contains(['e', 'E'])
+        && text.trim_end_matches('0').trim_end_matches('.') != float.to_string()
+        && text != format!("{float:.*}", decimals.len().min(MAX_DECIMALS))
+}
+
 impl Cell {
     /// Converts a cell to the type of its column.
     ///
@@ -87,6 +100,9 @@ impl Cell {
     /// If it does not have that type.
     pub(super) fn value(self, kind: Kind) -> Result<Term, String> {
         match (self, kind) {
+            (Self::Number(number, text), Kind::Auto) if is_rounded(text.trim()) => {
+                Err(format!("`{text}` has too many digits, and as a number is rounded to {number}"))
+            }
             (Self::Number(number, _), Kind::Auto | Kind::Number) => Ok(number),
             (Self::Text(text), Kind::Auto | Kind::Number) if text.is_empty() => {
                 Err("the cell is empty".to_owned())

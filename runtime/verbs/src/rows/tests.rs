@@ -144,6 +144,21 @@ fn a_template_can_say_the_types() {
 }
 
 #[test]
+fn a_decimal_is_rounded_only_in_a_column_that_is_said_to_have_numbers() {
+    let with = |of, amount: &str| read(format!("Amount\n{amount}\n").as_bytes(), Some(of));
+    for long in ["12345678901234567.89", "-9007199254740993.0", "\" 1.000000000000000001\""] {
+        let said = with("p(Amount)", long).unwrap_err();
+        assert!(said.contains("is rounded to") && said.contains("Amount:string"), "{said}");
+        assert!(with("p(Amount:number)", long).is_ok(), "{long}");
+    }
+    for kept in
+        ["100.0", "-0.0", "0.30000000000000004", "0.10000000000000001", "0.100000000000000000"]
+    {
+        assert!(with("p(Amount)", kept).is_ok(), "{kept}");
+    }
+}
+
+#[test]
 fn an_object_is_not_taken_for_one_of_its_members() {
     let moved = |to: &str| read(format!("{{\"to\":{to}}}").as_bytes(), Some("moved(To)"));
     assert_eq!(moved(r#"{"number":"12"}"#).unwrap(), ["moved(12)"]);
