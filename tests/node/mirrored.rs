@@ -1,6 +1,6 @@
 //! Tests of mirroring tunnels: datagrams from other hosts arrive as on one network segment.
 
-use crate::hosts::{TO, hosts, is_silent, output_of, pattern, receive};
+use crate::hosts::{TO, hosts, is_silent, output_of, pattern, receive, two_hosts};
 use crate::world::{SYNOD, wait_for};
 use serde_json::json;
 use std::net::{Ipv4Addr, SocketAddr, UdpSocket};
@@ -148,4 +148,55 @@ fn a_peer_that_cannot_be_dialed_hears_again_as_soon_as_it_has_connected() {
     hosts.wait_open(0);
     // The dial that gets no answer lasts for ten seconds.
     assert!(connected.elapsed() < Duration::from_secs(4), "{:?}", connected.elapsed());
+}
+
+#[test]
+fn a_path_that_drops_large_packets_is_named_until_it_carries_them() {
+    let test = "mirrored::a_path_that_drops_large_packets_is_named_until_it_carries_them";
+    let Some((hosts, member, sender)) = two_hosts(test) else { return };
+    let rules = "table inet filter { chain forward { type filter hook forward priority 0;
+                     meta length > 1300 drop; }; }";
+    hosts.sites.filter(2, rules);
+    let is_named = || {
+        let remarks = hosts.tunnel(0)["remarks"].to_string();
+        remarks.contains("what is sent to n1 arrives seconds late or not at all")
+    };
+    sender.send_to(&pattern(1400), TO).unwrap();
+    wait_for("the remark", is_named);
+    assert!(is_silent(&member));
+    hosts.sites.filter(2, "flush ruleset");
+    wait_for("the remark to go", || !is_named());
+}
+
+#[test]
+fn a_connection_by_another_network_than_that_of_the_applications_is_named() {
+    let test = "mirrored::a_connection_by_another_network_than_that_of_the_applications_is_named";
+    let Some((hosts, member, sender)) = two_hosts(test) else { return };
+    hosts.sites.change(1, "addr add 172.21.0.3/24 dev same");
+    let listen = ["peer", "listen", "/ip4/172.21.0.3/tcp/4002"];
+    assert!(output_of(hosts.sites.inside(1, SYNOD), &listen, &hosts.worlds[1].data).0);
+    let remarks = || hosts.tunnel(0)["remarks"].to_string();
+    let elsewhere = hosts.socket(0, "172.21.0.2:0");
+    elsewhere.send_to(b"by the other card", TO).unwrap();
+    assert!(receive(&member).1.ip().is_loopback());
+    wait_for("the remark", || remarks().contains("n1 is connected at 10.78.1.2, not by the card"));
+    assert!(remarks().contains("reaches it at 172.21.0.3"), "{}", remarks());
+    // The connection suits this application.
+    sender.send_to(b"by the first", TO).unwrap();
+    receive(&member);
+    assert!(!remarks().contains("is connected at"), "{}", remarks());
+}
+
+#[test]
+fn adding_a_tunnel_says_what_its_capture_keeps_from_applications() {
+    let test = "mirrored::adding_a_tunnel_says_what_its_capture_keeps_from_applications";
+    let Some(hosts) = hosts(test, 1) else { return };
+    for (capture, what) in [("mirror", "no longer hear"), ("join", "IP_MULTICAST_LOOP")] {
+        let mut add = hosts.sites.inside(0, SYNOD);
+        add.args(["tunnel", "add", "t", "--group", "239.0.0.2", "--port", "20005"]);
+        add.args(["--capture", capture]).env("SYNOD_DATA", &hosts.worlds[0].data);
+        let added = add.output().unwrap();
+        assert!(String::from_utf8_lossy(&added.stderr).contains(what), "{added:?}");
+        hosts.remove(0);
+    }
 }

@@ -55,6 +55,7 @@ pub(super) fn info(running: &Running) -> TunnelInfo {
     info.p99_us = shared.latency.quantile(0.99);
     info.remarks = network.current_remarks().into_iter().chain(status.remarks).collect();
     info.remarks.extend(shared.differences());
+    info.remarks.extend(shared.detours());
     info.remarks.extend(shared.ordering.as_ref().and_then(|ordering| ordering.warning()));
     info.remarks.extend(remarks::away(&status.peers));
     info.peers = status.peers;

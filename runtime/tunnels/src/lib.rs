@@ -11,6 +11,7 @@
 mod beacons;
 mod bench;
 mod carried;
+mod detours;
 mod doctor;
 mod incoming;
 mod info;
@@ -207,7 +208,7 @@ impl Tunnels {
             let why = open.network.remarks().first().cloned().unwrap_or_default();
             self.close(vec![open]).await;
             let text = format!(
-                "{group} is source-specific: its members name their sources, and receive nothing from stand-ins. \
+                "{group} is source-specific: its members name their sources, which stand-ins hide. \
                  That takes `--capture mirror`. {why}"
             );
             return Err(error("multicast", text.trim_end().to_owned()));

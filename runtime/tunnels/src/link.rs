@@ -2,12 +2,15 @@
 //! peer is too slow, or away, the oldest frames are dropped, since applications need the newest datagrams most.
 
 use super::latency::Latency;
+use super::reachability::round_trip;
 use bytes::Bytes;
 use std::collections::VecDeque;
+use std::convert::Infallible;
 use std::io;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 use std::time::{Duration, Instant};
+use synod_bridge::PeerId;
 use synod_net::{Net, Place};
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use tokio::runtime::Handle;
@@ -30,6 +33,9 @@ const WRITE_BYTES: usize = 64 << 10;
 const MIN_RETRY_DELAY: Duration = Duration::from_millis(5);
 const MAX_RETRY_DELAY: Duration = Duration::from_millis(250);
 const STABLE_TIME: Duration = Duration::from_secs(1);
+/// How often a peer that is sent datagrams is asked for an answer, and how long it may take.
+const WATCH_INTERVAL: Duration = Duration::from_secs(10);
+const ANSWER_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The sender to a peer. It ends when this is dropped.
 #[derive(Debug)]
@@ -44,6 +50,10 @@ struct Queue {
     waiting: Mutex<Waiting>,
     changed: Notify,
     is_open: AtomicBool,
+    /// Whether frames were queued since the peer was last asked for an answer.
+    is_used: AtomicBool,
+    /// Whether that answer was late. It outlasts the stream, since the next one opens on a path that loses data, too.
+    is_stalled: AtomicBool,
     /// When the peer has last sent [`EXCLUDED`].
     excluded: Mutex<Option<Instant>>,
     /// Dropped datagrams that are not yet counted by the tunnel.
@@ -90,11 +100,17 @@ impl Link {
             self.queue.dropped.fetch_add(oldest.datagrams, Ordering::Relaxed);
         }
         drop(waiting);
+        self.queue.is_used.store(true, Ordering::Relaxed);
         self.queue.changed.notify_one();
     }
 
     pub(super) fn is_open(&self) -> bool {
         self.queue.is_open.load(Ordering::Relaxed)
+    }
+
+    /// Whether what is written reaches the peer late, or not at all.
+    pub(super) fn is_stalled(&self) -> bool {
+        self.queue.is_stalled.load(Ordering::Relaxed)
     }
 
     /// Whether the peer says that its tunnel is for other nodes only.
@@ -148,14 +164,19 @@ async fn write(
     let mut delay = MIN_RETRY_DELAY;
     loop {
         let started = Instant::now();
-        let Some(net) = net.upgrade() else { return };
-        net.settled(place.peer).await;
-        let opened = net.open_to(&place, STREAM).await;
-        drop(net);
+        let opened = {
+            let Some(net) = net.upgrade() else { return };
+            net.settled(place.peer).await;
+            net.open_to(&place, STREAM).await
+        };
         let ended = match opened {
             Ok(stream) => {
                 queue.is_open.store(true, Ordering::Relaxed);
-                let ended = write_to(stream, &queue, &latency, &first).await;
+                let ended = tokio::select! {
+                    biased;
+                    ended = write_to(stream, &queue, &latency, &first) => ended,
+                    never = watch(&net, place.peer, &queue) => match never {},
+                };
                 queue.is_open.store(false, Ordering::Relaxed);
                 ended.err().map(|e| e.to_string())
             }
@@ -167,6 +188,23 @@ async fn write(
         }
         tokio::time::sleep(delay).await;
         delay = (delay * 2).min(MAX_RETRY_DELAY);
+    }
+}
+
+/// Finds out whether frames arrive. Writing succeeds as long as buffers have room, but a question on the same
+/// connection waits behind what they hold.
+async fn watch(net: &Weak<Net>, peer: PeerId, queue: &Queue) -> Infallible {
+    loop {
+        tokio::time::sleep(WATCH_INTERVAL).await;
+        let is_used = queue.is_used.swap(false, Ordering::Relaxed);
+        let is_due = is_used || queue.is_stalled.load(Ordering::Relaxed);
+        let Some(net) = net.upgrade().filter(|_| is_due) else { continue };
+        match tokio::time::timeout(ANSWER_TIMEOUT, round_trip(&net, peer)).await {
+            Ok(Ok(())) => queue.is_stalled.store(false, Ordering::Relaxed),
+            // Such as too many streams, which says nothing of the path.
+            Ok(Err(_)) => {}
+            Err(_) => queue.is_stalled.store(true, Ordering::Relaxed),
+        }
     }
 }
 

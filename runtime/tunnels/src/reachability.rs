@@ -107,6 +107,19 @@ async fn probe(net: &Net, peer: PeerId, host: Ipv4Addr) -> io::Result<bool> {
     }
 }
 
+/// Goes through a probe without datagrams, which shows only that the connection with a peer carries data both ways.
+pub(super) async fn round_trip(net: &Net, peer: PeerId) -> io::Result<()> {
+    let bridge = net.bridge().ok_or(io::ErrorKind::NetworkDown)?;
+    let mut stream = bridge.open(peer, STREAM).await.map_err(io::Error::other)?;
+    match receive_json::<Target>(&mut stream).await {
+        // A build without this protocol answers by ending the stream.
+        Err(e) if e.kind() == io::ErrorKind::UnexpectedEof => Ok(()),
+        Err(e) => Err(e),
+        // The peer would count a stream that ends early as refused.
+        Ok(_) => receive_json::<bool>(&mut stream).await.map(drop),
+    }
+}
+
 /// Waits for a peer's datagram, and reports whether it has arrived.
 pub(crate) async fn serve(mut stream: Stream) -> io::Result<()> {
     let socket = UdpSocket::bind((Ipv4Addr::UNSPECIFIED, 0)).await?;

@@ -31,6 +31,15 @@ pub(super) fn excluded_by(node: &str) -> String {
     )
 }
 
+/// Says that a peer has not answered after datagrams were written to it.
+pub(super) fn stalled(node: &str) -> String {
+    format!(
+        "what is sent to {node} arrives seconds late or not at all: the path is down, is slower than the traffic, or \
+         drops large packets; if `ping` gets through and `ping -M do -s 1472` gets no answer, lower the MTU of the \
+         route on both hosts, or clamp TCP's MSS on the path"
+    )
+}
+
 /// Names the peers that have the tunnel, and to which no stream is open.
 pub(super) fn away(peers: &[TunnelPeer]) -> Option<String> {
     let away = peers.iter().filter(|peer| !peer.open && !peer.refuses);

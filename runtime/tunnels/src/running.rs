@@ -200,13 +200,21 @@ impl Shared {
         let held = remarks::held_ports(tunnel.groups(), sockets.values().map(|one| one.port));
         let excluding = links.values().filter(|link| link.is_excluded());
         let excluding = excluding.map(|link| remarks::excluded_by(&link.place.node));
+        let stalled = links.values().filter(|link| link.is_stalled());
+        let stalled = stalled.map(|link| remarks::stalled(&link.place.node));
         Status {
             counters: tunnel.counters().clone(),
             address: tunnel.address(),
             stand_ins: tunnel.stand_ins(),
             sources: tunnel.sources(),
             peers: links.iter().map(peer).collect(),
-            remarks: refused.values().cloned().chain(excluding).chain(held).collect(),
+            remarks: refused
+                .values()
+                .cloned()
+                .chain(excluding)
+                .chain(stalled)
+                .chain(held)
+                .collect(),
         }
     }
 

@@ -162,14 +162,25 @@ impl Add {
             out.line(format_args!("tunnel {} captures by {}{into}", info.name, info.capture))?;
         }
         remarks(&info);
-        if info.capture == Mode::Redirect.name() {
-            say(format_args!(
-                "synod: tunnel {}: while it redirects, its groups are cut off from this host's network segment, at \
-                 their other ports too",
-                info.name
-            ));
+        if let Ok(mode) = info.capture.parse() {
+            say(format_args!("synod: tunnel {}: {}", info.name, caveat(mode)));
         }
         Ok(Verdict::Yes)
+    }
+}
+
+/// What a capture keeps from applications, which no counter shows.
+fn caveat(mode: Mode) -> &'static str {
+    match mode {
+        Mode::Mirror => {
+            "hosts of this segment that lack the tunnel no longer hear what this host sends to its groups and ports"
+        }
+        Mode::Redirect => {
+            "while it redirects, its groups are cut off from this host's network segment, at their other ports too"
+        }
+        Mode::Join => {
+            "senders that switch IP_MULTICAST_LOOP off are not carried: they need --capture mirror"
+        }
     }
 }
 

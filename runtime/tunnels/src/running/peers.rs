@@ -2,6 +2,7 @@
 
 use super::{Shared, State, Tunnel};
 use crate::carried::Carried;
+use crate::detours;
 use crate::link::Link;
 use crate::transport::IPV6;
 use std::sync::Arc;
@@ -94,6 +95,16 @@ impl Shared {
             here.difference(&place.node, &there)
         };
         self.named_peers(&net).into_iter().filter_map(difference).collect()
+    }
+
+    /// Says which peers are connected by another network than that of the applications.
+    pub(crate) fn detours(&self) -> Vec<String> {
+        // With the other captures, all sources have stand-ins anyway.
+        let net = self.net.upgrade().filter(|_| self.injector.delivers_on_interface());
+        let Some(net) = net else { return Vec::new() };
+        let sources = self.source_addresses();
+        let peers = self.named_peers(&net);
+        peers.iter().filter_map(|place| detours::find(&net, place, &sources)).collect()
     }
 
     /// Whether a peer takes part.
