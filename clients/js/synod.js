@@ -181,7 +181,18 @@ export class Synod {
    * @param {QueryOptions} [options]
    * @returns {AsyncGenerator<Answer, End, void>}
    */
-  async *query(goal, { signal, output, ...rest } = {}) {
+  query(goal, { signal, output, ...rest } = {}) {
+    return returnable(signal, (signal) => this.#query(goal, rest, output, signal));
+  }
+
+  /**
+   * @param {string} goal
+   * @param {QueryOptions} rest
+   * @param {QueryOptions['output']} output
+   * @param {AbortSignal} signal
+   * @returns {AsyncGenerator<Answer, End, void>}
+   */
+  async *#query(goal, rest, output, signal) {
     const task = this.#begin(signal);
     try {
       const request = post('/v1/query', { goal, ...rest });
@@ -204,7 +215,17 @@ export class Synod {
    * @param {GoalOptions} [options]
    * @returns {AsyncGenerator<LiveChange, void, void>}
    */
-  async *live(goal, { signal, ...rest } = {}) {
+  live(goal, { signal, ...rest } = {}) {
+    return returnable(signal, (signal) => this.#live(goal, rest, signal));
+  }
+
+  /**
+   * @param {string} goal
+   * @param {GoalOptions} rest
+   * @param {AbortSignal} signal
+   * @returns {AsyncGenerator<LiveChange, void, void>}
+   */
+  async *#live(goal, rest, signal) {
     const answers = new Answers();
     let request = post('/v1/live', { goal, ...rest });
     const ask = () => {
@@ -288,7 +309,17 @@ export class Synod {
    * @param {ChangesOptions} [options]
    * @returns {AsyncGenerator<FactChange, void, void>}
    */
-  async *changes({ signal, after, ...rest } = {}) {
+  changes({ signal, after, ...rest } = {}) {
+    return returnable(signal, (signal) => this.#changes(after, rest, signal));
+  }
+
+  /**
+   * @param {number | undefined} after
+   * @param {ChangesOptions} rest
+   * @param {AbortSignal} signal
+   * @returns {AsyncGenerator<FactChange, void, void>}
+   */
+  async *#changes(after, rest, signal) {
     const { predicate } = rest;
     let index = after ?? -1;
     let [n, isMissed] = [Infinity, false];
@@ -319,7 +350,17 @@ export class Synod {
    * @param {LogOptions} [options]
    * @returns {AsyncGenerator<Command, void, void>}
    */
-  async *log({ signal, onresume, ...rest } = {}) {
+  log({ signal, onresume, ...rest } = {}) {
+    return returnable(signal, (signal) => this.#log(rest, onresume, signal));
+  }
+
+  /**
+   * @param {LogOptions} rest
+   * @param {LogOptions['onresume']} onresume
+   * @param {AbortSignal} signal
+   * @returns {AsyncGenerator<Command, void, void>}
+   */
+  async *#log(rest, onresume, signal) {
     if (!rest.follow || rest.to !== undefined || rest.until !== undefined) {
       return yield* this.#once(get('/v1/log', rest), signal);
     }
@@ -362,7 +403,7 @@ export class Synod {
    * @returns {AsyncGenerator<Message | Missed, void, void>}
    */
   subscribe(topic, { signal } = {}) {
-    return this.#follow(() => get('/v1/subscribe', { topic }), signal);
+    return returnable(signal, (signal) => this.#follow(() => get('/v1/subscribe', { topic }), signal));
   }
 
   /**
@@ -625,6 +666,8 @@ export class Synod {
    */
   async *#events(request, signal, opened) {
     if (!this.#WebSocket || JSON.stringify(request).length > MAX_ASKED) return yield* this.#stream(request, signal, opened);
+    // The socket would wait for a signal that has come.
+    signal.throwIfAborted();
     const socket = this.#socket();
     try {
       yield* socket.events(request, signal, opened);
@@ -1269,6 +1312,37 @@ async function inTime(attempt, signal, limit = LONGEST_ATTEMPT) {
     clearTimeout(timer);
     task.abort();
   }
+}
+
+/**
+ * Returns a generator that `return()` ends at once. A plain one first waits for the item that `next()` has asked for.
+ *
+ * @template T, R
+ * @param {AbortSignal | undefined} signal
+ * @param {(signal: AbortSignal) => AsyncGenerator<T, R, void>} begin
+ * @returns {AsyncGenerator<T, R, void>}
+ */
+function returnable(signal, begin) {
+  const task = new AbortController();
+  let isReturned = false;
+  async function* generate() {
+    if (signal) endWith(task, signal);
+    try {
+      return yield* begin(task.signal);
+    } catch (error) {
+      if (!isReturned) throw error;
+    } finally {
+      task.abort();
+    }
+  }
+  const items = /** @type {AsyncGenerator<T, R, void>} */ (generate());
+  const end = items.return.bind(items);
+  items.return = (value) => {
+    isReturned = true;
+    task.abort();
+    return end(value);
+  };
+  return items;
 }
 
 /**

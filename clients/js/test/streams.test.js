@@ -53,6 +53,23 @@ for (const { way, WebSocket, skip } of ways) {
     await until(() => between.ended > ended);
   });
 
+  test(`return() ends what waits for its next item, by ${way}`, { skip, timeout: 60_000 }, async (t) => {
+    const synod = client(t, { WebSocket });
+    const { name, agent, bindings, index } = await account(synod, 1);
+    const streams = [
+      [synod.live('account(Name, X)', { agent, bindings }), true],
+      [synod.query('true ; repeat, fail', { agent }), true],
+      [synod.changes({ predicate: 'nothing/1', after: index }), false],
+      [synod.log({ functor: 'nothing/1', follow: true }), false],
+      [synod.subscribe(name), false],
+    ];
+    const done = { done: true, value: undefined };
+    for (const [stream, hasFirst] of streams) {
+      if (hasFirst) assert.equal((await stream.next()).done, false);
+      assert.deepEqual(await Promise.all([stream.next(), stream.return()]), [done, done]);
+    }
+  });
+
   test(`a live goal that throws keeps its answers, by ${way}`, { skip }, async (t) => {
     const synod = client(t, { WebSocket });
     const mine = await account(synod, 1);
