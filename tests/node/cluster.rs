@@ -136,7 +136,7 @@ fn a_node_that_is_cut_off_says_so_and_is_right_again_afterwards() {
     assert_eq!(answer["facts"][0]["text"], "noted(before)");
     assert!(answer["stale_ms"].as_u64() > Some(0), "{answer}");
     let ran = one.world.run(["query", "noted(X)", "--agent", "notes"]);
-    assert!(ran.stderr.contains("no quorum of the space can be reached since"), "{ran:?}");
+    assert!(ran.stderr.contains("the node has followed no leader for"), "{ran:?}");
 
     signal(Signal::CONT);
     wait_for("a quorum", || one.try_broadcast("note(after)").0 == 200);

@@ -125,6 +125,58 @@ fn who_was_removed_while_it_was_away_is_told_so_and_joins_anew() {
 }
 
 #[test]
+fn a_learner_that_is_cut_off_says_that_its_answers_may_be_stale() {
+    let group = Group::of_three();
+    let mut fourth = Place::new("delta");
+    fourth.start();
+    ok(fourth.join(&ticket(&group.places[0], json!({}))));
+    wait_for("a learner", || fourth.part("delta").as_deref() == Some("learner"));
+    let pattern = json!({"pattern": "p(X)", "local": true});
+    let stale_ms = || fourth.node().post("/v1/facts", &pattern)["stale_ms"].as_u64();
+    let signal = |signal| group.places.iter().for_each(|place| kill(place.node().pid(), signal));
+    signal(Signal::STOP);
+    wait_for("it to notice", || stale_ms().is_some());
+    assert!(fourth.members()["leader"].is_null());
+    signal(Signal::CONT);
+    wait_for("a leader", || stale_ms().is_none());
+    // Heartbeats alone keep it current.
+    let since = Instant::now();
+    wait_for("an idle time", || since.elapsed() > Duration::from_secs(3) && stale_ms().is_none());
+}
+
+#[test]
+fn a_removed_node_gives_that_as_the_reason_and_its_backups_are_not_whole() {
+    let group = Group::of_three_with("a", ":- use_module(library(synod)).\non(_).\n");
+    let (leader, place) = (&group.places[group.leader()], &group.places[group.follower()]);
+    ok(change(leader, "remove", place.name));
+    wait_for("it to be told", || {
+        place.members()["leader"].is_null() && place.try_broadcast("hello").1["code"] == "removed"
+    });
+    let goal = json!({"goal": "true", "agent": "a", "min_index": 4711});
+    let text = error_text(place.node().ask("POST", "/v1/query", &goal).unwrap());
+    assert!(text.starts_with("behind") && text.contains("removed at index"), "{text}");
+    if cfg!(feature = "backup") {
+        let file = place.world.path().join("frozen.synod");
+        let ran = place.world.run(["backup", file.to_str().unwrap()]);
+        assert!(ran.code == 1 && ran.stderr.contains("removed at index"), "{ran:?}");
+        assert!(!file.exists() && file.with_extension("synod.incomplete").exists());
+    }
+}
+
+#[test]
+fn doctor_misses_a_lost_member_until_it_is_removed() {
+    let mut group = Group::of_three();
+    group.places[0].kill();
+    let place = &group.places[1];
+    let is_missed = || place.world.run(["doctor"]).stdout.contains("bad  peer");
+    wait_for("it to be missed", is_missed);
+    wait_for("another leader", || place.try_broadcast("hello").0 == 200);
+    ok(change(place, "remove", "alpha"));
+    wait_for("the removal", || place.part("alpha").is_none());
+    assert!(!is_missed());
+}
+
+#[test]
 fn the_leadership_is_handed_over_and_a_member_leaves() {
     let mut group = Group::of_three();
     let leader = group.leader();

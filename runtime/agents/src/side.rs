@@ -15,7 +15,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 use synod_api::{ErrorBody, error};
-use synod_space::Reading;
+use synod_space::{Reading, Space};
 use tokio::sync::mpsc;
 use tokio::time::{sleep, timeout};
 use turn::{busy, ready_engine};
@@ -65,6 +65,18 @@ impl AgentHandle {
     }
 }
 
+/// Why this node has not reached an index. Only a node that follows a leader has reason to suspect its log.
+fn why_behind(space: &Space) -> String {
+    let why = match (space.leaderless_for(), space.check_writes()) {
+        (None, _) => "is it another data folder, or one whose log has lost its end?",
+        (Some(_), Ok(())) => {
+            "it hears from no leader; `synod space members` shows who is connected"
+        }
+        (Some(_), Err(why)) => return why.to_string(),
+    };
+    why.to_owned()
+}
+
 async fn solve_in_side_engine(
     agent: &AgentHandle,
     context: &Arc<Context>,
@@ -79,8 +91,8 @@ async fn solve_in_side_engine(
     if !space.wait_for_index(goal.at_least).await {
         let (wanted, index) = (goal.at_least, space.feed().applied());
         let text = format!(
-            "index {wanted} was acknowledged to this client or asked for, and this node is at {index}: \
-             is it another data folder, or one whose log has lost its end?"
+            "index {wanted} was acknowledged to this client or asked for, and this node is at {index}: {}",
+            why_behind(space)
         );
         return Err(error("behind", text));
     }

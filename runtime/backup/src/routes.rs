@@ -2,7 +2,7 @@
 
 use super::archive::Archive;
 use super::backups::{Backups, MAX_BACKUPS};
-use super::index::{Base, SpaceEntry};
+use super::index::{Base, LEFT_OUT, SpaceEntry};
 use super::producer::{Label, Producer};
 use super::source::{Source, SourceError, node_name};
 use super::space::{Founder, RestoreSpace, RestoreSpaceError};
@@ -20,6 +20,7 @@ use std::sync::Arc;
 use synod_api::clock::unix_micros;
 use synod_api::{ErrorBody, Members, error, rfc3339};
 use synod_capability::{ApiError, Host, JsonBody, SoleMember};
+use synod_space::{Reading, Space, Unavailable};
 use synod_store::folder::{LOCAL, random};
 use tokio::sync::mpsc;
 use tokio::task::spawn_blocking;
@@ -82,10 +83,7 @@ async fn backup(
     for space in &spaces {
         // So the backup has what other members have acknowledged before it.
         if space.read_index().await.is_none() {
-            remarks.push(format!(
-                "{} has no leader at the moment: what other nodes have of it and this one has not is missing",
-                space.name()
-            ));
+            remarks.push(what_is_missing(space));
         }
         // Before the reader, which then contains all commands up to there, and they are committed.
         let index = space.feed().applied();
@@ -134,6 +132,20 @@ async fn backup(
     // After an error the chunked body has no end, so the client sees that it is incomplete.
     let body = Body::from_stream(stream::poll_fn(move |cx| items.poll_recv(cx)));
     Ok(([(CONTENT_TYPE, MEDIA_TYPE)], body).into_response())
+}
+
+/// The remark on a space whose leader has not confirmed that this node has all of it.
+fn what_is_missing(space: &Space) -> String {
+    let name = space.name();
+    match space.check_reads(Reading::Newest) {
+        // The node will never catch up, so regular backups must not go on as if they were whole.
+        Err(
+            why @ (Unavailable::Removed(_) | Unavailable::Superseded(_) | Unavailable::Restored(_)),
+        ) => format!("what the members of {name} write {LEFT_OUT}, so back up one of them: {why}"),
+        _ => format!(
+            "{name} has no leader at the moment: what other nodes have of it and this one has not is missing"
+        ),
+    }
 }
 
 async fn restore(

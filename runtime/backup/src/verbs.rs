@@ -259,8 +259,8 @@ fn of_folder(data: &Path, only: Option<String>, base: Base) -> Result<Producer, 
         let folder = data.join("spaces").join(&name);
         let id = genesis_id(&folder).map_err(failure)?;
         let disk = FsDisk::new(&folder);
-        let (found, _, reader) =
-            log::inspect(&disk, Path::new("log"), Some(id)).map_err(failure)?;
+        let (found, _, reader) = log::inspect(&disk, Path::new("log"), Some(id))
+            .map_err(|e| failure(format!("the space {name}: {e}")))?;
         let (last, closed) = (found.last.index, closed_index(&folder));
         if last < closed {
             source.remarks.push(format!(

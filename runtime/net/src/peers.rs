@@ -104,7 +104,7 @@ impl Net {
         let peer = |(peer, known): (&PeerId, &Known)| KnownPeer {
             peer: Some(peer.to_string()),
             node: self.node_of(*peer),
-            wanted: known.wanted,
+            wanted: known.wanted && !self.is_former_member(*peer),
             connected: connected.contains(peer),
             addresses: known.addresses.iter().map(known_address).collect(),
         };
@@ -116,6 +116,18 @@ impl Net {
             addresses: vec![known_address(seed)],
         };
         book.peers.iter().map(peer).chain(book.seeds.iter().map(seed)).collect()
+    }
+
+    /// Whether a peer was a member of a space of this node, and is one of none. The address book has members as it has
+    /// the peers that a user has added, but nobody misses them once they are removed.
+    fn is_former_member(&self, peer: PeerId) -> bool {
+        let id = peer.to_bytes();
+        let was_removed = self
+            .routes
+            .all()
+            .iter()
+            .any(|(space, _)| space.membership().removed_peer(&id).is_some());
+        was_removed && !self.routes.has_member(peer)
     }
 
     /// All connections: those with nodes, and then those with guests.

@@ -136,7 +136,8 @@ impl OrderThread {
     fn handle(&mut self, input: OrderInput) -> bool {
         match input {
             OrderInput::Member(input) => {
-                if let Input::Frame { bytes, .. } = &input {
+                if let Input::Frame { peer, bytes } = &input {
+                    self.driver.shared.note_frame(peer);
                     self.driver.shared.leave_inbox(bytes.len());
                 }
                 self.sequencer.handle(&mut self.driver, input);

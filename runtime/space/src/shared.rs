@@ -19,6 +19,8 @@ use tokio::sync::watch;
 const DISK_CHECK_INTERVAL: Duration = Duration::from_millis(100);
 /// How long a write may take before the disk counts as hung. By then the other voters go on without this node.
 pub(super) const HUNG_WRITE: Duration = Duration::from_secs(2);
+/// How long a leader may be silent before a member without a vote counts it as lost. Voters have done so by then.
+const SILENT_LEADER: Duration = Duration::from_secs(2);
 /// The maximum size of peers' frames that wait for the order thread, in bytes.
 const MAX_INBOX_BYTES: usize = 64 << 20;
 
@@ -58,7 +60,7 @@ pub(super) struct Shared {
     is_closing: AtomicBool,
     /// Why nothing can be written, if so, and when that was checked.
     full: Mutex<(Option<String>, Instant)>,
-    /// The leader, and since when it is known or unknown.
+    /// The leader, and when it was heard last, or since when it is unknown.
     leader: Mutex<(Leader, Instant)>,
     log_bytes: AtomicU64,
     first_index: AtomicU64,
@@ -236,14 +238,33 @@ impl Shared {
         (is_stuck && self.membership().members().iter().any(may_lead)).then_some(waited)
     }
 
+    /// Called when a frame of a peer has arrived.
+    pub(super) fn note_frame(&self, peer: &[u8]) {
+        let membership = self.membership();
+        let (known, heard) = &mut *lock(&self.leader);
+        // A node that catches up may not know its leader as a member yet.
+        let is_sender =
+            |id| membership.members().get(&id).is_none_or(|member| *member.peer == *peer);
+        if known.leader.is_some_and(is_sender) {
+            *heard = Instant::now();
+        }
+    }
+
+    /// Whether the leader has been silent for too long. Raft forgets a leader only to begin an election, so a learner or a
+    /// removed member would keep it for ever.
+    fn is_silent(&self, known: Leader, heard: Instant) -> bool {
+        known.role == "follower" && heard.elapsed() >= SILENT_LEADER && !self.is_voter()
+    }
+
     pub(super) fn leaderless_for(&self) -> Option<Duration> {
-        let (leader, since) = *lock(&self.leader);
-        leader.leader.is_none().then(|| since.elapsed()).max(self.deaf_for())
+        let (known, since) = *lock(&self.leader);
+        let is_lost = known.leader.is_none() || self.is_silent(known, since);
+        is_lost.then(|| since.elapsed()).max(self.deaf_for())
     }
 
     pub(super) fn leader(&self) -> Leader {
-        let known = lock(&self.leader).0;
-        if known.role == "leader" && self.deaf_for().is_some() {
+        let (known, since) = *lock(&self.leader);
+        if known.role == "leader" && self.deaf_for().is_some() || self.is_silent(known, since) {
             return Leader { role: "follower", leader: None, ..known };
         }
         known
@@ -343,7 +364,7 @@ impl Shared {
     /// As [`Shared::reported_generation`], unless this node still belongs to a quorum.
     pub(super) fn superseded_by(&self) -> Option<u64> {
         self.reported_generation().filter(|_| {
-            // A learner keeps its last leader until it hears from another one.
+            // A learner belongs to no quorum, whomever it follows.
             self.leader().leader.is_none() || !self.is_voter()
         })
     }

@@ -85,8 +85,8 @@ pub fn print_event(out: &mut Out, goal: &str, event: GoalEvent) -> Result<Option
             if let Some(stale) = stale_ms {
                 let seconds = stale as f64 / 1000.0;
                 say(format_args!(
-                    "synod: no quorum of the space can be reached since {seconds:.1} s: this is what the \
-                     node knows, up to index {index}"
+                    "synod: the node has followed no leader for {seconds:.1} s (`synod status` says why): this is \
+                     what it knows, up to index {index}"
                 ));
             }
             if !succeeded && !out.is_json() {

@@ -1,5 +1,6 @@
 //! The findings of `synod doctor`: whether each measured value is good, and what to do if not.
 
+use std::io::{self, ErrorKind};
 use std::time::Duration;
 use synod::node::{CLOSED, JOINING};
 use synod_api::{Finding, KnownPeer, MonitorInfo, SpaceInfo};
@@ -41,14 +42,27 @@ pub(super) fn no_folder(folder: &str) -> Finding {
     Finding::new("data folder", WARN, format!("{folder} is not there yet"), how)
 }
 
-pub(super) fn folder(folder: &str, is_dir: bool, mode: u32, unwritable: Option<String>) -> Finding {
+pub(super) fn folder(
+    folder: &str,
+    is_dir: bool,
+    mode: u32,
+    unwritable: Option<io::Error>,
+) -> Finding {
     let what = "data folder";
     if !is_dir {
         let how = mend("name another one with --data DIR");
         return Finding::new(what, BAD, format!("{folder} is no folder"), how);
     }
     if let Some(why) = unwritable {
-        let how = mend(format!("it has to belong to the node's user: chown -R USER {folder}"));
+        let how = mend(match why.kind() {
+            ErrorKind::PermissionDenied => {
+                format!("it has to belong to the node's user: chown -R USER {folder}")
+            }
+            ErrorKind::StorageFull | ErrorKind::QuotaExceeded => {
+                format!("make room: bytes, inodes (df -i {folder}) or a quota are used up")
+            }
+            _ => "look at the disk and how it is mounted, and at the system's log".to_owned(),
+        });
         return Finding::new(what, BAD, format!("{folder} cannot be written: {why}"), how);
     }
     if mode & 0o022 != 0 {
@@ -266,8 +280,10 @@ pub(super) fn spaces(spaces: &[SpaceInfo]) -> Vec<Finding> {
             }
             Some(leader) => Finding::new(&what, BAD, format!("led by {leader}, {found}"), how),
             None if has_quorum => {
-                let how =
-                    "a link that went down counts as reachable for up to 25 s: ask again then";
+                // A node that was removed, or whose disk is full, reaches the voters and follows none.
+                let how = space.read_only.as_deref().unwrap_or(
+                    "a link that went down counts as reachable for up to 25 s: ask again then",
+                );
                 Finding::new(&what, BAD, format!("no leader is known, {found}"), mend(how))
             }
             None => Finding::new(&what, BAD, format!("no leader is known, {found}"), how),
@@ -373,7 +389,19 @@ mod tests {
         assert_eq!(state(folder("/d", true, 0o755, None)), OK);
         assert_eq!(state(folder("/d", true, 0o777, None)), BAD);
         assert_eq!(state(folder("/d", false, 0o700, None)), BAD);
-        assert_eq!(state(folder("/d", true, 0o700, Some("denied".into()))), BAD);
+    }
+
+    #[test]
+    fn the_mend_of_a_folder_that_cannot_be_written_fits_the_reason() {
+        for (kind, how) in [
+            (ErrorKind::PermissionDenied, "chown"),
+            (ErrorKind::StorageFull, "df -i /d"),
+            (ErrorKind::ReadOnlyFilesystem, "mounted"),
+        ] {
+            let found = folder("/d", true, 0o700, Some(kind.into()));
+            assert!(found.mend.as_ref().unwrap().contains(how), "{found:?}");
+            assert_eq!(state(found), BAD);
+        }
     }
 
     #[test]

@@ -117,12 +117,12 @@ fn folder(data: &Path) -> Finding {
     match std::fs::metadata(data) {
         Ok(meta) => {
             let probe = data.join(PROBE);
-            let written = File::create(&probe).map(drop).map_err(|e| e.to_string());
+            let written = File::create(&probe);
             drop(std::fs::remove_file(&probe));
             findings::folder(&shown, meta.is_dir(), meta.mode() & 0o7777, written.err())
         }
         Err(e) if e.kind() == std::io::ErrorKind::NotFound => findings::no_folder(&shown),
-        Err(e) => findings::folder(&shown, true, 0o700, Some(e.to_string())),
+        Err(e) => findings::folder(&shown, true, 0o700, Some(e)),
     }
 }
 
