@@ -1,5 +1,7 @@
 //! Tests of the control API over the network: who gets in, and what each token lets its holder do.
 
+mod ending;
+
 use crate::support::{installed, skip};
 use crate::world::{Node, TIMEOUT, World, wait_for};
 use serde_json::{Value, json};

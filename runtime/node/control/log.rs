@@ -82,7 +82,8 @@ pub(super) async fn log(
     let chunks = node.export(space, span, follow).await?;
     // After an error the chunked body has no end, so the client sees that it is incomplete.
     let body = until_stopped(stopping(&node), chunks).map(Result::flatten);
-    Ok(([(CONTENT_TYPE, MEDIA_TYPE)], Body::from_stream(body)).into_response())
+    let response = ([(CONTENT_TYPE, MEDIA_TYPE)], Body::from_stream(body)).into_response();
+    Ok(if follow { mark_listening(response) } else { response })
 }
 
 /// The query that selects a place in the log by index or time.

@@ -1,5 +1,6 @@
 //! Lets requests through to the control API, or refuses them.
 
+use super::ending::{self, invalid_token};
 use super::lists;
 use super::permissions::{GATEWAY, is_open, needed};
 use super::role::Role;
@@ -9,13 +10,11 @@ use axum::body::Body;
 use axum::extract::{Request, State};
 use axum::http::header::{
     ACCESS_CONTROL_ALLOW_HEADERS, ACCESS_CONTROL_ALLOW_METHODS, ACCESS_CONTROL_ALLOW_ORIGIN,
-    ACCESS_CONTROL_MAX_AGE, CACHE_CONTROL, CONTENT_TYPE, ORIGIN, VARY, WWW_AUTHENTICATE,
-    X_CONTENT_TYPE_OPTIONS,
+    ACCESS_CONTROL_MAX_AGE, CACHE_CONTROL, ORIGIN, VARY, WWW_AUTHENTICATE, X_CONTENT_TYPE_OPTIONS,
 };
 use axum::http::{HeaderName, HeaderValue, Method};
 use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
-use futures_util::StreamExt;
 use std::sync::Arc;
 use synod_api::{Scope, Visitor, error};
 use synod_capability::ApiError;
@@ -43,9 +42,9 @@ pub(crate) async fn guard(State(gate): State<Arc<Gate>>, request: Request, next:
     }
     let is_pengine = request.uri().path().starts_with("/pengine/");
     let mut response = match admit(&gate, request).await {
-        Ok((request, token)) => {
-            let response = lists::answer(&token, request, |request| next.run(request)).await;
-            until_end(&gate, token, response)
+        Ok((request, token, expiry)) => {
+            let run = |request| lists::answer(&token, request, |request| next.run(request));
+            ending::answer(&expiry, request, run).await
         }
         Err(why) => why.into_response(),
     };
@@ -56,8 +55,8 @@ pub(crate) async fn guard(State(gate): State<Arc<Gate>>, request: Request, next:
     with_headers(response, page.as_deref())
 }
 
-/// Returns a request that may pass, with its token.
-async fn admit(gate: &Gate, request: Request) -> Result<(Request, Arc<Token>), ApiError> {
+/// Returns a request that may pass, with its token and the end of that.
+async fn admit(gate: &Gate, request: Request) -> Result<(Request, Arc<Token>, Expiry), ApiError> {
     // The gateway's clients can carry a token in no other way.
     let (headers, takes_cookie) = (request.headers(), request.uri().path() == GATEWAY);
     let cookie = takes_cookie.then(|| secret_of_cookie(headers)).flatten();
@@ -65,27 +64,14 @@ async fn admit(gate: &Gate, request: Request) -> Result<(Request, Arc<Token>), A
         let role = needed(request.method(), request.uri().path()).name();
         error(&why.code, format!("{}: `synod web token --role {role}` makes one", why.message))
     })?;
-    let token = gate.tokens.find(&secret).ok_or_else(|| {
-        let text = "the token is not valid, or not any more: `synod web token` makes one";
-        error("unauthorized", text)
-    })?;
+    let token = gate.tokens.find(&secret).ok_or_else(invalid_token)?;
     let mut request = permit(request, &token).await?;
     let token = Arc::new(token);
     let (tokens, held) = (Arc::clone(&gate.tokens), Arc::clone(&token));
     let expiry = Expiry::new(move || Box::pin(tokens.wait_for_end(Arc::clone(&held))));
-    request.extensions_mut().insert(expiry);
+    request.extensions_mut().insert(expiry.clone());
     request.extensions_mut().insert(Arc::clone(&token));
-    Ok((request, token))
-}
-
-/// Has a stream end with the token for which it was begun.
-fn until_end(gate: &Gate, token: Arc<Token>, response: Response) -> Response {
-    let kind = response.headers().get(CONTENT_TYPE);
-    if kind.is_none_or(|kind| !kind.as_bytes().starts_with(b"text/event-stream")) {
-        return response;
-    }
-    let ended = Box::pin(gate.tokens.wait_for_end(token));
-    response.map(|body| Body::from_stream(body.into_data_stream().take_until(ended)))
+    Ok((request, token, expiry))
 }
 
 /// Checks a request by a token, and notes who asks.

@@ -6,6 +6,7 @@
 //! others (`files`).
 
 mod console;
+mod ending;
 mod files;
 mod guard;
 mod listener;

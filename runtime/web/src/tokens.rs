@@ -115,7 +115,7 @@ impl Tokens {
     ) -> impl Future<Output = ()> + Send + use<> {
         let (tokens, mut changed) = (Arc::clone(self), self.changed.subscribe());
         async move {
-            while tokens.list().is_ok_and(|all| all.contains(&token)) {
+            while tokens.has(&token) {
                 let left = token
                     .until
                     .map(|until| Duration::from_micros(until.saturating_sub(unix_micros())));
@@ -123,6 +123,10 @@ impl Tokens {
                 drop(timeout(left.unwrap_or(MAX_WAIT).min(MAX_WAIT), changed.changed()).await);
             }
         }
+    }
+
+    fn has(&self, token: &Token) -> bool {
+        is_valid(token) && self.lock().is_ok_and(|all| all.iter().flatten().any(|it| it == token))
     }
 
     /// Returns all that are valid.
