@@ -12,7 +12,7 @@ use rustix::process::Signal;
 use rustix::thread::CapabilitySet;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
-use std::net::{Ipv4Addr, SocketAddrV4, UdpSocket};
+use std::net::{Ipv4Addr, SocketAddrV4, TcpStream, UdpSocket};
 use std::os::fd::OwnedFd;
 use std::os::unix::fs::{MetadataExt, PermissionsExt, chown};
 use std::path::Path;
@@ -188,6 +188,25 @@ fn a_node_whose_privileges_are_gone_says_so() {
     assert_eq!(hosts.tunnel(0)["capture"], "mirror");
     hosts.take(0).down();
     assert_eq!(hosts.sites.kernel(0), before);
+}
+
+#[test]
+fn a_node_keeps_the_right_to_a_low_port_that_it_remembers() {
+    let test = "privileges::a_node_keeps_the_right_to_a_low_port_that_it_remembers";
+    let Some(hosts) = hosts(test, 1) else { return };
+    let world = World::new();
+    for flags in [&["--listen", "/ip4/127.0.0.1/tcp/443"][..], &[]] {
+        let mut up = hosts.sites.inside(0, SYNOD);
+        up.args(["up", "--no-mdns", "--data"]).arg(&world.data).args(flags);
+        let node = Node::start(up, &world.data);
+        // It joins the network.
+        node.get("/v1/peers/id");
+        for thread in capabilities(node.pid()) {
+            assert_eq!(thread["CapEff"], CapabilitySet::NET_BIND_SERVICE.bits(), "{flags:?}");
+        }
+        wait_for("the port", || hosts.sites.on(0, || TcpStream::connect("127.0.0.1:443").is_ok()));
+        node.down();
+    }
 }
 
 /// Returns a world that all users can read, and the path of the program there.

@@ -110,6 +110,9 @@ pub(crate) fn open(settings: &Settings) -> Result<Option<Opened>, ErrorBody> {
             let next = SocketAddr::new(at.ip(), at.port().saturating_add(1));
             refused(&format!("another program has this port: choose one, as in --web {next}"))
         }
+        ErrorKind::PermissionDenied => refused(&format!(
+            "{e}: a node gives up the right to ports below 1024, also as root: choose a higher one"
+        )),
         _ => refused(&e),
     })?;
     listener.set_nonblocking(true).map_err(|e| refused(&e))?;
