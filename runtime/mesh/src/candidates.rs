@@ -9,6 +9,8 @@ use synod_udp_shim::network::Prefix;
 
 /// Addresses of a peer, at most.
 const MAX_CANDIDATES: usize = 8;
+/// Addresses at which this node says that it is seen, at most.
+const MAX_OUTSIDE: usize = 2;
 
 /// Returns them, the likeliest first. Those inside a private network are none: its packets would travel in themselves.
 pub(crate) fn candidates(
@@ -23,14 +25,32 @@ pub(crate) fn candidates(
     let record = records.iter().find(|record| record.peer == id);
     let recorded =
         record.into_iter().flat_map(|record| &record.addresses).filter_map(|it| host(it));
+    places(connected.chain(recorded), port, inside).take(MAX_CANDIDATES).collect()
+}
+
+/// Returns where this node may be reached, if its router keeps the port: at the addresses at which it is seen by the peers
+/// that its user has named, such as an introducer. What strangers say does not count.
+pub(crate) async fn outside(net: &Net, port: u16, inside: &[Prefix]) -> Vec<SocketAddr> {
+    let Some(bridge) = net.bridge() else { return Vec::new() };
+    let mut named = bridge.identified().await;
+    named.retain(|it| it.wanted);
+    // Older connections may be from where the host was before.
+    named.sort_by_key(|it| std::cmp::Reverse(it.since));
+    let seen = named.iter().filter_map(|it| synod_bridge::host(&it.observed));
+    places(seen, port, inside).take(MAX_OUTSIDE).collect()
+}
+
+/// The port at each of these hosts that datagrams can be sent to, once.
+fn places(
+    hosts: impl Iterator<Item = IpAddr>,
+    port: u16,
+    inside: &[Prefix],
+) -> impl Iterator<Item = SocketAddr> {
     let mut seen = BTreeSet::new();
-    connected
-        .chain(recorded)
+    hosts
         .filter(|ip| is_other_host(*ip) && !inside.iter().any(|range| range.contains(*ip)))
-        .filter(|ip| seen.insert(*ip))
-        .take(MAX_CANDIDATES)
-        .map(|ip| SocketAddr::new(ip, port))
-        .collect()
+        .filter(move |ip| seen.insert(*ip))
+        .map(move |ip| SocketAddr::new(ip, port))
 }
 
 /// Returns the host of an address such as `/ip4/192.0.2.1/tcp/4001`.

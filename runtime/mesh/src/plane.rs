@@ -66,6 +66,8 @@ pub struct Plane {
     own: Vec<Prefix>,
     /// The port from which datagrams are sent, and the network's range.
     socket: Option<(u16, Prefix)>,
+    /// Where this node may be reached from beyond its router.
+    outside: Vec<SocketAddr>,
     limiter: Arc<RateLimiter>,
     indexes: IndexTable,
     peers: BTreeMap<Key, Peer>,
@@ -93,6 +95,7 @@ impl Plane {
             address,
             own: vec![Prefix::of(address.into())],
             socket: None,
+            outside: Vec::new(),
             limiter,
             indexes,
             peers,
@@ -118,6 +121,11 @@ impl Plane {
     /// Sets the port from which datagrams are sent, and the network's range.
     pub fn set_socket(&mut self, port: u16, range: Prefix) {
         self.socket = Some((port, range));
+    }
+
+    /// Sets where this node may be reached from beyond its router.
+    pub fn set_outside(&mut self, outside: Vec<SocketAddr>) {
+        self.outside = outside;
     }
 
     /// Sets the peers. The sessions with those that remain go on, and others end.

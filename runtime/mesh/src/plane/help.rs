@@ -1,5 +1,6 @@
 //! How members help each other: one that two others reach tells them where it hears of each, so that both open a way
 //! through their routers at the same time, and relays their datagrams until they have found one. It cannot read them.
+//! Without such a member, the two tell each other where they are seen, by the connection between their nodes.
 
 use super::control::{Control, Kind};
 use super::header::destination;
@@ -128,6 +129,18 @@ impl Plane {
             self.say_by(path, key, &probe, now, output);
         }
         self.ask_where(key, now, output);
+        self.tell_outside(key, now, output);
+    }
+
+    /// Tells a peer where this node may be reached. A connection through a relay does not show that, and the nodes may
+    /// never get a direct one: routers let TCP through less readily than UDP.
+    fn tell_outside(&mut self, key: &Key, now: Instant, output: &mut impl Output) {
+        let peer = self.peers.get(key).filter(|peer| peer.config.has_stream);
+        let Some(to) = peer.and_then(|peer| peer.address()) else { return };
+        for at in self.outside.clone() {
+            let seen = Control { member: self.address, kind: Kind::Seen(at) };
+            self.say_by(Path::Stream, key, &seen.encode(self.address, to), now, output);
+        }
     }
 
     /// Asks others where they hear of a peer.
@@ -184,30 +197,29 @@ impl Plane {
         let Some(Control { member, kind }) = Control::read(packet) else { return false };
         let asker = self.peers.get(from).and_then(|peer| peer.address());
         let about = self.routes.find(member.into());
-        // What is relayed is not relayed again.
-        let (Path::Direct(place), Some(asker), Some(about)) = (by, asker, about) else {
-            return true;
-        };
-        match kind {
-            Kind::Relay(datagram) => {
+        let (Some(asker), Some(about)) = (asker, about) else { return true };
+        match (kind, by) {
+            (Kind::Seen(at), _) => {
+                if let Some(peer) = self.peers.get_mut(&about) {
+                    peer.paths.may_be_at(at);
+                }
+            }
+            // What is relayed is not relayed again.
+            (_, Path::Relayed(_) | Path::Stream) => {}
+            (Kind::Relay(datagram), _) => {
                 let control = Control { member: asker, kind: Kind::Relayed(datagram) };
                 self.say(&about, control, now, output);
             }
-            Kind::Relayed(datagram) => {
+            (Kind::Relayed(datagram), _) => {
                 let from_member = SocketAddr::new(member.into(), 0);
                 let by = Path::Relayed(*from);
                 self.receive_by(by, BytesMut::from(datagram), from_member, now, output);
             }
-            Kind::Look => {
+            (Kind::Look, Path::Direct(place)) => {
                 if let Some(Path::Direct(at)) = self.direct(&about) {
                     self.say(from, Control { member, kind: Kind::Seen(at) }, now, output);
                     let seen = Control { member: asker, kind: Kind::Seen(place) };
                     self.say(&about, seen, now, output);
-                }
-            }
-            Kind::Seen(at) => {
-                if let Some(peer) = self.peers.get_mut(&about) {
-                    peer.paths.may_be_at(at);
                 }
             }
         }

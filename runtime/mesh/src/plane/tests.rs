@@ -361,6 +361,24 @@ fn where_no_datagram_gets_through_the_connection_of_the_nodes_carries_them() {
 }
 
 #[test]
+fn two_members_behind_routers_tell_each_other_where_they_are_seen() {
+    let mut net = Net::behind_routers(false);
+    net.hosts.truncate(2);
+    net.has_streams = true;
+    let places: Vec<SocketAddr> = net.hosts.iter().map(|host| host.at).collect();
+    net.introduce(&places, |_| Vec::new());
+    net.pass(6, &[0, 1]);
+    assert_eq!([net.path(0, 1), net.path(1, 0)], [Some(Path::Stream); 2]);
+    let outside = [0, 1].map(|n| SocketAddr::from(([198, 51, 100, n], 1000)));
+    for (host, at) in net.hosts.iter_mut().zip(outside) {
+        host.plane.set_outside(vec![at]);
+    }
+    net.pass(12, &[0, 1]);
+    assert_eq!([net.path(1, 0), net.path(0, 1)], outside.map(|at| Some(Path::Direct(at))));
+    assert!(net.packets(0).is_empty() && net.packets(1).is_empty());
+}
+
+#[test]
 fn a_path_that_works_one_way_only_is_not_used() {
     for (first, is_late) in [(0, false), (1, false), (0, true), (1, true)] {
         let mut net = Net::new(2, None);

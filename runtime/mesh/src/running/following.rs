@@ -2,7 +2,7 @@
 
 use super::Running;
 use crate::addresses::{network, resolver};
-use crate::candidates::candidates;
+use crate::candidates::{candidates, outside};
 use crate::claim::{Claim, read_claims};
 use crate::config::Guest;
 use crate::join::claim;
@@ -101,7 +101,7 @@ impl Running {
         };
         let keys = self.rotation.follow(group).await;
         let lacks_key = keys.is_empty() && !view.members.is_empty();
-        self.configure(net, &view.members, &keys);
+        self.configure(net, &view.members, &keys).await;
         let led = self.lead_to(view.members.clone()).await;
         *lock(&self.members) = view.members;
         if !view.is_member {
@@ -163,9 +163,10 @@ impl Running {
     }
 
     /// Tells the data plane of the members. Without the network's key nobody would answer.
-    fn configure(&self, net: &Net, members: &[Claim], keys: &[Key]) {
-        let records = net.records();
+    async fn configure(&self, net: &Net, members: &[Claim], keys: &[Key]) {
         let inside = [network(self.address), self.ipv6];
+        let outside = outside(net, self.config.port, &inside).await;
+        let records = net.records();
         let peer = |claim: &Claim| {
             let mut addresses = [claim.ip(), self.ipv6_of(claim.peer)].map(Prefix::of).to_vec();
             addresses.extend(&claim.routes);
@@ -199,6 +200,7 @@ impl Running {
         };
         self.worker.change(|plane| {
             plane.set_peers(&peers);
+            plane.set_outside(outside);
             plane.set_names(names);
         });
     }
