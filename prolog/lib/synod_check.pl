@@ -5,16 +5,12 @@ file, and of the files that it uses, and reports all problems to the host: synta
 clause begins and where the reader stopped; singleton variables; and clauses of one predicate that are not together, of
 which the loader would keep only the last group. It follows `op/3` and exported operators from their place on, and
 restores the operators for the loader. It changes nothing else, except that it loads libraries.
-
-It also reads the text of queries, with the operators at the program's end.
 */
 
 :- module(synod_check, [
     check_program/2,        % +File, -Module
     end_operators/0,
-    loading_place/2,        % -File, -Offset
-    open_program/3,         % +File, -Stream, -IsConverted
-    read_goal/3             % +File, -Goal, -VariableNames
+    loading_place/2         % -File, -Offset
 ]).
 
 :- use_module(library(error)).
@@ -27,6 +23,7 @@ It also reads the text of queries, with the operators at the program's end.
 :- use_module(library(synod_host)).
 :- use_module(library(synod_imports)).
 :- use_module(library(synod_operators)).
+:- use_module(library(synod_source)).
 
 :- dynamic(checked/1).          % File
 :- dynamic(checking/1).         % File: it has not been read to its end
@@ -95,7 +92,7 @@ end_operators :-
 check_file(File, Kind) :-
     (   checked(File) -> true
     ;   assertz(checked(File)),
-        catch(synod_check:open_program(File, Stream, IsConverted), Error, true),
+        catch(synod_source:open_program(File, Stream, IsConverted), Error, true),
         (   nonvar(Error) ->
             (   Error = error(encoding(At, Why), _) -> host_do(problem(error, File, At, At, encoding(Why)))
             ;   host_do(problem(error, File, 0, 0, cannot_open))
@@ -110,20 +107,6 @@ check_file(File, Kind) :-
             close(Stream)
         )
     ).
-
-%% open_program(+File, -Stream, -IsConverted) is det.
-%
-% Opens a file for the machine's reader, which does not take everything that other systems do. IsConverted is true if
-% the stream is that of a converted text.
-open_program(File, Stream, IsConverted) :-
-    host(source(File), Path0),
-    (   Path0 == [] ->
-        Path = File,
-        IsConverted = false
-    ;   atom_chars(Path, Path0),
-        IsConverted = true
-    ),
-    open(Path, read, Stream, [reposition(true)]).
 
 % Failure-driven, which frees the clauses that were read. Results are kept as facts.
 check_clauses(Stream, File, Kind) :-
@@ -159,42 +142,10 @@ check_next(Stream, File, Kind, End) :-
     ;   End = true
     ).
 
-% The reader reads a whole clause before it reports an error. The host finds the place if it knows the operators.
-send_operators :-
-    findall(Op, current_op(_, _, Op), Ops),
-    host_do(operators(Ops)).
-
-% Fails at the end of the stream.
-next_term(Stream, Term, Names, Singletons, From, To, Error) :-
-    catch(synod_check:at_term(Stream, More), E1, true),
-    (   nonvar(E1) ->
-        position(Stream, From),
-        To = From,
-        error_reason(E1, Error)
-    ;   More == true,
-        position(Stream, From),
-        catch(read_term(Stream, Term, [variable_names(Names), singletons(Singletons)]), E2, true),
-        (   nonvar(E2) ->
-            position(Stream, To),
-            error_reason(E2, Error)
-        ;   position(Stream, To)
-        )
-    ).
-
 standard_term(Term, Standard) :-
     (   nonvar(Term), Term = (:- Directive), nonvar(Directive), same_directive(Directive, Same) ->
         Standard = (:- Same)
     ;   Standard = Term
-    ).
-
-% As next_term/7, for a text that has been checked. Clause is unbound if it cannot be read.
-next_clause(Stream, Clause, From, End) :-
-    (   next_term(Stream, Term, _, _, From, _, Error) ->
-        End = false,
-        (   nonvar(Error) -> skip_clause(Stream)
-        ;   Clause = Term
-        )
-    ;   End = true
     ).
 
 note_directive(Term, File, From, To) :-
@@ -207,38 +158,6 @@ note_gap(Term) :-
     (   ( Term = (:- _) ; Term = (?- _) ; \+ clause_pi(Term, _, _) ), bb_get(synod_previous, Name/Arity) ->
         bb_put(synod_previous, gap(Name/Arity))
     ;   true
-    ).
-
-% catch/3 cannot call the machine's built-in `'$…'` predicates.
-at_term(Stream, More) :-
-    (   '$devour_whitespace'(Stream) -> More = true
-    ;   More = false
-    ).
-
-position(Stream, Offset) :-
-    stream_property(Stream, position(position_and_lines_read(Offset, _))).
-
-error_reason(E, Reason) :-
-    (   E = error(syntax_error(Reason0), _), atom(Reason0) -> Reason = Reason0
-    ;   E = error(Reason, _) -> true
-    ;   Reason = E
-    ).
-
-% Skips to the next full stop at the end of a line, after an error.
-skip_clause(Stream) :-
-    catch(skip_clause(Stream, none), _, true).
-
-skip_clause(Stream, Last) :-
-    get_char(Stream, Char),
-    (   Char == end_of_file -> true
-    ;   Char == '\n', Last == '.' -> true
-    ;   (   Char == ' ' ; Char == '\t' ; Char == '\r' ) -> skip_blank(Stream, Last)
-    ;   skip_clause(Stream, Char)
-    ).
-
-skip_blank(Stream, Last) :-
-    (   Last == '.' -> skip_clause(Stream, '.')
-    ;   skip_clause(Stream, none)
     ).
 
 check_singletons(Singletons, File, From, To) :-
@@ -547,35 +466,6 @@ initialization_expansion(Goal, Terms) :-
 begins(At) :-
     synod_terms:note_term(true),
     bb_put(synod_at, At).
-
-%% read_goal(+File, -Goal, -VariableNames) is semidet.
-%
-% Reads the only term of File. Fails after reporting a problem to the host.
-read_goal(File, Goal, Names) :-
-    first_term(File, Goal0, Names0, _, To0, Error0),
-    (   var(Error0) -> Goal = Goal0, Names = Names0, To = To0
-    ;   read_with_soft_cut(File, Goal, Names, To)
-    ),
-    host(read_to(To), true).
-
-% Few goals need the operator, and each would pay for its declaration.
-read_with_soft_cut(File, Goal, Names, To) :-
-    synod_imports:declare_soft_cut,
-    first_term(File, Goal, Names, From, To, Error),
-    (   nonvar(Error) ->
-        send_operators,
-        host_do(problem(error, '', From, To, Error))
-    ;   true
-    ),
-    forget_directives,
-    var(Error).
-
-first_term(File, Term, Names, From, To, Error) :-
-    open(File, read, Stream),
-    (   next_term(Stream, Term, Names, _, From, To, Error) -> true
-    ;   From = 0, To = 0, Error = no_goal
-    ),
-    close(Stream).
 
 % This comes last: from here on it receives every term that is loaded.
 user:term_expansion(Term, _) :-

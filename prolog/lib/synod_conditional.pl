@@ -39,7 +39,7 @@ check_conditional((:- Directive), Stream, File, From) :-
     ;   \+ open_if(File, _) -> host_do(problem(error, File, From, From, no_if))
     ;   leave(Directive, Stream, File)
     ),
-    synod_check:position(Stream, To),
+    synod_source:position(Stream, To),
     host_do(left_out(File, From, To)),
     assertz(has_conditional(File)).
 
@@ -64,7 +64,7 @@ leave(Directive, Stream, File) :-
 
 % Fails at the end of the file. What is passed over may have another system's syntax.
 next_branch(Stream, Depth, Directive, At) :-
-    synod_check:next_term(Stream, Term, _, _, From, To, _),
+    synod_source:next_term(Stream, Term, _, _, From, To, _),
     (   To > From -> true
     ;   catch(get_char(Stream, Char), _, fail), Char \== end_of_file
     ),

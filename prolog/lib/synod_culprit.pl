@@ -5,7 +5,7 @@ The loader compiles a predicate when it has read the next one, and does not say 
 
 :- module(synod_culprit, [culprit/3, defining/3]).
 
-:- use_module(library(synod_check)).
+:- use_module(library(synod_source)).
 
 :- dynamic(probe/0).
 
@@ -30,7 +30,7 @@ defines(PI, Clause) :-
 first_clause(File, Wanted, From) :-
     open_program(File, Stream, _),
     repeat,
-    synod_check:next_clause(Stream, Clause, From0, End),
+    next_clause(Stream, Clause, From0, End),
     (   End == true -> true
     ;   nonvar(Clause),
         call(Wanted, Clause)

@@ -16,6 +16,7 @@ may need anything that an earlier one has left. What has to be kept is with the 
 :- use_module(library(synod_culprit)).
 :- use_module(library(synod_host)).
 :- use_module(library(synod_imports)).
+:- use_module(library(synod_source)).
 :- use_module(library(synod_tables)).
 :- use_module(library(synod_warnings)).
 :- use_module(library(synod_writes)).
@@ -75,7 +76,7 @@ after_loading(Ball, _) :-
 after_loading(_, Module) :-
     assertz(program_module(Module)),
     end_operators,
-    synod_check:send_operators,
+    send_operators,
     dispatched(Module),
     report_datagrams(Module),
     report_events(Module),

@@ -424,7 +424,7 @@ with_plain(Import, [Import|Directives]) :-
     plain(_, _, _),
     source_file(File),
     prolog_load_context(stream, Stream),
-    synod_check:position(Stream, To),
+    synod_source:position(Stream, To),
     retract(plain(File, To, Directives)).
 
 imports_now((:- use_module(Library, PIs))) :-

@@ -67,9 +67,9 @@ list(_, _).
 
 % Writes the clauses that stand in a file. Always fails.
 written(File, PI) :-
-    synod_check:open_program(File, Stream, _),
+    synod_source:open_program(File, Stream, _),
     repeat,
-    synod_check:next_clause(Stream, Clause, _, End),
+    synod_source:next_clause(Stream, Clause, _, End),
     (   End == true -> !, close(Stream), fail
     ;   nonvar(Clause), synod_check:clause_pi(Clause, _, PI), original(Clause, Original), portray_clause(Original), fail
     ).

@@ -509,7 +509,7 @@ all_named([V|Vs], Names0, [Name=V|Names]) :-
 
 % source_clauses(+File, -Sources): Sources are source(Clause, Names).
 source_clauses(File, Sources) :-
-    (   File \== [], catch(synod_check:open_program(File, Stream, _), _, fail) ->
+    (   File \== [], catch(synod_source:open_program(File, Stream, _), _, fail) ->
         synod_imports:declare_directives,
         catch(swi:source_clauses(Stream, -1, Sources), _, Sources = []),
         synod_imports:forget_directives,

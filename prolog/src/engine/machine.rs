@@ -8,7 +8,7 @@ use std::io::{Read, Write};
 
 /// Synod's libraries, each after those that it uses, since `use_module(library(N))` finds a module that was loaded
 /// under that name. `synod` is last, because it hooks into the loader.
-const LIBRARIES: [(&str, &str); 23] = [
+const LIBRARIES: [(&str, &str); 24] = [
     ("synod_terms", include_str!("../../lib/synod_terms.pl")),
     ("synod_host", include_str!("../../lib/synod_host.pl")),
     ("synod_copies", include_str!("../../lib/synod_copies.pl")),
@@ -21,6 +21,7 @@ const LIBRARIES: [(&str, &str); 23] = [
     ("synod_calls", include_str!("../../lib/synod_calls.pl")),
     ("synod_operators", include_str!("../../lib/synod_operators.pl")),
     ("synod_imports", include_str!("../../lib/synod_imports.pl")),
+    ("synod_source", include_str!("../../lib/synod_source.pl")),
     ("synod_control", include_str!("../../lib/synod_control.pl")),
     ("synod_conditional", include_str!("../../lib/synod_conditional.pl")),
     ("synod_changes", include_str!("../../lib/synod_changes.pl")),
