@@ -22,6 +22,7 @@ Clauses of on/1 for which there is no trigger are also reported.
 :- dynamic(handles_engine/0).   % a file has a rule for on(engine)
 :- dynamic(added/6).            % File, From, To, Name, Arity, Via: a goal asserts a clause of it
 :- dynamic(divides/4).          % File, From, To, Operator: a goal evaluates / or ** of what may be integers
+:- dynamic(char_test/4).        % File, From, To, Kind: char_type/2 with a type that is SWI-Prolog's (swi), or differs there (case)
 :- dynamic(known/2).            % Name, Arity: declared in the text, or clauses are asserted
 :- dynamic(spec/3).             % Name, Arity, Spec: declared by meta_predicate/1
 :- dynamic(module_of/2).        % File, Module
@@ -148,6 +149,7 @@ goals(Goal, P) :-
         ;   note_added(Goal, P)
         ;   note_division(Goal, P)
         ;   note_cleared(Goal, P)
+        ;   note_char_test(Goal, P)
         ;   is_rewritten(Goal), note_control(P)
         ;   P \== goal, asks(Goal, PI), declared(PI)
         ;   P = p(File, _, _, _, _), format_text(Goal, Text), atom(Text), Text \== [],
@@ -171,6 +173,16 @@ note_cleared(retractall(Head), p(File, _, _, [], _)) :-
     functor(Head, Name, Arity),
     \+ cleared(File, Name, Arity),
     assertz(cleared(File, Name, Arity)).
+
+note_char_test(char_type(_, Type), p(File, From, To, [], _)) :-
+    nonvar(Type),
+    (   member(Type, [upper(_), lower(_)]) -> Kind = case
+    ;   member(Type, [
+            cntrl, csym, csymf, digit, digit(_), end_of_line, graph, newline, paren, period, print, punct, quote, space,
+            to_lower(_), to_upper(_), white, xdigit(_)
+        ]) -> Kind = swi
+    ),
+    assertz(char_test(File, From, To, Kind)).
 
 is_rewritten('*->'(_, _)).
 is_rewritten((Condition -> _)) :-

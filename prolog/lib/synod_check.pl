@@ -52,6 +52,9 @@ check_program(File, Module) :-
     report_lost,
     report_missing,
     plan_imports,
+    (   '$module_exists'(swi) -> assertz(synod_terms:by_value)
+    ;   true
+    ),
     forget_directives,
     operators(End),
     set_operators(Before),
@@ -130,16 +133,23 @@ check_next(Stream, File, Kind, End) :-
             check_conditional(Term, Stream, File, From)
         ;   End = false,
             check_singletons(Singletons, File, From, To),
-            standard_term(Term, Standard),
-            note_clause(Standard, Kind, File, From, To),
-            note_changes(Term),
-            send_clause(Standard, Kind),
-            note_directive(Term, File, From, To),
-            note_gap(Term),
-            synod_warnings:note_order(Term, File, From),
-            check_term(Term, Names, File, Kind, From)
+            check_parts(Term, Names, File, Kind, From, To)
         )
     ;   End = true
+    ).
+
+check_parts(Term, Names, File, Kind, From, To) :-
+    (   nonvar(Term), Term = (:- Directive), declares_first(Directive, First, Rest) ->
+        check_parts((:- First), Names, File, Kind, From, To),
+        check_parts((:- Rest), Names, File, Kind, From, To)
+    ;   standard_term(Term, Standard),
+        note_clause(Standard, Kind, File, From, To),
+        note_changes(Term),
+        send_clause(Standard, Kind),
+        note_directive(Term, File, From, To),
+        note_gap(Term),
+        synod_warnings:note_order(Term, File, From),
+        check_term(Term, Names, File, Kind, From)
     ).
 
 standard_term(Term, Standard) :-

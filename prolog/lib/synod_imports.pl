@@ -10,6 +10,7 @@ A goal gets its imports just before it is solved.
 
 :- module(synod_imports, [
     declare_directives/0,
+    declares_first/3,       % +Directive, -Declaration, -Rest
     forget_directives/0,
     import_for_goal/2,      % +Goal, +Module
     load_library/1,         % +Library
@@ -113,6 +114,17 @@ is_goal(Directive) :-
         synod_calls:defines(Module, Name, Arity)
     ).
 
+%% declares_first(+Directive, -Declaration, -Rest) is semidet.
+%
+% A directive such as `:- op(700, xfx, likes), op(700, xfx, hates).` is two: the machine cannot run declarations as goals.
+declares_first(Directive, Declaration, Rest) :-
+    nonvar(Directive),
+    Directive = (Declaration, Rest),
+    callable(Declaration),
+    functor(Declaration, Name, Arity),
+    declaration(Name, Arity),
+    !.
+
 declaration(agent, 1).
 declaration(attribute, 1).
 declaration(discontiguous, 1).
@@ -189,7 +201,8 @@ import_directive(File, Directive) :-
     sort(PIs0, PIs),
     findall(Library, imported(File, library(Library), all), Used),
     host(imports(PIs, Used), Imports0),
-    (   ( member(import(swi, _), Imports0) ; synod_check:has(File, swi) ; is_for_swi(File) ), \+ member(swi, Used) ->
+    (   ( member(import(swi, _), Imports0) ; synod_check:has(File, swi) ; is_for_swi(File) ; types_as_swi(File) ),
+        \+ member(swi, Used) ->
         ( is_for_swi(File) -> true ; note_swi(File, Imports0) ),
         host(imports(PIs, [swi|Used]), Imports1),
         Imports = [import(swi, [])|Imports1]
@@ -206,7 +219,18 @@ note_swi(File, Imports) :-
     !,
     assertz(takes_swi(File, PI)).
 note_swi(File, _) :-
-    assertz(takes_swi(File, format/2)).
+    (   types_as_swi(File) -> assertz(takes_swi(File, char_type/2))
+    ;   assertz(takes_swi(File, format/2))
+    ).
+
+types_as_swi(File) :-
+    synod_calls:char_test(File, _, _, swi),
+    lacks_char_type(File).
+
+lacks_char_type(File) :-
+    \+ imported(File, library(charsio), all),
+    \+ imported(File, library(swi), all),
+    once(needed(File, char_type/2)).
 
 % Importing all of library(swi) makes built-in predicates behave as in SWI-Prolog, too. That is for a program that was
 % written for it, which one sees by what only that library has.
@@ -456,6 +480,7 @@ user:term_expansion((:- use_module(What, PIs)), (:- use_module(Path, PIs))) :-
 user:term_expansion((:- Directive), Terms) :-
     nonvar(Directive),
     (   Directive = [_|_] -> synod_imports:files(Directive, Terms)
+    ;   synod_imports:declares_first(Directive, First, Rest) -> Terms = [(:- First), (:- Rest)]
     ;   synod_imports:same_directive(Directive, Standard),
         Terms = (:- Standard)
     ;   Directive = meta_predicate(Specs),

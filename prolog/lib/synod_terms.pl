@@ -5,11 +5,15 @@ do not look behind such a string, its compare/3 swaps the terms when it meets on
 acyclic_term/1 damages the heap. The loader does not let anybody redefine them, so goal expansion puts these in their place:
 in programs, and in the libraries that are loaded later, such as dif and assoc. Dynamic rules keep their goals, since
 programs read them with clause/2.
+
+The standard puts all floats before all integers. In a program with library(swi) numbers are ordered by value, as they are there.
 */
 
 :- module(synod_terms, []).
 
 :- use_module(library(iso_ext), [bb_get/2, bb_put/2]).
+
+:- dynamic(by_value/0).         % the program has library(swi)
 
 %%%% Variables.
 
@@ -73,6 +77,15 @@ order(Order, A, B) :-
     (   compound(A), compound(B), ( var(Order) ; is_order(Order) ) ->
         term_order(A, B, 1, Order0),
         Order = Order0
+    ;   plain_order(Order, A, B)
+    ).
+
+% Of a float and an integer that have the same value, the float is first in any case.
+plain_order(Order, A, B) :-
+    (   ( float(A) -> number(B) ; float(B), number(A) ), by_value, A =\= B ->
+        (   A < B -> Order = (<)
+        ;   Order = (>)
+        )
     ;   compare(Order, A, B)
     ).
 
@@ -94,13 +107,13 @@ term_order(A, B, Depth, Order) :-
         ;   functor(A, Name, Arity), functor(B, Name, Arity) -> argument_order(1, A, B, Deeper, Order)
         ;   compare(Order, A, B)
         )
-    ;   compare(Order, A, B)
+    ;   plain_order(Order, A, B)
     ).
 
 list_order(A, B, Depth, Order) :-
     A = [X|Xs],
     B = [Y|Ys],
-    (   atomic(X) -> compare(Order0, X, Y)
+    (   atomic(X) -> plain_order(Order0, X, Y)
     ;   term_order(X, Y, Depth, Order0)
     ),
     (   Order0 == (=) -> term_order(Xs, Ys, Depth, Order)
@@ -122,7 +135,7 @@ sorted(List, Sorted) :-
     (   is_list(List), \+ plain_items(List), is_acyclic(List) ->
         builtins:can_be_list(Sorted, sort/2),
         keyed(List, Pairs0),
-        keysort(Pairs0, Pairs),
+        sort_keys(Pairs0, Pairs),
         distinct_values(Pairs, Sorted0),
         Sorted = Sorted0
     ;   sort(List, Sorted)
@@ -131,7 +144,7 @@ sorted(List, Sorted) :-
 keysorted(List, Sorted) :-
     (   is_list(List), \+ plain_keys(List), keyed_pairs(List, Pairs0) ->
         builtins:can_be_list(Sorted, keysort/2),
-        keysort(Pairs0, Pairs),
+        sort_keys(Pairs0, Pairs),
         values(Pairs, Sorted0),
         Sorted = Sorted0
     ;   keysort(List, Sorted)
@@ -144,6 +157,7 @@ is_list(List) :-
 plain_items([]).
 plain_items([Item|Items]) :-
     (   atom(Item) -> \+ atom_length(Item, 1)
+    ;   float(Item) -> \+ by_value
     ;   \+ compound(Item)
     ),
     plain_items(Items).
@@ -152,8 +166,53 @@ plain_keys([]).
 plain_keys([Pair|Pairs]) :-
     nonvar(Pair),
     Pair = Key-_,
-    \+ compound(Key),
+    (   float(Key) -> \+ by_value
+    ;   \+ compound(Key)
+    ),
     plain_keys(Pairs).
+
+% As keysort/2, for keys without strings.
+sort_keys(Pairs0, Pairs) :-
+    (   by_value, key_kinds(Pairs0, Float, Other), Float == true, Other == true ->
+        '$skip_max_list'(Length, _, Pairs0, _),
+        merge_sort(Length, Pairs0, _, Pairs)
+    ;   keysort(Pairs0, Pairs)
+    ).
+
+% Float and Other become true if a key has a number of that kind.
+key_kinds([], _, _).
+key_kinds([Key-_|Pairs], Float, Other) :-
+    number_kinds(Key, Float, Other),
+    key_kinds(Pairs, Float, Other).
+
+number_kinds(Term, Float, Other) :-
+    (   float(Term) -> Float = true
+    ;   number(Term) -> Other = true
+    ;   \+ compound(Term) -> true
+    ;   Term = [X|Xs] -> number_kinds(X, Float, Other), number_kinds(Xs, Float, Other)
+    ;   Term =.. [_|Arguments], number_kinds(Arguments, Float, Other)
+    ).
+
+% Sorts the first Length pairs, which are at least one.
+merge_sort(Length, Pairs0, Pairs, Sorted) :-
+    (   Length =:= 1 -> Pairs0 = [Pair|Pairs], Sorted = [Pair]
+    ;   Half is Length // 2,
+        Rest is Length-Half,
+        merge_sort(Half, Pairs0, Pairs1, Left),
+        merge_sort(Rest, Pairs1, Pairs, Right),
+        merged(Left, Right, Sorted)
+    ).
+
+merged(Left, Right, Merged) :-
+    (   Left = [A|As], Right = [B|Bs] ->
+        A = KeyA-_,
+        B = KeyB-_,
+        (   order(<, KeyB, KeyA) -> Merged = [B|Rest], merged(Left, Bs, Rest)
+        ;   Merged = [A|Rest], merged(As, Right, Rest)
+        )
+    ;   Left == [] -> Merged = Right
+    ;   Merged = Left
+    ).
 
 % The copy shares the variables. Its lists are made cell by cell.
 without_strings(Term, Copy) :-

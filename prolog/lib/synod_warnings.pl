@@ -71,6 +71,16 @@ surprise(_, File, From, From, runs_later(PI)) :-
 surprise(_, File, From, To, as_in_swi(Operator, PI)) :-
     synod_imports:takes_swi(File, PI),
     synod_calls:divides(File, From, To, Operator).
+surprise(_, File, From, To, maps_case) :-
+    synod_calls:char_test(File, From, To, case),
+    synod_imports:lacks_char_type(File),
+    \+ synod_imports:takes_swi(File, _),
+    \+ synod_imports:is_for_swi(File).
+surprise(_, File, From, To, no_input(Name/Arity)) :-
+    member(Name/Arity, [read/1, read_term/2, get_char/1, get_code/1, get_single_char/1]),
+    synod_calls:called(From, To, File, [], Name, Arity, _),
+    \+ synod_check:seen(_, Name/Arity),
+    \+ ( member(Setter, [see, set_input]), synod_calls:called(_, _, _, _, Setter, 1, _) ).
 
 module_of(File, Program, Module) :-
     (   synod_calls:module_of(File, Own) -> Module = Own

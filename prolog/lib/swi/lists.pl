@@ -151,12 +151,12 @@ min_list([X|Xs], Min0, Min) :-
 %% max_member(-Max, +List) is semidet.
 %
 % In the standard order of terms.
-max_member(Max, [X|Xs]) :- extreme(Xs, X, @>, Max).
-min_member(Min, [X|Xs]) :- extreme(Xs, X, @<, Min).
+max_member(Max, [X|Xs]) :- extreme(Xs, X, (>), Max).
+min_member(Min, [X|Xs]) :- extreme(Xs, X, (<), Min).
 
 extreme([], X, _, X).
 extreme([Y|Ys], X, Order, Extreme) :-
-    (   call(Order, Y, X) -> extreme(Ys, Y, Order, Extreme)
+    (   synod_terms:order(Order, Y, X) -> extreme(Ys, Y, Order, Extreme)
     ;   extreme(Ys, X, Order, Extreme)
     ).
 
@@ -388,7 +388,7 @@ run(Ys, _, N, N, Ys).
 
 transpose_pairs(Pairs, Transposed) :-
     swapped(Pairs, Swapped),
-    keysort(Swapped, Transposed).
+    sort_(up, Swapped, Transposed).
 
 swapped([], []).
 swapped([K-V|Ps], [V-K|Qs]) :-
@@ -400,7 +400,7 @@ swapped([K-V|Ps], [V-K|Qs]) :-
 msort(List, Sorted) :-
     list(List),
     keyed(List, Pairs0),
-    keysort(Pairs0, Pairs),
+    sort_(up, Pairs0, Pairs),
     pairs_keys(Pairs, Sorted).
 
 keyed([], []).
@@ -430,11 +430,11 @@ order(@>, down, drop).
 order(@>=, down, keep).
 
 sort_(up, Pairs0, Pairs) :-
-    keysort(Pairs0, Pairs).
+    synod_terms:keysorted(Pairs0, Pairs).
 % Twice reversed, members with equal keys keep their order.
 sort_(down, Pairs0, Pairs) :-
     reverse(Pairs0, Pairs1),
-    keysort(Pairs1, Pairs2),
+    sort_(up, Pairs1, Pairs2),
     reverse(Pairs2, Pairs).
 
 keyed([], _, []).

@@ -250,21 +250,10 @@ assertion(Goal) :-
 
 %% get_time(-Seconds) is det.
 %
-% Seconds since 1970 as a float. The engine only tells the local time in whole seconds.
+% Seconds since 1970 as a float.
 get_time(Seconds) :-
-    '$current_time'(Chars),
-    '$read_from_chars'(Chars, Fields),
-    maplist(time_field(Fields), ['Y',m,d,'H','M','S'], [Year0,Month,Day,H,M,S]),
-    % Days of the Gregorian calendar; years begin in March.
-    Shift is (14-Month) // 12,
-    Year is Year0+4800-Shift,
-    Month1 is Month+12*Shift-3,
-    Days is Day+(153*Month1+2) // 5+365*Year+Year // 4-Year // 100+Year // 400-32045-2440588,
-    Seconds is float(((Days*24+H)*60+M)*60+S).
-
-time_field(Fields, Name, Number) :-
-    memberchk(Name=Chars, Fields),
-    number_chars(Number, Chars).
+    synod_host:host(time, Micros),
+    Seconds is Micros/1.0e6.
 
 sleep(Seconds) :-
     (   number(Seconds) -> true
@@ -369,8 +358,8 @@ empty_assoc(Assoc) :- from(assoc, empty_assoc(Assoc)).
 get_assoc(Key, Assoc, Value) :- from(assoc, get_assoc(Key, Assoc, Value)).
 list_to_assoc(Pairs, Assoc) :- from(assoc, list_to_assoc(Pairs, Assoc)).
 put_assoc(Key, Assoc0, Value, Assoc) :- from(assoc, put_assoc(Key, Assoc0, Value, Assoc)).
-list_to_ord_set(List, Set) :- list(List), sort(List, Set).
+list_to_ord_set(List, Set) :- list(List), synod_terms:sorted(List, Set).
 ord_memberchk(X, Set) :- from(ordsets, ord_memberchk(X, Set)).
 ord_subtract(As, Bs, Cs) :- from(ordsets, ord_subtract(As, Bs, Cs)).
-ord_union(Sets, Union) :- append(Sets, Members), sort(Members, Union).
+ord_union(Sets, Union) :- append(Sets, Members), synod_terms:sorted(Members, Union).
 ord_union(As, Bs, Cs) :- from(ordsets, ord_union(As, Bs, Cs)).

@@ -112,7 +112,8 @@ Directives that are goals run when the program has been loaded; a warning says s
 
 These differ: files cannot load each other in a circle, and `|` in a grammar rule needs an import of `library(dcgs)`.
 A module does not see the predicates of `user`: it calls `user:Goal`, or declares arguments by `meta_predicate/1`.
-Sorting puts all floats before all integers, as the standard says: compare numbers of both kinds by `</2`. The condition
+`clause/2` reads only dynamic predicates. A program has no terminal, so `read/1` gives `end_of_file`; a warning says so.
+Without `library(swi)` in the program, sorting puts all floats before all integers, as the standard says. The condition
 of `:- if` is decided before the program is loaded, by built-in predicates, `current_predicate/1` and `exists_source/1`.
 Grammar rules, and goals and rules that are built at run time, have no `*->`; in these goals and rules a cut in the
 condition of an if-then-else also cuts its else branch, so use `once/1` there.

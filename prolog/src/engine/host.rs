@@ -9,6 +9,7 @@ mod evaluated;
 mod goals;
 mod group;
 mod loading;
+mod problem_text;
 mod retract;
 mod solve;
 mod sources;
@@ -44,6 +45,7 @@ use loading::{Loading, program_output};
 use std::collections::BTreeMap;
 use std::io::Write;
 use std::path::PathBuf;
+use std::time::UNIX_EPOCH;
 use synod_core::kb::{End, Indicator};
 use synod_core::term::Term;
 use synod_core::term::text::write_encoded;
@@ -253,6 +255,10 @@ impl Host {
                 Ok(Reply::Term(Term::integer(count)))
             }
             "copied" => Ok(Reply::Term(self.facts.copies.counters())),
+            "time" => {
+                let since = UNIX_EPOCH.elapsed().unwrap_or_default();
+                Ok(Reply::Term(Term::integer(since.as_micros())))
+            }
             "members" => self.ask(Ask::Members).map(Reply::Term),
             "self" => Ok(Reply::Term(Term::atom(self.agent()))),
             "node" => Ok(Reply::Term(Term::atom(self.start.node.as_str()))),

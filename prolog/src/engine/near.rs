@@ -58,6 +58,19 @@ pub(super) fn hint(name: &str, arity: u32, names: &[(String, u32)]) -> Option<St
     library.map(import).or_else(similar)
 }
 
+/// Adds what to do to the text of an error that programs for other systems meet.
+pub(super) fn with_remedy(error: String) -> String {
+    let no_atom = error.strip_prefix("error(type_error(atom,").unwrap_or_default();
+    let remedy = if error.starts_with("error(permission_error(access,private_procedure,") {
+        "clause/2 reads only predicates that are declared by `:- dynamic(Name/Arity).`"
+    } else if no_atom.starts_with(|c: char| c.is_ascii_digit()) && no_atom.contains("can_be/2") {
+        "with `:- use_module(library(swi)).`, atom_concat/3 and its like take numbers, too"
+    } else {
+        return error;
+    };
+    format!("{error}; {remedy}")
+}
+
 /// The message for a call of an unknown procedure in a module.
 pub(super) fn unknown_in(module: &str, name: &str, arity: u32, names: &[(String, u32)]) -> String {
     suggest(&format!("unknown procedure {module}:{name}/{arity}"), "", name, arity, names)

@@ -7,6 +7,11 @@ use synod_prolog::frame::{FromEngine, Sandbox};
 crate::tests! {
     what_a_program_calls_is_imported
     an_import_that_changes_arithmetic_is_a_warning
+    declarations_may_stand_in_one_directive
+    types_of_characters_are_those_of_swi_prolog_or_a_warning
+    reading_the_terminal_is_a_warning
+    errors_that_other_systems_lack_say_what_to_do
+    numbers_are_ordered_by_value_only_with_library_swi
     a_goal_gets_its_imports
     a_goal_with_a_list_of_letters_is_solved
     a_programs_own_predicates_win
@@ -108,6 +113,57 @@ words(S) :- split_string(\"a b\", \" \", \"\", S).
     let wanted = "the call of split_string/4 imports library(swi), with which 4 / 2 is an integer";
     assert!(text.starts_with(wanted), "{text}");
     assert_eq!(warnings(&format!(":- use_module(library(swi)).{program}")), []);
+}
+
+fn declarations_may_stand_in_one_directive() {
+    let program = "
+:- op(700, xfx, likes), op(700, xfx, hates).
+:- dynamic(a/1), dynamic(b/1), assertz(b(1)), assertz(b(2)).
+ann likes bob.
+bob hates cy.
+";
+    let mut node = Node::start(program, Options::side());
+    assert_eq!(node.query("ann likes X, X hates Y").0, ["X = bob, Y = cy"]);
+    assert_eq!(node.query("( a(X) ; b(X) )").0, ["X = 1", "X = 2"]);
+    assert_eq!(warnings(program), []);
+}
+
+fn types_of_characters_are_those_of_swi_prolog_or_a_warning() {
+    let (space, upper) = ("s(C) :- char_type(C, space).\n", "u(C) :- char_type(C, upper(_)).\n");
+    let both = format!("{space}{upper}");
+    let mut node = Node::start(&both, Options::side());
+    assert_eq!(node.query("s(' '), u('A'), \\+ u(a), \\+ u('1')").0, ["true"]);
+    assert_eq!(warnings(&both), []);
+    let found = warnings(upper);
+    assert!(matches!(&*found, [(1, _, text)] if text.contains("every character")), "{found:?}");
+    assert_eq!(warnings(&format!(":- use_module(library(charsio)).\n{upper}")), []);
+    // A predicate of the program says nothing of its dialect.
+    let own = format!("char_type(32, space).\n{space}half(X) :- X is 4/2.\n");
+    assert_eq!(Node::start(&own, Options::side()).query("s(C), half(X)").0, ["C = 32, X = 2.0"]);
+}
+
+fn reading_the_terminal_is_a_warning() {
+    let found = warnings("ask(A) :- read(A).\n");
+    assert!(matches!(&*found, [(1, _, text)] if text.starts_with("read/1 finds")), "{found:?}");
+    assert_eq!(warnings("ask(S, A) :- set_input(S), read(A).\n"), []);
+}
+
+fn errors_that_other_systems_lack_say_what_to_do() {
+    let mut node = Node::start("p(1).\n", Options::side());
+    for (goal, remedy) in [("clause(p(_), _)", ":- dynamic("), ("atom_concat(a, 1, _)", "(swi)")] {
+        let end = node.query(goal).1;
+        assert!(format!("{end:?}").contains(remedy), "{end:?}");
+    }
+}
+
+fn numbers_are_ordered_by_value_only_with_library_swi() {
+    let program = "p(L) :- sort([2, 2.5, 1], L).\n";
+    let mut node = Node::start(program, Options::side());
+    // This loads the library.
+    assert_eq!(node.query("last([1], X)").0, ["X = 1"]);
+    assert_eq!(node.query("p(L)").0, ["L = [2.5,1,2]"]);
+    let mut node = Node::start(&format!("{program}q(X) :- last([1], X).\n"), Options::side());
+    assert_eq!(node.query("p(L)").0, ["L = [1,2,2.5]"]);
 }
 
 fn a_goal_gets_its_imports() {

@@ -125,7 +125,7 @@ impl Host {
     /// Notes what the goal has thrown.
     pub(super) fn goal_threw(&mut self, text: &Term, ball: Option<&Term>) -> Result<Reply, Ball> {
         let term = ball.and_then(|ball| ball.encode().ok());
-        let mut text = chars(text);
+        let mut text = near::with_remedy(chars(text));
         if let Some((name, arity)) = ball.and_then(unknown_procedure)
             && let Some(hint) = near::hint(&name, arity, &self.loading.names)
         {
