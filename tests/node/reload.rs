@@ -76,6 +76,46 @@ fn a_renewal_that_finds_another_program_keeps_what_runs_too() {
     node.down();
 }
 
+const SLOW: &str = r#"
+:- use_module(library(synod)).
+:- use_module(library(time)).
+:- replicated([begun/1, over/1]).
+on(event(_, _, over)) :- assertz(over(VERSION)).
+version(VERSION).
+slow :- assertz(begun(1)), repeat, sleep(0.01), linearizable(over(_)), !.
+"#;
+
+#[test]
+fn an_engine_that_works_during_a_reload_solves_no_later_goal() {
+    let world = World::new();
+    let node = world.up_with("a", &SLOW.replace("VERSION", "1"));
+    thread::scope(|scope| {
+        let slow = scope.spawn(|| node.query("a", "slow"));
+        node.wait_query("a", "begun(1)");
+        world.program("a.pl", &SLOW.replace("VERSION", "2"));
+        let (status, answer) = reload(&node, "a");
+        node.broadcast("over");
+        assert_eq!(status, 200, "{answer}");
+        assert_eq!(slow.join().unwrap(), ["true"]);
+    });
+    assert_eq!(node.query("a", "version(V)"), ["V = 2"]);
+    node.down();
+}
+
+#[test]
+fn goals_get_the_program_that_a_renewal_has_found() {
+    let world = World::new();
+    let node = world.up_with("a", &SLOW.replace("VERSION", "1"));
+    assert_eq!(node.query("a", "version(V)"), ["V = 1"]);
+    world.program("a.pl", &SLOW.replace("VERSION", "2"));
+    kill(node.agent("a")["pid"].as_u64().unwrap() as u32, Signal::KILL);
+    wait_for("its death", || node.log("a").iter().any(|line| line.contains("fresh one")));
+    node.broadcast("over");
+    node.wait_query("a", "over(2)");
+    assert_eq!(node.query("a", "version(V)"), ["V = 2"]);
+    node.down();
+}
+
 #[test]
 fn an_engine_that_is_renewed_while_its_program_is_saved_waits_for_the_whole() {
     let world = World::new();
@@ -116,6 +156,7 @@ fn what_does_not_load_is_refused_by_its_place_and_the_old_one_goes_on() {
     assert_eq!((ran.code, ran.stdout.as_str()), (2, ""), "{ran:?}");
     assert!(ran.stderr.contains(&format!("{path}:14:")), "{ran:?}");
     assert!(ran.stderr.contains("the program from before goes on"), "{ran:?}");
+    assert!(ran.stderr.contains("goals fail until the file is mended"), "{ran:?}");
     world.program("shop.pl", &format!("{}:- agent(each).\n", shop("2", "")));
     let (status, answer) = reload(&node, "shop");
     assert_eq!(status, 409, "{answer}");

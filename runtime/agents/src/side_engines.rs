@@ -16,6 +16,8 @@ use tokio::time::Instant;
 pub(super) struct SideEngines {
     /// Loaded engines that wait for a goal.
     warm: Mutex<Vec<(Engine, Instant)>>,
+    /// How often the program was replaced, or may have been. An engine that worked at such a time is not kept.
+    pub(super) replacements: AtomicU64,
     /// Whether a task ends those that wait for too long.
     pub(super) is_watched: AtomicBool,
     /// Engines that solve a goal.
@@ -42,6 +44,7 @@ impl Default for SideEngines {
     fn default() -> Self {
         Self {
             warm: Mutex::default(),
+            replacements: AtomicU64::new(0),
             is_watched: AtomicBool::new(false),
             working: AtomicUsize::new(0),
             starting: AtomicUsize::new(0),

@@ -23,14 +23,16 @@ const WARM_TIMEOUT: Duration = Duration::from_secs(60);
 pub(crate) struct EngineTurn {
     agent: AgentHandle,
     is_starting: bool,
+    /// [`SideEngines::replacements`] before the engine was taken or started.
+    replacements: u64,
 }
 
 impl EngineTurn {
-    fn new(agent: &AgentHandle, is_starting: bool) -> Self {
+    fn new(agent: &AgentHandle, is_starting: bool, replacements: u64) -> Self {
         if is_starting {
             agent.side_engines.starting.fetch_add(1, Ordering::SeqCst);
         }
-        Self { agent: agent.clone(), is_starting }
+        Self { agent: agent.clone(), is_starting, replacements }
     }
 
     /// Notes that the engine has been started.
@@ -44,7 +46,7 @@ impl EngineTurn {
     /// Gives it back, with the engine if that can solve another goal.
     pub(crate) fn end(self, engine: Option<Engine>) {
         if let Some(engine) = engine {
-            self.agent.keep_warm(engine);
+            self.agent.keep_warm(engine, self.replacements);
         }
     }
 }
@@ -68,16 +70,17 @@ impl AgentHandle {
         let engines = &self.side_engines;
         loop {
             let freed = engines.freed.notified();
+            let replacements = engines.replacements.load(Ordering::SeqCst);
             if may_be_warm && let Some(engine) = self.take_warm().await {
                 engines.working.fetch_add(1, Ordering::SeqCst);
-                return Ok((EngineTurn::new(self, false), Some(engine)));
+                return Ok((EngineTurn::new(self, false, replacements), Some(engine)));
             }
             let idle = engines.idle_for();
             let is_stuck = idle >= PATIENCE && engines.starting.load(Ordering::SeqCst) == 0;
             let most = if is_stuck || !may_be_warm { MAX_ENGINES } else { most_warm() };
             let more = |working: usize| (working < most).then_some(working + 1);
             if engines.working.fetch_update(Ordering::SeqCst, Ordering::SeqCst, more).is_ok() {
-                return Ok((EngineTurn::new(self, true), None));
+                return Ok((EngineTurn::new(self, true, replacements), None));
             }
             if is_stuck {
                 return Err(busy(MAX_ENGINES));
@@ -87,9 +90,11 @@ impl AgentHandle {
         }
     }
 
-    /// Ends all engines that wait for a goal.
+    /// Ends all engines that wait for a goal, and those that work when they are done.
     pub(crate) fn drop_warm(&self) {
-        self.warm().clear();
+        let mut warm = self.warm();
+        self.side_engines.replacements.fetch_add(1, Ordering::SeqCst);
+        warm.clear();
     }
 
     async fn take_warm(&self) -> Option<Engine> {
@@ -109,9 +114,10 @@ impl AgentHandle {
         engine.newer_module().await.is_none().then_some(engine)
     }
 
-    fn keep_warm(&self, engine: Engine) {
+    fn keep_warm(&self, engine: Engine, replacements: u64) {
         let mut warm = self.warm();
-        if warm.len() >= most_warm() {
+        let is_outdated = replacements != self.side_engines.replacements.load(Ordering::SeqCst);
+        if is_outdated || warm.len() >= most_warm() {
             return;
         }
         warm.push((engine, Instant::now()));

@@ -127,6 +127,11 @@ impl Task {
             // The program's own text is the same, but files that it loads may have changed.
             LoadReason::Renew | LoadReason::Reload => self.claimed = loaded,
         }
+        // Also if nobody has asked for the new program, or waits for it any longer. A toplevel's engine has its session.
+        if is_changed && !self.definition.options.toplevel {
+            self.handle.drop_warm();
+            self.context.live.solve_again(&self.definition.name);
+        }
         if is_changed || reason != LoadReason::Renew {
             warnings.iter().for_each(|warning| self.log("warning", &describe(warning)));
         }
