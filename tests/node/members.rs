@@ -164,6 +164,22 @@ fn a_removed_node_gives_that_as_the_reason_and_its_backups_are_not_whole() {
 }
 
 #[test]
+fn a_member_that_starts_without_a_quorum_knows_of_the_last_removal() {
+    let mut group = Group::of_three();
+    group.places[2].kill();
+    let asked = &group.places[0];
+    wait_for("a leader", || asked.try_broadcast("hello").0 == 200);
+    ok(change(asked, "remove", "gamma"));
+    wait_for("the removal", || group.running().all(|place| place.part("gamma").is_none()));
+    let index = group.places[1].members()["index"].clone();
+    group.places[0].down();
+    group.places[1].down();
+    group.places[1].start();
+    wait_for("its log to be applied", || group.places[1].members()["index"] == index);
+    assert_eq!(group.places[1].part("gamma"), None);
+}
+
+#[test]
 fn doctor_misses_a_lost_member_until_it_is_removed() {
     let mut group = Group::of_three();
     group.places[0].kill();

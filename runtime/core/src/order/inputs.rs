@@ -52,6 +52,7 @@ impl Order {
         }
         // Missed ticks are skipped: a node that was suspended must not conclude that its leader was silent.
         self.next_tick = next_tick(now, self.config.tick);
+        self.persist_commit();
         let expired = self.reads.tick();
         let leader = self.leader();
         for request_id in expired {

@@ -96,6 +96,8 @@ pub struct Order {
     reads: Reads,
     /// The number of the last write.
     last_write: u64,
+    /// What `last_write` was at the last tick.
+    last_write_at_tick: u64,
     /// The writes that the driver has not reported as persisted.
     pending_writes: VecDeque<PendingWrite>,
     /// For each received snapshot that is not on disk: the number of its ready, and its index.
@@ -147,6 +149,7 @@ impl Order {
             proposed_bytes: 0,
             reads,
             last_write: 0,
+            last_write_at_tick: 0,
             pending_writes: VecDeque::new(),
             pending_snapshots: VecDeque::new(),
             last_ready: 0,

@@ -55,7 +55,9 @@ impl Order {
                 self.outputs.push_back(Output::ReadReady { request_id, index: read.index });
             }
         }
-        if ready.must_sync() {
+        // A member that starts without a quorum applies only what its disk calls committed. It must not forget a removal.
+        let has_change = committed.iter().any(|e| e.get_entry_type() != EntryType::EntryNormal);
+        if ready.must_sync() || has_change {
             let snapshot = Some(ready.snapshot()).filter(|s| !s.is_empty()).map(snapshot_from_raft);
             self.persist(snapshot, &ready.take_entries());
         }
@@ -109,6 +111,18 @@ impl Order {
                 self.write(None, state, &[]);
             }
         }
+    }
+
+    /// Called at each tick. Entries take the commit index to the disk, so it gets a write of its own only when a whole
+    /// tick has had none. A member that is alone commits its log again when it starts.
+    pub(super) fn persist_commit(&mut self) {
+        let is_idle = self.last_write == self.last_write_at_tick
+            && self.pending_writes.is_empty()
+            && !self.raft.has_ready();
+        if is_idle && !self.members.is_alone(self.config.node) {
+            self.persist(None, &[]);
+        }
+        self.last_write_at_tick = self.last_write;
     }
 
     /// The hard state with this commit index, if it differs from the last one written.
