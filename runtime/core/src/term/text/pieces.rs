@@ -1,7 +1,7 @@
 //! Divides a text into pieces, so that quoted text and comments are not taken for code. Unlike the reader, it goes
 //! through any text, also that of other systems.
 
-use super::lex::{is_swi_symbol, is_symbol};
+use super::lex::{is_alphanumeric, is_swi_symbol, is_symbol};
 
 /// What a piece is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -42,7 +42,6 @@ impl<'a> Iterator for Pieces<'a> {
 
     fn next(&mut self) -> Option<Self::Item> {
         let (text, first) = (self.rest, self.rest.chars().next()?);
-        let is_part = |c: char| c.is_alphanumeric() || c == '_';
         let (kind, len) = match first {
             '%' => (PieceKind::Comment, text.find('\n').unwrap_or(text.len())),
             '/' if text.starts_with("/*") && !self.is_after_symbol => {
@@ -50,9 +49,8 @@ impl<'a> Iterator for Pieces<'a> {
             }
             '\'' | '"' | '`' => (PieceKind::Quoted, quoted_len(text, first)),
             '0' if text.starts_with("0'") => (PieceKind::Code, 2 + code_len(&text[2..])),
-            _ if is_part(first) => {
-                (PieceKind::Word, text.find(|c| !is_part(c)).unwrap_or(text.len()))
-            }
+            '0'..='9' => (PieceKind::Word, number_len(text)),
+            _ if first.is_alphanumeric() || first == '_' => (PieceKind::Word, word_len(text)),
             _ => (PieceKind::Other, first.len_utf8()),
         };
         self.is_after_symbol = kind != PieceKind::Comment
@@ -61,6 +59,26 @@ impl<'a> Iterator for Pieces<'a> {
         self.rest = rest;
         Some((kind, piece))
     }
+}
+
+/// The length of a name or a variable. As for the reader, most signs beyond ASCII belong to it.
+fn word_len(text: &str) -> usize {
+    text.find(|c| !is_alphanumeric(c)).unwrap_or(text.len())
+}
+
+/// The length of a number with its fraction and exponent, so that no `0` in these begins a character code.
+fn number_len(text: &str) -> usize {
+    let digits_behind = |len: usize, signs: &[char]| {
+        let rest = text[len..].strip_prefix(signs)?;
+        rest.starts_with(|c: char| c.is_ascii_digit()).then(|| len + 1 + word_len(rest))
+    };
+    let whole = word_len(text);
+    let is_decimal = text[..whole].bytes().all(|byte| byte.is_ascii_digit());
+    let len = digits_behind(whole, &['.']).filter(|_| is_decimal).unwrap_or(whole);
+    let mantissa = text[..len].strip_suffix(['e', 'E']);
+    let has_exponent =
+        mantissa.is_some_and(|it| it.bytes().all(|b| b.is_ascii_digit() || b == b'.'));
+    digits_behind(len, &['+', '-']).filter(|_| has_exponent).unwrap_or(len)
 }
 
 /// The length of a character behind `0'`.
@@ -120,6 +138,9 @@ mod tests {
         // SWI-Prolog needs no backslash behind digits, and has more symbols.
         assert_eq!(pieces(r"'\0a\'',"), [r"'\0a\''", ","]);
         assert_eq!(pieces("×/*)"), ["×", "/", "*", ")"]);
+        assert_eq!(pieces("f«/*X*/"), ["f«", "/*X*/"]);
+        assert_eq!(pieces("8.0'^'1.0e+0'a'"), ["8.0", "'^'", "1.0e+0", "'a'"]);
+        assert_eq!(pieces("0xe+0'a,1."), ["0xe", "+", "0'a", ",", "1", "."]);
     }
 
     proptest! {
