@@ -182,7 +182,7 @@ fn who_goes_on_alone_keeps_what_it_has_and_nobody_is_of_two_minds() {
 
 #[test]
 fn who_forgets_votes_no_more_and_nothing_acknowledged_is_lost() {
-    let counts = run_seeds(30, |seed| World::with(seed, Scenario::DataLoss));
+    let counts = run_seeds(60, |seed| World::with(seed, Scenario::DataLoss));
     assert_enough(&counts, LEAST_DATA_LOSS);
 }
 
