@@ -6,8 +6,8 @@
 % `use_module(remote(Agent), PIs)`) and by other nodes. PIs is a predicate indicator, or a list or comma sequence of
 % them. Such a goal may combine them with `,`, `;`, `->` and `\+`, and test and compare terms. Everything else, such as
 % module qualification and meta-calls, is permission_error(call, remote, PI). Without this declaration every member of
-% the space can call every predicate. The node's own clients are never restricted. `synod agent exports` lists the
-% predicates, with the comments before their first clauses.
+% the space can call every predicate; `exported([])` leaves them only `true/0`. The node's own clients are never
+% restricted. `synod agent exports` lists the predicates, with the comments before their first clauses.
 
 %% :- exported(+PIs, +Options).
 %
@@ -28,7 +28,9 @@ exported_expansion(PIs, Options, Nothing) :-
     (   To0 == [] -> To = [members]
     ;   To = To0
     ),
-    exported_pis(PIs, To, Limits),
+    (   PIs == [] -> exported_pis(true/0, To, Limits)
+    ;   exported_pis(PIs, To, Limits)
+    ),
     nothing(Nothing).
 
 export_options([], [], []).

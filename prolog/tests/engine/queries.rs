@@ -25,6 +25,7 @@ crate::tests! {
     halt_in_a_query_ends_the_engine
     the_engine_knows_who_and_where_it_is
     others_call_what_is_exported_and_nothing_else
+    an_empty_list_of_exports_lets_others_call_nothing
     a_visitor_calls_what_is_the_programs_own
     an_exported_predicate_answers_as_any_other
 }
@@ -387,6 +388,14 @@ note_through_another(X) :- G = assertz, call(G, note(X)).
     assert_eq!(all(&mut node, "p(X)"), ["X = 1"]);
     let drawn = || "random_integer(0, 1000000000000, X)";
     assert_ne!(all(&mut node, drawn()), all(&mut node, drawn()));
+}
+
+fn an_empty_list_of_exports_lets_others_call_nothing() {
+    let program = ":- use_module(library(synod)).\n:- exported([]).\nsecret(1).\n";
+    let mut node = Node::start(program, Options::side());
+    node.is_restricted = true;
+    let (answers, end) = node.query("secret(X)");
+    assert!(answers.is_empty() && format!("{end:?}").contains("permission_error"), "{end:?}");
 }
 
 fn others_call_what_is_exported_and_nothing_else() {
