@@ -38,6 +38,22 @@ fn a_program_that_is_no_file_of_text_is_refused_at_once() {
 }
 
 #[test]
+fn a_program_may_have_the_encodings_of_the_files_that_it_loads() {
+    let world = World::new();
+    let node = world.up(&[]);
+    let utf_16 = "\u{feff}p(é).\n".encode_utf16().flat_map(u16::to_le_bytes).collect();
+    let latin_1 = b":- encoding(iso_latin_1).\np(\xe9).\n".to_vec();
+    let decoded = ":- encoding(iso_latin_1).\np(é).\n".into();
+    for (name, bytes) in [("a", utf_16), ("b", latin_1), ("c", decoded)] {
+        let program = world.path().join(format!("{name}.pl"));
+        std::fs::write(&program, bytes).unwrap();
+        world.run_ok(["run", "--detach", program.to_str().unwrap()]);
+        assert_eq!(node.query(name, "p(X)"), ["X = é"]);
+    }
+    node.down();
+}
+
+#[test]
 fn names_and_terms_that_nobody_can_use_are_refused() {
     let world = World::new();
     let node = world.up(&[]);

@@ -58,6 +58,7 @@ use host::Host;
 pub use libraries::SYNOD as LIBRARY_SYNOD;
 use link::Link;
 use output::Output;
+pub use source_text::decoded as decoded_source;
 use std::io;
 use std::os::fd::{AsFd, BorrowedFd, OwnedFd, RawFd};
 use std::os::unix::net::UnixStream;

@@ -18,13 +18,14 @@ const MAX_HEAD_BYTES: usize = 4096;
 
 /// Returns the text of a program's file. A declaration such as `:- encoding(iso_latin_1).` counts if it stands before
 /// the first other clause.
-pub(super) fn decoded(bytes: &[u8]) -> Result<Cow<'_, str>, TextError> {
+pub fn decoded(bytes: &[u8]) -> Result<Cow<'_, str>, TextError> {
     let head = String::from_utf8_lossy(&bytes[..bytes.len().min(MAX_HEAD_BYTES)]);
     let code = Pieces::new(&head).filter(|(kind, _)| *kind != PieceKind::Comment);
     let code: String = code.map(|(_, piece)| piece.trim()).collect();
     let declared = code.strip_prefix(":-encoding(").and_then(|rest| rest.split(')').next());
     let declared = declared.unwrap_or_default().trim_matches('\'').to_lowercase();
-    match LATIN_1.contains(&&*declared) {
+    // A text that has been decoded, as for another node, still has its declaration.
+    match LATIN_1.contains(&&*declared) && std::str::from_utf8(bytes).is_err() {
         true => Ok(Cow::Owned(from_latin_1(bytes))),
         false => decode(bytes),
     }

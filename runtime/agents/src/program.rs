@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 use synod_api::{ErrorBody, Problem, error};
 use synod_core::command::{Declaration, Mode};
-use synod_prolog::frame;
+use synod_prolog::{decoded_source, frame};
 use synod_space::NotProposed;
 
 /// Bytes of a program's file, at most.
@@ -106,10 +106,13 @@ pub(super) fn program_text(path: &Path) -> Result<String, LoadError> {
         let bound = MAX_PROGRAM_BYTES >> 20;
         return Err(refused(format!("a program has {bound} MiB at most; put data into facts")));
     }
-    String::from_utf8(text).map_err(|e| {
+    String::from_utf8(text).or_else(|e| {
         let (at, text) = (e.utf8_error().valid_up_to(), e.into_bytes());
+        if let Ok(decoded) = decoded_source(&text) {
+            return Ok(decoded.into_owned());
+        }
         let line = text.iter().take(at).filter(|byte| **byte == b'\n').count() + 1;
-        refused(format!("it is not UTF-8: byte {at}, in line {line}; save it as UTF-8"))
+        Err(refused(format!("it is not UTF-8: byte {at}, in line {line}; save it as UTF-8")))
     })
 }
 
