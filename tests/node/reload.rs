@@ -103,6 +103,21 @@ fn an_engine_that_works_during_a_reload_solves_no_later_goal() {
 }
 
 #[test]
+fn goals_are_solved_while_the_programs_file_is_wrong_or_gone() {
+    let world = World::new();
+    let node = world.up_with("wrong", &SLOW.replace("VERSION", "1"));
+    let gone = world.program("gone.pl", &SLOW.replace("VERSION", "1"));
+    node.run_agent(&gone, "gone", json!({}));
+    world.program("wrong.pl", &SLOW.replace("VERSION", "2 2"));
+    std::fs::remove_file(gone).unwrap();
+    for agent in ["wrong", "gone"] {
+        assert_eq!(node.query(agent, "version(V)"), ["V = 1"]);
+        assert!(node.log(agent).iter().any(|line| line.contains("the program from before")));
+    }
+    node.down();
+}
+
+#[test]
 fn goals_get_the_program_that_a_renewal_has_found() {
     let world = World::new();
     let node = world.up_with("a", &SLOW.replace("VERSION", "1"));
@@ -156,7 +171,6 @@ fn what_does_not_load_is_refused_by_its_place_and_the_old_one_goes_on() {
     assert_eq!((ran.code, ran.stdout.as_str()), (2, ""), "{ran:?}");
     assert!(ran.stderr.contains(&format!("{path}:14:")), "{ran:?}");
     assert!(ran.stderr.contains("the program from before goes on"), "{ran:?}");
-    assert!(ran.stderr.contains("goals fail until the file is mended"), "{ran:?}");
     world.program("shop.pl", &format!("{}:- agent(each).\n", shop("2", "")));
     let (status, answer) = reload(&node, "shop");
     assert_eq!(status, 409, "{answer}");

@@ -16,6 +16,7 @@ fn samples() -> (Vec<ToEngine>, Vec<FromEngine>) {
                 node: "n1".into(),
                 space: "local".into(),
                 program: "/p.pl".into(),
+                text: None,
                 modules: "/m".into(),
                 base: Some("/b".into()),
                 at: 5,

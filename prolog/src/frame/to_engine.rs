@@ -178,6 +178,8 @@ wire_struct! {
         pub space: String,
         /// Absolute path of the program.
         pub program: String,
+        /// The program's text, if it is not the one in its file.
+        pub text: Option<String>,
         /// Absolute path of the folder for modules of the space.
         pub modules: String,
         /// Absolute path of a base file to map; none for an empty replica.

@@ -277,12 +277,7 @@ impl Agents {
         let agent = self.agent(name)?;
         if let Some(result) = self.load(&agent, LoadReason::Reload).await {
             return result.map_err(|e| {
-                // Side engines load the file as it is.
-                let but = match e.code == "program" && !agent.definition.options.toplevel {
-                    true => "goals fail until the file is mended, but for events ",
-                    false => "",
-                };
-                let message = format!("{}; {but}the program from before goes on", e.message);
+                let message = format!("{}; the program from before goes on", e.message);
                 ErrorBody { message, ..e }
             });
         }

@@ -70,7 +70,8 @@ impl Context {
         let mut attempts = 0;
         loop {
             attempts += 1;
-            let program = saved_hash(&definition.program, known).await?;
+            let text = saved_text(&definition.program, known).await?;
+            let program = hash(&text);
             let base = space.base_snapshot().await.map_err(LoadError::NoBase)?;
             let at = space.feed().applied();
             let start = definition.start(role.clone(), self, space, base.as_deref(), at);
@@ -98,9 +99,28 @@ impl Context {
                 {
                     attempts = 0;
                 }
-                Ok(loaded) => return Ok(loaded),
+                Ok(loaded) => {
+                    if is_agent {
+                        handle.side_engines.set_accepted(text);
+                    }
+                    return Ok(loaded);
+                }
             }
         }
+    }
+
+    /// Starts a side engine with the text that the agent has loaded last. None if that does not load either.
+    pub(super) async fn load_accepted(
+        self: &Arc<Self>,
+        handle: &AgentHandle,
+        role: Role,
+    ) -> Option<(Engine, Loaded)> {
+        let (definition, space) = (&handle.definition, &handle.space);
+        let text = handle.side_engines.accepted()?;
+        let base = space.base_snapshot().await.ok()?;
+        let start = definition.start(role, self, space, base.as_deref(), space.feed().applied());
+        let (program, start) = (hash(&text), Start { text: Some(text), ..start });
+        self.load_once(definition, space, handle, start, program, None).await.ok()
     }
 
     /// Starts an engine for goals on the facts in `base`, which are those of `index`.
@@ -207,15 +227,15 @@ impl Context {
     }
 }
 
-/// Returns the hash of a program's text. If it is not the known one, waits while the file may still be being saved.
-async fn saved_hash(path: &Path, known: Option<[u8; 32]>) -> Result<[u8; 32], LoadError> {
+/// Returns a program's text. If its hash is not the known one, waits while the file may still be being saved.
+async fn saved_text(path: &Path, known: Option<[u8; 32]>) -> Result<String, LoadError> {
     loop {
-        let hash = hash_of(path).await?;
+        let text = text_of(path).await?;
         let modified = tokio::fs::metadata(path).await.and_then(|file| file.modified());
         // A time in the future says nothing.
         let age = modified.ok().and_then(|modified| modified.elapsed().ok()).unwrap_or(SAVE_TIME);
-        if known.is_none_or(|known| known == hash) || age >= SAVE_TIME {
-            return Ok(hash);
+        if known.is_none_or(|known| known == hash(&text)) || age >= SAVE_TIME {
+            return Ok(text);
         }
         sleep(SAVE_TIME - age).await;
     }
@@ -223,10 +243,17 @@ async fn saved_hash(path: &Path, known: Option<[u8; 32]>) -> Result<[u8; 32], Lo
 
 /// Returns the hash of a program's text.
 pub(super) async fn hash_of(path: &Path) -> Result<[u8; 32], LoadError> {
+    Ok(hash(&text_of(path).await?))
+}
+
+async fn text_of(path: &Path) -> Result<String, LoadError> {
     let path = path.to_path_buf();
     let read = tokio::task::spawn_blocking(move || program_text(&path)).await;
-    let gone = |_| LoadError::Died("was given up".to_owned());
-    Ok(*blake3::hash(read.map_err(gone)??.as_bytes()).as_bytes())
+    read.map_err(|_| LoadError::Died("was given up".to_owned()))?
+}
+
+fn hash(text: &str) -> [u8; 32] {
+    *blake3::hash(text.as_bytes()).as_bytes()
 }
 
 enum LoadFailure {
@@ -265,6 +292,7 @@ impl Definition {
             node: context.node.clone(),
             space: self.space.clone(),
             program: text(&self.program),
+            text: None,
             modules: text(&folder.join("modules")),
             base: base.map(text),
             at,

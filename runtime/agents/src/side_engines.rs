@@ -18,6 +18,8 @@ pub(super) struct SideEngines {
     warm: Mutex<Vec<(Engine, Instant)>>,
     /// How often the program was replaced, or may have been. An engine that worked at such a time is not kept.
     pub(super) replacements: AtomicU64,
+    /// The text of the program that the agent has loaded last.
+    accepted: Mutex<Option<String>>,
     /// Whether a task ends those that wait for too long.
     pub(super) is_watched: AtomicBool,
     /// Engines that solve a goal.
@@ -45,6 +47,7 @@ impl Default for SideEngines {
         Self {
             warm: Mutex::default(),
             replacements: AtomicU64::new(0),
+            accepted: Mutex::default(),
             is_watched: AtomicBool::new(false),
             working: AtomicUsize::new(0),
             starting: AtomicUsize::new(0),
@@ -60,6 +63,14 @@ impl Default for SideEngines {
 }
 
 impl SideEngines {
+    pub(super) fn accepted(&self) -> Option<String> {
+        self.accepted.lock().unwrap_or_else(PoisonError::into_inner).clone()
+    }
+
+    pub(super) fn set_accepted(&self, text: String) {
+        *self.accepted.lock().unwrap_or_else(PoisonError::into_inner) = Some(text);
+    }
+
     pub(super) fn note_progress(&self) {
         *self.progress.lock().unwrap_or_else(PoisonError::into_inner) = Instant::now();
     }

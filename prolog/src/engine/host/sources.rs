@@ -34,8 +34,12 @@ impl Host {
 impl Host {
     /// Returns the path of a text for the machine to read in place of a file; an empty string if it can read the file.
     pub(super) fn source(&mut self, file: &str) -> Result<Term, Ball> {
+        let given = self.start.text.clone().filter(|_| file == self.start.program);
+        let is_given = given.is_some();
         // The machine reports a file that cannot be read.
-        let Ok(bytes) = std::fs::read(file) else { return Ok(Term::EMPTY) };
+        let Some(bytes) = given.map(String::into_bytes).or_else(|| std::fs::read(file).ok()) else {
+            return Ok(Term::EMPTY);
+        };
         let text = match decoded(&bytes) {
             Ok(text) => text,
             Err(error) => return Err(self.undecodable(file, &bytes, &error)),
@@ -44,7 +48,7 @@ impl Host {
         for part in self.loading.left_out.get(file).into_iter().flatten() {
             blank(&mut text, part.clone());
         }
-        if text.as_bytes() == bytes {
+        if !is_given && text.as_bytes() == bytes {
             return Ok(Term::EMPTY);
         }
         let path = self.file_of(&text);
