@@ -352,10 +352,13 @@ fn the_errors_that_the_page_names_can_be_provoked() {
         let path = world.program(&format!("{name}.pl"), text);
         node.run_agent(&path, name, options);
     };
-    ["b", "c"].iter().for_each(|name| run(name, SHOP, json!({})));
+    run("b", SHOP, json!({}));
+    // Goals outlast a fault in the program's own file, but not one in a file that it loads.
+    world.program("part.pl", "p.\n");
+    run("c", ":- ensure_loaded('part.pl').\n", json!({}));
     run("short", SHOP, json!({"max_time_ms": 2000}));
     node.post("/v1/agents/b/stop", &Value::Null);
-    world.program("c.pl", "p(.\n");
+    world.program("part.pl", "p(.\n");
     world.program("wrong.pl", "p(.\n");
     world.program("halts.pl", ":- initialization(halt(3)).\n");
     let step = json!({"goal": "repeat", "agent": "a", "step": "taken"});
