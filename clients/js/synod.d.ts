@@ -131,7 +131,7 @@ export type Options = {
     label?: string;
     /**
      * For how many milliseconds a write is waited for, and sent again while its outcome is unknown.
-     * They count from the end of the write before it.
+     * They count from the end of the write before it. `live` and `subscribe` wait as long for their beginning.
      */
     patience?: number;
     /**

@@ -44,7 +44,7 @@
  * @typedef {object} Options
  * @property {string} [label] What events have as their `From`.
  * @property {number} [patience] For how many milliseconds a write is waited for, and sent again while its outcome is unknown.
- *   They count from the end of the write before it.
+ *   They count from the end of the write before it. `live` and `subscribe` wait as long for their beginning.
  * @property {any} [WebSocket] The class for WebSockets, or `null` to do without.
  * @property {typeof globalThis.fetch} [fetch]
  */
@@ -80,6 +80,8 @@ const UNSETTLED = new Set([
 const TURNED_AWAY = new Set(['http', 'unauthorized']);
 /** Statuses that another attempt would get, too. */
 const FINAL = new Set([400, 401, 403, 405, 410, 413, 421]);
+const NO_SOCKETS = 'the node answers, but not by WebSocket: have the proxy before it pass WebSockets on, '
+  + 'or give the client the option {WebSocket: null}';
 
 /** An error of the API, or `unreachable`, `closed`, `unknown` or `other_log` from the client itself. */
 export class SynodError extends Error {
@@ -149,6 +151,7 @@ export class Synod {
   #label;
   #fetch;
   #WebSocket;
+  #patience;
   /** @type {Set<AbortController>} */
   #tasks = new Set();
   /** @type {Set<Socket>} */
@@ -170,7 +173,8 @@ export class Synod {
     this.#fetch = options.fetch ?? globalThis.fetch.bind(globalThis);
     const { WebSocket = /** @type {any} */ (globalThis).WebSocket } = options;
     this.#WebSocket = WebSocket;
-    this.#writer = new Writer(this, this.#label, options.patience ?? 30_000);
+    this.#patience = options.patience ?? 30_000;
+    this.#writer = new Writer(this, this.#label, this.#patience);
   }
 
   /**
@@ -234,7 +238,8 @@ export class Synod {
     };
     // An agent starts after its node, and the facts may not suit the goal just then.
     const isFinal = (/** @type {SynodError} */ error) => FINAL.has(error.status ?? 0);
-    for await (const { event, agent, ...data } of this.#follow(ask, signal, { isFinal, tellsFailures: true })) {
+    const how = { isFinal, tellsFailures: true, isPatient: true };
+    for await (const { event, agent, ...data } of this.#follow(ask, signal, how)) {
       // After a break other agents may run, too.
       if (agent) request = post('/v1/live', { ...request.body, agent });
       if (event === 'change') yield* answers.take(data);
@@ -403,7 +408,7 @@ export class Synod {
    * @returns {AsyncGenerator<Message | Missed, void, void>}
    */
   subscribe(topic, { signal } = {}) {
-    return returnable(signal, (signal) => this.#follow(() => get('/v1/subscribe', { topic }), signal));
+    return returnable(signal, (signal) => this.#follow(() => get('/v1/subscribe', { topic }), signal, { isPatient: true }));
   }
 
   /**
@@ -617,18 +622,20 @@ export class Synod {
   }
 
   /**
-   * Follows a stream beyond the ends of its connections. What cannot be had at first fails at once.
+   * Follows a stream beyond the ends of its connections. What cannot be had at first fails.
    *
    * @param {() => Request} ask
    * @param {AbortSignal} [signal]
    * @param {object} [how]
    * @param {(error: SynodError) => boolean} [how.isFinal]
    * @param {boolean} [how.tellsFailures] Whether the event `failure` tells each new reason why it cannot go on.
+   * @param {boolean} [how.isPatient] Whether it waits for its beginning. What begins where the log ends would hide a gap by that.
    * @param {(signal: AbortSignal) => Promise<void>} [how.prepare] What is done before each request.
    * @returns {AsyncGenerator<any, void, void>}
    */
-  async *#follow(ask, signal, { isFinal = endsStream, tellsFailures = false, prepare } = {}) {
+  async *#follow(ask, signal, { isFinal = endsStream, tellsFailures = false, isPatient = false, prepare } = {}) {
     const task = this.#begin(signal);
+    const mayBegin = isPatient ? patiently(this.#patience) : () => false;
     let [isOpen, isFirst, pause, told] = [false, true, SHORTEST_PAUSE, ''];
     try {
       for (;;) {
@@ -641,7 +648,12 @@ export class Synod {
           }
         } catch (error) {
           if (task.signal.aborted || !(error instanceof SynodError) || isFinal(error)) throw error;
-          if (isFirst && (!isOpen || error.status)) throw error;
+          if (isFirst && (!isOpen || error.status)) {
+            if (!mayBegin(error, pause)) throw error;
+            await sleep(pause, task.signal);
+            [isOpen, pause] = [false, longer(pause)];
+            continue;
+          }
           if (tellsFailures && !hasWorked && told !== error.code) {
             told = error.code;
             yield { event: 'failure', error };
@@ -672,20 +684,21 @@ export class Synod {
     try {
       yield* socket.events(request, signal, opened);
     } catch (error) {
-      if (!signal.aborted && !socket.wasOpen) await this.#checkToken(signal);
+      if (!signal.aborted && !socket.wasOpen) await this.#checkRefusal(signal);
       throw error;
     }
   }
 
   /**
-   * Fails if the node does not accept the token. A WebSocket does not tell why it was refused.
+   * Fails with the reason why a WebSocket was refused, if a request finds one. The WebSocket does not tell it.
    *
    * @param {AbortSignal} signal
    */
-  async #checkToken(signal) {
-    await this.#send(get('/v1/agents'), signal).catch((error) => {
+  async #checkRefusal(signal) {
+    const agents = await this.#send(get('/v1/agents'), signal).catch((error) => {
       if (error.status === 401 || error.status === 421) throw error;
     });
+    if (agents) throw unreachable(NO_SOCKETS);
   }
 
   /** Browsers open few connections, so that all streams share one. */
@@ -1292,6 +1305,25 @@ async function persist(attempt, until, signal, isTransient = isUnsettled) {
     }
     await sleep(pause, signal);
   }
+}
+
+/**
+ * Returns what says whether a stream that has not begun is asked for again, after a pause. A page may load while its node restarts.
+ *
+ * @param {number} patience
+ * @returns {(error: SynodError, pause: number) => boolean}
+ */
+function patiently(patience) {
+  const until = Date.now() + patience;
+  let [wasAway, refusals] = [false, 0];
+  return (error, pause) => {
+    if (Date.now() + pause > until) return false;
+    // Once it may be a node that has come back just after the WebSocket was refused.
+    if (error.message === NO_SOCKETS && ++refusals > 1) return false;
+    wasAway ||= isUnsettled(error);
+    // An agent starts after its node.
+    return isUnsettled(error) || error.code === 'stopped' || (wasAway && error.code === 'not_found');
+  };
 }
 
 /**

@@ -68,9 +68,12 @@ export async function until(condition) {
  */
 export async function proxy(t) {
   const sockets = new Set();
-  const it = { isDown: false, losesAnswer: () => false, losesRequest: () => false, accepted: 0, ended: 0 };
+  const it = { isDown: false, losesAnswer: () => false, losesRequest: () => false, accepted: 0, refused: 0, ended: 0 };
   const server = createServer((near) => {
-    if (it.isDown) return near.destroy();
+    if (it.isDown) {
+      it.refused += 1;
+      return near.destroy();
+    }
     it.accepted += 1;
     const far = connect(new URL(url).port, new URL(url).hostname);
     const end = () => {

@@ -53,6 +53,21 @@ for (const { way, WebSocket, skip } of ways) {
     await until(() => between.ended > ended);
   });
 
+  test(`live answers and messages by ${way} wait for a node that is away at first`, { skip }, async (t) => {
+    const between = await proxy(t);
+    const [synod, direct] = [client(t, { WebSocket }, between.url), client(t)];
+    const { name, agent, bindings } = await account(direct, 1);
+    between.isDown = true;
+    let isOver = false;
+    const both = Promise.all([synod.live('account(Name, X)', { agent, bindings }).next(), synod.subscribe(name).next()]);
+    both.catch(() => {}).then(() => (isOver = true));
+    await until(() => isOver || between.refused > 4);
+    between.isDown = false;
+    await until(async () => (await direct.publish(name, 'hello'), isOver));
+    const [change, message] = await both;
+    assert.deepEqual([texts(change.value.added), message.value.term], [[1], 'hello']);
+  });
+
   test(`return() ends what waits for its next item, by ${way}`, { skip, timeout: 60_000 }, async (t) => {
     const synod = client(t, { WebSocket });
     const { name, agent, bindings, index } = await account(synod, 1);
@@ -195,6 +210,17 @@ test('a live goal stays with the agent that the node has chosen, and tells when 
   assert.deepEqual([asked[0], asked.at(-1)], [undefined, 'bank']);
 });
 
+test('a live goal waits for an agent that starts, but not for one that does not exist', async (t) => {
+  const refusals = [[503, 'stopping'], [404, 'not_found'], [409, 'stopped']];
+  const starting = async (address, init) => {
+    const [status, code] = refusals.shift() ?? [];
+    return status ? Response.json({ code, message: code }, { status }) : fetch(address, init);
+  };
+  const { value } = await client(t, { fetch: starting }).live('X = 1', { agent: 'bank' }).next();
+  assert.deepEqual(texts(value.added), [1]);
+  await assert.rejects(client(t, { patience: Infinity }).live('true', { agent: 'nobody' }).next(), { code: 'not_found' });
+});
+
 test('changes that the node has not at hand any more come from the log', async (t) => {
   const direct = client(t);
   const mine = await account(direct, 0);
@@ -260,6 +286,13 @@ for (const what of ['log', 'changes']) {
 }
 
 const { WebSocket, skip } = ways[1];
+
+test('a proxy that passes no WebSockets on is named', { skip }, async (t) => {
+  const between = await proxy(t);
+  between.losesRequest = (request) => /^upgrade: websocket/im.test(request);
+  const live = client(t, { WebSocket, patience: Infinity }, between.url).live('true', { agent: 'bank' });
+  await assert.rejects(live.next(), { code: 'unreachable', message: /have the proxy before it pass WebSockets on/ });
+});
 
 test('all that is followed shares one WebSocket, as long as the node takes it', { skip }, async (t) => {
   const between = await proxy(t);
