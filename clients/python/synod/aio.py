@@ -54,7 +54,13 @@ class AsyncStream(AsyncIterator[T]):
 
 
 class AsyncClient(Base):
-    """Like `Client`, for asyncio. Streams are for `async for`, and all else is awaited."""
+    """Like `Client`, for asyncio. Streams are for `async for`, and all else is awaited.
+
+    Writes are sent one at a time, in the order in which they begin.
+    """
+
+    # A lock serves one event loop, and a client may outlive that.
+    _turns: tuple[asyncio.AbstractEventLoop, asyncio.Lock] | None = None
 
     async def __aenter__(self) -> AsyncClient:
         return self
@@ -118,7 +124,7 @@ class AsyncClient(Base):
         self, term: str, *, space: str | None = None, **variables: str | float
     ) -> Committed:
         """Like `Client.broadcast`."""
-        return await self._run(self._operations.broadcast(variables, space, term))
+        return await self._write(self._operations.broadcast(variables, space, term))
 
     async def transact(
         self,
@@ -133,7 +139,7 @@ class AsyncClient(Base):
         steps = self._operations.transact(
             variables, space, goal=goal, agent=agent, min_index=min_index
         )
-        return await self._run(steps)
+        return await self._write(steps)
 
     async def outcome(self, id: str, *, space: str | None = None) -> Committed | None:
         """Like `Client.outcome`."""
@@ -190,6 +196,14 @@ class AsyncClient(Base):
     ) -> Any:
         """Like `Client.request`."""
         return await self._run(self._operations.request(method, path, body, query))
+
+    async def _write(self, steps: Steps[T]) -> T:
+        """Waits for earlier writes: requests overtake each other, and an older edit would win."""
+        loop = asyncio.get_running_loop()
+        if self._turns is None or self._turns[0] is not loop:
+            self._turns = (loop, asyncio.Lock())
+        async with self._turns[1]:
+            return await self._run(steps)
 
     async def _run(self, steps: Steps[T]) -> T:
         with_one = AsyncStream(self, one(steps))

@@ -43,6 +43,20 @@ class Async(NodeTest, unittest.IsolatedAsyncioTestCase):
         eventually(lambda: self.balance(name) == 300, "all deposits")
         self.assertEqual(self.deposits(name), 300)
 
+    async def test_writes_keep_their_order_if_one_is_sent_again(self) -> None:
+        rich, poor = self.account(50), self.account()
+        with Proxy() as proxy:
+            async with synod.AsyncClient(proxy.url, TOKEN, timeout=LIMIT) as node:
+                proxy.lose("/v1/transact", "request")
+                done = await asyncio.gather(
+                    node.transact("transfer(A, B, 30)", A=rich, B=poor),
+                    node.transact("transfer(B, A, 10)", A=rich, B=poor),
+                    node.broadcast("deposit(B, 1)", B=poor),
+                )
+        self.assertTrue(done[0] and done[1])
+        indexes = [each.index for each in done]
+        self.assertEqual(indexes, sorted(indexes))
+
     async def test_a_stream_survives_that_waiting_is_given_up(self) -> None:
         name = self.account()
         async with self.node.live("account(Name, X)", Name=name) as changes:
