@@ -288,7 +288,7 @@ fn the_lists_of_triggers_agree() {
     let rows = page.lines().skip_while(|line| !line.starts_with("| `on(Trigger)`")).skip(2);
     let documented: BTreeSet<_> =
         rows.map_while(|row| row.split('`').nth(1)).map(indicator).collect();
-    let check = read("prolog/lib/synod_calls.pl");
+    let check = read("prolog/lib/synod_unknown.pl");
     let known =
         check.lines().filter_map(|line| line.strip_prefix("is_trigger(")?.strip_suffix(")."));
     assert_eq!(known.map(indicator).collect::<BTreeSet<_>>(), documented, "is_trigger/1");

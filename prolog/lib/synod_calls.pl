@@ -1,21 +1,16 @@
-/** The procedures that a program calls, and which of them are undefined.
+/** The procedures that a program calls.
 
-The check pass notes the goals of every clause's body. When the program has been loaded, the machine knows what each
-module defines or imports. A called procedure that is not among these, nor built in, nor declared or asserted anywhere
-in the text, is reported to the host as a warning.
+The check pass notes the goals of every clause's body. Imports are planned and warnings are given from these notes.
 
 Only certain calls are noted. Goals that are variables, and arguments of predicates that are not known to call them,
 are ignored. A goal with a module is looked up in that module, if it is loaded by then. Terms and goals that an
 expansion of the program may match are ignored, too.
-
-Clauses of on/1 for which there is no trigger are also reported.
 */
 
-:- module(synod_calls, [calls_of/2, note_clause/5, note_module/2, report_unknown/1]).
+:- module(synod_calls, [calls_of/2, note_clause/5, note_module/2]).
 
 :- use_module(library(iso_ext), [bb_get/2, bb_put/2]).
 :- use_module(library(lists), [member/2]).
-:- use_module(library(synod_host)).
 
 :- dynamic(called/7).           % From (first, for the index), To, File, Module ([]: its own), Name, Arity, Via
 :- dynamic(handles/4).          % File, From, To, Event: the head of a clause of the program's on/1
@@ -417,65 +412,7 @@ nonterminals(Body, P) :-
         )
     ).
 
-%%%% Undefined procedures.
-
-%% report_unknown(+Module) is det.
-%
-% Reports undefined procedures and clauses of on/1 without a trigger. Module is the program's. To be called when it has
-% been loaded.
-report_unknown(Module) :-
-    findall(
-        u(File, From, To, Where, Name, Arity),
-        unknown(Module, File, From, To, Where, Name, Arity),
-        Unknown0
-    ),
-    sort(Unknown0, Unknown),
-    (   Unknown == [] -> true
-    ;   synod_names:visible_predicates(Predicates),
-        findall(Name/Arity, member(p(Name, Arity, _), Predicates), PIs),
-        host_do(names(PIs)),
-        report_each(Unknown)
-    ),
-    report_triggers.
-
-report_each(Unknown) :-
-    (   member(u(File, From, To, Where, Name, Arity), Unknown),
-        (   Where == [] -> What = unknown(Name, Arity)
-        ;   module_names(Where, PIs),
-            What = unknown(Where, Name, Arity, PIs)
-        ),
-        host_do(problem(warning, File, From, To, What)),
-        fail
-    ;   true
-    ).
-
-module_names(Module, PIs) :-
-    '$get_db_refs'(Module, _, _, PIs0),
-    findall(Name/Arity, ( member(Name/Arity, PIs0), defines(Module, Name, Arity) ), PIs).
-
-unknown(Program, File, From, To, Where, Name, Arity) :-
-    called(From, To, File, Where, Name, Arity, Via),
-    \+ known(Name, Arity),
-    \+ '$built_in_property'(Name, Arity),
-    \+ ( member(PI, Via), is_other(PI) ),
-    (   Where == [] ->
-        \+ synod_check:seen(_, Name/Arity),
-        (   module_of(File, Module) -> true
-        ;   Module = Program
-        )
-    ;   is_loaded(Where),
-        Module = Where
-    ),
-    \+ defines(Module, Name, Arity),
-    \+ defines(user, Name, Arity).
-
-% A module that is only named in a goal also exists, but is empty.
-is_loaded(Module) :-
-    '$module_exists'(Module),
-    '$get_db_refs'(Module, _, _, PIs),
-    member(Name/Arity, PIs),
-    defines(Module, Name, Arity),
-    !.
+%%%% Definitions.
 
 % A predicate of the program with the name of a meta-predicate, but without a declaration as one.
 is_other(Name/Arity) :-
@@ -486,33 +423,3 @@ defines(Module, Name, Arity) :-
     (   '$predicate_defined'(Module, Name, Arity) -> true
     ;   '$dynamic_property'(Module, Name, Arity)
     ).
-
-%%%% Triggers.
-
-% If the program calls on/1 itself, its clauses are not only for triggers.
-report_triggers :-
-    (   called(_, _, _, _, on, 1, _) -> true
-    ;   handles(File, From, To, Event),
-        \+ is_trigger(Event),
-        (   callable(Event) -> functor(Event, Name, Arity)
-        ;   Name = Event, Arity = 0
-        ),
-        host_do(problem(warning, File, From, To, no_trigger(Name, Arity))),
-        fail
-    ;   true
-    ).
-
-is_trigger(start).
-is_trigger(engine).
-is_trigger(event(_, _, _)).
-is_trigger(changed(_)).
-is_trigger(live(_, _)).
-is_trigger(timer(_)).
-is_trigger(message(_, _, _)).
-is_trigger(sent(_, _)).
-is_trigger(udp(_, _, _)).
-is_trigger(datagram(_, _, _)).
-is_trigger(udp(_, _, _, _)).
-is_trigger(datagram(_, _, _, _)).
-is_trigger(gap(_, _)).
-is_trigger(group(_, _)).

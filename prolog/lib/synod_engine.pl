@@ -8,7 +8,6 @@ may need anything that an earlier one has left. What has to be kept is with the 
 
 :- use_module(library(iso_ext), [bb_get/2, call_residue_vars/2, call_with_inference_limit/3, copy_term/3]).
 :- use_module(library(lists), [append/2, append/3, member/2]).
-:- use_module(library(synod_calls)).
 :- use_module(library(synod_changes)).
 :- use_module(library(synod_check)).
 :- use_module(library(synod_clauses)).
@@ -18,6 +17,7 @@ may need anything that an earlier one has left. What has to be kept is with the 
 :- use_module(library(synod_imports)).
 :- use_module(library(synod_source)).
 :- use_module(library(synod_tables)).
+:- use_module(library(synod_unknown)).
 :- use_module(library(synod_warnings)).
 :- use_module(library(synod_writes)).
 

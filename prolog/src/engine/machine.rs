@@ -8,7 +8,7 @@ use std::io::{Read, Write};
 
 /// Synod's libraries, each after those that it uses, since `use_module(library(N))` finds a module that was loaded
 /// under that name. `synod` is last, because it hooks into the loader.
-const LIBRARIES: [(&str, &str); 24] = [
+const LIBRARIES: [(&str, &str); 25] = [
     ("synod_terms", include_str!("../../lib/synod_terms.pl")),
     ("synod_host", include_str!("../../lib/synod_host.pl")),
     ("synod_copies", include_str!("../../lib/synod_copies.pl")),
@@ -29,6 +29,7 @@ const LIBRARIES: [(&str, &str); 24] = [
     ("synod_check", include_str!("../../lib/synod_check.pl")),
     ("synod_culprit", include_str!("../../lib/synod_culprit.pl")),
     ("synod_writes", include_str!("../../lib/synod_writes.pl")),
+    ("synod_unknown", include_str!("../../lib/synod_unknown.pl")),
     ("synod_warnings", include_str!("../../lib/synod_warnings.pl")),
     ("synod_tables", include_str!("../../lib/synod_tables.pl")),
     ("synod_engine", include_str!("../../lib/synod_engine.pl")),

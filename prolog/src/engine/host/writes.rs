@@ -1,0 +1,70 @@
+//! Writes of facts and effects: whether a run may have them, and when they are carried out.
+
+use super::{Host, Reply};
+use crate::engine::errors::{self, Ball};
+use crate::engine::facts::Facts;
+use crate::engine::recorded;
+use crate::engine::run::{Phase, Proposed, conflict};
+use crate::frame::{Effect, FromEngine, Role, Run};
+use synod_core::term::Term;
+
+impl Host {
+    /// As [`Host::write_facts`], for a write without a result.
+    pub(super) fn write(
+        &mut self,
+        write: impl FnOnce(&mut Facts) -> Result<(), Ball> + Clone,
+    ) -> Result<Reply, Ball> {
+        self.write_facts(write).map(|()| Reply::Done)
+    }
+
+    /// Writes facts in the running transaction, or in one of its own if none runs.
+    pub(super) fn write_facts<T>(
+        &mut self,
+        write: impl FnOnce(&mut Facts) -> Result<T, Ball> + Clone,
+    ) -> Result<T, Ball> {
+        if self.facts.is_past() {
+            return Err(errors::permission("modify", "past", Term::atom("as_of")));
+        }
+        match self.run.phase {
+            Phase::Handler | Phase::Transaction => write(&mut self.facts),
+            Phase::Loading => Err(errors::permission("modify", "facts", Term::atom("load"))),
+            Phase::Engine => Err(errors::permission("modify", "facts", Term::atom("engine"))),
+            Phase::Goal => loop {
+                let result = write.clone()(&mut self.facts)?;
+                if self.facts.is_read_only() {
+                    return Ok(result);
+                }
+                let proposed = self.run.propose(&mut self.facts, &mut self.link, Run::Transaction);
+                self.facts.renew_view();
+                match proposed {
+                    Proposed::Committed => return Ok(result),
+                    Proposed::Conflict => {}
+                    Proposed::ConflictTimeout(keys) => return Err(conflict(keys)),
+                    Proposed::Unknown(ball) | Proposed::Refused(ball) => return Err(ball),
+                }
+            },
+        }
+    }
+
+    pub(super) fn add_effect(&mut self, effect: Effect) -> Result<Reply, Ball> {
+        let is_log = matches!(effect, Effect::Log { .. });
+        if let Some(recorded) = &mut self.run.recorded {
+            recorded.extend(recorded::goal_of(&effect));
+            return Ok(Reply::Done);
+        }
+        match self.run.phase {
+            Phase::Loading if !is_log => {
+                return Err(errors::permission("perform", "effect", Term::atom("load")));
+            }
+            _ if effect.is_of_agent() && matches!(self.start.role, Role::Side { .. }) => {
+                return Err(errors::permission("perform", "effect", Term::atom("goal")));
+            }
+            Phase::Goal => {
+                self.link
+                    .send(&FromEngine::Effects { run: Run::Transaction, effects: vec![effect] });
+            }
+            _ => self.run.add_effect(effect)?,
+        }
+        Ok(Reply::Done)
+    }
+}
