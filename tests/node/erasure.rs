@@ -183,6 +183,51 @@ fn facts_that_are_there_are_sealed_when_a_program_says_that_they_name_subjects()
     node.down();
 }
 
+/// Returns a program that keeps each event as a fact.
+fn keeper(declared: &str) -> String {
+    format!(
+        ":- use_module(library(synod)).\n:- replicated({declared}).\n\
+         on(event(_, _, paid(A, B, C))) :- assertz(paid(A, B, C))."
+    )
+}
+
+#[test]
+fn facts_that_are_sealed_get_a_further_subject() {
+    let world = World::new();
+    let node = world.up_with("a", &keeper("paid/3+subject(1)"));
+    node.broadcast("paid(ann, bob, 5)");
+    node.broadcast("paid(ann, cy, 6)");
+    node.wait_query("a", "paid(ann, cy, _)");
+    world.program("a.pl", &keeper("paid/3+subject(1)+subject(2)"));
+    world.run_ok(["agent", "reload", "a"]);
+    assert_eq!(world.run_ok(["facts", "paid(_, bob, _)"]), "paid(ann,bob,5).\n");
+    assert!(world.run_ok(["forget", "bob"]).contains("1 facts of paid/3"));
+    assert_eq!(world.run_ok(["facts", "paid/3"]), "paid(ann,cy,6).\n");
+    node.down();
+}
+
+#[test]
+fn sealing_stops_at_a_fact_that_is_too_large_and_the_next_load_goes_on_with_it() {
+    let world = World::new();
+    let node = world.up_with("a", &keeper("paid/3"));
+    node.broadcast("paid(ann, x, 1)");
+    node.broadcast(&format!("paid(bob, x, \"{}\")", "x".repeat(800 << 10)));
+    node.broadcast("paid(cy, x, 3)");
+    node.wait_query("a", "paid(cy, _, _)");
+    world.program("a.pl", &keeper("paid/3+subject(1)"));
+    let refused = world.run(["agent", "reload", "a"]);
+    assert!(refused.code == 2 && refused.stderr.contains("too large to be sealed"), "{refused:?}");
+    world.run_ok(["forget", "bob"]);
+    world.run_ok(["agent", "reload", "a"]);
+    assert_eq!(world.run_ok(["facts", "paid(cy, _, _)"]), "paid(cy,x,3).\n");
+    assert_eq!(world.run_ok(["facts", "paid/3"]), "paid(ann,x,1).\npaid(cy,x,3).\n");
+    // Nothing is left to seal.
+    let index = node.space("local")["index"].clone();
+    world.run_ok(["agent", "reload", "a"]);
+    assert_eq!(node.space("local")["index"], index);
+    node.down();
+}
+
 #[test]
 fn what_was_not_sealed_is_dropped_or_named() {
     let world = World::new();

@@ -6,14 +6,17 @@ use super::context::Context;
 use super::definition::Definition;
 use super::draft::{Committed, commit_draft};
 use super::program::{LoadError, Loaded};
+use bytes::Bytes;
+use std::collections::BTreeSet;
 use std::time::Duration;
+use synod_core::apply::State;
 use synod_core::command::Op;
 use synod_core::kb::{End, Fact, Indicator, key};
-use synod_core::subject::{Declared, KEYS, KeyRing, SealError};
+use synod_core::subject::{DECLARED, Declared, KEYS, KeyRing, SealError};
 use synod_core::term::Term;
 use synod_core::transaction::Draft;
 use synod_prolog::frame::{self, SealedFacts};
-use synod_space::{Space, SpaceSubjects};
+use synod_space::{NotProposed, Space, SpaceSubjects};
 use synod_store::folder::random_key;
 use tokio::time::sleep;
 
@@ -25,35 +28,37 @@ const MAX_SEALED_BYTES: usize = 1 << 20;
 const MAX_ATTEMPTS: usize = 50;
 
 impl Context {
-    /// Declares what names subjects. Returns whether the space did not know it.
+    /// Declares what names subjects, and seals the facts from before. Returns whether the space did not know it.
     pub(super) async fn declare_subjects(
         &self,
         space: &Space,
         subjects: &[frame::Declaration],
     ) -> Result<bool, LoadError> {
         let is_known = |declared: &Declared, of: &frame::Declaration| {
-            let known = declared.arguments(&Indicator::new(&of.name, of.arity)).unwrap_or_default();
+            let known = declared.arguments(&indicator(of)).unwrap_or_default();
             of.keys.iter().all(|argument| known.contains(argument))
         };
-        let mut is_new = false;
+        let mut new = BTreeSet::new();
         for _ in 0..MAX_ATTEMPTS {
             let known = space.subjects().declared();
             let missing = subjects.iter().filter(|of| !is_known(&known, of));
-            let facts =
-                missing.map(|of| Declared::fact(&Indicator::new(&of.name, of.arity), &of.keys));
+            let facts = missing.clone().map(|of| Declared::fact(&indicator(of), &of.keys));
             let mut facts: Vec<Term> = facts.collect();
             if facts.is_empty() {
-                if is_new {
-                    seal_facts(space, subjects).await?;
+                // An earlier load may have been interrupted while it sealed them.
+                if !new.is_empty() || !space.subjects().lacks_keys() {
+                    for of in subjects.iter().map(indicator) {
+                        seal_facts(space, &of, new.contains(&of)).await?;
+                    }
                 }
-                return Ok(is_new);
+                return Ok(!new.is_empty());
             }
             if space.subjects().lacks_keys() {
                 // Another member has them.
                 sleep(RETRY_INTERVAL).await;
                 continue;
             }
-            is_new = true;
+            new.extend(missing.map(indicator));
             let mut reads = Vec::new();
             let version = space.feed().applied();
             if !space.subjects().has_keys() {
@@ -119,44 +124,77 @@ pub(super) fn subjects_of(
     loaded.subjects.iter().cloned().chain(inherited).collect()
 }
 
-/// Seals the facts that these predicates have already. Each is written anew, in the same order.
-async fn seal_facts(space: &Space, subjects: &[frame::Declaration]) -> Result<(), LoadError> {
-    for of in subjects {
-        let of = Indicator::new(&of.name, of.arity);
+fn indicator(of: &frame::Declaration) -> Indicator {
+    Indicator::new(&of.name, of.arity)
+}
+
+/// Seals the facts of a predicate that are older than its last declaration. Each is written anew, in the same order.
+async fn seal_facts(space: &Space, of: &Indicator, is_new: bool) -> Result<(), LoadError> {
+    let predicate = of.clone();
+    let last = space.read_state(move |state| match is_new {
+        // Writes that were under way may have followed the declaration.
+        true => state.index(),
+        false => declared_at(state, &predicate),
+    });
+    let last = last.await.ok_or(LoadError::NoQuorum)?;
+    let mut max = MAX_SEALED;
+    loop {
         let predicate = of.clone();
-        let end = space
-            .read_state(move |state| state.kb().predicate(&predicate).map(|facts| facts.ends().1));
-        let Some(end) = end.await.flatten() else { continue };
-        loop {
-            let predicate = of.clone();
-            let next = space.read_state(move |state| {
-                let facts = state.kb().predicate(&predicate);
-                let facts = facts.into_iter().flat_map(|facts| facts.facts_after(None));
-                let mut bytes = 0;
-                let fits = |(order, fact): &(i64, &Fact)| {
-                    bytes += fact.bytes.len();
-                    *order < end && (bytes <= MAX_SEALED_BYTES || bytes == fact.bytes.len())
-                };
-                let ops = facts.take_while(fits).take(MAX_SEALED).flat_map(|(order, fact)| {
-                    let (predicate, fact) = (predicate.clone(), fact.bytes.clone());
-                    [Op::Retract { predicate, order }, Op::Assert { end: End::Last, fact }]
-                });
-                (state.index(), ops.collect::<Vec<_>>())
-            });
-            let (version, ops) = next.await.ok_or(LoadError::NoQuorum)?;
-            if ops.is_empty() {
-                break;
+        let next = space
+            .read_state(move |state| (state.index(), facts_until(state, &predicate, last, max)));
+        let (version, facts) = next.await.ok_or(LoadError::NoQuorum)?;
+        if facts.is_empty() {
+            return Ok(());
+        }
+        let count = facts.len();
+        let ops = facts.into_iter().flat_map(|(order, stored)| {
+            // What is sealed would stay as it is, without the key of a further subject.
+            let fact = space.subjects().open_term(&stored).of(&stored).unwrap_or(stored);
+            [Op::Retract { predicate: of.clone(), order }, Op::Assert { end: End::Last, fact }]
+        });
+        let draft = Draft { version, reads: Vec::new(), ops: ops.collect() };
+        match commit_draft(space, &[], draft).await {
+            Committed::At(index) => {
+                space.wait_for_index(index).await;
+                max = MAX_SEALED.min(max * 2);
             }
-            match commit_draft(space, &[], Draft { version, reads: Vec::new(), ops }).await {
-                Committed::At(index) => drop(space.wait_for_index(index).await),
-                Committed::Refused(why) => return Err(LoadError::NotClaimed(why)),
-                Committed::Conflict(_) | Committed::NotProposed(_) | Committed::Unknown(_) => {
-                    sleep(RETRY_INTERVAL).await;
-                }
+            // Each argument grows by sealing.
+            Committed::NotProposed(NotProposed::TooLarge) if count > 1 => max = count / 2,
+            Committed::NotProposed(NotProposed::TooLarge) => {
+                return Err(LoadError::NotClaimed(format!(
+                    "the first fact of {of} is too large to be sealed: retract it, and try again"
+                )));
+            }
+            Committed::Refused(why) => return Err(LoadError::NotClaimed(why)),
+            Committed::Conflict(_) | Committed::NotProposed(_) | Committed::Unknown(_) => {
+                sleep(RETRY_INTERVAL).await;
             }
         }
     }
-    Ok(())
+}
+
+/// Returns the index of the last declaration of a predicate's subjects.
+fn declared_at(state: &State, of: &Indicator) -> u64 {
+    let declared = state.kb().predicate(&Indicator::new(DECLARED, 3));
+    let facts = declared.into_iter().flat_map(|facts| facts.facts_after(None));
+    let named = [Term::atom(&*of.name), Term::integer(of.arity)];
+    let of_it = facts.filter(|(_, fact)| {
+        matches!(Term::decode(&fact.bytes), Ok(Term::Compound(_, args)) if args.starts_with(&named))
+    });
+    of_it.map(|(_, fact)| fact.id.index).max().unwrap_or(0)
+}
+
+/// Returns the first facts of a predicate that were written up to an index, with their clause order, for one command.
+fn facts_until(state: &State, of: &Indicator, last: u64, max: usize) -> Vec<(i64, Bytes)> {
+    let facts = state.kb().predicate(of).into_iter().flat_map(|facts| facts.facts_after(None));
+    // Later ones are at either end; those at the front have a negative order.
+    let facts = facts.skip_while(|(order, fact)| *order < 0 && fact.id.index > last);
+    let mut bytes = 0;
+    let fits = |(_, fact): &(i64, &Fact)| {
+        bytes += fact.bytes.len();
+        fact.id.index <= last && (bytes <= MAX_SEALED_BYTES || bytes == fact.bytes.len())
+    };
+    facts.take_while(fits).take(max).map(|(order, fact)| (order, fact.bytes.clone())).collect()
 }
 
 /// Returns what an engine has to know of the sealed facts in a base.
