@@ -1,6 +1,7 @@
 //! Tests of engines that die: only the engine is replaced, other agents are not affected, and no event is lost or
 //! handled twice.
 
+use crate::group::Group;
 use crate::world::{Node, POLL_INTERVAL, SetOnDrop, World, children, kill, wait_for};
 use rustix::process::Signal;
 use serde_json::{Value, json};
@@ -170,6 +171,58 @@ fn a_restart_while_engines_die_takes_the_program_as_it_is_now() {
     node.post("/v1/agents/a/restart", &Value::Null);
     node.wait_query("a", "p(X)");
     node.down();
+}
+
+#[test]
+fn a_timer_that_was_in_the_batch_of_a_dead_engine_can_be_cancelled() {
+    let world = World::new();
+    let program = "
+:- use_module(library(synod)).
+:- replicated(rung/1).
+on(start) :- after(0, a), after(0, b), after(0, c), after(0, d).
+on(timer(a)) :- !, halt(1).
+on(timer(b)) :- !, cancel(c).
+on(timer(T)) :- assertz(rung(T)).
+";
+    let node = world.up_with("a", program);
+    node.wait_query("a", "rung(d)");
+    assert_eq!(node.query("a", "rung(X)"), ["X = d"]);
+    node.down();
+}
+
+#[test]
+fn an_event_stays_until_its_letter_is_written() {
+    let mut group = Group::of_three();
+    // What a follower has forwarded to a dead leader is never committed.
+    let follower = group.follower();
+    let (before, rest) = group.places.split_at_mut(follower);
+    let (holder, after) = rest.split_first_mut().unwrap();
+    let mut others: Vec<_> = before.iter_mut().chain(after).collect();
+    // Programs may read their own folder.
+    let go = holder.world.path().join("go");
+    let program = format!(
+        ":- use_module(library(synod)).\n:- use_module(library(files)).\n:- use_module(library(time)).\n\
+         :- replicated(said/1).\n\
+         on(event(_, _, stop)) :- repeat, sleep(0.02), file_exists({go:?}), halt(1).\n\
+         on(event(_, _, say(X))) :- assertz(said(X))."
+    );
+    assert_eq!(holder.run("a", &program).0, 200);
+    holder.node().broadcast("say(first)");
+    holder.node().wait_query("a", "said(first)");
+    holder.node().broadcast("stop");
+    others.iter_mut().for_each(|other| other.kill());
+    std::fs::write(&go, "").unwrap();
+    holder.node().wait_agent("a", |agent| agent["deaths"] == 3);
+    // A restart ends the wait for a quorum, and then fails.
+    holder.world.program("a.pl", "wrong wrong.");
+    assert_eq!(holder.world.run(["agent", "restart", "a"]).code, 2);
+    holder.world.program("a.pl", &program);
+    for other in others {
+        other.start();
+    }
+    wait_for("a quorum", || holder.try_broadcast("say(last)").0 == 200);
+    holder.node().wait_query("a", "said(last)");
+    assert_eq!(holder.node().letters("a").len(), 1);
 }
 
 const SEEN: &str = r#"

@@ -39,6 +39,11 @@ impl Item {
     pub(super) fn positioned(trigger: Trigger, at: Position, after: Position) -> Self {
         Self { trigger, position: Some((at, after)), deaths: 0 }
     }
+
+    /// Whether it is the timer with this term.
+    pub(super) fn is_timer(&self, term: &[u8]) -> bool {
+        matches!(&self.trigger, Trigger::Timer { term: own } if own == term)
+    }
 }
 
 /// The predicates that an agent watches.

@@ -5,12 +5,12 @@ use crate::letters::letter_content;
 use crate::triggers::{Filter, Item, Scan};
 use bytes::Bytes;
 use std::collections::VecDeque;
-use synod_core::apply::Outcome;
+use synod_core::apply::{Outcome, Refusal};
 use synod_core::command::{Command, Letter, MAX_REASON_BYTES, Record, Transaction};
 use synod_core::kb::Position;
 use synod_core::subject::KeyId;
 use synod_prolog::frame::{Run, Trigger};
-use synod_space::Ended;
+use synod_space::{Ended, NotProposed, Unavailable};
 use synod_store::past::PastError;
 
 /// Triggers of one batch, at most.
@@ -129,6 +129,7 @@ impl Task {
         }
         let was_alone = batch.items.len() == 1;
         let mut left: VecDeque<Item> = batch.items.into_iter().skip(batch.done).collect();
+        left.retain(|item| !batch.cancelled.iter().any(|term| item.is_timer(term)));
         // If there were several, the cause is not known yet.
         if was_alone && let Some(mut item) = left.pop_front() {
             item.deaths += 1;
@@ -156,36 +157,51 @@ impl Task {
             self.log("error", text);
             return Ok(());
         }
-        let mut result = Ok(());
+        let mut result = Ok(false);
         if item.deaths >= MAX_DEATHS {
             let why = format!("three engines died on it; the last one {why}");
             result = self.write_letter(&item, &why).await;
         }
-        if !is_own && (item.deaths < MAX_DEATHS || result.is_err()) {
+        if !is_own && result != Ok(true) {
             self.suspects.push_front(item);
         }
-        result
+        result.map(drop)
     }
 
-    /// Gives up a trigger: it becomes a letter. The error is why the agent is to pause instead.
-    async fn write_letter(&mut self, item: &Item, why: &str) -> Result<(), String> {
+    /// Gives up a trigger: it becomes a letter. Returns false if it has to stay, since the next commit would move the
+    /// cursor over it. The error is why the agent is to pause instead.
+    async fn write_letter(&mut self, item: &Item, why: &str) -> Result<bool, String> {
         self.skips_engine |= matches!(item.trigger, Trigger::Engine);
         let Some(event) = letter_content(&item.trigger) else {
             self.log("error", "on(engine) killed three engines and is passed over");
-            return Ok(());
+            return Ok(true);
         };
         let to = item.position.map_or(self.cursor, |(_, to)| to);
         let displaced = self.displaced_letters(&event, to).await?;
         self.is_started |= matches!(item.trigger, Trigger::Start);
         let letter = self.letter(event, why, to);
-        if let Some(Ended::Applied(Outcome::Committed(_))) = self.commit(&letter).await {
-            self.cursor = to;
-            // The delay before the next engine does not grow over a series of such events.
-            self.has_progressed = true;
-            self.status().add_handled(0, 1);
-            self.log_letter(why, &displaced);
+        match self.commit(&letter).await {
+            Some(Ended::Applied(Outcome::Committed(_))) => {
+                self.cursor = to;
+                // The delay before the next engine does not grow over a series of such events.
+                self.has_progressed = true;
+                self.status().add_handled(0, 1);
+                self.log_letter(why, &displaced);
+                Ok(true)
+            }
+            // The next commit is refused, too, and ends the epoch.
+            Some(
+                Ended::Applied(Outcome::Refused(
+                    _,
+                    Refusal::StaleEpoch | Refusal::StaleCursor | Refusal::OutOfWindow,
+                ))
+                | Ended::NotProposed(NotProposed::Unavailable(Unavailable::Removed(_))),
+            ) => Ok(true),
+            _ => {
+                self.log("error", &format!("an event waits, for its letter is not written: {why}"));
+                Ok(false)
+            }
         }
-        Ok(())
     }
 
     /// Returns the epoch's next command, which makes an event a letter and moves the cursor to `to`.

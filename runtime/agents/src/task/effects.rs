@@ -24,6 +24,7 @@ impl Task {
                 Effect::Cancel { term } => {
                     self.timers.cancel(&term);
                     self.handle.mailbox.remove_timer(&term);
+                    self.suspects.retain(|item| !item.is_timer(&term));
                     if let Some(batch) = &mut self.batch {
                         batch.cancelled.push(term);
                     }
