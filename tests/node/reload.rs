@@ -110,8 +110,14 @@ fn goals_are_solved_while_the_programs_file_is_wrong_or_gone() {
     node.run_agent(&gone, "gone", json!({}));
     world.program("wrong.pl", &SLOW.replace("VERSION", "2 2"));
     std::fs::remove_file(gone).unwrap();
-    for agent in ["wrong", "gone"] {
+    let halts = world.program("halts.pl", &SLOW.replace("VERSION", "1"));
+    node.run_agent(&halts, "halts", json!({}));
+    world.program("halts.pl", ":- use_module(library(synod)).\n:- halt.\n");
+    let index = node.space("local")["index"].to_string();
+    for agent in ["wrong", "gone", "halts"] {
         assert_eq!(node.query(agent, "version(V)"), ["V = 1"]);
+        let past = world.run_ok(["query", "version(V)", "--agent", agent, "--as-of", &index]);
+        assert_eq!(past, "V = 1.\n");
         assert!(node.log(agent).iter().any(|line| line.contains("the program from before")));
     }
     node.down();

@@ -72,9 +72,7 @@ impl Context {
             attempts += 1;
             let text = saved_text(&definition.program, known).await?;
             let program = hash(&text);
-            let base = space.base_snapshot().await.map_err(LoadError::NoBase)?;
-            let at = space.feed().applied();
-            let start = definition.start(role.clone(), self, space, base.as_deref(), at);
+            let start = self.start_at_present(definition, space, role.clone()).await?;
             let loaded = self.load_once(definition, space, handle, start, program, None).await;
             // The engine has read the file after this node did.
             if hash_of(&definition.program).await? != program {
@@ -85,11 +83,7 @@ impl Context {
             }
             match loaded {
                 Err(LoadFailure::Behind) if attempts < MAX_ATTEMPTS => {}
-                Err(LoadFailure::Behind) => {
-                    let why = "could not follow the space, which changes too fast,";
-                    return Err(LoadError::Died(why.to_owned()));
-                }
-                Err(LoadFailure::Other(e)) => return Err(e),
+                Err(failure) => return Err(failure.into()),
                 // Its replica has to know what is sealed.
                 Ok((_, loaded))
                     if is_agent
@@ -109,18 +103,21 @@ impl Context {
         }
     }
 
-    /// Starts a side engine with the text that the agent has loaded last. None if that does not load either.
-    pub(super) async fn load_accepted(
+    /// Starts an engine for goals.
+    pub(super) async fn load_side(
         self: &Arc<Self>,
         handle: &AgentHandle,
-        role: Role,
-    ) -> Option<(Engine, Loaded)> {
+    ) -> Result<(Engine, Loaded), LoadError> {
         let (definition, space) = (&handle.definition, &handle.space);
-        let text = handle.side_engines.accepted()?;
-        let base = space.base_snapshot().await.ok()?;
-        let start = definition.start(role, self, space, base.as_deref(), space.feed().applied());
-        let (program, start) = (hash(&text), Start { text: Some(text), ..start });
-        self.load_once(definition, space, handle, start, program, None).await.ok()
+        let role =
+            Role::Side { agent: definition.name.clone(), lasting: definition.options.toplevel };
+        match self.load_as(definition, space, handle, role.clone(), None).await {
+            Err(why) if why.is_of_file() => {
+                let start = self.start_at_present(definition, space, role).await?;
+                self.load_accepted(handle, start, None, why).await
+            }
+            loaded => loaded,
+        }
     }
 
     /// Starts an engine for goals on the facts in `base`, which are those of `index`.
@@ -134,12 +131,43 @@ impl Context {
         let role = Role::Side { agent: definition.name.clone(), lasting: false };
         let start = definition.start(role, self, space, Some(base), index);
         let at = Some(index);
-        match self.load_once(definition, space, handle, start, [0; 32], at).await {
-            Ok((engine, _)) => Ok(engine),
-            Err(LoadFailure::Other(e)) => Err(e),
-            // The version of a past engine is fixed.
-            Err(LoadFailure::Behind) => Err(LoadError::Died("fell behind".to_owned())),
-        }
+        let loaded = self.load_once(definition, space, handle, start.clone(), [0; 32], at).await;
+        let (engine, _) = match loaded.map_err(LoadError::from) {
+            Err(why) if why.is_of_file() => self.load_accepted(handle, start, at, why).await,
+            loaded => loaded,
+        }?;
+        Ok(engine)
+    }
+
+    /// Starts an engine for goals with the text that the agent has loaded last, since the agent goes on with that. `why`
+    /// its file does not load is the error if this does not either.
+    async fn load_accepted(
+        self: &Arc<Self>,
+        handle: &AgentHandle,
+        start: Start,
+        fixed_version: Option<u64>,
+        why: LoadError,
+    ) -> Result<(Engine, Loaded), LoadError> {
+        let (definition, space) = (&handle.definition, &handle.space);
+        let Some(text) = handle.side_engines.accepted() else { return Err(why) };
+        let (program, start) = (hash(&text), Start { text: Some(text), ..start });
+        let loaded = self.load_once(definition, space, handle, start, program, fixed_version).await;
+        let Ok(loaded) = loaded else { return Err(why) };
+        handle
+            .log
+            .line("warning", &format!("{why}; goals are solved with the program from before"));
+        Ok(loaded)
+    }
+
+    /// Returns the first frame for an engine that begins with the facts as they are.
+    async fn start_at_present(
+        &self,
+        definition: &Definition,
+        space: &Space,
+        role: Role,
+    ) -> Result<Start, LoadError> {
+        let base = space.base_snapshot().await.map_err(LoadError::NoBase)?;
+        Ok(definition.start(role, self, space, base.as_deref(), space.feed().applied()))
     }
 
     async fn load_once(
@@ -259,6 +287,17 @@ fn hash(text: &str) -> [u8; 32] {
 enum LoadFailure {
     Behind,
     Other(LoadError),
+}
+
+impl From<LoadFailure> for LoadError {
+    fn from(failure: LoadFailure) -> Self {
+        match failure {
+            LoadFailure::Behind => {
+                Self::Died("could not follow the space, which changes too fast,".to_owned())
+            }
+            LoadFailure::Other(e) => e,
+        }
+    }
 }
 
 fn declaration(declared: frame::Declaration) -> Declaration {

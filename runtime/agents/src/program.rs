@@ -75,6 +75,11 @@ pub(crate) enum LoadError {
 }
 
 impl LoadError {
+    /// Whether the program's file is to blame, so that another text may load.
+    pub(super) fn is_of_file(&self) -> bool {
+        matches!(self, Self::Program(_) | Self::File { .. } | Self::Changing(_) | Self::Halted)
+    }
+
     pub(super) fn body(&self) -> ErrorBody {
         let (code, problems) = match self {
             Self::Program(problems) => ("program", problems.clone()),

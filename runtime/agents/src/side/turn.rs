@@ -2,14 +2,12 @@
 
 use crate::context::{AgentHandle, Context};
 use crate::engine::Engine;
-use crate::program::LoadError;
 use crate::side_engines::SideEngines;
 use std::sync::atomic::Ordering;
 use std::sync::{Arc, MutexGuard, OnceLock, Weak};
 use std::thread::available_parallelism;
 use std::time::Duration;
 use synod_api::{ErrorBody, error};
-use synod_prolog::frame::Role;
 use tokio::time::{Instant, sleep};
 
 /// Side engines of one agent at once, at most.
@@ -178,19 +176,7 @@ pub(crate) async fn ready_engine(
 
 async fn start_engine(agent: &AgentHandle, context: &Arc<Context>) -> Result<Engine, ErrorBody> {
     let name = &agent.definition.name;
-    let role = Role::Side { agent: name.clone(), lasting: agent.definition.options.toplevel };
-    let load = context.load_as(&agent.definition, &agent.space, agent, role.clone(), None).await;
-    let (engine, loaded) = match load {
-        // The agent goes on with the program from before, and so do its goals.
-        Err(e @ (LoadError::Program(_) | LoadError::File { .. })) => {
-            let loaded = context.load_accepted(agent, role).await.ok_or_else(|| e.body())?;
-            agent
-                .log
-                .line("warning", &format!("{e}; goals are solved with the program from before"));
-            loaded
-        }
-        load => load.map_err(|e| e.body())?,
-    };
+    let (engine, loaded) = context.load_side(agent).await.map_err(|e| e.body())?;
     // The space must know all keys that the engine reads by: otherwise none of its transactions is valid.
     let look = agent.space.read_state(move |state| state.keeps_versions_of(&loaded.declared));
     if look.await.unwrap_or(true) {
