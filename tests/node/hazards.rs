@@ -50,6 +50,34 @@ fn cards_flap_and_a_source_stays_what_it_is() {
 }
 
 #[test]
+fn a_tunnel_that_takes_mirror_is_opened_when_a_card_is_up() {
+    let test = "hazards::a_tunnel_that_takes_mirror_is_opened_when_a_card_is_up";
+    let requests = [
+        json!({"capture": "mirror"}),
+        json!({"ports": ["20000-20999"]}),
+        json!({"groups": [GROUP, "ff02::fb"]}),
+    ];
+    for request in requests {
+        let Some(mut hosts) = hosts(test, 2) else { return };
+        hosts.add_everywhere(&request);
+        hosts.take(0).down();
+        for card in ["eth", "same", "end"] {
+            hosts.sites.change(0, &format!("link set {card} down"));
+        }
+        hosts.start(0);
+        let tunnel = hosts.tunnel(0);
+        assert_eq!(tunnel["capture"], "none", "{tunnel}");
+        assert!(tunnel["remarks"][0].as_str().unwrap().contains("no network card"), "{tunnel}");
+        hosts.sites.change(0, "link set eth up");
+        hosts.sites.change(0, "route add default via 10.78.0.1");
+        wait_for("the tunnel to be opened", || hosts.tunnel(0)["capture"] == "mirror");
+        for (from, to) in [(0, 1), (1, 0)] {
+            send_until_received(&hosts.socket(from, "0.0.0.0:0"), &hosts.member(to), "up");
+        }
+    }
+}
+
+#[test]
 fn a_host_gets_another_address_and_is_heard_as_the_same() {
     let test = "hazards::a_host_gets_another_address_and_is_heard_as_the_same";
     let Some(hosts) = hosts(test, 2) else { return };

@@ -33,6 +33,7 @@ mod transport;
 mod types;
 mod upkeep;
 mod verbs;
+mod waiting;
 
 use carried::Carried;
 use info::info;
@@ -141,8 +142,9 @@ impl Tunnels {
         self.read().is_ok_and(|file| !file.tunnels.is_empty())
     }
 
-    /// Opens the configured tunnels. Those that fail show their errors, and are tried again at the next start.
-    async fn open_configured(&self, net: &Arc<Net>, host: &Arc<dyn Host>) {
+    /// Opens the configured tunnels. Those that fail show their errors, and are tried again at the next start, or
+    /// [when a card is up](waiting).
+    async fn open_configured(self: &Arc<Self>, net: &Arc<Net>, host: &Arc<dyn Host>) {
         let changing = self.changing.lock().await;
         let file = match self.read() {
             Ok(mut file) => {
@@ -162,6 +164,7 @@ impl Tunnels {
             }
             let running = Running { request: request.clone(), open };
             self.lock().insert(request.name.clone(), running);
+            self.open_later(net, host, &request.name);
         }
         drop(changing);
     }

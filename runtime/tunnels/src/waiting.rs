@@ -1,0 +1,80 @@
+//! Tunnels that only `mirror` can capture, of a node that has started before the host's network. They have no fallback,
+//! and are opened when a card is up.
+
+use super::Tunnels;
+use super::request::check;
+use crate::types::TunnelRequest;
+use std::collections::BTreeSet;
+use std::net::IpAddr;
+use std::sync::Arc;
+use synod_capability::Host;
+use synod_net::Net;
+use synod_udp_shim::network::{DEVICE_PREFIX, Mode, UPKEEP_INTERVAL};
+
+const NO_CARD: &str = "only `mirror` can capture it, and no network card is up with an address: it is opened when one is";
+
+impl Tunnels {
+    /// Has a tunnel that could not be opened wait for a card, if one may help. Other captures are not tried again: `join`
+    /// would take the port of a program that restarts.
+    pub(super) fn open_later(self: &Arc<Self>, net: &Arc<Net>, host: &Arc<dyn Host>, name: &str) {
+        let Some(request) = self.closed(name).filter(takes_mirror) else { return };
+        if cards(&request).is_empty()
+            && let Some(running) = self.lock().get_mut(name)
+        {
+            running.open = Err(NO_CARD.to_owned());
+        }
+        tokio::spawn(Arc::clone(self).wait(Arc::clone(net), Arc::clone(host), request.name));
+    }
+
+    /// Tries once for each set of cards, since even an attempt that fails withholds datagrams from the segment for a moment.
+    async fn wait(self: Arc<Self>, net: Arc<Net>, host: Arc<dyn Host>, name: String) {
+        let (mut last, mut tried) = (BTreeSet::new(), BTreeSet::new());
+        loop {
+            tokio::time::sleep(UPKEEP_INTERVAL).await;
+            let _changing = self.changing.lock().await;
+            let Some(request) = self.closed(&name) else { return };
+            let now = cards(&request);
+            // The default route, which chooses the card, comes a moment after the address.
+            let is_settled = std::mem::replace(&mut last, now.clone()) == now;
+            if !is_settled || now.is_empty() || now == tried {
+                continue;
+            }
+            tried = now;
+            let open = async { self.open(&net, &host, &request, &self.read()?).await };
+            let open = open.await.map_err(|e| e.message);
+            match &open {
+                Ok(_) => tracing::info!("tunnel {name}: opened, as a network card is up"),
+                Err(why) => tracing::error!("tunnel {name}: {why}"),
+            }
+            if let Some(running) = self.lock().get_mut(&name) {
+                running.open = open;
+            }
+            net.announce();
+        }
+    }
+
+    /// The options of a tunnel that is configured and not open.
+    fn closed(&self, name: &str) -> Option<TunnelRequest> {
+        let running = self.lock();
+        running.get(name).filter(|one| one.open.is_err()).map(|one| one.request.clone())
+    }
+}
+
+fn takes_mirror(request: &TunnelRequest) -> bool {
+    request.capture.as_deref() == Some(Mode::Mirror.name())
+        || check(request).is_ok_and(|groups| groups.destinations().is_err())
+}
+
+/// The names of the cards that can serve a tunnel. The device of a private network is none: no tunnel captures there.
+fn cards(request: &TunnelRequest) -> BTreeSet<String> {
+    // A card has an address of IPv6 long before DHCP has answered.
+    let (file, headings, column) = match request.groups.iter().any(IpAddr::is_ipv4) {
+        true => ("/proc/net/route", 1, 0),
+        false => ("/proc/net/if_inet6", 0, 5),
+    };
+    let text = std::fs::read_to_string(file).unwrap_or_default();
+    let names = text.lines().skip(headings).filter_map(|line| line.split_whitespace().nth(column));
+    // A route without a device, such as a black hole, has a star.
+    let is_card = |name: &&str| !matches!(*name, "lo" | "*") && !name.starts_with(DEVICE_PREFIX);
+    names.filter(is_card).map(str::to_owned).collect()
+}
