@@ -79,6 +79,20 @@ fn only_an_introducer_that_the_user_gave_is_used() {
 }
 
 #[test]
+fn an_introducer_that_is_started_without_its_flag_warns_until_its_file_is_removed() {
+    let hub = World::on_loopback();
+    let warns =
+        |node: &Node| node.get("/v1/status")["warnings"].to_string().contains("--introducer");
+    let introducer = hub.up(&["--introducer"]);
+    assert!(!warns(&introducer));
+    introducer.down();
+    let plain = hub.up(&[]);
+    assert!(warns(&plain));
+    std::fs::remove_file(hub.data.join("introducer.db")).unwrap();
+    assert!(!warns(&plain));
+}
+
+#[test]
 fn a_damaged_file_is_named() {
     let hub = World::on_loopback();
     hub.up(&["--introducer"]).down();

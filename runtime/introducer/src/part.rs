@@ -39,6 +39,20 @@ struct Introducer {
     registrar: Registrar,
 }
 
+impl Introducer {
+    /// The flag is not remembered, since leaving it out is how an operator stops serving strangers. But who has only
+    /// forgotten it has cut off the nodes behind NAT, and has to learn why.
+    fn lapsed(&self) -> Option<String> {
+        (self.server.get().is_none() && self.file.exists()).then(|| {
+            format!(
+                "this node was an introducer, and runs without --introducer: nodes that need it may not find each \
+                 other. Start it again with that flag, or remove {} if it is to be none",
+                self.file.display()
+            )
+        })
+    }
+}
+
 impl Service for Introducer {
     fn start(&self, net: &Arc<Net>) {
         self.registrar.start(net);
@@ -69,6 +83,9 @@ impl Part for Introducer {
             let registry = Registry::open(&self.file).map_err(|why| error("disk", why))?;
             self.server.get_or_init(|| Arc::new(Server::new(registry)));
         }
+        if let Some(warning) = self.lapsed() {
+            tracing::warn!("{warning}");
+        }
         Ok(())
     }
 
@@ -79,6 +96,7 @@ impl Part for Introducer {
     fn warnings(&self) -> Vec<String> {
         let mut warnings = self.registrar.warnings();
         warnings.extend(self.server.get().and_then(|server| server.warning()));
+        warnings.extend(self.lapsed());
         warnings
     }
 
