@@ -69,6 +69,19 @@ pub(crate) fn ip_of(address: &str) -> &str {
 }
 
 #[test]
+fn who_begins_a_network_beside_that_of_the_others_is_told_its_name() {
+    let Some(hosts) = Hosts::at_home("a mistyped network", 2) else { return };
+    let remarks = |n: usize, name: &str| {
+        hosts.node(n).post("/v1/networks", &json!({ "name": name }))["remarks"].to_string()
+    };
+    assert!(!remarks(0, "office").contains("you meant"), "the first one");
+    let said = remarks(1, "ofice");
+    assert!(said.contains("If you meant office: `synod net rm ofice`"), "{said}");
+    assert!(!remarks(1, "office").contains("you meant"), "it joins");
+    assert!(!remarks(1, "lab").contains("you meant"), "it is in all that others have");
+}
+
+#[test]
 fn members_reach_each_other_by_their_addresses_through_restarts_and_kills() {
     let Some(mut hosts) = Hosts::at_home("a private network", 3) else { return };
     let first = hosts.take_part(0, json!({"ip": "10.10.10.1/24"}));

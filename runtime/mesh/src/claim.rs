@@ -56,6 +56,14 @@ pub(crate) fn read_key() -> u64 {
 /// Reads the claims of a network, in the order of the log, as far as they are signed by whom they are of, and the index of
 /// the space. `None` if that is closed.
 pub(crate) async fn read_claims(space: &Space, network: &str) -> Option<(u64, Vec<Claimed>)> {
+    read_claims_where(space, |name| name == network).await
+}
+
+/// As [`read_claims`], of all networks whose names are wanted.
+pub(crate) async fn read_claims_where(
+    space: &Space,
+    is_wanted: impl Fn(&str) -> bool,
+) -> Option<(u64, Vec<Claimed>)> {
     let read = space.read_state(|state| {
         let facts = state.kb().predicate(&predicate());
         let facts = facts.into_iter().flat_map(|facts| facts.facts_after(None));
@@ -66,7 +74,7 @@ pub(crate) async fn read_claims(space: &Space, network: &str) -> Option<(u64, Ve
     let ((index, facts), id) = (read.await?, space.id());
     let claims = facts.into_iter().filter_map(|(order, fact)| {
         let claim = Claim::read(&fact)?;
-        (claim.network == network && claim.is_signed(&id)).then_some(Claimed { claim, order })
+        (is_wanted(&claim.network) && claim.is_signed(&id)).then_some(Claimed { claim, order })
     });
     Some((index, claims.collect()))
 }

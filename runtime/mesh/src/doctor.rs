@@ -63,6 +63,11 @@ fn network(network: &NetworkInfo) -> Vec<Finding> {
             }
             _ => (Finding::BAD, "was not heard of lately".to_owned()),
         };
+        if peer.silent.is_empty() && !peer.is_reached() {
+            let found = format!("{name}: {} {way}, and no address of its host is known", peer.node);
+            let how = "start its node; `synod peer connections` shows it once it is connected";
+            return Some(finding(level, found, Some(how.to_owned())));
+        }
         let found = format!("{name}: {} {way}. No answer at: {}", peer.node, peer.silent.join(", "));
         let how = format!("let UDP port {port} of this host, and its like of the other, through the firewalls between them");
         Some(finding(level, found, Some(how)))
@@ -86,5 +91,16 @@ mod tests {
         });
         let said = json!(network(&serde_json::from_value(info).unwrap())).to_string();
         assert!(said.contains("1 of 2 members are reached directly"), "{said}");
+    }
+
+    #[test]
+    fn no_firewall_is_blamed_for_a_member_to_which_nothing_was_sent() {
+        let info = json!({
+            "name": "office", "space": "home", "address": "", "ipv6": "", "device": "", "port": 1,
+            "accepts": false, "open": true,
+            "peers": [{"node": "b", "peer": "", "address": "", "ipv6": "", "sent": 0, "received": 0}],
+        });
+        let said = json!(network(&serde_json::from_value(info).unwrap())).to_string();
+        assert!(said.contains("start its node") && !said.contains("firewall"), "{said}");
     }
 }

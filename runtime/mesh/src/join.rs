@@ -2,9 +2,10 @@
 //! the first claim of an address counts, whichever nodes make one at the same time.
 
 use super::addresses::{choose, network};
-use super::claim::{Claim, Claimed, predicate, read_claims, read_key};
+use super::claim::{Claim, Claimed, predicate, read_claims, read_claims_where, read_key};
 use super::config::Config;
 use super::plane::Key;
+use std::collections::BTreeSet;
 use std::net::{IpAddr, Ipv4Addr};
 use std::sync::Arc;
 use std::time::Duration;
@@ -117,6 +118,17 @@ fn overlap(config: &Config, address: Prefix, others: &[Claim]) -> Option<String>
     let own = ranges.iter().find(|range| range.overlaps(&address));
     own.map(|range| format!("{range} overlaps with the network itself, {}", network(address)))
         .or_else(|| ranges.iter().find_map(taken))
+}
+
+/// The names of the networks in which other members of the space take part.
+pub(crate) async fn networks_of_others(net: &Net, space: &Space) -> BTreeSet<String> {
+    let (_, all) = read_claims_where(space, |_| true).await.unwrap_or_default();
+    let membership = space.membership();
+    let claims = all.into_iter().map(|it| it.claim).filter(|it| it.peer != net.me());
+    claims
+        .filter(|it| membership.of_peer(&it.peer.to_bytes()).is_some())
+        .map(|it| it.network)
+        .collect()
 }
 
 /// Withdraws this node's claim.

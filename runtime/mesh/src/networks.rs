@@ -3,13 +3,13 @@
 use super::config::{Config, File, check_name, read_ranges};
 use super::epochs::Epoch;
 use super::info::{guest, info};
-use super::join::{Wanted, claim, read_wanted, withdraw};
+use super::join::{Wanted, claim, networks_of_others, read_wanted, withdraw};
 use super::plane::Plane;
 use super::running::Running;
 use super::socket::free_port;
 use super::types::{KeyInfo, KeyRequest, NetworkChange, NetworkInfo, NetworkRequest};
 use super::worker::Siblings;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::Ipv4Addr;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -152,7 +152,11 @@ impl Networks {
         networks.push(running.config.clone());
         let written = self.file.write(&networks);
         self.lock().insert(request.name, Ok(Arc::clone(&running)));
-        written.map(|()| info(&running))
+        written?;
+        let theirs = networks_of_others(net, &space).await;
+        let mut added = info(&running);
+        added.remarks.extend(perhaps_mistyped(&running.config, theirs, &networks));
+        Ok(added)
     }
 
     /// Changes this node's address in a network, or what its host connects.
@@ -314,6 +318,24 @@ impl Networks {
     fn lock(&self) -> MutexGuard<'_, BTreeMap<String, Entry>> {
         self.all.lock().unwrap_or_else(PoisonError::into_inner)
     }
+}
+
+/// A remark if `added` begins a network while other members have some that this node is not in. That may be meant, so it is
+/// not refused.
+fn perhaps_mistyped(
+    added: &Config,
+    mut theirs: BTreeSet<String>,
+    own: &[Config],
+) -> Option<String> {
+    let Config { name, space, .. } = added;
+    if theirs.contains(name) {
+        return None;
+    }
+    theirs.retain(|it| !own.iter().any(|known| known.name == *it && known.space == *space));
+    let meant = Vec::from_iter(theirs).join(" or ");
+    (!meant.is_empty()).then(|| {
+        format!("it is new, and no other member is in it. If you meant {meant}: `synod net rm {name}`, and add that")
+    })
 }
 
 /// Reads the ranges that others are to reach by this host, which has to forward packets for that.
