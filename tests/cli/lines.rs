@@ -194,7 +194,14 @@ fn what_ended_early_goes_on_and_sends_nothing_twice() {
         wrong.code == 2 && wrong.stderr.contains("not the events that the mark is of"),
         "{wrong:?}"
     );
-    world.run_ok(args.iter().map(|arg| (*arg).to_owned()).chain(resume));
+    // A script may use a mark again.
+    for _ in 0..2 {
+        world.run_ok(args.into_iter().chain(["--resume", &resume[1]]));
+    }
+    let (_, place) = resume[1].split_once('-').unwrap();
+    let over = world.run(args.into_iter().chain(["--resume", &format!("999999-{place}")]));
+    assert!(over.code == 2 && over.stderr.contains(" on may be"), "{over:?}");
+    assert!(!over.stderr.contains("no line twice"), "{over:?}");
     node.unwrap().down();
     let expected: Vec<String> = (0..LINES).map(|n| format!("tick({n})")).collect();
     assert!(events(&world) == expected, "each line is one event, in order");

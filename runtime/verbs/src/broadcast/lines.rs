@@ -149,7 +149,8 @@ impl LineArgs {
                 Mark { session, seq: resumed.map_or(FIRST_SEQ, |mark| mark.seq), checksum }
             }
         };
-        let mut sender = Sender { client: &client, space: &space, open: None };
+        let is_behind = self.resume.is_some_and(|mark| mark.session > 0);
+        let mut sender = Sender { client: &client, space: &space, open: None, is_behind };
         let mut signals = Signals::new()?;
         let mut progress = Progress::new("broadcasting");
         let (mut events, mut index, mut done) = (0, 0, None);
@@ -160,10 +161,12 @@ impl LineArgs {
                     sent = sender.send(mark, &group) => sent,
                     () = signals.next() => Err(Stop::Unknown(Failure::error("stopped"))),
                 };
-                index = sent.map_err(|stop| stop.told(file, done, &group, mark))?;
-                last_index.update(index);
-                progress.at(index);
-                events += group.events.len();
+                if let Some(at) = sent.map_err(|stop| stop.told(file, done, &group, mark))? {
+                    index = at;
+                    last_index.update(index);
+                    progress.at(index);
+                    events += group.events.len();
+                }
             }
             done = Some((done.map_or(group.first, |(first, _)| first), group.last));
         }
@@ -184,6 +187,8 @@ struct Sender<'a> {
     client: &'a Client,
     space: &'a SpaceArg,
     open: Option<Proposals>,
+    /// Whether an earlier command may have sent the next group.
+    is_behind: bool,
 }
 
 /// Why a group was not committed.
@@ -194,28 +199,37 @@ enum Stop {
     Refused(String),
     /// It may be in the log.
     Unknown(Failure),
+    /// It may be in the log, and so may later ones: the session that knew is over.
+    Forgotten,
 }
 
 impl Sender<'_> {
-    /// Returns the index of the group.
-    async fn send(&mut self, mark: Mark, group: &Group) -> Result<u64, Stop> {
+    /// Returns the index of the group, or `None` if an earlier command has committed it and gone on.
+    async fn send(&mut self, mark: Mark, group: &Group) -> Result<Option<u64>, Stop> {
+        let not_sent = if self.is_behind { Stop::Unknown } else { Stop::NotSent };
         let mut why = String::new();
         for _ in 0..RETRIES {
             let proposals = match &mut self.open {
                 Some(proposals) => proposals,
                 None => {
                     let opened = Proposals::open(self.client, self.space, mark.session).await;
-                    self.open.insert(opened.map_err(Stop::NotSent)?)
+                    self.open.insert(opened.map_err(not_sent)?)
                 }
             };
             match proposals.propose(mark.seq, &group.events).await.map_err(Stop::Unknown)? {
-                Answer::Committed(index) => return Ok(index),
-                Answer::Refused(why) => return Err(Stop::Refused(why)),
+                Answer::Committed(index) => {
+                    self.is_behind = false;
+                    return Ok(Some(index));
+                }
+                // A group is sent only when those before it are committed.
+                Answer::Passed => return Ok(None),
+                Answer::NoSession(_) if self.is_behind => return Err(Stop::Forgotten),
+                Answer::NoSession(why) | Answer::Refused(why) => return Err(Stop::Refused(why)),
                 Answer::NotProposed(text) => why = text,
             }
             tokio::time::sleep(PAUSE).await;
         }
-        Err(Stop::NotSent(Failure::error(why)))
+        Err(not_sent(Failure::error(why)))
     }
 }
 
@@ -236,6 +250,17 @@ impl Stop {
             }
             Self::Unknown(failure) => {
                 (failure, format!("lines {first} to {last} may be, and the rest is not"), mark)
+            }
+            Self::Forgotten => {
+                let (file, mark) = (file.display(), Mark { session: 0, ..mark });
+                let line = format!(
+                    "{file}: the space no longer has the session of the mark; {committed}, and those from line {first} on \
+                     may be"
+                );
+                let advice = format!(
+                    "if `synod log show` has none of them, add this to the same command: --resume {mark}"
+                );
+                return Failure::Error { line, details: vec![advice] };
             }
         };
         match failure {

@@ -14,6 +14,10 @@ use tokio::sync::mpsc::{UnboundedSender, unbounded_channel};
 pub(super) enum Answer {
     /// At this index.
     Committed(u64),
+    /// The session has gone on beyond its number.
+    Passed,
+    /// The space no longer has the session.
+    NoSession(String),
     /// Its number can never commit.
     Refused(String),
     /// It may be sent again under its number.
@@ -62,10 +66,11 @@ impl Proposals {
             }
             Ok(Ok(match (r.uint()?, items) {
                 (0, _) => Answer::Committed(r.uint()?),
-                (1, _) => {
-                    r.text()?;
-                    Answer::Refused(r.text()?.to_owned())
-                }
+                (1, _) => match (r.text()?, r.text()?.to_owned()) {
+                    ("out_of_window", _) => Answer::Passed,
+                    ("no_session", why) => Answer::NoSession(why),
+                    (_, why) => Answer::Refused(why),
+                },
                 _ => Answer::NotProposed(r.text()?.to_owned()),
             }))
         });
