@@ -260,6 +260,73 @@ fn an_exchange_tells_what_it_does_not_do_and_the_past_knows_of_it() {
 }
 
 #[test]
+fn an_exchange_names_the_letters_that_come_back() {
+    let world = World::new();
+    let text = bank(0)
+        + "\non(event(_, _, close(Who))) :- retract(account(Who, _)), broadcast(closed(Who)).
+:- agent(letters(errors)).\n";
+    let node = world.up_with("bank", &text);
+    let early = node.broadcast("close(1)");
+    node.broadcast("deposit(1, 10)");
+    node.wait_query("bank", "account(1, 10)");
+    world.run_ok(["agent", "letters", "bank", "--retry", "--all"]);
+    let swap = world.run(["rebuild", "bank", &world.program("same.pl", &text), "--swap"]);
+    let named = format!("a retry sends their terms again: close(1) at {early}.0");
+    assert!(swap.code == 0 && swap.stderr.contains(&named), "{swap:?}");
+    node.down();
+}
+
+#[test]
+fn a_rebuild_keeps_its_facts_when_its_agent_goes_to_another_node() {
+    let group = Group::of_three_with("bank", &bank(1));
+    let first = &group.places[group.holder("bank")];
+    first.world.run_ok(["broadcast", "deposit(1, 10)"]);
+    first.world.run_ok(["rebuild", "bank", &first.world.program("new_bank.pl", &bank(0))]);
+    first.world.run_ok(["agent", "stop", "bank"]);
+    let second = &group.places[group.holder("bank")];
+    let new = second.world.program("new_bank.pl", &bank(0));
+    for words in [["bank", &new], ["accept", "bank"], ["drop", "bank"]] {
+        let refused = second.world.run(["rebuild"].into_iter().chain(words));
+        assert!(refused.code == 2 && refused.stderr.contains("rebuilt on node"), "{refused:?}");
+    }
+    first.node().wait_query("bank.rebuild", "account(1, 10)");
+    first.world.run_ok(["rebuild", "drop", "bank"]);
+    second.world.run_ok(["rebuild", "bank", &new, "--swap"]);
+    assert_eq!(accounts(second.node(), "bank"), [(1, 10)].into());
+    // An exchange does not keep the next rebuild from another node, which ends the way back.
+    first.world.run_ok(["rebuild", "drop", "bank"]);
+    let back = second.world.run(["rebuild", "back", "bank"]);
+    assert!(back.code == 2 && back.stderr.contains("another node has begun"), "{back:?}");
+}
+
+#[test]
+fn a_rebuild_does_not_go_on_with_the_facts_of_another_node() {
+    let mut group = Group::of_three_with("bank", &bank(1));
+    let first = group.holder("bank");
+    let world = &group.places[first].world;
+    world.run_ok(["broadcast", "deposit(1, 10)"]);
+    world.run_ok(["rebuild", "bank", &world.program("new_bank.pl", &bank(5))]);
+    group.places[first].down();
+    let second = group.holder("bank");
+    let world = &group.places[second].world;
+    wait_for("the release of the rebuild", || world.run(["rebuild", "drop", "bank"]).code == 0);
+    group.places[first].start().wait_agent("bank.rebuild", |agent| {
+        agent["why"].as_str().is_some_and(|why| why.contains("another node has begun"))
+    });
+    group.wait_whole();
+    let place = &group.places[second];
+    let new = place.world.program("new_bank.pl", &bank(0));
+    place.world.run_ok(["rebuild", "bank", &new, "--swap"]);
+    group.wait_agree();
+    group.places[first].world.run_ok(["rebuild", "drop", "bank"]);
+    place.world.run_ok(["broadcast", "deposit(1, 10)"]);
+    place.world.run_ok(["rebuild", "back", "bank"]);
+    last(place.node(), 1);
+    place.node().wait_query("bank", "seen(1)");
+    assert_eq!(accounts(place.node(), "bank"), [(1, 18)].into());
+}
+
+#[test]
 fn a_rebuild_swaps_while_events_come() {
     let world = World::new();
     let node = world.up(&[]);

@@ -3,6 +3,8 @@
 //! It is written among the facts of the rebuild, so it takes the agent's place in the same step as they do.
 
 use super::alias::prefix;
+use super::rebuilder;
+use synod_api::REBUILD_SUFFIX;
 use synod_api::hex::hex;
 use synod_core::apply::State;
 use synod_core::command::Op;
@@ -49,8 +51,14 @@ impl Rebuilt {
     }
 }
 
-/// Whether a node's program is from before a rebuild on another node, and so does not fit the agent's facts.
+/// Whether a node's program is from before a rebuild on another node, and so does not fit the agent's facts. For a
+/// rebuild itself, that is so once another node has cleared its facts.
 pub(super) fn is_outdated(state: &State, agent: &str, node: &str, program: [u8; 32]) -> bool {
+    if let Some(of) = agent.strip_suffix(REBUILD_SUFFIX)
+        && rebuilder::is_other(state, of, node)
+    {
+        return true;
+    }
     let is_last = state.agents().get(agent).is_some_and(|known| known.program == program);
     let differs = |rebuilt: Rebuilt| rebuilt.node != node && rebuilt.program != hex(&program);
     !is_last && Rebuilt::of(state, agent).is_some_and(differs)

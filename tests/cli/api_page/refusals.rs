@@ -301,6 +301,7 @@ pub(super) const ELSEWHERE: &[(&str, &[&str])] = &[
     ("POST /v1/agents/{name}/rebuild", &["refused"]),
     ("POST /v1/agents/{name}/rebuild/accept", &["refused"]),
     ("POST /v1/agents/{name}/rebuild/back", &["refused"]),
+    ("POST /v1/agents/{name}/rebuild/drop", &["refused"]),
     ("POST /v1/agents/{name}/move", &["refused", "unreachable"]),
     ("POST /v1/modules", &["engine"]),
     ("GET /v1/log", &["too_large"]),

@@ -8,6 +8,7 @@
 
 mod difference;
 mod exchange;
+mod nodes;
 mod predicates;
 mod sealing;
 mod swap;
@@ -55,6 +56,7 @@ impl Agents {
             );
             return Err(error("exists", text));
         }
+        self.check_no_other_rebuild(&agent.space, name).await?;
         let from = match request.from {
             Some(from) => from,
             None => whole_history(&agent.space).await?,
@@ -76,7 +78,7 @@ impl Agents {
             from: Some(from),
         };
         self.try_program(&agent, &run).await?;
-        self.forget_rebuild(&agent).await?;
+        self.forget_rebuild(&agent.space, name).await?;
         self.start_for(agent.space.clone(), run, StartReason::Requested).await
     }
 
@@ -120,6 +122,9 @@ impl Agents {
                     let mut info = self.info(rebuild).await;
                     info.warnings.extend(self.warn_of_exchange(&agent, rebuild).await?);
                     info.warnings.extend(warnings::of_revived(rebuild, &revived));
+                    if let Some(why) = self.why_overtaken(&agent.space, name).await? {
+                        info.warnings.push(warnings::warning(&info.program, why));
+                    }
                     Some(info)
                 }
                 None => None,
@@ -131,12 +136,24 @@ impl Agents {
 
     /// Gives a rebuild up, with its facts.
     pub async fn drop_rebuild(&self, name: &str) -> Result<(), ErrorBody> {
-        let agent = self.agent(name)?;
         let rebuild = format!("{name}{REBUILD_SUFFIX}");
-        if self.rebuild_of(name).is_some() || self.is_starting(&rebuild) {
+        // The agent may have moved to another node.
+        let space = self.agent(name).or_else(|e| self.context.agent(&rebuild).ok_or(e))?.space;
+        let was_here = self.rebuild_of(name).is_some() || self.is_starting(&rebuild);
+        if was_here {
             self.stop(&rebuild).await?;
         }
-        self.forget_rebuild(&agent).await
+        self.release_rebuild(&space, name).await;
+        let folder = self.context.folder_of(&rebuild);
+        if (was_here || swap::has_previous(&folder))
+            && self.why_overtaken(&space, name).await?.is_some()
+        {
+            // The facts are another node's.
+            swap::forget_previous(&folder);
+            return Ok(());
+        }
+        self.check_no_other_rebuild(&space, name).await?;
+        self.forget_rebuild(&space, name).await
     }
 
     /// Returns the agent that rebuilds another one, if it runs.
@@ -185,14 +202,21 @@ impl Agents {
             None => {
                 let why = agent.status.why_not_running().or(agent.status.run_state().why);
                 let why = why.unwrap_or_default();
-                Err(error("stopped", format!("{name} does not run on this node: {why}")))
+                let advice = match self.rebuild_of(name) {
+                    Some(_) if agent.status.run_state().state == "standby" => format!(
+                        "; its rebuild is here: `synod agent stop {name}` on the other nodes brings it back, or \
+                         `synod rebuild drop {name}` gives that up"
+                    ),
+                    _ => String::new(),
+                };
+                Err(error("stopped", format!("{name} does not run on this node: {why}{advice}")))
             }
         }
     }
 
     /// Removes what an earlier rebuild has left: facts, letters, and the program from before.
-    async fn forget_rebuild(&self, agent: &AgentHandle) -> Result<(), ErrorBody> {
-        let (space, name) = (&agent.space, &agent.definition.name);
+    async fn forget_rebuild(&self, space: &Space, name: &str) -> Result<(), ErrorBody> {
+        self.become_rebuilder(space, name).await?;
         let rebuild = format!("{name}{REBUILD_SUFFIX}");
         swap::forget_previous(&self.context.folder_of(&rebuild));
         let of = rebuild.clone();
@@ -251,6 +275,7 @@ async fn whole_history(space: &Space) -> Result<String, ErrorBody> {
 }
 
 fn not_rebuilt(name: &str) -> ErrorBody {
-    let text = format!("{name} is not being rebuilt: `synod rebuild {name} FILE` begins it");
+    let text =
+        format!("{name} is not being rebuilt on this node: `synod rebuild {name} FILE` begins it");
     error("not_found", text)
 }

@@ -25,6 +25,11 @@ const MAX_LAG: u64 = 2000;
 /// How long both may take to come to the same index.
 const STOP_TIMEOUT: Duration = Duration::from_secs(60);
 
+/// Whether a rebuild's folder has the definition of an agent from before.
+pub(super) fn has_previous(folder: &Path) -> bool {
+    folder.join(PREVIOUS_FILE).exists()
+}
+
 /// Removes the definition of an agent from before.
 pub(super) fn forget_previous(folder: &Path) {
     // There may be none.
@@ -35,7 +40,9 @@ impl Agents {
     /// Has a rebuild take the place of its agent, with its facts. Returns the agent.
     pub async fn accept_rebuild(&self, name: &str) -> Result<AgentInfo, ErrorBody> {
         let agent = self.rebuildable(name).await?;
+        self.check_no_other_rebuild(&agent.space, name).await?;
         let rebuild = self.rebuild_of(name).ok_or_else(|| not_rebuilt(name))?;
+        self.check_not_overtaken(&agent.space, name).await?;
         self.swap(agent, rebuild).await
     }
 
@@ -46,9 +53,14 @@ impl Agents {
         // A rebuild that runs without this file is a new one, and no way back.
         let folder = self.context.folder_of(&format!("{name}{REBUILD_SUFFIX}"));
         let previous = std::fs::read(folder.join(PREVIOUS_FILE)).map_err(|_| {
-            let text = format!("there is no program from before for {name} to go back to");
+            let text = format!(
+                "there is no program from before for {name} to go back to: only the node of the exchange keeps it, and \
+                 no backup does; `synod rebuild {name} FILE` with that program makes its facts anew"
+            );
             error("not_found", text)
         })?;
+        self.check_no_other_rebuild(&agent.space, name).await?;
+        self.check_not_overtaken(&agent.space, name).await?;
         let rebuild = match self.rebuild_of(name) {
             Some(rebuild) => rebuild,
             None => {
@@ -148,6 +160,7 @@ impl Agents {
         };
         let run = RunRequest { program: new.program, from: None, ..old };
         let mut info = self.start_for(space.clone(), run, StartReason::Requested).await?;
+        self.release_rebuild(space, name).await;
         info.warnings.extend(warnings);
         info.warnings.extend(self.warn_of_standbys(&info, space));
         Ok(info)

@@ -3,9 +3,10 @@
 use super::predicates::{declared, pairs, shared_by};
 use crate::context::AgentHandle;
 use crate::load::hash_of;
+use crate::offline::NO_OUTSIDE;
 use crate::{Agents, stopping};
 use std::path::Path;
-use synod_api::{ErrorBody, Problem};
+use synod_api::{ErrorBody, LetterInfo, Problem};
 use synod_space::Space;
 
 /// Letters or subjects that a warning names, at most.
@@ -26,29 +27,41 @@ impl Agents {
         Ok(texts.into_iter().map(|text| warning(&file, text)).collect())
     }
 
-    /// Names the letters that only the agent has. They cannot stay: the rebuild's facts have what came of them, and their
-    /// handlers would add that again.
+    /// Names the letters that only one of them has. The agent's cannot stay: the rebuild's facts have what came of them, and
+    /// their handlers would add that again. The rebuild's are of events that the agent is done with.
     async fn of_letters(
         &self,
         agent: &AgentHandle,
         rebuild: &AgentHandle,
-    ) -> Result<Option<String>, ErrorBody> {
-        let mut gone = self.letters(&agent.definition.name).await?;
-        let kept = self.letters(&rebuild.definition.name).await?;
-        gone.retain(|letter| kept.iter().all(|other| other.position != letter.position));
-        if gone.is_empty() {
-            return Ok(None);
-        }
-        let named =
-            gone.iter().take(MAX_NAMED).map(|it| format!("{} at {}", it.event, it.position));
-        let more = (gone.len() > MAX_NAMED).then(|| format!("and {} more", gone.len() - MAX_NAMED));
-        Ok(Some(format!(
-            "letters of {} end with the exchange, and what their handlers would broadcast, publish or send is never \
-             sent, so send it yourself if it is due: {}",
-            agent.definition.name,
-            named.chain(more).collect::<Vec<_>>().join(", ")
-        )))
+    ) -> Result<Vec<String>, ErrorBody> {
+        let name = &agent.definition.name;
+        let old = self.letters(name).await?;
+        let mut new = self.letters(&rebuild.definition.name).await?;
+        let gone = only_in(&old, &new).map(|named| {
+            format!(
+                "letters of {name} end with the exchange, and what their handlers would broadcast, publish or send is \
+                 never sent, so send it yourself if it is due: {named}"
+            )
+        });
+        // The exchange drops these.
+        new.retain(|letter| !letter.reason.contains(NO_OUTSIDE));
+        let come = only_in(&new, &old).map(|named| {
+            format!(
+                "events become letters with the exchange, although {name} may have handled them, or their letters were \
+                 retried or dropped; the facts lack what came of them, and a retry sends their terms again: {named}"
+            )
+        });
+        Ok(gone.into_iter().chain(come).collect())
     }
+}
+
+/// Names the letters whose events have none among `others`.
+fn only_in(letters: &[LetterInfo], others: &[LetterInfo]) -> Option<String> {
+    let only = letters.iter().filter(|it| others.iter().all(|other| other.position != it.position));
+    let only: Vec<&LetterInfo> = only.collect();
+    let named = only.iter().take(MAX_NAMED).map(|it| format!("{} at {}", it.event, it.position));
+    let more = (only.len() > MAX_NAMED).then(|| format!("and {} more", only.len() - MAX_NAMED));
+    (!only.is_empty()).then(|| named.chain(more).collect::<Vec<_>>().join(", "))
 }
 
 /// Returns a warning about a program as a whole.

@@ -10,6 +10,7 @@ use crate::claim::claim_after;
 use crate::context::Context;
 use crate::engine::Engine;
 use crate::program::{LoadError, Loaded};
+use crate::rebuilder::overtaken;
 use crate::rebuilt::is_outdated;
 use crate::request::{LoadReply, Release, TaskRequest};
 use std::time::Duration;
@@ -126,10 +127,13 @@ impl Task {
 
     fn say_outdated(&self) {
         let (name, program) = (&self.definition.name, self.definition.program.display());
-        let why = format!(
-            "its facts were rebuilt by another program than {program}, so it does not take over here: `synod agent stop \
-             {name}`, then `synod run FILE --agent {name}` with the new one"
-        );
+        let why = match &self.definition.options.rebuild {
+            Some(of) => overtaken(&of.agent),
+            None => format!(
+                "its facts were rebuilt by another program than {program}, so it does not take over here: `synod agent \
+                 stop {name}`, then `synod run FILE --agent {name}` with the new one"
+            ),
+        };
         if self.status().run_state().why.as_ref() != Some(&why) {
             self.log("warning", &why);
             self.status().set_waiting(&why);
