@@ -198,9 +198,7 @@ impl Node {
         }
         spaces.extend(self.closed_infos());
         let agents = self.agents().await;
-        let full =
-            spaces.iter().filter_map(|s| Some(format!("{}: {}", s.name, s.read_only.as_ref()?)));
-        let mut warnings: Vec<String> = full.collect();
+        let mut warnings = once_each(&spaces, |space| space.read_only.as_slice());
         warnings.extend(self.loss_warnings());
         warnings.extend(self.parts().iter().flat_map(|part| part.warnings()));
         let near = |name: &str, near: &[String]| -> Vec<String> {
@@ -217,7 +215,7 @@ impl Node {
         };
         warnings
             .extend(of_spaces(Space::divergence_warning).chain(of_spaces(Space::rebuild_reason)));
-        warnings.extend(spaces.iter().flat_map(|s: &SpaceInfo| near(&s.name, &s.near)));
+        warnings.extend(once_each(&spaces, |space| space.near.as_slice()));
         warnings.extend(agents.iter().flat_map(|a| near(&a.name, &a.near)));
         for agent in &agents {
             if let ("failed" | "waiting" | "paused", Some(why)) = (&*agent.state, &agent.why) {
@@ -534,4 +532,15 @@ impl Proposer {
         }
         self.space.propose(command.encode(), Reply::Stream(reply.clone(), seq))
     }
+}
+
+/// Returns each warning of spaces once, after the names of all that have it: they share a disk.
+fn once_each(spaces: &[SpaceInfo], warnings: fn(&SpaceInfo) -> &[String]) -> Vec<String> {
+    let mut names = BTreeMap::<&str, Vec<&str>>::new();
+    for space in spaces {
+        for warning in warnings(space) {
+            names.entry(warning).or_default().push(&space.name);
+        }
+    }
+    names.iter().map(|(warning, names)| format!("{}: {warning}", names.join(", "))).collect()
 }

@@ -51,6 +51,23 @@ fn a_write_that_waits_for_room_is_unknown_until_there_is_some() {
 }
 
 #[test]
+fn status_warns_of_a_full_disk_once() {
+    with_mounts("full_disk::status_warns_of_a_full_disk_once", || {
+        let world = on_disk_of("32m");
+        let node = world.up(&["--min-free", "8MiB"]);
+        node.post("/v1/spaces", &json!({"name": "bank"}));
+        fill(&world, 4 << 10);
+        wait_for("one warning", || {
+            let status = node.get("/v1/status");
+            let all = status["warnings"].as_array().unwrap().iter().filter_map(|w| w.as_str());
+            let of_disk: Vec<&str> = all.filter(|warning| warning.contains("disk")).collect();
+            matches!(of_disk[..], [only] if only.starts_with("bank, local: the disk has "))
+        });
+        node.down();
+    });
+}
+
+#[test]
 fn an_engine_that_has_nothing_to_begin_with_says_so() {
     with_mounts("full_disk::an_engine_that_has_nothing_to_begin_with_says_so", || {
         let world = on_disk_of("64m");

@@ -500,8 +500,10 @@ impl Space {
         let (max_proposals, max_proposal_bytes) = (MAX_PROPOSALS as u64, MAX_PROPOSAL_BYTES as u64);
         shared.recheck_disk();
         let (free_bytes, min_free_bytes) = (shared.free_bytes(), shared.min_free());
+        let refusal = self.check_writes().err();
+        let is_full = matches!(refusal, Some(Unavailable::DiskFull(_)));
         let near = [
-            near::disk(free_bytes, min_free_bytes),
+            near::disk(free_bytes, min_free_bytes).filter(|_| !is_full),
             near::limit("proposals", proposals, max_proposals),
             near::limit("bytes of proposals", proposal_bytes, max_proposal_bytes),
             near::limit("predicates", predicates, MAX_PREDICATES as u64),
@@ -512,7 +514,7 @@ impl Space {
         // Why nothing can be written; for an observer, why it cannot follow the space.
         let read_only = match &observer {
             Some(status) => status.trouble.clone(),
-            None => self.check_writes().err().map(|why| why.to_string()),
+            None => refusal.map(|why| why.to_string()),
         };
         Some(SpaceInfo {
             name: self.inner.name.clone(),
