@@ -74,8 +74,32 @@ fn a_learner_votes_before_a_removal_would_cost_the_quorum() {
     ok(change(leader, "remove", removed));
     assert_eq!(leader.part("delta").as_deref(), Some("voter"));
     ok(leader.try_broadcast("hello"));
-    let remarks = ok(change(leader, "remove", "delta"))["remarks"].to_string();
-    assert!(remarks.contains(&format!("nothing can be written without {away}")), "{remarks}");
+
+    // No learner is left to take a place.
+    let needed = format!("nothing could be written without {away}");
+    let text = error_text(change(leader, "remove", "delta"));
+    assert!(text.starts_with("refused") && text.contains(&needed), "{text}");
+    let ran = leader.world.run(["space", "leave", SPACE]);
+    assert!(ran.code == 2 && ran.stderr.contains(&needed), "{ran:?}");
+    assert_eq!(leader.part("delta").as_deref(), Some("voter"));
+    ok(leader.try_broadcast("hello"));
+    let ran = leader.world.run(["space", "remove", "delta", "--space", SPACE, "--force"]);
+    let lost = format!("nothing can be written without {away}");
+    assert!(ran.code == 0 && ran.stderr.contains(&lost), "{ran:?}");
+}
+
+#[test]
+fn a_voter_that_the_quorum_needs_leaves_by_force() {
+    let mut group = Group::of_three();
+    let leader = group.leader();
+    group.places[(leader + 1) % 3].kill();
+    let (leaving, leader) = (&group.places[(leader + 2) % 3], &group.places[leader]);
+    wait_for("it to be missed", || {
+        leaving.members().to_string().contains(r#""is_connected":false"#)
+    });
+    assert_eq!(leaving.world.run(["space", "leave", SPACE]).code, 2);
+    leaving.world.run_ok(["space", "leave", SPACE, "--force"]);
+    wait_for("it to be gone", || leader.part(leaving.name).is_none());
 }
 
 #[test]
@@ -152,6 +176,9 @@ fn a_removed_node_gives_that_as_the_reason_and_its_backups_are_not_whole() {
     wait_for("it to be told", || {
         place.members()["leader"].is_null() && place.try_broadcast("hello").1["code"] == "removed"
     });
+    let agent = place.node().agent("a");
+    assert_eq!(agent["state"], "waiting", "{agent}");
+    assert!(agent["why"].as_str().unwrap().contains("no longer a member"), "{agent}");
     let goal = json!({"goal": "true", "agent": "a", "min_index": 4711});
     let text = error_text(place.node().ask("POST", "/v1/query", &goal).unwrap());
     assert!(text.starts_with("behind") && text.contains("removed at index"), "{text}");

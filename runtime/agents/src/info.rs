@@ -3,13 +3,14 @@
 use super::Agents;
 use super::context::AgentHandle;
 use super::mailbox::MAILBOX_BYTES;
+use super::status::RunState;
 use super::task::dispatch::MAX_CURSOR_LAG;
 use std::sync::atomic::Ordering;
 use std::time::Instant;
 use synod_api::{AgentBehind, AgentInfo, near};
 use synod_core::apply::{Agent, Effect, MAX_LETTER_BYTES, MAX_LETTERS};
 use synod_core::kb::Position;
-use synod_space::Space;
+use synod_space::{Space, Unavailable};
 
 impl Agents {
     pub(super) async fn info(&self, agent: &AgentHandle) -> AgentInfo {
@@ -21,7 +22,7 @@ impl Agents {
             (known, state.index())
         });
         let (known, index) = look.await.unwrap_or_default();
-        let run_state = agent.status.run_state();
+        let run_state = shown_state(agent);
         let (handled, failed, deaths) = agent.status.counts();
         let letters = known.as_ref().map_or(0, |known| known.letters.len() as u64);
         let kept = known.iter().flat_map(|known| known.letters.values());
@@ -102,6 +103,20 @@ impl Agents {
             agent.status.lag_seconds(agent.space.feed().applied(), now);
         }
     }
+}
+
+/// Returns an agent's state. On a node that is out of the space no event arrives, so its task notices nothing.
+fn shown_state(agent: &AgentHandle) -> RunState {
+    let run_state = agent.status.run_state();
+    let is_out = matches!(
+        agent.space.check_requests(),
+        Err(Unavailable::Removed(_) | Unavailable::Superseded(_))
+    );
+    if !is_out || !matches!(run_state.state, "running" | "standby") {
+        return run_state;
+    }
+    let why = format!("this node is no longer a member of the space {}", agent.space.name());
+    RunState { state: "waiting", why: Some(why), ..run_state }
 }
 
 /// Whether there is an event at a position or after it, or the feed does not go back so far.

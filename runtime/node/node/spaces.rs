@@ -322,7 +322,7 @@ impl Node {
     }
 
     /// Leaves a space, and returns where its data is kept: nowhere, if its folder is gone.
-    pub async fn leave_space(&self, name: &str) -> Result<String, ErrorBody> {
+    pub async fn leave_space(&self, name: &str, force: bool) -> Result<String, ErrorBody> {
         if self.is_closed(name) && !self.has_space(name) {
             // A task that rejoins the space could open it.
             let _guard = self.0.space_changes.lock().await;
@@ -351,7 +351,7 @@ impl Node {
         let me = self.own_member_id(&space, &net).filter(|_| !is_gone);
         if let Some(me) = me {
             let others = space.membership().members().len() > 1;
-            self.keep_quorum_without(&space, me).await?;
+            self.keep_quorum_without(&space, me, force).await?;
             if others && space.leader().leader == Some(me) {
                 self.transfer_leadership(&space, me, &net).await?;
             }
@@ -454,6 +454,7 @@ impl Node {
         space: Option<&str>,
         action: &str,
         member: &str,
+        force: bool,
     ) -> Result<Members, ErrorBody> {
         let found = self.shared_space(space)?;
         if found.is_observed() {
@@ -474,7 +475,7 @@ impl Node {
         };
         let ask = match action {
             "promote" => LeaderRequest::Promote(id),
-            "remove" => return self.remove_member(&found, id).await,
+            "remove" => return self.remove_member(&found, id, force).await,
             _ => LeaderRequest::Transfer(id),
         };
         found.ask(ask).await.map_err(|why| error("refused", why))?;

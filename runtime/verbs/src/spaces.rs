@@ -36,7 +36,7 @@ pub(crate) enum Space {
     /// Make a learner a voter
     Promote(Member),
     /// Remove a member for good
-    Remove(Member),
+    Remove(Remove),
     /// Transfer the leadership to a voter
     Transfer(Member),
     /// Set how much of a space's log this node keeps
@@ -81,6 +81,19 @@ pub(crate) struct Join {
 pub(crate) struct Leave {
     /// The space
     name: String,
+    /// Leave even if too few voters remain connected for the others to write
+    #[arg(long, env = "SYNOD_LEAVE_FORCE", hide_env = true, value_parser = units::switch())]
+    force: bool,
+}
+
+/// The arguments of `remove`.
+#[derive(Debug, Args)]
+pub(crate) struct Remove {
+    #[command(flatten)]
+    member: Member,
+    /// Remove it even if too few voters remain connected to write
+    #[arg(long, env = "SYNOD_REMOVE_FORCE", hide_env = true, value_parser = units::switch())]
+    force: bool,
 }
 
 /// The arguments of `retain`.
@@ -129,16 +142,18 @@ impl Space {
                 }
                 show(&members, global)
             }
-            Self::Leave(Leave { name }) => leave(&client, &name, global).await,
+            Self::Leave(Leave { name, force }) => leave(&client, &name, force, global).await,
             Self::List => list(&client, global).await,
             Self::Members(MembersOf { name, space }) => {
                 let space = SpaceArg { space: name.or(space.space) };
                 let path = format!("/v1/spaces/members{}", space.as_query());
                 show(&client.get(&path).await?, global)
             }
-            Self::Promote(member) => member.change(&client, "promote", global).await,
-            Self::Remove(member) => member.change(&client, "remove", global).await,
-            Self::Transfer(member) => member.change(&client, "transfer", global).await,
+            Self::Promote(member) => member.change(&client, "promote", false, global).await,
+            Self::Remove(Remove { member, force }) => {
+                member.change(&client, "remove", force, global).await
+            }
+            Self::Transfer(member) => member.change(&client, "transfer", false, global).await,
             Self::Retain(Retain { name, retain }) => {
                 set_retention(&client, &name, retain, global).await
             }
@@ -176,16 +191,29 @@ impl Member {
         self,
         client: &Client,
         action: &str,
+        force: bool,
         global: &Global,
     ) -> Result<Verdict, Failure> {
         let path = format!("/v1/spaces/members/{action}{}", self.space.as_query());
+        let path = forced(path, force);
         let members = client.post(&path, &MemberRequest { member: self.member }).await?;
         show(&members, global)
     }
 }
 
-async fn leave(client: &Client, name: &str, global: &Global) -> Result<Verdict, Failure> {
-    let path = format!("/v1/spaces/{}/leave", encode(name));
+/// Adds `force` to the query of a path if it is set. Nodes of older builds refuse the parameter.
+fn forced(path: String, force: bool) -> String {
+    let joint = if path.contains('?') { '&' } else { '?' };
+    if force { format!("{path}{joint}force=true") } else { path }
+}
+
+async fn leave(
+    client: &Client,
+    name: &str,
+    force: bool,
+    global: &Global,
+) -> Result<Verdict, Failure> {
+    let path = forced(format!("/v1/spaces/{}/leave", encode(name)), force);
     let left: LeftSpace = client.post(&path, &Value::Null).await?;
     let mut out = global.out();
     if out.is_json() {
