@@ -275,7 +275,7 @@ arguments(Goal, Name, Arity, Extra, P0) :-
     ;   Name == call -> arg(1, Goal, Closure), More is Whole-1, closure(More, Closure, P)
     ;   Name == maplist, Whole >= 2 -> arg(1, Goal, Closure), More is Whole-1, closure(More, Closure, P)
     ;   Name == foldl, Whole >= 4 -> arg(1, Goal, Closure), More is Whole-1, closure(More, Closure, P)
-    ;   meta(Name, Whole, Spec),
+    ;   ( meta(Name, Whole, Spec) ; P == goal, library_meta(Name, Whole, Spec) ),
         number_to(1, Arity, N),
         arg(N, Spec, Kind),
         arg(N, Goal, Argument),
@@ -334,6 +334,17 @@ calls(linearizable(0)).
 calls(as_of(?, 0)).
 calls(once_outside(?, 0)).
 calls(expect(0)).
+
+% Those of library(swi). The check of a text does not go by them, since facts have such names, too.
+library_meta(Name, Arity, Spec) :-
+    functor(Spec, Name, Arity),
+    (   Name == (>>) -> arg(2, Spec, 0)
+    ;   member(Spec, [
+            assertion(0), call_nth(0, ?), convlist(2, ?, ?), distinct(?, 0), exclude(1, ?, ?), include(1, ?, ?),
+            limit(?, 0), order_by(?, 0), partition(1, ?, ?, ?), partition(2, ?, ?, ?, ?), predsort(3, ?, ?),
+            with_output_to(?, 0)
+        ])
+    ).
 
 closure(Extra, Goal, P) :-
     (   Extra =:= 0 -> goals(Goal, P)

@@ -52,7 +52,7 @@ check_program(File, Module) :-
     report_lost,
     report_missing,
     plan_imports,
-    (   '$module_exists'(swi) -> assertz(synod_terms:by_value)
+    (   '$module_exists'(swi), \+ only_tests_have_swi -> assertz(synod_terms:has_swi)
     ;   true
     ),
     forget_directives,
@@ -367,6 +367,8 @@ pi_of(PIs, PI) :-
 
 check_use(What, File, From) :-
     (   var(What) -> true
+    % The program under test is loaded first, and would compute as in SWI-Prolog.
+    ;   What == library(swi), is_tests_file(File) -> use_operators(swi)
     ;   What = library(_) ->
         catch(synod_check:use_library(What), Error, true),
         (   var(Error) -> true
@@ -406,6 +408,13 @@ use_library(library(Library)) :-
     ;   true
     ),
     use_module(library(Library)).
+
+use_operators(Library) :-
+    load_library(Library),
+    host(exports(Library), Exports),
+    (   member(op(Priority, Type, Name), Exports), op(Priority, Type, Name), fail
+    ;   true
+    ).
 
 % The loader would follow a circle of files for ever.
 check_used(Used, File, From) :-

@@ -13,10 +13,12 @@ A goal gets its imports just before it is solved.
     declares_first/3,       % +Directive, -Declaration, -Rest
     forget_directives/0,
     import_for_goal/2,      % +Goal, +Module
+    is_tests_file/1,        % +File
     load_library/1,         % +Library
     note_converted/1,       % +File
     note_import/3,          % +File, +What, +PIs
     note_no_imports/0,
+    only_tests_have_swi/0,
     plan_imports/0,
     same_directive/2,       % +Directive, -Standard
     source_file/1           % -File
@@ -169,6 +171,24 @@ plan_imports :-
         fail
     ;   true
     ).
+
+%% only_tests_have_swi is semidet.
+%
+% A program under test has to sort as it does without the file of its tests.
+only_tests_have_swi :-
+    once(has_swi(_)),
+    \+ ( has_swi(File), \+ is_tests_file(File) ).
+
+%% is_tests_file(+File) is semidet.
+is_tests_file(File) :-
+    once(imported(_, library(synod_test), _)),
+    sub_atom(File, _, _, 0, '_test.pl').
+
+has_swi(File) :-
+    imported(File, library(swi), _).
+has_swi(File) :-
+    planned(File, Directives),
+    member((:- use_module(library(swi), _)), Directives).
 
 % An import declares meta-predicates even if the file defines others with their names, whose arguments would then get
 % modules. So these are declared anew behind the last import.
@@ -389,7 +409,7 @@ import_for_goal(Goal, Module) :-
 assertz_link(Name/Arity, Module) :-
     functor(Head, Name, Arity),
     Head =.. [_|Arguments],
-    (   synod_calls:meta(Name, Arity, Spec) -> Spec =.. [_|Kinds]
+    (   ( synod_calls:meta(Name, Arity, Spec) ; synod_calls:library_meta(Name, Arity, Spec) ) -> Spec =.. [_|Kinds]
     ;   member(Name, [foldl, maplist]) -> Kinds = [0|_]
     ;   Kinds = _
     ),

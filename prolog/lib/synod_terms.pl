@@ -6,14 +6,15 @@ acyclic_term/1 damages the heap. The loader does not let anybody redefine them, 
 in programs, and in the libraries that are loaded later, such as dif and assoc. Dynamic rules keep their goals, since
 programs read them with clause/2.
 
-The standard puts all floats before all integers. In a program with library(swi) numbers are ordered by value, as they are there.
+The standard puts all floats before all integers. In a program with library(swi), and for the predicates of that library,
+numbers are ordered by value, as they are there.
 */
 
 :- module(synod_terms, []).
 
 :- use_module(library(iso_ext), [bb_get/2, bb_put/2]).
 
-:- dynamic(by_value/0).         % the program has library(swi)
+:- dynamic(has_swi/0).          % the program has library(swi)
 
 %%%% Variables.
 
@@ -71,18 +72,26 @@ acyclic_arguments(N, Term, Room, Deeper) :-
         acyclic_arguments(N1, Term, Room, Deeper)
     ).
 
-%%%% The standard order.
+%%%% The standard order. Numbers is `value` for the predicates of library(swi), and `program` for all others.
+
+by_value(Numbers) :-
+    (   Numbers == value -> true
+    ;   has_swi
+    ).
 
 order(Order, A, B) :-
+    order(Order, A, B, program).
+
+order(Order, A, B, Numbers) :-
     (   compound(A), compound(B), ( var(Order) ; is_order(Order) ) ->
-        term_order(A, B, 1, Order0),
+        term_order(A, B, 1, Order0, Numbers),
         Order = Order0
-    ;   plain_order(Order, A, B)
+    ;   plain_order(Order, A, B, Numbers)
     ).
 
 % Of a float and an integer that have the same value, the float is first in any case.
-plain_order(Order, A, B) :-
-    (   ( float(A) -> number(B) ; float(B), number(A) ), by_value, A =\= B ->
+plain_order(Order, A, B, Numbers) :-
+    (   ( float(A) -> number(B) ; float(B), number(A) ), by_value(Numbers), A =\= B ->
         (   A < B -> Order = (<)
         ;   Order = (>)
         )
@@ -94,36 +103,36 @@ is_order(=).
 is_order(>).
 
 before(A, B) :-
-    order(<, A, B).
+    order(<, A, B, program).
 
 not_before(A, B) :-
-    \+ order(<, A, B).
+    \+ order(<, A, B, program).
 
 % Equal terms may be cyclic. They are looked for at each depth that is a power of two: at all it would take quadratic time.
-term_order(A, B, Depth, Order) :-
+term_order(A, B, Depth, Order, Numbers) :-
     (   compound(A), compound(B), ( Depth /\ (Depth-1) > 0 -> true ; A \== B ) ->
         Deeper is Depth+1,
-        (   A = [_|_], B = [_|_] -> list_order(A, B, Deeper, Order)
-        ;   functor(A, Name, Arity), functor(B, Name, Arity) -> argument_order(1, A, B, Deeper, Order)
+        (   A = [_|_], B = [_|_] -> list_order(A, B, Deeper, Order, Numbers)
+        ;   functor(A, Name, Arity), functor(B, Name, Arity) -> argument_order(1, A, B, Deeper, Order, Numbers)
         ;   compare(Order, A, B)
         )
-    ;   plain_order(Order, A, B)
+    ;   plain_order(Order, A, B, Numbers)
     ).
 
-list_order(A, B, Depth, Order) :-
+list_order(A, B, Depth, Order, Numbers) :-
     A = [X|Xs],
     B = [Y|Ys],
-    (   atomic(X) -> plain_order(Order0, X, Y)
-    ;   term_order(X, Y, Depth, Order0)
+    (   atomic(X) -> plain_order(Order0, X, Y, Numbers)
+    ;   term_order(X, Y, Depth, Order0, Numbers)
     ),
-    (   Order0 == (=) -> term_order(Xs, Ys, Depth, Order)
+    (   Order0 == (=) -> term_order(Xs, Ys, Depth, Order, Numbers)
     ;   Order = Order0
     ).
 
-argument_order(N, A, B, Depth, Order) :-
+argument_order(N, A, B, Depth, Order, Numbers) :-
     (   arg(N, A, X), arg(N, B, Y) ->
-        term_order(X, Y, Depth, Order0),
-        (   Order0 == (=) -> N1 is N+1, argument_order(N1, A, B, Depth, Order)
+        term_order(X, Y, Depth, Order0, Numbers),
+        (   Order0 == (=) -> N1 is N+1, argument_order(N1, A, B, Depth, Order, Numbers)
         ;   Order = Order0
         )
     ;   Order = (=)
@@ -132,19 +141,25 @@ argument_order(N, A, B, Depth, Order) :-
 %%%% Sorting. The machine sorts copies that have no strings.
 
 sorted(List, Sorted) :-
-    (   is_list(List), \+ plain_items(List), is_acyclic(List) ->
+    sorted(List, Sorted, program).
+
+sorted(List, Sorted, Numbers) :-
+    (   is_list(List), \+ plain_items(List, Numbers), is_acyclic(List) ->
         builtins:can_be_list(Sorted, sort/2),
         keyed(List, Pairs0),
-        sort_keys(Pairs0, Pairs),
+        sort_keys(Pairs0, Pairs, Numbers),
         distinct_values(Pairs, Sorted0),
         Sorted = Sorted0
     ;   sort(List, Sorted)
     ).
 
 keysorted(List, Sorted) :-
-    (   is_list(List), \+ plain_keys(List), keyed_pairs(List, Pairs0) ->
+    keysorted(List, Sorted, program).
+
+keysorted(List, Sorted, Numbers) :-
+    (   is_list(List), \+ plain_keys(List, Numbers), keyed_pairs(List, Pairs0) ->
         builtins:can_be_list(Sorted, keysort/2),
-        sort_keys(Pairs0, Pairs),
+        sort_keys(Pairs0, Pairs, Numbers),
         values(Pairs, Sorted0),
         Sorted = Sorted0
     ;   keysort(List, Sorted)
@@ -154,26 +169,26 @@ is_list(List) :-
     '$skip_max_list'(_, _, List, Tail),
     Tail == [].
 
-plain_items([]).
-plain_items([Item|Items]) :-
+plain_items([], _).
+plain_items([Item|Items], Numbers) :-
     (   atom(Item) -> \+ atom_length(Item, 1)
-    ;   float(Item) -> \+ by_value
+    ;   float(Item) -> \+ by_value(Numbers)
     ;   \+ compound(Item)
     ),
-    plain_items(Items).
+    plain_items(Items, Numbers).
 
-plain_keys([]).
-plain_keys([Pair|Pairs]) :-
+plain_keys([], _).
+plain_keys([Pair|Pairs], Numbers) :-
     nonvar(Pair),
     Pair = Key-_,
-    (   float(Key) -> \+ by_value
+    (   float(Key) -> \+ by_value(Numbers)
     ;   \+ compound(Key)
     ),
-    plain_keys(Pairs).
+    plain_keys(Pairs, Numbers).
 
 % As keysort/2, for keys without strings.
-sort_keys(Pairs0, Pairs) :-
-    (   by_value, key_kinds(Pairs0, Float, Other), Float == true, Other == true ->
+sort_keys(Pairs0, Pairs, Numbers) :-
+    (   by_value(Numbers), key_kinds(Pairs0, Float, Other), Float == true, Other == true ->
         '$skip_max_list'(Length, _, Pairs0, _),
         merge_sort(Length, Pairs0, _, Pairs)
     ;   keysort(Pairs0, Pairs)
@@ -207,7 +222,7 @@ merged(Left, Right, Merged) :-
     (   Left = [A|As], Right = [B|Bs] ->
         A = KeyA-_,
         B = KeyB-_,
-        (   order(<, KeyB, KeyA) -> Merged = [B|Rest], merged(Left, Bs, Rest)
+        (   order(<, KeyB, KeyA, value) -> Merged = [B|Rest], merged(Left, Bs, Rest)
         ;   Merged = [A|Rest], merged(As, Right, Rest)
         )
     ;   Left == [] -> Merged = Right

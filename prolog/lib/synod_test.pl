@@ -118,7 +118,7 @@ attempt(Goal) :-
     throw(tested(Why)).
 
 why(Ball, Why) :-
-    (   Ball = failed([expected(_:Goal)]) -> said("expected ", Goal, "", Why)
+    (   Ball = failed([expected(Goal0)]) -> ( Goal0 = _:Goal -> true ; Goal = Goal0 ), said("expected ", Goal, "", Why)
     ;   Ball = failed([undeclared(PI)]) -> said("", PI, " is given, and neither replicated nor dynamic", Why)
     ;   Ball = failed([options]) -> Why = "there is no plunit: write test(Name) :- Goal, with expect/1 or catch/3"
     ;   Ball = failed([no_handler(event(_, _, Term))]) ->

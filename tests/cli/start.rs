@@ -249,6 +249,22 @@ test(plunit, [throws(x)]) :- throw(x).
 }
 
 #[test]
+fn what_tests_import_does_not_change_the_program() {
+    let world = World::on_loopback();
+    let program = "least(X) :- sort([3, 4.5], [X|_]).\nhalf(X) :- X is 4/2.\n";
+    let tests = "test(same) :- least(X), half(Y), last([Y], Z), expect(X-Z == 4.5-2.0).\n";
+    world.program("prices.pl", program);
+    for import in ["", ":- use_module(library(swi)).\n"] {
+        world.program("prices_test.pl", &format!("{import}{tests}"));
+        let ran = here(&world, &["test", "prices.pl"]);
+        assert!(ran.stdout.starts_with("ok      same\n"), "{import}{ran:?}");
+    }
+    world.program("prices.pl", &format!(":- use_module(library(swi)).\n{program}"));
+    let ran = here(&world, &["test", "prices.pl"]);
+    assert!(ran.stdout.starts_with("FAILED  same: expected 3-2==4.5-2.0"), "{ran:?}");
+}
+
+#[test]
 fn interrupted_tests_take_their_node_with_them() {
     let world = World::on_loopback();
     let program =

@@ -223,7 +223,7 @@ aggregated(min, [X|Xs], Min) :- Min0 is X, min_list(Xs, Min0, Min).
 aggregated(max_witness, [E-W|Ps], max(Max, Witness)) :- best(Ps, E, W, >, Max, Witness).
 aggregated(min_witness, [E-W|Ps], min(Min, Witness)) :- best(Ps, E, W, <, Min, Witness).
 aggregated(bag, Xs, Xs).
-aggregated(set, Xs, Set) :- synod_terms:sorted(Xs, Set).
+aggregated(set, Xs, Set) :- synod_terms:sorted(Xs, Set, value).
 aggregated(compound(Name, Kinds), Xs, Result) :- aggregates(Kinds, Xs, Rs), Result =.. [Name|Rs].
 
 best([], E, W, _, X, W) :-

@@ -336,8 +336,8 @@ columns(Items, Column, Stop, Chars) :-
             repeated(Pad, ' ', Chars1, Chars2)
         ;   filled(Segment, 0, Fills, Pad, Chars, Chars2)
         ),
-        Column2 is Column1+Pad,
-        columns(Items1, Column2, Stop1, Chars2)
+        % SWI-Prolog counts from the stop, even if the text has passed it.
+        columns(Items1, Stop1, Stop1, Chars2)
     ).
 
 segment([], [], []).

@@ -156,7 +156,7 @@ min_member(Min, [X|Xs]) :- extreme(Xs, X, (<), Min).
 
 extreme([], X, _, X).
 extreme([Y|Ys], X, Order, Extreme) :-
-    (   synod_terms:order(Order, Y, X) -> extreme(Ys, Y, Order, Extreme)
+    (   synod_terms:order(Order, Y, X, value) -> extreme(Ys, Y, Order, Extreme)
     ;   extreme(Ys, X, Order, Extreme)
     ).
 
@@ -430,7 +430,7 @@ order(@>, down, drop).
 order(@>=, down, keep).
 
 sort_(up, Pairs0, Pairs) :-
-    synod_terms:keysorted(Pairs0, Pairs).
+    synod_terms:keysorted(Pairs0, Pairs, value).
 % Twice reversed, members with equal keys keep their order.
 sort_(down, Pairs0, Pairs) :-
     reverse(Pairs0, Pairs1),

@@ -16,7 +16,8 @@ main :-
 - Strings are lists of characters. Text that stands in the program or comes from a predicate for
   strings is written as text, and a list of characters such as `[a,b]` as a list; the empty string
   is `[]`. Facts and events do not keep the two apart: from them, `[a,b]` is text.
-- The standard order of terms has numbers by their values, in the whole program.
+- The standard order of terms has numbers by their values: for the predicates of this library,
+  and in the whole of a program that imports it.
 - Text in a grammar rule matches codes, too, but only in a file that imports this library, or has
   it imported by itself, as one that uses `library(dcg/basics)` does.
 - setarg/3 works for a term that the clause has made before, as by duplicate_term/2.

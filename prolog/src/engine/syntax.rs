@@ -60,6 +60,12 @@ fn in_words(clause: &str, at: usize, what: &Fault) -> String {
         Fault::Unexpected { .. } if clause[..at].ends_with(['\'', '"']) => {
             format!("{what}: a quote inside of quotes is written twice")
         }
+        Fault::Unexpected { .. }
+            if clause[..at].ends_with(|c: char| c.is_ascii_digit())
+                && clause[at..].starts_with(['e', 'E']) =>
+        {
+            format!("{what}: a number with an exponent needs a fraction, as in 1.0e-6")
+        }
         what => what.to_string(),
     }
 }

@@ -162,6 +162,16 @@ fn numbers_are_ordered_by_value_only_with_library_swi() {
     // This loads the library.
     assert_eq!(node.query("last([1], X)").0, ["X = 1"]);
     assert_eq!(node.query("p(L)").0, ["L = [2.5,1,2]"]);
+    for goal in [
+        "msort([4.5, 3], [X|_])",
+        "min_member(X, [4.5, 3])",
+        "max_member(X, [2.5, 3, 1.5]), max_member(4.5, [3, 4.5])",
+        "sort(1, @<, [f(4.5), f(3)], [f(X)|_])",
+        "once(order_by([asc(X)], member(X, [4.5, 3])))",
+        "aggregate_all(set(_Y), member(_Y, [4.5, 3]), [X|_])",
+    ] {
+        assert_eq!(node.query(goal).0, ["X = 3"], "{goal}");
+    }
     let mut node = Node::start(&format!("{program}q(X) :- last([1], X).\n"), Options::side());
     assert_eq!(node.query("p(L)").0, ["L = [1,2,2.5]"]);
 }
@@ -171,6 +181,9 @@ fn a_goal_gets_its_imports() {
         let mut node = Node::start(program, Options::side());
         assert_eq!(node.query("append(X, [2], [1,2])").0, ["X = [1]"]);
         assert_eq!(node.query("forall(member(X, [1,2]), X > 0)").0, ["true"]);
+        assert_eq!(node.query("limit(1, (q, nth1(2, [3,4], X)))").0, ["X = 4"]);
+        let lambda = "include([_Y]>>(q, memberchk(_Y, [2])), [1,2], X)";
+        assert_eq!(node.query(lambda).0, ["X = [2]"]);
     }
     let mut node = Node::start("q.\n", Options::side());
     assert_eq!(node.query("aggregate(count, X^member(X, [1,2]), N)").0, ["N = 2"]);

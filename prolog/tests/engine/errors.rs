@@ -39,6 +39,7 @@ fn errors_name_their_clause_and_their_cause() {
         ),
         ("b(\"x).\nc(\"y\").", (2, 3), "the closing \" is missing"),
         ("b('x).", (2, 3), "the closing ' is missing"),
+        ("b(1e-6).", (2, 4), "unexpected e, an operator expected: a number with an exponent needs"),
         ("\nb. /* c.\nd.", (3, 4), "the comment has no end"),
         ("b([1,2).", (2, 3), "[ is closed by ): a ] is missing"),
         ("b. } c.", (2, 4), "} closes no bracket"),
