@@ -167,6 +167,20 @@ fn detached_it_stays_and_comes_back_with_its_node() {
 }
 
 #[test]
+fn detached_again_while_its_node_is_down_it_runs() {
+    let world = World::new();
+    let _background = Background(&world);
+    let program = world.program("shop.pl", SHOP);
+    world.run_ok(["run", &program, "--detach"]);
+    world.run_ok(["down"]);
+    // Either the command or the node is the first to start it.
+    let ran = world.run(["run", &program, "--detach"]);
+    assert!(ran.code == 0 || ran.stderr.contains("runs already"), "{ran:?}");
+    world.run_ok(["status"]);
+    wait_for("the agent", || state(&world, "shop").as_deref() == Some("running"));
+}
+
+#[test]
 fn a_folder_has_one_node_and_is_free_when_down_returns() {
     let world = World::new();
     let _background = Background(&world);

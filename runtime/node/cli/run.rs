@@ -15,7 +15,7 @@ use synod::api::{AgentInfo, ErrorBody, LogLine, Reloaded, RunRequest, SpaceInfo}
 use synod::node::{JOINING, Node};
 use synod_api::SOCKET_NAME;
 use synod_api::clock::unix_micros;
-use synod_cli::{Client, Failure, Global, Signals, Verdict, client, encode, say, units};
+use synod_cli::{CallError, Client, Failure, Global, Signals, Verdict, client, encode, say, units};
 use synod_udp_shim::network::monitor::Monitor;
 use synod_verbs::{SpaceArg, down, lines};
 use tokio::sync::{mpsc, oneshot};
@@ -27,6 +27,8 @@ const MAX_EARLIER_LINES: usize = 10_000;
 const NOT_CLAIMED: &str = "not_claimed";
 /// The error code if the space has no quorum.
 const NO_QUORUM: &str = "no_quorum";
+/// The error code if an agent of that name runs already.
+const EXISTS: &str = "exists";
 const CLAIM_RETRY_INTERVAL: Duration = Duration::from_secs(1);
 /// The interval at which is checked whether a space has been rejoined.
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
@@ -133,16 +135,11 @@ impl Run {
             return client::block_on(run_attached(&client, global, request, setup, self.watch));
         }
         if is_up {
-            return client::block_on(run_detached(&client, global, request, setup));
+            return client::block_on(run_detached(&client, global, request, setup, false));
         }
         let user = monitor::prepare_user(global, &data, &self.node)?;
         detach::start(&data, &self.node, user.as_ref(), global.verbosity())?;
-        let detached = client::block_on(run_detached(&client, global, request, setup));
-        if detached.is_err() {
-            // The node was started for the agent only.
-            client::block_on(down::run(global))?;
-        }
-        detached
+        client::block_on(run_detached(&client, global, request, setup, true))
     }
 
     fn request(&self) -> Result<RunRequest, Failure> {
@@ -157,15 +154,28 @@ impl Run {
     }
 }
 
-/// Runs the agent on a node, which keeps it after this command has ended.
+/// Runs the agent on a node, which keeps it after this command has ended. A node that was started for it
+/// ends if the agent does not run.
 async fn run_detached(
     client: &Client,
     global: &Global,
     mut request: RunRequest,
     setup: SpaceSetup,
+    is_node_new: bool,
 ) -> Result<Verdict, Failure> {
-    setup.apply(client, &mut request).await?;
-    let info: AgentInfo = client.post("/v1/run", &request).await?;
+    // An agent that was detached before starts with the node, and may be ahead of this request.
+    let mut runs_already = false;
+    let ran = async {
+        setup.apply(client, &mut request).await?;
+        let ran = client.post::<AgentInfo>("/v1/run", &request).await;
+        runs_already = matches!(&ran, Err(CallError::ErrorReply(why)) if why.code == EXISTS);
+        Ok::<_, Failure>(ran?)
+    };
+    let ran = ran.await;
+    if ran.is_err() && is_node_new && !runs_already {
+        down::run(global).await?;
+    }
+    let info = ran?;
     lines::print_warnings(&info.warnings);
     let mut out = global.out();
     if out.is_json() {
@@ -348,6 +358,13 @@ async fn run_here(
                     () = tokio::time::sleep(CLAIM_RETRY_INTERVAL) => {}
                     () = foreground.stop_requested() => return Ok(Ended::Agent(Ok(Verdict::Yes))),
                 }
+            }
+            // The node's advice needs a node, and this one ends with the command.
+            Err(why) if why.code == EXISTS => {
+                return Err(Failure::error(
+                    "an agent of this name was detached, and starts with the node: start both with `synod up`, \
+                     or give this one another --agent",
+                ));
             }
             ran => break ran?,
         }
