@@ -86,6 +86,9 @@ fn a_new_agent_may_begin_with_the_past() {
     let again = world.run(["run", "--detach", "--from", "beginning", &path]);
     assert_eq!(again.code, 2);
     assert!(again.stderr.contains("synod rebuild"), "{again:?}");
+    assert_eq!(node.agent("bank")["state"], "stopped");
+    let future = world.run(["run", "--detach", "--from", "2200-01-01", "--agent", "x", &path]);
+    assert!(future.code == 2 && future.stderr.contains("has not come"), "{future:?}");
     let ahead = world.run(["run", "--detach", "--from", "99999999", "--agent", "x", &path]);
     assert!(ahead.code == 2 && ahead.stderr.contains("has not come"), "{ahead:?}");
     node.down();

@@ -2,6 +2,7 @@
 
 use super::context::Context;
 use super::program::LoadError;
+use synod_api::clock::unix_micros;
 use synod_api::{ErrorBody, error};
 use synod_core::apply::Outcome;
 use synod_core::command::{Command, Origin, Record, Rewind, Transaction};
@@ -20,6 +21,11 @@ pub(super) async fn find(space: &Space, from: &str) -> Result<Position, ErrorBod
         BEGINNING => 1,
         _ => match from.parse::<At>().map_err(bad)? {
             At::Index(index) => index.max(1),
+            At::Time(time) if time > unix_micros() => {
+                return Err(bad(format!(
+                    "{from} has not come (times are UTC): give an earlier one, or `now`"
+                )));
+            }
             at @ At::Time(_) => {
                 let past = space.past().await.map_err(|e| e.body())?;
                 let found = tokio::task::spawn_blocking(move || past.place_at(at)).await;

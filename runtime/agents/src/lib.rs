@@ -207,6 +207,11 @@ impl Agents {
                 if !was_known {
                     self.context.unregister(&name);
                 }
+                // It was a new agent that was refused, so the one that has this name is as it was.
+                let is_new = begins_at.is_some() && definition.options.rebuild.is_none();
+                if let Some(before) = before.filter(|_| is_new) {
+                    drop(self.context.register(&before));
+                }
                 Err(e.body())
             }
         }
