@@ -209,6 +209,20 @@ fn nodes_do_not_announce_their_addresses_in_a_private_network() {
 }
 
 #[test]
+fn a_node_knows_the_members_as_soon_as_it_has_started() {
+    let Some(mut hosts) = Hosts::at_home("members after a start", 2) else { return };
+    hosts.take_part(0, json!({"ip": "10.10.10.1/24"}));
+    let added = hosts.node(1).post("/v1/networks", &json!({"name": "office"}));
+    assert_eq!(added["peers"][0]["node"], "n0", "{added}");
+    hosts.wait_ping(1, "10.10.10.1");
+    hosts.take(0).kill();
+    hosts.take(1).down();
+    hosts.start(1);
+    let network = hosts.network(1);
+    assert_eq!(network["peers"][0]["node"], "n0", "{network}");
+}
+
+#[test]
 fn members_have_names() {
     let Some(hosts) = Hosts::at_home("names in a private network", 2) else { return };
     let addresses: Vec<String> = (0..2).map(|n| hosts.take_part(n, json!({}))).collect();
@@ -222,6 +236,11 @@ fn members_have_names() {
         let ip: Ipv4Addr = ip_of(&addresses[1]).parse().unwrap();
         answer.starts_with(b"\x12\x34") && answer.ends_with(&ip.octets())
     });
+    hosts.wait_ping(0, ip_of(&addresses[1]));
+    let reached = hosts.node(0).post("/v1/networks/reach", &json!({"to": "N1.office.synod"}));
+    assert_eq!(reached["node"], "n1", "{reached}");
+    let unknown = hosts.worlds[0].run(["net", "ping", "n1.lab.synod"]);
+    assert_eq!((unknown.code, unknown.stderr.lines().count()), (1, 1), "{unknown:?}");
 }
 
 #[test]

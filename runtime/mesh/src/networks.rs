@@ -301,6 +301,7 @@ impl Networks {
         let (keys, siblings) = (self.keys_file(&config.name), self.siblings.clone());
         let open = spawn_blocking(move || Running::open(config, me, keys, monitor, siblings));
         let running = Arc::new(open.await.map_err(|e| error("internal", e.to_string()))??);
+        running.learn_members(net, &**host).await;
         running.follow(net, host);
         Ok(running)
     }

@@ -25,7 +25,7 @@ impl Networks {
         }
         let own = networks
             .iter()
-            .find(|it| is_called(to, &it.node, [it.address.address, it.ipv6.address]));
+            .find(|it| is_called(to, it, &it.node, [it.address.address, it.ipv6.address]));
         if let Some(running) = own {
             let (node, address) = (running.node.clone(), running.address.address.to_string());
             return Ok(Reached { node, address, path: None, relay: None, latency_us: 0 });
@@ -34,7 +34,7 @@ impl Networks {
             let members = running.members();
             let mut named = members
                 .into_iter()
-                .filter(|it| is_called(to, &it.node, [it.ip(), running.ipv6_of(it.peer)]));
+                .filter(|it| is_called(to, running, &it.node, [it.ip(), running.ipv6_of(it.peer)]));
             Some((running, named.next()?))
         });
         let Some((running, member)) = found else {
@@ -70,6 +70,9 @@ fn stats(running: &Running, key: &Key) -> PeerStats {
     running.worker.plane().stats().get(key).cloned().unwrap_or_default()
 }
 
-fn is_called(to: &str, node: &str, addresses: [IpAddr; 2]) -> bool {
-    to == node || to.parse().is_ok_and(|ip: IpAddr| addresses.contains(&ip))
+fn is_called(to: &str, running: &Running, node: &str, addresses: [IpAddr; 2]) -> bool {
+    let in_dns = format!("{node}.{}", running.config.domain());
+    to == node
+        || to.eq_ignore_ascii_case(&in_dns)
+        || to.parse().is_ok_and(|ip: IpAddr| addresses.contains(&ip))
 }

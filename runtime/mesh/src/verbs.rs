@@ -170,7 +170,8 @@ impl Net {
             }
             Self::List => list(&client.get::<Vec<NetworkInfo>>("/v1/networks").await?, &mut out),
             Self::Show(Show { name, check: Some(to) }) => {
-                check(&client, ReachRequest { to, network: Some(name) }, &mut out).await
+                let request = ReachRequest { to, network: Some(name) };
+                Ok(check(&client, request, &mut out).await?.unwrap_or(Verdict::No))
             }
             Self::Show(Show { name, check: None }) => show(&client, &name, &mut out).await,
             Self::Ping(Ping { to, count }) => ping(&client, &to, count, &mut out).await,
@@ -362,17 +363,22 @@ fn milliseconds(us: u64) -> String {
     format!("{}.{:02} ms", us / 1000, us % 1000 / 10)
 }
 
-async fn check(client: &Client, request: ReachRequest, out: &mut Out) -> Result<Verdict, Failure> {
+/// Says whether a member answers. `None` if there is no such member.
+async fn check(
+    client: &Client,
+    request: ReachRequest,
+    out: &mut Out,
+) -> Result<Option<Verdict>, Failure> {
     match client.post::<Reached>("/v1/networks/reach", &request).await {
         Ok(reached) => {
             told(&reached, out)?;
-            Ok(Verdict::Yes)
+            Ok(Some(Verdict::Yes))
         }
         Err(CallError::ErrorReply(error)) if error.code == "unreachable" => {
             say(format_args!("synod: {}", error.message));
-            Ok(Verdict::No)
+            Ok(Some(Verdict::No))
         }
-        Err(error) => error.into_verdict(),
+        Err(error) => error.into_verdict().map(|_| None),
     }
 }
 
@@ -383,8 +389,10 @@ async fn ping(client: &Client, to: &str, count: u64, out: &mut Out) -> Result<Ve
             sleep(PING_INTERVAL).await;
         }
         let request = ReachRequest { to: to.to_owned(), network: None };
-        if check(client, request, out).await? == Verdict::Yes {
-            verdict = Verdict::Yes;
+        match check(client, request, out).await? {
+            Some(Verdict::Yes) => verdict = Verdict::Yes,
+            Some(_) => {}
+            None => break,
         }
     }
     Ok(verdict)

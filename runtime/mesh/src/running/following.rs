@@ -19,12 +19,14 @@ use synod_net::Net;
 use synod_space::Space;
 use synod_udp_shim::network::Prefix;
 use tokio::task::spawn_blocking;
-use tokio::time::sleep;
+use tokio::time::{sleep, timeout};
 
 /// How often the addresses of peers' hosts are looked up.
 const LOOKUP_INTERVAL: Duration = Duration::from_secs(2);
 /// The least time between two looks at a busy space.
 const MIN_INTERVAL: Duration = Duration::from_millis(100);
+/// How long a network that opens waits for its space to say who takes part.
+const MEMBERS_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Who takes part in a network, according to its space.
 struct View {
@@ -79,6 +81,14 @@ pub(crate) async fn follow(running: Weak<Running>, net: Arc<Net>, host: Arc<dyn 
 }
 
 impl Running {
+    /// Learns who takes part, before anybody can ask: until its first update the network would seem to have no members.
+    pub(crate) async fn learn_members(&self, net: &Net, host: &dyn Host) {
+        let Ok(space) = host.space(&self.config.space) else { return };
+        if let Ok(Some(view)) = timeout(MEMBERS_TIMEOUT, self.view(net, &space)).await {
+            *lock(&self.members) = view.members;
+        }
+    }
+
     /// Takes over what the space says now.
     async fn update(self: &Arc<Self>, net: &Arc<Net>, space: &Space) -> Result<(), ErrorBody> {
         // While the space is closed, what is known of the members counts.
