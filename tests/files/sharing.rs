@@ -221,6 +221,7 @@ fn what_stays_shared_under_a_name_is_told_and_can_be_withdrawn_alone() {
     a.fails("get oops --out made", 2, "with a / at the end");
     a.fails("get oops --out made --force", 2, "with a / at the end");
     a.ok("share made --open");
+    a.fails("get made --out ./", 2, "exists: write a folder over it by --force");
     a.fails("get made/ --out -", 2, "a folder cannot go to stdout");
     a.ok("rm made/");
 }

@@ -208,6 +208,11 @@ impl Get {
                 format!("{why}: name another with --out, or `-` for stdout"),
             ));
         }
+        // Unless --out names that very folder, a / at its end is no way out.
+        if !self.force && path.is_dir() && self.out.as_ref() != Some(&path) {
+            let how = "write a folder over it by --force, or name another with --out";
+            return Err(failed(&path, format!("it is a folder that exists: {how}")));
+        }
         if !self.force && path.symlink_metadata().is_ok() {
             return Err(io_error(ErrorKind::AlreadyExists.into()));
         }
