@@ -1,5 +1,6 @@
 //! The findings of `synod doctor`: whether each measured value is good, and what to do if not.
 
+use std::collections::BTreeSet;
 use std::io::{self, ErrorKind};
 use std::time::Duration;
 use synod::node::{CLOSED, JOINING};
@@ -10,6 +11,8 @@ pub(super) const OK: &str = Finding::OK;
 const WARN: &str = Finding::WARN;
 pub(super) const BAD: &str = Finding::BAD;
 
+/// Failed dials of a peer that take more bytes than this are told by their causes alone.
+const LONG_DIALS: usize = 400;
 /// Each write waits for one `fdatasync`, so users notice when it takes longer than this.
 const SLOW_SYNC: Duration = Duration::from_millis(10);
 /// With such a disk leaders lose their followers.
@@ -326,9 +329,19 @@ pub(super) fn peer(peer: &KnownPeer, reached: Result<(), String>) -> Finding {
             let how = mend(format!(
                 "is it running, and may this machine connect to it? synod peer rm {id} forgets it"
             ));
-            Finding::new(&what, state, format!("not reachable: {why}"), how)
+            Finding::new(&what, state, format!("not reachable: {}", briefly(why)), how)
         }
     }
+}
+
+/// Shortens a long list of failed dials, `ADDRESS: CAUSE; ...`, to its different causes.
+fn briefly(dials: String) -> String {
+    if dials.len() <= LONG_DIALS {
+        return dials;
+    }
+    let causes = dials.split("; ").filter_map(|dial| dial.rsplit(": ").next());
+    let causes: BTreeSet<&str> = causes.map(|cause| cause.trim_end_matches('.')).collect();
+    format!("{} (synod peer log has the addresses)", Vec::from_iter(causes).join(", "))
 }
 
 pub(super) fn more_peers(more: usize) -> Finding {
@@ -482,5 +495,14 @@ mod tests {
         assert_eq!(state(peer(&of(true), Ok(()))), OK);
         assert_eq!(state(peer(&of(true), Err("refused".into()))), BAD);
         assert_eq!(state(peer(&of(false), Err("refused".into()))), WARN);
+    }
+
+    #[test]
+    fn many_failed_dials_are_told_by_their_causes() {
+        let one = "/ip4/192.0.2.1/tcp/4001: Connection refused";
+        assert_eq!(briefly(one.to_owned()), one);
+        let many = format!("{}; /ip4/192.0.2.2/tcp/4001: no answer", [one; 20].join("; "));
+        let said = "Connection refused, no answer (synod peer log has the addresses)";
+        assert_eq!(briefly(many), said);
     }
 }
