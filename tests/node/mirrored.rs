@@ -133,6 +133,21 @@ fn a_firewall_that_drops_what_peers_send_is_named_until_it_lets_that_in() {
 }
 
 #[test]
+fn a_tunnel_that_only_mirror_can_capture_is_refused_with_what_prevents_that() {
+    let test = "mirrored::a_tunnel_that_only_mirror_can_capture_is_refused_with_what_prevents_that";
+    let Some(hosts) = hosts(test, 1) else { return };
+    let rules = "table inet filter { chain input { type filter hook input priority 0;
+                     ip daddr 239.0.0.2 drop; }; }";
+    hosts.sites.filter(0, rules);
+    let mut add = hosts.sites.inside(0, SYNOD);
+    add.args(["tunnel", "add", "t", "--group", "239.0.0.2", "--port", "20000-20299"]);
+    let added = add.env("SYNOD_DATA", &hosts.worlds[0].data).output().unwrap();
+    let said = String::from_utf8_lossy(&added.stderr);
+    assert!(!added.status.success() && said.contains("300 pairs"), "{added:?}");
+    assert!(said.contains("mirror cannot be: a firewall of this host drops"), "{said}");
+}
+
+#[test]
 fn a_peer_that_cannot_be_dialed_hears_again_as_soon_as_it_has_connected() {
     let test = "mirrored::a_peer_that_cannot_be_dialed_hears_again_as_soon_as_it_has_connected";
     let Some(mut hosts) = hosts(test, 2) else { return };

@@ -12,7 +12,7 @@ use super::{
 use crate::join::{Join, JoinError};
 use crate::privileges;
 use crate::spec::{Interface, JoinSpec};
-use crate::tunnel::GroupsError;
+use crate::tunnel::{GroupsError, MAX_DESTINATIONS};
 use socket2::Socket;
 use std::net::{Ipv4Addr, SocketAddrV4};
 use std::sync::Mutex;
@@ -62,7 +62,15 @@ impl Opened {
                     GroupsError::TakesMirror(*group)
                 ))
             }),
-            (None, None) => Self::with_fallback(Mode::Mirror, spec),
+            (None, None) => match spec.groups.destinations() {
+                Err(GroupsError::TooManyPairs(pairs)) => Self::by(Mode::Mirror, spec).map_err(|why| {
+                    NetworkError::Cannot(format!(
+                        "{pairs} pairs of a group and a port take `mirror`, or several tunnels of at most \
+                         {MAX_DESTINATIONS} pairs, and mirror cannot be: {why}"
+                    ))
+                }),
+                _ => Self::with_fallback(Mode::Mirror, spec),
+            },
         }
     }
 
