@@ -1,5 +1,6 @@
 //! Tests of datagrams that agents receive.
 
+use crate::pauses::pair;
 use crate::support::{in_namespace, installed, skip};
 use crate::world::{Node, Process, World, wait_for};
 use serde_json::json;
@@ -47,6 +48,28 @@ fn datagrams_that_are_not_swi_prologs_arrive_as_bytes() {
         socket.send(b"").unwrap();
         node.wait_query("a", "heard(_, [])");
         node.down();
+    });
+}
+
+#[test]
+fn a_standby_that_takes_over_handles_no_datagram_again() {
+    let test = "datagrams::a_standby_that_takes_over_handles_no_datagram_again";
+    in_namespace(test, "ip route add 239.0.0.0/8 dev lo", || {
+        let group = pair(true);
+        for (place, state) in group.places.iter().zip(["running", "standby"]) {
+            let options = json!({"multicast": [format!("{GROUP}%lo")], "max_time_ms": 60_000});
+            place.node().run_agent(&place.world.program("a.pl", HEARER), "a", options);
+            place.node().wait_agent("a", |info| info["state"] == state);
+        }
+        let (holder, standby) = (group.places[0].node(), group.places[1].node());
+        let socket = sender();
+        socket.send(b"one").unwrap();
+        standby.wait_query("a", "heard(_, \"one\")");
+        holder.post("/v1/agents/a/stop", &json!(null));
+        standby.wait_agent("a", |info| info["state"] == "running");
+        socket.send(b"two").unwrap();
+        standby.wait_query("a", "heard(_, \"two\")");
+        assert_eq!(standby.query("a", "heard(_, \"one\")").len(), 1, "handled twice");
     });
 }
 

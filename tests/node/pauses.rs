@@ -24,7 +24,7 @@ on(event(_, _, e(K))) :-
 ";
 
 /// Two nodes of one space. The second one votes if `votes`.
-fn pair(votes: bool) -> Group {
+pub(crate) fn pair(votes: bool) -> Group {
     let mut places = ["alpha", "beta"].map(Place::new);
     places[0].start().post("/v1/spaces", &json!({ "name": SPACE }));
     let ticket = ticket(&places[0], json!({}));
@@ -117,4 +117,36 @@ fn who_stood_still_under_load_stands_by_for_who_has_taken_over() {
         }
     });
     check_each_once(&group, sent.load(Ordering::Relaxed));
+}
+
+const READER: &str = "
+:- use_module(library(synod)).
+:- replicated(heard/2).
+on(start) :- subscribe(news).
+on(message(news, _, X)) :- this_node(Node), assertz(heard(Node, X)).
+";
+
+#[test]
+fn who_takes_an_agent_back_handles_no_message_of_the_time_between() {
+    let group = Group::of_three();
+    let (first, second) = (group.places[0].node(), group.places[1].node());
+    let publish = |term: &str| first.post("/v1/publish", &json!({"topic": "news", "term": term}));
+    let wait_heard = |node: &str, term: &str| {
+        wait_for(term, || {
+            publish(term);
+            !first.query("a", &format!("heard({node}, {term})")).is_empty()
+        });
+    };
+    assert_eq!(group.places[0].run("a", READER).0, 200);
+    wait_heard("alpha", "before");
+    assert_eq!(group.places[1].run("a", READER).0, 200);
+    second.wait_agent("a", |info| info["state"] == "standby");
+    kill(first.pid(), Signal::STOP);
+    second.wait_agent("a", |info| info["state"] == "running");
+    kill(first.pid(), Signal::CONT);
+    first.wait_agent("a", |info| info["state"] == "standby");
+    wait_heard("beta", "between");
+    second.post("/v1/agents/a/stop", &Value::Null);
+    wait_heard("alpha", "later");
+    assert!(first.query("a", "heard(alpha, between)").is_empty(), "handled twice");
 }

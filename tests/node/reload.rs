@@ -124,6 +124,50 @@ fn goals_are_solved_while_the_programs_file_is_wrong_or_gone() {
 }
 
 #[test]
+fn goals_do_not_fall_back_to_a_program_whose_reload_was_refused() {
+    let world = World::new();
+    let node = world.up_with("a", &SLOW.replace("VERSION", "1"));
+    world.program("a.pl", &SLOW.replace("VERSION", "2"));
+    assert_eq!(reload(&node, "a").0, 200);
+    world.program("a.pl", &format!("{}:- agent(each).\n", SLOW.replace("VERSION", "3")));
+    assert_eq!(reload(&node, "a").0, 409);
+    world.program("a.pl", &SLOW.replace("VERSION", "4 4"));
+    assert_eq!(node.query("a", "version(V)"), ["V = 2"]);
+    node.down();
+}
+
+const BUSY: &str = r#"
+:- use_module(library(synod)).
+:- use_module(library(time)).
+:- replicated([thing/1, got/1]).
+on(start) :- START.
+on(timer(T)) :- handle(T).
+on(live(_, Change)) :- handle(Change).
+handle(What) :- HANDLE.
+"#;
+
+#[test]
+fn a_restart_ends_the_timers_and_live_answers_that_wait_already() {
+    for start in ["every(0.01, old)", "watch(live(thing(_)))"] {
+        let world = World::new();
+        let endless = "nonvar(What), repeat, sleep(0.01), fail";
+        let node = world.up_with("a", &BUSY.replace("START", start).replace("HANDLE", endless));
+        let mut n = 0;
+        wait_for("a trigger that waits", || {
+            n += 1;
+            world.run_ok(["transact", &format!("assertz(thing({n}))")]);
+            node.agent("a")["queue_bytes"] != 0
+        });
+        let mended = BUSY.replace("START", "after(0, new)").replace("HANDLE", "assertz(got(What))");
+        world.program("a.pl", &mended);
+        world.run_ok(["agent", "restart", "a"]);
+        node.wait_query("a", "got(new)");
+        assert_eq!(node.query("a", "got(X)"), ["X = new"], "after {start}");
+        node.down();
+    }
+}
+
+#[test]
 fn goals_get_the_program_that_a_renewal_has_found() {
     let world = World::new();
     let node = world.up_with("a", &SLOW.replace("VERSION", "1"));

@@ -73,7 +73,7 @@ impl Context {
             let text = saved_text(&definition.program, known).await?;
             let program = hash(&text);
             let start = self.start_at_present(definition, space, role.clone()).await?;
-            let loaded = self.load_once(definition, space, handle, start, program, None).await;
+            let loaded = self.load_once(definition, space, handle, start, text.into(), None).await;
             // The engine has read the file after this node did.
             if hash_of(&definition.program).await? != program {
                 if attempts < MAX_ATTEMPTS {
@@ -93,12 +93,7 @@ impl Context {
                 {
                     attempts = 0;
                 }
-                Ok(loaded) => {
-                    if is_agent {
-                        handle.side_engines.set_accepted(text);
-                    }
-                    return Ok(loaded);
-                }
+                Ok(loaded) => return Ok(loaded),
             }
         }
     }
@@ -131,7 +126,7 @@ impl Context {
         let role = Role::Side { agent: definition.name.clone(), lasting: false };
         let start = definition.start(role, self, space, Some(base), index);
         let at = Some(index);
-        let loaded = self.load_once(definition, space, handle, start.clone(), [0; 32], at).await;
+        let loaded = self.load_once(definition, space, handle, start.clone(), "".into(), at).await;
         let (engine, _) = match loaded.map_err(LoadError::from) {
             Err(why) if why.is_of_file() => self.load_accepted(handle, start, at, why).await,
             loaded => loaded,
@@ -139,8 +134,8 @@ impl Context {
         Ok(engine)
     }
 
-    /// Starts an engine for goals with the text that the agent has loaded last, since the agent goes on with that. `why`
-    /// its file does not load is the error if this does not either.
+    /// Starts an engine for goals with the text that the agent runs. `why` its file does not load is the error if this
+    /// does not either.
     async fn load_accepted(
         self: &Arc<Self>,
         handle: &AgentHandle,
@@ -150,8 +145,8 @@ impl Context {
     ) -> Result<(Engine, Loaded), LoadError> {
         let (definition, space) = (&handle.definition, &handle.space);
         let Some(text) = handle.side_engines.accepted() else { return Err(why) };
-        let (program, start) = (hash(&text), Start { text: Some(text), ..start });
-        let loaded = self.load_once(definition, space, handle, start, program, fixed_version).await;
+        let start = Start { text: Some(text.to_string()), ..start };
+        let loaded = self.load_once(definition, space, handle, start, text, fixed_version).await;
         let Ok(loaded) = loaded else { return Err(why) };
         handle
             .log
@@ -176,7 +171,7 @@ impl Context {
         space: &Space,
         handle: &AgentHandle,
         start: Start,
-        program: [u8; 32],
+        text: Arc<str>,
         fixed_version: Option<u64>,
     ) -> Result<(Engine, Loaded), LoadFailure> {
         let begins_at = match start.role {
@@ -217,7 +212,8 @@ impl Context {
                             letters,
                             datagrams,
                             subjects,
-                            program,
+                            program: hash(&text),
+                            text: Arc::clone(&text),
                             warnings,
                         }));
                     }

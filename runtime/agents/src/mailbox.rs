@@ -63,8 +63,12 @@ impl Mailbox {
 
     /// Removes the trigger of a cancelled timer.
     pub(super) fn remove_timer(&self, term: &[u8]) {
+        self.remove(|trigger| matches!(trigger, Trigger::Timer { term: t } if t == term));
+    }
+
+    /// Removes the triggers that are no longer to be handled.
+    pub(super) fn remove(&self, is_it: impl Fn(&Trigger) -> bool) {
         let mut queue = self.lock();
-        let is_it = |trigger: &Trigger| matches!(trigger, Trigger::Timer { term: t } if t == term);
         let freed: usize = queue.triggers.iter().filter(|t| is_it(t)).map(size).sum();
         queue.triggers.retain(|trigger| !is_it(trigger));
         queue.bytes -= freed;

@@ -2,6 +2,7 @@
 
 use std::io::{self, Read};
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::time::Duration;
 use synod_api::{ErrorBody, Problem, error};
 use synod_core::command::{Declaration, Mode};
@@ -24,6 +25,7 @@ pub(crate) struct Loaded {
     pub(super) datagrams: bool,
     /// The facts and events whose arguments name subjects.
     pub(super) subjects: Vec<frame::Declaration>,
+    pub(super) text: Arc<str>,
     /// BLAKE3 of the program's text.
     pub(super) program: [u8; 32],
     pub(super) warnings: Vec<Problem>,

@@ -5,7 +5,7 @@ use super::engine::Engine;
 use super::group_member::Groups;
 use super::together::Together;
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize};
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use synod_net::Rights;
 use synod_prolog::frame::{SolveGoal, Solved};
@@ -18,8 +18,8 @@ pub(super) struct SideEngines {
     warm: Mutex<Vec<(Engine, Instant)>>,
     /// How often the program was replaced, or may have been. An engine that worked at such a time is not kept.
     pub(super) replacements: AtomicU64,
-    /// The text of the program that the agent has loaded last.
-    accepted: Mutex<Option<String>>,
+    /// The text of the program that the agent runs, or stands by with.
+    accepted: Mutex<Option<Arc<str>>>,
     /// Whether a task ends those that wait for too long.
     pub(super) is_watched: AtomicBool,
     /// Engines that solve a goal.
@@ -63,12 +63,12 @@ impl Default for SideEngines {
 }
 
 impl SideEngines {
-    pub(super) fn accepted(&self) -> Option<String> {
+    pub(super) fn accepted(&self) -> Option<Arc<str>> {
         self.accepted.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
-    pub(super) fn set_accepted(&self, text: String) {
-        *self.accepted.lock().unwrap_or_else(PoisonError::into_inner) = Some(text);
+    pub(super) fn set_accepted(&self, text: &Arc<str>) {
+        *self.accepted.lock().unwrap_or_else(PoisonError::into_inner) = Some(Arc::clone(text));
     }
 
     pub(super) fn note_progress(&self) {

@@ -16,6 +16,7 @@ use crate::request::{LoadReply, Release, TaskRequest};
 use std::time::Duration;
 use synod_api::Reloaded;
 use synod_core::command::Mode;
+use synod_prolog::frame::Trigger;
 use synod_space::Space;
 use tokio::time::sleep;
 
@@ -69,13 +70,23 @@ pub(super) fn other_program(agent: &str, node: &str) -> LoadError {
     ))
 }
 
+/// Whether a trigger was sent to all who listen.
+fn is_for_all(trigger: &Trigger) -> bool {
+    matches!(trigger, Trigger::Message { .. } | Trigger::Datagram { .. } | Trigger::Udp { .. })
+}
+
 impl Task {
     /// Stands by until this node holds the agent. Returns `None` if the agent is to end.
     pub(super) async fn stand_by(&mut self, mut engine: Engine) -> Option<Engine> {
         let mut applied = self.space.feed().follow();
         let mut known = None;
         loop {
-            match holder(&self.context, &self.space, &self.agent, &self.claimed).await? {
+            let held = holder(&self.context, &self.space, &self.agent, &self.claimed).await?;
+            // The holder has been sent these too: after a takeover they would be handled a second time.
+            if known.is_some() || matches!(held, Holder::Node { .. }) {
+                self.handle.mailbox.remove(is_for_all);
+            }
+            match held {
                 Holder::Free { is_outdated: true, .. } | Holder::Node { is_outdated: true, .. } => {
                     self.say_outdated();
                     known = None;
@@ -149,13 +160,14 @@ impl Task {
         }
         self.retries.clear();
         self.retrying = None;
+        self.reset();
         loop {
             let known = Some(self.claimed.program);
             let load =
                 self.context.load(&self.definition, &self.space, &self.handle, 0, known).await;
             match load {
                 Ok((engine, loaded)) => {
-                    self.claimed = loaded;
+                    self.accept(loaded);
                     return self.stand_by(engine).await;
                 }
                 Err(e) => {
@@ -213,7 +225,7 @@ impl Task {
             Ok((fresh, loaded)) => {
                 let warnings = loaded.warnings.clone();
                 *engine = fresh;
-                self.claimed = loaded;
+                self.accept(loaded);
                 let (agent, is_new_epoch) = (self.definition.name.clone(), false);
                 Ok(Reloaded { agent, epoch: self.epoch, is_new_epoch, warnings })
             }

@@ -93,6 +93,7 @@ impl Agents {
             }
             _ => (cursor, 0),
         };
+        handle.side_engines.set_accepted(&loaded.text);
         let mut task = Task {
             context: Arc::clone(&self.context),
             definition: Arc::clone(definition),

@@ -22,6 +22,7 @@ use crate::request::{LoadReason, LoadReply};
 use crate::triggers::{Scan, Watches};
 use std::sync::Arc;
 use synod_api::{ErrorBody, Reloaded};
+use synod_prolog::frame::Trigger;
 use tokio::sync::oneshot;
 
 type Load = Result<(Engine, Loaded), LoadError>;
@@ -125,7 +126,7 @@ impl Task {
                 );
             }
             // The program's own text is the same, but files that it loads may have changed.
-            LoadReason::Renew | LoadReason::Reload => self.claimed = loaded,
+            LoadReason::Renew | LoadReason::Reload => self.accept(loaded),
         }
         // Also if nobody has asked for the new program, or waits for it any longer. A toplevel's engine has its session.
         if is_changed && !self.definition.options.toplevel {
@@ -147,6 +148,12 @@ impl Task {
         Ok((engine, Reloaded { agent, epoch, is_new_epoch, warnings }))
     }
 
+    /// Makes a program the agent's, and so the one that goals fall back to.
+    pub(super) fn accept(&mut self, loaded: Loaded) {
+        self.handle.side_engines.set_accepted(&loaded.text);
+        self.claimed = loaded;
+    }
+
     /// Begins a new epoch, with nothing but the cursor and the letters.
     async fn restart_epoch(&mut self, loaded: Loaded) -> Result<(), LoadError> {
         self.begin_epoch(loaded).await?;
@@ -165,6 +172,7 @@ impl Task {
         self.watched_goals = WatchedGoals::default();
         self.timers = Timers::default();
         self.handle.unsubscribe_all();
+        self.handle.mailbox.remove(|it| matches!(it, Trigger::Timer { .. } | Trigger::Live { .. }));
     }
 
     /// Begins a new epoch with a loaded program.
@@ -176,7 +184,7 @@ impl Task {
         }
         let claimed = claim(&self.space, &self.context.node, &self.agent, &loaded).await?;
         (self.epoch, self.cursor) = claimed;
-        self.claimed = loaded;
+        self.accept(loaded);
         self.seq = 0;
         (self.engine_deaths, self.skips_engine) = (0, false);
         Ok(())
