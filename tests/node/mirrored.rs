@@ -115,6 +115,21 @@ fn answers_cross_where_firewalls_let_the_nodes_alone_through() {
 }
 
 #[test]
+fn answers_cross_by_their_own_tunnel_if_a_host_has_several() {
+    let test = "mirrored::answers_cross_by_their_own_tunnel_if_a_host_has_several";
+    let Some(hosts) = hosts(test, 2) else { return };
+    let rules = "table inet filter { chain forward { type filter hook forward priority 0;
+                     meta l4proto udp drop; }; }";
+    hosts.sites.filter(2, rules);
+    hosts.add_everywhere(&json!({"capture": "mirror"}));
+    hosts.add(1, json!({"name": "u", "groups": ["239.0.0.3"], "capture": "mirror"}));
+    let (asks, member) = (hosts.socket(0, "0.0.0.0:0"), hosts.member(1));
+    asks.send_to(b"well?", TO).unwrap();
+    member.send_to(b"yes", receive(&member).1).unwrap();
+    assert_eq!(receive(&asks).0, b"yes");
+}
+
+#[test]
 fn a_firewall_that_drops_what_peers_send_is_named_until_it_lets_that_in() {
     let test = "mirrored::a_firewall_that_drops_what_peers_send_is_named_until_it_lets_that_in";
     let Some(hosts) = hosts(test, 2) else { return };

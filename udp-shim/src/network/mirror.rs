@@ -88,9 +88,10 @@ impl Mirror {
             script.push_str(&self.sets("ipv4_addr", interfaces));
             let set_ports = set_ports_rule("ip", batches, &self.to);
             script.push_str(&notrack_chain(&(set_ports + &untracked(MARK, own, &to))));
+            let delivered = format!("meta mark {MARK} {}", sent_by(port));
             let learn = format!(
-                "meta mark {MARK} udp checksum 0 delete @sources {{ ip saddr . udp sport }}\n\
-                 meta mark {MARK} udp checksum {CAPTURE_REPLIES} udp checksum set 0 add @sources {{ ip saddr . udp sport }}"
+                "{delivered} udp checksum 0 delete @sources {{ ip saddr . udp sport }}\n\
+                 {delivered} udp checksum {CAPTURE_REPLIES} udp checksum set 0 add @sources {{ ip saddr . udp sport }}"
             );
             let kept = format!("meta mark set meta mark and {} or {LOCAL}", !COPY);
             script.push_str(&self.reply_chains("ip", &learn, ("127.0.0.1", &kept)));
@@ -107,7 +108,8 @@ impl Mirror {
             let set_ports = set_ports_rule("ip6", batches, &self.to);
             script
                 .push_str(&notrack_chain(&format!("{set_ports}meta mark {MARK} notrack accept\n")));
-            let learn = format!("{} add @sources {{ ip6 saddr . udp sport }}", own_marks());
+            let delivered = format!("{} {}", own_marks(), sent_by(port));
+            let learn = format!("{delivered} add @sources {{ ip6 saddr . udp sport }}");
             let nowhere = format!("ip6 daddr set {NOWHERE} meta mark set meta mark and {}", !COPY);
             script.push_str(&self.reply_chains("ip6", &learn, ("::1", &nowhere)));
             script.push_str(&mirror_chain("ip6", "ip6 hoplimit 0 accept\n", &to, "::1"));
@@ -166,6 +168,7 @@ impl Mirror {
              {learn}\n\
              {} accept\n\
              meta mark and {COPY} == {COPY} accept\n\
+             meta mark and {LOCAL} == {LOCAL} accept\n\
              oifname \"{DEVICE_PREFIX}*\" accept\n{}}}\n",
             own_marks(),
             from.collect::<String>()
@@ -190,6 +193,12 @@ impl Mirror {
             format!("{ip} daddr {{ {} }} udp dport {{ {} }}", groups.join(", "), ports.join(", "));
         Some((to, *own_ports))
     }
+}
+
+/// Matches what one tunnel delivers. All tunnels have the same marks, so the priority of each one's sending sockets is the
+/// port that receives its copies.
+fn sent_by(port: u16) -> String {
+    format!("meta priority 0:{port:x}")
 }
 
 /// The chain that runs before conntrack.
@@ -297,10 +306,11 @@ mod tests {
              meta mark set meta mark or 67108864 dup to 127.0.0.1 device \"lo\" \
              meta mark set meta mark and 4227858431 or 134217728 accept\n}\n\
              chain answered { type filter hook output priority 9999; policy accept;\n\
-             meta mark 5462350 udp checksum 0 delete @sources { ip saddr . udp sport }\n\
-             meta mark 5462350 udp checksum 1 udp checksum set 0 add @sources { ip saddr . udp sport }\n\
+             meta mark 5462350 meta priority 0:fa1 udp checksum 0 delete @sources { ip saddr . udp sport }\n\
+             meta mark 5462350 meta priority 0:fa1 udp checksum 1 udp checksum set 0 add @sources { ip saddr . udp sport }\n\
              meta mark 5462348-5462350 accept\n\
              meta mark and 67108864 == 67108864 accept\n\
+             meta mark and 134217728 == 134217728 accept\n\
              oifname \"syn-*\" accept\n\
              udp sport { 1044, 20005-20006 } jump answers\n\
              udp sport @speakers jump answers\n}\n\
@@ -344,9 +354,10 @@ mod tests {
              meta mark set meta mark or 67108864 dup to ::1 device \"lo\" \
              ip6 daddr set ff11::5359 meta mark set meta mark and 4227858431 accept\n}\n\
              chain answered { type filter hook output priority 9999; policy accept;\n\
-             meta mark 5462348-5462350 add @sources { ip6 saddr . udp sport }\n\
+             meta mark 5462348-5462350 meta priority 0:fa2 add @sources { ip6 saddr . udp sport }\n\
              meta mark 5462348-5462350 accept\n\
              meta mark and 67108864 == 67108864 accept\n\
+             meta mark and 134217728 == 134217728 accept\n\
              oifname \"syn-*\" accept\n\
              udp sport { 1044, 20005-20006 } jump answers\n\
              udp sport @speakers jump answers\n}\n\

@@ -168,6 +168,9 @@ impl Opened {
             let senders = interface_sender::sockets(*family, spec.address);
             let (senders, batches) = senders.map_err(kernel("opening the sockets that send"))?;
             let port = capture.port().map_err(kernel("asking for a port"))?;
+            for sender in &senders {
+                sender.set_priority(port.into()).map_err(kernel("setting a priority"))?;
+            }
             ports.push((*family, (port, batches)));
             captures.push(capture);
             raws.extend(senders);
