@@ -18,6 +18,7 @@ expansion of the program may match are ignored, too.
 :- dynamic(added/6).            % File, From, To, Name, Arity, Via: a goal asserts a clause of it
 :- dynamic(divides/4).          % File, From, To, Operator: a goal evaluates / or ** of what may be integers
 :- dynamic(char_test/4).        % File, From, To, Kind: char_type/2 with a type that is SWI-Prolog's (swi), or differs there (case)
+:- dynamic(has_text/1).         % File: a grammar rule has characters as terminals
 :- dynamic(known/2).            % Name, Arity: declared in the text, or clauses are asserted
 :- dynamic(spec/3).             % Name, Arity, Spec: declared by meta_predicate/1
 :- dynamic(module_of/2).        % File, Module
@@ -411,6 +412,7 @@ nonterminals(Body, P) :-
     % No condition: (-)//1 is called, too.
     ;   Body = -A, nonterminals(A, P)
     ;   Body = {Goal} -> goals(Goal, P)
+    ;   Body = [Char|_], atom(Char), atom_length(Char, 1) -> note_text(P)
     ;   ( Body = [_|_] ; Body == [] ; Body == {} ; Body == ! ) -> fail
     ;   functor(Body, Name, Arity),
         (   Name == call, Arity > 0 ->
@@ -422,6 +424,10 @@ nonterminals(Body, P) :-
             noted(Name, Whole, P)
         )
     ).
+
+note_text(p(File, _, _, _, _)) :-
+    \+ has_text(File),
+    assertz(has_text(File)).
 
 %%%% Definitions.
 

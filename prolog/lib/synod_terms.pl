@@ -91,11 +91,30 @@ order(Order, A, B, Numbers) :-
 
 % Of a float and an integer that have the same value, the float is first in any case.
 plain_order(Order, A, B, Numbers) :-
-    (   ( float(A) -> number(B) ; float(B), number(A) ), by_value(Numbers), A =\= B ->
-        (   A < B -> Order = (<)
-        ;   Order = (>)
+    (   ( float(A) -> is_later(A, B), Swapped = (>) ; float(B), is_later(B, A), Swapped = (<) ) ->
+        (   by_value(Numbers) -> Order = Swapped
+        ;   ( float(A) -> warn_of_order(A, B) ; warn_of_order(B, A) ),
+            compare(Order, A, B)
         )
     ;   compare(Order, A, B)
+    ).
+
+% Whether a float is before a number in the standard order, and greater.
+is_later(Float, Other) :-
+    number(Other),
+    \+ float(Other),
+    Float > Other.
+
+% The order stays, since programs and their replays rely on it. But few mean it. Once for an engine.
+warn_of_order(Float, Other) :-
+    (   bb_get(synod_order, told) -> true
+    ;   bb_put(synod_order, told),
+        write(user_error, 'warning: '),
+        write(user_error, Float),
+        write(user_error, ' is ordered before '),
+        write(user_error, Other),
+        write(user_error, ', as all floats are before all integers; with `:- use_module(library(swi)).` numbers are ordered by value\n'),
+        flush_output(user_error)
     ).
 
 is_order(<).
@@ -144,7 +163,7 @@ sorted(List, Sorted) :-
     sorted(List, Sorted, program).
 
 sorted(List, Sorted, Numbers) :-
-    (   is_list(List), \+ plain_items(List, Numbers), is_acyclic(List) ->
+    (   is_list(List), \+ plain_items(List, _), is_acyclic(List) ->
         builtins:can_be_list(Sorted, sort/2),
         keyed(List, Pairs0),
         sort_keys(Pairs0, Pairs, Numbers),
@@ -157,7 +176,7 @@ keysorted(List, Sorted) :-
     keysorted(List, Sorted, program).
 
 keysorted(List, Sorted, Numbers) :-
-    (   is_list(List), \+ plain_keys(List, Numbers), keyed_pairs(List, Pairs0) ->
+    (   is_list(List), \+ plain_keys(List, _), keyed_pairs(List, Pairs0) ->
         builtins:can_be_list(Sorted, keysort/2),
         sort_keys(Pairs0, Pairs, Numbers),
         values(Pairs, Sorted0),
@@ -169,29 +188,42 @@ is_list(List) :-
     '$skip_max_list'(_, _, List, Tail),
     Tail == [].
 
+% Kind is that of all numbers among them.
 plain_items([], _).
-plain_items([Item|Items], Numbers) :-
+plain_items([Item|Items], Kind) :-
     (   atom(Item) -> \+ atom_length(Item, 1)
-    ;   float(Item) -> \+ by_value(Numbers)
+    ;   float(Item) -> Kind = float
+    ;   number(Item) -> Kind = other
     ;   \+ compound(Item)
     ),
-    plain_items(Items, Numbers).
+    plain_items(Items, Kind).
 
 plain_keys([], _).
-plain_keys([Pair|Pairs], Numbers) :-
+plain_keys([Pair|Pairs], Kind) :-
     nonvar(Pair),
     Pair = Key-_,
-    (   float(Key) -> \+ by_value(Numbers)
+    (   float(Key) -> Kind = float
+    ;   number(Key) -> Kind = other
     ;   \+ compound(Key)
     ),
-    plain_keys(Pairs, Numbers).
+    plain_keys(Pairs, Kind).
 
 % As keysort/2, for keys without strings.
 sort_keys(Pairs0, Pairs, Numbers) :-
-    (   by_value(Numbers), key_kinds(Pairs0, Float, Other), Float == true, Other == true ->
+    (   \+ ( key_kinds(Pairs0, Float, Other), Float == true, Other == true ) -> keysort(Pairs0, Pairs)
+    ;   by_value(Numbers) ->
         '$skip_max_list'(Length, _, Pairs0, _),
         merge_sort(Length, Pairs0, _, Pairs)
-    ;   keysort(Pairs0, Pairs)
+    ;   keysort(Pairs0, Pairs),
+        compare_neighbours(Pairs)
+    ).
+
+% For the warning that a comparison may give.
+compare_neighbours(Pairs) :-
+    (   Pairs = [A-_|Rest], Rest = [B-_|_], \+ bb_get(synod_order, told) ->
+        order(_, A, B, program),
+        compare_neighbours(Rest)
+    ;   true
     ).
 
 % Float and Other become true if a key has a number of that kind.

@@ -76,6 +76,12 @@ surprise(_, File, From, To, maps_case) :-
     synod_imports:lacks_char_type(File),
     \+ synod_imports:takes_swi(File, _),
     \+ synod_imports:is_for_swi(File).
+surprise(_, File, From, To, parses_codes) :-
+    synod_calls:has_text(File),
+    synod_calls:called(From, To, File, [], atom_codes, 2, _),
+    once(synod_calls:called(From, To, File, [], phrase, _, _)),
+    \+ synod_imports:has_swi(File),
+    \+ synod_check:directive(_, _, _, set_prolog_flag(double_quotes, codes)).
 surprise(_, File, From, To, no_input(Name/Arity)) :-
     member(Name/Arity, [read/1, read_term/2, get_char/1, get_code/1, get_single_char/1]),
     synod_calls:called(From, To, File, [], Name, Arity, _),

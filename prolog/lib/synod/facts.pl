@@ -188,7 +188,17 @@ consult(Module, File0) :-
     (   nonvar(File0), File0 = net(Name) -> module_file(Name, File)
     ;   File = File0
     ),
-    call(Module:use_module(File)).
+    bb_put(synod_left_out, none),
+    call(Module:use_module(File)),
+    bb_get(synod_left_out, PI),
+    (   PI == none -> true
+    ;   throw(error(permission_error(modify, replicated_procedure, PI), consult/1))
+    ).
+
+% The loader goes on whatever a hook throws, so consult/2 throws afterwards.
+refuse_clause(PI, Nothing) :-
+    bb_put(synod_left_out, PI),
+    refuse(error(permission_error(modify, replicated_procedure, PI), load/1), Nothing).
 
 module_file(Name, File) :-
     must_be(atom, Name),

@@ -21,7 +21,7 @@ user:term_expansion((:- set_prolog_flag(Flag, Value)), Terms) :-
     synod:expansion(synod:flag_expansion(Flag, Value, Terms), Terms).
 user:term_expansion(Clause, Terms) :-
     synod:replicated_clause(Clause, PI),
-    synod:refuse(error(permission_error(modify, replicated_procedure, PI), load/1), Terms).
+    synod:refuse_clause(PI, Terms).
 user:term_expansion(_, _) :-
     synod:note_declared,
     fail.

@@ -113,8 +113,9 @@ Directives that are goals run when the program has been loaded; a warning says s
 These differ: files cannot load each other in a circle, and `|` in a grammar rule needs an import of `library(dcgs)`.
 A module does not see the predicates of `user`: it calls `user:Goal`, or declares arguments by `meta_predicate/1`.
 `clause/2` reads only dynamic predicates. A program has no terminal, so `read/1` gives `end_of_file`; a warning says so.
-Without `library(swi)` in the program, sorting puts all floats before all integers, as the standard says. The condition
-of `:- if` is decided before the program is loaded, by built-in predicates, `current_predicate/1` and `exists_source/1`.
+Without `library(swi)` in the program, sorting puts all floats before all integers, as the standard says; the agent's log
+warns when that is against their values. The condition of `:- if` is decided before the program is loaded, by built-in
+predicates, `current_predicate/1` and `exists_source/1`.
 Grammar rules, and goals and rules that are built at run time, have no `*->`; in these goals and rules a cut in the
 condition of an if-then-else also cuts its else branch, so use `once/1` there.
 
@@ -185,7 +186,7 @@ Files are read as UTF-8, or as UTF-16 if that is what they are. One in ISO 8859-
 ]).
 
 :- use_module(library(error)).
-:- use_module(library(iso_ext), [setup_call_cleanup/3]).
+:- use_module(library(iso_ext), [bb_get/2, bb_put/2, setup_call_cleanup/3]).
 :- use_module(library(charsio), [char_type/2]).
 :- use_module(library(lists), [append/3, member/2, maplist/2]).
 :- use_module(library(synod_copies), [accessor/2, uncopied/1]).

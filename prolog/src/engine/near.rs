@@ -65,6 +65,12 @@ pub(super) fn with_remedy(error: String) -> String {
         "clause/2 reads only predicates that are declared by `:- dynamic(Name/Arity).`"
     } else if no_atom.starts_with(|c: char| c.is_ascii_digit()) && no_atom.contains("can_be/2") {
         "with `:- use_module(library(swi)).`, atom_concat/3 and its like take numbers, too"
+    } else if error.starts_with("error(permission_error(modify,facts,load)") {
+        "each engine loads the program anew: write first facts in `on(start)`"
+    } else if error.starts_with("error(permission_error(modify,replicated_procedure,")
+        && error.ends_with("consult/1)")
+    {
+        "facts do not come from files that are loaded: read the terms, and assert them"
     } else {
         return error;
     };

@@ -1,7 +1,7 @@
 //! Programs that state no imports, or were written for another Prolog system.
 
 use super::loading::warnings;
-use super::node::{Node, Options};
+use super::node::{Node, Options, error_of};
 use synod_prolog::frame::{FromEngine, Sandbox};
 
 crate::tests! {
@@ -12,6 +12,9 @@ crate::tests! {
     reading_the_terminal_is_a_warning
     errors_that_other_systems_lack_say_what_to_do
     numbers_are_ordered_by_value_only_with_library_swi
+    an_order_against_the_values_is_a_warning
+    codes_for_a_grammar_with_text_are_a_warning
+    a_consulted_file_with_facts_is_an_error
     a_goal_gets_its_imports
     a_goal_with_a_list_of_letters_is_solved
     a_programs_own_predicates_win
@@ -174,6 +177,42 @@ fn numbers_are_ordered_by_value_only_with_library_swi() {
     }
     let mut node = Node::start(&format!("{program}q(X) :- last([1], X).\n"), Options::side());
     assert_eq!(node.query("p(L)").0, ["L = [1,2,2.5]"]);
+}
+
+fn an_order_against_the_values_is_a_warning() {
+    let warning = "9.5 is ordered before 2,";
+    for (goal, count) in [
+        ("sort([2, 9.5], _)", 1),
+        ("keysort([2-a, 9.5-b], _)", 1),
+        ("setof(P-I, member(I-P, [tea-2, cake-9.5]), _)", 1),
+        ("2 @> 9.5, 9.5 @< 2", 1),
+        ("sort([2, 1.5, 2.0], _), sort([1-9.5, 2-2], _), msort([2, 9.5], _)", 0),
+    ] {
+        let mut node = Node::start("q.\n", Options::side());
+        assert_eq!(node.query(&format!("\\+ \\+ ({goal})")).0.len(), 1, "{goal}");
+        let log = node.stderr();
+        assert_eq!(log.matches(" is ordered before ").count(), count, "{goal}: {log}");
+        assert_eq!(log.matches(warning).count(), count, "{goal}: {log}");
+    }
+}
+
+fn codes_for_a_grammar_with_text_are_a_warning() {
+    let program = "hi --> \"hi\".\np(A) :- atom_codes(A, Cs), phrase(hi, Cs).\n";
+    let found = warnings(program);
+    assert!(matches!(&*found, [(2, _, text)] if text.contains("matches no codes")), "{found:?}");
+    for before in [":- use_module(library(swi)).", ":- set_prolog_flag(double_quotes, codes)."] {
+        assert_eq!(warnings(&format!("{before}\n{program}")), [], "{before}");
+    }
+}
+
+fn a_consulted_file_with_facts_is_an_error() {
+    let program = ":- use_module(library(synod)).\n:- replicated(item/1).\n";
+    let mut node = Node::start(program, Options::side());
+    std::fs::write(node.folder().join("items.pl"), "item(apple).\n").unwrap();
+    std::fs::write(node.folder().join("rules.pl"), "rule(1).\n").unwrap();
+    let end = node.transact("consult(items)").1;
+    assert!(error_of(&end).contains("item/1),consult/1); facts do not come"), "{end:?}");
+    assert_eq!(node.query("consult(rules), rule(X)").0, ["X = 1"]);
 }
 
 fn a_goal_gets_its_imports() {

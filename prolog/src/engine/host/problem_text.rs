@@ -45,6 +45,11 @@ pub(super) fn message(what: &Term) -> String {
              (`synod broadcast`) or as arguments of a goal, or read a file",
             arg(0)
         ),
+        Some(("parses_codes", 0)) => {
+            "text in a grammar rule stands for characters, and matches no codes: use atom_chars/2, or \
+             `:- use_module(library(swi)).`"
+                .to_owned()
+        }
         Some(("maps_case", 0)) => {
             "char_type/2 with upper(_) or lower(_) is true of every character, and gives it in that case: \
              `:- use_module(library(swi)).` makes it a test, and library(charsio) says that it is meant"
