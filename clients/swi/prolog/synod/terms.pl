@@ -58,7 +58,8 @@ put_rest([]) :- !.
 put_rest([Next|Rest]) :- !, put_char(','), put_term(Next), put_rest(Rest).
 put_rest(Tail) :- put_char('|'), put_term(Tail).
 
-print_float(Float) :- write_term(Float, [float_format('')]).
+% Seventeen digits name each float exactly. Versions of SWI-Prolog differ in how they are asked for the fewest.
+print_float(Float) :- format("~16e", [Float]).
 
 put_atom(Atom) :- blob(Atom, Type), Type \== text, !, type_error(synod_term, Atom).
 put_atom(Atom) :- is_plain(Atom), !, write(Atom).
