@@ -108,11 +108,12 @@ impl LiveGoal {
                     let (added, removed) = difference(&before.all, &all);
                     added.is_empty() && removed.is_empty()
                 });
-                let had_error = solved.error.take().is_some();
-                if !is_same {
+                // The end of an error is told with its own index, also if the answers are the old ones.
+                let is_news = solved.error.take().is_some() || !is_same;
+                if is_news {
                     solved.answers = Some(Arc::new(Answers { index, all }));
                 }
-                had_error || !is_same
+                is_news
             }
             Err(why) => solved.error.replace(why.clone()) != Some(why),
         });
