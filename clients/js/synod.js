@@ -125,14 +125,26 @@ export function term(parts, ...values) {
 export function checkBindings(bindings = {}) {
   if (Object.prototype.toString.call(bindings) !== '[object Object]') throw new TypeError('bindings are to be a plain object');
   for (const [name, value] of Object.entries(bindings)) {
-    if (typeof value === 'string' || Number.isFinite(value)) continue;
-    throw new TypeError(`${name} is to be text or a number, and is ${String(value)} (${typeof value})`);
+    if (typeof value === 'string') checkText(name, value);
+    else if (!Number.isFinite(value)) {
+      throw new TypeError(`${name} is to be text or a number, and is ${String(value)} (${typeof value})`);
+    }
   }
+}
+
+/** Prolog has no text with half of a surrogate pair. @param {string} name @param {string} text */
+function checkText(name, text) {
+  if (!/\p{Surrogate}/u.test(text)) return;
+  const message = `${name} has half of a character, as slice() leaves of an emoji: pass it through toWellFormed()`;
+  throw new SynodError({ code: 'bad_request', message });
 }
 
 /** @param {string | number | bigint} value */
 function written(value) {
-  if (typeof value === 'string') return `"${value.replace(/["\\\p{C}]|(?! )\p{Z}/gu, escaped)}"`;
+  if (typeof value === 'string') {
+    checkText('the text', value);
+    return `"${value.replace(/["\\\p{C}]|(?! )\p{Z}/gu, escaped)}"`;
+  }
   if (typeof value !== 'bigint' && !Number.isFinite(value)) throw new TypeError(`${value} cannot be written as a term`);
   // 1e21 is no number in Prolog, but 1.0e21 is. In parentheses a minus is no operator.
   const number = String(value).replace(/^(-?\d+)e/, '$1.0e');

@@ -42,6 +42,16 @@ test('a program reads facts, asks agents, and hears messages', async (t) => {
   assert.equal((await query(page, 'seen(_, 200)')).length, 1);
 });
 
+test('floats reach the node and come back as they are', async (t) => {
+  const node = await startNode(t);
+  const program = `${PROGRAM}on(event(_, _, price(X))) :- assertz(seen(price, X)).`;
+  const page = await openAgent(t, node, 'floats.pl', program);
+  const prices = [1.5, -0.1, 0.1 + 0.2, 1e-7, Number.MAX_VALUE, Number.MIN_VALUE];
+  for (const X of prices) await page.evaluate(`agent.run('broadcast(price(X))', { X: ${X} })`);
+  await answered(page, `findall(X, seen(price, X), Xs), length(Xs, ${prices.length})`);
+  assert.deepEqual((await query(page, 'seen(price, X)')).map(({ X }) => X), prices);
+});
+
 test('what a page cannot do says so, and has changed nothing', async (t) => {
   const node = await startNode(t);
   const page = await openAgent(t, node, 'cannot.pl', PROGRAM, /has changed nothing/);
@@ -89,6 +99,7 @@ test('a token that is revoked ends the agent, which goes on with another one', a
 test('a page of another server runs an agent', async (t) => {
   const page = await openElsewhere(t, PROGRAM);
   await assert.rejects(page.evaluate(`agent.run('broadcast(a(W))', { W: undefined })`), /TypeError: W is to be text/);
+  await assert.rejects(page.evaluate(`agent.run('broadcast(a(W))', { W: '🐟'.slice(0, 1) })`), /W has half of a character/);
   assert.deepEqual(await page.evaluate(`agent.run('X is N + 1', { N: 1 })`), { X: 2 });
   assert.deepEqual(await page.evaluate(`agent.query('X is N + 1', { N: -0.5 })`), [{ X: 0.5 }]);
   await page.evaluate(`agent.run('broadcast(sum)')`);

@@ -58,6 +58,27 @@ test('a binding without a value is refused, since its variable would match anyth
   assert.throws(() => term`f(${undefined})`, TypeError);
 });
 
+test('text with half of a character is refused, with what to do', async (t) => {
+  const refusal = { code: 'bad_request', message: /half of a character.*toWellFormed/ };
+  for (const W of ['a🐟'.slice(0, 2), '🐟a'.slice(1)]) {
+    await assert.rejects(client(t).broadcast('audit(W)', { bindings: { W } }), refusal);
+    assert.throws(() => term`f(${W})`, refusal);
+  }
+});
+
+test('the change that ends an error has the index of the facts that ended it', async (t) => {
+  const synod = client(t);
+  const options = { ...bank, bindings: { Name: (await account(synod, 7)).name } };
+  const changes = synod.live('account(Name, B), X is 1 // (B - 8)', options);
+  assert.equal((await changes.next()).value.added.length, 1);
+  await synod.transact('change(Name, 1)', options);
+  assert.equal((await changes.next()).value.error.code, 'threw');
+  const { index } = await synod.transact('change(Name, -1)', options);
+  const { value: change } = await changes.next();
+  assert.deepEqual([change.added, change.removed, change.error], [[], [], undefined]);
+  assert.ok(change.index >= index, `${change.index} is before ${index}`);
+});
+
 test('terms are written with any text and number', async (t) => {
   const synod = client(t);
   const values = [`O'Hara`, '"), halt, f("', '\\', 'a\nb\u0000\u2028', 'Grüße 🐟', -1, 0.5, 1e21, -1e-7];

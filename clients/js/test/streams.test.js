@@ -171,6 +171,7 @@ for (const { way, WebSocket, skip } of ways) {
     const live = (Text) => synod.live('X = Text', { agent: 'bank', bindings: { Text } }).next();
     await live('other');
     await assert.rejects(live('🐟'.slice(0, 1)), { code: 'bad_request' });
+    await assert.rejects(synod.live('🐟'.slice(0, 1), { agent: 'bank' }).next(), { code: 'bad_request', status: 400 });
     // The node may close the connection before all is sent.
     await assert.rejects(live('x'.repeat(1 << 20)), ({ code }) => ['too_large', 'unreachable'].includes(code));
     await live('other');
