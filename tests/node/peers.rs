@@ -1,5 +1,6 @@
 //! Tests of nodes that are connected: the address book, gossip, and calls and messages to agents on other nodes.
 
+use crate::support::in_namespace;
 use crate::world::{
     Node, Process, RunOutput, SYNOD, World, children, cpu_ticks, is_running, json_lines, kill,
     wait_for,
@@ -342,4 +343,18 @@ fn a_start_without_listen_keeps_the_addresses_of_the_last_one() {
     let other = listening(&["--listen", "/ip4/127.0.0.3/tcp/0"]);
     assert!(other.contains("127.0.0.3") && !other.contains("127.0.0.2"), "{other}");
     assert_eq!(listening(&[]), other);
+}
+
+#[test]
+fn a_node_with_a_shared_space_starts_on_a_host_without_an_address() {
+    let test = "peers::a_node_with_a_shared_space_starts_on_a_host_without_an_address";
+    in_namespace(test, "ip address flush dev lo", || {
+        let world = World::new();
+        let node = world.up(&["--no-mdns"]);
+        world.run_ok(["space", "create", "bank"]);
+        node.down();
+        let node = world.up(&["--no-mdns"]);
+        assert!(node.broadcast("hello") > 0);
+        world.run_ok(["space", "ticket", "bank"]);
+    });
 }

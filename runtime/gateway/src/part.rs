@@ -76,7 +76,8 @@ impl Part for Gateway {
 /// Returns the node, and the peers that it was told to stay connected with. Pages have no key of a private network.
 async fn relays(net: &Net) -> Relays {
     let Some(bridge) = net.bridge().filter(|_| net.network.is_none()) else { return Arc::new([]) };
-    let own = bridge.listening().await.into_iter().filter(|address| host(address).is_some());
+    let own =
+        synod_net::listening(bridge).await.into_iter().filter(|address| host(address).is_some());
     // Those who get a page's addresses are elsewhere.
     let own = own.min_by_key(|address| host(address).is_some_and(|ip| ip.is_loopback()));
     let book = bridge.address_book().await;

@@ -36,7 +36,7 @@ use directory::Directory;
 pub use directory::{Agent, MAX_NAME_BYTES, Record, name};
 pub use framing::{receive_json, send_json};
 pub use join::{Joined, follow, join};
-pub use listen::remembered_listen;
+pub use listen::{listening, remembered_listen};
 use listen::{save_addresses, save_flags, saved_addresses};
 use listeners::Listeners;
 pub use listeners::has_kept_listeners;

@@ -6,11 +6,14 @@ use rustls_pki_types::{CertificateDer, PrivateKeyDer};
 use serde::{Deserialize, Serialize};
 use std::net::{TcpListener, UdpSocket};
 use std::path::Path;
-use synod_bridge::{Bridge, Certificate, Origin};
+use std::time::Duration;
+use synod_bridge::{Bridge, Certificate, Multiaddr, Origin};
 use synod_store::folder::replace_file;
 
 /// The file in the data folder with the ports that the system assigned, so that the node uses them again.
 const LISTEN_FILE: &str = "listen.json";
+/// How long listeners may take to report an address.
+const ADDRESS_TIMEOUT: Duration = Duration::from_secs(5);
 
 #[derive(Debug, Default, Serialize, Deserialize)]
 struct ListenFile {
@@ -102,11 +105,16 @@ pub(crate) fn saved_addresses(root: &Path, asked: &[String]) -> Option<Vec<Strin
     (is_usable && file.listen.iter().all(|address| is_free(address))).then_some(file.listen)
 }
 
+/// Returns the listen addresses once each listener has one. On a host without an address that is never: then none.
+pub async fn listening(bridge: &Bridge) -> Vec<Multiaddr> {
+    tokio::time::timeout(ADDRESS_TIMEOUT, bridge.listening()).await.unwrap_or_default()
+}
+
 /// Saves the ports that the system assigned.
 pub(crate) async fn save_addresses(root: &Path, asked: &[String], bridge: &Bridge) {
     let has_no_port = |address: &String| address.contains("/tcp/0") || address.contains("/udp/0");
     // Waits until each has its port.
-    if bridge.listening().await.is_empty() || !asked.iter().any(has_no_port) {
+    if listening(bridge).await.is_empty() || !asked.iter().any(has_no_port) {
         return;
     }
     let listeners = bridge.listeners().await;
