@@ -144,6 +144,26 @@ fn restored_error(from: &Path) -> String {
 }
 
 #[test]
+fn damage_in_an_earlier_backup_is_not_blamed_on_the_node() {
+    let world = World::on_loopback();
+    let node = keeper(&world);
+    node.broadcast("keep(a_mark_in_the_log)");
+    let folder = world.path().join("backups/");
+    world.run_ok(["backup", text(&folder)]);
+    let first = folder.join("000001.synod");
+    let mut bytes = std::fs::read(&first).unwrap();
+    let mark = bytes.windows(17).position(|found| found == b"a_mark_in_the_log").unwrap();
+    bytes[mark] ^= 1;
+    std::fs::write(&first, bytes).unwrap();
+    node.broadcast("keep(1)");
+    let ran = world.run(["backup", text(&folder)]);
+    assert!(ran.code == 1 && ran.stderr.contains("begin anew with --full"), "{ran:?}");
+    assert!(!ran.stderr.contains("own files"), "{ran:?}");
+    world.run_ok(["backup", text(&folder), "--full"]);
+    world.run_ok(["backup", "verify", text(&folder)]);
+}
+
+#[test]
 fn what_is_damaged_cut_or_foreign_is_refused_and_leaves_nothing() {
     let world = World::on_loopback();
     let node = keeper(&world);

@@ -207,9 +207,14 @@ async fn back_up(
             let archive = Archive::open(path).map_err(failure)?;
             print(&archive.volumes[0], &mut global.out())?;
             if let Err(e) = archive.check_logs(true) {
-                say(format_args!(
-                    "synod: the node's own files are damaged, and so is this backup: {e}"
-                ));
+                match archive.volumes[1..].iter().try_for_each(|volume| volume.check(|_| ())) {
+                    Ok(()) => say(format_args!(
+                        "synod: the node's own files are damaged, and so is this backup: {e}"
+                    )),
+                    Err(earlier) => say(format_args!(
+                        "synod: this backup continues a damaged one, so begin anew with --full: {earlier}"
+                    )),
+                }
             }
             say(format_args!("synod: {e}"));
             Ok(Verdict::No)
