@@ -68,6 +68,9 @@ mod placing;
 #[cfg(feature = "tunnels")]
 mod privileges;
 mod programs;
+#[path = "../cli/pty.rs"]
+#[allow(dead_code, reason = "another test binary uses the rest of it")]
+mod pty;
 mod rebuild;
 mod recover;
 mod rejoin;

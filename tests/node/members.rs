@@ -1,6 +1,7 @@
 //! Tests of membership: tickets, promotions, removals, and nodes that may not join.
 
 use crate::group::{Group, MAX_FAILOVER_TIME, Place, SPACE, ticket};
+use crate::pty::Terminal;
 use crate::world::{World, kill, wait_for};
 use rustix::process::Signal;
 use serde_json::{Value, json};
@@ -74,32 +75,62 @@ fn a_learner_votes_before_a_removal_would_cost_the_quorum() {
     ok(change(leader, "remove", removed));
     assert_eq!(leader.part("delta").as_deref(), Some("voter"));
     ok(leader.try_broadcast("hello"));
+    let remarks = ok(change(leader, "remove", "delta"))["remarks"].to_string();
+    assert!(remarks.contains(&format!("nothing can be written without {away}")), "{remarks}");
+}
 
-    // No learner is left to take a place.
-    let needed = format!("nothing could be written without {away}");
-    let text = error_text(change(leader, "remove", "delta"));
-    assert!(text.starts_with("refused") && text.contains(&needed), "{text}");
-    let ran = leader.world.run(["space", "leave", SPACE]);
-    assert!(ran.code == 2 && ran.stderr.contains(&needed), "{ran:?}");
-    assert_eq!(leader.part("delta").as_deref(), Some("voter"));
-    ok(leader.try_broadcast("hello"));
-    let ran = leader.world.run(["space", "remove", "delta", "--space", SPACE, "--force"]);
-    let lost = format!("nothing can be written without {away}");
-    assert!(ran.code == 0 && ran.stderr.contains(&lost), "{ran:?}");
+/// Kills a follower, and waits until the others miss it. Returns its name, the leader and the other follower.
+fn without_a_follower(group: &mut Group) -> (&'static str, &Place, &Place) {
+    let leader = group.leader();
+    group.places[(leader + 1) % 3].kill();
+    let [leader, away, other] = [0, 1, 2].map(|n| &group.places[(leader + n) % 3]);
+    for place in [leader, other] {
+        wait_for("it to be missed", || {
+            let members = place.members();
+            let mut all = members["members"].as_array().unwrap().iter();
+            all.all(|member| member["is_connected"] == (member["node"] != away.name))
+        });
+    }
+    (away.name, leader, other)
 }
 
 #[test]
-fn a_voter_that_the_quorum_needs_leaves_by_force() {
+fn a_person_is_asked_before_a_removal_costs_the_quorum() {
     let mut group = Group::of_three();
+    let (away, leader, other) = without_a_follower(&mut group);
+    let answered = |args: [&str; 3], keys: &str| {
+        let mut terminal = Terminal::start(leader.world.command(args));
+        terminal.until(&format!("nothing could be written without {away}"));
+        terminal.until("Go ahead? [y/N] ");
+        terminal.keys(keys);
+        terminal.wait()
+    };
+    assert_eq!(answered(["space", "remove", other.name], "\r"), 2);
+    assert_eq!(answered(["space", "leave", SPACE], "n\r"), 2);
+    assert_eq!(leader.part(other.name).as_deref(), Some("voter"));
+    ok(leader.try_broadcast("hello"));
+    assert_eq!(answered(["space", "remove", other.name], "y\r"), 0);
+    assert_eq!(leader.part(other.name), None);
+}
+
+#[test]
+fn a_script_leaves_and_is_warned_if_that_costs_the_quorum() {
+    let mut group = Group::of_three();
+    let (away, leader, other) = without_a_follower(&mut group);
+    let ran = other.world.run(["space", "leave", SPACE]);
+    let lost = format!("nothing can be written without {away}");
+    assert!(ran.code == 0 && ran.stderr.contains(&lost), "{ran:?}");
+    wait_for("it to be gone", || leader.part(other.name).is_none());
+}
+
+#[test]
+fn a_removed_leader_is_not_named_as_the_leader() {
+    let group = Group::of_three();
     let leader = group.leader();
-    group.places[(leader + 1) % 3].kill();
-    let (leaving, leader) = (&group.places[(leader + 2) % 3], &group.places[leader]);
-    wait_for("it to be missed", || {
-        leaving.members().to_string().contains(r#""is_connected":false"#)
-    });
-    assert_eq!(leaving.world.run(["space", "leave", SPACE]).code, 2);
-    leaving.world.run_ok(["space", "leave", SPACE, "--force"]);
-    wait_for("it to be gone", || leader.part(leaving.name).is_none());
+    let (asked, leader) = (&group.places[(leader + 1) % 3], &group.places[leader]);
+    let id = asked.members()["leader"].clone();
+    let members = ok(change(asked, "remove", leader.name));
+    assert_ne!(members["leader"], id, "{members}");
 }
 
 #[test]

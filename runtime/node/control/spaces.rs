@@ -5,31 +5,12 @@ use crate::node::Node;
 use axum::extract::{Path, Query, State};
 use axum::routing::{get, post};
 use axum::{Json, Router};
-use serde::Deserialize;
 use serde_json::{Value, json};
 use synod_api::{
     CreateSpace, JoinSpace, LeftSpace, MemberRequest, Members, RecoverSpace, RetainRequest,
     Retained, SpaceInfo, TicketInfo, TicketRequest,
 };
 use synod_capability::{ApiError, JsonBody};
-
-/// The query of a change of a member.
-#[derive(Deserialize)]
-#[serde(deny_unknown_fields)]
-struct Changing {
-    space: Option<String>,
-    /// Remove it even if that costs the quorum.
-    #[serde(default)]
-    force: bool,
-}
-
-/// The query of leaving a space.
-#[derive(Deserialize)]
-struct Leaving {
-    /// Leave even if that costs the quorum.
-    #[serde(default)]
-    force: bool,
-}
 
 pub(super) fn router() -> Router<Node> {
     Router::new()
@@ -86,24 +67,20 @@ async fn members(State(node): State<Node>, query: InQuery<InSpace>) -> Reply<Mem
 async fn change(
     State(node): State<Node>,
     what: InPath,
-    query: InQuery<Changing>,
+    query: InQuery<InSpace>,
     JsonBody(request): JsonBody<MemberRequest>,
 ) -> Reply<Members> {
-    let (Path(what), Query(Changing { space, force })) = (what?, query?);
+    let (Path(what), Query(InSpace { space })) = (what?, query?);
     if !["promote", "remove", "transfer"].contains(&&*what) {
         let text = format!("a member is not {what}d: promote, remove or transfer");
         return Err(ApiError::new("not_found", text));
     }
-    Ok(Json(node.change_member(space.as_deref(), &what, &request.member, force).await?))
+    Ok(Json(node.change_member(space.as_deref(), &what, &request.member).await?))
 }
 
-async fn leave(
-    State(node): State<Node>,
-    name: InPath,
-    query: InQuery<Leaving>,
-) -> Reply<LeftSpace> {
-    let (Path(name), Query(Leaving { force })) = (name?, query?);
-    Ok(Json(LeftSpace { aside: node.leave_space(&name, force).await? }))
+async fn leave(State(node): State<Node>, name: InPath) -> Reply<LeftSpace> {
+    let Path(name) = name?;
+    Ok(Json(LeftSpace { aside: node.leave_space(&name).await? }))
 }
 
 async fn retain(

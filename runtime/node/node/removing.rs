@@ -11,19 +11,21 @@ use synod_space::Space;
 const REMOVE_TIMEOUT: Duration = Duration::from_secs(5);
 
 impl Node {
-    pub(super) async fn remove_member(
-        &self,
-        space: &Space,
-        id: u64,
-        force: bool,
-    ) -> Result<Members, ErrorBody> {
-        self.keep_quorum_without(space, id, force).await?;
-        // Before the removal, since the space may have no quorum afterwards. A member is removed even if this fails.
+    pub(super) async fn remove_member(&self, space: &Space, id: u64) -> Result<Members, ErrorBody> {
+        // First, since the space may have no quorum afterwards. A member is removed even if this fails.
         let is_banned = ban(space, id).await;
-        space.ask(LeaderRequest::Remove(id)).await.map_err(|why| error("refused", why))?;
+        self.keep_quorum_without(space, id).await?;
+        let is_member = || space.membership().members().contains_key(&id);
+        let was_member = is_member();
+        // A leader that removes itself may end before it has answered.
+        if let Err(why) = space.ask(LeaderRequest::Remove(id)).await
+            && (!was_member || is_member())
+        {
+            return Err(error("refused", why));
+        }
         // The leader has applied it. This node may lag behind.
         let mut applied = space.feed().follow();
-        let is_gone = |_: &u64| !space.membership().members().contains_key(&id);
+        let is_gone = |_: &u64| !is_member();
         drop(tokio::time::timeout(REMOVE_TIMEOUT, applied.wait_for(is_gone)).await);
         let mut members = self.members(Some(space.name())).await?;
         members.remarks.extend(lost_quorum(&members.members));
@@ -32,36 +34,17 @@ impl Node {
     }
 
     /// Promotes connected learners if most voters would not be connected without a member. Afterwards no leader could.
-    /// Without `force`, fails if the space has a quorum and would still lose it.
     pub(super) async fn keep_quorum_without(
         &self,
         space: &Space,
         id: u64,
-        force: bool,
     ) -> Result<(), ErrorBody> {
-        let mut members = self.members(Some(space.name())).await?.members;
-        let successors = successors(&members, id);
-        for learner in members.iter_mut().filter(|member| successors.contains(&member.id)) {
-            match space.ask(LeaderRequest::Promote(learner.id)).await {
-                // This node may not have applied it yet.
-                Ok(()) => "voter".clone_into(&mut learner.part),
-                Err(why) => {
-                    let learner = learner.id;
-                    tracing::warn!(
-                        "member {learner} does not vote in the place of member {id}: {why}"
-                    );
-                }
+        for learner in successors(&self.members(Some(space.name())).await?.members, id) {
+            if let Err(why) = space.ask(LeaderRequest::Promote(learner)).await {
+                tracing::warn!("member {learner} does not vote in the place of member {id}: {why}");
             }
         }
-        if force || !costs_quorum(&members, id) {
-            return Ok(());
-        }
-        let text = format!(
-            "too few voters would remain connected, and nothing could be written without {}: first bring them back, or \
-             `synod space remove` them if they are lost for good. --force goes ahead all the same",
-            away(&members)
-        );
-        Err(error("refused", text))
+        Ok(())
     }
 }
 
@@ -81,20 +64,9 @@ fn successors(members: &[MemberInfo], removed: u64) -> Vec<u64> {
     if learners.len() == lacking { learners } else { Vec::new() }
 }
 
-/// Whether most voters are connected, and would not be without a member.
-fn costs_quorum(members: &[MemberInfo], removed: u64) -> bool {
-    let others = members.iter().filter(|member| member.id != removed);
-    lacking(members.iter()) == 0 && lacking(others) > 0
-}
-
-/// The names of the voters that are not connected.
-fn away(members: &[MemberInfo]) -> String {
-    let away = members.iter().filter(|member| member.part == "voter" && !member.is_connected);
-    away.map(|voter| voter.node.as_str()).collect::<Vec<_>>().join(", ")
-}
-
 fn lost_quorum(members: &[MemberInfo]) -> Option<String> {
-    let away = away(members);
+    let away = members.iter().filter(|member| member.part == "voter" && !member.is_connected);
+    let away = away.map(|voter| voter.node.as_str()).collect::<Vec<_>>().join(", ");
     (lacking(members.iter()) > 0).then(|| {
         format!(
             "too few of the remaining voters are connected, so nothing can be written without {away}: bring them \

@@ -214,7 +214,8 @@ impl Node {
         let uses = uses.unwrap_or(TICKET_USES);
         let mut addresses = Vec::new();
         if let Some(bridge) = net.bridge() {
-            let useful = synod_bridge::most_useful(bridge.listening().await, MAX_ADDRESSES);
+            let useful =
+                synod_bridge::most_useful(synod_net::listening(bridge).await, MAX_ADDRESSES);
             addresses = useful.iter().map(ToString::to_string).collect();
         }
         let ticket = Ticket {
@@ -322,7 +323,7 @@ impl Node {
     }
 
     /// Leaves a space, and returns where its data is kept: nowhere, if its folder is gone.
-    pub async fn leave_space(&self, name: &str, force: bool) -> Result<String, ErrorBody> {
+    pub async fn leave_space(&self, name: &str) -> Result<String, ErrorBody> {
         if self.is_closed(name) && !self.has_space(name) {
             // A task that rejoins the space could open it.
             let _guard = self.0.space_changes.lock().await;
@@ -351,7 +352,7 @@ impl Node {
         let me = self.own_member_id(&space, &net).filter(|_| !is_gone);
         if let Some(me) = me {
             let others = space.membership().members().len() > 1;
-            self.keep_quorum_without(&space, me, force).await?;
+            self.keep_quorum_without(&space, me).await?;
             if others && space.leader().leader == Some(me) {
                 self.transfer_leadership(&space, me, &net).await?;
             }
@@ -403,6 +404,8 @@ impl Node {
         let me = self.own_member_id(&space, &net);
         let Leader { role, term, leader } = space.leader();
         let (membership, reached) = (space.membership(), space.member_progress());
+        // Raft names a removed leader until the next election.
+        let leader = leader.filter(|&id| membership.removed_at(id).is_none());
         let index = space.read_state(|state| state.index()).await.ok_or_else(stopping_error)?;
         let is_waiting =
             leader.is_none() && !space.is_observed() && membership.members().is_empty();
@@ -454,7 +457,6 @@ impl Node {
         space: Option<&str>,
         action: &str,
         member: &str,
-        force: bool,
     ) -> Result<Members, ErrorBody> {
         let found = self.shared_space(space)?;
         if found.is_observed() {
@@ -475,7 +477,7 @@ impl Node {
         };
         let ask = match action {
             "promote" => LeaderRequest::Promote(id),
-            "remove" => return self.remove_member(&found, id, force).await,
+            "remove" => return self.remove_member(&found, id).await,
             _ => LeaderRequest::Transfer(id),
         };
         found.ask(ask).await.map_err(|why| error("refused", why))?;

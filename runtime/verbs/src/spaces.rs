@@ -2,13 +2,14 @@
 
 use super::create::Create;
 use super::members::show;
+use super::quorum::{confirm, needed_without};
 use super::recover::Recover;
 use super::space_arg::SpaceArg;
 use clap::{Args, Subcommand};
 use serde_json::Value;
 use synod_api::{
-    AgentBehind, JoinSpace, LeftSpace, MemberRequest, Members, RetainRequest, Retained, SpaceInfo,
-    TicketInfo, TicketRequest,
+    AgentBehind, JoinSpace, LeftSpace, MemberInfo, MemberRequest, Members, RetainRequest, Retained,
+    SpaceInfo, TicketInfo, TicketRequest,
 };
 use synod_cli::{Client, Failure, Global, Table, Verdict, encode, say, units};
 use synod_core::retention::Retention;
@@ -36,7 +37,7 @@ pub(crate) enum Space {
     /// Make a learner a voter
     Promote(Member),
     /// Remove a member for good
-    Remove(Remove),
+    Remove(Member),
     /// Transfer the leadership to a voter
     Transfer(Member),
     /// Set how much of a space's log this node keeps
@@ -81,19 +82,6 @@ pub(crate) struct Join {
 pub(crate) struct Leave {
     /// The space
     name: String,
-    /// Leave even if too few voters remain connected for the others to write
-    #[arg(long, env = "SYNOD_LEAVE_FORCE", hide_env = true, value_parser = units::switch())]
-    force: bool,
-}
-
-/// The arguments of `remove`.
-#[derive(Debug, Args)]
-pub(crate) struct Remove {
-    #[command(flatten)]
-    member: Member,
-    /// Remove it even if too few voters remain connected to write
-    #[arg(long, env = "SYNOD_REMOVE_FORCE", hide_env = true, value_parser = units::switch())]
-    force: bool,
 }
 
 /// The arguments of `retain`.
@@ -142,18 +130,16 @@ impl Space {
                 }
                 show(&members, global)
             }
-            Self::Leave(Leave { name, force }) => leave(&client, &name, force, global).await,
+            Self::Leave(Leave { name }) => leave(&client, &name, global).await,
             Self::List => list(&client, global).await,
             Self::Members(MembersOf { name, space }) => {
                 let space = SpaceArg { space: name.or(space.space) };
                 let path = format!("/v1/spaces/members{}", space.as_query());
                 show(&client.get(&path).await?, global)
             }
-            Self::Promote(member) => member.change(&client, "promote", false, global).await,
-            Self::Remove(Remove { member, force }) => {
-                member.change(&client, "remove", force, global).await
-            }
-            Self::Transfer(member) => member.change(&client, "transfer", false, global).await,
+            Self::Promote(member) => member.change(&client, "promote", global).await,
+            Self::Remove(member) => member.remove(&client, global).await,
+            Self::Transfer(member) => member.change(&client, "transfer", global).await,
             Self::Retain(Retain { name, retain }) => {
                 set_retention(&client, &name, retain, global).await
             }
@@ -187,34 +173,43 @@ impl Ticket {
 }
 
 impl Member {
+    async fn remove(self, client: &Client, global: &Global) -> Result<Verdict, Failure> {
+        let is_meant = |member: &MemberInfo| match self.member.parse::<u64>() {
+            Ok(id) => member.id == id,
+            Err(_) => member.node == self.member,
+        };
+        if let Some(away) = needed_without(client, &self.space.as_query(), is_meant).await {
+            confirm(&away)?;
+        }
+        self.change(client, "remove", global).await
+    }
+
     async fn change(
         self,
         client: &Client,
         action: &str,
-        force: bool,
         global: &Global,
     ) -> Result<Verdict, Failure> {
         let path = format!("/v1/spaces/members/{action}{}", self.space.as_query());
-        let path = forced(path, force);
         let members = client.post(&path, &MemberRequest { member: self.member }).await?;
         show(&members, global)
     }
 }
 
-/// Adds `force` to the query of a path if it is set. Nodes of older builds refuse the parameter.
-fn forced(path: String, force: bool) -> String {
-    let joint = if path.contains('?') { '&' } else { '?' };
-    if force { format!("{path}{joint}force=true") } else { path }
-}
-
-async fn leave(
-    client: &Client,
-    name: &str,
-    force: bool,
-    global: &Global,
-) -> Result<Verdict, Failure> {
-    let path = forced(format!("/v1/spaces/{}/leave", encode(name)), force);
+async fn leave(client: &Client, name: &str, global: &Global) -> Result<Verdict, Failure> {
+    let query = SpaceArg { space: Some(name.to_owned()) }.as_query();
+    let away = needed_without(client, &query, |member| member.is_here).await;
+    if let Some(away) = &away {
+        confirm(away)?;
+    }
+    let path = format!("/v1/spaces/{}/leave", encode(name));
     let left: LeftSpace = client.post(&path, &Value::Null).await?;
+    if let Some(away) = away {
+        say(format_args!(
+            "synod: nothing can be written without {away}: bring them back, or if they are lost for good, see \
+             `synod space recover`"
+        ));
+    }
     let mut out = global.out();
     if out.is_json() {
         out.json(&left)?;
