@@ -1,7 +1,7 @@
 //! An agent's queue of triggers without a position in the log: messages, datagrams, due timers.
 //! They are handled at most once: what does not fit is dropped and counted, and the queue ends with the node.
 
-use std::collections::VecDeque;
+use std::collections::{HashMap, VecDeque};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use synod_prolog::frame::Trigger;
@@ -25,19 +25,47 @@ pub(crate) struct Mailbox {
 #[derive(Debug, Default)]
 struct Queue {
     triggers: VecDeque<Trigger>,
+    tally: Tally,
+}
+
+/// What is known of the waiting triggers without a look at each.
+#[derive(Debug, Default)]
+struct Tally {
     bytes: usize,
+    /// How often each timer's term waits: more than once only if it was put back.
+    timers: HashMap<Vec<u8>, usize>,
+}
+
+impl Tally {
+    fn add(&mut self, trigger: &Trigger) {
+        self.bytes += size(trigger);
+        if let Trigger::Timer { term } = trigger {
+            *self.timers.entry(term.clone()).or_default() += 1;
+        }
+    }
+
+    fn subtract(&mut self, trigger: &Trigger) {
+        self.bytes -= size(trigger);
+        if let Trigger::Timer { term } = trigger
+            && let Some(count) = self.timers.get_mut(term)
+        {
+            *count -= 1;
+            if *count == 0 {
+                self.timers.remove(term);
+            }
+        }
+    }
 }
 
 impl Mailbox {
     /// Adds a trigger. Returns false if there is no room: then it is dropped.
     pub(super) fn put(&self, trigger: Trigger) -> bool {
-        let size = size(&trigger);
         let mut queue = self.lock();
-        if queue.bytes + size > MAILBOX_BYTES {
+        if queue.tally.bytes + size(&trigger) > MAILBOX_BYTES {
             self.dropped.fetch_add(1, Ordering::Relaxed);
             return false;
         }
-        queue.bytes += size;
+        queue.tally.add(&trigger);
         queue.triggers.push_back(trigger);
         drop(queue);
         self.arrived.notify_one();
@@ -48,30 +76,35 @@ impl Mailbox {
     pub(super) fn put_back(&self, triggers: impl DoubleEndedIterator<Item = Trigger>) {
         let mut queue = self.lock();
         for trigger in triggers.rev() {
-            queue.bytes += size(&trigger);
+            queue.tally.add(&trigger);
             queue.triggers.push_front(trigger);
         }
     }
 
     /// Adds a timer's trigger, unless the same one still waits: so a slow handler is not flooded.
     pub(super) fn put_timer(&self, term: &[u8]) {
-        let waits = |trigger: &Trigger| matches!(trigger, Trigger::Timer { term: t } if t == term);
-        if !self.lock().triggers.iter().any(waits) {
+        if !self.has_timer(term) {
             self.put(Trigger::Timer { term: term.to_vec() });
         }
     }
 
     /// Removes the trigger of a cancelled timer.
     pub(super) fn remove_timer(&self, term: &[u8]) {
-        self.remove(|trigger| matches!(trigger, Trigger::Timer { term: t } if t == term));
+        if self.has_timer(term) {
+            self.remove(|trigger| matches!(trigger, Trigger::Timer { term: t } if t == term));
+        }
+    }
+
+    fn has_timer(&self, term: &[u8]) -> bool {
+        self.lock().tally.timers.contains_key(term)
     }
 
     /// Removes the triggers that are no longer to be handled.
     pub(super) fn remove(&self, is_it: impl Fn(&Trigger) -> bool) {
         let mut queue = self.lock();
-        let freed: usize = queue.triggers.iter().filter(|t| is_it(t)).map(size).sum();
-        queue.triggers.retain(|trigger| !is_it(trigger));
-        queue.bytes -= freed;
+        let Queue { triggers, tally } = &mut *queue;
+        triggers.iter().filter(|trigger| is_it(trigger)).for_each(|it| tally.subtract(it));
+        triggers.retain(|trigger| !is_it(trigger));
     }
 
     /// Removes and returns the oldest triggers, `max` at most.
@@ -80,7 +113,7 @@ impl Mailbox {
         let mut room = Room::default();
         let len = queue.triggers.iter().take(max).take_while(|next| room.takes(next)).count();
         let taken: Vec<_> = queue.triggers.drain(..len).collect();
-        queue.bytes -= taken.iter().map(size).sum::<usize>();
+        taken.iter().for_each(|trigger| queue.tally.subtract(trigger));
         taken
     }
 
@@ -94,7 +127,7 @@ impl Mailbox {
     }
 
     pub(super) fn bytes(&self) -> usize {
-        self.lock().bytes
+        self.lock().tally.bytes
     }
 
     pub(super) fn dropped(&self) -> u64 {
@@ -179,6 +212,19 @@ mod tests {
         mailbox.put_timer(b"b");
         mailbox.remove_timer(b"a");
         assert_eq!(mailbox.take(9).len(), 1, "one that is cancelled waits no longer");
-        assert_eq!(mailbox.lock().bytes, 0);
+        assert_eq!(mailbox.bytes(), 0);
+    }
+
+    #[test]
+    fn a_timer_that_was_put_back_waits_until_its_last_trigger_is_taken() {
+        let mailbox = Mailbox::default();
+        mailbox.put_timer(b"a");
+        let taken = mailbox.take(9);
+        mailbox.put_timer(b"a");
+        mailbox.put_back(taken.into_iter());
+        assert_eq!(mailbox.take(1).len(), 1);
+        mailbox.put_timer(b"a");
+        assert_eq!(mailbox.take(9).len(), 1);
+        assert!(mailbox.lock().tally.timers.is_empty());
     }
 }

@@ -1,6 +1,7 @@
 //! An agent's timers. They belong to the node, so they survive the engine.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::Instant;
 
@@ -13,12 +14,14 @@ pub(super) const MIN_PERIOD: Duration = Duration::from_millis(1);
 #[derive(Debug, Default)]
 pub(super) struct Timers {
     by_time: BTreeMap<(Instant, u64), Timer>,
+    /// When they are due, by their term, whether they repeat, and their id.
+    by_term: BTreeMap<(Arc<[u8]>, bool, u64), Instant>,
     next_id: u64,
 }
 
 #[derive(Debug)]
 struct Timer {
-    term: Vec<u8>,
+    term: Arc<[u8]>,
     every: Option<Duration>,
 }
 
@@ -31,8 +34,9 @@ impl Timers {
         every: bool,
         term: Vec<u8>,
     ) -> bool {
+        let term = Arc::from(term);
         if every {
-            self.by_time.retain(|_, timer| timer.every.is_none() || timer.term != term);
+            self.remove(&term, true);
         }
         if self.by_time.len() >= MAX_TIMERS {
             return false;
@@ -47,7 +51,9 @@ impl Timers {
 
     /// Cancels all timers with this term.
     pub(super) fn cancel(&mut self, term: &[u8]) {
-        self.by_time.retain(|_, timer| timer.term != term);
+        let term = Arc::from(term);
+        self.remove(&term, false);
+        self.remove(&term, true);
     }
 
     /// Returns when the next timer is due.
@@ -59,12 +65,13 @@ impl Timers {
     pub(super) fn due(&mut self, now: Instant) -> Vec<Vec<u8>> {
         let mut due = Vec::new();
         while let Some(entry) = self.by_time.first_entry() {
-            let (at, _) = *entry.key();
+            let (at, id) = *entry.key();
             if at > now {
                 break;
             }
             let timer = entry.remove();
-            due.push(timer.term.clone());
+            self.by_term.remove(&(Arc::clone(&timer.term), timer.every.is_some(), id));
+            due.push(timer.term.to_vec());
             if let Some(period) = timer.every {
                 // Periods that were missed are skipped, and the later ones stay in step with the first.
                 let missed = (now - at).as_nanos() / period.as_nanos();
@@ -80,7 +87,17 @@ impl Timers {
 
     fn insert(&mut self, at: Instant, timer: Timer) {
         self.next_id += 1;
+        self.by_term.insert((Arc::clone(&timer.term), timer.every.is_some(), self.next_id), at);
         self.by_time.insert((at, self.next_id), timer);
+    }
+
+    /// Removes the timers of a term that repeat, or those that do not.
+    fn remove(&mut self, term: &Arc<[u8]>, repeats: bool) {
+        let key = |id| (Arc::clone(term), repeats, id);
+        while let Some((&(_, _, id), &at)) = self.by_term.range(key(0)..=key(u64::MAX)).next() {
+            self.by_term.remove(&key(id));
+            self.by_time.remove(&(at, id));
+        }
     }
 }
 
@@ -110,6 +127,18 @@ mod tests {
         timers.arm(start, 3 * SECOND, true, b"tick".to_vec());
         assert!(timers.due(start + 2 * SECOND).is_empty());
         assert_eq!(timers.due(start + 3 * SECOND).len(), 1);
+    }
+
+    #[test]
+    fn as_many_as_there_may_be_are_replaced_and_cancelled_and_leave_nothing() {
+        let (mut timers, start) = (Timers::default(), Instant::now());
+        let term = |n: usize| n.to_be_bytes().to_vec();
+        assert!((0..MAX_TIMERS).all(|n| timers.arm(start, SECOND, n > 0, term(n))));
+        assert!(!timers.arm(start, SECOND, true, term(0)), "it replaces none that is due once");
+        assert!(timers.arm(start, 2 * SECOND, true, term(1)));
+        assert_eq!(timers.due(start + SECOND).len(), MAX_TIMERS - 1);
+        (1..MAX_TIMERS).for_each(|n| timers.cancel(&term(n)));
+        assert!(timers.next().is_none() && timers.by_term.is_empty());
     }
 
     #[test]
