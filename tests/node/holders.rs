@@ -144,13 +144,18 @@ fn another_program_under_a_held_name_is_refused_and_the_same_one_stands_by() {
     let [one, two, three] = &group.places[..] else { unreachable!() };
     assert_eq!(one.run("seen", SEEN).0, 200);
     one.node().wait_agent("seen", |agent| agent["state"] == "running");
-    let other = format!("{SEEN}\nanother.\n");
+    let other = format!("{SEEN}\n:- replicated(person/2+subject(1)).\n");
     let (status, answer) = two.run("seen", &other);
     assert!(status >= 400, "{answer}");
     let why = answer["message"].as_str().unwrap();
     assert!(why.contains("alpha") && why.contains("another program"), "{why}");
+    assert!(!two.world.has_subjects());
     let (status, answer) = three.run("seen", SEEN);
     assert_eq!(status, 200, "{answer}");
+    // As an instance, it would claim the agent whoever holds it.
+    three.world.program("seen.pl", &format!("{SEEN}\n:- agent(each).\n"));
+    let reloaded = three.world.run(["agent", "reload", "seen"]);
+    assert!(reloaded.stderr.contains("another mode"), "{reloaded:?}");
     let standing = three.node().wait_agent("seen", |agent| agent["state"] == "standby");
     assert_eq!(standing["why"], "runs on node alpha");
     assert_eq!(one.node().agent("seen")["state"], "running");

@@ -136,6 +136,39 @@ fn goals_do_not_fall_back_to_a_program_whose_reload_was_refused() {
     node.down();
 }
 
+#[test]
+fn a_program_that_is_refused_declares_no_subjects_and_is_not_told_of() {
+    let world = World::new();
+    let text = |subject: &str, name: &str| {
+        format!(
+            ":- use_module(library(synod)).\n:- replicated(person/2{subject}).\n\
+             :- exported({name}/0).\n{name}.\non(event(_, _, {name})).\n"
+        )
+    };
+    let node = world.up_with("a", &text("", "old"));
+    let told = || {
+        let agent = node.agent("a");
+        (agent["events"].clone(), agent["exports"][0]["predicate"].clone())
+    };
+    let new = text("+subject(1)", "new");
+    let path = world.program("a.pl", &format!("{new}:- agent(each).\n"));
+    assert_eq!(reload(&node, "a").0, 409);
+    node.query("a", "true");
+    assert_eq!(told(), (json!(["old/0"]), json!("old/0")));
+    assert!(!world.has_subjects());
+    world.program("a.pl", &text("", "new"));
+    assert_eq!(reload(&node, "a").0, 200);
+    assert_eq!(told(), (json!(["new/0"]), json!("new/0")));
+    world.run_ok(["agent", "stop", "a"]);
+    world.program("a.pl", &new);
+    let ran = world.run(["run", "--detach", &path, "--from", "beginning"]);
+    assert!(ran.stderr.contains("has been here before"), "{ran:?}");
+    assert!(!world.has_subjects());
+    world.run_ok(["run", "--detach", &path]);
+    assert!(world.has_subjects());
+    node.down();
+}
+
 const BUSY: &str = r#"
 :- use_module(library(synod)).
 :- use_module(library(time)).

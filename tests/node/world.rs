@@ -58,6 +58,12 @@ impl World {
         self.folder.path()
     }
 
+    /// Whether a program has declared subjects in one of the node's spaces.
+    pub(crate) fn has_subjects(&self) -> bool {
+        let mut spaces = std::fs::read_dir(self.data.join("spaces")).unwrap();
+        spaces.any(|space| space.unwrap().path().join("subjects.keys").exists())
+    }
+
     /// Writes a program. Returns its path.
     pub(crate) fn program(&self, name: &str, text: &str) -> String {
         let path = self.path().join(name);

@@ -31,9 +31,43 @@ const MAX_ATTEMPTS: usize = 3;
 const SAVE_TIME: Duration = Duration::from_millis(500);
 
 impl Context {
-    /// Starts an engine of an agent, and waits until it has loaded the program. `known` is the hash of the program that
-    /// ran before, if nobody has asked for a new one.
+    /// Starts a fresh engine for an agent that runs or stands by in a mode, and waits until it has loaded the program.
+    /// `known` is the hash of the program that ran before, if nobody has asked for a new one.
     pub(super) async fn load(
+        self: &Arc<Self>,
+        handle: &AgentHandle,
+        epoch: u64,
+        mode: Mode,
+        known: Option<[u8; 32]>,
+    ) -> Result<(Engine, Loaded), LoadError> {
+        let (definition, space) = (&handle.definition, &handle.space);
+        loop {
+            let (engine, loaded) = self.load_agent(definition, space, handle, epoch, known).await?;
+            if loaded.mode != mode {
+                return Err(LoadError::NotClaimed(
+                    "agent/1 declares another mode now: stop the agent, and run it again"
+                        .to_owned(),
+                ));
+            }
+            if !self.declare_subjects_of(handle, &loaded).await? {
+                return Ok((engine, loaded));
+            }
+        }
+    }
+
+    /// Declares the subjects of a program. That is for good, so whatever may refuse the program comes first. Returns whether
+    /// it has to be loaded again: the replica of its engine must know what is sealed.
+    pub(super) async fn declare_subjects_of(
+        &self,
+        handle: &AgentHandle,
+        loaded: &Loaded,
+    ) -> Result<bool, LoadError> {
+        let subjects = subjects_of(&handle.definition, loaded, &handle.space);
+        self.declare_subjects(&handle.space, &subjects).await
+    }
+
+    /// Starts an engine of an agent, and waits until it has loaded the program, whose subjects are still to be declared.
+    pub(super) async fn load_agent(
         self: &Arc<Self>,
         definition: &Definition,
         space: &Space,
@@ -66,7 +100,6 @@ impl Context {
     ) -> Result<(Engine, Loaded), LoadError> {
         // The sandbox lets a program read only folders that are there when it starts. Without it, blobs cannot be read.
         drop(std::fs::create_dir_all(self.blobs_of(space)));
-        let is_agent = matches!(role, Role::Agent { .. });
         let mut attempts = 0;
         loop {
             attempts += 1;
@@ -84,15 +117,6 @@ impl Context {
             match loaded {
                 Err(LoadFailure::Behind) if attempts < MAX_ATTEMPTS => {}
                 Err(failure) => return Err(failure.into()),
-                // Its replica has to know what is sealed.
-                Ok((_, loaded))
-                    if is_agent
-                        && self
-                            .declare_subjects(space, &subjects_of(definition, &loaded, space))
-                            .await? =>
-                {
-                    attempts = 0;
-                }
                 Ok(loaded) => return Ok(loaded),
             }
         }
@@ -199,8 +223,6 @@ impl Context {
                         warnings,
                         output,
                     } => {
-                        handle.status.set_events(events);
-                        handle.status.set_exports(exports);
                         handle.log.output(&output);
                         engine.set_declared(&declared);
                         let declared = declared.into_iter().map(declaration).collect();
@@ -212,6 +234,8 @@ impl Context {
                             letters,
                             datagrams,
                             subjects,
+                            events,
+                            exports,
                             program: hash(&text),
                             text: Arc::clone(&text),
                             warnings,

@@ -25,6 +25,9 @@ pub(crate) struct Loaded {
     pub(super) datagrams: bool,
     /// The facts and events whose arguments name subjects.
     pub(super) subjects: Vec<frame::Declaration>,
+    /// The events that the program has clauses for, if these are all.
+    pub(super) events: Option<Vec<String>>,
+    pub(super) exports: Vec<frame::Export>,
     pub(super) text: Arc<str>,
     /// BLAKE3 of the program's text.
     pub(super) program: [u8; 32],

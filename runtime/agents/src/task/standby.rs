@@ -163,8 +163,7 @@ impl Task {
         self.reset();
         loop {
             let known = Some(self.claimed.program);
-            let load =
-                self.context.load(&self.definition, &self.space, &self.handle, 0, known).await;
+            let load = self.context.load(&self.handle, 0, self.claimed.mode, known).await;
             match load {
                 Ok((engine, loaded)) => {
                     self.accept(loaded);
@@ -220,7 +219,7 @@ impl Task {
 
     async fn reload_standby(&mut self, engine: &mut Engine, done: Option<LoadReply>) {
         let known = done.is_none().then_some(self.claimed.program);
-        let load = self.context.load(&self.definition, &self.space, &self.handle, 0, known).await;
+        let load = self.context.load(&self.handle, 0, self.claimed.mode, known).await;
         let result = match load {
             Ok((fresh, loaded)) => {
                 let warnings = loaded.warnings.clone();

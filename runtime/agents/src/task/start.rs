@@ -18,6 +18,15 @@ use synod_core::kb::Position;
 use synod_space::Space;
 use tokio::sync::mpsc;
 
+/// How an agent is to start.
+#[derive(Clone, Copy)]
+struct Wish {
+    /// Whether somebody has asked for it. Otherwise it starts with the node.
+    is_requested: bool,
+    /// Whether it is to begin in the past, as only an agent can that the space does not know.
+    is_new: bool,
+}
+
 impl Agents {
     pub(crate) async fn start(
         &self,
@@ -35,39 +44,24 @@ impl Agents {
             Some(first) => first.index,
             None => self.context.cursor_index(&definition.name, space).await,
         });
-        let (engine, loaded): (Engine, Loaded) = tokio::select! {
-            loaded = self.context.load(definition, space, handle, 0, None) => loaded?,
+        let is_new = begins_at.is_some() && definition.options.rebuild.is_none();
+        let wish = Wish { is_requested, is_new };
+        let (engine, loaded, agent) = tokio::select! {
+            loaded = self.load_first(handle, wish) => loaded?,
             () = self.context.wait_for_stop() => {
                 return Err(LoadError::Died("was given up".to_owned()));
             }
         };
         // The next agent may load its program.
         drop(permit);
-        let agent = match loaded.mode {
-            Mode::One => definition.name.clone(),
-            Mode::Each => format!("{}@{}", definition.name, self.context.node),
-        };
-        let closed = || LoadError::NotClaimed("the space is closed".to_owned());
         let is_autostart = self.has_autostart(&definition.name);
         let mut refused: Option<(u64, LoadError)> = None;
         let was_mended = loaded.letters && has_other_program(space, &agent, loaded.program).await;
         let (epoch, cursor, is_standby) = loop {
-            let held = standby::holder(&self.context, space, &agent, &loaded).await;
-            let epoch = match held.ok_or_else(closed)? {
-                Holder::Node { node, program, .. } if program != loaded.program && is_requested => {
-                    return Err(standby::other_program(&agent, &node));
-                }
+            let epoch = match self.holder_for(space, &agent, &loaded, wish).await? {
                 Holder::Node { .. } => break (0, Position::default(), true),
                 Holder::Free { is_outdated: true, .. } if !is_requested => {
                     break (0, Position::default(), true);
-                }
-                Holder::Free { epoch, .. }
-                    if epoch > 0 && begins_at.is_some() && definition.options.rebuild.is_none() =>
-                {
-                    return Err(LoadError::NotClaimed(format!(
-                        "{agent} has been here before and goes on where it was: run the program under another name \
-                         (--agent) to begin earlier, or rebuild the agent (synod rebuild)"
-                    )));
                 }
                 Holder::Free { epoch, .. } => epoch,
             };
@@ -93,7 +87,6 @@ impl Agents {
             }
             _ => (cursor, 0),
         };
-        handle.side_engines.set_accepted(&loaded.text);
         let mut task = Task {
             context: Arc::clone(&self.context),
             definition: Arc::clone(definition),
@@ -126,6 +119,7 @@ impl Agents {
             is_used: false,
             skips_engine: false,
         };
+        task.show_program();
         if !is_standby {
             handle.status.set_running(engine.pid);
             if was_mended {
@@ -146,6 +140,52 @@ impl Agents {
         });
         self.context.live.solve_again(&definition.name);
         Ok(warnings)
+    }
+
+    /// Starts an agent's first engine. Returns it, the program, and the agent's name in the space.
+    async fn load_first(
+        &self,
+        handle: &AgentHandle,
+        wish: Wish,
+    ) -> Result<(Engine, Loaded, String), LoadError> {
+        let (definition, space) = (&handle.definition, &handle.space);
+        loop {
+            let (engine, loaded) =
+                self.context.load_agent(definition, space, handle, 0, None).await?;
+            let agent = match loaded.mode {
+                Mode::One => definition.name.clone(),
+                Mode::Each => format!("{}@{}", definition.name, self.context.node),
+            };
+            self.holder_for(space, &agent, &loaded, wish).await?;
+            if !self.context.declare_subjects_of(handle, &loaded).await? {
+                return Ok((engine, loaded, agent));
+            }
+        }
+    }
+
+    /// Returns which node runs an agent. The error is why this program cannot start under its name.
+    async fn holder_for(
+        &self,
+        space: &Space,
+        agent: &str,
+        loaded: &Loaded,
+        wish: Wish,
+    ) -> Result<Holder, LoadError> {
+        match standby::holder(&self.context, space, agent, loaded).await {
+            None => Err(LoadError::NotClaimed("the space is closed".to_owned())),
+            Some(Holder::Node { node, program, .. })
+                if program != loaded.program && wish.is_requested =>
+            {
+                Err(standby::other_program(agent, &node))
+            }
+            Some(Holder::Free { epoch, .. }) if epoch > 0 && wish.is_new => {
+                Err(LoadError::NotClaimed(format!(
+                    "{agent} has been here before and goes on where it was: run the program under another name \
+                     (--agent) to begin earlier, or rebuild the agent (synod rebuild)"
+                )))
+            }
+            Some(holder) => Ok(holder),
+        }
     }
 }
 

@@ -14,7 +14,6 @@ use super::Task;
 use super::failures::Failures;
 use super::timers::Timers;
 use crate::claim::claim;
-use crate::context::Context;
 use crate::engine::Engine;
 use crate::live::WatchedGoals;
 use crate::program::{LoadError, Loaded, describe};
@@ -57,13 +56,12 @@ impl Task {
             self.next_engine.take().map(NextEngine::into_parts).unwrap_or_default();
         replies.extend(done);
         let (sender, loading) = oneshot::channel();
-        let (context, definition): (Arc<Context>, _) =
-            (Arc::clone(&self.context), Arc::clone(&self.definition));
-        let (space, handle, epoch) = (self.space.clone(), self.handle.clone(), self.epoch);
+        let (context, handle) = (Arc::clone(&self.context), self.handle.clone());
+        let (epoch, mode) = (self.epoch, self.claimed.mode);
         let reason = reason.max(before);
         let known = self.known_program(reason);
         tokio::spawn(async move {
-            let loaded = context.load(&definition, &space, &handle, epoch, known).await;
+            let loaded = context.load(&handle, epoch, mode, known).await;
             // If there is no receiver, the engine is dropped, which ends its process.
             drop(sender.send(loaded));
         });
@@ -95,8 +93,7 @@ impl Task {
     ) -> Result<(Engine, Reloaded), LoadError> {
         self.update_next_index();
         let (epoch, known) = (self.epoch, self.known_program(reason));
-        let loaded =
-            self.context.load(&self.definition, &self.space, &self.handle, epoch, known).await;
+        let loaded = self.context.load(&self.handle, epoch, self.claimed.mode, known).await;
         self.adopt(loaded, reason).await
     }
 
@@ -148,10 +145,17 @@ impl Task {
         Ok((engine, Reloaded { agent, epoch, is_new_epoch, warnings }))
     }
 
-    /// Makes a program the agent's, and so the one that goals fall back to.
+    /// Makes a program the agent's.
     pub(super) fn accept(&mut self, loaded: Loaded) {
-        self.handle.side_engines.set_accepted(&loaded.text);
         self.claimed = loaded;
+        self.show_program();
+    }
+
+    /// Makes the agent's program the one that goals fall back to, and that its status tells of.
+    pub(super) fn show_program(&self) {
+        self.handle.side_engines.set_accepted(&self.claimed.text);
+        self.status().set_events(self.claimed.events.clone());
+        self.status().set_exports(self.claimed.exports.clone());
     }
 
     /// Begins a new epoch, with nothing but the cursor and the letters.
@@ -177,11 +181,6 @@ impl Task {
 
     /// Begins a new epoch with a loaded program.
     async fn begin_epoch(&mut self, loaded: Loaded) -> Result<(), LoadError> {
-        if loaded.mode != self.claimed.mode {
-            return Err(LoadError::NotClaimed(
-                "agent/1 declares another mode now: stop the agent, and run it again".to_owned(),
-            ));
-        }
         let claimed = claim(&self.space, &self.context.node, &self.agent, &loaded).await?;
         (self.epoch, self.cursor) = claimed;
         self.accept(loaded);
