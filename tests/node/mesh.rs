@@ -361,8 +361,9 @@ fn a_stock_client_takes_part_by_a_member() {
     let exported = hosts.node(0).post("/v1/networks/office/export", &json!({"guest": "phone"}));
     let settings = exported["settings"].as_str().unwrap();
     let address = exported["address"].as_str().unwrap();
+    assert!(!settings.contains("DNS ="), "the guest would find no name of the internet");
     // What `wg` reads is what `wg-quick` does not read itself.
-    let own = ["Address", "DNS", "MTU"];
+    let own = ["Address", "MTU"];
     let lines = settings.lines().filter(|line| !own.iter().any(|key| line.starts_with(key)));
     let file = hosts.worlds[2].program("phone.conf", &lines.collect::<Vec<_>>().join("\n"));
     let mut client = hosts.sites.inside(2, "wireguard-go");

@@ -134,7 +134,8 @@ async fn own_host(net: &Net, running: &Arc<Running>) -> Result<String, ErrorBody
     })
 }
 
-/// The configuration of `wg-quick`, which the other clients read, too.
+/// The configuration of `wg-quick`, which the other clients read, too. It has no `DNS`: clients would ask that server
+/// for every name, and the network's resolver knows only those of members.
 fn settings(running: &Running, secret: &str, address: Ipv4Addr, at: &str) -> String {
     let has_port = at.rsplit_once(':').is_some_and(|(_, port)| port.parse::<u16>().is_ok());
     let endpoint = match has_port {
@@ -142,10 +143,8 @@ fn settings(running: &Running, secret: &str, address: Ipv4Addr, at: &str) -> Str
         false => format!("{at}:{}", running.config.port),
     };
     format!(
-        "[Interface]\nPrivateKey = {secret}\nAddress = {address}/32\nDNS = {}, {}\nMTU = {DEVICE_MTU}\n\n[Peer]\n\
+        "[Interface]\nPrivateKey = {secret}\nAddress = {address}/32\nMTU = {DEVICE_MTU}\n\n[Peer]\n\
          PublicKey = {}\nAllowedIPs = {}\nEndpoint = {endpoint}\nPersistentKeepalive = {KEEPALIVE}\n",
-        super::addresses::resolver(running.address),
-        running.config.domain(),
         BASE64.encode(&running.key),
         super::addresses::network(running.address),
     )
