@@ -158,6 +158,18 @@ fn only_members_find_and_fetch_what_is_for_a_space() {
 }
 
 #[test]
+fn a_removed_node_says_that_the_members_may_not_find_what_it_shares() {
+    let (a, b) = (Peer::new("a"), Peer::new("b"));
+    a.found_with(&b);
+    b.write("plan", b"plan");
+    wait_for("the log", || b.node.space("team")["leader"] == "a");
+    assert!(!b.file("share plan").stderr.contains("may not find"));
+    a.world.run_ok(["space", "remove", "b"]);
+    wait_for("the removal", || b.node.space("team")["read_only"].is_string());
+    b.fails("share plan", 0, "the members of team may not find it");
+}
+
+#[test]
 fn several_peers_send_at_once_each_at_its_rate() {
     let (givers, taker) = (["a", "b", "c"].map(Peer::new), Peer::new("d"));
     let bytes = noise(12 * MIB);

@@ -12,6 +12,7 @@ pub(crate) use get::{Get, fetch};
 use remove::Remove;
 pub(crate) use share::Share;
 use std::convert::Infallible;
+use synod_api::SpaceInfo;
 use synod_cli::client::block_on;
 use synod_cli::table::{Table, bytes};
 use synod_cli::{Client, Failure, Global, Out, Verb, Verdict, encode, say, units};
@@ -82,6 +83,8 @@ impl File {
                 remark_namesakes(&client, &file).await?;
                 if let Some(group) = file.audience.strip_prefix("group ") {
                     remark_empty_group(&client, group).await;
+                } else if let Some(space) = file.audience.strip_prefix("space ") {
+                    remark_closed_space(&client, space).await;
                 }
             }
             Self::List => {
@@ -139,6 +142,14 @@ async fn remark_empty_group(client: &Client, group: &str) {
         say(format_args!(
             "synod: nobody is in {group} yet; nodes fetch it after `synod group join {group}`"
         ));
+    }
+}
+
+/// Says so if a space takes nothing from this node, as after its removal. Sharing writes nothing there, and so succeeds.
+async fn remark_closed_space(client: &Client, name: &str) {
+    let spaces = client.get::<Vec<SpaceInfo>>("/v1/spaces").await.unwrap_or_default();
+    if let Some(why) = spaces.into_iter().find(|it| it.name == name).and_then(|it| it.read_only) {
+        say(format_args!("synod: the members of {name} may not find it: {why}"));
     }
 }
 
