@@ -38,6 +38,25 @@ fn entries(place: &Place, kind: &str) -> Vec<Value> {
 }
 
 #[test]
+fn a_space_is_not_recovered_on_a_log_that_would_not_open_again() {
+    let mut group = Group::of_three();
+    store_members(&group);
+    group.places[1].kill();
+    group.places[2].kill();
+    let place = &group.places[0];
+    wait_for("it to notice", || place.members()["leader"].is_null());
+    // The node has not met the damage.
+    crate::rejoin::damage(place);
+    wait_for("the others to be gone", || recover(place, WORDS).1["code"] != "quorum");
+    assert_eq!(place.members()["generation"], 0);
+    let (status, answer) = recover(place, WORDS);
+    assert_eq!((status, &answer["code"]), (409, &json!("refused")), "{answer}");
+    assert!(answer["message"].as_str().unwrap().contains("is damaged at byte"), "{answer}");
+    let saved = place.world.run(["facts", "account(_)", "--local", "--space", SPACE]);
+    assert_ne!(saved.code, 2, "{saved:?}");
+}
+
+#[test]
 fn one_of_three_goes_on_and_who_comes_back_does_no_harm() {
     let mut group = Group::of_three();
     assert_eq!(group.places[1].try_broadcast("before").0, 200);

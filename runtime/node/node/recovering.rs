@@ -8,8 +8,11 @@ use std::time::Duration;
 use synod_api::{ErrorBody, Members, error, recovery_words};
 use synod_bridge::PeerId;
 use synod_core::apply::{Member, MemberRole};
+use synod_core::log::OpenError;
 use synod_net::Net;
 use synod_space::{OBSERVER_ERROR, Space, Unavailable};
+use synod_store::past::{Past, PastError};
+use tokio::task::spawn_blocking;
 
 /// The interval at which is checked whether a recovered space has a leader.
 const POLL_INTERVAL: Duration = Duration::from_millis(5);
@@ -33,7 +36,17 @@ impl Node {
             return Err(Unavailable::Superseded(generation).body());
         }
         let net = self.net().await?;
+        // Reading takes time, so it comes before the look at who can be reached.
+        let damage = self.find_damage(name).await;
         self.check_recovery(&space, &net).await?;
+        if let Some(damage) = damage {
+            let text = format!(
+                "the log of {name} is damaged here, so the space would not open again, and lose what is written \
+                 until then: {damage}. Recover it on another member. If none is left, save the facts while this node \
+                 runs (`synod facts PATTERN --local --space {name}`), and create the space anew, or `--from` a backup"
+            );
+            return Err(error("refused", text));
+        }
         check_nobody_has_more(&space, &net).await?;
         space.recover(words).await.map_err(|why| error("refused", why))?;
         self.0.folder.forget_last_index(&space.id());
@@ -55,6 +68,15 @@ impl Node {
         let mut members = self.members(Some(name)).await?;
         members.remarks.extend(super::removing::open_tickets(&space, true));
         Ok(members)
+    }
+
+    /// Reads the log of a space as the next start will, and returns the damage that would keep it from opening.
+    async fn find_damage(&self, name: &str) -> Option<OpenError> {
+        let (folder, _) = self.0.folder.existing_space(name).ok()?;
+        match spawn_blocking(move || Past::of_folder(&folder)).await.ok()? {
+            Err(PastError::Log(e @ (OpenError::Damaged(_) | OpenError::Missing(_)))) => Some(e),
+            _ => None,
+        }
     }
 
     /// Fails if a quorum can be reached, or if this node lacks the data of the space.
