@@ -207,6 +207,8 @@ fn what_is_damaged_cut_or_foreign_is_refused_and_leaves_nothing() {
     drop(std::os::unix::net::UnixListener::bind(&socket).unwrap());
     let ran = world.run(["backup", text(&socket)]);
     assert!(ran.code == 2 && ran.stderr.contains("no ordinary file"), "{ran:?}");
+    let ran = world.run(["backup", "-"]);
+    assert!(ran.code == 2 && ran.stderr.contains("cannot go to stdout"), "{ran:?}");
     let ran = world.run(["space", "create", "new", "--from", text(&bad)]);
     assert!(ran.code == 2 && ran.stderr.contains("has no end"), "{ran:?}");
     assert!(node.space("new").is_null());

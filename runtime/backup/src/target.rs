@@ -103,6 +103,10 @@ impl Target {
         is_full: bool,
         subject: impl Fn(&Volume) -> Result<(), String>,
     ) -> Result<(Self, Base), TargetError> {
+        if path == Path::new("-") {
+            let why = "a backup is read again to check it, so it cannot go to stdout";
+            return Err(TargetError::Unfit(path.to_owned(), why));
+        }
         let is_folder = path.is_dir() || path.as_os_str().as_encoded_bytes().ends_with(b"/");
         let (file, base) = match is_folder {
             true => next_in(path, is_full, subject)?,
