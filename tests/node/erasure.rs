@@ -207,6 +207,40 @@ fn facts_that_are_sealed_get_a_further_subject() {
 }
 
 #[test]
+fn a_subject_that_looks_like_a_call_is_not_taken_for_its_argument() {
+    let world = World::new();
+    let node = world.up_with("a", &keeper("paid/3+subject(1)"));
+    for subject in ["5", "6", "paid(5)", "paid(6)"] {
+        node.broadcast(&format!("paid({subject}, x, y)"));
+    }
+    node.wait_query("a", "paid(paid(6), _, _)");
+    // This one is left in the log alone.
+    world.run_ok(["transact", "retract(paid(paid(6), _, _))"]);
+    for subject in ["paid(5)", "paid(6)", "paid(5)"] {
+        world.run_ok(["forget", subject]);
+        assert_eq!(world.run_ok(["facts", "paid/3"]), "paid(5,x,y).\npaid(6,x,y).\n", "{subject}");
+    }
+    node.down();
+}
+
+#[test]
+fn the_number_of_a_fact_is_not_taken_for_the_subject_with_that_number() {
+    let world = World::new();
+    let node = world.up_with("a", &keeper("paid/3+subject(2)"));
+    node.broadcast("paid(1, 3, x)");
+    node.broadcast("paid(3, 8, x)");
+    node.wait_query("a", "paid(3, _, _)");
+    let refused = world.run(["forget", "paid(3)"]);
+    assert!(refused.code == 2 && refused.stderr.contains("subject alone"), "{refused:?}");
+    assert_eq!(world.run_ok(["facts", "paid/3"]), "paid(1,3,x).\npaid(3,8,x).\n");
+    assert!(world.run_ok(["forget", "paid(8)"]).contains("1 facts of paid/3"));
+    // The declaration has a 3, too, as the arity.
+    let told = world.run(["forget", "3"]);
+    assert!(told.stdout.contains("1 facts") && !told.stderr.contains("$subject"), "{told:?}");
+    node.down();
+}
+
+#[test]
 fn sealing_stops_at_a_fact_that_is_too_large_and_the_next_load_goes_on_with_it() {
     let world = World::new();
     let node = world.up_with("a", &keeper("paid/3"));

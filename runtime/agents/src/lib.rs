@@ -72,6 +72,7 @@ pub use draft::{Committed, commit_draft};
 pub use info::resident;
 use log::AgentLog;
 use program::{LoadError, describe};
+pub use rebuild::was_forgotten;
 pub use remote::only_observed;
 use request::{LoadReason, Release, TaskRequest};
 use std::path::PathBuf;

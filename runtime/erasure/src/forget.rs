@@ -4,12 +4,12 @@ use super::letters::Letters;
 use super::unsealed::Plain;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
-use synod_agents::{Committed, commit_draft, is_of_rebuild};
+use synod_agents::{Committed, commit_draft, is_of_rebuild, was_forgotten};
 use synod_api::{ErrorBody, Forgotten, Unsealed, error};
 use synod_core::apply::State;
 use synod_core::command::Op;
 use synod_core::kb::{End, Indicator};
-use synod_core::subject::{DECLARED, Declared, KeyId, Subjects, forgotten};
+use synod_core::subject::{DECLARED, FORGOTTEN, KEYS, KeyId, Subjects, forgotten};
 use synod_core::term::{Term, shape};
 use synod_core::transaction::Draft;
 use synod_space::{Space, proposal_error};
@@ -32,7 +32,6 @@ pub(crate) async fn forget(space: &Space, subject: Term) -> Result<Forgotten, Er
         );
         return Err(error("not_found", text));
     }
-    let subject = subject_of(subject, &subjects.declared);
     if !subject.is_ground() {
         return Err(error("bad_request", "a subject has no variables: forget one after another"));
     }
@@ -42,6 +41,7 @@ pub(crate) async fn forget(space: &Space, subject: Term) -> Result<Forgotten, Er
             "this node does not have the keys of the space's subjects yet",
         ));
     }
+    let subject = subject_of(subject, space, &subjects).await?;
     let (id, sealed) =
         subjects.subject(&subject).map_err(|e| error("bad_request", e.to_string()))?;
     let traces = Traces::new(&subject, &sealed, &subjects)?;
@@ -83,15 +83,69 @@ async fn search_log(space: &Space, subject: Plain) -> Result<Vec<Unsealed>, Erro
 }
 
 /// Returns the subject that is meant: `person(erika)` is erika if the space has a predicate `person` that names subjects.
-fn subject_of(given: Term, declared: &Declared) -> Term {
-    match given {
-        Term::Compound(name, mut args)
-            if args.len() == 1 && declared.all().any(|(of, _)| *of.name == *name) =>
-        {
-            args.pop().unwrap_or(Term::EMPTY)
-        }
-        given => given,
+/// Forgetting cannot be undone, so that reading is not taken where the term has another one.
+async fn subject_of(
+    given: Term,
+    space: &Space,
+    subjects: &Arc<Subjects>,
+) -> Result<Term, ErrorBody> {
+    let Term::Compound(name, args) = &given else { return Ok(given) };
+    let [inner] = args.as_slice() else { return Ok(given) };
+    let named: Vec<_> = subjects.declared.all().filter(|(of, _)| *of.name == **name).collect();
+    if named.is_empty() || is_subject(&given, space, subjects).await? {
+        return Ok(given);
     }
+    for (of, _) in named.into_iter().filter(|(_, arguments)| !arguments.contains(&1)) {
+        if is_first_argument(inner, of, space, subjects).await? {
+            let text = format!(
+                "nothing was forgotten: a fact of {of} has this as its first argument, which is not its subject. Name the \
+                 subject alone, as it stands in the argument that `+subject(N)` declares; to remove one fact, retract it"
+            );
+            return Err(error("bad_request", text));
+        }
+    }
+    Ok(inner.clone())
+}
+
+/// Whether a term is a subject in the facts or in the log, or was one until it was forgotten.
+async fn is_subject(term: &Term, space: &Space, subjects: &Subjects) -> Result<bool, ErrorBody> {
+    let (_, sealed) = subjects.subject(term).map_err(|e| error("bad_request", e.to_string()))?;
+    let traces = Traces::new(term, &sealed, subjects)?;
+    if was_forgotten(&subjects.keys, &traces.plain) {
+        return Ok(true);
+    }
+    let in_log = Plain { term: sealed, bytes: traces.sealed.clone() };
+    let facts = space.read_state(move |state| traces.find(state)).await.ok_or_else(stopping)?;
+    if !facts.is_empty() {
+        return Ok(true);
+    }
+    let past = space.past().await.map_err(|e| e.body())?;
+    let found = spawn_blocking(move || in_log.search(&past)).await.map_err(|_| stopping())?;
+    found.map(|found| !found.is_empty()).map_err(|e| {
+        error("disk", format!("nothing was forgotten: name the subject alone, since the log cannot be searched: {e}"))
+    })
+}
+
+/// Whether a fact of a sealed predicate has a term as its first argument.
+async fn is_first_argument(
+    term: &Term,
+    of: &Indicator,
+    space: &Space,
+    subjects: &Arc<Subjects>,
+) -> Result<bool, ErrorBody> {
+    let wanted = term.encode().map_err(|e| error("bad_request", e.to_string()))?;
+    let (of, subjects) = (of.clone(), Arc::clone(subjects));
+    let look = space.read_state(move |state| {
+        let facts = state.kb().predicate(&of).into_iter().flat_map(|of| of.facts_after(None));
+        facts.map(|(_, fact)| fact.bytes.clone()).collect::<Vec<_>>()
+    });
+    let facts = look.await.ok_or_else(stopping)?;
+    // Opening takes too long for the thread that applies commands.
+    let found = spawn_blocking(move || {
+        let firsts = facts.iter().filter_map(|it| Some(it.slice_ref(shape::argument(it, 1)?)));
+        firsts.filter_map(|first| subjects.open(&first).of(&first)).any(|first| first == wanted)
+    });
+    found.await.map_err(|_| stopping())
 }
 
 /// How a subject stands in facts.
@@ -189,6 +243,7 @@ impl Traces {
     fn others(&self, state: &State) -> Vec<String> {
         let declared: BTreeSet<&Indicator> = self.predicates.iter().map(|(of, _)| of).collect();
         let others = state.kb().predicates().filter(|(of, _)| !declared.contains(of));
+        let others = others.filter(|(of, _)| !matches!(&*of.name, DECLARED | FORGOTTEN | KEYS));
         let with_subject = others.filter(|(_, facts)| {
             let mut facts = facts.facts_after(None);
             facts.any(|(_, fact)| shape::arguments(&fact.bytes).any(|arg| arg == self.plain))

@@ -70,7 +70,7 @@ pub(super) async fn of(
 }
 
 /// Whether a subject no longer has its first key, which is the one that a ring without keys names.
-fn was_forgotten(keys: &KeyRing, subject: &[u8]) -> bool {
+pub fn was_forgotten(keys: &KeyRing, subject: &[u8]) -> bool {
     keys.id_of(subject) != keys.only([]).id_of(subject)
 }
 

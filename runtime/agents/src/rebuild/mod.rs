@@ -21,6 +21,7 @@ use super::draft::{Committed, commit_draft};
 use super::log::AgentLog;
 use super::{Agents, StartReason, beginning, stopping};
 use difference::Difference;
+pub use difference::was_forgotten;
 use std::sync::Arc;
 use std::time::Duration;
 use synod_api::{
