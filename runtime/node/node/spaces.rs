@@ -420,6 +420,7 @@ impl Node {
                 part: match member.part {
                     MemberRole::Admitted => "admitted",
                     MemberRole::Learner => "learner",
+                    MemberRole::Voter if space.is_being_promoted(id) => "learner",
                     MemberRole::Voter => "voter",
                 }
                 .to_owned(),

@@ -420,6 +420,11 @@ impl Space {
         self.inner.shared.progress()
     }
 
+    /// Whether a member's promotion is under way: until it ends, the space still needs a majority of the old voters.
+    pub fn is_being_promoted(&self, member: u64) -> bool {
+        self.inner.shared.is_incoming(member)
+    }
+
     /// The space's id.
     pub fn id(&self) -> [u8; 32] {
         self.inner.id

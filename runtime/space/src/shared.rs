@@ -2,14 +2,14 @@
 
 use super::availability::{Restrictions, Unavailable};
 use super::proposal::{Ended, Pending, PendingCounts};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock};
 use std::time::{Duration, Instant};
 use synod_core::apply::{MemberRole, Membership};
 use synod_core::group::Proposals;
 use synod_core::log::disk::Disk;
-use synod_core::order::Progress;
+use synod_core::order::{Members, Progress};
 use synod_core::retention::Retention;
 use synod_store::FsDisk;
 use synod_store::snapshots::SNAPSHOT_BYTES;
@@ -70,6 +70,8 @@ pub(super) struct Shared {
     proposals: Mutex<Proposals<Pending>>,
     membership: RwLock<Arc<Membership>>,
     progress: Mutex<BTreeMap<u64, MemberProgress>>,
+    /// The new voters of a joint configuration.
+    incoming: Mutex<BTreeSet<u64>>,
     /// This node's Raft id.
     me: u64,
     generation: AtomicU64,
@@ -119,6 +121,7 @@ impl Shared {
             proposals: Mutex::default(),
             membership: RwLock::new(Arc::new(membership)),
             progress: Mutex::default(),
+            incoming: Mutex::default(),
             me,
             generation: AtomicU64::new(generation),
             reported_generation: AtomicU64::new(0),
@@ -296,6 +299,16 @@ impl Shared {
             (p.id, MemberProgress { lag, active: p.active, silent })
         });
         *lock(&self.progress) = progress.collect();
+    }
+
+    /// Stores Raft's members, before the membership that has the same change.
+    pub(super) fn set_members(&self, members: &Members) {
+        let is_new = |id: &u64| members.is_joint() && !members.outgoing.contains(id);
+        *lock(&self.incoming) = members.voters.iter().copied().filter(is_new).collect();
+    }
+
+    pub(super) fn is_incoming(&self, member: u64) -> bool {
+        lock(&self.incoming).contains(&member)
     }
 
     pub(super) fn progress(&self) -> BTreeMap<u64, MemberProgress> {

@@ -179,6 +179,11 @@ impl SequencerDriver for OrderDriver {
     }
 
     fn apply(&mut self, input: ApplierInput) {
+        if let ApplierInput::Entry(Committed { members: Some(members), .. })
+        | ApplierInput::Install { members, .. } = &input
+        {
+            self.shared.set_members(members);
+        }
         match input {
             ApplierInput::Entry(_) | ApplierInput::Through(_) => self.committed.push(input),
             input => {
