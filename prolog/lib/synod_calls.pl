@@ -148,7 +148,7 @@ goals(Goal, P) :-
         ;   note_char_test(Goal, P)
         ;   is_rewritten(Goal), note_control(P)
         ;   P \== goal, asks(Goal, PI), declared(PI)
-        ;   P = p(File, _, _, _, _), format_text(Goal, Text), atom(Text), Text \== [],
+        ;   P = p(File, _, _, _, _), formats_as_swi(Goal),
             \+ synod_check:has(File, swi),
             assertz(synod_check:has(File, swi))
         ;   arguments(Goal, Name, Arity, 0, P)
@@ -226,10 +226,16 @@ is_float(Expression) :-
     nonvar(Expression),
     ( float(Expression) ; Expression = float(_) ).
 
-% SWI-Prolog takes atoms for text; the engine does not.
-format_text(format(Text), Text).
-format_text(format(Text, _), Text).
-format_text(format(_, Text, _), Text).
+% SWI-Prolog takes an atom for text, and one argument without a list; the engine does not.
+formats_as_swi(Goal) :-
+    format_call(Goal, Text, Arguments),
+    (   atom(Text), Text \== [] -> true
+    ;   Arguments \= [], Arguments \= [_|_]
+    ).
+
+format_call(format(Text), Text, []).
+format_call(format(Text, Arguments), Text, Arguments).
+format_call(format(_, Text, Arguments), Text, Arguments).
 
 % Fails for a goal, since only calls in its own module count.
 within(Module, p(File, From, To, _, Via), p(File, From, To, Module, Via)) :-

@@ -187,8 +187,9 @@ is_tests_file(File) :-
 has_swi(File) :-
     imported(File, library(swi), _).
 has_swi(File) :-
-    planned(File, Directives),
-    member((:- use_module(library(swi), _)), Directives).
+    takes_swi(File, _).
+has_swi(File) :-
+    is_for_swi(File).
 
 % An import declares meta-predicates even if the file defines others with their names, whose arguments would then get
 % modules. So these are declared anew behind the last import.

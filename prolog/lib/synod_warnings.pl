@@ -82,6 +82,10 @@ surprise(_, File, From, To, parses_codes) :-
     once(synod_calls:called(From, To, File, [], phrase, _, _)),
     \+ synod_imports:has_swi(File),
     \+ synod_check:directive(_, _, _, set_prolog_flag(double_quotes, codes)).
+surprise(_, File, From, To, repeats_names) :-
+    once(synod:replicated_pi(_, _)),
+    \+ synod_check:seen(_, gensym/2),
+    synod_calls:called(From, To, File, [], gensym, 2, _).
 surprise(_, File, From, To, no_input(Name/Arity)) :-
     member(Name/Arity, [read/1, read_term/2, get_char/1, get_code/1, get_single_char/1]),
     synod_calls:called(From, To, File, [], Name, Arity, _),

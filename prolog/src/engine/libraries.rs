@@ -90,10 +90,9 @@ fn export_list(module: &str) -> Term {
     }
 }
 
-/// Returns a library that a message can name, because programs do not import its predicates by themselves.
-pub(super) fn named(name: &str, arity: u32) -> Option<&'static str> {
-    let mut named = LIBRARIES.iter().filter(|library| !library.is_automatic);
-    named.find(|library| library.exports(name, arity)).map(|library| library.name)
+/// Returns a library that has a predicate. A goal that stands only in data is not imported from any by itself.
+pub(super) fn having(name: &str, arity: u32) -> Option<&'static str> {
+    LIBRARIES.iter().find(|library| library.exports(name, arity)).map(|library| library.name)
 }
 
 /// Returns the library to import each predicate from, unless one of the `used` libraries has it.

@@ -52,7 +52,7 @@ pub(super) fn hint(name: &str, arity: u32, names: &[(String, u32)]) -> Option<St
             "another module has it: import it, or repeat its `replicated` declaration".to_owned(),
         );
     }
-    let library = libraries::named(name, arity);
+    let library = libraries::having(name, arity);
     let import = |library| format!("`:- use_module(library({library})).` imports one of that name");
     let similar = || suggest("", "", name, arity, names).strip_prefix("; ").map(str::to_owned);
     library.map(import).or_else(similar)
@@ -65,6 +65,8 @@ pub(super) fn with_remedy(error: String) -> String {
         "clause/2 reads only predicates that are declared by `:- dynamic(Name/Arity).`"
     } else if no_atom.starts_with(|c: char| c.is_ascii_digit()) && no_atom.contains("can_be/2") {
         "with `:- use_module(library(swi)).`, atom_concat/3 and its like take numbers, too"
+    } else if error.starts_with("error(type_error(list,") && error.ends_with("must_be/2)") {
+        "if it was format/2: it takes an argument without a list only with `:- use_module(library(swi)).`"
     } else if error.starts_with("error(permission_error(modify,facts,load)") {
         "each engine loads the program anew: write first facts in `on(start)`"
     } else if error.starts_with("error(permission_error(modify,replicated_procedure,")

@@ -15,6 +15,7 @@ crate::tests! {
     an_order_against_the_values_is_a_warning
     codes_for_a_grammar_with_text_are_a_warning
     a_consulted_file_with_facts_is_an_error
+    generated_names_beside_facts_are_a_warning
     a_goal_gets_its_imports
     a_goal_with_a_list_of_letters_is_solved
     a_programs_own_predicates_win
@@ -152,8 +153,13 @@ fn reading_the_terminal_is_a_warning() {
 }
 
 fn errors_that_other_systems_lack_say_what_to_do() {
-    let mut node = Node::start("p(1).\n", Options::side());
-    for (goal, remedy) in [("clause(p(_), _)", ":- dynamic("), ("atom_concat(a, 1, _)", "(swi)")] {
+    let mut node = Node::start("p(1).\nhi(X) :- format(\"~w\", X).\n", Options::side());
+    for (goal, remedy) in [
+        ("clause(p(_), _)", ":- dynamic("),
+        ("atom_concat(a, 1, _)", "(swi)"),
+        ("hi(bob)", "without a list"),
+        ("G = nth0(0, [1], _), G", "library(lists)"),
+    ] {
         let end = node.query(goal).1;
         assert!(format!("{end:?}").contains(remedy), "{end:?}");
     }
@@ -200,7 +206,13 @@ fn codes_for_a_grammar_with_text_are_a_warning() {
     let program = "hi --> \"hi\".\np(A) :- atom_codes(A, Cs), phrase(hi, Cs).\n";
     let found = warnings(program);
     assert!(matches!(&*found, [(2, _, text)] if text.contains("matches no codes")), "{found:?}");
-    for before in [":- use_module(library(swi)).", ":- set_prolog_flag(double_quotes, codes)."] {
+    for before in [
+        ":- use_module(library(swi)).",
+        ":- use_module(library(dcg/basics)).",
+        "q :- writeln(hi).",
+        "q :- format(\"~w\", hi).",
+        ":- set_prolog_flag(double_quotes, codes).",
+    ] {
         assert_eq!(warnings(&format!("{before}\n{program}")), [], "{before}");
     }
 }
@@ -213,6 +225,13 @@ fn a_consulted_file_with_facts_is_an_error() {
     let end = node.transact("consult(items)").1;
     assert!(error_of(&end).contains("item/1),consult/1); facts do not come"), "{end:?}");
     assert_eq!(node.query("consult(rules), rule(X)").0, ["X = 1"]);
+}
+
+fn generated_names_beside_facts_are_a_warning() {
+    let rule = "id(Id) :- gensym(t, Id).\n";
+    let found = warnings(&format!(":- use_module(library(synod)).\n:- replicated(t/1).\n{rule}"));
+    assert!(matches!(&*found, [(3, _, text)] if text.starts_with("gensym/2 counts")), "{found:?}");
+    assert_eq!(warnings(rule), []);
 }
 
 fn a_goal_gets_its_imports() {
