@@ -50,6 +50,22 @@ fn answers_come_and_go_with_the_facts() {
 }
 
 #[test]
+fn the_first_answers_have_what_was_written_before_also_if_others_follow_the_goal() {
+    let world = World::new();
+    let slow = format!("{PROGRAM}slow(B) :- account(ada, B), sleep(1).\n");
+    let node = world.up_with("bank", &format!(":- use_module(library(time)).{slow}"));
+    node.broadcast("set(ada, 5)");
+    node.wait_query("bank", "account(ada, 5)");
+    let mut first = live(&world, "slow(B)");
+    assert_eq!(first.line(), "B = 5.");
+    world.run_ok(["transact", "retract(account(ada, _)), assertz(account(ada, 6))"]);
+    assert_eq!(live(&world, "slow(B)").line(), "B = 6.");
+    // Nobody waits for a change that will not come.
+    world.run_ok(["transact", "assertz(other(1))"]);
+    assert_eq!(live(&world, "slow(B)").line(), "B = 6.");
+}
+
+#[test]
 fn answers_go_on_when_the_node_is_back() {
     let world = World::new();
     let node = world.up(&[]);

@@ -62,6 +62,7 @@ impl LiveGoal {
             let started = Instant::now();
             // What has changed until now is read.
             let _ = self.changed.notified().now_or_never();
+            let applied = goals.space.feed().applied();
             let reads = Arc::new(Reads::default());
             let solved = match !has_failed && alone_until <= started {
                 true => self.solve_together(&context).await,
@@ -77,6 +78,7 @@ impl LiveGoal {
             };
             has_failed = answers.is_err();
             self.tell(index, answers);
+            self.seen.send_replace(applied);
             if readings.is_some_and(|readings| goals.note(&self.name, readings, index)) {
                 self.changed.notify_one();
             }

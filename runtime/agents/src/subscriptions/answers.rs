@@ -51,15 +51,26 @@ pub(crate) struct Solved {
 pub(crate) struct Subscription {
     solved: watch::Receiver<Solved>,
     told: Solved,
+    /// How new the answers are, and how new the first ones have to be.
+    awaited: Option<(watch::Receiver<u64>, u64)>,
 }
 
 impl Subscription {
     pub(super) fn new(solved: watch::Receiver<Solved>) -> Self {
-        Self { solved, told: Solved::default() }
+        Self { solved, told: Solved::default(), awaited: None }
+    }
+
+    /// Holds the first answers back until `seen` has reached an index.
+    pub(super) fn not_before(self, seen: watch::Receiver<u64>, index: u64) -> Self {
+        Self { awaited: Some((seen, index)), ..self }
     }
 
     /// Waits for what the client was not told yet. `None` when the goal has ended.
     pub(crate) async fn next(&mut self) -> Option<News> {
+        if let Some((seen, index)) = &mut self.awaited {
+            seen.wait_for(|seen| *seen >= *index).await.ok()?;
+            self.awaited = None;
+        }
         loop {
             let now = self.solved.borrow_and_update().clone();
             if let Some(event) = self.news(now) {

@@ -1,6 +1,6 @@
 //! A live goal, and what it is known by.
 
-use super::answers::Solved;
+use super::answers::{Solved, Subscription};
 use synod_api::Scope;
 use tokio::sync::{Notify, watch};
 
@@ -27,12 +27,23 @@ pub(crate) struct Name {
 pub(crate) struct LiveGoal {
     pub(crate) name: Name,
     pub(crate) solved: watch::Sender<Solved>,
+    /// The index that was applied when the last solving began. It also rises if the answers stay the same.
+    pub(crate) seen: watch::Sender<u64>,
     /// Notified when what it has read has changed.
     pub(crate) changed: Notify,
 }
 
 impl LiveGoal {
     pub(super) fn new(name: Name) -> Self {
-        Self { name, solved: watch::Sender::default(), changed: Notify::new() }
+        let (solved, seen) = Default::default();
+        Self { name, solved, seen, changed: Notify::new() }
+    }
+
+    /// Returns a subscription for a further client. It may have just written, so it gets no answers from before `applied`.
+    pub(super) fn join(&self, applied: u64) -> Subscription {
+        if *self.seen.borrow() < applied {
+            self.changed.notify_one();
+        }
+        Subscription::new(self.solved.subscribe()).not_before(self.seen.subscribe(), applied)
     }
 }

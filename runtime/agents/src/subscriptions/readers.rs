@@ -48,7 +48,7 @@ impl Live {
         let goals = self.goals_of(space);
         let mut known = goals.lock();
         if let Some(goal) = known.all.get(&name) {
-            return Ok(Subscription::new(goal.solved.subscribe()));
+            return Ok(goal.join(space.feed().applied()));
         }
         if known.all.len() >= MAX_GOALS {
             return Err(error("busy", format!("a space has at most {MAX_GOALS} live goals")));
