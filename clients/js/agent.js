@@ -158,6 +158,8 @@ export class Agent {
    */
   #send(does, goal, bindings = {}, asked) {
     checkBindings(bindings);
+    // The goal reaches Prolog as a string, too.
+    checkBindings({ 'the goal': goal });
     const id = ++this.#last;
     this.#asked.set(id, asked);
     this.#worker.postMessage({ id, does, goal, bindings: Object.entries(bindings) });

@@ -100,6 +100,10 @@ test('a page of another server runs an agent', async (t) => {
   const page = await openElsewhere(t, PROGRAM);
   await assert.rejects(page.evaluate(`agent.run('broadcast(a(W))', { W: undefined })`), /TypeError: W is to be text/);
   await assert.rejects(page.evaluate(`agent.run('broadcast(a(W))', { W: '🐟'.slice(0, 1) })`), /W has half of a character/);
+  await assert.rejects(page.evaluate(`agent.run('X = "' + '🐟'.slice(0, 1) + '"')`), /the goal has half of a character/);
+  for (const ask of ['run', 'query']) {
+    await assert.rejects(page.evaluate(`agent.${ask}('member(Id, [1, 2])', { ID: 2 })`), /the goal has no variable ID/);
+  }
   assert.deepEqual(await page.evaluate(`agent.run('X is N + 1', { N: 1 })`), { X: 2 });
   assert.deepEqual(await page.evaluate(`agent.query('X is N + 1', { N: -0.5 })`), [{ X: 0.5 }]);
   await page.evaluate(`agent.run('broadcast(sum)')`);

@@ -259,7 +259,10 @@ bind([], _).
 bind([[Key, Given]|Bindings], All) :-
     atom_string(Name, Key),
     ( number(Given) -> Value = Given ; text_to_string(Given, Value) ),
-    ( memberchk(Name=Value, All) -> true ; true ),
+    (   memberchk(Name=Value, All) -> true
+    ;   format(string(Text), "the goal has no variable ~w: correct the name, or take it out of the bindings", [Name]),
+        throw(error(synod(bad_request, Text), _))
+    ),
     bind(Bindings, All).
 
 is_bound(Bindings, Name=_) :-
