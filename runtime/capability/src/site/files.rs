@@ -126,8 +126,12 @@ pub fn content_type(name: &str) -> &'static str {
         "jpg" | "jpeg" => "image/jpeg",
         "gif" => "image/gif",
         "webp" => "image/webp",
+        "avif" => "image/avif",
+        "pdf" => "application/pdf",
         "ico" => "image/x-icon",
         "woff2" => "font/woff2",
+        "woff" => "font/woff",
+        "webm" => "video/webm",
         "mp3" => "audio/mpeg",
         "mp4" => "video/mp4",
         "webmanifest" => "application/manifest+json",
@@ -139,6 +143,11 @@ pub fn content_type(name: &str) -> &'static str {
 mod tests {
     use super::*;
     use axum::http::Request;
+
+    #[test]
+    fn pictures_and_documents_have_the_types_by_which_browsers_show_them() {
+        assert_eq!(["a.avif", "b.PDF"].map(content_type), ["image/avif", "application/pdf"]);
+    }
 
     #[tokio::test]
     async fn a_folder_gets_its_slash_and_keeps_its_query() {
