@@ -6,7 +6,7 @@ use std::time::Duration;
 use synod_api::{ErrorBody, error};
 use synod_core::command::MAX_NAME_BYTES;
 use synod_space::{LocalMember, MarkSchedule, NoLinks, OpenSpace, Space};
-use synod_store::folder::{FolderError, random};
+use synod_store::folder::{FolderError, is_in_space_names, random};
 use tokio::task::spawn_blocking;
 
 /// How long a node that has joined waits for the first entries of the log.
@@ -20,8 +20,7 @@ pub(super) async fn open_blocking(open: OpenSpace) -> Result<Space, ErrorBody> {
 }
 
 pub(super) fn check_name(name: &str) -> Result<(), ErrorBody> {
-    let is_plain = |c: char| c.is_alphanumeric() || matches!(c, '_' | '-');
-    if name.is_empty() || name.len() > MAX_NAME_BYTES || !name.chars().all(is_plain) {
+    if name.is_empty() || name.len() > MAX_NAME_BYTES || !name.chars().all(is_in_space_names) {
         let text = format!("{name:?} is no name for a space: give it letters, digits, _ and -");
         return Err(error("name", text));
     }

@@ -36,7 +36,7 @@ pub use access::{ACCESS, Access};
 pub use last_index::{last_index_file, read_last_index};
 pub use left::{how_to_read, left_ids};
 pub use observers::{ObserverFile, PlaceText};
-pub use opened::opened_spaces;
+pub use opened::{is_in_space_names, opened_spaces};
 use rustix::fs::{FlockOperation, Mode};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
