@@ -159,7 +159,11 @@ mod tests {
         let message = |name, arity| unknown(name, arity, &names);
         assert_eq!(message("apend", 3), "unknown procedure apend/3; did you mean append/3?");
         assert_eq!(message("acconut", 2), "unknown procedure acconut/2; did you mean account/2?");
-        assert_eq!(message("append", 2), "unknown procedure append/2; did you mean append/3?");
+        assert_eq!(message("append", 4), "unknown procedure append/4; did you mean append/3?");
+        assert_eq!(
+            message("append", 2),
+            "unknown procedure append/2; `:- use_module(library(lists)).` imports one of that name"
+        );
         assert_eq!(message("apend", 7), "unknown procedure apend/7");
         assert!(message("account", 2).contains("; another module has it"));
         assert_eq!(message("bd", 0), "unknown procedure bd/0");

@@ -94,7 +94,9 @@ fn what_a_program_calls_is_imported() {
     }
     let stated =
         ":- use_module(library(synod)).\n:- agent(autoload(false)).\np(X) :- append([], [], X).\n";
-    assert_eq!(warnings(stated), [(3, 9, "unknown procedure append/3".to_owned())]);
+    let text =
+        "unknown procedure append/3; `:- use_module(library(lists)).` imports one of that name";
+    assert_eq!(warnings(stated), [(3, 9, text.to_owned())]);
     assert_eq!(
         warnings("p :- shell(ls).\n"),
         [(

@@ -437,10 +437,9 @@ fn writes_during_loading_are_refused() {
     let program = ":- use_module(library(synod)).\n:- replicated(p/1).
 :- initialization(assertz(p(1))).\n";
     let found = problems(program);
-    assert_eq!(
-        found[0],
-        (3, 1, "the directive threw error(permission_error(modify,facts,load),synod)".to_owned())
-    );
+    let text = "the directive threw error(permission_error(modify,facts,load),synod); each engine loads the \
+                program anew: write first facts in `on(start)`";
+    assert_eq!(found[0], (3, 1, text.to_owned()));
 }
 
 fn a_byte_order_mark_is_skipped() {
