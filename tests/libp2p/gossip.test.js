@@ -40,7 +40,9 @@ test('a peer and an agent on another node hear each other by TCP, ws and wss', a
   for (const [name, kind] of Object.entries({ tcp: BY_TCP, ws: /\d\/ws$/, wss: /(tls\/ws|wss)$/ })) {
     await t.test(name, async (t) => {
       const peer = await startPeer(t, { peers: { peers: [await addressOf(near, kind)] }, name, transports: [packages.tcp()] });
-      assert.deepEqual(await echoed(peer), { topic: 'pong', peer: author, from: 'echo', node: 'far', term: compound('heard', name, 'hello') });
+      // A text of its own, since answers to the peer before it may still be under way.
+      const text = `hello by ${name}`;
+      assert.deepEqual(await echoed(peer, text), { topic: 'pong', peer: author, from: 'echo', node: 'far', term: compound('heard', name, text) });
       const { program, topics, problem } = guestOf(near, peer.id);
       assert.match(program, /js-libp2p/);
       assert.ok(topics.includes('ping'));
@@ -56,7 +58,7 @@ test('a private network takes the peers that have its key', async (t) => {
   const { near } = await startTwo(t, [WS], [], ['--private', file]);
   for (const kind of [BY_TCP, /ws$/]) {
     const options = { peers: { peers: [await addressOf(near, kind)] }, transports: [packages.tcp()] };
-    await echoed(await startPeer(t, { ...options, protector: packages.preSharedKey({ psk: keyOf('a') }) }));
+    await echoed(await startPeer(t, { ...options, protector: packages.preSharedKey({ psk: keyOf('a') }) }), kind.source);
   }
   const peers = { peers: [await addressOf(near)] };
   await assert.rejects(startPeer(t, { peers, protector: packages.preSharedKey({ psk: keyOf('b') }) }), /no node can be reached/);
