@@ -100,9 +100,17 @@ fn is_free(address: &str) -> bool {
 
 /// The addresses that the node last used with the same options, if all of their ports are free.
 pub(crate) fn saved_addresses(root: &Path, asked: &[String]) -> Option<Vec<String>> {
-    let file = read(root)?;
+    let mut file = read(root)?;
     let is_usable = file.asked == asked && !file.listen.is_empty();
-    (is_usable && file.listen.iter().all(|address| is_free(address))).then_some(file.listen)
+    if !is_usable || !file.listen.iter().all(|address| is_free(address)) {
+        return None;
+    }
+    // A start in a private network has no QUIC, and so saves no port for it.
+    let is_udp = |address: &&String| address.contains("/udp/");
+    if !file.listen.iter().any(|address| is_udp(&address)) {
+        file.listen.extend(asked.iter().filter(is_udp).cloned());
+    }
+    Some(file.listen)
 }
 
 /// Returns the listen addresses once each listener has one. On a host without an address that is never: then none.
@@ -167,6 +175,21 @@ mod tests {
         }
         save_flags(folder.path(), &[free.to_owned()]);
         assert_eq!(start(), (vec![free.to_owned()], None));
+    }
+
+    #[test]
+    fn quic_returns_after_a_start_in_a_private_network() {
+        let folder = tempfile::tempdir().unwrap();
+        let asked = crate::DEFAULT_LISTEN.map(str::to_owned).to_vec();
+        // Port 0 is always free; the host tells these from what was asked for.
+        let (tcp, quic) = ("/ip4/127.0.0.1/tcp/0", "/ip4/127.0.0.1/udp/0/quic-v1");
+        let start_after = |saved: &[&str]| {
+            let listen = saved.iter().map(ToString::to_string).collect();
+            write(folder.path(), &ListenFile { asked: asked.clone(), listen, flags: Vec::new() });
+            saved_addresses(folder.path(), &asked).unwrap()
+        };
+        assert_eq!(start_after(&[tcp]), [tcp, &asked[1]]);
+        assert_eq!(start_after(&[tcp, quic]), [tcp, quic]);
     }
 
     #[test]
