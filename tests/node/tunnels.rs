@@ -277,6 +277,20 @@ fn ports_that_stand_ins_have_or_that_peers_lack_are_named() {
 }
 
 #[test]
+fn a_peer_with_more_sources_than_stand_ins_is_reported() {
+    let test = "tunnels::a_peer_with_more_sources_than_stand_ins_is_reported";
+    let Some(hosts) = hosts(test, 2) else { return };
+    hosts.add_everywhere(&json!({"capture": "redirect"}));
+    let mut ports = 10_000..;
+    wait_for("the remark", || {
+        for port in ports.by_ref().take(64) {
+            hosts.socket(1, &format!("0.0.0.0:{port}")).send_to(b"once", TO).unwrap();
+        }
+        hosts.tunnel(0)["remarks"].to_string().contains("a peer has room for 256")
+    });
+}
+
+#[test]
 fn only_the_peers_that_are_named_take_part() {
     let test = "tunnels::only_the_peers_that_are_named_take_part";
     let Some(hosts) = hosts(test, 3) else { return };

@@ -2,7 +2,7 @@
 
 use crate::types::TunnelPeer;
 use std::collections::BTreeSet;
-use synod_udp_shim::tunnel::Groups;
+use synod_udp_shim::tunnel::{Groups, MAX_FLOWS, MAX_STAND_INS_PER_PEER, Reason, TunnelCounters};
 
 /// The largest range of ports that applications are assumed to bind. A larger one also has those that kernels assign.
 const MAX_RANGE: usize = 256;
@@ -21,6 +21,28 @@ pub(super) fn held_ports(groups: &Groups, bound: impl Iterator<Item = u16>) -> O
             held.join(", ")
         )
     })
+}
+
+/// Says that datagrams were dropped for want of room for their sources. The counters never fall, so it is said only while
+/// there are still that many.
+pub(super) fn too_many_sources(
+    counters: &TunnelCounters,
+    sources: usize,
+    stand_ins: usize,
+) -> Option<String> {
+    let has_dropped = |reason| counters.drops.contains_key(&reason);
+    let (whose, most) = if has_dropped(Reason::StandInsFull) && stand_ins >= MAX_STAND_INS_PER_PEER
+    {
+        ("a peer", MAX_STAND_INS_PER_PEER)
+    } else if has_dropped(Reason::FlowsFull) && sources >= MAX_FLOWS {
+        ("this host", MAX_FLOWS)
+    } else {
+        return None;
+    };
+    Some(format!(
+        "datagrams of new sources were dropped: {whose} has room for {most} at most, and each socket that sends is \
+         one; if a program opens a socket for each datagram, add the tunnel again with `--idle 1s` on all hosts"
+    ))
 }
 
 /// Says that a peer's tunnel is for other nodes only.
@@ -46,9 +68,9 @@ pub(super) fn away(peers: &[TunnelPeer]) -> Option<String> {
     let away: Vec<&str> = away.map(|peer| peer.node.as_str()).collect();
     (!away.is_empty()).then(|| {
         format!(
-            "there is no stream to {}: nodes that run and cannot dial each other, as behind two NATs, need a third one \
-             that runs with --introducer, as their --peer; without NAT, one that runs with --relay, among the \
-             `signallers` of their peers.json",
+            "there is no stream to {}: see whether the node runs; nodes that run and cannot dial each other, as behind \
+             two NATs, need a third one that runs with --introducer, as their --peer; without NAT, one that runs with \
+             --relay, among the `signallers` of their peers.json",
             away.join(", ")
         )
     })
@@ -69,6 +91,18 @@ mod tests {
             |ports| held_ports(&groups("239.1.1.1", ports), [7000, 40_000, 7000].into_iter());
         assert!(held("7000-7001").unwrap().starts_with("stand-ins have port 7000, as"));
         assert_eq!((held("7001"), held("any")), (None, None));
+    }
+
+    #[test]
+    fn too_many_sources_are_named_after_a_drop_and_while_they_stay() {
+        let mut counters = TunnelCounters::default();
+        assert_eq!(too_many_sources(&counters, MAX_FLOWS, MAX_STAND_INS_PER_PEER), None);
+        counters.count_drops(Reason::FlowsFull, 1);
+        counters.count_drops(Reason::StandInsFull, 1);
+        let said = |sources, stand_ins| too_many_sources(&counters, sources, stand_ins);
+        assert!(said(MAX_FLOWS, 0).unwrap().contains("this host has room for 4096"));
+        assert!(said(0, MAX_STAND_INS_PER_PEER).unwrap().contains("a peer has room for 256"));
+        assert_eq!(said(1, 1), None);
     }
 
     #[test]

@@ -198,6 +198,8 @@ impl Shared {
             near: segment.has(now, &link.place.peer.to_bytes()),
         };
         let held = remarks::held_ports(tunnel.groups(), sockets.values().map(|one| one.port));
+        let crowded =
+            remarks::too_many_sources(tunnel.counters(), tunnel.sources(), tunnel.stand_ins());
         let excluding = links.values().filter(|link| link.is_excluded());
         let excluding = excluding.map(|link| remarks::excluded_by(&link.place.node));
         let stalled = links.values().filter(|link| link.is_stalled());
@@ -214,6 +216,7 @@ impl Shared {
                 .chain(excluding)
                 .chain(stalled)
                 .chain(held)
+                .chain(crowded)
                 .collect(),
         }
     }
