@@ -106,10 +106,24 @@ pub(crate) struct Add {
 }
 
 #[derive(Clone, Debug)]
-struct Range(Vec<IpAddr>);
+struct Range {
+    text: String,
+    groups: Vec<IpAddr>,
+}
+
+impl Range {
+    /// Says which groups it has if its address is not the first of them, as when a host's mask was written out of habit.
+    fn remark(&self) -> Option<String> {
+        let (address, _) = self.text.split_once('/')?;
+        (address.parse().ok().as_ref() != self.groups.first()).then(|| {
+            let (text, all) = (&self.text, ranges(&self.groups).join(", "));
+            format!("{text} stands for all of {all}; for that group alone, write {address}")
+        })
+    }
+}
 
 fn range(text: &str) -> Result<Range, GroupsError> {
-    groups_of(text).map(Range)
+    groups_of(text).map(|groups| Range { text: text.to_owned(), groups })
 }
 
 /// Parses the name of a [`Mode`], or `auto`.
@@ -139,9 +153,10 @@ impl Tunnel {
 
 impl Add {
     async fn run(self, client: &Client, global: &Global) -> Result<Verdict, Failure> {
+        let widened: Vec<String> = self.group.iter().filter_map(Range::remark).collect();
         let request = TunnelRequest {
             name: self.name,
-            groups: self.group.into_iter().flat_map(|range| range.0).collect(),
+            groups: self.group.into_iter().flat_map(|range| range.groups).collect(),
             ports: self.port,
             capture: (self.capture != "auto").then_some(self.capture),
             carry: (self.carry != "auto").then_some(self.carry),
@@ -160,6 +175,9 @@ impl Add {
                 info.order.as_ref().map(|order| format!(", and orders into {}", order.space));
             let into = into.unwrap_or_default();
             out.line(format_args!("tunnel {} captures by {}{into}", info.name, info.capture))?;
+        }
+        for remark in widened {
+            say(format_args!("synod: tunnel {}: {remark}", info.name));
         }
         remarks(&info);
         if let Ok(mode) = info.capture.parse() {
@@ -296,4 +314,22 @@ async fn rm(client: &Client, name: &str, global: &Global) -> Result<Verdict, Fai
         out.json(&json!({ "removed": name }))?;
     }
     Ok(Verdict::Yes)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_range_that_begins_before_its_address_is_spelled_out() {
+        let remark = |text| range(text).unwrap().remark();
+        assert_eq!(
+            remark("239.3.3.3/24").unwrap(),
+            "239.3.3.3/24 stands for all of 239.3.3.0-239.3.3.255; for that group alone, write 239.3.3.3"
+        );
+        assert!(remark("ff05::5/120").unwrap().contains("ff05::-ff05::ff"));
+        for plain in ["239.3.3.3", "239.3.3.3/32", "239.3.3.0/24", "ff05:0::/120"] {
+            assert_eq!(remark(plain), None, "{plain}");
+        }
+    }
 }
