@@ -280,6 +280,28 @@ fn an_exchange_names_the_letters_that_come_back() {
 }
 
 #[test]
+fn the_way_back_names_only_the_letters_whose_terms_were_never_sent() {
+    let world = World::new();
+    let program = |check: &str| {
+        format!(
+            ":- use_module(library(synod)).\n:- agent(letters(errors)).\n:- replicated(seen/1).
+on(event(_, _, order(N))) :- {check}, assertz(seen(N)), broadcast(invoice(N)).\n"
+        )
+    };
+    let node = world.up_with("shop", &program("true"));
+    node.broadcast("order(1)");
+    node.broadcast("order(10)");
+    node.wait_query("shop", "seen(10)");
+    world.run_ok(["rebuild", "shop", &world.program("strict.pl", &program("N > 9")), "--swap"]);
+    let late = node.broadcast("order(2)");
+    node.wait_agent("shop", |agent| agent["letters"] == 2);
+    let back = world.run(["rebuild", "back", "shop"]);
+    let named = format!("send it yourself if it is due: order(2) at {late}.0\n");
+    assert!(back.code == 0 && back.stderr.contains(&named), "{back:?}");
+    node.down();
+}
+
+#[test]
 fn a_rebuild_keeps_its_facts_when_its_agent_goes_to_another_node() {
     let group = Group::of_three_with("bank", &bank(1));
     let first = &group.places[group.holder("bank")];

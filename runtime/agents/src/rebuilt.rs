@@ -27,6 +27,12 @@ pub(super) fn predicate(agent: &str) -> Indicator {
     Indicator::new(&format!("$rebuilt:{agent}"), 3)
 }
 
+/// Returns an index at which an agent and its rebuild had both stopped for their last exchange.
+pub(super) fn stopped_at(state: &State, agent: &str) -> Option<u64> {
+    let (_, fact) = state.kb().predicate(&predicate(agent))?.facts_after(None).next()?;
+    Some(fact.id.index)
+}
+
 impl Rebuilt {
     /// Returns the fact of an agent, if it was ever rebuilt.
     pub(super) fn of(state: &State, agent: &str) -> Option<Self> {

@@ -1,10 +1,11 @@
 //! What somebody who exchanges an agent and its rebuild would not expect.
 
 use super::predicates::{declared, pairs, shared_by};
+use super::swap::has_previous;
 use crate::context::AgentHandle;
 use crate::load::hash_of;
 use crate::offline::NO_OUTSIDE;
-use crate::{Agents, stopping};
+use crate::{Agents, rebuilt, stopping};
 use std::path::Path;
 use synod_api::{ErrorBody, LetterInfo, Problem};
 use synod_space::Space;
@@ -37,7 +38,15 @@ impl Agents {
         let name = &agent.definition.name;
         let old = self.letters(name).await?;
         let mut new = self.letters(&rebuild.definition.name).await?;
-        let gone = only_in(&old, &new).map(|named| {
+        let mut unsent = old.clone();
+        if has_previous(&self.context.folder_of(&rebuild.definition.name)) {
+            // The program from before was the agent for the events of older letters, and has sent what was due.
+            let name = name.clone();
+            let look = agent.space.read_state(move |state| rebuilt::stopped_at(state, &name));
+            let since = look.await.ok_or_else(stopping)?.unwrap_or(0);
+            unsent.retain(|letter| letter.index > since);
+        }
+        let gone = only_in(&unsent, &new).map(|named| {
             format!(
                 "letters of {name} end with the exchange, and what their handlers would broadcast, publish or send is \
                  never sent, so send it yourself if it is due: {named}"
