@@ -299,6 +299,46 @@ fn what_was_not_sealed_is_dropped_or_named() {
 }
 
 #[test]
+fn a_replay_compares_runs_that_passed_over_the_forgotten_and_counts_the_others() {
+    let world = World::new();
+    let node = world.up_with("registry", REGISTRY);
+    node.broadcast("registered(erika, 'Erika Mustermann', berlin)");
+    node.wait_query("registry", "person(erika, _, _)");
+    node.broadcast("registered(max, 'Max Mustermann', bonn)");
+    node.wait_query("registry", "person(max, _, _)");
+    world.run_ok(["forget", "erika"]);
+
+    let report = ":- use_module(library(synod)).\n:- replicated(city/1).
+on(event(_, _, registered(_, _, City))) :- assertz(city(City)).\n";
+    world.run_ok(["run", "--detach", "--from", "beginning", &world.program("report.pl", report)]);
+    node.wait_query("report", "city(bonn)");
+    let wrong = world.program("wrong.pl", &report.replace("city(City)", "city(in(City))"));
+    let ran = world.run(["replay", "--agent", &wrong, "--name", "report"]);
+    assert!(ran.code == 1 && ran.stdout.contains("+   assertz(city(in(bonn)))"), "{ran:?}");
+    assert!(!ran.stderr.contains("not compared"), "{ran:?}");
+
+    let same = world.program("same.pl", REGISTRY);
+    let ran = world.run(["replay", "--agent", &same, "--name", "registry"]);
+    assert!(ran.stderr.contains("1 runs were not compared"), "{ran:?}");
+    node.down();
+}
+
+#[test]
+fn forget_warns_of_the_time_before_the_declaration_only_if_something_was_written_then() {
+    for is_written in [false, true] {
+        let world = World::new();
+        let node = world.up(&[]);
+        if is_written {
+            node.broadcast("note(\"erika has called\")");
+        }
+        node.run_kept(&world.program("registry.pl", REGISTRY), "registry", json!({}));
+        let told = world.run(["forget", "erika"]);
+        assert!(told.code == 0 && told.stderr.contains("before index") == is_written, "{told:?}");
+        node.down();
+    }
+}
+
+#[test]
 fn a_rebuild_seals_what_its_agent_does_though_its_program_does_not_say_so() {
     let world = World::new();
     let node = world.up_with("registry", &REGISTRY.replace(", write(Name), nl.", "."));

@@ -1,7 +1,7 @@
 //! Forgetting a subject: its facts are retracted, and the command that says so has each node destroy the key.
 
 use super::letters::Letters;
-use super::unsealed::Plain;
+use super::unsealed::{Plain, is_blank_before};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use synod_agents::{Committed, commit_draft, is_of_rebuild, was_forgotten};
@@ -62,6 +62,7 @@ pub(crate) async fn forget(space: &Space, subject: Term) -> Result<Forgotten, Er
     let described =
         space.read_state(move |state| (sealed_since(state), traces.others(state))).await;
     let (sealed_since, others) = described.ok_or_else(stopping)?;
+    let sealed_since = if is_first(space, sealed_since).await { 1 } else { sealed_since };
     Ok(Forgotten {
         index,
         facts,
@@ -71,6 +72,12 @@ pub(crate) async fn forget(space: &Space, subject: Term) -> Result<Forgotten, Er
         unsealed,
         other_letters: found.others,
     })
+}
+
+/// Whether it is certain that nothing was written before an index.
+async fn is_first(space: &Space, index: u64) -> bool {
+    let Ok(past) = space.past().await else { return false };
+    matches!(spawn_blocking(move || is_blank_before(&past, index)).await, Ok(Ok(true)))
 }
 
 /// Returns where the log has a subject in clear text.

@@ -89,6 +89,20 @@ impl Plain {
     }
 }
 
+/// Whether the log has no term of a program or client before an index. An error if it is not whole. Blocks.
+pub(crate) fn is_blank_before(past: &Past, index: u64) -> Result<bool, PastError> {
+    let (_, mut commands) = past.place_before(At::Index(0))?;
+    let is_own =
+        |term: &Bytes| matches!(shape::predicate(term), Some((DECLARED | FORGOTTEN | KEYS, _)));
+    for _ in 1..index {
+        let Some((_, command)) = commands.next_command()? else { return Ok(false) };
+        if !terms_of(&command).iter().all(|(_, term)| is_own(term)) {
+            return Ok(false);
+        }
+    }
+    Ok(true)
+}
+
 /// Returns what a trigger says: of an event, only the term.
 pub(crate) fn content(trigger: &[u8]) -> &[u8] {
     let is_event = shape::predicate(trigger) == Some(("event", 3));

@@ -23,7 +23,7 @@ use std::sync::Arc;
 use synod_core::apply::{Change, Effect, Outcome, State};
 use synod_core::command::{Command, Exchange, Origin, Record};
 use synod_core::kb::{Indicator, Kb, Position};
-use synod_core::subject::Opened;
+use synod_core::subject::{FORGOTTEN, KeyId, Opened, find_keys, number_in};
 use synod_core::term::Term;
 use synod_prolog::frame::Trigger;
 
@@ -51,8 +51,10 @@ pub struct Replay {
     /// Whether sent messages are compared: one of the two programs asks for a record of them.
     knows_sent: bool,
     counts: Told,
-    /// The positions of events about subjects that are forgotten.
-    forgotten: BTreeSet<Position>,
+    /// The events about subjects that are forgotten, with the keys that they need.
+    forgotten: BTreeMap<Position, BTreeSet<KeyId>>,
+    /// The keys that the log has destroyed so far, and at which index.
+    destroyed: BTreeMap<KeyId, u64>,
 }
 
 /// Counters of a replay.
@@ -64,6 +66,8 @@ pub struct Told {
     pub triggers: u64,
     /// Runs in which the program did something else.
     pub differ: u64,
+    /// Runs that cannot be replayed, since a subject of their triggers was forgotten afterwards.
+    pub left_out: u64,
 }
 
 /// Why a replay cannot go on.
@@ -119,7 +123,8 @@ impl Replay {
             engine: None,
             knows_sent: false,
             counts: Told::default(),
-            forgotten: BTreeSet::new(),
+            forgotten: BTreeMap::new(),
+            destroyed: BTreeMap::new(),
         }
     }
 
@@ -181,12 +186,34 @@ impl Replay {
 
     /// Returns a change as it was written, and notes which of its events nobody can read any more.
     fn opened(&mut self, mut change: Change) -> Change {
-        if let Some(subjects) = &self.program.subjects {
-            let forgotten = subjects.open_change(&mut change);
-            let at = |n| Position { index: change.index, n };
-            self.forgotten.extend(forgotten.into_iter().map(at));
+        let Some(subjects) = &self.program.subjects else { return change };
+        let mut stored = BTreeMap::new();
+        for (n, effect) in &change.effects {
+            match effect {
+                Effect::Emitted { event } => drop(stored.insert(*n, event.clone())),
+                Effect::Asserted { predicate, fact, .. } if &*predicate.name == FORGOTTEN => {
+                    if let Some(id) = number_in(fact) {
+                        self.destroyed.entry(KeyId(id)).or_insert(change.index);
+                    }
+                }
+                _ => {}
+            }
+        }
+        for n in subjects.open_change(&mut change) {
+            let keys = self.forgotten.entry(Position { index: change.index, n }).or_default();
+            if let Some(event) = stored.get(&n) {
+                find_keys(event, keys);
+            }
         }
         change
+    }
+
+    /// Whether a run has handled an event that nobody can read any more. It has passed over those that were forgotten at its
+    /// version, as the replay does.
+    fn has_handled_forgotten(&self, to: Position, version: u64) -> bool {
+        let was_gone = |key: &KeyId| self.destroyed.get(key).is_some_and(|at| *at <= version);
+        let mut events = self.forgotten.range(self.cursor..).take_while(|(at, _)| **at < to);
+        events.any(|(_, keys)| !keys.iter().any(was_gone))
     }
 
     /// Opens the triggers and messages in a record. Returns whether all can be read.
@@ -245,11 +272,11 @@ impl Replay {
             _ => return Ok(None),
         };
         self.knows_sent |= !record.sent.is_empty();
-        let is_known = self.open_record(&mut record)
-            && self.forgotten.range(self.cursor..).next().is_none_or(|at| *at >= to);
+        let is_known = self.open_record(&mut record) && !self.has_handled_forgotten(to, version);
         let triggers = self.triggers(to, &record);
         self.pass(to);
         // What the agent did about a subject that is forgotten cannot be done again.
+        self.counts.left_out += u64::from(!is_known);
         if triggers.is_empty() || !is_known {
             return Ok(None);
         }

@@ -16,7 +16,7 @@ use synod::process::this_program;
 use synod::replay::{Comparison, Mark, Program, Told};
 use synod::rfc3339;
 use synod::scratch::Files;
-use synod_cli::{Failure, Global, Out, Progress, Verdict};
+use synod_cli::{Failure, Global, Out, Progress, Verdict, say};
 use synod_core::command::Command;
 use synod_core::export::{self, Item, MEDIA_TYPE};
 use synod_core::subject::Subjects;
@@ -98,10 +98,16 @@ impl Replay {
         if json {
             out.json(&Summary { agent: &name, summary })?;
         } else {
-            let Told { runs, triggers, differ } = summary;
+            let Told { runs, triggers, differ, .. } = summary;
             out.line(format_args!(
                 "{name}: {runs} runs with {triggers} triggers replayed; {differ} would have been another"
             ))?;
+        }
+        if summary.left_out > 0 {
+            say(format_args!(
+                "synod: {} runs were not compared, with all their triggers: each was about a subject that is forgotten",
+                summary.left_out
+            ));
         }
         Ok(if summary.differ == 0 { Verdict::Yes } else { Verdict::No })
     }
