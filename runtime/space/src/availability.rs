@@ -71,7 +71,7 @@ impl Unavailable {
 
     /// The error for the control API.
     pub fn body(&self) -> ErrorBody {
-        super::error(self.code(), self.to_string())
+        synod_api::error(self.code(), self.to_string())
     }
 }
 

@@ -16,6 +16,7 @@ mod clock;
 mod fatal;
 mod feed;
 mod history;
+mod info;
 mod latency;
 mod links;
 mod low_disk;
@@ -23,8 +24,10 @@ mod mailbox;
 mod observing;
 mod open;
 mod order_thread;
+mod past;
 mod polling;
 mod proposal;
+mod proposing;
 pub mod rates;
 mod received_snapshot;
 mod replace_file;
@@ -52,8 +55,8 @@ pub use open::{FOUNDER, LocalMember, OpenSpace, OpenSpaceError};
 use order_thread::OrderInput;
 pub use order_thread::closed_index;
 pub use polling::BUSY_POLL;
-use proposal::Pending;
 pub use proposal::{Ended, MAX_PROPOSAL_BYTES, MAX_PROPOSALS, NotProposed, Reply, unknown_outcome};
+pub use proposing::proposal_error;
 pub use received_snapshot::ReceivedSnapshot;
 use session::NodeSession;
 use shared::Shared;
@@ -61,25 +64,20 @@ pub use shared::{Leader, MemberProgress};
 use std::collections::BTreeMap;
 use std::io;
 use std::path::PathBuf;
-use std::sync::mpsc::SendError;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 pub use subjects::SpaceSubjects;
-use synod_api::hex::hex;
-use synod_api::{ErrorBody, ObservedInfo, SpaceInfo, error, near};
-use synod_core::apply::{MAX_AGENTS, MAX_MODULES, Membership, State};
-use synod_core::command::Command;
+use synod_core::apply::{Membership, State};
 use synod_core::group::LeaderRequest;
 use synod_core::group::observer::Places;
-use synod_core::kb::MAX_PREDICATES;
 use synod_core::member::Input;
 pub use synod_core::member::MarkSchedule;
 use synod_core::order::{Position, SnapshotMeta};
 use synod_core::retention::Retention;
-use synod_core::subject::{KeyRing, SealError};
-use synod_store::past::{At, Past, PastError};
-use synod_store::snapshots::{Snapshots, folders};
+use synod_core::subject::KeyRing;
+use synod_store::past::PastError;
+use synod_store::snapshots::Snapshots;
 use tokio::sync::oneshot;
 pub use watched::{Watch, Watched};
 
@@ -151,60 +149,6 @@ impl Space {
         install.await.unwrap_or_else(|| Err(io::Error::other("the space is being closed")))
     }
 
-    /// Proposes a command, with what it says of subjects sealed. The result is sent to `reply`, unless this returns an error.
-    pub fn propose(&self, command: Bytes, reply: Reply) -> Result<(), NotProposed> {
-        self.check_writes()?;
-        self.enqueue(self.sealed(command)?, reply)
-    }
-
-    fn enqueue(&self, command: Bytes, reply: Reply) -> Result<(), NotProposed> {
-        if command.len() > synod_core::command::MAX_COMMAND_BYTES {
-            return Err(NotProposed::TooLarge);
-        }
-        let pending = Pending::try_new(&self.inner.shared.pending, command.len(), reply);
-        let pending = pending.ok_or(NotProposed::Busy)?;
-        self.inner.order.send(Input::Propose(command, pending).into()).map_err(|e| {
-            if let SendError(OrderInput::Member(Input::Propose(_, pending))) = e {
-                pending.cancel();
-            }
-            NotProposed::Stopping
-        })
-    }
-
-    fn sealed(&self, bytes: Bytes) -> Result<Bytes, NotProposed> {
-        if !self.inner.subjects.is_used() {
-            return Ok(bytes);
-        }
-        // The keys are those of this index or of a later one.
-        let applied = self.inner.feed.applied();
-        let Ok(command) = Command::decode(&bytes) else { return Ok(bytes) };
-        match self.inner.subjects.seal(&command, applied) {
-            Ok(sealed) => Ok(sealed.map_or(bytes, |sealed| sealed.encode())),
-            Err(why @ SealError::NoKeys) => Err(Unavailable::NoKeys(why.to_string()).into()),
-            Err(SealError::Term(_)) => Err(NotProposed::TooLarge),
-        }
-    }
-
-    /// Proposes a command and waits for the result. `None` means that the outcome is unknown.
-    pub async fn commit(&self, command: &Command) -> Option<Ended> {
-        self.commit_encoded(command.encode()).await
-    }
-
-    /// As [`Space::commit`], for an encoded command, which the caller may have to send again.
-    pub async fn commit_encoded(&self, command: Bytes) -> Option<Ended> {
-        let (begun, (sender, ended)) = (Instant::now(), oneshot::channel());
-        match self.propose(command, Reply::Once(sender)) {
-            Ok(()) => {
-                let ended = ended.await.ok();
-                if let Some(Ended::Applied(_)) = ended {
-                    self.inner.latency.add(begun.elapsed());
-                }
-                ended
-            }
-            Err(why) => Some(Ended::NotProposed(why)),
-        }
-    }
-
     /// Passes the state to a function, between two commands. `None` if the space is closed.
     pub async fn read_state<T: Send + 'static>(
         &self,
@@ -229,72 +173,6 @@ impl Space {
         let mut applied = self.inner.feed.follow();
         let reached = applied.wait_for(|applied| *applied >= index);
         matches!(tokio::time::timeout(INDEX_TIMEOUT, reached).await, Ok(Ok(_)))
-    }
-
-    /// Returns a snapshot after which the feed has all changes. Takes a new one if the newest is too old for that.
-    /// `None` if the feed has all changes of the space, and there is no snapshot.
-    pub async fn base_snapshot(&self) -> Result<Option<PathBuf>, String> {
-        if self.inner.feed.base() == 0 {
-            return Ok(self.inner.snapshots.newest().map(|snapshot| snapshot.path.clone()));
-        }
-        let closed = || "the space is being closed".to_owned();
-        let mut newest = self.inner.snapshots.follow();
-        let mut failed = self.inner.snapshots.subscribe_errors();
-        loop {
-            let found = newest.borrow_and_update().clone();
-            let at_least = self.inner.feed.base();
-            if let Some(snapshot) = found.filter(|snapshot| snapshot.index >= at_least) {
-                return Ok(Some(snapshot.path.clone()));
-            }
-            self.inner.apply.send(ApplyInput::Snapshot { at_least }).map_err(|_| closed())?;
-            tokio::select! {
-                changed = newest.changed() => changed.map_err(|_| closed())?,
-                _ = failed.changed() => return Err(failed.borrow().clone()),
-            }
-        }
-    }
-
-    /// The space's history, up to the last command that was applied.
-    pub async fn past(&self) -> Result<Past, PastError> {
-        // Before the reader, which then contains all commands up to there, and they are committed.
-        let applied = self.inner.feed.applied();
-        let reader = self.reader().await.ok_or(PastError::Closed)?;
-        if self.inner.subjects.is_stale() {
-            // Readers of the past take the subjects from the file.
-            let subjects = Arc::clone(&self.inner.subjects);
-            drop(tokio::task::spawn_blocking(move || subjects.flush_or_log()).await);
-        }
-        let Inner { name, id, snapshots, .. } = &*self.inner;
-        Ok(Past::of_space(name, *id, Arc::clone(snapshots), reader, applied))
-    }
-
-    /// Returns the changes after an index, for readers that need older ones than the feed has.
-    pub async fn history(&self, after: u64) -> Result<History, PastError> {
-        let past = self.past().await?;
-        let subjects = Arc::clone(&self.inner.subjects);
-        tokio::task::spawn_blocking(move || History::open(&past, subjects, after))
-            .await
-            .map_err(|_| PastError::Closed)?
-    }
-
-    /// Writes a file with the state as of an index, for a replica. This can take long, because it replays the log from
-    /// the last snapshot before that index.
-    pub async fn write_state_at(&self, index: u64) -> Result<PathBuf, PastError> {
-        let last = self.inner.feed.applied();
-        if index > last {
-            return Err(PastError::Ahead { asked: index, last });
-        }
-        let (past, snapshots) = (self.past().await?, Arc::clone(&self.inner.snapshots));
-        let write = move || -> Result<PathBuf, PastError> {
-            Ok(snapshots.write_past(past.state_at(At::Index(index))?)?)
-        };
-        tokio::task::spawn_blocking(write).await.map_err(|_| PastError::Closed)?
-    }
-
-    /// The folders with the states that engines read: those of [`Space::base_snapshot`] and of [`Space::write_state_at`].
-    pub fn state_folders(&self) -> [String; 2] {
-        let root = self.inner.shared.disk().root();
-        folders().map(|folder| root.join(folder).to_string_lossy().into_owned())
     }
 
     /// Whether this node was the only voter when the space was opened.
@@ -491,73 +369,6 @@ impl Space {
         &self.inner.node_session
     }
 
-    /// The space's part of `synod status`.
-    pub async fn info(&self) -> Option<SpaceInfo> {
-        let read_sizes = |state: &State| {
-            let sizes =
-                [state.kb().predicates().len(), state.agents().len(), state.modules().len()];
-            (state.index(), state.kb().len() as u64, sizes.map(|size| size as u64))
-        };
-        let (index, facts, [predicates, agents, modules]) = self.read_state(read_sizes).await?;
-        let shared = &self.inner.shared;
-        let Leader { role, term, .. } = shared.leader();
-        let (proposals, proposal_bytes) = shared.pending.get();
-        let (max_proposals, max_proposal_bytes) = (MAX_PROPOSALS as u64, MAX_PROPOSAL_BYTES as u64);
-        shared.recheck_disk();
-        let (free_bytes, min_free_bytes) = (shared.free_bytes(), shared.min_free());
-        let refusal = self.check_writes().err();
-        let is_full = matches!(refusal, Some(Unavailable::DiskFull(_)));
-        let near = [
-            near::disk(free_bytes, min_free_bytes).filter(|_| !is_full),
-            near::limit("proposals", proposals, max_proposals),
-            near::limit("bytes of proposals", proposal_bytes, max_proposal_bytes),
-            near::limit("predicates", predicates, MAX_PREDICATES as u64),
-            near::limit("agents", agents, MAX_AGENTS as u64),
-            near::limit("modules", modules, MAX_MODULES as u64),
-        ];
-        let observer = self.observer_status();
-        // Why nothing can be written; for an observer, why it cannot follow the space.
-        let read_only = match &observer {
-            Some(status) => status.trouble.clone(),
-            None => refusal.map(|why| why.to_string()),
-        };
-        Some(SpaceInfo {
-            name: self.inner.name.clone(),
-            id: hex(&self.inner.id),
-            role: role.to_owned(),
-            term,
-            leader: None,
-            voters: 0,
-            voters_reachable: 0,
-            index,
-            facts,
-            log_bytes: shared.log_bytes(),
-            first: shared.first_index(),
-            retain: shared.retention().to_string(),
-            free_bytes,
-            min_free_bytes,
-            commands_per_s: self.inner.meter.rate(Instant::now(), index),
-            proposals,
-            max_proposals,
-            proposal_bytes,
-            max_proposal_bytes,
-            refused: shared.refused(),
-            near: near.into_iter().flatten().collect(),
-            read_only,
-            observed: observer.map(|status| ObservedInfo {
-                age_ms: u64::try_from(status.age.as_millis()).unwrap_or(u64::MAX),
-                lag: status.lag,
-                heads: status.counts.heard,
-                refused: status.counts.refused,
-                old: status.counts.old,
-                fetched: status.counts.fetched,
-                snapshots: status.counts.snapshots,
-            }),
-            followers: BTreeMap::new(),
-            writes: self.inner.latency.times(),
-        })
-    }
-
     /// Called at regular intervals: records the number of commands for the rate, checks the disk, and removes data that
     /// has become too old.
     pub fn sample(&self, now: Instant) {
@@ -585,16 +396,4 @@ impl Space {
         }
         self.inner.subjects.flush_or_log();
     }
-}
-
-/// The error for the control API of a command that did not enter the log.
-pub fn proposal_error(why: &NotProposed) -> ErrorBody {
-    let code = match why {
-        NotProposed::Busy => "busy",
-        NotProposed::TooLarge => "too_large",
-        NotProposed::NoQuorum => "no_quorum",
-        NotProposed::Unavailable(why) => why.code(),
-        NotProposed::Stopping => "stopping",
-    };
-    error(code, why.to_string())
 }

@@ -5,7 +5,7 @@ mod group;
 use super::*;
 use std::path::Path;
 use synod_core::apply::Outcome;
-use synod_core::command::{Op, Origin, Transaction};
+use synod_core::command::{Command, Op, Origin, Transaction};
 use synod_core::term::Term;
 
 fn open(folder: &Path) -> Space {

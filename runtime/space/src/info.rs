@@ -1,0 +1,78 @@
+//! What `synod status` says of a space.
+
+use super::{Leader, MAX_PROPOSAL_BYTES, MAX_PROPOSALS, Space, Unavailable};
+use std::collections::BTreeMap;
+use std::time::Instant;
+use synod_api::hex::hex;
+use synod_api::{ObservedInfo, SpaceInfo, near};
+use synod_core::apply::{MAX_AGENTS, MAX_MODULES, State};
+use synod_core::kb::MAX_PREDICATES;
+
+impl Space {
+    /// The space's part of `synod status`.
+    pub async fn info(&self) -> Option<SpaceInfo> {
+        let read_sizes = |state: &State| {
+            let sizes =
+                [state.kb().predicates().len(), state.agents().len(), state.modules().len()];
+            (state.index(), state.kb().len() as u64, sizes.map(|size| size as u64))
+        };
+        let (index, facts, [predicates, agents, modules]) = self.read_state(read_sizes).await?;
+        let shared = &self.inner.shared;
+        let Leader { role, term, .. } = shared.leader();
+        let (proposals, proposal_bytes) = shared.pending.get();
+        let (max_proposals, max_proposal_bytes) = (MAX_PROPOSALS as u64, MAX_PROPOSAL_BYTES as u64);
+        shared.recheck_disk();
+        let (free_bytes, min_free_bytes) = (shared.free_bytes(), shared.min_free());
+        let refusal = self.check_writes().err();
+        let is_full = matches!(refusal, Some(Unavailable::DiskFull(_)));
+        let near = [
+            near::disk(free_bytes, min_free_bytes).filter(|_| !is_full),
+            near::limit("proposals", proposals, max_proposals),
+            near::limit("bytes of proposals", proposal_bytes, max_proposal_bytes),
+            near::limit("predicates", predicates, MAX_PREDICATES as u64),
+            near::limit("agents", agents, MAX_AGENTS as u64),
+            near::limit("modules", modules, MAX_MODULES as u64),
+        ];
+        let observer = self.observer_status();
+        // Why nothing can be written; for an observer, why it cannot follow the space.
+        let read_only = match &observer {
+            Some(status) => status.trouble.clone(),
+            None => refusal.map(|why| why.to_string()),
+        };
+        Some(SpaceInfo {
+            name: self.inner.name.clone(),
+            id: hex(&self.inner.id),
+            role: role.to_owned(),
+            term,
+            leader: None,
+            voters: 0,
+            voters_reachable: 0,
+            index,
+            facts,
+            log_bytes: shared.log_bytes(),
+            first: shared.first_index(),
+            retain: shared.retention().to_string(),
+            free_bytes,
+            min_free_bytes,
+            commands_per_s: self.inner.meter.rate(Instant::now(), index),
+            proposals,
+            max_proposals,
+            proposal_bytes,
+            max_proposal_bytes,
+            refused: shared.refused(),
+            near: near.into_iter().flatten().collect(),
+            read_only,
+            observed: observer.map(|status| ObservedInfo {
+                age_ms: u64::try_from(status.age.as_millis()).unwrap_or(u64::MAX),
+                lag: status.lag,
+                heads: status.counts.heard,
+                refused: status.counts.refused,
+                old: status.counts.old,
+                fetched: status.counts.fetched,
+                snapshots: status.counts.snapshots,
+            }),
+            followers: BTreeMap::new(),
+            writes: self.inner.latency.times(),
+        })
+    }
+}

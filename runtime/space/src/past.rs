@@ -1,0 +1,76 @@
+//! Earlier states and changes of a space, for engines and readers that begin before the feed.
+
+use super::apply_thread::ApplyInput;
+use super::{History, Inner, Space};
+use std::path::PathBuf;
+use std::sync::Arc;
+use synod_store::past::{At, Past, PastError};
+use synod_store::snapshots::folders;
+
+impl Space {
+    /// Returns a snapshot after which the feed has all changes. Takes a new one if the newest is too old for that.
+    /// `None` if the feed has all changes of the space, and there is no snapshot.
+    pub async fn base_snapshot(&self) -> Result<Option<PathBuf>, String> {
+        if self.inner.feed.base() == 0 {
+            return Ok(self.inner.snapshots.newest().map(|snapshot| snapshot.path.clone()));
+        }
+        let closed = || "the space is being closed".to_owned();
+        let mut newest = self.inner.snapshots.follow();
+        let mut failed = self.inner.snapshots.subscribe_errors();
+        loop {
+            let found = newest.borrow_and_update().clone();
+            let at_least = self.inner.feed.base();
+            if let Some(snapshot) = found.filter(|snapshot| snapshot.index >= at_least) {
+                return Ok(Some(snapshot.path.clone()));
+            }
+            self.inner.apply.send(ApplyInput::Snapshot { at_least }).map_err(|_| closed())?;
+            tokio::select! {
+                changed = newest.changed() => changed.map_err(|_| closed())?,
+                _ = failed.changed() => return Err(failed.borrow().clone()),
+            }
+        }
+    }
+
+    /// The space's history, up to the last command that was applied.
+    pub async fn past(&self) -> Result<Past, PastError> {
+        // Before the reader, which then contains all commands up to there, and they are committed.
+        let applied = self.inner.feed.applied();
+        let reader = self.reader().await.ok_or(PastError::Closed)?;
+        if self.inner.subjects.is_stale() {
+            // Readers of the past take the subjects from the file.
+            let subjects = Arc::clone(&self.inner.subjects);
+            drop(tokio::task::spawn_blocking(move || subjects.flush_or_log()).await);
+        }
+        let Inner { name, id, snapshots, .. } = &*self.inner;
+        Ok(Past::of_space(name, *id, Arc::clone(snapshots), reader, applied))
+    }
+
+    /// Returns the changes after an index, for readers that need older ones than the feed has.
+    pub async fn history(&self, after: u64) -> Result<History, PastError> {
+        let past = self.past().await?;
+        let subjects = Arc::clone(&self.inner.subjects);
+        tokio::task::spawn_blocking(move || History::open(&past, subjects, after))
+            .await
+            .map_err(|_| PastError::Closed)?
+    }
+
+    /// Writes a file with the state as of an index, for a replica. This can take long, because it replays the log from
+    /// the last snapshot before that index.
+    pub async fn write_state_at(&self, index: u64) -> Result<PathBuf, PastError> {
+        let last = self.inner.feed.applied();
+        if index > last {
+            return Err(PastError::Ahead { asked: index, last });
+        }
+        let (past, snapshots) = (self.past().await?, Arc::clone(&self.inner.snapshots));
+        let write = move || -> Result<PathBuf, PastError> {
+            Ok(snapshots.write_past(past.state_at(At::Index(index))?)?)
+        };
+        tokio::task::spawn_blocking(write).await.map_err(|_| PastError::Closed)?
+    }
+
+    /// The folders with the states that engines read: those of [`Space::base_snapshot`] and of [`Space::write_state_at`].
+    pub fn state_folders(&self) -> [String; 2] {
+        let root = self.inner.shared.disk().root();
+        folders().map(|folder| root.join(folder).to_string_lossy().into_owned())
+    }
+}

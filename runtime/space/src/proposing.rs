@@ -1,0 +1,81 @@
+//! Hands commands to the order thread.
+
+use super::order_thread::OrderInput;
+use super::proposal::Pending;
+use super::{Ended, NotProposed, Reply, Space, Unavailable};
+use bytes::Bytes;
+use std::sync::mpsc::SendError;
+use std::time::Instant;
+use synod_api::{ErrorBody, error};
+use synod_core::command::Command;
+use synod_core::member::Input;
+use synod_core::subject::SealError;
+use tokio::sync::oneshot;
+
+impl Space {
+    /// Proposes a command, with what it says of subjects sealed. The result is sent to `reply`, unless this returns an error.
+    pub fn propose(&self, command: Bytes, reply: Reply) -> Result<(), NotProposed> {
+        self.check_writes()?;
+        self.enqueue(self.sealed(command)?, reply)
+    }
+
+    pub(super) fn enqueue(&self, command: Bytes, reply: Reply) -> Result<(), NotProposed> {
+        if command.len() > synod_core::command::MAX_COMMAND_BYTES {
+            return Err(NotProposed::TooLarge);
+        }
+        let pending = Pending::try_new(&self.inner.shared.pending, command.len(), reply);
+        let pending = pending.ok_or(NotProposed::Busy)?;
+        self.inner.order.send(Input::Propose(command, pending).into()).map_err(|e| {
+            if let SendError(OrderInput::Member(Input::Propose(_, pending))) = e {
+                pending.cancel();
+            }
+            NotProposed::Stopping
+        })
+    }
+
+    fn sealed(&self, bytes: Bytes) -> Result<Bytes, NotProposed> {
+        if !self.inner.subjects.is_used() {
+            return Ok(bytes);
+        }
+        // The keys are those of this index or of a later one.
+        let applied = self.inner.feed.applied();
+        let Ok(command) = Command::decode(&bytes) else { return Ok(bytes) };
+        match self.inner.subjects.seal(&command, applied) {
+            Ok(sealed) => Ok(sealed.map_or(bytes, |sealed| sealed.encode())),
+            Err(why @ SealError::NoKeys) => Err(Unavailable::NoKeys(why.to_string()).into()),
+            Err(SealError::Term(_)) => Err(NotProposed::TooLarge),
+        }
+    }
+
+    /// Proposes a command and waits for the result. `None` means that the outcome is unknown.
+    pub async fn commit(&self, command: &Command) -> Option<Ended> {
+        self.commit_encoded(command.encode()).await
+    }
+
+    /// As [`Space::commit`], for an encoded command, which the caller may have to send again.
+    pub async fn commit_encoded(&self, command: Bytes) -> Option<Ended> {
+        let (begun, (sender, ended)) = (Instant::now(), oneshot::channel());
+        match self.propose(command, Reply::Once(sender)) {
+            Ok(()) => {
+                let ended = ended.await.ok();
+                if let Some(Ended::Applied(_)) = ended {
+                    self.inner.latency.add(begun.elapsed());
+                }
+                ended
+            }
+            Err(why) => Some(Ended::NotProposed(why)),
+        }
+    }
+}
+
+/// The error for the control API of a command that did not enter the log.
+pub fn proposal_error(why: &NotProposed) -> ErrorBody {
+    let code = match why {
+        NotProposed::Busy => "busy",
+        NotProposed::TooLarge => "too_large",
+        NotProposed::NoQuorum => "no_quorum",
+        NotProposed::Unavailable(why) => why.code(),
+        NotProposed::Stopping => "stopping",
+    };
+    error(code, why.to_string())
+}
