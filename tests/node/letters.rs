@@ -261,6 +261,25 @@ fn an_agent_whose_program_is_wrong_pauses_and_loses_nothing() {
 }
 
 #[test]
+fn a_program_that_a_fresh_engine_finds_keeps_all_its_letters() {
+    let world = World::new();
+    let text = keeping("true").replace(" n(X)", " n(X, _)");
+    let node = world.up_with("a", &text.replace(":- agent(letters(errors)).", ""));
+    let pid = node.wait_agent("a", |agent| agent["pid"].is_u64())["pid"].as_u64().unwrap();
+    world.program("a.pl", &text);
+    kill(pid as u32, Signal::KILL);
+    wait_for("the new epoch", || node.log("a").iter().any(|line| line.contains("a new epoch")));
+    // Eight fit.
+    for x in 1..=9 {
+        node.broadcast(&format!("n({x}, '{}')", "x".repeat(500_000)));
+    }
+    let agent = node.wait_agent("a", |agent| agent["state"] == "paused");
+    assert!(agent["why"].as_str().unwrap().contains("no room for another letter"), "{agent}");
+    assert!(node.letters("a")[0]["event"].as_str().unwrap().starts_with("n(1,"));
+    node.down();
+}
+
+#[test]
 fn no_letter_is_dropped_for_another_one_unnoticed() {
     let world = World::new();
     let node = world.up(&[]);

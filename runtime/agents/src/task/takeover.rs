@@ -147,6 +147,10 @@ impl Task {
 
     /// Makes a program the agent's.
     pub(super) fn accept(&mut self, loaded: Loaded) {
+        // Also if a renewal or a standby has loaded it. Otherwise its letters would be dropped for newer ones.
+        if loaded.letters != self.claimed.letters {
+            self.failures = Failures::new(&self.definition.options, loaded.letters);
+        }
         self.claimed = loaded;
         self.show_program();
     }
