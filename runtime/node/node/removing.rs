@@ -6,6 +6,7 @@ use synod_api::clock::unix_micros;
 use synod_api::{ErrorBody, MemberInfo, Members, error};
 use synod_core::group::LeaderRequest;
 use synod_space::Space;
+use synod_verbs::quorum::{needed, successors};
 
 /// How long this node waits until it has applied the removal of a member.
 const REMOVE_TIMEOUT: Duration = Duration::from_secs(5);
@@ -48,26 +49,8 @@ impl Node {
     }
 }
 
-/// The number of further connected voters that it takes for a majority.
-fn lacking<'a>(members: impl Iterator<Item = &'a MemberInfo>) -> usize {
-    let voters = members.filter(|member| member.part == "voter");
-    let (connected, away): (Vec<_>, Vec<_>) = voters.partition(|voter| voter.is_connected);
-    if away.is_empty() { 0 } else { (away.len() + 1).saturating_sub(connected.len()) }
-}
-
-/// The learners that have to vote for the space to keep its quorum without a member. None if they are too few.
-fn successors(members: &[MemberInfo], removed: u64) -> Vec<u64> {
-    let others = members.iter().filter(|member| member.id != removed);
-    let lacking = lacking(others.clone());
-    let learners = others.filter(|member| member.part == "learner" && member.is_connected);
-    let learners: Vec<u64> = learners.map(|learner| learner.id).take(lacking).collect();
-    if learners.len() == lacking { learners } else { Vec::new() }
-}
-
 fn lost_quorum(members: &[MemberInfo]) -> Option<String> {
-    let away = members.iter().filter(|member| member.part == "voter" && !member.is_connected);
-    let away = away.map(|voter| voter.node.as_str()).collect::<Vec<_>>().join(", ");
-    (lacking(members.iter()) > 0).then(|| {
+    needed(members).map(|away| {
         format!(
             "too few of the remaining voters are connected, so nothing can be written without {away}: bring them \
              back, or if they are lost for good, see `synod space recover`"
@@ -103,34 +86,4 @@ pub(super) fn open_tickets(space: &Space, is_banned: bool) -> Option<String> {
         "{count} still open, by which a removed node can join again{how}: `synod space ticket {} --revoke` revokes {them}",
         space.name()
     ))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    /// Members with ids from 0: `v` is a voter and `l` a learner, in upper case if it is connected.
-    fn members(letters: &str) -> Vec<MemberInfo> {
-        let member = |(id, letter): (u64, char)| MemberInfo {
-            id,
-            node: format!("n{id}"),
-            peer: String::new(),
-            part: if "vV".contains(letter) { "voter" } else { "learner" }.to_owned(),
-            is_leader: false,
-            is_here: false,
-            is_connected: letter.is_uppercase(),
-            lag: None,
-        };
-        (0..).zip(letters.chars()).map(member).collect()
-    }
-
-    #[test]
-    fn learners_are_promoted_only_if_that_saves_the_quorum() {
-        assert_eq!(successors(&members("VVvlLL"), 0), [4]);
-        for needless in ["VVVL", "vVVL", "LVVvL", "VVvl", "VVvvL"] {
-            assert_eq!(successors(&members(needless), 0), [0; 0], "{needless}");
-        }
-        assert!(lost_quorum(&members("VvL")).unwrap().contains("without n1"));
-        assert_eq!(lost_quorum(&members("VVvl")), None);
-    }
 }

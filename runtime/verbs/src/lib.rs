@@ -23,7 +23,7 @@ mod peer_listen;
 mod peer_log;
 mod publish;
 mod query;
-mod quorum;
+pub mod quorum;
 mod rebuild;
 mod recover;
 mod repl;
