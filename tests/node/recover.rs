@@ -92,6 +92,10 @@ fn one_of_three_goes_on_and_who_comes_back_does_no_harm() {
 
     let shown = group.places[kept].world.run_ok(["space", "recover", SPACE, "--understood", WORDS]);
     assert!(shown.contains("generation 1") && shown.contains("led by this node"), "{shown}");
+    let file = group.places[kept].world.data.join(format!("spaces/{SPACE}/member.json"));
+    let saved: Value = serde_json::from_slice(&std::fs::read(file).unwrap()).unwrap();
+    assert_eq!(saved["generation"], 1);
+    assert_eq!(saved["contacts"].as_object().unwrap().len(), 1);
     let (status, answer) = group.places[kept].try_broadcast("after");
     assert_eq!(status, 200, "{answer}");
     let recoveries = entries(&group.places[kept], "recover");

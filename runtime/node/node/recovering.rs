@@ -58,6 +58,8 @@ impl Node {
         if tokio::time::timeout(JOIN_TIMEOUT, begun).await.is_err() {
             return Err(error("unknown", format!("the space {name} was recovered, and is slow")));
         }
+        // Otherwise a node that loses its log would ask the former members to let it in.
+        self.save_members_at_once(&space);
         // This node elects itself in a moment.
         let leads = async {
             while space.leader().leader.is_none() {

@@ -236,27 +236,46 @@ impl Node {
         self.spaces().get(space.name()).is_some_and(|open| open.is(space))
     }
 
-    /// Writes the members to `member.json`, for the case that the log is lost.
-    fn save_members(&self, space: &Space, member: &mut MemberFile) -> Result<(), ErrorBody> {
-        let membership = space.membership();
-        let contact = |(&id, m): (&u64, &synod_core::apply::Member)| (id, hex(&m.peer));
-        let contacts: BTreeMap<u64, String> = membership.members().iter().map(contact).collect();
-        let now = MemberFile { contacts, generation: space.generation(), ..member.clone() };
-        if now == *member || now.contacts.is_empty() {
-            return Ok(());
+    /// Brings `member.json` up to date without waiting for [`watch_membership`].
+    pub(super) fn save_members_at_once(&self, space: &Space) {
+        match self.0.folder.membership(space.name()) {
+            Ok(Some(mut member)) => self.save_members(space, &mut member),
+            Ok(None) => {}
+            Err(e) => warn_unsaved(space, &e),
         }
-        // The log has not yet reached, or has lost, the admission of members that are in the file.
-        if has_later_members(member, &membership) {
-            return Ok(());
-        }
-        // If the space has been replaced, the file belongs to the new one.
-        let _guard = self.0.member_files.lock().unwrap_or_else(PoisonError::into_inner);
-        if self.has_opened(space) {
-            self.0.folder.become_member(space.name(), &now).map_err(|e| disk_error(&e))?;
-            *member = now;
-        }
-        Ok(())
     }
+
+    /// Writes the members to `member.json`, for the case that the log is lost.
+    fn save_members(&self, space: &Space, member: &mut MemberFile) {
+        if members_to_save(space, member).is_none() {
+            return;
+        }
+        let _guard = self.0.member_files.lock().unwrap_or_else(PoisonError::into_inner);
+        // Read again, so as not to replace what was saved meanwhile by something older.
+        let Some(now) = members_to_save(space, member) else { return };
+        // If the space has been replaced, the file belongs to the new one.
+        if self.has_opened(space) {
+            match self.0.folder.become_member(space.name(), &now) {
+                Ok(()) => *member = now,
+                Err(e) => warn_unsaved(space, &e),
+            }
+        }
+    }
+}
+
+/// Returns what `member.json` should contain, if that differs from `member`.
+fn members_to_save(space: &Space, member: &MemberFile) -> Option<MemberFile> {
+    let membership = space.membership();
+    let contact = |(&id, m): (&u64, &synod_core::apply::Member)| (id, hex(&m.peer));
+    let contacts: BTreeMap<u64, String> = membership.members().iter().map(contact).collect();
+    let now = MemberFile { contacts, generation: space.generation(), ..member.clone() };
+    // The log may not have reached, or may have lost, the admission of members that are in the file.
+    let is_behind = now.contacts.is_empty() || has_later_members(member, &membership);
+    (now != *member && !is_behind).then_some(now)
+}
+
+fn warn_unsaved(space: &Space, why: &FolderError) {
+    tracing::warn!("the members of the space {} cannot be saved: {why}", space.name());
 }
 
 /// A space that cannot be opened because of lost data.
@@ -365,13 +384,7 @@ pub(super) async fn watch_membership(node: Weak<Inner>, space: Space, mut member
             has_given_up = true;
             node.give_up_lead(&space, member.member).await;
         }
-        if let Err(e) = node.save_members(&space, &mut member) {
-            tracing::warn!(
-                "the members of the space {} cannot be saved: {}",
-                space.name(),
-                e.message
-            );
-        }
+        node.save_members(&space, &mut member);
     }
 }
 
