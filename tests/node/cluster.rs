@@ -137,6 +137,8 @@ fn a_node_that_is_cut_off_says_so_and_is_right_again_afterwards() {
     assert!(answer["stale_ms"].as_u64() > Some(0), "{answer}");
     let ran = one.world.run(["query", "noted(X)", "--agent", "notes"]);
     assert!(ran.stderr.contains("the node has followed no leader for"), "{ran:?}");
+    one.world.run_ok(["facts", "noted(X)", "--local"]);
+    assert!(!one.world.data.join("cli").exists(), "a stale answer needs no disk, which may hang");
 
     signal(Signal::CONT);
     wait_for("a quorum", || one.try_broadcast("note(after)").0 == 200);

@@ -12,6 +12,8 @@ pub struct Ended {
     pub more: bool,
     /// The index of the space that it has read up to.
     pub index: u64,
+    /// Whether the node has said that others may have written more.
+    pub is_stale: bool,
 }
 
 /// The reason why a goal did not end.
@@ -93,7 +95,7 @@ pub fn print_event(out: &mut Out, goal: &str, event: GoalEvent) -> Result<Option
                 out.line("false.")?;
             }
             let verdict = if succeeded { Verdict::Yes } else { Verdict::No };
-            return Ok(Some(Ended { verdict, more, index }));
+            return Ok(Some(Ended { verdict, more, index, is_stale: stale_ms.is_some() }));
         }
     }
     Ok(None)

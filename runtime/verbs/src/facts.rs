@@ -46,7 +46,7 @@ impl Facts {
             }
             Err(error) => return Err(error.into()),
         };
-        last_index.update(found.index);
+        last_index.update_by_read(found.index, found.stale_ms.is_some());
         let mut out = global.out();
         for fact in &found.facts {
             match out.is_json() {

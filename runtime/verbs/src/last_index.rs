@@ -39,6 +39,14 @@ impl LastIndex {
         }
     }
 
+    /// Stores the index of an answer, unless that is stale: the cause may be that this disk hangs, and a process that
+    /// writes to it then can neither end nor be killed.
+    pub(crate) fn update_by_read(&mut self, index: u64, is_stale: bool) {
+        if !is_stale {
+            self.update(index);
+        }
+    }
+
     /// Writes a temporary file and renames it, since another command may read the file at the same time.
     fn write(&self) -> io::Result<()> {
         let Some(path) = &self.path else { return Ok(()) };

@@ -83,7 +83,7 @@ impl Query {
         }
         let ended = answers::print_all(global, &request.goal, events).await?;
         if as_of.is_none() {
-            last_index.update(ended.index);
+            last_index.update_by_read(ended.index, ended.is_stale);
         }
         Ok(ended.verdict)
     }

@@ -105,13 +105,13 @@ impl Goal<'_> {
                     }
                     show_output(self.out, &text)?;
                 }
-                Some(GoalEvent::End { succeeded, index, .. }) => {
+                Some(GoalEvent::End { succeeded, index, stale_ms, .. }) => {
                     match pending.take() {
                         Some(answer) => self.answer(&answer, count + 1, ".\n")?,
                         None => self.no_answer(succeeded, count)?,
                     }
                     if self.as_of.is_none() {
-                        self.last_index.update(index);
+                        self.last_index.update_by_read(index, stale_ms.is_some());
                     }
                     let verdict = if succeeded { Verdict::Yes } else { Verdict::No };
                     return Ok(GoalResult::Verdict(verdict));
