@@ -99,7 +99,11 @@ impl Context {
         known: Option<[u8; 32]>,
     ) -> Result<(Engine, Loaded), LoadError> {
         // The sandbox lets a program read only folders that are there when it starts. Without it, blobs cannot be read.
-        drop(std::fs::create_dir_all(self.blobs_of(space)));
+        let blobs = self.blobs_of(space);
+        // On a disk that hangs, even the attempt to create a folder that exists would keep a query waiting.
+        if !blobs.is_dir() {
+            drop(std::fs::create_dir_all(blobs));
+        }
         let mut attempts = 0;
         loop {
             attempts += 1;
