@@ -362,7 +362,8 @@ fn one_that_takes_all_stand_ins_takes_its_own_share() {
         let received = hosts.tunnel(1)["received"]["datagrams"].as_u64().unwrap();
         received + drops(&hosts, "stand_ins_full") >= 6 * 1500
     });
-    assert!(drops(&hosts, "stand_ins_full") >= 6 * (1500 - MAX_STAND_INS_PER_PEER as u64));
+    // The stand-ins of one frame may give way to the sources of the next, but not to those of the same.
+    assert!(drops(&hosts, "stand_ins_full") >= 6 * 3 * (500 - MAX_STAND_INS_PER_PEER as u64));
     let stand_ins = hosts.tunnel(1)["stand_ins"].as_u64().unwrap();
     assert!(stand_ins >= 4 * MAX_STAND_INS_PER_PEER as u64 - 1 && stand_ins <= 1024, "{stand_ins}");
     member.set_nonblocking(true).unwrap();

@@ -281,10 +281,10 @@ fn a_peer_with_more_sources_than_stand_ins_is_reported() {
     let test = "tunnels::a_peer_with_more_sources_than_stand_ins_is_reported";
     let Some(hosts) = hosts(test, 2) else { return };
     hosts.add_everywhere(&json!({"capture": "redirect"}));
-    let mut ports = 10_000..;
+    let sources: Vec<_> = (0..600).map(|_| hosts.socket(1, "0.0.0.0:0")).collect();
     wait_for("the remark", || {
-        for port in ports.by_ref().take(64) {
-            hosts.socket(1, &format!("0.0.0.0:{port}")).send_to(b"once", TO).unwrap();
+        for source in &sources {
+            source.send_to(b"again", TO).unwrap();
         }
         hosts.tunnel(0)["remarks"].to_string().contains("a peer has room for 256")
     });

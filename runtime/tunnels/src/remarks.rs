@@ -41,7 +41,7 @@ pub(super) fn too_many_sources(
     };
     Some(format!(
         "datagrams of new sources were dropped: {whose} has room for {most} at most, and each socket that sends is \
-         one; if a program opens a socket for each datagram, add the tunnel again with `--idle 1s` on all hosts"
+         one; let programs send from fewer sockets, or spread them over more tunnels"
     ))
 }
 

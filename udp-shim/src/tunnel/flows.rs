@@ -4,14 +4,13 @@
 //! determines, and to a stand-in, which has a loopback address, from 127.0.0.1. Peers should see one source. So a
 //! loopback source is known by the node's virtual address, or by the address that was seen before with the same port.
 
+use super::usage::Usage;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::time::Duration;
 
 /// Known sources, at most.
 pub const MAX_FLOWS: usize = 4096;
-/// If there are too many, a source that was idle for this long may be evicted.
-const EVICTION_IDLE: Duration = Duration::from_secs(30);
 
 /// Sources by the port and the address that peers know.
 #[derive(Clone, Debug)]
@@ -28,7 +27,7 @@ struct Flow {
     actual: SocketAddr,
     /// Whether it has only replied so far, from an address that the kernel chose.
     is_chosen: bool,
-    used: Duration,
+    used: Usage,
 }
 
 /// There are too many sources.
@@ -68,7 +67,7 @@ impl Flows {
         let known = |flows: &Self| {
             let ips = (Ipv4Addr::UNSPECIFIED.into(), Ipv4Addr::BROADCAST.into());
             let same = flows.flows.range((port, ips.0)..=(port, ips.1));
-            let latest = same.max_by_key(|(_, flow)| flow.used);
+            let latest = same.max_by_key(|(_, flow)| flow.used.latest());
             latest.map_or(flows.me.into(), |((_, ip), _)| *ip)
         };
         let is_loopback = actual.ip().is_loopback();
@@ -83,17 +82,17 @@ impl Flows {
         known_as: SocketAddr,
     ) -> Option<SocketAddr> {
         let flow = self.flows.get_mut(&(known_as.port(), known_as.ip()))?;
-        if now.saturating_sub(flow.used) >= self.idle {
+        if flow.used.idle(now) >= self.idle {
             return None;
         }
-        flow.used = flow.used.max(now);
+        flow.used.record(now);
         Some(flow.actual)
     }
 
     /// Forgets the idle sources.
     pub(super) fn expire(&mut self, now: Duration) {
         let idle = self.idle;
-        self.flows.retain(|_, flow| now.saturating_sub(flow.used) < idle);
+        self.flows.retain(|_, flow| flow.used.idle(now) < idle);
     }
 
     /// The actual IPv4 addresses of the sources.
@@ -120,19 +119,18 @@ impl Flows {
         if let Some(flow) = self.flows.get_mut(&key) {
             // An address that the kernel chose does not replace one that was seen before.
             let actual = if is_chosen && !flow.is_chosen { flow.actual } else { actual };
-            *flow =
-                Flow { actual, is_chosen: is_chosen && flow.is_chosen, used: flow.used.max(now) };
+            *flow = Flow { actual, is_chosen: is_chosen && flow.is_chosen, ..*flow };
+            flow.used.record(now);
             return Ok(known_as);
         }
         if self.flows.len() >= MAX_FLOWS {
-            let idle = |flow: &Flow| now.saturating_sub(flow.used);
-            let longest = self.flows.iter().max_by_key(|(_, flow)| idle(flow));
-            let Some((&key, _)) = longest.filter(|(_, flow)| idle(flow) >= EVICTION_IDLE) else {
+            let first = self.flows.iter().min_by_key(|(_, flow)| flow.used.evictable_at());
+            let Some((&key, _)) = first.filter(|(_, flow)| flow.used.evictable_at() <= now) else {
                 return Err(Full);
             };
             self.flows.remove(&key);
         }
-        self.flows.insert(key, Flow { actual, is_chosen, used: now });
+        self.flows.insert(key, Flow { actual, is_chosen, used: Usage::new(now) });
         Ok(known_as)
     }
 }
@@ -206,9 +204,12 @@ mod tests {
         for n in 0..MAX_FLOWS {
             flows.sent_to_group(s(0), at(NIC, n as u16 + 1)).unwrap();
         }
-        flows.sent_to_group(s(40), at(NIC, 1)).unwrap();
-        assert_eq!(flows.sent_to_group(EVICTION_IDLE - s(1), at(NIC, 60_000)), Err(Full));
-        assert!(flows.sent_to_group(s(40), at(NIC, 60_000)).is_ok());
+        assert_eq!(flows.sent_to_group(s(0), at(NIC, 60_000)), Err(Full));
+        flows.sent_to_group(s(5), at(NIC, 1)).unwrap();
+        for n in 0..MAX_FLOWS as u16 - 1 {
+            assert!(flows.sent_to_group(s(9), at(NIC, 60_000 - n)).is_ok());
+        }
+        assert_eq!(flows.sent_to_group(s(9), at(NIC, 60_001)), Err(Full));
         assert_eq!(flows.len(), MAX_FLOWS);
         assert_eq!(flows.actual_address(s(40), at(NIC, 1)), Some(at(NIC, 1)));
     }

@@ -25,6 +25,7 @@ mod rate;
 mod remote_sources;
 pub mod segment;
 mod stand_ins;
+mod usage;
 
 pub use address::{is_virtual, virtual_address};
 pub use counters::{Reason, Traffic, TunnelCounters};

@@ -1,6 +1,7 @@
 //! The table of stand-ins. Each represents one source on a peer's side by a socket of its own, so that applications see
 //! a constant source, and can reply to it. The caller holds the sockets.
 
+use super::usage::{EVICTION_IDLE, Usage};
 use std::collections::BTreeMap;
 use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr, SocketAddrV6};
 use std::time::Duration;
@@ -9,8 +10,6 @@ use std::time::Duration;
 pub const MAX_STAND_INS_PER_PEER: usize = 256;
 /// Stand-ins of a tunnel, at most, since each needs a socket.
 pub const MAX_STAND_INS: usize = 1024;
-/// If there are too many, a stand-in that was idle for this long may be evicted.
-const EVICTION_IDLE: Duration = Duration::from_secs(30);
 
 /// The number of a stand-in, which is never reused.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -30,7 +29,7 @@ pub(super) struct StandIns {
     /// How long a stand-in may be unused, in both directions, before it expires.
     idle: Duration,
     next: u64,
-    by_remote: BTreeMap<Remote, (StandIn, Duration)>,
+    by_remote: BTreeMap<Remote, (StandIn, Usage)>,
     by_number: BTreeMap<StandIn, Remote>,
 }
 
@@ -51,13 +50,13 @@ impl StandIns {
     /// Returns the stand-in for a source, and adds one if there is none. Returns none if there are too many.
     pub(super) fn get_or_add(&mut self, now: Duration, remote: Remote) -> Option<Assignment> {
         if let Some((stand_in, used)) = self.by_remote.get_mut(&remote) {
-            *used = now.max(*used);
+            used.record(now);
             return Some(Assignment { stand_in: *stand_in, is_new: false, evicted: None });
         }
         let evicted = self.make_room(now, remote.capturer)?;
         let stand_in = StandIn(self.next);
         self.next += 1;
-        self.by_remote.insert(remote, (stand_in, now));
+        self.by_remote.insert(remote, (stand_in, Usage::new(now)));
         self.by_number.insert(stand_in, remote);
         Some(Assignment { stand_in, is_new: true, evicted })
     }
@@ -66,7 +65,7 @@ impl StandIns {
     pub(super) fn source_of(&mut self, now: Duration, stand_in: StandIn) -> Option<Remote> {
         let remote = *self.by_number.get(&stand_in)?;
         if let Some((_, used)) = self.by_remote.get_mut(&remote) {
-            *used = now.max(*used);
+            used.record(now);
         }
         Some(remote)
     }
@@ -79,9 +78,7 @@ impl StandIns {
 
     /// Removes the expired stand-ins and returns them.
     pub(super) fn expire(&mut self, now: Duration) -> Vec<StandIn> {
-        let idle = |(_, (_, used)): &(&Remote, &(StandIn, Duration))| {
-            now.saturating_sub(*used) >= self.idle
-        };
+        let idle = |(_, (_, used)): &(&Remote, &(StandIn, Usage))| used.idle(now) >= self.idle;
         let expired = self.by_remote.iter().filter(idle).map(|(_, (stand_in, _))| *stand_in);
         let expired: Vec<StandIn> = expired.collect();
         expired.iter().for_each(|stand_in| self.remove(*stand_in));
@@ -95,28 +92,30 @@ impl StandIns {
     /// Makes room for another source of a peer. Returns none if that is impossible, otherwise the evicted stand-in, if
     /// any.
     ///
-    /// A peer with its full share replaces its own stand-in that was idle for longest, if that was idle for long
-    /// enough. If the tunnel has too many, a peer that has fewer than another may even replace a busy one of the peer
-    /// with the most. So any number of peers share the total.
+    /// A peer with its full share replaces one of its own that is evictable. If the tunnel has too many, a peer that has
+    /// fewer than another may even replace a busy one of the peer with the most. So any number of peers share the total.
     fn make_room(&mut self, now: Duration, capturer: Ipv4Addr) -> Option<Option<StandIn>> {
         let last = SocketAddrV6::new(Ipv6Addr::from(u128::MAX), u16::MAX, u32::MAX, u32::MAX);
         let of_peer = Remote { capturer, source: (Ipv4Addr::UNSPECIFIED, 0).into() }..=Remote {
             capturer,
             source: last.into(),
         };
-        let is_share_full = self.by_remote.range(of_peer.clone()).count() >= MAX_STAND_INS_PER_PEER;
-        let longest = match is_share_full {
-            true => self.by_remote.range(of_peer).min_by_key(|(_, (_, used))| *used),
-            false if self.by_remote.len() >= MAX_STAND_INS => {
-                self.by_remote.iter().min_by_key(|(_, (_, used))| *used)
-            }
-            false => return Some(None),
+        let own = self.by_remote.range(of_peer).map(|(_, found)| *found);
+        let is_share_full = own.clone().count() >= MAX_STAND_INS_PER_PEER;
+        let own_evictable = || {
+            let (stand_in, used) = own.min_by_key(|(_, used)| used.evictable_at())?;
+            (used.evictable_at() <= now).then_some(stand_in)
         };
-        let (stand_in, used) = longest.map(|(_, found)| *found)?;
-        let evicted = match now.saturating_sub(used) >= EVICTION_IDLE {
-            true => stand_in,
-            false if is_share_full => return None,
-            false => self.longest_idle_of_largest_peer(capturer)?,
+        let evicted = if is_share_full {
+            own_evictable()?
+        } else if self.by_remote.len() >= MAX_STAND_INS {
+            let longest = self.by_remote.values().min_by_key(|(_, used)| used.latest());
+            let silent = longest.filter(|(_, used)| used.idle(now) >= EVICTION_IDLE);
+            (silent.map(|(stand_in, _)| *stand_in))
+                .or_else(|| self.longest_idle_of_largest_peer(capturer))
+                .or_else(own_evictable)?
+        } else {
+            return Some(None);
         };
         self.remove(evicted);
         Some(Some(evicted))
@@ -135,7 +134,7 @@ impl StandIns {
             .filter(|(_, count)| *count > mine + 1)
             .max_by_key(|(_, count)| *count)?;
         let of_most = self.by_remote.iter().filter(|(remote, _)| remote.capturer == most);
-        of_most.min_by_key(|(_, (_, used))| *used).map(|(_, (stand_in, _))| *stand_in)
+        of_most.min_by_key(|(_, (_, used))| used.latest()).map(|(_, (stand_in, _))| *stand_in)
     }
 }
 
@@ -177,12 +176,31 @@ mod tests {
         let other = all.get_or_add(s(0), remote(2, 1)).unwrap().stand_in;
         let first = all.get_or_add(s(1), remote(1, 0)).unwrap().stand_in;
         for port in 1..MAX_STAND_INS_PER_PEER as u16 {
-            assert_eq!(all.get_or_add(s(2), remote(1, port)).unwrap().evicted, None);
+            assert_eq!(all.get_or_add(s(1), remote(1, port)).unwrap().evicted, None);
+            all.get_or_add(s(102), remote(1, port));
         }
-        assert_eq!(all.get_or_add(s(30), remote(1, 9999)), None, "all of them are busy");
-        assert_eq!(all.get_or_add(s(31), remote(1, 9999)).unwrap().evicted, Some(first));
+        all.get_or_add(s(101), remote(1, 0));
+        assert_eq!(all.get_or_add(s(130), remote(1, 9999)), None, "all of them are busy");
+        assert_eq!(all.get_or_add(s(131), remote(1, 9999)).unwrap().evicted, Some(first));
         assert_eq!(all.len(), MAX_STAND_INS_PER_PEER + 1);
-        assert!(all.source_of(s(31), other).is_some());
+        assert!(all.source_of(s(131), other).is_some());
+    }
+
+    #[test]
+    fn sources_of_one_datagram_give_way_to_each_other_and_not_one_that_stays() {
+        // Enough peers to use all stand-ins, too.
+        for peers in [1, 5] {
+            let mut all = StandIns::new(IDLE);
+            let stays = all.get_or_add(s(0), remote(1, 0)).unwrap().stand_in;
+            all.get_or_add(s(5), remote(1, 0));
+            for port in 1..3000 {
+                let now = s(5) + Duration::from_millis(port.into());
+                assert!(
+                    (0..peers).all(|peer| all.get_or_add(now, remote(peer + 1, port)).is_some())
+                );
+            }
+            assert!(peers > 1 || all.source_of(s(8), stays).is_some());
+        }
     }
 
     #[test]
