@@ -33,6 +33,17 @@ struct Begun {
     rebuild: (Definition, u64),
 }
 
+/// Whether a rebuild's folder has the definition of an agent from before.
+pub(super) fn has_previous(folder: &Path) -> bool {
+    folder.join(PREVIOUS_FILE).exists()
+}
+
+/// Removes the definition of an agent from before.
+pub(super) fn forget_previous(folder: &Path) {
+    // There may be none.
+    drop(std::fs::remove_file(folder.join(PREVIOUS_FILE)));
+}
+
 impl Agents {
     /// Exchanges an agent and its rebuild, which have ended.
     pub(super) async fn exchange(

@@ -146,11 +146,11 @@ impl Agents {
         }
         self.release_rebuild(&space, name).await;
         let folder = self.context.folder_of(&rebuild);
-        if (was_here || swap::has_previous(&folder))
+        if (was_here || exchange::has_previous(&folder))
             && self.why_overtaken(&space, name).await?.is_some()
         {
             // The facts are another node's.
-            swap::forget_previous(&folder);
+            exchange::forget_previous(&folder);
             return Ok(());
         }
         self.check_no_other_rebuild(&space, name).await?;
@@ -219,7 +219,7 @@ impl Agents {
     async fn forget_rebuild(&self, space: &Space, name: &str) -> Result<(), ErrorBody> {
         self.become_rebuilder(space, name).await?;
         let rebuild = format!("{name}{REBUILD_SUFFIX}");
-        swap::forget_previous(&self.context.folder_of(&rebuild));
+        exchange::forget_previous(&self.context.folder_of(&rebuild));
         let of = rebuild.clone();
         let look = space.read_state(move |state| {
             let letters = state.agents().get(&of).map(|known| known.letters.keys().copied());

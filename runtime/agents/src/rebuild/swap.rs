@@ -10,7 +10,6 @@ use crate::letters::opened;
 use crate::offline::NO_OUTSIDE;
 use crate::request::{Release, TaskRequest};
 use crate::{Agents, StartReason, stopping};
-use std::path::Path;
 use std::time::Duration;
 use synod_api::{AgentInfo, ErrorBody, Problem, REBUILD_SUFFIX, RunRequest, error};
 use synod_core::apply::Outcome;
@@ -24,17 +23,6 @@ use tokio::time::timeout;
 const MAX_LAG: u64 = 2000;
 /// How long both may take to come to the same index.
 const STOP_TIMEOUT: Duration = Duration::from_secs(60);
-
-/// Whether a rebuild's folder has the definition of an agent from before.
-pub(super) fn has_previous(folder: &Path) -> bool {
-    folder.join(PREVIOUS_FILE).exists()
-}
-
-/// Removes the definition of an agent from before.
-pub(super) fn forget_previous(folder: &Path) {
-    // There may be none.
-    drop(std::fs::remove_file(folder.join(PREVIOUS_FILE)));
-}
 
 impl Agents {
     /// Has a rebuild take the place of its agent, with its facts. Returns the agent.

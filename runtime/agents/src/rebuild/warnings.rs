@@ -1,7 +1,7 @@
 //! What somebody who exchanges an agent and its rebuild would not expect.
 
+use super::exchange::has_previous;
 use super::predicates::{declared, pairs, shared_by};
-use super::swap::has_previous;
 use crate::context::AgentHandle;
 use crate::load::hash_of;
 use crate::offline::NO_OUTSIDE;
