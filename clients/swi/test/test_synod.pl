@@ -57,7 +57,8 @@ test(output, Text == "hello") :- with_output_to(string(Text), once(synod_query(w
 test(terms, [forall(member(Term,
         [ 'it''s', "it's \"so\" \\ \n \t \x1\ é €", '', 'A b', '\n', [], [a1, b1], [x1, 'Y'|z1], f(g(1.5), -3),
           -(3), -(-(3)), - a, 1-2-3, (a:-b, c;d->e), {x, y}, [(a, b)], f(:-), f((:-), ','), \+a, 1.0e100, -0.5,
-          123456789012345678901234567890, 'hello'("World"), '\u00a0', "😀", 'X', '_' ])),
+          123456789012345678901234567890, 'hello'("World"), '\u00a0', "😀", 'X', '_',
+          '\u0141ukasz', '\u65e5\u672c'('\U0001f600') ])),
         X == Term]) :-
     once(synod_query(X = Term)).
 test(unknown_procedure, throws(error(synod(threw, _), _))) :- synod_query(nope(_)).

@@ -61,7 +61,7 @@ put_rest(Tail) :- put_char('|'), put_term(Tail).
 % Seventeen digits name each float exactly. Versions of SWI-Prolog differ in how they are asked for the fewest.
 print_float(Float) :- format("~16e", [Float]).
 
-put_atom(Atom) :- blob(Atom, Type), Type \== text, !, type_error(synod_term, Atom).
+put_atom(Atom) :- blob(Atom, Type), \+ memberchk(Type, [text, ucs_text]), !, type_error(synod_term, Atom).
 put_atom(Atom) :- is_plain(Atom), !, write(Atom).
 put_atom(Atom) :- put_quoted(Atom, 0'\').
 
