@@ -6,19 +6,19 @@ mod clock;
 mod nemesis;
 mod net;
 
-use crate::world::{Node, SYNOD, World, ask, is_running, kill, wait_for};
+use crate::world::{Node, SYNOD, TIMEOUT, World, ask, is_running, kill, wait_for};
 use clock::Clocks;
 pub(crate) use nemesis::Nemesis;
 use net::Net;
 use serde_json::{Value, json};
+use std::io::{BufRead, BufReader, Write};
+use std::os::unix::net::UnixStream;
 use std::path::Path;
 use std::process::{Command, Stdio};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 /// The size of the last node's disk, which holds the log of a long run. It takes only the memory that is used.
 const DISK_BYTES: u64 = 16 << 30;
-/// The number of commands in a request for the log.
-const PAGE: u64 = 500;
 /// A day in seconds.
 const A_DAY: i64 = 24 * 3600;
 
@@ -162,21 +162,19 @@ impl Cluster {
 
     /// Returns all commands of the space's log on a node.
     pub(crate) fn log(&self, n: usize) -> Vec<Value> {
-        let last = self.index(n);
-        let pages = (1..=last).step_by(PAGE as usize);
-        pages.flat_map(|from| self.commands(n, from, last.min(from + PAGE - 1))).collect()
-    }
-
-    /// Returns the commands from one index to another. Splits the request if the answer would be too large.
-    fn commands(&self, n: usize, from: u64, to: u64) -> Vec<Value> {
-        let path = format!("/v1/log?from={from}&to={to}");
-        if let Ok((413, _)) = self.ask(n, &path, &Value::Null)
-            && from < to
-        {
-            let middle = u64::midpoint(from, to);
-            return [self.commands(n, from, middle), self.commands(n, middle + 1, to)].concat();
-        }
-        self.ask_ok(n, &path, &Value::Null).as_array().unwrap().clone()
+        // As a stream, since one command can be too large for an array.
+        let path = format!("/v1/log?from=1&to={}", self.index(n));
+        let mut socket =
+            UnixStream::connect(self.members[n].world.data.join("control.sock")).unwrap();
+        socket.set_read_timeout(Some(TIMEOUT)).unwrap();
+        // The body of this version has no chunks.
+        write!(socket, "GET {path} HTTP/1.0\r\nHost: synod\r\n\r\n").unwrap();
+        let mut lines = BufReader::new(socket).lines().map(Result::unwrap);
+        let status = lines.next().unwrap();
+        assert!(status.contains(" 200 "), "n{n} {path}: {status}");
+        let command =
+            |line: String| Some(serde_json::from_str(line.strip_prefix("data:")?).unwrap());
+        lines.filter_map(command).collect()
     }
 
     /// Starts all nodes and makes them members of the space.
