@@ -5,6 +5,9 @@
 % An unbound Char is one of the first 256 characters.
 char_type(Char, Type) :-
     (   nonvar(Type), \+ is_type_of_char(Type) -> throw(error(type_error(char_type, Type), _))
+    % As in SWI-Prolog, these convert the other way if the argument is what is known.
+    ;   var(Char), nonvar(Type), Type = to_lower(From), atom(From) -> mapped_char(lower, From, Char)
+    ;   var(Char), nonvar(Type), Type = to_upper(From), atom(From) -> mapped_char(upper, From, Char)
     ;   var(Char) ->
         findall(
             Char-Type,
