@@ -34,6 +34,7 @@ restores the operators for the loader. It changes nothing else, except that it l
 :- dynamic(exports/3).          % File, From, PI: declared by exported/1
 :- dynamic(has/2).              % File, Library: the file has clauses or directives that need it
 :- dynamic(scattered/2).        % File, PI: its clauses do not stand together
+:- dynamic(tabled/3).           % File, From, PI
 :- dynamic(uses_synod/0).       % library(synod) has been used so far
 :- dynamic(directive/4).        % File, From, To, Directive: with its offsets
 :- dynamic(exported/2).         % File, Operators: what a module's file exports
@@ -159,9 +160,20 @@ standard_term(Term, Standard) :-
     ).
 
 note_directive(Term, File, From, To) :-
-    (   nonvar(Term), Term = (:- Directive) -> assertz(directive(File, From, To, Directive))
+    (   nonvar(Term), Term = (:- Directive) ->
+        assertz(directive(File, From, To, Directive)),
+        (   is_late(Directive, File) -> assertz(synod_imports:late(File, To, Directive))
+        ;   true
+        )
     ;   true
     ).
+
+% A table gives its predicate a clause.
+is_late(Directive, File) :-
+    nonvar(Directive),
+    member(Directive, [dynamic(PIs), discontiguous(PIs), multifile(PIs)]),
+    pi_of(PIs, PI),
+    ( seen(File, PI) ; tabled(File, _, PI) ).
 
 % The loader ends a predicate at whatever is no clause of it, such as a directive.
 note_gap(Term) :-
@@ -328,8 +340,11 @@ check_directive(replicated(PIs), _, File, _, From) :-
     (   pi_of(PIs, Name/Arity), assertz(replicates(Name/Arity)), host_do(wants(Name, Arity)), fail
     ;   true
     ).
-check_directive(table(_), _, File, _, _) :-
+check_directive(table(PIs), _, File, _, From) :-
     !,
+    (   pi_of(PIs, PI), assertz(tabled(File, From, PI)), fail
+    ;   true
+    ),
     (   has(File, synod_tabling) -> true
     ;   assertz(has(File, synod_tabling))
     ).
@@ -483,6 +498,7 @@ initialization_expansion(Goal, Terms) :-
     Terms = [(:- initialization(synod_check:begins(At))), (:- initialization(Expanded))].
 
 begins(At) :-
+    host_do(initializes),
     synod_terms:note_term(true),
     bb_put(synod_at, At).
 

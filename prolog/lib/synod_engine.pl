@@ -23,6 +23,7 @@ may need anything that an earlier one has left. What has to be kept is with the 
 
 :- dynamic(dispatch/1).         % +Event: calls the program's on/1
 :- dynamic(program_module/1).
+:- dynamic(loading/2).          % File, Module: the program, until it has been loaded
 :- dynamic(changes_last/0).     % later goals find what a goal has changed in the machine
 
 %% main is det.
@@ -42,7 +43,9 @@ load_program(File) :-
     check_program(File, Module),
     host(checked, true),
     declare_directives,
+    assertz(loading(File, Module)),
     use_program(File, Ball),
+    retractall(loading(_, _)),
     forget_directives,
     after_loading(Ball, Module).
 
@@ -84,6 +87,15 @@ after_loading(_, Module) :-
     report_unknown(Module),
     end_clauses,
     host(loaded, true).
+
+% A script halts in a directive, when its file has been read. A file that it uses may halt before.
+report_script :-
+    (   loading(File, Module), loading_place(File, _) ->
+        assertz(program_module(Module)),
+        report_surprises(Module),
+        report_unknown(Module)
+    ;   true
+    ).
 
 % Reports the error at which the loader has stopped, with its place.
 report_thrown(Ball) :-

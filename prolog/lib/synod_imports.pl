@@ -34,6 +34,7 @@ A goal gets its imports just before it is solved.
 :- dynamic(no_imports/0).       % the program imports nothing by itself
 :- dynamic(planned/2).          % File, Directives: to put before its first clause
 :- dynamic(plain/3).            % File, Offset, Directives: to put behind the import that ends there
+:- dynamic(late/3).             % File, To, Declaration: it follows clauses of a predicate that it declares
 :- dynamic(converted/1).        % File: the machine reads a converted text in its place
 :- dynamic(reads/2).            % Path, File: the text of the file is read from there
 :- dynamic(declared/2).         % Type, Name: an operator of declare_directives/0
@@ -313,6 +314,9 @@ directive(File, _, _, Directive) :-
 % Other systems only warn of clauses that do not stand together; the loader would keep the last group.
 missing_declaration(File, (:- discontiguous(Name/Arity))) :-
     synod_check:scattered(File, Name/Arity).
+% The machine forgets the clauses that precede a declaration, as soon as there is one more. So it is moved.
+missing_declaration(File, (:- Declaration)) :-
+    late(File, _, Declaration).
 % In the standard, retractall/1 makes a predicate that is not there. The machine's does not.
 missing_declaration(File, (:- dynamic(Name/Arity))) :-
     synod_calls:cleared(File, Name, Arity),
@@ -472,6 +476,13 @@ with_plain(Import, [Import|Directives]) :-
     synod_source:position(Stream, To),
     retract(plain(File, To, Directives)).
 
+is_moved(Directive) :-
+    \+ \+ late(_, _, Directive),
+    source_file(File),
+    prolog_load_context(stream, Stream),
+    synod_source:position(Stream, To),
+    late(File, To, Directive).
+
 imports_now((:- use_module(Library, PIs))) :-
     use_module(Library, PIs).
 imports_now((:- use_module(Library))) :-
@@ -485,6 +496,9 @@ append_term([Directive|Directives], Term, [Directive|Terms]) :-
 
 user:term_expansion(Term, Terms) :-
     synod_imports:with_imports(Term, Terms).
+user:term_expansion((:- Directive), (:- initialization(true))) :-
+    nonvar(Directive),
+    synod_imports:is_moved(Directive).
 user:term_expansion((:- Import), Terms) :-
     synod_imports:with_plain((:- Import), Terms).
 % The machine takes `0 is 3 mod 2` in a clause for true, whatever number is on the left.

@@ -39,6 +39,7 @@ wrappers(PIs, Module, Terms0, Terms) :-
             (Head :- synod_tables:tabled(Module:Head, Module:Clauses)),
             (:- discontiguous(Renamed/Arity))
         |Terms]
+    ;   compound(PIs), PIs \= _/_, PIs \= _//_ -> throw(table_modes)
     ;   throw(error(type_error(predicate_indicator, PIs), (table)/1))
     ).
 

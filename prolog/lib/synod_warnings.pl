@@ -67,6 +67,9 @@ surprise(Program, File, From, To, unshared(Name, Arity)) :-
     lacks_facts(Module, Name, Arity).
 surprise(_, File, From, From, runs_later(PI)) :-
     precedes(File, From, PI).
+surprise(_, File, From, From, dynamic_table(Name/Arity)) :-
+    synod_check:tabled(File, From, Name/Arity),
+    once(( added(_, _, _, Name, Arity) ; synod_changes:changes(Name, Arity) )).
 % The call of one predicate changes what the rest of its file computes.
 surprise(_, File, From, To, as_in_swi(Operator, PI)) :-
     synod_imports:takes_swi(File, PI),

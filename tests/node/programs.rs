@@ -34,6 +34,18 @@ worse(\"no end).
 }
 
 #[test]
+fn a_script_that_halts_is_told_its_warnings() {
+    let world = World::new();
+    for status in [0, 1] {
+        let text = format!("p(X) :- true.\nq :- nope.\n:- initialization(halt({status})).\n");
+        let ran = world.run(["run", &world.program("script.pl", &text)]);
+        for warning in ["script.pl:1:1", "singleton variable X", "script.pl:2:6", "nope/0"] {
+            assert!(ran.stderr.contains(warning), "{warning} in {ran:?}");
+        }
+    }
+}
+
+#[test]
 fn programs_that_cannot_be_loaded_say_why() {
     for (text, why) in [
         (":- use_module(library(synod)).\n:- use_module(library(no_such)).\n", "no_such"),
@@ -42,6 +54,10 @@ fn programs_that_cannot_be_loaded_say_why() {
         (":- use_module(library(synod)).\n:- no_such_directive(1).\n", "no_such_directive"),
         (":- use_module(library(synod)).\n:- replicated(p/1).\np(1).\n", "p/1"),
         (":- use_module(library(synod)).\n:- initialization(halt(1)).\n", "halt(1)"),
+        (":- initialization((write(so_far), throw(e))).\n", "it printed: so_far"),
+        (":- initialization((write(so_far), halt(1))).\n", "it printed: so_far"),
+        // Directives do not run after an error.
+        (":- table p(_,min).\n:- initialization(halt).\n", "wrong.pl:1:1: tables have no modes"),
         (
             ":- use_module(library(synod)).\np(1.0e999).\n",
             "wrong.pl:2:3: syntax error: a float that is not finite",

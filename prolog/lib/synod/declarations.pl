@@ -141,6 +141,8 @@ refuse(Error, Nothing) :-
 refusal(error(existence_error(module, Name), _), no_module(Name)) :-
     atom(Name),
     !.
+refusal(table_modes, table_modes) :-
+    !.
 refusal(Error, thrown(Chars)) :-
     '$write_term_to_chars'(Chars, Error, false, true, true, [], 0, true).
 

@@ -172,7 +172,9 @@ abolish(Module, PI0) :-
     ).
 
 quit(Status) :-
-    (   integer(Status), Status >= 0, Status =< 255 -> host_do(halt(Status))
+    (   integer(Status), Status >= 0, Status =< 255 ->
+        synod_engine:report_script,
+        host_do(halt(Status))
     ;   true
     ),
     builtins:halt(Status).

@@ -235,7 +235,7 @@ impl Host {
                 let effects = vec![Effect::Output { bytes: program_output(&output) }];
                 self.link.send(&FromEngine::Effects { run: Run::Transaction, effects });
             }
-            self.link.send(&FromEngine::Halted { status });
+            self.link.send(&FromEngine::Halted { status, warnings: self.loading.take_warnings() });
         }
         exit::success()
     }

@@ -111,6 +111,8 @@ wire_enum! {
         12 => Halted {
             /// The argument, or 0.
             status: i64,
+            /// Those of the program, if it was being loaded.
+            warnings: Vec<Problem>,
         },
         /// The predicates that the replica needs, as far as they are known. Sent before the first `Pull`, and again
         /// when there are more. There is no reply.

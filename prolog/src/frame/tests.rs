@@ -185,7 +185,7 @@ fn samples() -> (Vec<ToEngine>, Vec<FromEngine>) {
         FromEngine::Ask { ask: Ask::Module { name: "m".into() } },
         FromEngine::Ask { ask: Ask::Capability { goal: term(), file: Some(text()) } },
         FromEngine::Renew { why: Renewal::Slow { best: 10, last: 30 } },
-        FromEngine::Halted { status: -1 },
+        FromEngine::Halted { status: -1, warnings: Vec::new() },
         FromEngine::Wants { predicates: vec![] },
         FromEngine::Reads {
             id: 1,

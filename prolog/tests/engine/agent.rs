@@ -423,7 +423,7 @@ on(timer(_)) :- G = halt, call(G).
         node.expect_next();
         let trigger = trigger.unwrap_or_else(|| node.event("3"));
         node.send_triggers(vec![trigger]);
-        assert_eq!(node.next_frame(), FromEngine::Halted { status });
+        assert_eq!(node.next_frame(), FromEngine::Halted { status, warnings: Vec::new() });
         assert_eq!(node.next_or_death(), Err(synod_prolog::Death::Ended));
         assert!(node.facts("p", 1).is_empty());
     }

@@ -8,6 +8,7 @@ crate::tests! {
     what_a_program_calls_is_imported
     an_import_that_changes_arithmetic_is_a_warning
     declarations_may_stand_in_one_directive
+    declarations_may_follow_the_clauses
     types_of_characters_are_those_of_swi_prolog_or_a_warning
     reading_the_terminal_is_a_warning
     errors_that_other_systems_lack_say_what_to_do
@@ -132,6 +133,23 @@ bob hates cy.
     assert_eq!(node.query("ann likes X, X hates Y").0, ["X = bob, Y = cy"]);
     assert_eq!(node.query("( a(X) ; b(X) )").0, ["X = 1", "X = 2"]);
     assert_eq!(warnings(program), []);
+}
+
+fn declarations_may_follow_the_clauses() {
+    let add = ":- initialization(assertz(p(2))).";
+    for program in [
+        format!("p(1).\nq.\n:- dynamic p/1.\n{add}\n"),
+        format!(":- table p/1.\n:- dynamic p/1.\np(1).\n{add}\n"),
+        "p(1).\nq.\n:- discontiguous p/1.\np(2).\n".to_owned(),
+        ":- discontiguous p/1.\np(1).\nq.\n:- discontiguous q/0, p/1.\np(2).\n".to_owned(),
+        "p(1).\n:- multifile p/1.\np(2).\n".to_owned(),
+    ] {
+        let mut node = Node::start(&program, Options::side());
+        assert_eq!(node.query("p(X)").0, ["X = 1", "X = 2"], "{program}");
+        let is_warned =
+            warnings(&program).iter().any(|found| found.2.contains("tabled and changed"));
+        assert_eq!(is_warned, program.contains("table"), "{program}");
+    }
 }
 
 fn types_of_characters_are_those_of_swi_prolog_or_a_warning() {

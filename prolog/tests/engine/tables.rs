@@ -89,5 +89,5 @@ paths(P, G, Paths) :- findall(N, ( between(0, 8, X), call(P, G, X, Y), N is 10*X
 fn a_table_with_modes_is_refused() {
     let mut node = Node::launch(":- table path(_, _, min).\n", Options::side());
     let FromEngine::NotLoaded { problems, .. } = node.next_frame() else { panic!("loaded") };
-    assert!(problems[0].text.contains("predicate_indicator"), "{problems:?}");
+    assert!(problems[0].text.contains("tables have no modes"), "{problems:?}");
 }

@@ -174,10 +174,7 @@ impl Agents {
             .await
         {
             Ok(warnings) => {
-                for warning in &warnings {
-                    handle.log.line("warning", &describe(warning));
-                }
-                handle.status.set_warnings(warnings);
+                warn(&handle, warnings);
                 if is_open(&handle) {
                     let text = format!(
                         "every member of the space {} can call all predicates of {name}: `:- exported([NAME/ARITY]).` \
@@ -194,8 +191,9 @@ impl Agents {
                 Ok(self.info(&handle).await)
             }
             // As a script does, it has done its work while it was loaded.
-            Err(LoadError::Halted) => {
+            Err(LoadError::Halted(warnings)) => {
                 handle.log.end_line();
+                warn(&handle, warnings);
                 handle.log.line("info", HALTED);
                 handle.status.set_stopped("the program called halt");
                 handle.log.close();
@@ -450,6 +448,11 @@ impl Agents {
         };
         self.context.agent(name).ok_or_else(unknown)
     }
+}
+
+fn warn(agent: &AgentHandle, warnings: Vec<synod_api::Problem>) {
+    warnings.iter().for_each(|warning| agent.log.line("warning", &describe(warning)));
+    agent.status.set_warnings(warnings);
 }
 
 /// Whether other nodes can call an agent whose program does not say what they may call.

@@ -6,7 +6,7 @@ use super::context::{AgentHandle, Context};
 use super::definition::{COPY_AFTER, DEFINITION_FILE, Definition};
 use super::engine::{Engine, EngineError};
 use super::errors::resource_error;
-use super::program::{LoadError, Loaded, program_text};
+use super::program::{LoadError, Loaded, program_text, with_printed};
 use super::subjects::{sealed_of, subjects_of};
 use crate::frames::problems;
 use std::path::Path;
@@ -212,6 +212,7 @@ impl Context {
         engine.begins_at = begins_at;
         let limit = Duration::from_millis(definition.options.max_time_ms) + LOAD_TIMEOUT;
         let exchange = async {
+            let mut printed = Vec::new();
             loop {
                 match engine.receive().await? {
                     FromEngine::Pull { since } => engine.answer_pull(since).await?,
@@ -248,7 +249,8 @@ impl Context {
                     FromEngine::NotLoaded { problems: found, output } => {
                         handle.log.output(&output);
                         handle.log.end_line();
-                        return Ok(Err(LoadError::Program(problems(found))));
+                        let found = with_printed(problems(found), &definition.program, &output);
+                        return Ok(Err(LoadError::Program(found)));
                     }
                     FromEngine::Propose { proposal, .. } => {
                         let why = "a program may not write while it is loaded: use on(start)";
@@ -256,10 +258,18 @@ impl Context {
                         let changes = engine.changes()?;
                         engine.send(&ToEngine::Outcome { proposal, outcome, changes }).await?;
                     }
-                    FromEngine::Effects { effects, .. } => handle.log_output(effects),
-                    FromEngine::Halted { status: 0 } => return Ok(Err(LoadError::Halted)),
-                    FromEngine::Halted { status } => {
-                        return Ok(Err(LoadError::Died(format!("called halt({status})"))));
+                    FromEngine::Effects { effects, .. } => {
+                        if let Some(frame::Effect::Output { bytes }) = effects.last() {
+                            printed.clone_from(bytes);
+                        }
+                        handle.log_output(effects);
+                    }
+                    FromEngine::Halted { status: 0, warnings } => {
+                        return Ok(Err(LoadError::Halted(problems(warnings))));
+                    }
+                    FromEngine::Halted { status, warnings } => {
+                        let found = with_printed(problems(warnings), &definition.program, &printed);
+                        return Ok(Err(LoadError::HaltedWith(status, found)));
                     }
                     frame => {
                         ask::answer(self, space, &definition.name, &mut engine, frame).await?;

@@ -60,9 +60,12 @@ pub(crate) enum LoadError {
     /// There is no snapshot of the facts that it could start from.
     #[error("no engine can be started, for the facts that it begins with cannot be written: {0}")]
     NoBase(String),
-    /// The program is done: its directives have called halt(0).
+    /// The program is done: its directives have called halt(0). These are its warnings.
     #[error("the program calls halt while it is loaded")]
-    Halted,
+    Halted(Vec<Problem>),
+    /// Its directives have called halt with another status.
+    #[error("the engine called halt({0}) while it loaded the program")]
+    HaltedWith(i64, Vec<Problem>),
     /// The engine ended while it loaded.
     #[error("the engine {0} while it loaded the program")]
     Died(String),
@@ -82,16 +85,19 @@ pub(crate) enum LoadError {
 impl LoadError {
     /// Whether the program's file is to blame, so that another text may load.
     pub(super) fn is_of_file(&self) -> bool {
-        matches!(self, Self::Program(_) | Self::File { .. } | Self::Changing(_) | Self::Halted)
+        matches!(self, Self::Program(_) | Self::File { .. } | Self::Changing(_) | Self::Halted(_))
     }
 
     pub(super) fn body(&self) -> ErrorBody {
         let (code, problems) = match self {
             Self::Program(problems) => ("program", problems.clone()),
+            Self::HaltedWith(_, warnings) => ("engine", warnings.clone()),
             Self::File { .. } => ("not_found", Vec::new()),
-            Self::Spawn(_) | Self::NoBase(_) | Self::Halted | Self::Died(_) | Self::TooSlow(_) => {
-                ("engine", Vec::new())
-            }
+            Self::Spawn(_)
+            | Self::NoBase(_)
+            | Self::Halted(_)
+            | Self::Died(_)
+            | Self::TooSlow(_) => ("engine", Vec::new()),
             Self::Changing(_) => ("program", Vec::new()),
             Self::NotClaimed(_) => ("not_claimed", Vec::new()),
             Self::NoQuorum => ("no_quorum", Vec::new()),
@@ -124,6 +130,25 @@ pub(super) fn program_text(path: &Path) -> Result<String, LoadError> {
         let line = text.iter().take(at).filter(|byte| **byte == b'\n').count() + 1;
         Err(refused(format!("it is not UTF-8: byte {at}, in line {line}; save it as UTF-8")))
     })
+}
+
+/// Adds the last lines that a program has printed to the problems of its failed load. Whoever has started it does not
+/// see its log.
+pub(super) fn with_printed(
+    mut problems: Vec<Problem>,
+    program: &Path,
+    output: &[u8],
+) -> Vec<Problem> {
+    const MAX_BYTES: usize = 2048;
+    let last = String::from_utf8_lossy(&output[output.len().saturating_sub(MAX_BYTES)..]);
+    problems.extend(last.lines().map(|line| Problem {
+        severity: "warning".to_owned(),
+        file: program.display().to_string(),
+        line: 0,
+        column: 0,
+        text: format!("it printed: {line}"),
+    }));
+    problems
 }
 
 fn first_of(problems: &[Problem]) -> String {

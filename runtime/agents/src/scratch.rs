@@ -183,7 +183,7 @@ impl PastEngine {
                 FromEngine::Answers { answers, end, output, .. } => {
                     self.add_answers(answers, end, output)?
                 }
-                FromEngine::Halted { status } => return Ok(GoalEvent::Error(halted(status))),
+                FromEngine::Halted { status, .. } => return Ok(GoalEvent::Error(halted(status))),
                 frame => self.answer(frame)?,
             }
         }

@@ -417,8 +417,8 @@ impl Task {
                                 self.begin_load(LoadReason::Renew, None);
                             }
                         }
-                        FromEngine::Halted { status: 0 } => return Ok(Exit::Halted),
-                        FromEngine::Halted { status } => {
+                        FromEngine::Halted { status: 0, .. } => return Ok(Exit::Halted),
+                        FromEngine::Halted { status, .. } => {
                             return Ok(Exit::Died(format!("called halt({status})")));
                         }
                         frame => ask::answer(&self.context, &self.space, &self.agent, engine, frame).await?,

@@ -92,7 +92,7 @@ impl From<ErrorBody> for Failure {
     fn from(error: ErrorBody) -> Self {
         let details = match error.problems.as_slice() {
             // The message is that of the only problem.
-            [_] => Vec::new(),
+            [only] if only.severity == "error" => Vec::new(),
             // That of the first error is the message.
             problems => {
                 let first =

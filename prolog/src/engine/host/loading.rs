@@ -97,6 +97,12 @@ impl Loading {
         self.problems.iter().any(|problem| problem.severity == Severity::Error)
     }
 
+    /// Takes the problems of a program without errors, in the order of the text, since unknown names are found last.
+    pub(super) fn take_warnings(&mut self) -> Vec<Problem> {
+        self.problems.sort_by_cached_key(|p| (p.file.clone(), p.line, p.column));
+        std::mem::take(&mut self.problems)
+    }
+
     /// Sets the text that the machine reads in place of a file, to which the offsets of problems belong.
     pub(super) fn set_text(&mut self, file: &str, text: String) {
         self.texts.insert(file.to_owned(), text);
@@ -213,6 +219,15 @@ impl Host {
         Ok(true.into())
     }
 
+    /// Ends the engine before a directive would run in a program that has errors.
+    pub(super) fn initializes(&mut self) -> Reply {
+        if self.run.phase == Phase::Loading && self.loading.has_errors() {
+            self.report_not_loaded();
+            exit::success();
+        }
+        Reply::Done
+    }
+
     /// Declares a replicated predicate.
     pub(super) fn declare(
         &mut self,
@@ -273,9 +288,6 @@ impl Host {
         if matches!(self.start.role, Role::Side { lasting: true, .. }) {
             self.loading.printed.clone_from(&output);
         }
-        // In the order of the text, since unknown names were found last.
-        let order = |p: &Problem| (p.file.clone(), p.line, p.column);
-        self.loading.problems.sort_by_cached_key(order);
         let text = self.loading.text(&self.start.program);
         let mut exports = std::mem::take(&mut self.loading.exports);
         for export in &mut exports {
@@ -291,7 +303,7 @@ impl Host {
             datagrams: self.loading.datagrams,
             events: self.loading.events.take(),
             exports,
-            warnings: std::mem::take(&mut self.loading.problems),
+            warnings: self.loading.take_warnings(),
             output,
         });
         self.watchdog.end_load();

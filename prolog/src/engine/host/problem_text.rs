@@ -50,6 +50,16 @@ pub(super) fn message(what: &Term) -> String {
              `:- use_module(library(swi)).`"
                 .to_owned()
         }
+        Some(("table_modes", 0)) => {
+            "tables have no modes such as min: declare `:- table NAME/ARITY.`, with a bound that keeps its answers \
+             finite, and choose among them by aggregate_all/3"
+                .to_owned()
+        }
+        Some(("dynamic_table", 1)) => format!(
+            "{} is tabled and changed: asserted clauses are not tabled, and those of the file cannot be retracted; \
+             table another predicate that calls it",
+            arg(0)
+        ),
         Some(("repeats_names", 0)) => {
             "gensym/2 counts from 1 in each engine, also after a restart: for a name that is kept in facts, take \
              the event's position, or count in a replicated fact"

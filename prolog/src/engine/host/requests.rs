@@ -88,6 +88,7 @@ impl Host {
             }
             "start" => self.start_program(),
             "checked" => self.checked(),
+            "initializes" => Ok(self.initializes()),
             "loaded" => self.loaded(),
             "not_loaded" => self.not_loaded(),
             "inferences" => exit::fail(exit::INFERENCES, "the inference limit is passed"),

@@ -243,7 +243,7 @@ impl Engine {
         match frame {
             FromEngine::Next => self.is_idle = true,
             FromEngine::Renew { .. } => handled.is_over = true,
-            FromEngine::Halted { status } => {
+            FromEngine::Halted { status, .. } => {
                 handled.would.notes.push(format!("the program called halt({status})"));
                 handled.is_over = true;
             }

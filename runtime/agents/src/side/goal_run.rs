@@ -239,7 +239,7 @@ impl<'a> GoalRun<'a> {
                     self.send(confirmed(&self.agent.space, self.goal, last).await).await;
                     return Ok(true);
                 }
-                FromEngine::Halted { status } => {
+                FromEngine::Halted { status, .. } => {
                     self.send(SideEvent::Failed(halted(status))).await;
                     return Ok(false);
                 }
