@@ -1,7 +1,7 @@
 //! Tests of events as tables: `synod log export --events` and `synod broadcast --lines`.
 
 use crate::SHOP;
-use crate::world::{Process, World, json_lines, wait_for};
+use crate::world::{Process, RunOutput, World, json_lines, wait_for};
 use std::path::Path;
 
 /// Returns the events of a log in order.
@@ -26,6 +26,37 @@ const EVENTS: [&str; 8] = [
     "\"only text\"",
     "@(a)",
 ];
+
+fn with_stdin(world: &World, args: &[&str], input: &str) -> RunOutput {
+    let input = std::fs::File::open(world.program("input", input)).unwrap();
+    world.command(args).stdin(input).output().unwrap().into()
+}
+
+#[test]
+fn flags_are_refused_where_they_would_be_ignored() {
+    let world = World::new();
+    let _node = world.up(&[]);
+    world.run_ok(["broadcast", "first"]);
+    for flag in ["--dry-run", "--term=p(A, B)", "--format=csv", "--resume=1-2-00000000"] {
+        for term in ["p(1, 2)", "-"] {
+            let ran = with_stdin(&world, &["broadcast", term, flag], "a,b\n1,2\n");
+            assert!(ran.code == 2 && ran.stderr.contains("needs --lines"), "{flag}: {ran:?}");
+        }
+    }
+    assert_eq!(events(&world), ["first"]);
+    let ran = world.run(["replay", "--from", "1", "--query", "true"]);
+    assert!(ran.code == 2 && ran.stderr.contains("--from"), "{ran:?}");
+}
+
+#[test]
+fn terms_from_stdin_have_comments_and_arguments() {
+    let world = World::new();
+    let _node = world.up(&[]);
+    let args = ["broadcast", "-", "--arg", "Who=Ada"];
+    let ran = with_stdin(&world, &args, "% May\nopen(Who).\n  % June\nclose(Who).\n");
+    assert_eq!(ran.code, 0, "{ran:?}");
+    assert_eq!(events(&world), ["open(\"Ada\")", "close(\"Ada\")"]);
+}
 
 #[test]
 fn what_is_exported_is_broadcast_again_as_the_same() {

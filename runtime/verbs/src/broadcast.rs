@@ -4,6 +4,7 @@ mod lines;
 mod proposals;
 
 use super::last_index::LastIndex;
+use super::rows::has_term;
 use super::space_arg::SpaceArg;
 use super::text_args::TextArgs;
 use super::transact::{LabelArg, open_session};
@@ -38,6 +39,7 @@ impl Broadcast {
         if let Some(file) = lines.lines.clone() {
             return lines.run(&file, global, space, &label).await;
         }
+        lines.refuse_without_file()?;
         let term = term.unwrap_or_default();
         let client = global.client()?;
         let info = space.find(&client).await?;
@@ -49,10 +51,10 @@ impl Broadcast {
                 let line =
                     line.map_err(|e| Failure::error(format!("stdin, line {number}: {e}")))?;
                 let line = line.trim_start_matches('\u{feff}');
-                if line.trim().is_empty() {
+                if !has_term(line) {
                     continue;
                 }
-                let bindings = BTreeMap::new();
+                let bindings = args.clone().into_bindings();
                 let sent = send(&client, line, space.space.clone(), once, bindings).await;
                 let place =
                     || format!("stdin, line {number}, after {count} events that are committed");

@@ -108,6 +108,22 @@ struct Group {
 }
 
 impl LineArgs {
+    /// Refuses these flags beside a term. Clap lets them pass: it does not require `--lines` where that would conflict.
+    pub(super) fn refuse_without_file(&self) -> Result<(), Failure> {
+        let flags = [
+            ("--dry-run", self.dry_run),
+            ("--term", self.template.is_some()),
+            ("--format", self.format.is_some()),
+            ("--resume", self.resume.is_some()),
+        ];
+        match flags.iter().find(|(_, is_given)| *is_given) {
+            Some((flag, _)) => Err(Failure::error(format!(
+                "{flag} needs --lines FILE in the place of the term, or --lines - for stdin; nothing was broadcast"
+            ))),
+            None => Ok(()),
+        }
+    }
+
     /// Broadcasts the events of the file.
     pub(super) async fn run(
         self,

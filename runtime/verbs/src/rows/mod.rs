@@ -17,7 +17,7 @@ mod tests;
 mod write;
 
 use clap::ValueEnum;
-pub(crate) use read::{ReadError, Rows};
+pub(crate) use read::{ReadError, Rows, has_term};
 pub(crate) use template::Template;
 pub(crate) use write::{EventRow, RowWriter};
 

@@ -83,10 +83,14 @@ fn checked(event: Term) -> Result<Term, String> {
     }
 }
 
-/// The terms of a file that has one a line. Lines that begin with `%` are comments.
+/// Whether a line is neither empty nor a comment, which begins with `%`.
+pub(crate) fn has_term(line: &str) -> bool {
+    !line.trim().is_empty() && !line.trim_start().starts_with('%')
+}
+
+/// The terms of a file that has one a line.
 fn terms(text: &str) -> impl Iterator<Item = Row> {
-    let is_term = |line: &str| !line.trim().is_empty() && !line.trim_start().starts_with('%');
-    let lines = (1..).zip(text.lines()).filter(move |(_, line)| is_term(line));
+    let lines = (1..).zip(text.lines()).filter(|(_, line)| has_term(line));
     lines.map(|(line, text)| (line, term_of(text)))
 }
 
