@@ -7,7 +7,7 @@ use axum::routing::get;
 use axum::{Extension, Router};
 use std::sync::{Arc, OnceLock};
 use synod_api::{ErrorBody, error};
-use synod_bridge::host;
+use synod_bridge::{host, is_loopback};
 use synod_capability::site::Expiry;
 use synod_capability::{ApiError, Capability, Checks, Flag, Host, Kind, Metrics, Part, Settings};
 use synod_net::{Net, Service};
@@ -79,7 +79,7 @@ async fn relays(net: &Net) -> Relays {
     let own =
         synod_net::listening(bridge).await.into_iter().filter(|address| host(address).is_some());
     // Those who get a page's addresses are elsewhere.
-    let own = own.min_by_key(|address| host(address).is_some_and(|ip| ip.is_loopback()));
+    let own = own.min_by_key(is_loopback);
     let book = bridge.address_book().await;
     let wanted = book.peers.iter().filter(|(_, known)| known.wanted).filter_map(|(peer, _)| {
         Some((*peer, book.addresses(peer).into_iter().find(|address| host(address).is_some())?))

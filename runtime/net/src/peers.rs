@@ -11,7 +11,7 @@ use synod_api::{
     OwnAddress, PeerStats, RecordedAgent, error, rfc3339,
 };
 use synod_bridge::book::{AddError, Known, Tries, split_peer_id};
-use synod_bridge::{Bridge, Connection, Guest, Multiaddr, PeerId, host};
+use synod_bridge::{Bridge, Connection, Guest, Multiaddr, PeerId, host, is_loopback};
 use tokio::time::{sleep, timeout};
 
 /// How long to wait for the bridge's listening addresses.
@@ -54,7 +54,7 @@ impl Net {
         };
         let mut listening =
             timeout(LISTENING_TIMEOUT, bridge.listening()).await.unwrap_or_default();
-        listening.sort_by_key(|address| host(address).is_some_and(|ip| ip.is_loopback()));
+        listening.sort_by_key(is_loopback);
         let listening = listening.iter().map(|address| split_peer_id(address).0);
         let mut all: Vec<_> = listening
             .map(|address| own(&address, true, seen.remove(&address).map_or(0, |by| by.len())))
