@@ -44,8 +44,6 @@ fn flags_are_refused_where_they_would_be_ignored() {
         }
     }
     assert_eq!(events(&world), ["first"]);
-    let ran = world.run(["replay", "--from", "1", "--query", "true"]);
-    assert!(ran.code == 2 && ran.stderr.contains("--from"), "{ran:?}");
 }
 
 #[test]

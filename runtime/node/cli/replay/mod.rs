@@ -42,8 +42,7 @@ pub(crate) struct Replay {
     #[arg(long, value_name = "NAME", env = "SYNOD_REPLAY_AS", hide_env = true, requires = "agent")]
     name: Option<String>,
     /// From this index on
-    #[arg(long, value_name = "INDEX", env = "SYNOD_FROM", hide_env = true, requires = "agent",
-          conflicts_with_all = ["query", "limit"])]
+    #[arg(long, value_name = "INDEX", env = "SYNOD_FROM", hide_env = true, requires = "agent")]
     from: Option<u64>,
     /// As fast as possible, or with the original pauses
     #[arg(
