@@ -299,7 +299,7 @@ pub(super) fn spaces(spaces: &[SpaceInfo]) -> Vec<Finding> {
 fn observed_or_closed(space: &SpaceInfo) -> Finding {
     let what = format!("space {}", space.name);
     if let Some(why) = &space.read_only {
-        let how = format!("what it says; or synod space leave {}, and join anew", space.name);
+        let how = format!("do as that says, or synod space leave {}, and join anew", space.name);
         return Finding::new(&what, BAD, why.clone(), mend(how));
     }
     let (age_ms, lag) = space.observed.map_or((0, 0), |observed| (observed.age_ms, observed.lag));
@@ -451,6 +451,7 @@ mod tests {
             info.read_only = Some("its log is damaged".into());
         });
         assert!(closed.found.contains("damaged"), "{closed:?}");
+        assert!(closed.mend.as_ref().unwrap().starts_with("do as that says, or "));
         assert_eq!(state(closed), BAD);
     }
 
