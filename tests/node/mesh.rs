@@ -303,7 +303,8 @@ fn an_address_or_a_range_that_cannot_be_had_is_refused_before_anything_is_set() 
     assert!(hosts.devices(0).is_empty());
 
     hosts.take_part(0, json!({"ip": "10.10.10.1/24"}));
-    assert_eq!(refused(0, office("10.10.10.9")).0, "exists");
+    let (code, why) = refused(0, office("10.10.10.9"));
+    assert!(code == "exists" && why.contains("synod net set office"), "{why}");
     let (code, why) = refused(1, office("10.10.10.1"));
     assert!(code == "address" && why.contains("n0's"), "{why}");
     hosts.sites.change(1, "addr add 10.10.10.200/25 dev end");

@@ -128,7 +128,9 @@ impl Networks {
         let mut networks = self.file.read()?;
         if networks.iter().any(|known| known.name == request.name) {
             let name = &request.name;
-            let text = format!("this node takes part in {name} already: `synod net show {name}`");
+            let text = format!(
+                "this node takes part in {name} already: `synod net set {name}` changes its --ip, --route and --accept"
+            );
             return Err(error("exists", text));
         }
         if networks.len() >= MAX_NETWORKS {

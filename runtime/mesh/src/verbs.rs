@@ -62,7 +62,7 @@ enum Net {
     Show(Show),
     /// Measure how long a packet to a member takes, there and back
     Ping(Ping),
-    /// Change this host's address
+    /// Change this host's address, the ranges behind it, or whether it uses those of others
     Set(Set),
     /// Show the key that all members share, or have another one made
     ///
