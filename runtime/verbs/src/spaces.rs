@@ -166,7 +166,9 @@ impl Ticket {
         } else {
             out.line(&ticket.ticket)?;
             let TicketInfo { space, uses, until, .. } = &ticket;
-            say(format_args!("up to {uses} nodes can join {space} with it, until {until}"));
+            let nodes =
+                if *uses == 1 { "one node".to_owned() } else { format!("up to {uses} nodes") };
+            say(format_args!("{nodes} can join {space} with it, until {until}"));
         }
         Ok(Verdict::Yes)
     }
