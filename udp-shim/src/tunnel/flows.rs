@@ -45,16 +45,9 @@ impl Flows {
         now: Duration,
         actual: SocketAddr,
     ) -> Result<SocketAddr, Full> {
-        let port = actual.port();
-        let ip = match actual.ip().is_loopback() {
-            true => self.me.into(),
-            // If it has replied to a stand-in before, it keeps the address from then.
-            false => match self.flows.get(&(port, self.me.into())).filter(|flow| flow.is_chosen) {
-                Some(_) if actual.is_ipv4() => self.me.into(),
-                _ => actual.ip(),
-            },
-        };
-        self.register(now, (port, ip), actual, false)
+        // Also if it has replied under the node's address before: listeners that are tied to a card hear no stand-in.
+        let ip = if actual.ip().is_loopback() { self.me.into() } else { actual.ip() };
+        self.register(now, (actual.port(), ip), actual, false)
     }
 
     /// Registers a source that has sent to a stand-in. Returns the address that peers know.
@@ -163,15 +156,17 @@ mod tests {
         assert_eq!(flows.sent_to_group(s(0), at(NIC, 6)), Ok(at(NIC, 6)));
         assert_eq!(flows.replied(s(1), at(LO, 6)), Ok(at(NIC, 6)));
         assert_eq!(flows.actual_address(s(1), at(NIC, 6)), Some(at(NIC, 6)));
-        // It replies first.
+        // It replies first, and is known by its own address from its first datagram to the group on.
         assert_eq!(flows.replied(s(1), at(LO, 7)), Ok(at(ME, 7)));
-        assert_eq!(flows.sent_to_group(s(2), at(NIC, 7)), Ok(at(ME, 7)));
-        assert_eq!(flows.replied(s(3), at(LO, 7)), Ok(at(ME, 7)));
+        assert_eq!(flows.actual_address(s(1), at(ME, 7)), Some(at(LO, 7)));
+        assert_eq!(flows.sent_to_group(s(2), at(NIC, 7)), Ok(at(NIC, 7)));
+        assert_eq!(flows.sent_to_group(s(2), at(NIC, 7)), Ok(at(NIC, 7)));
+        assert_eq!(flows.replied(s(3), at(LO, 7)), Ok(at(NIC, 7)));
         // With IPv6 it is another source.
         let other = "[fe80::1]:7".parse().unwrap();
         assert_eq!(flows.sent_to_group(s(4), other), Ok(other));
-        assert_eq!(flows.replied(s(4), at(LO, 7)), Ok(at(ME, 7)));
-        assert_eq!(flows.len(), 4);
+        assert_eq!(flows.replied(s(4), at(LO, 7)), Ok(at(NIC, 7)));
+        assert_eq!(flows.len(), 5);
     }
 
     #[test]
