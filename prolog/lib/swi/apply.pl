@@ -239,17 +239,29 @@ best([E1-W1|Ps], E, W, Order, Best, Witness) :-
 
 %% limit(+Count, :Goal) is nondet.
 limit(Count, Goal) :-
-    Count > 0,
-    call_nth(Goal, N),
-    (   N =:= Count -> !
-    ;   true
+    (   ( Count == inf ; Count == infinite ) -> call(Goal)
+    ;   Count > 0,
+        call_nth(Goal, N),
+        (   N =:= Count -> !
+        ;   true
+        )
     ).
 
 %% distinct(?Witness, :Goal) is nondet.
+%
+% Finds all solutions of Goal before it gives the first.
 distinct(Witness, Goal) :-
-    findall(Witness, Goal, Answers),
-    list_to_set(Answers, Set),
-    member(Witness, Set).
+    findall(solution(Key, _, Witness-Goal), ( Goal, copy_term_nat(Witness, Key) ), Solutions),
+    numbered_variants(Solutions, 0),
+    sort(1, @<, Solutions, Firsts),
+    sort(2, @<, Firsts, InOrder),
+    member(solution(_, _, Witness-Goal), InOrder).
+
+numbered_variants([], _).
+numbered_variants([solution(Key, N, _)|Solutions], N) :-
+    numbervars(Key, 0, _),
+    N1 is N+1,
+    numbered_variants(Solutions, N1).
 
 %% order_by(+Specs, :Goal) is nondet.
 %

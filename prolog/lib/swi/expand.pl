@@ -66,6 +66,7 @@ is_function(plus(_, _)).
 is_function(cot(_)).
 is_function(atan(_, _)).
 is_function(log2(_)).
+is_function(log10(_)).
 is_function(log(_, _)).
 is_function(copysign(_, _)).
 is_function(msb(_)).
@@ -108,6 +109,13 @@ function(plus(A, B), X) :- X is A+B.
 function(cot(A), X) :- X is 1/tan(A).
 function(atan(A, B), X) :- X is atan2(A, B).
 function(log2(A), X) :- X is log(A)/log(2).
+function(log10(A), X) :-
+    X0 is log(A)/log(10),
+    N is round(X0),
+    % The quotient is a little less than 3 for 1000.
+    (   N >= 0, A =:= 10^N -> X is float(N)
+    ;   X = X0
+    ).
 function(log(A, B), X) :- X is log(B)/log(A).
 function(copysign(A, B), X) :- ( B < 0 -> X is -abs(A) ; X is abs(A) ).
 function(msb(A), X) :- A > 0, msb(A, 0, X).
