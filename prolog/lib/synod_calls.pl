@@ -11,13 +11,12 @@ expansion of the program may match are ignored, too.
 
 :- use_module(library(iso_ext), [bb_get/2, bb_put/2]).
 :- use_module(library(lists), [member/2]).
+:- use_module(library(synod_dialect)).
 
 :- dynamic(called/7).           % From (first, for the index), To, File, Module ([]: its own), Name, Arity, Via
 :- dynamic(handles/4).          % File, From, To, Event: the head of a clause of the program's on/1
 :- dynamic(handles_engine/0).   % a file has a rule for on(engine)
 :- dynamic(added/6).            % File, From, To, Name, Arity, Via: a goal asserts a clause of it
-:- dynamic(divides/4).          % File, From, To, Operator: a goal evaluates / or ** of what may be integers
-:- dynamic(char_test/4).        % File, From, To, Kind: char_type/2 with a type that is SWI-Prolog's (swi), or differs there (case)
 :- dynamic(has_text/1).         % File: a grammar rule has characters as terminals
 :- dynamic(known/2).            % Name, Arity: declared in the text, or clauses are asserted
 :- dynamic(spec/3).             % Name, Arity, Spec: declared by meta_predicate/1
@@ -143,14 +142,10 @@ goals(Goal, P) :-
         (   noted(Name, Arity, P)
         ;   P \== goal, adds(Goal, Head0), head_of(Head0, Head), functor(Head, Name1, Arity1), know(Name1, Arity1)
         ;   note_added(Goal, P)
-        ;   note_division(Goal, P)
         ;   note_cleared(Goal, P)
-        ;   note_char_test(Goal, P)
+        ;   note_dialect(Goal, P)
         ;   is_rewritten(Goal), note_control(P)
         ;   P \== goal, asks(Goal, PI), declared(PI)
-        ;   P = p(File, _, _, _, _), formats_as_swi(Goal),
-            \+ synod_check:has(File, swi),
-            assertz(synod_check:has(File, swi))
         ;   arguments(Goal, Name, Arity, 0, P)
         )
     ).
@@ -169,16 +164,6 @@ note_cleared(retractall(Head), p(File, _, _, [], _)) :-
     functor(Head, Name, Arity),
     \+ cleared(File, Name, Arity),
     assertz(cleared(File, Name, Arity)).
-
-note_char_test(char_type(_, Type), p(File, From, To, [], _)) :-
-    nonvar(Type),
-    (   member(Type, [upper(_), lower(_)]) -> Kind = case
-    ;   member(Type, [
-            cntrl, csym, csymf, digit, digit(_), end_of_line, graph, newline, paren, period, print, punct, quote, space,
-            to_lower(_), to_upper(_), white, xdigit(_)
-        ]) -> Kind = swi
-    ),
-    assertz(char_test(File, From, To, Kind)).
 
 is_rewritten('*->'(_, _)).
 is_rewritten((Condition -> _)) :-
@@ -204,38 +189,6 @@ has_cut(Goal) :-
     ;   ( Goal = (A, B) ; Goal = (A ; B) ) -> ( has_cut(A) -> true ; has_cut(B) )
     ;   ( Goal = (_ -> B) ; Goal = '*->'(_, B) ; Goal = _:B ) -> has_cut(B)
     ).
-
-note_division(_ is Expression, p(File, From, To, _, _)) :-
-    division(Expression, Operator),
-    \+ divides(File, _, _, Operator),
-    assertz(divides(File, From, To, Operator)).
-
-division(Expression, Operator) :-
-    compound(Expression),
-    Expression =.. [Name|Arguments],
-    (   member(Name, [(/), (**)]),
-        \+ ( member(Argument, Arguments), is_float(Argument) ),
-        Operator = Name
-    ;   % These make the same of 2 and 2.0.
-        \+ member(Name, [ceiling, float, floor, round, truncate]),
-        member(Part, Arguments),
-        division(Part, Operator)
-    ).
-
-is_float(Expression) :-
-    nonvar(Expression),
-    ( float(Expression) ; Expression = float(_) ).
-
-% SWI-Prolog takes an atom for text, and one argument without a list; the engine does not.
-formats_as_swi(Goal) :-
-    format_call(Goal, Text, Arguments),
-    (   atom(Text), Text \== [] -> true
-    ;   Arguments \= [], Arguments \= [_|_]
-    ).
-
-format_call(format(Text), Text, []).
-format_call(format(Text, Arguments), Text, Arguments).
-format_call(format(_, Text, Arguments), Text, Arguments).
 
 % Fails for a goal, since only calls in its own module count.
 within(Module, p(File, From, To, _, Via), p(File, From, To, Module, Via)) :-

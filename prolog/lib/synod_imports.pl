@@ -15,6 +15,7 @@ A goal gets its imports just before it is solved.
     import_for_goal/2,      % +Goal, +Module
     is_tests_file/1,        % +File
     load_library/1,         % +Library
+    may_be_for_swi/1,       % +File
     note_converted/1,       % +File
     note_import/3,          % +File, +What, +PIs
     note_no_imports/0,
@@ -223,7 +224,7 @@ import_directive(File, Directive) :-
     sort(PIs0, PIs),
     findall(Library, imported(File, library(Library), all), Used),
     host(imports(PIs, Used), Imports0),
-    (   ( member(import(swi, _), Imports0) ; synod_check:has(File, swi) ; is_for_swi(File) ; types_as_swi(File) ),
+    (   ( member(import(swi, _), Imports0) ; needs_swi(File, _) ; is_for_swi(File) ; types_as_swi(File) ),
         \+ member(swi, Used) ->
         ( is_for_swi(File) -> true ; note_swi(File, Imports0) ),
         host(imports(PIs, [swi|Used]), Imports1),
@@ -242,11 +243,26 @@ note_swi(File, Imports) :-
     assertz(takes_swi(File, PI)).
 note_swi(File, _) :-
     (   types_as_swi(File) -> assertz(takes_swi(File, char_type/2))
-    ;   assertz(takes_swi(File, format/2))
+    ;   once(needs_swi(File, PI)),
+        assertz(takes_swi(File, PI))
     ).
 
+% The program may have a between/3 of its own, or say which one it means.
+needs_swi(File, PI) :-
+    synod_dialect:needs_swi(File, PI),
+    (   PI == between/3 -> \+ imported(File, library(between), _), once(needed(File, PI))
+    ;   true
+    ).
+
+%% may_be_for_swi(+File) is semidet.
+%
+% A file that does not have library(swi), and imports nothing by which one sees that it was written for Scryer.
+may_be_for_swi(File) :-
+    \+ has_swi(File),
+    \+ ( member(Library, [between, charsio, dcgs, format, iso_ext, reif]), imported(File, library(Library), _) ).
+
 types_as_swi(File) :-
-    synod_calls:char_test(File, _, _, swi),
+    synod_dialect:char_test(File, _, _, swi),
     lacks_char_type(File).
 
 lacks_char_type(File) :-
@@ -302,7 +318,6 @@ directive(File, _, _, (goal_expansion(halt(Status), synod:quit(Status)) :- true)
 % These are needed for what stands in the text, not for what is called.
 directive(File, Used, _, (:- use_module(library(Library)))) :-
     synod_check:has(File, Library),
-    Library \== swi,
     \+ member(Library, Used),
     % It expands directives, which are read before it would be loaded.
     load_library(Library),

@@ -73,9 +73,18 @@ surprise(_, File, From, From, dynamic_table(Name/Arity)) :-
 % The call of one predicate changes what the rest of its file computes.
 surprise(_, File, From, To, as_in_swi(Operator, PI)) :-
     synod_imports:takes_swi(File, PI),
-    synod_calls:divides(File, From, To, Operator).
+    synod_dialect:divides(File, From, To, Operator).
+surprise(_, File, From, To, gives_float(Operator)) :-
+    synod_dialect:divides(File, From, To, Operator),
+    synod_imports:may_be_for_swi(File).
+surprise(_, File, From, To, writes_text) :-
+    synod_dialect:writes_text(File, From, To, Text),
+    \+ told(File, writes_text),
+    synod_imports:may_be_for_swi(File),
+    host(char_lists(File), Lists),
+    \+ member(Text, Lists).
 surprise(_, File, From, To, maps_case) :-
-    synod_calls:char_test(File, From, To, case),
+    synod_dialect:char_test(File, From, To, case),
     synod_imports:lacks_char_type(File),
     \+ synod_imports:takes_swi(File, _),
     \+ synod_imports:is_for_swi(File).

@@ -70,6 +70,7 @@ expansions(M, [
     (goal_expansion(retractall(H), synod:take_all(M, H)) :- true),
     (goal_expansion(abolish(PI), synod:abolish(M, PI)) :- true),
     (goal_expansion(clause(H, B), synod:clause(M, H, B)) :- true),
+    (goal_expansion(predicate_property(H, P), synod:property(H, P)) :- true),
     (goal_expansion(halt, synod:quit(0)) :- true),
     (goal_expansion(halt(Status), synod:quit(Status)) :- true),
     (goal_expansion(consult(File), synod:consult(M, File)) :- true),

@@ -161,6 +161,15 @@ clause(Module, Head0, Body) :-
     ;   builtins:clause(M:Head, Body)
     ).
 
+% property(+Head, ?Property): predicate_property/2. What clause/2 can read is dynamic, for a meta-interpreter.
+property(Head0, Property) :-
+    (   ( nonvar(Head0), Head0 = _:Head -> true ; Head = Head0 ),
+        callable(Head),
+        replicated_head(Head) ->
+        Property = (dynamic)
+    ;   predicate_property(Head0, Property)
+    ).
+
 % abolish(+Module, @PI): abolish/1.
 abolish(Module, PI0) :-
     (   nonvar(PI0), PI0 = M:PI, atom(M) -> true

@@ -33,6 +33,7 @@ user:goal_expansion(retract(_), _) :- fail.
 user:goal_expansion(retractall(_), _) :- fail.
 user:goal_expansion(abolish(_), _) :- fail.
 user:goal_expansion(clause(_, _), _) :- fail.
+user:goal_expansion(predicate_property(_, _), _) :- fail.
 user:goal_expansion(halt, _) :- fail.
 user:goal_expansion(halt(_), _) :- fail.
 user:goal_expansion(consult(_), _) :- fail.

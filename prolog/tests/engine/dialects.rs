@@ -9,6 +9,9 @@ crate::tests! {
     an_import_that_changes_arithmetic_is_a_warning
     declarations_may_stand_in_one_directive
     declarations_may_follow_the_clauses
+    other_results_than_in_swi_prolog_are_warnings
+    what_only_library_swi_computes_imports_it
+    a_meta_interpreter_reads_facts
     types_of_characters_are_those_of_swi_prolog_or_a_warning
     reading_the_terminal_is_a_warning
     errors_that_other_systems_lack_say_what_to_do
@@ -133,6 +136,45 @@ bob hates cy.
     assert_eq!(node.query("ann likes X, X hates Y").0, ["X = bob, Y = cy"]);
     assert_eq!(node.query("( a(X) ; b(X) )").0, ["X = 1", "X = 2"]);
     assert_eq!(warnings(program), []);
+}
+
+fn other_results_than_in_swi_prolog_are_warnings() {
+    for (clause, warning) in [
+        ("p(N, X) :- X is N/2.", "A // B is always an integer"),
+        ("p(N, X) :- X is N**2.", "A ^ B is always an integer"),
+        (r#"p :- write("Hello")."#, "as a list of characters"),
+        (r#"p :- format("Hello ~w~n", ["Ann"])."#, "as a list of characters"),
+    ] {
+        let found = warnings(clause);
+        assert!(matches!(&*found, [(1, _, text)] if text.contains(warning)), "{clause}: {found:?}");
+        for library in ["swi", "format"] {
+            assert_eq!(warnings(&format!(":- use_module(library({library})).\n{clause}")), []);
+        }
+    }
+    let meant =
+        r#"p(N, X) :- X is float(N)/2, write([a,b]), write([a,N]), format("~s ~w", ["Ann", N])."#;
+    assert_eq!(warnings(meant), []);
+}
+
+fn what_only_library_swi_computes_imports_it() {
+    for body in ["X is 1 + integer(1.5)", "between(1, inf, X), X > 2, !", "X = 3, log2(8) =:= X"] {
+        let mut node = Node::start(&format!("p(X) :- {body}.\n"), Options::side());
+        assert_eq!(node.query("p(X)").0, ["X = 3"], "{body}");
+    }
+}
+
+fn a_meta_interpreter_reads_facts() {
+    let program = "
+:- use_module(library(synod)).
+:- replicated(parent/2).
+:- dynamic(kid/1).
+kid(X) :- parent(_, X).
+solve(true) :- !.
+solve(G) :- predicate_property(G, dynamic), clause(G, B), solve(B).
+";
+    let mut node = Node::start(program, Options::side());
+    let goal = "transaction(assertz(parent(tom, bob))), solve(kid(X)), \\+ solve(solve(true))";
+    assert_eq!(node.query(goal).0, ["X = bob"]);
 }
 
 fn declarations_may_follow_the_clauses() {

@@ -40,6 +40,17 @@ pub(super) fn message(what: &Term) -> String {
             arg(1),
             operator = unquoted(what)
         ),
+        Some(("gives_float", 1)) => format!(
+            "4 {operator} 2 is a float here, which matches no integer: `:- use_module(library(swi)).` computes as \
+             SWI-Prolog does, A {whole} B is always an integer, and float(A) {operator} B says that a float is meant",
+            operator = unquoted(what),
+            whole = if unquoted(what) == "/" { "//" } else { "^" }
+        ),
+        Some(("writes_text", 0)) => {
+            "this writes text as a list of characters: `:- use_module(library(swi)).` writes it as SWI-Prolog does, \
+             and so does ~s in format/2"
+                .to_owned()
+        }
         Some(("no_input", 1)) => format!(
             "{} finds the end of the input at once, since a program has no terminal: take answers as events \
              (`synod broadcast`) or as arguments of a goal, or read a file",
