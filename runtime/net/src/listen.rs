@@ -4,7 +4,8 @@ use super::{NetConfig, NetError};
 use rustls_pki_types::pem::PemObject;
 use rustls_pki_types::{CertificateDer, PrivateKeyDer};
 use serde::{Deserialize, Serialize};
-use std::net::{TcpListener, UdpSocket};
+use socket2::{Domain, Socket, Type};
+use std::net::{IpAddr, SocketAddr};
 use std::path::Path;
 use std::time::Duration;
 use synod_bridge::{Bridge, Certificate, Multiaddr, Origin};
@@ -90,12 +91,20 @@ fn other_port(addresses: &[String]) -> String {
 
 fn is_free(address: &str) -> bool {
     let port = address.split('/').nth(4).and_then(|port| port.parse::<u16>().ok());
-    let host = address.split('/').nth(2).unwrap_or_default();
-    match (port, address.contains("/udp/")) {
-        (Some(port), true) => UdpSocket::bind((host, port)).is_ok(),
-        (Some(port), false) => TcpListener::bind((host, port)).is_ok(),
-        (None, _) => false,
+    let host = address.split('/').nth(2).and_then(|host| host.parse::<IpAddr>().ok());
+    let kind = if address.contains("/udp/") { Type::DGRAM } else { Type::STREAM };
+    host.zip(port).is_some_and(|at| try_bind(at.into(), kind).is_ok())
+}
+
+/// Binds as libp2p does: `::` leaves the same port of IPv4 to another listener.
+fn try_bind(at: SocketAddr, kind: Type) -> std::io::Result<()> {
+    let socket = Socket::new(Domain::for_address(at), kind, None)?;
+    if at.is_ipv6() {
+        socket.set_only_v6(true)?;
     }
+    // Connections of the last start may linger. With UDP it would let two sockets share the port.
+    socket.set_reuse_address(kind == Type::STREAM)?;
+    socket.bind(&at.into())
 }
 
 /// The addresses that the node last used with the same options, if all of their ports are free.
@@ -151,6 +160,20 @@ pub(crate) fn certificate(chain: &Path, key: &Path) -> Result<Certificate, NetEr
 #[cfg(test)]
 mod tests {
     use super::*;
+    use std::net::{TcpListener, UdpSocket};
+
+    #[test]
+    fn a_port_of_ipv4_leaves_that_of_ipv6_free() {
+        let tcp = TcpListener::bind("127.0.0.1:0").unwrap();
+        let udp = UdpSocket::bind("127.0.0.1:0").unwrap();
+        for port in [
+            format!("tcp/{}", tcp.local_addr().unwrap().port()),
+            format!("udp/{}/quic-v1", udp.local_addr().unwrap().port()),
+        ] {
+            assert!(!is_free(&format!("/ip4/0.0.0.0/{port}")), "{port}");
+            assert!(is_free(&format!("/ip6/::/{port}")), "{port}");
+        }
+    }
 
     #[test]
     fn remembered_addresses_that_cannot_be_used_are_left_out_and_not_forgotten() {
