@@ -19,6 +19,39 @@ fn connected(hosts: &Hosts, n: usize, to: SocketAddr) -> TcpStream {
 }
 
 #[test]
+fn a_connection_that_is_cut_short_is_reset() {
+    let test = "tunnel_tcp::a_connection_that_is_cut_short_is_reset";
+    let Some(hosts) = hosts(test, 2) else { return };
+    hosts.add_everywhere(&json!({"tcp": ["8200"]}));
+    let ip: Ipv4Addr = hosts.tunnel(0)["address"].as_str().unwrap().parse().unwrap();
+    let server = listening(&hosts, 0, &format!("0.0.0.0:{PORT}"));
+    let pair = || {
+        let client = connected(&hosts, 1, (ip, PORT).into());
+        let served = server.accept().unwrap().0;
+        served.set_read_timeout(Some(TIMEOUT)).unwrap();
+        [client, served]
+    };
+    let end = |mut stream: TcpStream| stream.read(&mut [0; 9]).map_err(|e| e.kind());
+
+    for is_server in [false, true] {
+        let mut ends = pair();
+        ends.rotate_left(usize::from(is_server));
+        let [failing, mut other] = ends;
+        // A socket that is closed with unread bytes resets its connection.
+        other.write_all(b"x").unwrap();
+        failing.peek(&mut [0]).unwrap();
+        drop(failing);
+        assert_eq!(end(other), Err(ErrorKind::ConnectionReset));
+    }
+
+    let [mut client, mut served] = pair();
+    served.write_all(b"a part").unwrap();
+    client.read_exact(&mut [0; 6]).unwrap();
+    hosts.remove(0);
+    assert_eq!([client, served].map(end), [Err(ErrorKind::ConnectionReset); 2]);
+}
+
+#[test]
 fn a_source_is_reached_by_tcp_where_it_stands_in() {
     let test = "tunnel_tcp::a_source_is_reached_by_tcp_where_it_stands_in";
     let Some(hosts) = hosts(test, 2) else { return };

@@ -1,5 +1,8 @@
 //! TCP connections to stand-ins. A firewall rule redirects them to a socket of the node. A stream carries each one to
 //! the peer, which connects to a program of its host, if its own tunnel allows that port, too.
+//!
+//! A stream that is dropped reads like one that was closed. So the bytes go in messages, and an empty one says that a
+//! program has closed its direction. Any other end resets the connection, lest a part be taken for the whole.
 
 use super::Tunnels;
 use super::running::Shared;
@@ -10,10 +13,12 @@ use std::net::{Ipv4Addr, SocketAddr};
 use std::sync::Arc;
 use std::time::Duration;
 use synod_bridge::{PeerId, Stream};
+use synod_net::framing::{read_message, write_message};
 use synod_net::{receive_json, send_json};
 use synod_udp_shim::network::Tcp;
 use synod_udp_shim::tunnel::{Ports, virtual_address};
-use tokio::io::copy_bidirectional;
+use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt, split};
+use tokio::net::tcp::{ReadHalf, WriteHalf};
 use tokio::net::{TcpListener, TcpSocket, TcpStream};
 use tokio::time::{sleep, timeout};
 
@@ -23,6 +28,8 @@ pub(crate) const STREAM: &str = "synod/tunnel/tcp/1";
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 /// The delay after a connection could not be accepted, for example since too many files are open.
 const ACCEPT_RETRY_DELAY: Duration = Duration::from_millis(100);
+/// The most bytes of a connection in one message.
+const MAX_MESSAGE_BYTES: usize = 16 << 10;
 
 /// The first message on a stream.
 #[derive(Debug, Serialize, Deserialize)]
@@ -63,14 +70,15 @@ pub(super) async fn accept(shared: Arc<Shared>, listener: std::net::TcpListener)
 }
 
 async fn forward(shared: &Shared, mut client: TcpStream) -> io::Result<()> {
-    match open(shared, &client).await {
-        Ok(mut stream) => copy(shared, &mut client, &mut stream).await,
-        Err(e) => {
-            // An accepted connection can no longer be refused, so it is reset.
-            set_socket_linger(&client, Some(Duration::ZERO))?;
-            Err(e)
-        }
-    }
+    // An accepted connection can no longer be refused.
+    reset_on_close(&client)?;
+    let mut stream = open(shared, &client).await?;
+    copy(shared, &mut client, &mut stream).await
+}
+
+/// Has the kernel reset the connection when the socket is closed, which it also does if the node is killed.
+fn reset_on_close(client: &TcpStream) -> io::Result<()> {
+    Ok(set_socket_linger(client, Some(Duration::ZERO))?)
 }
 
 async fn open(shared: &Shared, client: &TcpStream) -> io::Result<Stream> {
@@ -85,9 +93,35 @@ async fn open(shared: &Shared, client: &TcpStream) -> io::Result<Stream> {
 
 /// Copies bytes in both directions until both have ended, or the tunnel is closed.
 async fn copy(shared: &Shared, client: &mut TcpStream, stream: &mut Stream) -> io::Result<()> {
+    let ((from_client, to_client), (from_peer, to_peer)) = (client.split(), split(stream));
+    let both =
+        async { tokio::try_join!(send(from_client, to_peer), deliver(from_peer, to_client)) };
     tokio::select! {
-        ended = copy_bidirectional(client, stream) => ended.map(drop),
+        ended = both => ended.map(drop),
         () = shared.closed() => Ok(()),
+    }
+}
+
+async fn send(mut client: ReadHalf<'_>, mut peer: impl AsyncWrite + Unpin) -> io::Result<()> {
+    let mut buffer = vec![0; MAX_MESSAGE_BYTES];
+    loop {
+        let len = client.read(&mut buffer).await?;
+        write_message(&mut peer, &buffer[..len]).await?;
+        if len == 0 {
+            return peer.shutdown().await;
+        }
+    }
+}
+
+async fn deliver(mut peer: impl AsyncRead + Unpin, mut client: WriteHalf<'_>) -> io::Result<()> {
+    loop {
+        let bytes = read_message(&mut peer, MAX_MESSAGE_BYTES).await?;
+        if bytes.is_empty() {
+            // A reset would discard what the program has yet to read.
+            set_socket_linger(client.as_ref(), None)?;
+            return client.shutdown().await;
+        }
+        client.write_all(&bytes).await?;
     }
 }
 
@@ -119,7 +153,7 @@ async fn connect(shared: &Shared, peer: PeerId, port: u16) -> io::Result<TcpStre
         let socket = TcpSocket::new_v4()?;
         socket.bind(from)?;
         match timeout(CONNECT_TIMEOUT, socket.connect((ip, port).into())).await {
-            Ok(Ok(client)) => return Ok(client),
+            Ok(Ok(client)) => return reset_on_close(&client).map(|()| client),
             Ok(Err(e)) => failed = e,
             Err(_) => failed = io::ErrorKind::TimedOut.into(),
         }
