@@ -56,6 +56,19 @@ fn a_file_is_found_fetched_served_on_and_removed() {
 }
 
 #[test]
+fn a_search_finds_composed_and_decomposed_accents() {
+    let (a, b) = (Peer::new("a"), Peer::new("b"));
+    let decomposed = a.share("Cafe\u{301}.txt", b"from a Mac", "--open");
+    let composed = a.share("Men\u{fc}.txt", b"from elsewhere", "--open");
+    b.connect(&a.address());
+    for peer in [&a, &b] {
+        for (word, hash) in [("caf\u{e9}", &decomposed), ("menu\u{308}", &composed)] {
+            assert_eq!(peer.json(&format!("search {word}"))["hash"], json!(hash));
+        }
+    }
+}
+
+#[test]
 fn a_folder_comes_whole_and_no_link_is_followed() {
     let (a, b) = (Peer::new("a"), Peer::new("b"));
     let mut files =

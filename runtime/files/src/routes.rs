@@ -20,9 +20,11 @@ use axum::response::sse::{Event, Sse};
 use axum::response::{IntoResponse, Response};
 use axum::routing::{get, post};
 use axum::{Json, Router};
+use futures_util::future::join_all;
 use futures_util::stream;
+use icu_normalizer::{ComposingNormalizer, DecomposingNormalizer};
 use serde::Deserialize;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs::File;
 use std::io::{self, Read};
 use std::sync::Arc;
@@ -103,29 +105,52 @@ struct SearchQuery {
     unasked: bool,
 }
 
+/// Returns a word as it is, and in Unicode's composed and decomposed form: keyboards write the one, and Macs name files in
+/// the other. Each is asked for on its own, since nodes discard an answer with a name that does not have the word as sent.
+fn spellings(word: &str) -> BTreeSet<String> {
+    let composed = ComposingNormalizer::new_nfc().normalize(word);
+    let decomposed = DecomposingNormalizer::new_nfd().normalize(word);
+    let all = [word, &composed, &decomposed].into_iter();
+    all.filter(|it| bounded(it).is_ok()).map(str::to_owned).collect()
+}
+
 async fn search(
     State((files, host)): State<Node>,
     query: Result<Query<SearchQuery>, QueryRejection>,
 ) -> Result<Response, ApiError> {
     let Query(query) = query?;
-    let wanted = Wanted::Word(bounded(&query.word)?.to_owned());
-    let (net, own) = (host.net().await?, wanted.clone());
-    let own = files.in_store(move |store| Ok(store.select(Some(&own), MAX_OWN, |_| true))).await?;
-    let search = Search { wanted, space: None, is_hasty: false };
-    let found = files.find(&net, &search).await;
-    let own = own.into_iter().filter(|it| it.is_whole).map(|it| (net.node().to_owned(), it.offer));
-    let mut holders = BTreeMap::<Offer, Vec<String>>::new();
-    for (node, offer) in own.chain(found.offers.into_iter().map(|(at, offer)| (at.node, offer))) {
-        holders.entry(offer).or_default().push(node);
+    let words: Vec<Wanted> =
+        spellings(bounded(&query.word)?).into_iter().map(Wanted::Word).collect();
+    let searches: Vec<Search> = words
+        .iter()
+        .map(|it| Search { wanted: it.clone(), space: None, is_hasty: false })
+        .collect();
+    let net = host.net().await?;
+    let is_meant = move |offer: &Offer| words.iter().any(|word| word.matches(offer));
+    let own = files.in_store(move |store| Ok(store.select(None, MAX_OWN, is_meant))).await?;
+    let mut holders = BTreeMap::<Offer, BTreeMap<_, String>>::new();
+    for held in own.into_iter().filter(|it| it.is_whole) {
+        holders.entry(held.offer).or_default().insert(net.me(), net.node().to_owned());
     }
+    let mut unasked = Vec::new();
+    for found in join_all(searches.iter().map(|search| files.find(&net, search))).await {
+        for (at, offer) in found.offers {
+            holders.entry(offer).or_default().insert(at.peer, at.node);
+        }
+        let others: Vec<String> =
+            found.unasked.into_iter().filter(|it| !unasked.contains(it)).collect();
+        unasked.extend(others);
+    }
+    unasked.sort();
     let describe = describer(&*host);
-    let info = |(offer, mut nodes): (Offer, Vec<String>)| {
+    let info = |(offer, nodes): (Offer, BTreeMap<_, String>)| {
+        let mut nodes: Vec<String> = nodes.into_values().collect();
         nodes.sort();
         FileInfo { nodes, ..describe(offer, None) }
     };
     let files = sorted(holders.into_iter().map(info).collect());
     Ok(match query.unasked {
-        true => Json(Searched { files: files.0, unasked: found.unasked }).into_response(),
+        true => Json(Searched { files: files.0, unasked }).into_response(),
         false => files.into_response(),
     })
 }
