@@ -10,7 +10,7 @@ use super::plane::Plane;
 use super::running::Running;
 use super::types::{GuestRequest, GuestSettings};
 use data_encoding::BASE64;
-use std::net::{IpAddr, Ipv4Addr};
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use std::sync::Arc;
 use synod_api::{ErrorBody, error};
 use synod_capability::{Host, lock};
@@ -35,7 +35,10 @@ impl Networks {
         name: &str,
         request: &GuestRequest,
     ) -> Result<GuestSettings, ErrorBody> {
-        check_name(&request.guest)?;
+        check_name(&request.guest).map_err(|_| {
+            let text = "a guest's name has 1 to 63 small letters, digits and hyphens, as in phone";
+            error("name", text)
+        })?;
         let _changing = self.changing.lock().await;
         let mut networks = self.file.read()?;
         let config = networks.iter_mut().find(|known| known.name == name);
@@ -128,24 +131,48 @@ async fn own_host(net: &Net, running: &Arc<Running>) -> Result<String, ErrorBody
         let text = "this node listens on no address that a guest could reach: say one, as in --at vpn.example.org";
         error("address", text)
     })?;
-    Ok(match host {
-        IpAddr::V4(ip) => ip.to_string(),
-        IpAddr::V6(ip) => format!("[{ip}]"),
-    })
+    Ok(host.to_string())
+}
+
+/// Returns `at` as clients read it, with `port` unless it has one.
+fn endpoint(at: &str, port: u16) -> String {
+    // The last group of such an address may look like a port.
+    if at.parse::<Ipv6Addr>().is_ok() {
+        return format!("[{at}]:{port}");
+    }
+    match at.rsplit_once(':').is_some_and(|(_, port)| port.parse::<u16>().is_ok()) {
+        true => at.to_owned(),
+        false => format!("{at}:{port}"),
+    }
 }
 
 /// The configuration of `wg-quick`, which the other clients read, too. It has no `DNS`: clients would ask that server
 /// for every name, and the network's resolver knows only those of members.
 fn settings(running: &Running, secret: &str, address: Ipv4Addr, at: &str) -> String {
-    let has_port = at.rsplit_once(':').is_some_and(|(_, port)| port.parse::<u16>().is_ok());
-    let endpoint = match has_port {
-        true => at.to_owned(),
-        false => format!("{at}:{}", running.config.port),
-    };
+    let endpoint = endpoint(at, running.config.port);
     format!(
         "[Interface]\nPrivateKey = {secret}\nAddress = {address}/32\nMTU = {DEVICE_MTU}\n\n[Peer]\n\
          PublicKey = {}\nAllowedIPs = {}\nEndpoint = {endpoint}\nPersistentKeepalive = {KEEPALIVE}\n",
         BASE64.encode(&running.key),
         super::addresses::network(running.address),
     )
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_endpoint_has_one_port_and_an_address_of_ipv6_in_brackets() {
+        for (at, expected) in [
+            ("vpn.example.org", "vpn.example.org:4000"),
+            ("192.0.2.1:51820", "192.0.2.1:51820"),
+            ("2001:db8::1", "[2001:db8::1]:4000"),
+            ("2001:db8::beef", "[2001:db8::beef]:4000"),
+            ("[2001:db8::1]", "[2001:db8::1]:4000"),
+            ("[2001:db8::1]:51820", "[2001:db8::1]:51820"),
+        ] {
+            assert_eq!(endpoint(at, 4000), expected);
+        }
+    }
 }
