@@ -1,4 +1,4 @@
-//! The folders that a backup is restored into.
+//! The folders that a backup is restored into, and the keys that it needs.
 
 use crate::disk::{on_disk_of, with_mounts};
 use crate::world::{RunOutput, World};
@@ -40,6 +40,40 @@ fn the_data_folder_may_be_a_link() {
     std::os::unix::fs::symlink(&real, &world.data).unwrap();
     assert_restores(&world);
     assert!(real.join("spaces").exists());
+}
+
+#[test]
+fn a_backup_has_the_keys_of_subjects_or_replaces_none() {
+    let world = World::on_loopback();
+    let program = ":- use_module(library(synod)).\n:- replicated(person/1+subject(1)).\n\
+                   on(event(_, _, P)) :- assertz(person(P)).";
+    let node = world.up_with("registry", program);
+    node.broadcast("erika");
+    node.wait_query("registry", "person(erika)");
+    let (keys, backup) =
+        (world.data.join("spaces/local/subjects.keys"), world.path().join("a.synod"));
+    let mut damaged = fs::read(&keys).unwrap();
+    damaged[60] ^= 1;
+    fs::write(&keys, &damaged).unwrap();
+    // The node has them in memory.
+    world.run_ok(["backup".as_ref(), backup.as_os_str()]);
+    node.down();
+
+    let assert_refused = |why: &str| {
+        let ran = world.run(["backup".as_ref(), backup.as_os_str()]);
+        assert!(ran.code == 1 && ran.stderr.contains(why), "{ran:?}");
+    };
+    fs::write(&keys, &damaged).unwrap();
+    assert_refused("subjects.keys is damaged");
+    fs::remove_file(&keys).unwrap();
+    assert_refused("has the keys of the subjects of local");
+    let node = world.up(&[]);
+    assert_refused("this node does not have them");
+    node.down();
+
+    let restored = World::on_loopback();
+    restored.run_ok(["restore".as_ref(), backup.as_os_str()]);
+    assert_eq!(restored.run_ok(["replay"]), "person(erika).\n");
 }
 
 #[test]

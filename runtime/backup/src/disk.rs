@@ -2,6 +2,7 @@
 
 use super::archive::{Archive, Stored};
 use super::error::ArchiveError;
+use super::index::keys_path;
 use std::ops::Range;
 use std::path::{Path, PathBuf};
 use std::sync::{Mutex, PoisonError};
@@ -9,6 +10,7 @@ use synod_api::hex::fixed;
 use synod_core::log::disk::{Disk, DiskError, File, Why};
 use synod_core::log::{self, OpenError};
 use synod_core::snapshot::{self, SnapshotError};
+use synod_core::subject::Subjects;
 
 /// A folder in a backup, which can only be read.
 #[derive(Clone, Debug)]
@@ -49,11 +51,15 @@ impl ArchiveDisk {
 }
 
 impl Archive {
-    /// Reads the logs and the snapshots of all spaces to check them; if `is_new`, only the files that this backup has
+    /// Reads the logs, the snapshots and the keys of all spaces to check them; if `is_new`, only the files that this backup has
     /// added something to.
     pub fn check_logs(&self, is_new: bool) -> Result<(), ContentError> {
         for space in &self.index().spaces {
             let (root, id) = (format!("spaces/{}", space.name), fixed(&space.id));
+            let keys = keys_path(&space.name);
+            if self.read(&keys)?.is_some_and(|content| Subjects::decode(&content).is_err()) {
+                return Err(ContentError::Keys(keys));
+            }
             let mut disk = ArchiveDisk::new(self, &root);
             for folder in ["log", "snapshots"] {
                 let below = format!("{root}/{folder}/");
@@ -65,6 +71,10 @@ impl Archive {
                     let (recovered, _, reader) = log::inspect(&disk, Path::new(folder), id)?;
                     if let Some(cut) = recovered.cut {
                         return Err(ContentError::Cut(cut.to_string()));
+                    }
+                    let snapshots = format!("{root}/snapshots/");
+                    if !is_new && reader.first_index() > 1 && self.below(&snapshots).count() == 0 {
+                        return Err(ContentError::NoSnapshot(space.name.clone()));
                     }
                     // In a log, zeros at the end are no damage. But a backup has only what was written.
                     let read = reader.files().pop().map(|file| (file.file, file.bytes));
@@ -87,7 +97,7 @@ impl Archive {
     }
 }
 
-/// Why a log or a snapshot in a backup is not valid, although the backup is as it was written.
+/// Why a space in a backup is not valid.
 #[derive(Debug, thiserror::Error)]
 pub enum ContentError {
     /// The log was damaged when it was backed up.
@@ -99,6 +109,17 @@ pub enum ContentError {
     /// A snapshot was damaged when it was backed up.
     #[error(transparent)]
     Snapshot(#[from] SnapshotError),
+    /// The log does not begin with the space, and no snapshot was there.
+    #[error(
+        "the space {0} has neither its whole log nor the snapshot before it: use another backup"
+    )]
+    NoSnapshot(String),
+    /// The keys were damaged when they were backed up.
+    #[error("{0} was damaged when it was backed up: use another backup")]
+    Keys(String),
+    /// The backup cannot be read.
+    #[error(transparent)]
+    Archive(#[from] ArchiveError),
 }
 
 impl Disk for ArchiveDisk {

@@ -2,6 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
+use synod_store::files::SUBJECT_KEYS;
 
 /// The contents of one file of a backup. Its `pieces` are in this file, and what it has `kept` is in the one before.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -97,6 +98,10 @@ impl Index {
                 let lacks = format!("the space {name}, and this one has {has}");
                 return (!left.contains(id)).then_some(lacks);
             };
+            // A node that does not run cannot tell that the file is missing.
+            if earlier.has_keys(name) && !self.has_keys(&same.name) {
+                return Some(format!("the keys of the subjects of {name}, and this one has not"));
+            }
             match (index, same.index) {
                 (Some(then), Some(now)) => (now < *then)
                     .then(|| format!("{name} at index {then}, and this one only at index {now}")),
@@ -108,12 +113,22 @@ impl Index {
         })
     }
 
+    fn has_keys(&self, space: &str) -> bool {
+        let path = keys_path(space);
+        self.files.iter().any(|file| file.path == path)
+    }
+
     /// Returns what the next backup need not copy again.
     pub fn base(&self) -> Base {
         let kept = self.files.iter().filter(|file| only_grows(&file.path));
         let files = kept.map(|file| (file.path.clone(), (file.len, file.ends))).collect();
         Base { id: self.id.clone(), files }
     }
+}
+
+/// Returns the path of the file with the keys of a space's subjects.
+pub fn keys_path(space: &str) -> String {
+    format!("spaces/{space}/{SUBJECT_KEYS}")
 }
 
 /// Whether a file is a segment of a log or a snapshot. Others can change anywhere.

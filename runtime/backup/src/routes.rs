@@ -92,10 +92,7 @@ async fn backup(
         opened.push((SpaceEntry::new(space.name(), space.id(), Some(index)), reader));
     }
     let data = backups.data.clone();
-    let subjects: Vec<_> = spaces.iter().map(|space| Arc::clone(space.subjects())).collect();
     let begun = spawn_blocking(move || {
-        // The backup must not have keys that were destroyed just now.
-        subjects.iter().for_each(|subjects| subjects.flush_or_log());
         let (mut source, node) = (Source { remarks, ..Source::default() }, node_name(&data)?);
         let is_whole = request.space.is_none();
         if is_whole {
@@ -105,6 +102,7 @@ async fn backup(
         for (entry, reader) in opened {
             source.add_space(&data, entry, &reader)?;
         }
+        spaces.iter().for_each(|space| source.add_keys_of(space));
         if is_whole {
             source.add_agents(&data)?;
             source.add_access(&data)?;

@@ -1,6 +1,6 @@
 //! What is backed up: the files of spaces, as far as they are safe on the disk, and the programs of agents.
 
-use super::index::{ENDS_BYTES, Ends, LEFT_OUT, SpaceEntry};
+use super::index::{ENDS_BYTES, Ends, LEFT_OUT, SpaceEntry, keys_path};
 use serde_json::Value;
 use std::fs::{self, File};
 use std::io;
@@ -11,6 +11,8 @@ use synod_api::hex::hex;
 use synod_core::log::Reader;
 use synod_core::log::disk::DiskError;
 use synod_core::snapshot::{self, SnapshotError};
+use synod_core::subject::Subjects;
+use synod_space::Space;
 use synod_store::folder::{ACCESS, opened_spaces};
 use synod_store::{FsDisk, files};
 
@@ -86,7 +88,7 @@ impl Source {
         }
     }
 
-    /// Adds a space of a data folder: what its log contained when the reader was created.
+    /// Adds a space of a data folder: what its log contained when the reader was created. Its keys are added apart.
     pub fn add_space(
         &mut self,
         data: &Path,
@@ -103,30 +105,58 @@ impl Source {
             }
             self.files.push(file);
         }
-        for name in snapshots(&folder, reader.first_index())? {
+        let snapshots = snapshots(&folder, reader.first_index())?;
+        if snapshots.is_empty() && reader.first_index() > 1 {
+            self.remarks.push(format!(
+                "the beginning of the space {} {LEFT_OUT}, so it cannot be restored: retention has cut its log, and \
+                 no snapshot reaches to there. Back up another member",
+                entry.name
+            ));
+        }
+        for name in snapshots {
             self.files.push(SourceFile::open(&folder, &below, &name, None)?);
         }
-        for name in [files::RETENTION, files::SUBJECT_KEYS] {
-            // Read at once: when a subject is forgotten, the old keys are overwritten.
-            match fs::read(folder.join(name)) {
-                Err(e) if e.kind() == io::ErrorKind::NotFound => {}
-                read => {
-                    let content = read.map_err(|e| SourceError::Io(folder.join(name), e))?;
-                    self.files.push(SourceFile::of_bytes(format!("{below}/{name}"), content));
-                }
-            }
+        let retention = format!("{below}/{}", files::RETENTION);
+        if let Some(content) = read_if_there(&data.join(&retention))? {
+            self.files.push(SourceFile::of_bytes(retention, content));
         }
         self.spaces.push(entry);
         Ok(())
     }
 
+    /// Adds the keys that an open space uses. Their file may be damaged, or still have a key that was destroyed.
+    pub fn add_keys_of(&mut self, space: &Space) {
+        if space.subjects().lacks_keys() {
+            return self.note_no_keys(space.name(), "this node does not have them");
+        }
+        let subjects = space.subjects().get();
+        if !subjects.keys.is_missing() {
+            self.files.push(SourceFile::of_bytes(keys_path(space.name()), subjects.encode()));
+        }
+    }
+
+    /// Adds the keys of a space whose node does not run, if it has any.
+    pub fn add_stored_keys(&mut self, data: &Path, space: &str) -> Result<(), SourceError> {
+        let path = keys_path(space);
+        let Some(content) = read_if_there(&data.join(&path))? else { return Ok(()) };
+        match Subjects::decode(&content) {
+            Ok(_) => self.files.push(SourceFile::of_bytes(path, content)),
+            Err(e) => self.note_no_keys(space, &format!("{path} is damaged ({e})")),
+        }
+        Ok(())
+    }
+
+    fn note_no_keys(&mut self, space: &str, why: &str) {
+        self.remarks.push(format!(
+            "what the space {space} says of subjects {LEFT_OUT}, for it needs their keys, and {why}: back up another \
+             member, or put the file back"
+        ));
+    }
+
     /// Adds who may connect to the node, so that a restored one is no more open. The key itself is not in that file.
     pub fn add_access(&mut self, data: &Path) -> Result<(), SourceError> {
-        let path = data.join(ACCESS);
-        match fs::read(&path) {
-            Ok(content) => self.files.push(SourceFile::of_bytes(ACCESS.to_owned(), content)),
-            Err(e) if e.kind() == io::ErrorKind::NotFound => {}
-            Err(e) => return Err(SourceError::Io(path, e)),
+        if let Some(content) = read_if_there(&data.join(ACCESS))? {
+            self.files.push(SourceFile::of_bytes(ACCESS.to_owned(), content));
         }
         Ok(())
     }
@@ -143,10 +173,7 @@ impl Source {
         names.sort();
         for name in names {
             let path = folder.join(&name).join("agent.json");
-            let definition = match fs::read(&path) {
-                Err(e) if e.kind() == io::ErrorKind::NotFound => continue,
-                read => read.map_err(|e| SourceError::Io(path.clone(), e))?,
-            };
+            let Some(definition) = read_if_there(&path)? else { continue };
             match self.add_program(&name, &definition) {
                 Some(definition) => {
                     let path = format!("agents/{name}/agent.json");
@@ -184,6 +211,13 @@ impl Source {
         let definition = serde_json::to_vec_pretty(&definition).ok()?;
         self.files.extend(files);
         Some(definition)
+    }
+}
+
+fn read_if_there(path: &Path) -> Result<Option<Vec<u8>>, SourceError> {
+    match fs::read(path) {
+        Err(e) if e.kind() == io::ErrorKind::NotFound => Ok(None),
+        read => read.map(Some).map_err(|e| SourceError::Io(path.to_owned(), e)),
     }
 }
 

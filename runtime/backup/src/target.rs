@@ -164,7 +164,10 @@ impl Target {
         let io = |e| io_error(&self.path, e);
         let spool = self.spool.take().ok_or(TargetError::Ended)?;
         spool.finish().and_then(|file| file.sync_all()).map_err(io)?;
-        let archive = Archive::open(self.part.path())?;
+        let archive = Archive::open(self.part.path()).map_err(|e| match e {
+            ArchiveError::Missing(_) => TargetError::Continue(e),
+            e => e.into(),
+        })?;
         if !archive.index().is_whole() || archive.check_logs(true).is_err() {
             return Err(TargetError::Incomplete(self.put_aside().map_err(io)?));
         }

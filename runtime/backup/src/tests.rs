@@ -204,6 +204,23 @@ fn a_log_that_was_cut_begins_with_its_oldest_snapshot() {
 }
 
 #[test]
+fn a_log_that_was_cut_and_has_lost_its_snapshots_replaces_no_backup() {
+    let mut bank = Bank::new();
+    bank.grow(8);
+    let file = bank.root.path().join("a.synod");
+    bank.back_up(&file, false).unwrap();
+    let before = bank.at();
+    fs::remove_dir_all(bank.root.path().join("spaces/bank/log")).unwrap();
+    bank.log = Log::create(bank.disk(), Path::new("log"), ID, before, Limits::default()).unwrap();
+    make(&bank.root.path().join("spaces/bank/snapshots")).unwrap();
+    bank.grow(12);
+    let backed_up = bank.back_up(&file, false);
+    let Err(TargetError::Incomplete(aside)) = backed_up else { panic!("{backed_up:?}") };
+    assert!(Archive::open(&aside).unwrap().check_logs(false).is_err());
+    restore(&file, false).unwrap();
+}
+
+#[test]
 fn a_backup_goes_on_only_from_files_that_have_grown() {
     let mut bank = Bank::new();
     bank.grow(200);
@@ -225,6 +242,8 @@ fn a_backup_goes_on_only_from_files_that_have_grown() {
     fs::remove_file(folder.join("000001.synod")).unwrap();
     let missing = Archive::open(&folder.join("000002.synod"));
     assert!(matches!(missing, Err(ArchiveError::Missing(_))));
+    fs::remove_file(folder.join("000003.synod")).unwrap();
+    assert!(bank.back_up(&folder, false).unwrap_err().to_string().contains("--full"));
 }
 
 #[test]

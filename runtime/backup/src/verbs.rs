@@ -50,7 +50,7 @@ pub(super) const RESTORE: Verb = Verb {
 ///
 /// A folder gets a new file each time, with what is new since the last one. A file is replaced once the new backup is
 /// whole and has all spaces of the old one, at least as far. The backup has the facts and the logs of all spaces, and the
-/// agents with their programs, but no keys.
+/// agents with their programs, but not the node's private key.
 #[derive(Debug, Args)]
 #[command(args_conflicts_with_subcommands = true, subcommand_negates_reqs = true)]
 struct Backup {
@@ -273,6 +273,7 @@ fn of_folder(data: &Path, only: Option<String>, base: Base) -> Result<Producer, 
             ));
         }
         source.add_space(data, SpaceEntry::new(&name, id, None), &reader).map_err(failure)?;
+        source.add_stored_keys(data, &name).map_err(failure)?;
     }
     if only.is_none() {
         source.add_gone(data);
