@@ -302,7 +302,8 @@ impl LostSpace {
         let Self { name, why, .. } = self;
         let why = format!(
             "{why}. Its members are asked to let this node in anew, again and again until a quorum of them can be \
-             reached; {result}. `synod space leave {name}` puts it aside"
+             reached; {result}. If most voters have lost their logs, run `synod space recover {name}` on a member that \
+             has its own. `synod space leave {name}` puts it aside"
         );
         Closed { id: Some(self.id), why, is_rejoining: true }
     }
