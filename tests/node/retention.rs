@@ -200,6 +200,39 @@ fn an_agent_that_fell_behind_is_told_of_the_gap_and_who_asks_what_there_is() {
 }
 
 #[test]
+fn a_log_that_was_cut_is_replayed_and_exported_with_a_node_and_without() {
+    let world = World::new();
+    let program = world.program("last", LAST);
+    let node = world.up(&[]);
+    node.run_agent(&program, "last", json!({}));
+    retain(&node, "local", "1MiB");
+    note(&node, 1..=MANY);
+    wait_for("the log to be cut", || first(&node, "local") > 10);
+    node.wait_query("last", &format!("last({MANY})"));
+    let before = node.broadcast("note(0, small)").to_string();
+    node.wait_query("last", "last(0)");
+    let check = || {
+        assert_eq!(world.run_ok(["replay"]), "last(0).\n");
+        assert_eq!(world.run_ok(["replay", "--until", &before]), format!("last({MANY}).\n"));
+        for (args, why) in [
+            (["replay", "--until", "2"], "the log goes back to index"),
+            (["replay", "--until", "99999"], "has not come"),
+            (["replay", "--agent", &program], "needs the whole log"),
+        ] {
+            let ran = world.run(args);
+            assert!(ran.code == 2 && ran.stderr.contains(why), "{ran:?}");
+        }
+        let ran = world.run(["log", "export", "--events", "-", "--term", "other(X)"]);
+        assert!(ran.code == 0 && ran.stderr.contains("retention has removed them"), "{ran:?}");
+        let ran = world.run(["log", "show", "--since", "2999-01-01", "--until", "2999-01-01"]);
+        assert!(ran.code == 1 && ran.stderr.contains("for a whole day"), "{ran:?}");
+    };
+    check();
+    node.down();
+    check();
+}
+
+#[test]
 fn a_space_that_keeps_everything_is_never_cut() {
     let mut place = Place::new("alpha");
     place.start().post("/v1/spaces", &json!({ "name": SPACE }));

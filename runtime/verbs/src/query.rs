@@ -6,9 +6,8 @@ use super::live;
 use super::space_arg::SpaceArg;
 use super::text_args::TextArgs;
 use clap::Args;
-use synod_api::rfc3339;
-use synod_api::{GoalRequest, LiveRequest, LogPlace};
-use synod_cli::{CallError, Client, Failure, Global, Verdict, encode, say, units};
+use synod_api::{GoalRequest, LiveRequest};
+use synod_cli::{CallError, Failure, Global, Verdict, say, units};
 use synod_store::past::At;
 
 /// Print the answers of a goal, solved in an agent's program on the facts of its space
@@ -57,7 +56,7 @@ impl Query {
         let mut last_index = LastIndex::load(global, &info);
         let as_of = match self.as_of {
             Some(At::Index(index)) => Some(index),
-            Some(At::Time(time)) => Some(index_of(&client, &space, time).await?),
+            Some(at @ At::Time(_)) => Some(space.index_at(&client, at).await?),
             None => None,
         };
         let request = GoalRequest {
@@ -87,15 +86,4 @@ impl Query {
         }
         Ok(ended.verdict)
     }
-}
-
-/// Returns the index of the last command that is not after a time, or 0.
-async fn index_of(client: &Client, space: &SpaceArg, time: u64) -> Result<u64, Failure> {
-    let at = encode(&rfc3339::format(time));
-    let path = match space.as_query().as_str() {
-        "" => format!("/v1/log/place?at={at}"),
-        query => format!("/v1/log/place{query}&at={at}"),
-    };
-    let LogPlace { index, .. } = client.get(&path).await?;
-    Ok(index)
 }

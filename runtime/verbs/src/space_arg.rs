@@ -1,8 +1,9 @@
 //! The flag `--space`, and the default space of a verb.
 
 use clap::Args;
-use synod_api::{NodeRecord, SpaceInfo, Status, default_space};
+use synod_api::{LogPlace, NodeRecord, SpaceInfo, Status, default_space, rfc3339};
 use synod_cli::{Client, Failure, encode};
+use synod_store::past::At;
 
 /// The flag `--space`.
 #[derive(Clone, Debug, Args)]
@@ -14,7 +15,7 @@ pub struct SpaceArg {
 
 impl SpaceArg {
     /// Finds the space on the node.
-    pub(crate) async fn find(&self, client: &Client) -> Result<SpaceInfo, Failure> {
+    pub async fn find(&self, client: &Client) -> Result<SpaceInfo, Failure> {
         let status: Status = client.get("/v1/status").await?;
         self.select(status.spaces)
     }
@@ -46,6 +47,20 @@ impl SpaceArg {
             return Ok(self);
         }
         self.for_goal(client, agent).await.map(|(space, _)| space)
+    }
+
+    /// Returns the index of the last command that `at` includes, or 0.
+    pub async fn index_at(&self, client: &Client, at: At) -> Result<u64, Failure> {
+        let at = match at {
+            At::Index(index) => index.to_string(),
+            At::Time(time) => encode(&rfc3339::format(time)),
+        };
+        let path = match self.as_query().as_str() {
+            "" => format!("/v1/log/place?at={at}"),
+            query => format!("/v1/log/place{query}&at={at}"),
+        };
+        let LogPlace { index, .. } = client.get(&path).await?;
+        Ok(index)
     }
 
     fn select(&self, spaces: Vec<SpaceInfo>) -> Result<SpaceInfo, Failure> {

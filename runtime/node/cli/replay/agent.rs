@@ -128,7 +128,15 @@ impl Replay {
             let file = file.map_err(|e| Failure::error(format!("{}: {e}", path.display())))?;
             return Ok(Box::new(file));
         }
-        Ok(match Source::find(global, &self.space).await? {
+        let source = Source::find(global, &self.space).await?;
+        if let Some(first) = source.cut_at(&self.space).await? {
+            return Err(Failure::error(format!(
+                "--agent needs the whole log, and retention has removed what was before index {first}: replay an \
+                 earlier export, or on a member that keeps everything; or try the program by `synod rebuild AGENT \
+                 FILE --from beginning`"
+            )));
+        }
+        Ok(match source {
             Source::Folder(folder) => Box::new(Exported::open(&past(&folder)?)?),
             Source::Node(client) => {
                 let path = path(&self.space, &Span::default(), &Filter::default(), false);

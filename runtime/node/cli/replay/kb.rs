@@ -55,6 +55,14 @@ impl Replay {
                 past(&folder)?.state_at(at).map_err(|e| Failure::error(e.to_string()))
             }
             Source::Node(client) => {
+                let space = self.space.find(&client).await?;
+                if space.first > 1 {
+                    // An export has no snapshot to begin with. The folder has, but only the node knows what is committed.
+                    let at = until.unwrap_or(At::Index(space.index));
+                    let at = At::Index(self.space.index_at(&client, at).await?);
+                    let past = past(&global.data()?.join("spaces").join(space.name))?;
+                    return past.state_at(at).map_err(|e| Failure::error(e.to_string()));
+                }
                 let span = match until {
                     // The end of the log shows whether the index exists.
                     Some(At::Index(index)) => Span { to: Some(index), ..Span::default() },

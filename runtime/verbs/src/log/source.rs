@@ -8,8 +8,8 @@ use hyper::body::Incoming;
 use std::io::{self, Read};
 use std::path::{Path, PathBuf};
 use synod_api::{Status, default_space};
-use synod_cli::{CallError, Client, Failure, Global, encode};
-use synod_store::past::{Filter, Past, Span, filter};
+use synod_cli::{CallError, Client, Failure, Global, encode, say};
+use synod_store::past::{At, Filter, Past, PastError, Span, filter};
 use tokio::sync::mpsc;
 
 /// Chunks of a reply that have been received and not read.
@@ -57,6 +57,18 @@ impl Source {
                 .map_or_else(String::new, |n| n.to_string_lossy().into_owned())),
         }
     }
+
+    /// Returns the first index that is left, if retention has cut the log.
+    pub async fn cut_at(&self, space: &SpaceArg) -> Result<Option<u64>, Failure> {
+        match self {
+            Self::Node(client) => Ok(Some(space.find(client).await?.first).filter(|at| *at > 1)),
+            Self::Folder(folder) => match past(folder)?.place_before(At::Index(0)) {
+                Ok(_) => Ok(None),
+                Err(PastError::Gone { first }) => Ok(Some(first)),
+                Err(e) => Err(Failure::error(e.to_string())),
+            },
+        }
+    }
 }
 
 /// Opens the log in a space's folder.
@@ -91,15 +103,22 @@ pub(super) struct SpanArgs {
     #[arg(long, env = "SYNOD_SINCE", value_name = "TIME", value_parser = filter::time,
           hide_env = true)]
     since: Option<u64>,
-    /// Not after this time
+    /// Not after this time; a date means 00:00 of that day
     #[arg(long, env = "SYNOD_UNTIL", value_name = "TIME", value_parser = filter::time,
           hide_env = true)]
     until: Option<u64>,
 }
 
 impl SpanArgs {
+    /// Returns the span, and warns if its times leave no room for commands.
     pub(super) fn span(&self) -> Span {
         let Self { from, to, since, until } = *self;
+        if since.zip(until).is_some_and(|(since, until)| since >= until) {
+            say(format_args!(
+                "synod: --until is not after --since. A date means 00:00 of that day: for a whole day, give --until \
+                 the next one"
+            ));
+        }
         Span { from, to, since, until }
     }
 }
