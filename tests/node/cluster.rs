@@ -109,6 +109,28 @@ fn a_killed_leader_is_replaced_and_catches_up_when_it_is_back() {
 }
 
 #[test]
+fn live_answers_of_a_node_that_is_cut_off_are_said_to_be_stale_until_it_is_back() {
+    let group = Group::of_three_with("notes", NOTED);
+    let [one, others @ ..] = &group.places[..] else { unreachable!() };
+    one.node().broadcast("note(before)");
+    one.node().wait_query("notes", "noted(before)");
+    let live = || {
+        let command = one.world.command(["query", "--live", "--json", "noted(X)"]);
+        let mut live = Process::start(command, true);
+        live.until("X = before");
+        live
+    };
+    let signal =
+        |signal| others.iter().for_each(|other| crate::world::kill(other.node().pid(), signal));
+    let mut early = live();
+    signal(Signal::STOP);
+    early.until("may be stale");
+    live().until("may be stale");
+    signal(Signal::CONT);
+    early.until(r#""added":[],"removed":[]"#);
+}
+
+#[test]
 fn a_node_that_is_cut_off_says_so_and_is_right_again_afterwards() {
     let group = Group::of_three_with("notes", NOTED);
     let [one, others @ ..] = &group.places[..] else { unreachable!() };

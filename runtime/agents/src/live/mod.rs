@@ -4,6 +4,7 @@
 //! Each goal notes the keys that it reads ([`Readers`](synod_core::readers::Readers)), so a change that concerns no goal
 //! costs none. Clients with the same goal share its answers.
 
+mod cut_off;
 mod goal;
 mod together;
 mod watches;
@@ -12,9 +13,11 @@ use super::Agents;
 use super::goals::scope_of;
 use super::subscriptions::answers::{Found, News};
 use super::subscriptions::goal::Asked;
+use cut_off::{CHECK_INTERVAL, Told};
 use goal::subscribe;
 use synod_api::{ErrorBody, LiveEvent, LiveRequest};
 use tokio::sync::mpsc;
+use tokio::time::sleep;
 pub(super) use watches::WatchedGoals;
 
 impl Agents {
@@ -24,22 +27,30 @@ impl Agents {
         let scope = scope_of(request.visitor.as_ref());
         let agent =
             self.agent_for_goal(request.agent.as_deref(), request.space.as_deref(), scope)?;
-        let mut chosen = request.agent.is_none().then(|| agent.definition.name.clone());
+        let chosen = request.agent.is_none().then(|| agent.definition.name.clone());
         let goal = Asked::Text(request.goal);
         let is_visitor = request.visitor.is_some();
         let mut subscription = subscribe(&self.context, &agent, goal, is_visitor, scope.cloned())?;
         let mut next = match subscription.next().await {
             Some(News::Error(why)) => return Err(why),
-            first => first,
+            first => first.map(|news| event(news, chosen)),
         };
         let (sender, receiver) = mpsc::channel(1);
+        let (space, mut told) = (agent.space.clone(), Told::default());
         tokio::spawn(async move {
-            while let Some(news) = next {
-                if sender.send(event(news, chosen.take())).await.is_err() {
-                    return;
+            loop {
+                let own = next.inspect(|event| told.note(event));
+                for event in own.into_iter().chain(told.due(&space)) {
+                    if sender.send(event).await.is_err() {
+                        return;
+                    }
                 }
                 next = tokio::select! {
-                    next = subscription.next() => next,
+                    news = subscription.next() => match news {
+                        Some(news) => Some(event(news, None)),
+                        None => return,
+                    },
+                    () = sleep(CHECK_INTERVAL) => None,
                     () = sender.closed() => return,
                 };
             }
