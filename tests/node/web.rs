@@ -429,12 +429,15 @@ fn a_certificate_protects_tokens_on_their_way() {
                   basicConstraints=critical,CA:FALSE\nsubjectAltName=IP:127.0.0.1\n";
     let config = world.program("openssl.cnf", config);
     let [cert, key] = ["cert.pem", "key.pem"].map(|name| world.program(name, ""));
-    let made = Command::new("openssl")
-        .args(["req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:prime256v1"])
-        .args(["-nodes", "-days", "3650", "-config", &config, "-keyout", &key, "-out", &cert])
-        .stderr(Stdio::null())
-        .status();
-    assert!(made.unwrap().success());
+    let make = || {
+        let made = Command::new("openssl")
+            .args(["req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:prime256v1"])
+            .args(["-nodes", "-days", "3650", "-config", &config, "-keyout", &key, "-out", &cert])
+            .stderr(Stdio::null())
+            .status();
+        assert!(made.unwrap().success());
+    };
+    make();
     let _node = world.up(&["--web", "127.0.0.1:0", "--web-cert", &cert, "--web-key", &key]);
     let url = world.run_ok(["web", "url"]).trim().to_owned();
     assert!(url.starts_with("https://"), "{url}");
@@ -447,6 +450,8 @@ fn a_certificate_protects_tokens_on_their_way() {
     };
     assert_eq!(status(&["--ca", &cert]), Some(0));
     assert_eq!(status(&[]), Some(2), "nobody knows who has signed it");
+    make();
+    wait_for("the renewed certificate", || status(&["--ca", &cert]) == Some(0));
 }
 
 #[test]

@@ -38,7 +38,10 @@ pub(crate) async fn answer<F: Future<Output = Response>>(
 }
 
 pub(crate) fn invalid_token() -> ErrorBody {
-    error("unauthorized", "the token is not valid, or not any more: `synod web token` makes one")
+    error(
+        "unauthorized",
+        "the token is not valid, or not any more: `synod web token` makes one for this node",
+    )
 }
 
 /// Breaks a body off when the token ends. That is an error, so that nobody takes a part for the whole.

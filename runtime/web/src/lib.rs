@@ -5,6 +5,7 @@
 //! has one WebSocket for all that it follows (`socket`). The console is such a page (`console`), and the node's user may add
 //! others (`files`).
 
+mod certificate;
 mod console;
 mod ending;
 mod files;

@@ -1,5 +1,6 @@
 //! Accepts connections from the network.
 
+use super::certificate::Certificate;
 use super::guard::{Gate, guard};
 use super::settings::Opened;
 use super::socket;
@@ -36,7 +37,9 @@ pub(crate) async fn serve(
         .route("/v1/live", socket)
         .fallback_service(api)
         .layer(from_fn_with_state(Arc::new(Gate { door, tokens }), guard));
-    let answer = |stream| answer(stream, tls.clone(), router.clone(), stopping.clone());
+    let tls = tls.map(Certificate::follow);
+    let newest = || tls.as_ref().map(|tls| tls.borrow().clone());
+    let answer = |stream| answer(stream, newest(), router.clone(), stopping.clone());
     accept(listener, stopping.clone(), answer).await;
 }
 

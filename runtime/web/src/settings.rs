@@ -1,17 +1,12 @@
 //! The flags of the listener.
 
+use super::certificate::Certificate;
 use std::io::ErrorKind;
 use std::net::{SocketAddr, TcpListener, ToSocketAddrs};
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
 use synod_api::{ErrorBody, error};
 use synod_capability::site::{Door, find_folder, reachable};
 use synod_capability::{Flag, Settings};
-use tokio_rustls::TlsAcceptor;
-use tokio_rustls::rustls::ServerConfig;
-use tokio_rustls::rustls::crypto::ring;
-use tokio_rustls::rustls::pki_types::pem::PemObject;
-use tokio_rustls::rustls::pki_types::{CertificateDer, PrivateKeyDer};
 
 pub(crate) const FLAGS: &[Flag] = &[
     Flag {
@@ -63,7 +58,7 @@ pub(crate) const FLAGS: &[Flag] = &[
 pub(crate) struct Opened {
     pub(crate) listener: TcpListener,
     pub(crate) door: Door,
-    pub(crate) tls: Option<TlsAcceptor>,
+    pub(crate) tls: Option<Certificate>,
     /// The folder of the user's pages.
     pub(crate) folder: Option<PathBuf>,
 }
@@ -95,7 +90,7 @@ pub(crate) fn open(settings: &Settings) -> Result<Option<Opened>, ErrorBody> {
         .next()
         .ok_or_else(|| refused(&"the name has no address"))?;
     let tls = match (one("web-cert"), one("web-key")) {
-        (Some(cert), Some(key)) => Some(tls(Path::new(cert), Path::new(key))?),
+        (Some(cert), Some(key)) => Some(Certificate::read(Path::new(cert), Path::new(key))?),
         (None, None) if at.ip().is_loopback() || settings.contains_key("web-plain") => None,
         (None, None) => {
             let text = "others reach it, and could read tokens on their way: give --web-cert and --web-key, or say \
@@ -120,22 +115,6 @@ pub(crate) fn open(settings: &Settings) -> Result<Option<Opened>, ErrorBody> {
     let scheme = if tls.is_some() { "https" } else { "http" };
     let door = Door::new(scheme, origins, "--web-origin")?;
     Ok(Some(Opened { listener, door, tls, folder }))
-}
-
-fn tls(cert: &Path, key: &Path) -> Result<TlsAcceptor, ErrorBody> {
-    let broken = |file: &Path, e: &dyn std::fmt::Display| {
-        error("address", format!("{}: {e}", file.display()))
-    };
-    let certs = CertificateDer::pem_file_iter(cert).map_err(|e| broken(cert, &e))?;
-    let certs = certs.collect::<Result<Vec<_>, _>>().map_err(|e| broken(cert, &e))?;
-    let private = PrivateKeyDer::from_pem_file(key).map_err(|e| broken(key, &e))?;
-    let config = ServerConfig::builder_with_provider(Arc::new(ring::default_provider()))
-        .with_safe_default_protocol_versions()
-        .map_err(|e| error("internal", e.to_string()))?
-        .with_no_client_auth()
-        .with_single_cert(certs, private)
-        .map_err(|e| broken(cert, &e))?;
-    Ok(TlsAcceptor::from(Arc::new(config)))
 }
 
 #[cfg(test)]
