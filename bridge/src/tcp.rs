@@ -1,8 +1,8 @@
 //! TCP, which WebSockets use, too.
 
+use crate::port::try_bind;
 use libp2p::multiaddr::Protocol;
 use libp2p::{Multiaddr, tcp};
-use socket2::{Domain, Socket, Type};
 use std::net::{IpAddr, SocketAddr};
 
 pub(crate) fn transport() -> tcp::tokio::Transport {
@@ -18,22 +18,12 @@ pub(crate) fn check_free(address: &Multiaddr) -> std::io::Result<()> {
             (Protocol::Ip4(ip), _) => host = Some(IpAddr::V4(ip)),
             (Protocol::Ip6(ip), _) => host = Some(IpAddr::V6(ip)),
             (Protocol::Tcp(port), Some(host)) if port != 0 => {
-                return try_bind(SocketAddr::new(host, port));
+                return try_bind(SocketAddr::new(host, port), false);
             }
             _ => {}
         }
     }
     Ok(())
-}
-
-/// Binds as libp2p does: `::` leaves the same port of IPv4 to another listener.
-fn try_bind(at: SocketAddr) -> std::io::Result<()> {
-    let socket = Socket::new(Domain::for_address(at), Type::STREAM, None)?;
-    if at.is_ipv6() {
-        socket.set_only_v6(true)?;
-    }
-    socket.set_reuse_address(true)?;
-    socket.bind(&at.into())
 }
 
 #[cfg(test)]

@@ -4,8 +4,7 @@ use super::{NetConfig, NetError};
 use rustls_pki_types::pem::PemObject;
 use rustls_pki_types::{CertificateDer, PrivateKeyDer};
 use serde::{Deserialize, Serialize};
-use socket2::{Domain, Socket, Type};
-use std::net::{IpAddr, SocketAddr};
+use std::net::IpAddr;
 use std::path::Path;
 use std::time::Duration;
 use synod_bridge::{Bridge, Certificate, Multiaddr, Origin};
@@ -92,19 +91,8 @@ fn other_port(addresses: &[String]) -> String {
 fn is_free(address: &str) -> bool {
     let port = address.split('/').nth(4).and_then(|port| port.parse::<u16>().ok());
     let host = address.split('/').nth(2).and_then(|host| host.parse::<IpAddr>().ok());
-    let kind = if address.contains("/udp/") { Type::DGRAM } else { Type::STREAM };
-    host.zip(port).is_some_and(|at| try_bind(at.into(), kind).is_ok())
-}
-
-/// Binds as libp2p does: `::` leaves the same port of IPv4 to another listener.
-fn try_bind(at: SocketAddr, kind: Type) -> std::io::Result<()> {
-    let socket = Socket::new(Domain::for_address(at), kind, None)?;
-    if at.is_ipv6() {
-        socket.set_only_v6(true)?;
-    }
-    // Connections of the last start may linger. With UDP it would let two sockets share the port.
-    socket.set_reuse_address(kind == Type::STREAM)?;
-    socket.bind(&at.into())
+    host.zip(port)
+        .is_some_and(|at| synod_bridge::try_bind(at.into(), address.contains("/udp/")).is_ok())
 }
 
 /// The addresses that the node last used with the same options, if all of their ports are free.
