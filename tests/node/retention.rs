@@ -222,6 +222,10 @@ fn a_log_that_was_cut_is_replayed_and_exported_with_a_node_and_without() {
             let ran = world.run(args);
             assert!(ran.code == 2 && ran.stderr.contains(why), "{ran:?}");
         }
+        for fact in [&[][..], &["--fact", "last(_)"]] {
+            let ran = world.run([&["log", "show", "--to", "2"], fact].concat());
+            assert!(ran.code == 2 && ran.stderr.contains("the log goes back to index"), "{ran:?}");
+        }
         let ran = world.run(["log", "export", "--events", "-", "--term", "other(X)"]);
         assert!(ran.code == 0 && ran.stderr.contains("retention has removed them"), "{ran:?}");
         let ran = world.run(["log", "show", "--since", "2999-01-01", "--until", "2999-01-01"]);

@@ -22,7 +22,8 @@ impl Told {
         let base = match past.state_before(span.point_before()) {
             // Without a specified beginning, the history begins with the first available command.
             Err(PastError::Gone { first }) if span.from.is_none() && span.since.is_none() => {
-                past.state_before(At::Index(first - 1))
+                let base = past.state_before(At::Index(first - 1))?;
+                span.check_reaches(&base.0.place()).map(|()| base)
             }
             base => base,
         };

@@ -1,6 +1,6 @@
 //! Selection of commands in a log.
 
-use super::{At, FactGoal};
+use super::{At, FactGoal, PastError};
 use serde::{Deserialize, Serialize};
 use synod_api::clock::unix_micros;
 use synod_api::{LogEffect, LogEntry, moment};
@@ -42,6 +42,12 @@ impl Span {
         self.from.is_none_or(|from| place.index >= from)
             && self.since.is_none_or(|since| place.time >= since)
             && !self.ends_before(place)
+    }
+
+    /// Fails if all of the span is removed from a log that begins after this place.
+    pub(super) fn check_reaches(&self, base: &Chain) -> Result<(), PastError> {
+        let is_gone = self.to.is_some_and(|to| to <= base.index) || self.ends_before(base);
+        if is_gone { Err(PastError::Gone { first: base.index + 1 }) } else { Ok(()) }
     }
 
     /// Whether the span ends before this place.

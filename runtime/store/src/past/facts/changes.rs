@@ -57,6 +57,7 @@ impl FactChanges {
         let opener = past.opener();
         let (live, ends) = matching(index.base.as_ref().map(|(state, _)| state), goal, &opener);
         let base = index.base.map(|(state, entry)| (state.place(), entry));
+        base.as_ref().map_or(Ok(()), |(place, _)| span.check_reaches(place))?;
         let (keys, whole) = (keys_read(predicate, &opener.call(encoded)), whole(predicate));
         let all = Arc::new(index.blocks);
         let within = all.iter().take_while(|block| !span.ends_before(&block.before));
