@@ -43,6 +43,17 @@ fn the_data_folder_may_be_a_link() {
 }
 
 #[test]
+fn a_backup_that_a_later_one_builds_on_is_not_replaced() {
+    let world = World::on_loopback();
+    let _node = world.up(&[]);
+    let folder = format!("{}/backups/", world.path().display());
+    (0..2).for_each(|_| drop(world.run_ok(["backup", &folder])));
+    let ran = world.run(["backup", &format!("{folder}000001.synod")]);
+    assert!(ran.code == 2 && ran.stderr.contains("later backups may need it"), "{ran:?}");
+    world.run_ok(["backup", "verify", &folder]);
+}
+
+#[test]
 fn a_backup_has_the_keys_of_subjects_or_replaces_none() {
     let world = World::on_loopback();
     let program = ":- use_module(library(synod)).\n:- replicated(person/1+subject(1)).\n\

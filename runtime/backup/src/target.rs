@@ -114,6 +114,7 @@ impl Target {
                 // This comes first, since opening a pipe would wait for a writer.
                 check_replaceable(path).map_err(|why| TargetError::Unfit(path.to_owned(), why))?;
                 check_is_backup(path)?;
+                check_is_last(path)?;
                 (path.to_owned(), Base::default())
             }
         };
@@ -232,7 +233,7 @@ fn next_in(
     let newest = files(folder)?.pop();
     let stem = newest.as_deref().and_then(Path::file_stem).and_then(|stem| stem.to_str());
     let number = stem.and_then(|stem| stem.parse::<u64>().ok()).unwrap_or(0) + 1;
-    let next = folder.join(format!("{number:06}{SUFFIX}"));
+    let next = folder.join(numbered(number));
     let Some(newest) = newest else { return Ok((next, Base::default())) };
     let volume = match Volume::open(&newest) {
         Err(_) if is_full => return Ok((next, Base::default())),
@@ -254,6 +255,23 @@ fn check_is_backup(path: &Path) -> Result<(), TargetError> {
         // A damaged backup may be replaced.
         _ => Ok(()),
     }
+}
+
+/// Fails for a backup of a folder that the next one builds on.
+fn check_is_last(path: &Path) -> Result<(), TargetError> {
+    let number = path.file_stem().and_then(|stem| stem.to_str()?.parse::<u64>().ok());
+    let named = |number: u64| path.with_file_name(numbered(number));
+    let is_needed =
+        |n: u64| named(n) == path && path.exists() && named(n.saturating_add(1)).exists();
+    if number.is_some_and(is_needed) {
+        let why = "later backups may need it: name its folder, or a file elsewhere";
+        return Err(TargetError::Unfit(path.to_owned(), why));
+    }
+    Ok(())
+}
+
+fn numbered(number: u64) -> String {
+    format!("{number:06}{SUFFIX}")
 }
 
 fn io_error(path: &Path, e: io::Error) -> TargetError {
