@@ -154,6 +154,9 @@ pub enum OpenSpaceError {
         /// The reason.
         why: String,
     },
+    /// The keys of its subjects cannot be read.
+    #[error("{0}")]
+    SubjectKeys(std::io::Error),
     /// A thread cannot be started.
     #[error("a thread cannot be started: {0}")]
     Thread(#[from] std::io::Error),
@@ -200,7 +203,8 @@ impl OpenSpace {
             return Err(OpenSpaceError::SnapshotMissing { folder, first });
         }
         let feed = Feed::new(state.index());
-        let subjects = SpaceSubjects::open(&self.folder, &state)?;
+        let subjects =
+            SpaceSubjects::open(&self.folder, &state).map_err(OpenSpaceError::SubjectKeys)?;
         // An observer writes only committed entries. In a copied folder, it will never be known which are.
         let is_all_committed = self.observes.is_some() || self.folder.join(RESTORED).exists();
         let snapshot = order::SnapshotMeta { position: applied, members: at_snapshot };

@@ -58,7 +58,7 @@ impl SpaceSubjects {
             Err(e) if e.kind() == io::ErrorKind::NotFound => {
                 Subjects { declared: Declared::default(), keys: KeyRing::missing() }
             }
-            Err(e) => return Err(e),
+            Err(e) => return Err(io::Error::new(e.kind(), format!("{}: {e}", file.display()))),
         };
         let new = Self {
             file,
