@@ -25,11 +25,38 @@ note_dialect(Goal, P) :-
 
 only_swi(Goal, format/2) :-
     formats_as_swi(Goal).
+only_swi(format(Sink, _, _), format/3) :-
+    is_text_sink(Sink).
 only_swi(between(_, High, _), between/3) :-
     ( High == inf ; High == infinite ).
 only_swi(Goal, PI) :-
     evaluates(Goal, Expression),
     swi_function(Expression, PI).
+
+is_text_sink(Sink) :-
+    compound(Sink),
+    member(Sink, [atom(_), chars(_), codes(_), codes(_, _), string(_)]),
+    !.
+
+%% with_text_sinks(+Goal0, -Goal) is det.
+%
+% Has library(swi) solve the calls of format/3 that write to a text, at which the machine would panic.
+with_text_sinks(Goal0, Goal) :-
+    (   ( \+ compound(Goal0) ; '$is_partial_string'(Goal0) ) -> Goal = Goal0
+    ;   Goal0 = format(Sink, Format, Arguments), is_text_sink(Sink) ->
+        % Its name before a colon here would make the machine believe that the module is there.
+        Module = swi,
+        synod_imports:load_library(Module),
+        Goal = Module:format_(Sink, Format, Arguments)
+    ;   Goal0 =.. [Name|Parts0],
+        all_with_text_sinks(Parts0, Parts),
+        Goal =.. [Name|Parts]
+    ).
+
+all_with_text_sinks([], []).
+all_with_text_sinks([Part0|Parts0], [Part|Parts]) :-
+    with_text_sinks(Part0, Part),
+    all_with_text_sinks(Parts0, Parts).
 
 evaluates(_ is A, A).
 evaluates(A =:= B, A-B).

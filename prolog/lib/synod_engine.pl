@@ -256,9 +256,9 @@ solve_typed(IsOutside, Kind, Told, Goal0, Names, Inferences0) :-
         Inferences = Inferences0
     ),
     with_lists(Goal1, Goal2),
-    standard_goal(Goal2, Goal),
+    standard_goal(Goal2, Goal3),
     program_module(Module),
-    import_for_goal(Goal, Module),
+    import_for_goal(Goal3, Module, Goal),
     solved_here(Goal),
     writes_known(Kind, Goal, Module),
     solve(Kind, Told, Goal, Names, Inferences).

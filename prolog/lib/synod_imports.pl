@@ -12,7 +12,7 @@ A goal gets its imports just before it is solved.
     declare_directives/0,
     declares_first/3,       % +Directive, -Declaration, -Rest
     forget_directives/0,
-    import_for_goal/2,      % +Goal, +Module
+    import_for_goal/3,      % +Goal0, +Module, -Goal
     is_tests_file/1,        % +File
     load_library/1,         % +Library
     may_be_for_swi/1,       % +File
@@ -406,11 +406,18 @@ path_of(What, Path) :-
 
 %%%% Goals.
 
-%% import_for_goal(+Goal, +Module) is det.
-import_for_goal(Goal, Module) :-
-    (   no_imports -> true
-    ;   calls_of(Goal, PIs0),
-        findall(PI, undefined(PIs0, Module, PI), PIs),
+%% import_for_goal(+Goal0, +Module, -Goal) is det.
+import_for_goal(Goal0, Module, Goal) :-
+    (   no_imports -> Goal = Goal0
+    ;   calls_of(Goal0, PIs),
+        import_undefined(PIs, Module),
+        (   member(format/3, PIs), \+ synod_terms:has_swi -> synod_dialect:with_text_sinks(Goal0, Goal)
+        ;   Goal = Goal0
+        )
+    ).
+
+import_undefined(PIs0, Module) :-
+    (   findall(PI, undefined(PIs0, Module, PI), PIs),
         PIs \== [] ->
         host(imports(PIs, []), Imports),
         (   member(import(Library, PIs1), Imports),

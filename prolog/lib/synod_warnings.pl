@@ -94,10 +94,16 @@ surprise(_, File, From, To, parses_codes) :-
     once(synod_calls:called(From, To, File, [], phrase, _, _)),
     \+ synod_imports:has_swi(File),
     \+ synod_check:directive(_, _, _, set_prolog_flag(double_quotes, codes)).
-surprise(_, File, From, To, repeats_names) :-
+surprise(_, File, From, To, repeats_names(Name/Arity)) :-
     once(synod:replicated_pi(_, _)),
-    \+ synod_check:seen(_, gensym/2),
-    synod_calls:called(From, To, File, [], gensym, 2, _).
+    member(Name/Arity, [gensym/2, flag/3]),
+    \+ synod_check:seen(_, Name/Arity),
+    \+ synod_calls:known(Name, Arity),
+    synod_calls:called(From, To, File, [], Name, Arity, _).
+surprise(_, File, From, To, uncorrected(Name/Arity)) :-
+    synod_calls:dynamic_rule(File, From),
+    synod_calls:called(From, To, File, [], Name, Arity, _),
+    member(Name/Arity, [bagof/3, compare/3, ground/1, keysort/2, setof/3, sort/2, term_variables/2]).
 surprise(_, File, From, To, no_input(Name/Arity)) :-
     member(Name/Arity, [read/1, read_term/2, get_char/1, get_code/1, get_single_char/1]),
     synod_calls:called(From, To, File, [], Name, Arity, _),

@@ -152,6 +152,10 @@ needs_no_expansion(Body) :-
         \+ takes_goal(Name)
     ).
 
+% Or it is one that synod_terms replaces.
+takes_goal(acyclic_term).
+takes_goal(ground).
+takes_goal(term_variables).
 takes_goal((:)).
 takes_goal(aggregate).
 takes_goal(aggregate_all).

@@ -28,6 +28,7 @@ mod facts;
 mod fork;
 mod grammar_text;
 mod host;
+mod includes;
 mod libraries;
 mod link;
 mod machine;

@@ -12,6 +12,8 @@ crate::tests! {
     other_results_than_in_swi_prolog_are_warnings
     what_only_library_swi_computes_imports_it
     a_meta_interpreter_reads_facts
+    included_clauses_stand_where_they_are_included
+    sorting_in_a_dynamic_rule_is_a_warning
     types_of_characters_are_those_of_swi_prolog_or_a_warning
     reading_the_terminal_is_a_warning
     errors_that_other_systems_lack_say_what_to_do
@@ -157,10 +159,39 @@ fn other_results_than_in_swi_prolog_are_warnings() {
 }
 
 fn what_only_library_swi_computes_imports_it() {
-    for body in ["X is 1 + integer(1.5)", "between(1, inf, X), X > 2, !", "X = 3, log2(8) =:= X"] {
+    for body in [
+        "X is 1 + integer(1.5)",
+        "between(1, inf, X), X > 2, !",
+        "X = 3, log2(8) =:= X",
+        r#"format(atom(A), "~w", [abc]), atom_length(A, X)"#,
+    ] {
         let mut node = Node::start(&format!("p(X) :- {body}.\n"), Options::side());
         assert_eq!(node.query("p(X)").0, ["X = 3"], "{body}");
     }
+    let mut node = Node::start("q.\n", Options::side());
+    assert_eq!(node.query(r#"format(atom(A), "~w", [abc])"#).0, ["A = abc"]);
+}
+
+fn included_clauses_stand_where_they_are_included() {
+    let with_part = |text: &str| {
+        let mut options = Options::side();
+        options.files.push(("part.pl", text.into()));
+        options
+    };
+    let program = "c(1).\n:- include(part).\nc(3).\n";
+    let mut node = Node::start(program, with_part("c(2)."));
+    assert_eq!(node.query("c(X)").0, ["X = 1", "X = 2", "X = 3"]);
+    let mut node = Node::launch(&format!("{program}a b.\n"), with_part("c(2).\n\nc d.\n"));
+    let FromEngine::NotLoaded { problems, .. } = node.next_frame() else { panic!("loaded") };
+    let places: Vec<_> = problems.iter().map(|p| (p.file.ends_with("/part.pl"), p.line)).collect();
+    assert_eq!(places, [(true, 3), (false, 4)], "{problems:?}");
+}
+
+fn sorting_in_a_dynamic_rule_is_a_warning() {
+    let rule = "p(L, S) :- sort(L, S).\n";
+    let found = warnings(&format!(":- dynamic p/2.\n{rule}"));
+    assert!(matches!(&*found, [(2, _, text)] if text.contains("sort/2 misjudges")), "{found:?}");
+    assert_eq!(warnings(rule), []);
 }
 
 fn a_meta_interpreter_reads_facts() {

@@ -6,6 +6,7 @@ use super::{Host, Reply};
 use crate::engine::arguments::{arity_of, chars, indicators};
 use crate::engine::errors::Ball;
 use crate::engine::exports::{Exports, comment_of};
+use crate::engine::includes::Origins;
 use crate::engine::run::Phase;
 use crate::engine::subject_keys::subject_keys;
 use crate::engine::{exit, near, sandbox, syntax};
@@ -44,6 +45,8 @@ pub(super) struct Loading {
     problems: Vec<Problem>,
     /// The texts of the files with problems.
     texts: BTreeMap<String, String>,
+    /// Where the lines of these texts are from, if files include others.
+    pub(super) origins: BTreeMap<String, Origins>,
     /// The bytes of files that conditional compilation leaves out.
     pub(super) left_out: BTreeMap<String, Vec<Range<usize>>>,
     /// What the program of a toplevel has printed while it was loaded.
@@ -193,6 +196,8 @@ impl Host {
                 None => (from, message(what)),
             };
             let (line, column) = line_and_column(&source, at);
+            let origin = self.loading.origins.get(&file).and_then(|origins| origins.of(line));
+            let (file, line) = origin.unwrap_or((file, line));
             let severity = if is_error { Severity::Error } else { Severity::Warning };
             self.loading.problems.push(Problem { severity, file, line, column, text });
         }

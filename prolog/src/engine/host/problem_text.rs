@@ -71,11 +71,16 @@ pub(super) fn message(what: &Term) -> String {
              table another predicate that calls it",
             arg(0)
         ),
-        Some(("repeats_names", 0)) => {
-            "gensym/2 counts from 1 in each engine, also after a restart: for a name that is kept in facts, take \
-             the event's position, or count in a replicated fact"
-                .to_owned()
-        }
+        Some(("repeats_names", 1)) => format!(
+            "{} counts anew in each engine, also after a restart: for a name that is kept in facts, take the event's \
+             position, or count in a replicated fact",
+            arg(0)
+        ),
+        Some(("uncorrected", 1)) => format!(
+            "in a rule of a dynamic predicate, {} misjudges strings and lists such as [a, X]: call it in a static \
+             predicate",
+            arg(0)
+        ),
         Some(("maps_case", 0)) => {
             "char_type/2 with upper(_) or lower(_) is true of every character, and gives it in that case: \
              `:- use_module(library(swi)).` makes it a test, and library(charsio) says that it is meant"

@@ -4,6 +4,7 @@ use super::Host;
 use super::goals::text_file;
 use crate::engine::arguments::chars;
 use crate::engine::errors::{self, Ball};
+use crate::engine::includes::{Spliced, spliced};
 use crate::engine::libraries::TEXTS;
 use crate::engine::run::Phase;
 use crate::engine::source_text::{blank, converted, decoded};
@@ -44,7 +45,9 @@ impl Host {
             Ok(text) => text,
             Err(error) => return Err(self.undecodable(file, &bytes, &error)),
         };
-        let mut text = converted(&text).unwrap_or_else(|| text.into_owned());
+        let text = converted(&text).unwrap_or_else(|| text.into_owned());
+        let Spliced { mut text, origins } = spliced(file, text, &included_text);
+        self.loading.origins.insert(file.to_owned(), origins);
         for part in self.loading.left_out.get(file).into_iter().flatten() {
             blank(&mut text, part.clone());
         }
@@ -86,12 +89,25 @@ impl Host {
 /// Returns the path of a file that another one names relative to itself, with or without `.pl`; an empty string if
 /// there is no such file.
 pub(super) fn resolve(user: &Term, path: &Term) -> Term {
-    let (user, path) = (chars(user), chars(path));
-    let folder = Path::new(&user).parent().unwrap_or(Path::new("/"));
-    let whole = folder.join(&path);
+    Term::string(file_named(&chars(user), &chars(path)).unwrap_or_default())
+}
+
+fn file_named(user: &str, path: &str) -> Option<String> {
+    let folder = Path::new(user).parent().unwrap_or(Path::new("/"));
+    let whole = folder.join(path);
     let with_extension = folder.join(format!("{path}.pl"));
     let found = [whole, with_extension].into_iter().find(|path| path.is_file());
-    Term::string(found.map(|path| path.to_string_lossy().into_owned()).unwrap_or_default())
+    found.map(|path| path.to_string_lossy().into_owned())
+}
+
+/// Returns the path and the text of a file that another one includes.
+fn included_text(user: &str, path: &str) -> Option<(String, String)> {
+    // A file has to have one path, or a circle through `..` would have no end.
+    let path = std::fs::canonicalize(file_named(user, path)?).ok()?;
+    let bytes = std::fs::read(&path).ok()?;
+    let text = decoded(&bytes).ok()?;
+    let text = converted(&text).unwrap_or_else(|| text.into_owned());
+    Some((path.to_string_lossy().into_owned(), text))
 }
 
 impl Host {
