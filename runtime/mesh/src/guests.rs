@@ -76,6 +76,8 @@ impl Networks {
             Some(at) => at.clone(),
             None => own_host(net, &running).await?,
         };
+        // Before the guest is admitted, since its key is printed only once.
+        let endpoint = endpoint(&at, running.config.port)?;
         let secret = random_key().map_err(|e| error("internal", e.to_string()))?;
         let key = BASE64.encode(&Plane::new(secret, Ipv4Addr::UNSPECIFIED).key());
         let space = host.space(&config.space)?;
@@ -83,7 +85,7 @@ impl Networks {
         let address = admit(net, &space, &running, config, guest).await?;
         lock(&running.guests).clone_from(&config.guests);
         self.file.write(&networks)?;
-        let settings = settings(&running, &BASE64.encode(&secret), address, &at);
+        let settings = settings(&running, &BASE64.encode(&secret), address, &endpoint);
         Ok(GuestSettings { address: address.to_string(), settings })
     }
 }
@@ -135,21 +137,33 @@ async fn own_host(net: &Net, running: &Arc<Running>) -> Result<String, ErrorBody
 }
 
 /// Returns `at` as clients read it, with `port` unless it has one.
-fn endpoint(at: &str, port: u16) -> String {
+fn endpoint(at: &str, port: u16) -> Result<String, ErrorBody> {
+    let is_ipv6 = |text: &str| text.parse::<Ipv6Addr>().is_ok();
     // The last group of such an address may look like a port.
-    if at.parse::<Ipv6Addr>().is_ok() {
-        return format!("[{at}]:{port}");
+    if is_ipv6(at) {
+        return Ok(format!("[{at}]:{port}"));
     }
-    match at.rsplit_once(':').is_some_and(|(_, port)| port.parse::<u16>().is_ok()) {
-        true => at.to_owned(),
-        false => format!("{at}:{port}"),
-    }
+    let (host, port) = match at.rsplit_once(':') {
+        Some((host, port)) if !at.ends_with(']') => (host, port.parse().ok()),
+        _ => (at, Some(port)),
+    };
+    let is_host = match host.strip_prefix('[') {
+        Some(rest) => rest.strip_suffix(']').is_some_and(is_ipv6),
+        None => !host.is_empty() && host.chars().all(|c| c.is_alphanumeric() || "-._".contains(c)),
+    };
+    let port = port.filter(|port| is_host && *port != 0).ok_or_else(|| {
+        let text = format!(
+            "a guest cannot connect to {at:?}: say a host, with a port from 1 to 65535 or none, as in \
+             --at vpn.example.org:51820"
+        );
+        error("address", text)
+    })?;
+    Ok(format!("{host}:{port}"))
 }
 
 /// The configuration of `wg-quick`, which the other clients read, too. It has no `DNS`: clients would ask that server
 /// for every name, and the network's resolver knows only those of members.
-fn settings(running: &Running, secret: &str, address: Ipv4Addr, at: &str) -> String {
-    let endpoint = endpoint(at, running.config.port);
+fn settings(running: &Running, secret: &str, address: Ipv4Addr, endpoint: &str) -> String {
     format!(
         "[Interface]\nPrivateKey = {secret}\nAddress = {address}/32\nMTU = {DEVICE_MTU}\n\n[Peer]\n\
          PublicKey = {}\nAllowedIPs = {}\nEndpoint = {endpoint}\nPersistentKeepalive = {KEEPALIVE}\n",
@@ -172,7 +186,28 @@ mod tests {
             ("[2001:db8::1]", "[2001:db8::1]:4000"),
             ("[2001:db8::1]:51820", "[2001:db8::1]:51820"),
         ] {
-            assert_eq!(endpoint(at, 4000), expected);
+            assert_eq!(endpoint(at, 4000).unwrap(), expected);
+        }
+    }
+
+    #[test]
+    fn an_endpoint_that_no_client_reads_is_refused() {
+        for at in [
+            "",
+            "a b",
+            "a\nb",
+            ":51820",
+            "https://vpn.example.org",
+            "https://vpn.example.org:443",
+            "vpn.example.org/",
+            "vpn.example.org:",
+            "vpn.example.org:0",
+            "vpn.example.org:99999",
+            "[2001:db8::1]:99999",
+            "[2001:db8::1",
+            "[vpn.example.org]",
+        ] {
+            assert_eq!(endpoint(at, 4000).unwrap_err().code, "address", "{at:?}");
         }
     }
 }
