@@ -141,6 +141,9 @@ fn one_of_three_goes_on_and_who_comes_back_does_no_harm() {
     }
     let status = group.places[back].node().get("/v1/status");
     assert!(status["warnings"].to_string().contains("recovered at generation 1"), "{status}");
+    let shown = group.places[back].world.run_ok(["status"]);
+    assert_eq!(shown.matches("recovered at generation 1").count(), 1, "{shown}");
+    assert!(shown.contains("READ-ONLY"), "{shown}");
     let listed = group.places[back].world.run(["space", "members", SPACE]);
     assert!(listed.stderr.contains("leave it (synod space leave shared)"), "{listed:?}");
     assert_eq!(fourth.try_broadcast("unharmed").0, 200);

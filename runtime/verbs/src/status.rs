@@ -117,14 +117,14 @@ fn print(out: &mut Out, status: &synod_api::Status) -> Result<(), Failure> {
         out.line(line)?;
     }
     out.line("")?;
-    spaces(&status.spaces).print(out)?;
+    spaces(&status.spaces, &status.warnings).print(out)?;
     if !status.agents.is_empty() {
         out.line("")?;
     }
     agents(&status.agents).print(out)
 }
 
-fn spaces(spaces: &[SpaceInfo]) -> Table {
+fn spaces(spaces: &[SpaceInfo], warnings: &[String]) -> Table {
     let mut table = Table::new([
         "SPACE",
         "ROLE",
@@ -141,7 +141,10 @@ fn spaces(spaces: &[SpaceInfo]) -> Table {
     for space in spaces {
         let behind = space.observed.filter(|observed| observed.lag > 0);
         let behind = behind.map(|observed| format!("{} behind", observed.lag));
-        let read_only = space.read_only.as_ref().map(|why| format!("READ-ONLY: {why}"));
+        let read_only = space.read_only.as_ref().map(|why| {
+            let is_said = warnings.contains(&format!("{}: {why}", space.name));
+            format!("READ-ONLY: {}", if is_said { "see the warning above" } else { why })
+        });
         let read_only = read_only.or(behind);
         let note = note(read_only, &space.near);
         let is_shared = space.voters > 0;
