@@ -128,6 +128,7 @@ fn an_id_and_a_key_need_no_node() {
     let well = world.run(["doctor"]);
     assert!(well.stdout.contains(&format!("identity: {}", id.trim())), "{well:?}");
     assert!(well.stdout.contains("it does not run"), "{well:?}");
+    assert!(well.stdout.contains("synod log verify"), "the logs were not checked: {well:?}");
     let identity = world.data.join("identity.json");
     let open = std::os::unix::fs::PermissionsExt::from_mode(0o644);
     std::fs::set_permissions(&identity, open).unwrap();

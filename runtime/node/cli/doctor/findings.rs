@@ -221,8 +221,10 @@ pub(super) fn nothing_left() -> Finding {
 }
 
 pub(super) fn no_node(data: &str) -> Finding {
-    let how = mend(format!("start it with: synod up --data {data}"));
-    Finding::new("node", WARN, "it does not run, so its peers were not looked at", how)
+    let how = mend(format!(
+        "synod log verify --data {data} checks the logs; start it with: synod up --data {data}"
+    ));
+    Finding::new("node", WARN, "it does not run, so its logs and peers were not looked at", how)
 }
 
 pub(super) fn no_network() -> Finding {
