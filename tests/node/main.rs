@@ -25,6 +25,8 @@ mod deaths;
 mod disk;
 #[cfg(feature = "erasure")]
 mod erasure;
+#[cfg(feature = "erasure")]
+mod erasure_behind;
 mod examples;
 mod exports;
 mod full_disk;

@@ -12,7 +12,7 @@ use synod_core::kb::{End, Indicator};
 use synod_core::subject::{DECLARED, FORGOTTEN, KEYS, KeyId, Subjects, forgotten};
 use synod_core::term::{Term, shape};
 use synod_core::transaction::Draft;
-use synod_space::{Space, proposal_error};
+use synod_space::{Reading, Space, proposal_error};
 use tokio::task::spawn_blocking;
 
 /// Facts that one command retracts, at most.
@@ -23,6 +23,13 @@ const MAX_ATTEMPTS: usize = 100;
 /// Forgets a subject in a space. Afterwards this node has destroyed the key, and the others do so as soon as they have come
 /// to this place of the log.
 pub(crate) async fn forget(space: &Space, subject: Term) -> Result<Forgotten, ErrorBody> {
+    // A node that is behind may lack facts and declarations, or take a key that is destroyed already for the subject's.
+    space.check_reads(Reading::Newest).map_err(|why| why.body())?;
+    if space.read_index().await.is_none() {
+        let text = "nothing was forgotten, since no leader has answered in time: `synod space members` shows who is \
+                    connected";
+        return Err(error("no_quorum", text));
+    }
     let subjects = space.subjects().get();
     if subjects.declared.is_empty() {
         let text = format!(

@@ -2,6 +2,7 @@
 
 use super::{Node, stopping_error};
 use bytes::Bytes;
+use std::sync::Arc;
 use synod_api::{ErrorBody, FactInfo, Facts, FactsRequest, error, json};
 use synod_core::apply::{Goal, ReadError};
 use synod_core::term::Term;
@@ -21,18 +22,20 @@ impl Node {
     /// Returns the facts that match a pattern.
     pub async fn facts(&self, request: FactsRequest, pattern: Term) -> Result<Facts, ErrorBody> {
         let space = self.space(request.space.as_deref())?;
-        let mut goal = Goal::new(pattern).map_err(|e| error("bad_request", e.to_string()))?;
-        if space.subjects().is_used() {
-            goal = goal.opened_by(&space.subjects().get());
-        }
+        let goal = Goal::new(pattern).map_err(|e| error("bad_request", e.to_string()))?;
         let reading = if request.local { Reading::Own } else { Reading::Newest };
         space.check_reads(reading).map_err(|why| why.body())?;
         reach(&space, request.min_index, request.local).await?;
         let wanted = request.limit.and_then(|limit| usize::try_from(limit).ok());
         let max = wanted.unwrap_or(MAX_FACTS).min(MAX_FACTS);
         let _permit = self.0.fact_readers.acquire().await.map_err(|_| stopping_error())?;
-        let read = space.read_state_mut(move |state| state.read(&goal, max, MAX_BYTES)).await;
-        let found = read.ok_or_else(stopping_error)?.map_err(|e| match e {
+        let subjects = Arc::clone(space.subjects());
+        let read = space.read_state_mut(move |state| {
+            // Keys and declarations change with the state, so they are taken together with it.
+            let goal = if subjects.is_used() { goal.opened_by(&subjects.get()) } else { goal };
+            state.read(&goal, max, MAX_BYTES)
+        });
+        let found = read.await.ok_or_else(stopping_error)?.map_err(|e| match e {
             ReadError::Scan(_) => error("too_large", e.to_string()),
             e => error("bad_request", e.to_string()),
         })?;

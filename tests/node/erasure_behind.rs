@@ -1,0 +1,63 @@
+//! Requests about subjects that reach a node before the commands do which they have to see.
+
+use crate::group::{Group, SPACE};
+use crate::world::{TIMEOUT, World, kill, wait_for};
+use rustix::process::Signal;
+use serde_json::{Value, json};
+use std::io::{Write, read_to_string};
+use std::os::unix::net::UnixStream;
+
+const REGISTRY: &str = "
+:- use_module(library(synod)).
+:- agent([events([registered/2+subject(1)])]).
+:- replicated(person/2+subject(1)).
+on(event(_, _, registered(P, Name))) :- assertz(person(P, Name)).
+";
+
+/// Sends a request, and returns the socket with its answer.
+fn send(world: &World, path: &str, body: &Value) -> UnixStream {
+    let mut socket = UnixStream::connect(world.data.join("control.sock")).unwrap();
+    socket.set_read_timeout(Some(TIMEOUT)).unwrap();
+    let body = body.to_string();
+    let head = format!("POST {path} HTTP/1.0\r\nHost: synod\r\nContent-Length: {}", body.len());
+    socket.write_all(format!("{head}\r\n\r\n{body}").as_bytes()).unwrap();
+    socket
+}
+
+#[test]
+fn a_read_that_waits_finds_a_subject_that_has_come_back_meanwhile() {
+    let world = World::new();
+    let node = world.up_with("registry", REGISTRY);
+    let now = || node.post("/v1/facts", &json!({"pattern": "person(erika, _)"}));
+    let later = now()["index"].as_u64().unwrap() + 10;
+    let read = json!({"pattern": "person(erika, _)", "min_index": later});
+    let waiting = send(&world, "/v1/facts", &read);
+    node.post("/v1/forget", &json!({"subject": "erika"}));
+    node.broadcast("registered(erika, again)");
+    wait_for("the fact", || now()["facts"] != json!([]));
+    while now()["index"].as_u64() < Some(later) {
+        node.broadcast("other");
+    }
+    let answer = read_to_string(waiting).unwrap();
+    assert!(answer.contains("person(erika,again)"), "{answer}");
+    node.down();
+}
+
+#[test]
+fn a_member_that_is_behind_destroys_the_newest_key_of_a_subject() {
+    let group = Group::of_three_with("registry", REGISTRY);
+    let behind = &group.places[group.follower()];
+    let other = group.running().find(|place| place.name != behind.name).unwrap();
+    let erika = json!({"subject": "erika", "space": SPACE});
+    kill(behind.node().pid(), Signal::STOP);
+    other.node().post("/v1/forget", &erika);
+    other.node().broadcast("registered(erika, 'Musterfrau')");
+    let waiting = send(&behind.world, "/v1/forget", &erika);
+    kill(behind.node().pid(), Signal::CONT);
+    let answer = read_to_string(waiting).unwrap();
+    assert!(answer.contains(" 200 OK"), "{answer}");
+    // The read waits until this node has come as far.
+    other.node().post("/v1/facts", &json!({"pattern": "person(_, _)", "space": SPACE}));
+    let log = other.world.run_ok(["log", "show", "--space", SPACE]);
+    assert!(!log.contains("Musterfrau"), "{log}");
+}
