@@ -69,3 +69,34 @@ fn events_of_the_past_are_handled_with_the_version_of_their_time() {
     has_asked_up_to(5);
     node.down();
 }
+
+#[test]
+fn an_agent_that_a_module_has_paused_goes_on_when_its_program_names_the_mended_version() {
+    let world = World::new();
+    let node = world.up(&[]);
+    let publish = |clause: &str| {
+        let text = format!(":- module(rates, [rate/1]).\n{clause}\n");
+        world.run_ok(["module", "publish", "rates", &world.program("rates.pl", &text)]);
+    };
+    let reload_with = |module: &str| {
+        world.program("asks.pl", &PROGRAM.replace("net(rates)", &format!("net({module})")));
+        world.run_ok(["agent", "reload", "asks"]);
+    };
+    publish("rate(_) :- fail.");
+    let program = world.program("asks.pl", PROGRAM);
+    world.run_ok(["run", "--detach", "--letters", "errors", "--pause-after", "1", &program]);
+    node.broadcast("ask(1)");
+    node.wait_agent("asks", |agent| agent["state"] == "paused");
+    node.broadcast("ask(2)");
+    let retried = world.run(["agent", "letters", "asks", "--retry", "--all"]);
+    assert!(retried.stderr.contains("is paused: mend the program"), "{retried:?}");
+    publish("rate(2).");
+    reload_with("rates@2");
+    node.wait_query("asks", "asked(2, _)");
+    // The same text, under another name.
+    reload_with("rates");
+    node.broadcast("ask(3)");
+    node.wait_query("asks", "asked(3, _)");
+    assert_eq!(node.query("asks", "asked(N, 2)"), ["N = 1", "N = 2", "N = 3"]);
+    node.down();
+}

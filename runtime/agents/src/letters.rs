@@ -42,7 +42,12 @@ impl Agents {
         let (_, letters) = self.letters_of(&agent).await?;
         let chosen = choose(name, letters, which)?;
         let not_running = || {
-            let text = format!("the agent {name} does not run: `synod run` it, then retry");
+            let text = match agent.status.run_state().state {
+                "paused" => format!(
+                    "the agent {name} is paused: mend the program, then: synod agent reload {name}"
+                ),
+                _ => format!("the agent {name} does not run: `synod run` it, then retry"),
+            };
             error("stopped", text)
         };
         if !agent.status.is_running() {

@@ -59,7 +59,13 @@ async fn text_before(space: &Space, name: String, index: u64) -> Option<String> 
 /// Writes the files of a module to a folder of its text's own, and returns the path of the main one. Engines that load other
 /// versions at the same time have their own files.
 pub(super) fn write_version(folder: &Path, name: &str, text: &str) -> io::Result<PathBuf> {
-    let version = hex(&blake3::hash(text.as_bytes()).as_bytes()[..8]);
+    // The files are named after the module, and one text can have several names: `prices` and `prices@3`.
+    let hash = blake3::Hasher::new()
+        .update(name.as_bytes())
+        .update(b"\0")
+        .update(text.as_bytes())
+        .finalize();
+    let version = hex(&hash.as_bytes()[..8]);
     let own = folder.join(&version);
     if !own.exists() {
         remove_old_versions(folder);
