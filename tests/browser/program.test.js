@@ -96,6 +96,27 @@ test('a token that is revoked ends the agent, which goes on with another one', a
   await answered(page, `seen('revoked.pl', 0)`);
 });
 
+test('a live goal that begins while the node is away has its answers when that is back', async (t) => {
+  const node = await startNode(t);
+  await node.agent('bank', BANK);
+  await node.broadcast('open("Ann", 70)');
+  const page = await openAgent(t, node, 'away.pl', PROGRAM);
+  await answered(page, 'account(_, 70)');
+  await node.kill();
+  await page.evaluate(`void agent.live('account(Name, 70)', ([{ Name }]) => told.push(Name))`);
+  await problem(page, /unreachable/);
+  await node.start();
+  await told(page, 'Ann');
+});
+
+test('live answers with unbound variables are shown only when they have changed', async (t) => {
+  const page = await openAgent(t, await startNode(t), 'unbound.pl', PROGRAM);
+  await page.evaluate(`window.shown = []; void agent.live('findall(N, seen(n, N), Ns)', ([{ Ns }]) => shown.push(Ns))`);
+  for (const goal of ['true', 'assertz(seen(other, 0))', 'assertz(seen(n, 1))']) await page.evaluate(`agent.run('${goal}')`);
+  await page.waitForFunction(() => /** @type {any} */ (window).shown.at(-1)?.length === 1);
+  assert.deepEqual(await page.evaluate('shown'), [[], [1]]);
+});
+
 test('a page of another server runs an agent', async (t) => {
   const page = await openElsewhere(t, PROGRAM);
   await assert.rejects(page.evaluate(`agent.run('broadcast(a(W))', { W: undefined })`), /TypeError: W is to be text/);

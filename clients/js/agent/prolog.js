@@ -21,6 +21,9 @@ export class ProgramError extends Error {
   }
 }
 
+/** A goal cannot be solved for the moment, as while the node is away or cut off from its space. */
+export class PassingError extends ProgramError {}
+
 export class Prolog {
   #prolog;
   #files;
@@ -94,6 +97,7 @@ export class Prolog {
    */
   solve(goal, bindings) {
     const { Result } = this.#call('synod:solve(Goal, Bindings, Result)', { Goal: goal, Bindings: bindings });
+    if (Result[0] === 'waits') throw new PassingError(Result[1]);
     if (Result[0] === 'threw') throw new ProgramError(Result[1]);
     return Result[1].map(Object.fromEntries);
   }

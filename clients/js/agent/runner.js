@@ -3,7 +3,7 @@
 
 import { Synod, SynodError } from '../synod.js';
 import { Outbox } from './outbox.js';
-import { Prolog, ProgramError } from './prolog.js';
+import { PassingError, Prolog, ProgramError } from './prolog.js';
 import { isKnown, resume } from './resume.js';
 
 /** @typedef {import('./prolog.js').Trigger} Trigger */
@@ -25,7 +25,7 @@ import { isKnown, resume } from './resume.js';
  * What the page sends.
  * @typedef {{ id: number, does: 'run' | 'query' | 'live' | 'leave', goal: string, bindings: Bindings }} Request
  */
-/** @typedef {{ goal: string, bindings: Bindings, known?: string }} Live */
+/** @typedef {{ goal: string, bindings: Bindings, known?: string, isWaiting?: boolean }} Live */
 
 /** How many triggers are handled between two writes to the store. */
 const BATCH = 256;
@@ -40,6 +40,8 @@ const PAUSE_MS = 500;
 const LONGEST_ANSWER_MS = 30_000;
 /** How long live goals wait at most while there is more to do. */
 const REFRESH_MS = 100;
+/** When live goals that wait for the node are tried again. A try holds up the whole Worker, for seconds if there is no leader. */
+const RETRY_MS = 3000;
 const OTHER_LOG = "the node's log is not the one that the agent has read";
 
 /** @param {any} message */
@@ -92,6 +94,7 @@ class Runner {
   /** @type {Map<number, Live>} */
   #live = new Map();
   #refreshed = 0;
+  #retry = 0;
   /** @type {Map<string, AbortController>} */
   #topics = new Map();
   /** @type {{ term: string, timer: number, isPeriodic: boolean }[]} */
@@ -304,9 +307,10 @@ class Runner {
     if (does === 'run') return this.#put(['goal', id, goal, bindings]);
     if (does === 'leave') return void this.#live.delete(id);
     try {
-      const answers = this.#prolog.solve(goal, bindings);
-      tell({ id, answer: answers });
-      if (does === 'live') this.#live.set(id, { goal, bindings, known: JSON.stringify(answers) });
+      if (does === 'query') return tell({ id, answer: this.#prolog.solve(goal, bindings) });
+      const live = { goal, bindings };
+      this.#show(id, live);
+      this.#live.set(id, live);
     } catch (error) {
       tell({ id, error: described(error) });
     }
@@ -317,16 +321,30 @@ class Runner {
     if (this.#waiting.length > 0 && performance.now() - this.#refreshed < REFRESH_MS) return;
     for (const [id, live] of this.#live) {
       try {
-        const answers = this.#prolog.solve(live.goal, live.bindings);
-        const text = JSON.stringify(answers);
-        if (text === live.known) continue;
-        live.known = text;
-        tell({ id, answer: answers });
+        this.#show(id, live);
       } catch (error) {
         this.#doubt(error);
       }
     }
     this.#refreshed = performance.now();
+  }
+
+  /** Tells the page the answers of a live goal, unless it has them. @param {number} id @param {Live} live */
+  #show(id, live) {
+    try {
+      const answers = this.#prolog.solve(live.goal, live.bindings);
+      const text = comparable(answers);
+      if (text !== live.known) tell({ id, answer: answers });
+      live.known = text;
+      live.isWaiting = false;
+    } catch (error) {
+      if (!(error instanceof PassingError)) throw error;
+      if (!live.isWaiting) this.#doubt(error);
+      live.isWaiting = true;
+      // The node may come back without a new command, which would wake the agent.
+      clearTimeout(this.#retry);
+      if (!this.#isOver) this.#retry = self.setTimeout(() => this.#wake(), RETRY_MS);
+    }
   }
 
   /** @param {Problem} problem */
@@ -382,6 +400,17 @@ function askNow(url, token, body) {
   } catch {
     return JSON.stringify({ code: 'unreachable', message: 'the node cannot be reached' });
   }
+}
+
+/** Answers as text, with their variables numbered: Prolog names them anew each time. @param {unknown} answers */
+function comparable(answers) {
+  /** @type {Map<string, number>} */
+  const numbers = new Map();
+  return JSON.stringify(answers, (key, value) => {
+    if (key !== 'variable') return value;
+    if (!numbers.has(value)) numbers.set(value, numbers.size);
+    return numbers.get(value);
+  });
 }
 
 /** @param {any} error */

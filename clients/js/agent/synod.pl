@@ -234,14 +234,14 @@ error_text(Error, Text) :- message_to_string(Error, Text).
 
 %!  solve(+Text, +Bindings, -Answers:list) is det.
 %
-%   All answers of a goal, which changes nothing.
+%   All answers of a goal, which changes nothing. An error that may pass is `waits`, and others are `threw`.
 
 solve(Text, Bindings, Result) :-
     catch(( goal(Text, Bindings, Goal, Names),
             snapshot(( findall(Values, ( user:Goal, answer(Names, Values) ), Answers), without_effects )),
             Result = [answers, Answers] ),
           Error,
-          ( error_text(Error, Why), Result = [threw, Why] )).
+          ( error_text(Error, Why), ( is_passing(Error) -> Result = [waits, Why] ; Result = [threw, Why] ) )).
 
 without_effects :-
     (   effect([Kind|_])
