@@ -15,7 +15,8 @@ main :-
 - A program's own definition of a predicate wins, except for format/2 and format/3.
 - Strings are lists of characters. Text that stands in the program or comes from a predicate for
   strings is written as text, and a list of characters such as `[a,b]` as a list; the empty string
-  is `[]`. Facts and events do not keep the two apart: from them, `[a,b]` is text.
+  is `[]`. Facts and events do not keep the two apart: from them, `[a,b]` is text. So it is in a file
+  that also has `"ab"`.
 - The standard order of terms has numbers by their values: for the predicates of this library,
   and in the whole of a program that imports it.
 - Text in a grammar rule matches codes, too, but only in a file that imports this library, or has
