@@ -125,7 +125,11 @@ fn live_answers_of_a_node_that_is_cut_off_are_said_to_be_stale_until_it_is_back(
     let mut early = live();
     signal(Signal::STOP);
     early.until("may be stale");
-    live().until("may be stale");
+    // The answer is on stdout and the warning on stderr, so either may be read first.
+    let mut late = live();
+    if !late.seen.iter().any(|line| line.contains("may be stale")) {
+        late.until("may be stale");
+    }
     signal(Signal::CONT);
     early.until(r#""added":[],"removed":[]"#);
 }
