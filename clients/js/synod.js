@@ -348,7 +348,9 @@ export class Synod {
       isMissed = false;
       return get('/v1/log', { space, from: known + 1 });
     };
-    for await (const event of this.#followLog(ask, rest.space, signal)) {
+    const complete = (/** @type {any} */ event, /** @type {string} */ space) =>
+      event.kind === 'exchange' ? this.#withEffects(event, space, predicate, signal) : event;
+    for await (const event of this.#followLog(ask, rest.space, signal, { complete })) {
       // The node has only recent changes at hand. Older ones are in the log.
       if (event.event === 'missed') isMissed = true;
       for (const change of changesOf(event, predicate)) {
@@ -358,6 +360,22 @@ export class Synod {
       }
       if (event.kind) [index, n] = [event.index, Infinity];
     }
+  }
+
+  /**
+   * Gives the exchange of an agent and its rebuild the effects that the log does not list.
+   *
+   * @param {Command} exchange
+   * @param {string} space
+   * @param {string | undefined} predicate
+   * @param {AbortSignal} signal
+   */
+  async #withEffects(exchange, space, predicate, signal) {
+    const request = get('/v1/log/diff', { space, from: exchange.index - 1, to: exchange.index, fact: predicate });
+    /** @type {object[]} */
+    const effects = [];
+    for await (const effect of this.#stream(request, signal)) effects.push({ ...effect, n: effects.length });
+    return { ...exchange, effects };
   }
 
   /**
@@ -384,7 +402,7 @@ export class Synod {
     let query = rest;
     const ask = (/** @type {string} */ space, /** @type {number} */ end) =>
       get('/v1/log', { ...query, space, ...((query.from ?? query.since) === undefined && { from: end + 1 }) });
-    for await (const command of this.#followLog(ask, rest.space, signal, onresume)) {
+    for await (const command of this.#followLog(ask, rest.space, signal, { onresume })) {
       query = { ...rest, since: undefined, from: command.index + 1 };
       yield command;
     }
@@ -545,9 +563,11 @@ export class Synod {
    *   from there on has no gap if it breaks before its first event.
    * @param {string | undefined} named
    * @param {AbortSignal} [signal]
-   * @param {() => Promise<void>} [onresume]
+   * @param {object} [how]
+   * @param {() => Promise<void>} [how.onresume]
+   * @param {(event: any, space: string) => any} [how.complete] As for `#follow`.
    */
-  async *#followLog(ask, named, signal, onresume) {
+  async *#followLog(ask, named, signal, { onresume, complete } = {}) {
     let [space, end] = ['', 0];
     /** @type {Seen | undefined} */
     let seen;
@@ -563,7 +583,8 @@ export class Synod {
       seen = await this.#end(space, signal);
       end = seen.index;
     };
-    for await (const event of this.#follow(() => ask(space, end), signal, { prepare })) {
+    const how = { prepare, complete: complete && ((/** @type {any} */ event) => complete(event, space)) };
+    for await (const event of this.#follow(() => ask(space, end), signal, how)) {
       if (event.event !== 'missed') seen = { ...event };
       yield event;
     }
@@ -643,9 +664,10 @@ export class Synod {
    * @param {boolean} [how.tellsFailures] Whether the event `failure` tells each new reason why it cannot go on.
    * @param {boolean} [how.isPatient] Whether it waits for its beginning. What begins where the log ends would hide a gap by that.
    * @param {(signal: AbortSignal) => Promise<void>} [how.prepare] What is done before each request.
+   * @param {(event: any) => any} [how.complete] Adds what an event lacks. A break in it is one of the stream.
    * @returns {AsyncGenerator<any, void, void>}
    */
-  async *#follow(ask, signal, { isFinal = endsStream, tellsFailures = false, isPatient = false, prepare } = {}) {
+  async *#follow(ask, signal, { isFinal = endsStream, tellsFailures = false, isPatient = false, prepare, complete } = {}) {
     const task = this.#begin(signal);
     const mayBegin = isPatient ? patiently(this.#patience) : () => false;
     let [isOpen, isFirst, pause, told] = [false, true, SHORTEST_PAUSE, ''];
@@ -655,8 +677,9 @@ export class Synod {
         try {
           await prepare?.(task.signal);
           for await (const event of this.#events(ask(), task.signal, () => void (isOpen = true))) {
+            const whole = complete ? await complete(event) : event;
             [isFirst, hasWorked, pause, told] = [false, true, SHORTEST_PAUSE, ''];
-            yield event;
+            yield whole;
           }
         } catch (error) {
           if (task.signal.aborted || !(error instanceof SynodError) || isFinal(error)) throw error;

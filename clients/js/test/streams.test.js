@@ -246,6 +246,28 @@ test('changes that the node has not at hand any more come from the log', async (
   assert.deepEqual(asked.slice(0, 3), ['/v1/changes', '/v1/log', '/v1/changes']);
 });
 
+test('changes tell what a rebuild has exchanged, also beyond a break', async (t) => {
+  const events = (...all) => new Response(all.map((it) => `data: ${JSON.stringify(it)}\n\n`).join(''));
+  const effect = (what, term) => ({ what, functor: 'p/1', term });
+  const log = [
+    { index: 1, micros: 1, kind: 'exchange', by: 'a' },
+    { index: 2, micros: 2, kind: 'transaction', by: 'a', effects: [{ n: 0, ...effect('retract', 'p(2)') }] },
+  ];
+  let diffs = 0;
+  const exchanged = async (address) => {
+    const { pathname, searchParams: query } = new URL(address);
+    if (pathname === '/v1/log/place') return Response.json(log[1]);
+    if (pathname === '/v1/changes') return events({ event: 'missed', after: 0 });
+    if (pathname === '/v1/log') return events(...log.slice(query.get('from') - 1, query.get('to') ?? undefined));
+    assert.equal(`${pathname}?${query}`, '/v1/log/diff?space=local&from=0&to=1&fact=p%2F1');
+    if (diffs++ === 0) throw new TypeError('fetch failed');
+    return events(effect('retract', 'p(1)'), effect('assert', 'p(2)'));
+  };
+  const changes = client(t, { fetch: exchanged }).changes({ predicate: 'p/1', space: 'local', after: 0 });
+  const told = (await upTo(changes, ({ index }) => index === 2)).map((it) => `${it.index}.${it.n} ${it.event} ${it.fact}`);
+  assert.deepEqual(told, ['1.0 retracted p(1)', '1.1 asserted p(2)', '2.0 retracted p(2)']);
+});
+
 /** A node that has these spaces. Its log has the commands of one history for the first stream, and then those of another. */
 function changing(before, after, spaces = [['local'], ['local']]) {
   let streams = 0;

@@ -1,8 +1,10 @@
 """Streams, and how they go on after the node was away."""
 
 import itertools
+import tempfile
 import threading
 import unittest
+from pathlib import Path
 from typing import Any
 from unittest import mock
 
@@ -105,6 +107,31 @@ class Streams(NodeTest):
         self.assertEqual(
             [change.is_asserted for change in told[2:]], ([True] * 200 + [False] * 200) * 12
         )
+
+    def test_changes_tell_what_a_rebuild_has_exchanged(self) -> None:
+        folder = tempfile.TemporaryDirectory()
+        self.addCleanup(folder.cleanup)
+        old, new = Path(folder.name, "old.pl"), Path(folder.name, "new.pl")
+        for file in (old, new):
+            file.write_text(
+                ":- use_module(library(synod)).\n:- replicated(noted/2).\n"
+                f"on(event(_, _, note(N))) :- assertz(noted(N, {file.stem})).\n"
+            )
+        self.client.request("POST", "/v1/run", {"program": str(old), "name": "notes"})
+        self.addCleanup(self.client.request, "POST", "/v1/agents/notes/stop")
+        with Proxy() as proxy, self.through(proxy).changes("noted/2") as changes:
+            start = self.client.broadcast("note(1)").index
+            self.assertEqual(next(changes).fact, "noted(1,old)")
+            rebuild = {"program": str(new), "from": str(start)}
+            self.client.request("POST", "/v1/agents/notes/rebuild", rebuild)
+            self.client.request("POST", "/v1/agents/notes/rebuild/accept")
+            self.client.broadcast("note(2)")
+            proxy.lose("/v1/log/diff", "answer")
+            told = [next(changes)]
+            self.assertEqual((told[0].is_asserted, told[0].fact), (False, "noted(1,old)"))
+            proxy.cut()
+            told += itertools.islice(changes, 2)
+        self.assertEqual([change.fact for change in told[1:]], ["noted(1,new)", "noted(2,new)"])
 
     def test_the_log_is_read_and_followed(self) -> None:
         name = self.account()

@@ -5,6 +5,7 @@ from __future__ import annotations
 import time
 from collections import Counter
 from collections.abc import Callable, Iterable, Mapping
+from functools import partial
 from typing import Any, Protocol, TypeVar
 
 from ..errors import Disconnected, SynodError, error_of
@@ -39,11 +40,13 @@ def watch(
     source: Source[T],
     fail: Callable[[SynodError], T] | None = None,
     resume: Callable[[], Steps[None]] | None = None,
+    complete: Callable[[Mapping[str, Any]], Steps[Mapping[str, Any]]] | None = None,
 ) -> Flow[T]:
     """Yields what a source makes of its events, over as many connections as it takes.
 
     It also yields what `fail` makes of each new reason why there is no connection. After a break it
-    does `resume` first, which may end it by raising.
+    does `resume` first, which may end it by raising. `complete` adds what an event lacks, and a
+    break in it is one of the stream.
     """
     has_begun = False
     told = None
@@ -61,6 +64,8 @@ def watch(
                     has_begun = True
                     yield Ready()
                 while (event := (yield from exchange.event(None))) is not None:
+                    if complete is not None:
+                        event = yield from complete(event)
                     for item in source.take(event):
                         alone_since, waits = None, pauses()
                         yield Emit(item)
@@ -85,7 +90,10 @@ def watch(
 
 def watch_log(link: Link, source: Changes | Log, space: str | None) -> Flow[Any]:
     """Watches a source that goes on at an index, which means something in only one history."""
-    return watch(link, source, resume=lambda: places.check(link, space, source.seen))
+    complete = partial(source.complete, link) if isinstance(source, Changes) else None
+    return watch(
+        link, source, resume=lambda: places.check(link, space, source.seen), complete=complete
+    )
 
 
 class Live:
@@ -177,6 +185,22 @@ class Changes:
             )
         query |= {"predicate": self._predicate, "after": self._after}
         return Request("GET", "/v1/changes", query=query, accept=STREAM)
+
+    def complete(self, link: Link, event: Mapping[str, Any]) -> Steps[Mapping[str, Any]]:
+        """Gives the exchange of an agent and its rebuild the effects that the log does not list."""
+        if event.get("kind") != "exchange":
+            return event
+        index = event["index"]
+        query = {"space": self._space, "from": index - 1, "to": index, "fact": self._predicate}
+        request = Request("GET", "/v1/log/diff", query=query, accept=STREAM)
+        effects: list[dict[str, Any]] = []
+        answer = yield from link.begin(request, link.timeout)
+        try:
+            while (effect := (yield from answer.event(None))) is not None:
+                effects.append({**effect, "n": len(effects)})
+        finally:
+            answer.close()
+        return {**event, "effects": effects}
 
     def take(self, event: Mapping[str, Any]) -> Iterable[FactChange]:
         if event.get("event") == "missed":
