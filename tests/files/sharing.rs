@@ -1,11 +1,11 @@
 //! Sharing, finding and fetching between nodes that behave.
 
 use crate::mock::Mock;
-use crate::world::wait_for;
+use crate::world::{RunOutput, wait_for};
 use crate::{MIB, Peer, noise};
 use serde_json::{Value, json};
 use std::fs;
-use std::os::unix::fs::{PermissionsExt, symlink};
+use std::os::unix::fs::{FileExt, PermissionsExt, symlink};
 use std::process::Stdio;
 use std::time::Instant;
 use synod_files::wire::{Answer, Request};
@@ -249,6 +249,31 @@ fn what_stays_shared_under_a_name_is_told_and_can_be_withdrawn_alone() {
     a.fails("get made --out ./", 2, "exists: write a folder over it by --force");
     a.fails("get made/ --out -", 2, "a folder cannot go to stdout");
     a.ok("rm made/");
+}
+
+#[test]
+fn a_file_that_is_written_while_it_is_shared_gets_a_remark() {
+    let a = Peer::new("a");
+    a.write("tree/base", &noise(4 * MIB));
+    let file = fs::File::options().write(true).open(a.path("tree/base")).unwrap();
+    for words in ["share tree/base --open", "share tree --open"] {
+        let remark = "\"tree/base\" has changed while it was read";
+        let ran = a.file(words);
+        assert!(ran.code == 0 && !ran.stderr.contains(remark), "{ran:?}");
+        wait_for("a write that falls into the reading", || {
+            let ran = std::thread::scope(|scope| {
+                let mut command = a.command(words);
+                let sharing = scope.spawn(move || command.output().unwrap());
+                while !sharing.is_finished() {
+                    file.write_all_at(b"x", 0).unwrap();
+                    std::thread::yield_now();
+                }
+                RunOutput::from(sharing.join().unwrap())
+            });
+            assert_eq!(ran.code, 0, "{ran:?}");
+            ran.stderr.contains(remark)
+        });
+    }
 }
 
 #[test]

@@ -9,6 +9,7 @@ use std::fs::{self, File};
 use std::io::{self, Cursor, Read};
 use std::os::unix::fs::{OpenOptionsExt, PermissionsExt};
 use std::path::{Path, PathBuf};
+use std::time::SystemTime;
 use synod_cli::client::parse_json;
 use synod_cli::{Client, Failure, Progress, encode, say, units, upload};
 
@@ -78,7 +79,9 @@ impl Share {
             (Box::new(FolderBody { root, items, current }), total)
         } else if found.is_file() {
             url.push_str(&format!("&size={}", found.len()));
-            (Box::new(File::open(path).map_err(|e| failed(path, e))?), found.len())
+            let file = File::open(path).map_err(|e| failed(path, e))?;
+            let check = ChangeCheck::new(&file, path, found.len()).map_err(|e| failed(path, e))?;
+            (Box::new(file.chain(check)), found.len())
         } else {
             return Err(failed(path, "it is neither a regular file nor a folder"));
         };
@@ -172,9 +175,10 @@ impl FolderBody {
         let head = Cursor::new([&(json.len() as u32).to_be_bytes()[..], &json].concat());
         let Some(size) = item.size else { return Ok(Box::new(head)) };
         let flags = (OFlags::NOFOLLOW | OFlags::NONBLOCK).bits().cast_signed();
-        let file =
-            File::options().read(true).custom_flags(flags).open(self.root.join(&item.path))?;
-        Ok(Box::new(head.chain(Exactly(file.take(size)))))
+        let path = self.root.join(&item.path);
+        let file = File::options().read(true).custom_flags(flags).open(&path)?;
+        let check = ChangeCheck::new(&file, &path, size)?;
+        Ok(Box::new(head.chain(Exactly(file.take(size))).chain(check)))
     }
 }
 
@@ -205,6 +209,37 @@ impl Read for Exactly {
             0 if self.0.limit() > 0 => Err(io::Error::other("a file has shrunk while it was read")),
             len => Ok(len),
         }
+    }
+}
+
+/// An empty source that follows a file's bytes, and remarks if the file was written to meanwhile. That is no error, or one
+/// busy log would keep its whole folder from being shared.
+struct ChangeCheck {
+    file: File,
+    path: PathBuf,
+    /// The size that was announced, which may be older than the open file.
+    size: u64,
+    modified: SystemTime,
+}
+
+impl ChangeCheck {
+    fn new(file: &File, path: &Path, size: u64) -> io::Result<Self> {
+        let modified = file.metadata()?.modified()?;
+        Ok(Self { file: file.try_clone()?, path: path.to_owned(), size, modified })
+    }
+}
+
+impl Read for ChangeCheck {
+    fn read(&mut self, _: &mut [u8]) -> io::Result<usize> {
+        let found = self.file.metadata()?;
+        if (found.len(), found.modified()?) != (self.size, self.modified) {
+            say(format_args!(
+                "synod: {:?} has changed while it was read, so its copy may be cut off or mixed: share it again \
+                 when nothing writes to it",
+                self.path
+            ));
+        }
+        Ok(0)
     }
 }
 
