@@ -117,6 +117,19 @@ test('live answers with unbound variables are shown only when they have changed'
   assert.deepEqual(await page.evaluate('shown'), [[], [1]]);
 });
 
+test('bindings are the same for run, query and live', async (t) => {
+  const page = await openAgent(t, await startNode(t), 'bindings.pl', PROGRAM);
+  const ask = async (/** @type {string | number} */ X) => {
+    const { agent } = /** @type {any} */ (window);
+    await agent.run('assertz(seen(given, X))', { X });
+    const goal = 'seen(given, X), Found = yes';
+    return [await agent.query(goal, { X }), await new Promise((show) => agent.live(goal, show, { X }))];
+  };
+  for (const X of [2 ** 31, -(2 ** 31) - 1, 1_700_000_000_000, Number.MAX_SAFE_INTEGER, 1e300, 0.1, '', 'a\0b', '"\\\n🐟']) {
+    assert.deepEqual(await page.evaluate(ask, X), [[{ Found: 'yes' }], [{ Found: 'yes' }]], JSON.stringify(X));
+  }
+});
+
 test('a page of another server runs an agent', async (t) => {
   const page = await openElsewhere(t, PROGRAM);
   await assert.rejects(page.evaluate(`agent.run('broadcast(a(W))', { W: undefined })`), /TypeError: W is to be text/);

@@ -82,9 +82,7 @@ export class Prolog {
    * @returns {{ count: number, effects: Effect[] }}
    */
   handle(triggers, index) {
-    // SWI-Prolog reads a text much faster than it is given lists.
-    const input = { Text: written(triggers), Index: index };
-    const { Count, Effects } = this.#call('synod:handle(Text, Index, Count, Effects)', input);
+    const { Count, Effects } = this.#call('synod:handle(Text, Count, Effects)', { Text: written([index, triggers]) });
     return { count: Count, effects: Effects };
   }
 
@@ -96,7 +94,7 @@ export class Prolog {
    * @returns {Record<string, any>[]}
    */
   solve(goal, bindings) {
-    const { Result } = this.#call('synod:solve(Goal, Bindings, Result)', { Goal: goal, Bindings: bindings });
+    const { Result } = this.#call('synod:solve(Text, Result)', { Text: written([goal, bindings]) });
     if (Result[0] === 'waits') throw new PassingError(Result[1]);
     if (Result[0] === 'threw') throw new ProgramError(Result[1]);
     return Result[1].map(Object.fromEntries);
@@ -136,7 +134,13 @@ async function startSwipl(address) {
   });
 }
 
-/** Writes a trigger, or several, as a list of lists, numbers and strings. @param {any} value @returns {string} */
+/**
+ * Writes lists, numbers and strings as a term. SWI-Prolog reads that much faster than it is given lists, and of an
+ * integer that it is given it keeps only 32 bits.
+ *
+ * @param {any} value
+ * @returns {string}
+ */
 function written(value) {
   return Array.isArray(value) ? `[${value.map(written)}]` : term`${value}`;
 }

@@ -125,13 +125,13 @@ user:message_hook(Term, Severity, Lines) :-
                 *           HANDLERS           *
                 *******************************/
 
-%!  handle(+Text, +Index, -Count, -Effects) is det.
+%!  handle(+Text, -Count, -Effects) is det.
 %
 %   Handles a list of triggers in their order, each as a transaction. Count is how many; the others have to wait until
-%   the node can be reached. Index is that of the space.
+%   the node can be reached. Text is that of [Index, Triggers], with the index of the space.
 
-handle(Text, Index, Count, Effects) :-
-    term_string(Triggers, Text),
+handle(Text, Count, Effects) :-
+    term_string([Index, Triggers], Text),
     retractall(known(_)), assertz(known(Index)),
     handle_each(Triggers, 0, Count, Lists),
     append(Lists, Effects).
@@ -232,12 +232,14 @@ error_text(error(permission_error(modify, static_procedure, Name/Arity), _), Tex
 error_text(error(synod(Code, Message), _), Text) :- !, format(string(Text), "~w [~w]", [Message, Code]).
 error_text(Error, Text) :- message_to_string(Error, Text).
 
-%!  solve(+Text, +Bindings, -Answers:list) is det.
+%!  solve(+Text, -Answers:list) is det.
 %
 %   All answers of a goal, which changes nothing. An error that may pass is `waits`, and others are `threw`.
+%   Text is that of [Goal, Bindings].
 
-solve(Text, Bindings, Result) :-
-    catch(( goal(Text, Bindings, Goal, Names),
+solve(Text, Result) :-
+    term_string([GoalText, Bindings], Text),
+    catch(( goal(GoalText, Bindings, Goal, Names),
             snapshot(( findall(Values, ( user:Goal, answer(Names, Values) ), Answers), without_effects )),
             Result = [answers, Answers] ),
           Error,
@@ -256,9 +258,8 @@ goal(Text, Bindings, Goal, Names) :-
     exclude(is_bound(Bindings), All, Names).
 
 bind([], _).
-bind([[Key, Given]|Bindings], All) :-
+bind([[Key, Value]|Bindings], All) :-
     atom_string(Name, Key),
-    ( number(Given) -> Value = Given ; text_to_string(Given, Value) ),
     (   memberchk(Name=Value, All) -> true
     ;   format(string(Text), "the goal has no variable ~w: correct the name, or take it out of the bindings", [Name]),
         throw(error(synod(bad_request, Text), _))
