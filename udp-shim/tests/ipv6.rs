@@ -8,11 +8,12 @@ mod support;
 
 use common::TIMEOUT;
 use common::host::{
-    CABLE, asks_for_errors, cable_index, cable_packets, next_batch, nothing, recv, silent, spec,
+    CABLE, asks_for_errors, cable_index, cable_packets, ip, next_batch, nothing, recv, silent, spec,
 };
 use socket2::{Domain, Protocol, Socket, Type};
 use std::net::{IpAddr, Ipv6Addr, SocketAddr, SocketAddrV6, UdpSocket};
 use std::process::Command;
+use std::time::Instant;
 use synod_udp_shim::network::{Capture, Foreign, Mode, Network, NetworkSpec};
 use synod_udp_shim::tunnel::Groups;
 
@@ -223,6 +224,29 @@ fn a_host_without_ipv6_says_so() {
             assert!(why.starts_with(&format!("IPv6 is switched off on {card}: `sysctl")), "{why}");
             set(0);
         }
+    });
+}
+
+#[test]
+fn a_card_without_carrier_is_named_and_serves_when_it_has_one() {
+    let name = "a_card_without_carrier_is_named_and_serves_when_it_has_one";
+    let setup = "ip link set vb down; ip link set va down; ip link set va up; ip route add default via 10.9.0.2";
+    mirroring(name, setup, || {
+        let network = Network::open(&NetworkSpec { capture: None, ..both(name) }).unwrap();
+        let remarks = network.current_remarks().join("; ");
+        assert!(remarks.starts_with("va has no carrier"), "{remarks}");
+        let listener = member(cable_index(), true, true);
+        ip("link set vb up");
+        let (mut upkeep, started) = (network.upkeep().unwrap(), Instant::now());
+        let firewall = network.firewall().unwrap();
+        while !network.current_remarks().is_empty() {
+            assert!(started.elapsed() < TIMEOUT, "{:?}", network.current_remarks());
+            upkeep.uphold();
+            firewall.update(&[]);
+        }
+        let far = foreign(at(FAR), SocketAddr::from((GROUP, PORT)), b"far");
+        assert_eq!(network.injector().deliver_from(&[far]), 0);
+        assert_eq!(recv(&listener).0, b"far");
     });
 }
 

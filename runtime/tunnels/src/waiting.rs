@@ -5,11 +5,10 @@ use super::Tunnels;
 use super::request::check;
 use crate::types::TunnelRequest;
 use std::collections::BTreeSet;
-use std::net::IpAddr;
 use std::sync::Arc;
 use synod_capability::Host;
 use synod_net::Net;
-use synod_udp_shim::network::{DEVICE_PREFIX, Mode, UPKEEP_INTERVAL};
+use synod_udp_shim::network::{Mode, UPKEEP_INTERVAL, cards_for};
 
 const NO_CARD: &str = "only `mirror` can capture it, and no network card is up with an address: it is opened when one is";
 
@@ -65,16 +64,7 @@ fn takes_mirror(request: &TunnelRequest) -> bool {
         || check(request).is_ok_and(|groups| groups.destinations().is_err())
 }
 
-/// The names of the cards that can serve a tunnel. The device of a private network is none: no tunnel captures there.
+/// The names of the cards that can serve a tunnel.
 fn cards(request: &TunnelRequest) -> BTreeSet<String> {
-    // A card has an address of IPv6 long before DHCP has answered.
-    let (file, headings, column) = match request.groups.iter().any(IpAddr::is_ipv4) {
-        true => ("/proc/net/route", 1, 0),
-        false => ("/proc/net/if_inet6", 0, 5),
-    };
-    let text = std::fs::read_to_string(file).unwrap_or_default();
-    let names = text.lines().skip(headings).filter_map(|line| line.split_whitespace().nth(column));
-    // A route without a device, such as a black hole, has a star.
-    let is_card = |name: &&str| !matches!(*name, "lo" | "*") && !name.starts_with(DEVICE_PREFIX);
-    names.filter(is_card).map(str::to_owned).collect()
+    cards_for(&request.groups)
 }

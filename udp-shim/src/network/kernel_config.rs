@@ -11,6 +11,7 @@ use super::rules::{Tool, are_chains_complete, nft};
 use super::{NetworkError, NetworkState, interface_sender, kernel, lo, netlink, probe};
 use crate::interface::Interfaces;
 use crate::lock;
+use crate::tunnel::Family;
 use std::io::{self, Write};
 use std::net::{Ipv4Addr, SocketAddrV4};
 use std::os::unix::fs::OpenOptionsExt;
@@ -102,6 +103,8 @@ struct Probed {
     sources: Vec<Ipv4Addr>,
     /// The interface that was probed with these.
     interface: Option<MulticastInterface>,
+    /// The interface that had no carrier. It may receive no IPv6 whatever the firewall does, so that was not probed.
+    without_carrier: Option<MulticastInterface>,
     /// What the firewall blocks.
     blocked: Option<String>,
 }
@@ -192,9 +195,15 @@ impl KernelConfig {
         self.repair(true)
     }
 
-    /// The result of the last probe.
+    /// The result of the last probe, or why a part of it has to wait.
     pub(super) fn blocked(&self) -> Option<String> {
-        lock(&self.probed).blocked.clone()
+        let probed = lock(&self.probed);
+        probed.blocked.clone().or_else(|| {
+            let name = &probed.without_carrier.as_ref()?.name;
+            Some(format!(
+                "{name} has no carrier, so groups of IPv6 may not be heard until it has: see to its cable or link"
+            ))
+        })
     }
 
     /// Describes what other programs' rules block of what the tunnel delivers, if they, the sources or the interface
@@ -202,15 +211,21 @@ impl KernelConfig {
     pub(super) fn probe(&self) -> Result<Option<String>, NetworkError> {
         let Rules::Mirror(mirror, _) = &self.rules else { return Ok(None) };
         let interface = MulticastInterface::of(mirror.to.groups()).ok();
+        let without_carrier = MulticastInterface::without_carrier_for_ipv6(mirror.to.groups());
         let mut probed = lock(&self.probed);
-        if !self.other_rules.have_changed()? && probed.interface == interface {
+        let is_same = probed.interface == interface && probed.without_carrier == without_carrier;
+        if !self.other_rules.have_changed()? && is_same {
             return Ok(None);
         }
-        (probed.interface, probed.blocked) = (interface, None);
+        (probed.interface, probed.without_carrier, probed.blocked) =
+            (interface, without_carrier, None);
         if probed.interface.is_none() {
             return Ok(None);
         }
         for family in mirror.to.families() {
+            if family == Family::V6 && probed.without_carrier.is_some() {
+                continue;
+            }
             let raw = interface_sender::raw(family, mirror.own);
             let raw = raw.map_err(kernel("opening the socket that sends"))?;
             let (table, to) = (&self.state.table, (family, &mirror.to));

@@ -12,6 +12,7 @@
 //! - Some programs, such as those that use mDNS, send to a group by every interface, and name the address of that
 //!   interface in the datagram. Who uses the interface that the tunnel delivers on is therefore not copied elsewhere, as
 //!   hosts on one segment hear one of these datagrams only. Who does not use it is copied, whatever interface that is.
+//!   So is who has stopped using it, as after a failover.
 //! - What leaves by the device of a private network is for its members alone, and is left as it is.
 //! - What has a time-to-live of 0 stays on this host by itself, and is not copied.
 //! - Unicast replies of applications here to other hosts' sources are captured too, if no network carries them: because
@@ -52,6 +53,12 @@ const MAX_SOURCES: usize = 65_535;
 /// The largest range of ports that is assumed to belong to the tunnel's applications. A larger one also contains ports
 /// that the kernel assigns to others.
 const MAX_RANGE: usize = 256;
+
+/// The ports of SSDP, WS-Discovery, mDNS and LLMNR. Their programs are silent for long, and answer on single interfaces,
+/// without having left the others.
+const DISCOVERY: &str = "{ 1900, 3702, 5353, 5355 }";
+/// After how long any other sender counts as having left the interface that the tunnel delivers on.
+const LEFT_AFTER: &str = "2s";
 
 /// Interfaces of one chain; the kernel allows 256.
 const MAX_DEVICES: usize = 128;
@@ -121,15 +128,14 @@ impl Mirror {
         script
     }
 
-    /// Moves the tunnel's segment to another interface.
+    /// Moves the tunnel's segment to another interface, and forgets who has used the one before.
     pub(super) fn segment_script(&self, table: &str, segment: Option<&str>) -> String {
         let mut script = String::new();
         for (family, _) in &self.ports {
-            let set =
-                format!("{} {table} segment", if *family == Family::V6 { "ip6" } else { "ip" });
-            let _ = writeln!(script, "flush set {set}");
+            let table = format!("{} {table}", if *family == Family::V6 { "ip6" } else { "ip" });
+            let _ = writeln!(script, "flush set {table} segment\nflush set {table} at_segment");
             if let Some(name) = segment {
-                let _ = writeln!(script, "add element {set} {{ \"{name}\" }}");
+                let _ = writeln!(script, "add element {table} segment {{ \"{name}\" }}");
             }
         }
         script
@@ -217,7 +223,8 @@ fn mirror_chain(ip: &str, others: &str, to: &str, lo: &str) -> String {
          meta mark and {COPY} == {COPY} accept\n\
          oifname \"{DEVICE_PREFIX}*\" accept\n\
          {others}\
-         {to} oifname @segment update @at_segment {{ {sender} }}\n\
+         {to} oifname @segment udp dport {DISCOVERY} update @at_segment {{ {sender} }}\n\
+         {to} oifname @segment udp dport != {DISCOVERY} update @at_segment {{ {sender} timeout {LEFT_AFTER} }}\n\
          {to} oifname != @segment {sender} @at_segment {stays} accept\n\
          {to} add @speakers {{ udp sport }} meta mark set meta mark or {COPY} dup to {lo} device \"lo\" \
          {stays}\n}}\n"
@@ -321,7 +328,10 @@ mod tests {
              ip saddr 127.64.0.0/10 ip saddr != 127.70.1.2 accept\n\
              ip ttl 0 accept\n\
              ip daddr { 230.5.5.0-230.5.5.255, 239.0.0.2 } udp dport { 1044, 20005-20006 } \
-             oifname @segment update @at_segment { ip daddr . udp sport }\n\
+             oifname @segment udp dport { 1900, 3702, 5353, 5355 } update @at_segment { ip daddr . udp sport }\n\
+             ip daddr { 230.5.5.0-230.5.5.255, 239.0.0.2 } udp dport { 1044, 20005-20006 } \
+             oifname @segment udp dport != { 1900, 3702, 5353, 5355 } \
+             update @at_segment { ip daddr . udp sport timeout 2s }\n\
              ip daddr { 230.5.5.0-230.5.5.255, 239.0.0.2 } udp dport { 1044, 20005-20006 } \
              oifname != @segment ip daddr . udp sport @at_segment \
              meta mark set meta mark and 4227858431 or 134217728 accept\n\
@@ -367,7 +377,10 @@ mod tests {
              oifname \"syn-*\" accept\n\
              ip6 hoplimit 0 accept\n\
              ip6 daddr { ff02::fb } udp dport { 1044, 20005-20006 } \
-             oifname @segment update @at_segment { ip6 daddr . udp sport }\n\
+             oifname @segment udp dport { 1900, 3702, 5353, 5355 } update @at_segment { ip6 daddr . udp sport }\n\
+             ip6 daddr { ff02::fb } udp dport { 1044, 20005-20006 } \
+             oifname @segment udp dport != { 1900, 3702, 5353, 5355 } \
+             update @at_segment { ip6 daddr . udp sport timeout 2s }\n\
              ip6 daddr { ff02::fb } udp dport { 1044, 20005-20006 } \
              oifname != @segment ip6 daddr . udp sport @at_segment \
              meta mark set meta mark and 4227858431 or 134217728 accept\n\

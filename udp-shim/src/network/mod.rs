@@ -23,6 +23,7 @@
 
 mod beacon;
 mod capture;
+mod cards;
 mod claim;
 mod device;
 mod files;
@@ -58,6 +59,7 @@ mod upkeep;
 
 pub use beacon::{BEACON_PORT, BeaconSocket};
 pub use capture::{Capture, Captured};
+pub use cards::cards_for;
 pub use device::{
     DEVICE_MTU, DeviceSpec, MAX_DEVICE_NAME, OpenDevice, Resolver, is_device_address,
 };

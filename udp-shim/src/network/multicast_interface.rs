@@ -53,6 +53,15 @@ impl MulticastInterface {
         Ok(found.filter(|one| one.is_up && one.address().is_some()).map(|one| one.index))
     }
 
+    /// The interface of the IPv6 groups among these, if it has no carrier.
+    pub(super) fn without_carrier_for_ipv6(groups: &[IpAddr]) -> Option<Self> {
+        let found = Self::of(&[*groups.iter().find(|group| group.is_ipv6())?]).ok()?;
+        let interfaces = Interfaces::list().ok()?;
+        let lacks =
+            interfaces.non_loopback().any(|one| one.index == found.index && !one.has_carrier);
+        lacks.then_some(found)
+    }
+
     /// The reason why IPv6 groups cannot be delivered here, if IPv6 is disabled.
     pub(super) fn ipv6_problem(&self) -> Option<String> {
         let disabled = |name: &str| match std::fs::read_to_string(format!(
