@@ -274,7 +274,7 @@ impl Node {
         })
     }
 
-    /// Returns the outcome of a client's transaction, or `None` if it was not applied or is no longer known.
+    /// Returns the outcome of a client's transaction, or `None` if it is not committed so far or is no longer known.
     pub async fn outcome(
         &self,
         space: Option<&str>,
@@ -291,13 +291,12 @@ impl Node {
         {
             return Ok(None);
         }
-        let seen = space.read_state(move |state| state.outcome(session, seq).cloned()).await;
-        let seen = seen.ok_or_else(stopping_error)?;
-        let seen = seen.or_else(|| space.node_session().late(session, seq));
-        Ok(seen.map(|outcome| match outcome {
-            Outcome::Committed(index) => synod_api::Outcome::Committed { index },
-            Outcome::Refused(_, why) => synod_api::Outcome::Refused { why: why.to_string() },
-        }))
+        if let Some(seen) = outcome::applied(&space, session, seq).await? {
+            return Ok(Some(seen));
+        }
+        sessions::catch_up(&space, "whether it was committed: ask again, or on another member")
+            .await?;
+        outcome::applied(&space, session, seq).await
     }
 
     /// Solves a goal in a side engine. Dropping the receiver ends the goal.

@@ -195,9 +195,13 @@ fn what_became_of_an_unknown_write_can_be_asked_for_later() {
         |signal| others.iter().for_each(|other| crate::world::kill(other.node().pid(), signal));
     signal(Signal::STOP);
     let (status, answer) = one.try_broadcast("note(perhaps)");
+    let cut_off = answer["id"].as_str().map(|id| one.world.run(["outcome", id]));
     signal(Signal::CONT);
     // The leader had appended it before it noticed that it was cut off.
     assert_eq!((status, &answer["outcome"]), (200, &json!("unknown")), "{answer}");
+    // For all that this node knows, the others have committed it.
+    let ran = cut_off.unwrap();
+    assert!(ran.code == 2 && ran.stderr.contains("no leader has answered in time"), "{ran:?}");
     let path = format!("/v1/outcome/{}", answer["id"].as_str().unwrap());
     wait_for("writes to go on", || one.try_broadcast("note(after)").0 == 200);
     for _ in 0..3 {

@@ -43,7 +43,8 @@ fn a_write_that_waits_for_room_is_unknown_until_there_is_some() {
         assert!(ran.code == 2 && ran.stderr.contains("the disk is full"), "{ran:?}");
         assert_eq!(world.run_ok(["query", "X = 1"]), "X = 1.\n");
         assert!(world.run_ok(["log", "show"]).contains("p(1)"));
-        assert_eq!(world.run(["outcome", id]).code, 1);
+        let ran = world.run(["outcome", id]);
+        assert!(ran.code == 1 && ran.stderr.contains("it can still be committed"), "{ran:?}");
         fs::remove_file(filler).unwrap();
         wait_for("what waited to be written", || world.run(["outcome", id]).code == 0);
         node.down();

@@ -147,7 +147,7 @@ class Client(Base):
         return self._run(steps)
 
     def outcome(self, id: str, *, space: str | None = None) -> Committed | None:
-        """Tells where a write with this id was committed, or None if it was not."""
+        """Tells where a write with this id was committed, or None if it is not so far."""
         return self._run(self._operations.outcome(id, space))
 
     def changes(

@@ -233,7 +233,10 @@ async fn outcome(
     match node.outcome(space.as_deref(), session, seq, proof).await? {
         Some(outcome) => Ok(Json(outcome)),
         None => {
-            let why = format!("{id} was not committed, or so long ago that it is no longer known");
+            let why = format!(
+                "{id} is not committed so far, or was so long ago that it is no longer known. If a network or a \
+                 disk holds it up, it can still be committed: ask again when they work, before you repeat it"
+            );
             Err(ApiError::new("not_found", why))
         }
     }

@@ -2,7 +2,7 @@
 
 use synod_api::{ErrorBody, error};
 use synod_core::apply::Outcome;
-use synod_space::{Ended, proposal_error, unknown_outcome};
+use synod_space::{Ended, Space, proposal_error, unknown_outcome};
 
 /// Returns the index at which a proposal was committed, or why it was not.
 pub(super) fn committed(ended: Option<Ended>) -> Result<u64, ErrorBody> {
@@ -12,6 +12,21 @@ pub(super) fn committed(ended: Option<Ended>) -> Result<u64, ErrorBody> {
         Some(Ended::NotProposed(why)) => Err(proposal_error(&why)),
         None => Err(unknown_outcome()),
     }
+}
+
+/// Returns the outcome of a client's transaction, if this node has applied it and still keeps it.
+pub(super) async fn applied(
+    space: &Space,
+    session: u64,
+    seq: u64,
+) -> Result<Option<synod_api::Outcome>, ErrorBody> {
+    let seen = space.read_state(move |state| state.outcome(session, seq).cloned()).await;
+    let seen = seen.ok_or_else(stopping_error)?;
+    let seen = seen.or_else(|| space.node_session().late(session, seq));
+    Ok(seen.map(|outcome| match outcome {
+        Outcome::Committed(index) => synod_api::Outcome::Committed { index },
+        Outcome::Refused(_, why) => synod_api::Outcome::Refused { why: why.to_string() },
+    }))
 }
 
 pub(crate) fn stopping_error() -> ErrorBody {

@@ -5,7 +5,7 @@
 //! member can check that, without a key, and who reads the log cannot make it.
 
 use super::Node;
-use super::outcome::{committed, stopping_error};
+use super::outcome::{applied, committed, stopping_error};
 use synod_api::{ErrorBody, GoalRequest, Once, Proof, SessionOpened, error};
 use synod_core::apply::Refusal;
 use synod_core::command::{Command, MAX_NAME_BYTES};
@@ -54,10 +54,13 @@ impl Node {
             Ok(space) => return Ok(space),
             Err(why) => why,
         };
-        if let (None, Some(Once { session, seq, proof: Some(proof), .. })) = (name, once)
-            && self.outcome(None, session, seq, Some(proof)).await?.is_some()
-        {
-            return self.space_with(session, proof).await;
+        if let (None, Some(Once { session, seq, proof: Some(proof), .. })) = (name, once) {
+            let space = self.space_with(session, proof).await?;
+            if is_open(&space, session, proof).await?
+                && applied(&space, session, seq).await?.is_some()
+            {
+                return Ok(space);
+            }
         }
         Err(why)
     }
@@ -109,13 +112,16 @@ pub(super) async fn is_open(space: &Space, session: u64, proof: Proof) -> Result
     if has(space, session, proof).await? {
         return Ok(true);
     }
-    // This node may be behind, and a client that was told no would write again in another session.
-    space.check_reads(Reading::Newest).map_err(|why| why.body())?;
-    if space.read_index().await.is_none() {
-        let text = "no leader has answered in time whether the session is open: send it again";
-        return Err(error("no_quorum", text));
-    }
+    catch_up(space, "whether the session is open: send it again").await?;
     has(space, session, proof).await
+}
+
+/// Waits for all that is committed, before a client is told no: this node may be behind, and the client would write
+/// again in another session. `question` ends the message of the error.
+pub(super) async fn catch_up(space: &Space, question: &str) -> Result<(), ErrorBody> {
+    space.check_reads(Reading::Newest).map_err(|why| why.body())?;
+    let no_quorum = || error("no_quorum", format!("no leader has answered in time {question}"));
+    space.read_index().await.map(drop).ok_or_else(no_quorum)
 }
 
 async fn has(space: &Space, session: u64, proof: Proof) -> Result<bool, ErrorBody> {

@@ -7,7 +7,10 @@ use synod_cli::{Failure, Global, Verdict, encode, units};
 
 /// Ask how a transaction ended whose outcome was unknown
 #[derive(Debug, Args)]
-#[command(after_help = "Exits 0 if it was committed, 1 if it was refused or is not known.")]
+#[command(
+    after_help = "Exits 0 if it was committed, 1 if it was refused or is not known, and 2 if no leader can be asked. \
+One that is not known can still be committed, as long as a network or a disk holds it up."
+)]
 pub(crate) struct Outcome {
     /// Its id, as the command that proposed it printed it
     #[arg(value_parser = units::id)]
