@@ -1,6 +1,8 @@
 //! `:- include(File).`: the text of another file takes the place of the directive. The machine's loader only knows whole
 //! files, and keeps the clauses of a predicate from one of them.
 
+use super::clauses::{clauses, code, layout};
+
 /// The text of a file with those that it includes.
 #[derive(Debug, Default)]
 pub(super) struct Spliced {
@@ -61,47 +63,49 @@ impl Splicer {
     ) {
         self.open.push(file.to_owned());
         self.continue_at(file, 1);
-        let mut is_comment = false;
-        for (next, line) in (2..).zip(text.split_inclusive('\n')) {
-            let other = included(line).filter(|_| !is_comment).and_then(|name| read(file, name));
+        let mut line = 1;
+        for clause in clauses(text) {
+            line += line_breaks(clause);
+            let other = directive(clause, "include").and_then(|name| read(file, &name));
             match other.filter(|(path, text)| !self.open.contains(path) && !is_module(text)) {
                 Some((path, text)) => {
+                    self.push(layout(clause));
                     self.add(&path, &text, read);
-                    if !text.is_empty() && !self.spliced.text.ends_with('\n') {
-                        self.spliced.text.push('\n');
-                    }
-                    self.continue_at(file, next);
+                    self.continue_at(file, line);
                 }
-                None => {
-                    self.spliced.text.push_str(line);
-                    self.lines += 1;
-                }
+                None => self.push(clause),
             }
-            is_comment =
-                (is_comment || line.trim_start().starts_with("/*")) && !line.contains("*/");
         }
         self.open.pop();
     }
 
+    fn push(&mut self, text: &str) {
+        self.spliced.text.push_str(text);
+        self.lines += line_breaks(text);
+    }
+
+    /// Each part begins a line, since places are told by lines.
     fn continue_at(&mut self, file: &str, line: u32) {
+        if !self.spliced.text.is_empty() && !self.spliced.text.ends_with('\n') {
+            self.push("\n");
+        }
         self.spliced.origins.0.push(Origin { from: self.lines + 1, line, file: file.to_owned() });
     }
 }
 
-/// Returns what follows `:- NAME(` in a line.
-fn directive<'a>(line: &'a str, name: &str) -> Option<&'a str> {
-    line.trim_start().strip_prefix(":-")?.trim_start().strip_prefix(name)?.strip_prefix('(')
+fn line_breaks(text: &str) -> u32 {
+    text.matches('\n').count().try_into().unwrap_or(u32::MAX)
+}
+
+/// Returns the arguments of a clause `:- NAME(…).`, without quotes around them.
+fn directive(clause: &str, name: &str) -> Option<String> {
+    let mut code = code(clause);
+    let rest: String = code.by_ref().take(4).eq([":", "-", name, "("]).then(|| code.collect())?;
+    Some(rest.strip_suffix(").")?.trim_matches(['\'', '"']).to_owned())
 }
 
 fn is_module(text: &str) -> bool {
-    text.lines().any(|line| directive(line, "module").is_some())
-}
-
-/// Returns the name of the file that a line includes, if it does nothing else.
-fn included(line: &str) -> Option<&str> {
-    let (name, rest) = directive(line, "include")?.split_once(").")?;
-    let is_alone = rest.trim().is_empty() || rest.trim_start().starts_with('%');
-    is_alone.then(|| name.trim().trim_matches(['\'', '"']))
+    clauses(text).any(|clause| directive(clause, "module").is_some())
 }
 
 #[cfg(test)]
@@ -121,9 +125,17 @@ mod tests {
         };
         let stays = ":- include(module).\n:- include(none).\n/*\n:- include(b).\n*/\n";
         let whole = spliced("a", format!("a1.\n:- include(b). % why\r\n{stays}"), &read);
-        assert_eq!(whole.text, format!("a1.\nb1.\n:- include(a).\nb4. % no end\n{stays}"));
-        let origins = (1..=5).map(|line| whole.origins.of(line).unwrap());
-        let origins: Vec<_> = origins.map(|(file, line)| format!("{file}{line}")).collect();
-        assert_eq!(origins, ["a1", "b1", "b3", "b4", "a3"]);
+        let b = "b1.\n\n:- include(a).\nb4. % no end\n";
+        assert_eq!(whole.text, format!("a1.\n{b} % why\r\n{stays}"));
+        assert_eq!(origins(&whole, 7), ["a1", "b1", "b2", "b3", "b4", "a2", "a3"]);
+
+        let whole = spliced("a", "a1. :- include(\n  b). a2.".into(), &read);
+        assert_eq!(whole.text, format!("a1. \n{b} a2."));
+        assert_eq!(origins(&whole, 6), ["a1", "b1", "b2", "b3", "b4", "a2"]);
+    }
+
+    fn origins(whole: &Spliced, lines: u32) -> Vec<String> {
+        let origins = (1..=lines).map(|line| whole.origins.of(line).unwrap());
+        origins.map(|(file, line)| format!("{file}{line}")).collect()
     }
 }

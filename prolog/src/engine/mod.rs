@@ -17,6 +17,7 @@ mod arguments;
 mod ask;
 mod cbor;
 mod char_lists;
+mod clauses;
 mod copies;
 mod descriptors;
 mod diagnostics;

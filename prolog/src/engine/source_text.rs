@@ -2,8 +2,8 @@
 //!
 //! Lines stay where they are, so that messages name the right ones. Only behind back-quoted codes the columns move.
 
+use super::clauses::{code, ends_clause};
 use super::grammar_text::{Change, GrammarText};
-use super::text::SYMBOLS;
 use std::borrow::Cow;
 use std::ops::Range;
 use synod_core::plain_text::{TextError, decode, from_latin_1};
@@ -20,8 +20,7 @@ const MAX_HEAD_BYTES: usize = 4096;
 /// the first other clause.
 pub fn decoded(bytes: &[u8]) -> Result<Cow<'_, str>, TextError> {
     let head = String::from_utf8_lossy(&bytes[..bytes.len().min(MAX_HEAD_BYTES)]);
-    let code = Pieces::new(&head).filter(|(kind, _)| *kind != PieceKind::Comment);
-    let code: String = code.map(|(_, piece)| piece.trim()).collect();
+    let code: String = code(&head).collect();
     let declared = code.strip_prefix(":-encoding(").and_then(|rest| rest.split(')').next());
     let declared = declared.unwrap_or_default().trim_matches('\'').to_lowercase();
     // A text that has been decoded, as for another node, still has its declaration.
@@ -103,12 +102,6 @@ fn pinned_module(text: &str) -> Option<&str> {
     let is_name = |text: &str| text.chars().all(|c| c.is_ascii_alphanumeric() || c == '_');
     let is_atom = name.starts_with(|c: char| c.is_ascii_lowercase()) && is_name(name);
     (is_atom && !pin.is_empty() && is_name(pin)).then_some(inner)
-}
-
-/// Whether a piece of code between `before` and `rest` is the full stop of a clause.
-pub(super) fn ends_clause(piece: &str, before: char, rest: &str) -> bool {
-    let is_last = rest.chars().next().is_none_or(|c| c.is_whitespace() || c == '%');
-    piece == "." && is_last && !SYMBOLS.contains(before)
 }
 
 /// Whether answers follow a query: a clause that is indented.

@@ -1,6 +1,7 @@
 //! Syntax errors in words. The machine's reader only says that a clause could not be read, and where it stopped.
 
-use super::source_text::{ends_clause, offset_of};
+use super::clauses::ends_clause;
+use super::source_text::offset_of;
 use super::text::SYMBOLS;
 use synod_core::term::text::{self, Dialect, Fault, PieceKind, Pieces};
 
