@@ -100,7 +100,7 @@ directive(meta_predicate(Specs), _) :- specified(Specs).
 directive(Goal, P) :-
     callable(Goal),
     functor(Goal, Name, Arity),
-    \+ synod_imports:declaration(Name, Arity),
+    \+ synod_directives:declaration(Name, Arity),
     goals(Goal, P).
 
 specified(Specs) :-

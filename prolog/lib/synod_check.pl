@@ -20,6 +20,7 @@ restores the operators for the loader. It changes nothing else, except that it l
 :- use_module(library(synod_changes)).
 :- use_module(library(synod_clauses)).
 :- use_module(library(synod_conditional)).
+:- use_module(library(synod_directives)).
 :- use_module(library(synod_host)).
 :- use_module(library(synod_imports)).
 :- use_module(library(synod_operators)).

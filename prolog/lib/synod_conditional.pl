@@ -7,8 +7,8 @@ that it gives to the loader. So a condition is decided before any clause is load
 :- module(synod_conditional, [check_conditional/4, end_conditionals/1, is_conditional/1]).
 
 :- use_module(library(synod_calls)).
+:- use_module(library(synod_directives)).
 :- use_module(library(synod_host)).
-:- use_module(library(synod_imports)).
 
 :- dynamic(open_if/2).          % File, From: innermost first
 :- dynamic(has_conditional/1).  % File

@@ -13,6 +13,7 @@ may need anything that an earlier one has left. What has to be kept is with the 
 :- use_module(library(synod_clauses)).
 :- use_module(library(synod_control)).
 :- use_module(library(synod_culprit)).
+:- use_module(library(synod_directives)).
 :- use_module(library(synod_host)).
 :- use_module(library(synod_imports)).
 :- use_module(library(synod_source)).
@@ -287,7 +288,7 @@ with_lists(Goal0, Goal) :-
 
 % use_module/1 of another system's library, and of ours, which the machine does not have yet.
 standard_goal(Goal0, Goal) :-
-    (   nonvar(Goal0), Goal0 = use_module(_), synod_imports:same_directive(Goal0, Goal1) -> true
+    (   nonvar(Goal0), Goal0 = use_module(_), same_directive(Goal0, Goal1) -> true
     ;   Goal1 = Goal0
     ),
     (   nonvar(Goal1), Goal1 = use_module(Library), nonvar(Library), Library = library(Name), atom(Name) ->

@@ -1,4 +1,4 @@
-/** Imports that a program needs and does not state, and directives of other Prolog systems.
+/** Imports that a program needs and does not state, and the loader's hooks that put them in.
 
 A program need not say where `append/3` or `forall/2` comes from: what a file calls, and neither the program defines nor
 an import brings, is imported from the library that has it. The check pass plans these imports. They are put before the
@@ -9,9 +9,6 @@ A goal gets its imports just before it is solved.
 */
 
 :- module(synod_imports, [
-    declare_directives/0,
-    declares_first/3,       % +Directive, -Declaration, -Rest
-    forget_directives/0,
     import_for_goal/3,      % +Goal0, +Module, -Goal
     is_tests_file/1,        % +File
     load_library/1,         % +Library
@@ -21,12 +18,12 @@ A goal gets its imports just before it is solved.
     note_no_imports/0,
     only_tests_have_swi/0,
     plan_imports/0,
-    same_directive/2,       % +Directive, -Standard
     source_file/1           % -File
 ]).
 
 :- use_module(library(lists), [member/2]).
 :- use_module(library(synod_calls)).
+:- use_module(library(synod_directives), [declaration/2]).
 :- use_module(library(synod_host)).
 
 :- dynamic(imported/3).         % File, What, PIs (or all): what a file imports
@@ -38,114 +35,6 @@ A goal gets its imports just before it is solved.
 :- dynamic(late/3).             % File, To, Declaration: it follows clauses of a predicate that it declares
 :- dynamic(converted/1).        % File: the machine reads a converted text in its place
 :- dynamic(reads/2).            % Path, File: the text of the file is read from there
-:- dynamic(declared/2).         % Type, Name: an operator of declare_directives/0
-
-%%%% Directives.
-
-%% declare_directives is det.
-%
-% Declares directives as operators, as in `:- dynamic foo/1.`, and the soft cut, while a program is read.
-declare_directives :-
-    (   member(Name, [dynamic, discontiguous, exported, initialization, meta_predicate, multifile, replicated, table]),
-        declare(1150, fx, Name),
-        fail
-    ;   declare_soft_cut
-    ).
-
-declare_soft_cut :-
-    declare(1050, xfy, *->).
-
-declare(Priority, Type, Name) :-
-    (   current_op(_, Type, Name) -> true
-    ;   op(Priority, Type, Name),
-        assertz(declared(Type, Name))
-    ).
-
-%% forget_directives is det.
-%
-% Removes these operators, since they change how terms are written.
-forget_directives :-
-    (   retract(declared(Type, Name)), op(0, Type, Name), fail
-    ;   true
-    ).
-
-%% same_directive(+Directive, -Standard) is semidet.
-%
-% Standard does here what Directive does in other systems.
-same_directive(ensure_loaded(What), use_module(What)).
-same_directive(include(What), use_module(What)).
-same_directive(load_files(What, _), use_module(What)).
-same_directive(use_module(library(Name)), use_module(library(Other))) :-
-    nonvar(Name),
-    other_library(Name, Other).
-same_directive(use_module(library(Name), PIs), use_module(library(Other), PIs)) :-
-    nonvar(Name),
-    other_library(Name, Other).
-same_directive(initialization(Goal, When), initialization(Whole)) :-
-    (   When == main -> Whole = (Goal, halt)
-    ;   Whole = Goal
-    ).
-same_directive(encoding(_), initialization(true)).
-same_directive(style_check(_), initialization(true)).
-same_directive(license(_), initialization(true)).
-same_directive(module_transparent(_), initialization(true)).
-same_directive(noprofile(_), initialization(true)).
-same_directive(public(_), initialization(true)).
-
-% Libraries of SWI-Prolog, and where their predicates are here.
-other_library(clpfd, clpz).
-other_library(tabling, synod_tabling).
-other_library(dcg/basics, dcg_basics).
-other_library(Name, swi) :-
-    member(Name, [
-        aggregate, apply, apply_macros, backcomp, main, occurs, option, prolog_stack, readutil, solution_sequences,
-        strings, system, thread, yall
-    ]).
-
-%% is_goal(+Directive) is semidet.
-%
-% Whether a directive is a goal that the program can run, as in `:- write(hello), nl.`. It runs when the program has been
-% loaded.
-is_goal(Directive) :-
-    callable(Directive),
-    functor(Directive, Name, Arity),
-    \+ declaration(Name, Arity),
-    (   synod_calls:control(Name, Arity) -> true
-    ;   '$built_in_property'(Name, Arity) -> true
-    ;   synod_check:seen(_, Name/Arity) -> true
-    ;   brought(Name/Arity) -> true
-    ;   prolog_load_context(module, Module),
-        synod_calls:defines(Module, Name, Arity)
-    ).
-
-%% declares_first(+Directive, -Declaration, -Rest) is semidet.
-%
-% A directive such as `:- op(700, xfx, likes), op(700, xfx, hates).` is two: the machine cannot run declarations as goals.
-declares_first(Directive, Declaration, Rest) :-
-    nonvar(Directive),
-    Directive = (Declaration, Rest),
-    callable(Declaration),
-    functor(Declaration, Name, Arity),
-    declaration(Name, Arity),
-    !.
-
-declaration(agent, 1).
-declaration(attribute, 1).
-declaration(discontiguous, 1).
-declaration(exported, 1).
-declaration(exported, 2).
-declaration(dynamic, 1).
-declaration(initialization, 1).
-declaration(meta_predicate, 1).
-declaration(module, 2).
-declaration(multifile, 1).
-declaration(non_counted_backtracking, 1).
-declaration(op, 3).
-declaration(replicated, 1).
-declaration(set_prolog_flag, 2).
-declaration(table, 1).
-declaration(use_module, 1).
-declaration(use_module, 2).
 
 %%%% Plans.
 
@@ -299,22 +188,18 @@ directive(File, _, Imports, (:- use_module(library(swi), PIs))) :-
     load_library(swi),
     undefined_exports(File, swi, PIs).
 % The machine takes a list of characters for a string, and the library writes it as the program does.
-directive(File, Used, Imports, (:- swi_lists(Lists))) :-
+directive(File, Used, Imports, (:- swi_lists(Lists, File, Pairs))) :-
     (   member(import(swi, _), Imports) -> true
     ;   member(swi, Used)
     ),
-    host(char_lists(File), Lists).
+    host(char_lists(File), Lists),
+    host(clause_lists(File), Pairs).
 directive(_, _, Imports, (:- use_module(library(Library), PIs))) :-
     member(import(Library, PIs), Imports),
     load_library(Library),
     (   member(PI, PIs), assertz(brought(PI)), fail
     ;   Library \== swi
     ).
-% The machine's own halt/0 would end its process without a word to the node. library(synod) replaces it, too.
-directive(File, _, _, (goal_expansion(halt, synod:quit(0)) :- true)) :-
-    halts(File, 0).
-directive(File, _, _, (goal_expansion(halt(Status), synod:quit(Status)) :- true)) :-
-    halts(File, 1).
 % These are needed for what stands in the text, not for what is called.
 directive(File, Used, _, (:- use_module(library(Library)))) :-
     synod_check:has(File, Library),
@@ -350,13 +235,6 @@ missing_declaration(File, (:- dynamic(Name/Arity))) :-
 undefined_exports(File, Library, PIs) :-
     host(exports(Library), PIs0),
     findall(PI, ( member(PI, PIs0), \+ is_defined_for(File, PI), \+ synod_check:replicates(PI) ), PIs).
-
-% A goal that an expansion of the program may match is not among those that are called.
-halts(File, Arity) :-
-    \+ imported(File, library(synod), _),
-    (   synod_calls:called(_, _, File, _, halt, Arity, _) -> true
-    ;   synod_calls:expanded(_, _), \+ synod_calls:module_of(File, _) -> true
-    ).
 
 %% load_library(+Library) is det.
 %
@@ -460,25 +338,21 @@ undefined(PIs, Module, Name/Arity) :-
     \+ synod_calls:defines(Module, Name, Arity),
     \+ synod_calls:defines(user, Name, Arity).
 
-% The directive [File1, File2].
-files([], []).
-files([File|Files], [(:- use_module(File))|Terms]) :-
-    files(Files, Terms).
-
-% The machine takes one meta-predicate in a directive, and not all kinds of arguments. Fails if it takes Specs.
-standard_specs(Specs, Terms) :-
-    compound(Specs),
-    (   Specs = (A, B) -> Terms = [(:- meta_predicate(A)), (:- meta_predicate(B))]
-    ;   Specs =.. [Name|Kinds0],
-        member(Kind, Kinds0), other_kind(Kind, _) ->
-        findall(K, ( member(K0, Kinds0), ( other_kind(K0, K) -> true ; K = K0 ) ), Kinds),
-        Spec =.. [Name|Kinds],
-        Terms = (:- meta_predicate(Spec))
+%% is_goal(+Directive) is semidet.
+%
+% Whether a directive is a goal that the program can run, as in `:- write(hello), nl.`. It runs when the program has been
+% loaded.
+is_goal(Directive) :-
+    callable(Directive),
+    functor(Directive, Name, Arity),
+    \+ declaration(Name, Arity),
+    (   synod_calls:control(Name, Arity) -> true
+    ;   '$built_in_property'(Name, Arity) -> true
+    ;   synod_check:seen(_, Name/Arity) -> true
+    ;   brought(Name/Arity) -> true
+    ;   prolog_load_context(module, Module),
+        synod_calls:defines(Module, Name, Arity)
     ).
-
-other_kind(Kind, Standard) :-
-    atom(Kind),
-    member(Kind-Standard, [(^)-0, (//)-2, (*)-(?)]).
 
 % Imports have to be there before the first clause is expanded. A module's can follow its declaration; others are made
 % here, in the module user.
@@ -536,12 +410,7 @@ user:term_expansion((:- use_module(What, PIs)), (:- use_module(Path, PIs))) :-
     synod_imports:path_of(What, Path).
 user:term_expansion((:- Directive), Terms) :-
     nonvar(Directive),
-    (   Directive = [_|_] -> synod_imports:files(Directive, Terms)
-    ;   synod_imports:declares_first(Directive, First, Rest) -> Terms = [(:- First), (:- Rest)]
-    ;   synod_imports:same_directive(Directive, Standard),
-        Terms = (:- Standard)
-    ;   Directive = meta_predicate(Specs),
-        synod_imports:standard_specs(Specs, Terms)
+    (   synod_directives:standard_terms(Directive, Terms0) -> Terms = Terms0
     ;   synod_imports:is_goal(Directive),
         Terms = (:- initialization(Directive))
     ).

@@ -10,8 +10,8 @@
     skip_clause/1           % +Stream
 ]).
 
+:- use_module(library(synod_directives)).
 :- use_module(library(synod_host)).
-:- use_module(library(synod_imports)).
 
 %% open_program(+File, -Stream, -IsConverted) is det.
 %
@@ -103,7 +103,7 @@ read_goal(File, Goal, Names) :-
 
 % Few goals need the operator, and each would pay for its declaration.
 read_with_soft_cut(File, Goal, Names, To) :-
-    synod_imports:declare_soft_cut,
+    declare_soft_cut,
     first_term(File, Goal, Names, From, To, Error),
     (   nonvar(Error) ->
         send_operators,

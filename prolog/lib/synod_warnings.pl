@@ -78,10 +78,11 @@ surprise(_, File, From, To, gives_float(Operator)) :-
     synod_dialect:divides(File, From, To, Operator),
     synod_imports:may_be_for_swi(File).
 surprise(_, File, From, To, writes_text) :-
-    synod_dialect:writes_text(File, From, To, Text),
-    \+ told(File, writes_text),
+    synod_check:checked(File),
+    \+ \+ synod_dialect:writes_text(File, _, _, _),
     synod_imports:may_be_for_swi(File),
     host(char_lists(File), Lists),
+    synod_dialect:writes_text(File, From, To, Text),
     \+ member(Text, Lists).
 surprise(_, File, From, To, maps_case) :-
     synod_dialect:char_test(File, From, To, case),

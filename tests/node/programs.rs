@@ -46,6 +46,20 @@ fn a_script_that_halts_is_told_its_warnings() {
 }
 
 #[test]
+fn a_script_may_halt_in_any_clause() {
+    let world = World::new();
+    for text in [
+        "main :- write(hello), nl, halt.\n:- initialization(main).\n",
+        ":- module(m, []).\nmain :- write(hello), nl, halt(0).\n:- main.\n",
+        "main :- write(hello), nl, Goal = halt, call(Goal).\n:- initialization(main).\n",
+        "main :- write(hello), nl.\n:- initialization(main, main).\n",
+    ] {
+        let ran = world.run(["run", &world.program("script.pl", text)]);
+        assert_eq!((ran.code, ran.stdout.as_str()), (0, "hello\n"), "{text}: {ran:?}");
+    }
+}
+
+#[test]
 fn programs_that_cannot_be_loaded_say_why() {
     for (text, why) in [
         (":- use_module(library(synod)).\n:- use_module(library(no_such)).\n", "no_such"),
@@ -56,6 +70,7 @@ fn programs_that_cannot_be_loaded_say_why() {
         (":- use_module(library(synod)).\n:- initialization(halt(1)).\n", "halt(1)"),
         (":- initialization((write(so_far), throw(e))).\n", "it printed: so_far"),
         (":- initialization((write(so_far), halt(1))).\n", "it printed: so_far"),
+        ("main :- fail.\n:- initialization(main, main).\n", "main failed"),
         // Directives do not run after an error.
         (":- table p(_,min).\n:- initialization(halt).\n", "wrong.pl:1:1: tables have no modes"),
         (

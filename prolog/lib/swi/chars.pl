@@ -111,6 +111,26 @@ known_lists(Strings) :-
         bb_put(swi_lists, Strings1)
     ).
 
+%% clause_lists(+File, +Pairs) is det.
+%
+% The same for texts that the file also has as strings: End-String for each clause that has one only as a list. They are
+% lists in its body.
+clause_lists(File, Pairs) :-
+    (   member(End-String, Pairs), assertz(swi:clause_list(End, File, String)), fail
+    ;   true
+    ).
+
+% Those of the clause that is being loaded. The reader may have taken the character behind its full stop.
+own_lists(Strings) :-
+    (   \+ \+ clause_list(_, _, _),
+        synod_imports:source_file(File),
+        prolog_load_context(stream, Stream) ->
+        synod_source:position(Stream, Next),
+        Last is Next-1,
+        findall(String, ( swi:clause_list(Next, File, String) ; swi:clause_list(Last, File, String) ), Strings)
+    ;   Strings = []
+    ).
+
 is_known_list(String) :-
     bb_get(swi_lists, Lists),
     Lists = [_|_],
@@ -174,7 +194,8 @@ is_no_text(Term) :-
 % Body builds the known lists of Body0 first.
 with_lists(Body0, Body) :-
     (   nonvar(Body0), Body0 = (Goal, _), nonvar(Goal), Goal = swi:cells(_, _) -> fail
-    ;   without_lists(Body0, Body1, Lists, []),
+    ;   own_lists(Own),
+        without_lists(Body0, Own, Body1, Lists, []),
         Lists = [_|_],
         building(Lists, Body1, Body)
     ).
@@ -183,24 +204,24 @@ building([], Body, Body).
 building([String-List|Lists], Body0, (swi:cells(String, List), Body)) :-
     building(Lists, Body0, Body).
 
-without_lists(Term0, Term, Lists0, Lists) :-
+without_lists(Term0, Own, Term, Lists0, Lists) :-
     (   ( var(Term0) ; atomic(Term0) ; hides_list(Term0) ) ->
         Term = Term0,
         Lists0 = Lists
     ;   is_text(Term0) ->
-        (   is_known_list(Term0) -> Lists0 = [Term0-Term|Lists]
+        (   ( is_known_list(Term0) ; memberchk(Term0, Own) ) -> Lists0 = [Term0-Term|Lists]
         ;   Term = Term0,
             Lists0 = Lists
         )
     ;   Term0 =.. [Name|Terms0],
-        all_without_lists(Terms0, Terms, Lists0, Lists),
+        all_without_lists(Terms0, Own, Terms, Lists0, Lists),
         Term =.. [Name|Terms]
     ).
 
-all_without_lists([], [], Lists, Lists).
-all_without_lists([X|Xs], [Y|Ys], Lists0, Lists) :-
-    without_lists(X, Y, Lists0, Lists1),
-    all_without_lists(Xs, Ys, Lists1, Lists).
+all_without_lists([], _, [], Lists, Lists).
+all_without_lists([X|Xs], Own, [Y|Ys], Lists0, Lists) :-
+    without_lists(X, Own, Y, Lists0, Lists1),
+    all_without_lists(Xs, Own, Ys, Lists1, Lists).
 
 % Goals that show only the members.
 hides_list(member(_, _)).

@@ -278,7 +278,7 @@ original_(user:A0, A) :- original(A0, A).
 original_(swi:A0, A) :- original_of(A0, A).
 original_(Goal0, Goal) :-
     functor(Goal0, Name, _),
-    takes_goal(Name),
+    has_expansion(Name),
     Name \== (:),
     Goal0 =.. [_|As0],
     originals(As0, As),
@@ -518,9 +518,9 @@ all_named([V|Vs], Names0, [Name=V|Names]) :-
 % source_clauses(+File, -Sources): Sources are source(Clause, Names).
 source_clauses(File, Sources) :-
     (   File \== [], catch(synod_source:open_program(File, Stream, _), _, fail) ->
-        synod_imports:declare_directives,
+        synod_directives:declare_directives,
         catch(swi:source_clauses(Stream, -1, Sources), _, Sources = []),
-        synod_imports:forget_directives,
+        synod_directives:forget_directives,
         close(Stream)
     ;   Sources = []
     ).
@@ -561,8 +561,9 @@ user:term_expansion(Clause, _) :-
     swi:active(_),
     swi:note_stored(Clause),
     fail.
-user:term_expansion((:- swi_lists(Strings)), (:- initialization(true))) :-
-    swi:known_lists(Strings).
+user:term_expansion((:- swi_lists(Strings, File, Pairs)), (:- initialization(true))) :-
+    swi:known_lists(Strings),
+    swi:clause_lists(File, Pairs).
 user:goal_expansion((X = Y), swi:terminal(Y, X)) :- var(X), swi:is_terminal(Y), swi:active(_).
 user:goal_expansion(assert(C), assertz(C1)) :- swi:active(M), ( M == user -> C1 = C ; C1 = M:C ).
 user:goal_expansion(assertz(C), swi:assertz_(C)) :- swi:active_alone.

@@ -15,8 +15,8 @@ main :-
 - A program's own definition of a predicate wins, except for format/2 and format/3.
 - Strings are lists of characters. Text that stands in the program or comes from a predicate for
   strings is written as text, and a list of characters such as `[a,b]` as a list; the empty string
-  is `[]`. Facts and events do not keep the two apart: from them, `[a,b]` is text. So it is in a file
-  that also has `"ab"`.
+  is `[]`. Facts and events do not keep the two apart: from them, `[a,b]` is text. So it is in a clause
+  that also has `"ab"`, and in the heads of a file that has.
 - The standard order of terms has numbers by their values: for the predicates of this library,
   and in the whole of a program that imports it.
 - Text in a grammar rule matches codes, too, but only in a file that imports this library, or has
@@ -93,6 +93,8 @@ main :-
     member/2, memberchk/2, reverse/2, same_length/2
 ]).
 
+:- dynamic(clause_list/3).      % End, File, String: see clause_lists/2
+
 :- meta_predicate(aggregate(?, :, ?)).
 :- meta_predicate(aggregate_all(?, 0, ?)).
 :- meta_predicate(apply(:, ?)).
@@ -150,39 +152,39 @@ needs_no_expansion(Body) :-
         needs_no_expansion(B)
     ;   Body = (\+ A) -> needs_no_expansion(A)
     ;   functor(Body, Name, _),
-        \+ takes_goal(Name)
+        \+ has_expansion(Name)
     ).
 
-% Or it is one that synod_terms replaces.
-takes_goal(acyclic_term).
-takes_goal(ground).
-takes_goal(term_variables).
-takes_goal((:)).
-takes_goal(aggregate).
-takes_goal(aggregate_all).
-takes_goal(apply).
-takes_goal(asserta).
-takes_goal(assertz).
-takes_goal(bagof).
-takes_goal(call).
-takes_goal(call_cleanup).
-takes_goal(call_nth).
-takes_goal(catch).
-takes_goal(clause).
-takes_goal(exclude).
-takes_goal(findall).
-takes_goal(foldl).
-takes_goal(forall).
-takes_goal(ignore).
-takes_goal((not)).
-takes_goal(include).
-takes_goal(maplist).
-takes_goal(once).
-takes_goal(predsort).
-takes_goal(retract).
-takes_goal(retractall).
-takes_goal(setup_call_cleanup).
-takes_goal(with_output_to).
+% The loader expands its arguments, or synod_terms replaces it.
+has_expansion(acyclic_term).
+has_expansion(ground).
+has_expansion(term_variables).
+has_expansion((:)).
+has_expansion(aggregate).
+has_expansion(aggregate_all).
+has_expansion(apply).
+has_expansion(asserta).
+has_expansion(assertz).
+has_expansion(bagof).
+has_expansion(call).
+has_expansion(call_cleanup).
+has_expansion(call_nth).
+has_expansion(catch).
+has_expansion(clause).
+has_expansion(exclude).
+has_expansion(findall).
+has_expansion(foldl).
+has_expansion(forall).
+has_expansion(ignore).
+has_expansion((not)).
+has_expansion(include).
+has_expansion(maplist).
+has_expansion(once).
+has_expansion(predsort).
+has_expansion(retract).
+has_expansion(retractall).
+has_expansion(setup_call_cleanup).
+has_expansion(with_output_to).
 
 user:goal_expansion('$swi_body'(Body), [Body]).
 

@@ -71,8 +71,6 @@ expansions(M, [
     (goal_expansion(abolish(PI), synod:abolish(M, PI)) :- true),
     (goal_expansion(clause(H, B), synod:clause(M, H, B)) :- true),
     (goal_expansion(predicate_property(H, P), synod:property(H, P)) :- true),
-    (goal_expansion(halt, synod:quit(0)) :- true),
-    (goal_expansion(halt(Status), synod:quit(Status)) :- true),
     (goal_expansion(consult(File), synod:consult(M, File)) :- true),
     (goal_expansion(set_prolog_flag(Flag, Value), synod:set_flag(Flag, Value)) :- true)
 ]).

@@ -26,6 +26,10 @@ user:term_expansion(_, _) :-
     synod:note_declared,
     fail.
 
+% In every module: the machine's own halt/0 would end its process without a word to the node.
+user:goal_expansion(halt, synod:quit(0)).
+user:goal_expansion(halt(Status), synod:quit(Status)).
+
 % Registers the functors whose goals are looked at for expansion at all.
 user:goal_expansion(assertz(_), _) :- fail.
 user:goal_expansion(asserta(_), _) :- fail.
@@ -34,7 +38,5 @@ user:goal_expansion(retractall(_), _) :- fail.
 user:goal_expansion(abolish(_), _) :- fail.
 user:goal_expansion(clause(_, _), _) :- fail.
 user:goal_expansion(predicate_property(_, _), _) :- fail.
-user:goal_expansion(halt, _) :- fail.
-user:goal_expansion(halt(_), _) :- fail.
 user:goal_expansion(consult(_), _) :- fail.
 user:goal_expansion(set_prolog_flag(_, _), _) :- fail.

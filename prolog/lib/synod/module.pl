@@ -109,7 +109,8 @@ taken as in SWI-Prolog, too: `:- dynamic p/1.`, `:- Goal.`, `?- Goal.`, `:- [fil
 `initialization/2`, `:- if`, `library(clpfd)`, `*->`, `not/1`, quoted text over several lines, back-quoted codes, and `\+`
 in grammar rules.
 Directives that are goals run when the program has been loaded; a warning says so if one changes clauses below it.
-`halt/0` while a program is loaded ends it as a script.
+`halt/0` while a program is loaded ends it as a script. So does `initialization(main, main)`, with an error if `main`
+fails.
 
 These differ: files cannot load each other in a circle, and `|` in a grammar rule needs an import of `library(dcgs)`.
 A module does not see the predicates of `user`: it calls `user:Goal`, or declares arguments by `meta_predicate/1`.

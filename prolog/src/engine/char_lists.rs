@@ -1,11 +1,12 @@
 //! Lists of characters that a program has written as lists. The machine does not tell them from strings, but
 //! `library(swi)` writes `[x,y]` as a list if it knows that the program has written one.
 
+use super::clauses::clauses;
 use std::collections::BTreeSet;
 use synod_core::term::Term;
 use synod_core::term::text::{self, Dialect, PieceKind, Pieces};
 
-/// Returns the texts of the lists of one-character atoms, without those that the text also has in double quotes.
+/// Returns the texts of the lists of one-character atoms, sorted, without those that the text also has in double quotes.
 pub(super) fn char_lists(text: &str) -> Vec<String> {
     let (mut lists, mut strings) = (BTreeSet::new(), BTreeSet::new());
     let mut pieces = Pieces::new(text);
@@ -17,6 +18,19 @@ pub(super) fn char_lists(text: &str) -> Vec<String> {
         }
     }
     lists.difference(&strings).cloned().collect()
+}
+
+/// Returns the lists that only their own clause tells from strings, with the offset at which it ends.
+pub(super) fn clause_lists(text: &str) -> Vec<(usize, String)> {
+    let everywhere = char_lists(text);
+    let (mut lists, mut end) = (Vec::new(), 0);
+    for clause in clauses(text) {
+        end += clause.len();
+        let own = char_lists(clause).into_iter();
+        let own = own.filter(|list| everywhere.binary_search(list).is_err());
+        lists.extend(own.map(|list| (end, list)));
+    }
+    lists
 }
 
 /// Returns the characters of a list, whose pieces behind its bracket these are.
@@ -59,5 +73,6 @@ mod tests {
 q('[e,f]', 0'[, [g], [+, -], '\\0\\', [h]).";
         assert_eq!(char_lists(text), ["'\n", "+-", "Ab", "g", "h", "xy"]);
         assert_eq!(char_lists("[a,"), [""; 0]);
+        assert_eq!(clause_lists("p([a], [b]). q(\"a\"). r([a], \"a\")."), [(12, "a".to_owned())]);
     }
 }

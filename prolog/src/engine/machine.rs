@@ -8,7 +8,7 @@ use std::io::{Read, Write};
 
 /// Synod's libraries, each after those that it uses, since `use_module(library(N))` finds a module that was loaded
 /// under that name. `synod` is last, because it hooks into the loader.
-const LIBRARIES: [(&str, &str); 26] = [
+const LIBRARIES: [(&str, &str); 27] = [
     ("synod_terms", include_str!("../../lib/synod_terms.pl")),
     ("synod_host", include_str!("../../lib/synod_host.pl")),
     ("synod_copies", include_str!("../../lib/synod_copies.pl")),
@@ -18,6 +18,7 @@ const LIBRARIES: [(&str, &str); 26] = [
     ("synod_keyed", ":- module(synod_keyed, [])."),
     ("synod_text", ":- module(synod_text, [])."),
     ("cbor", include_str!("../../lib/cbor.pl")),
+    ("synod_directives", include_str!("../../lib/synod_directives.pl")),
     ("synod_dialect", include_str!("../../lib/synod_dialect.pl")),
     ("synod_calls", include_str!("../../lib/synod_calls.pl")),
     ("synod_operators", include_str!("../../lib/synod_operators.pl")),

@@ -24,6 +24,7 @@ crate::tests! {
     generated_names_beside_facts_are_a_warning
     a_goal_gets_its_imports
     a_goal_with_a_list_of_letters_is_solved
+    a_list_of_letters_stays_one_beside_the_same_text
     a_programs_own_predicates_win
     own_predicates_with_the_names_of_meta_predicates_are_plain
     goals_are_solved_in_their_modules
@@ -180,6 +181,8 @@ fn included_clauses_stand_where_they_are_included() {
     };
     let program = "c(1).\n:- include(part).\nc(3).\n";
     let mut node = Node::start(program, with_part("c(2)."));
+    assert_eq!(node.query("c(X)").0, ["X = 1", "X = 2", "X = 3"]);
+    let mut node = Node::start("c(1). :- include(\n  part). c(3).\n", with_part("c(2)."));
     assert_eq!(node.query("c(X)").0, ["X = 1", "X = 2", "X = 3"]);
     let mut node = Node::launch(&format!("{program}a b.\n"), with_part("c(2).\n\nc d.\n"));
     let FromEngine::NotLoaded { problems, .. } = node.next_frame() else { panic!("loaded") };
@@ -345,6 +348,15 @@ fn a_goal_with_a_list_of_letters_is_solved() {
     let mut node = Node::start(":- use_module(library(swi)).\n", Options::side());
     assert_eq!(node.query("member(X, [a,b])").0, ["X = a", "X = b"]);
     assert_eq!(node.query("memberchk(b, [a,b])").0, ["true"]);
+}
+
+fn a_list_of_letters_stays_one_beside_the_same_text() {
+    let program = r#":- use_module(library(swi)).
+% Offsets count bytes: äöü
+list(A) :- format(atom(A), "~w", [[a,b]]).
+text(A) :- format(atom(A), "~w", ["ab"]). last(A) :- format(atom(A), "~w", [f([a,b])])."#;
+    let mut node = Node::start(program, Options::side());
+    assert_eq!(node.query("list(A), text(B), last(C)").0, ["A = '[a,b]', B = ab, C = 'f([a,b])'"]);
 }
 
 fn a_programs_own_predicates_win() {

@@ -4,7 +4,7 @@ use super::{Host, Reply, sources};
 use crate::engine::arguments::{
     arity_of, chars, encoded_within, index, indicators, is_true, number, unknown,
 };
-use crate::engine::char_lists::char_lists;
+use crate::engine::char_lists::{char_lists, clause_lists};
 use crate::engine::errors::{self, Ball};
 use crate::engine::evaluator::Evaluator;
 use crate::engine::facts::encoded;
@@ -152,6 +152,13 @@ impl Host {
             "char_lists" => {
                 let lists = char_lists(&self.loading.text(&chars(&arg)));
                 Ok(Reply::Term(Term::List(lists.into_iter().map(Term::string).collect())))
+            }
+            "clause_lists" => {
+                let pair = |(end, list)| {
+                    Term::structure("-", [Term::integer(end as u64), Term::string(list)])
+                };
+                let lists = clause_lists(&self.loading.text(&chars(&arg)));
+                Ok(Reply::Term(Term::List(lists.into_iter().map(pair).collect())))
             }
             "source" => self.source(&chars(&arg)).map(Reply::Term),
             "text" => self.file_of(&chars(&arg)).map(Reply::Term),
