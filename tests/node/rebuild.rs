@@ -205,6 +205,26 @@ fn the_way_back_has_the_program_and_all_facts_from_before() {
 }
 
 #[test]
+fn another_agent_takes_transactions_right_after_an_exchange() {
+    let world = World::new();
+    let node = world.up_with("bank", &bank(0));
+    let other =
+        world.program("other.pl", ":- use_module(library(synod)).\n:- replicated(noted/1).");
+    world.run_ok(["run", "--detach", &other]);
+    world.run_ok(["rebuild", "bank", &world.program("new.pl", &bank(1))]);
+    // Goals at the same time leave several engines that wait for the next one.
+    let slow = ["query", "--agent", "other", "between(1, 300000, N), N < 0"];
+    std::thread::scope(|scope| {
+        for _ in 0..3 {
+            scope.spawn(|| assert_eq!(world.run(slow).code, 1));
+        }
+    });
+    world.run_ok(["rebuild", "accept", "bank"]);
+    world.run_ok(["transact", "--agent", "other", "assertz(noted(1))"]);
+    node.down();
+}
+
+#[test]
 fn an_event_that_ends_the_engines_of_a_rebuild_counts_as_failed() {
     let world = World::new();
     let node = world.up_with("bank", &bank(0));

@@ -226,6 +226,11 @@ impl Engine {
         self.space.subjects().changes() != self.subject_changes
     }
 
+    /// Whether the feed no longer has the changes that the replica lacks, as after the exchange of a rebuild.
+    pub(super) fn is_behind(&self) -> bool {
+        self.space.feed().changes_after(self.version, 0).is_none()
+    }
+
     /// Whether the replica must be updated soon even if there are no triggers: see
     /// [`synod_space::Feed::is_ageing`].
     pub(super) fn is_ageing(&self) -> bool {

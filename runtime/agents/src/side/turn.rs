@@ -103,7 +103,9 @@ impl AgentHandle {
             // An engine may have ended while it waited.
             let is_fresh = |since: &Instant| is_toplevel || since.elapsed() < WARM_TIMEOUT;
             warm.retain(|(engine, since)| {
-                is_fresh(since) && !engine.has_ended() && !engine.has_old_subjects()
+                // A transaction would fail in one that is behind: it is not solved again.
+                let is_current = !engine.has_old_subjects() && !engine.is_behind();
+                is_fresh(since) && !engine.has_ended() && is_current
             });
             warm.pop().map(|(engine, _)| engine)
         }?;
