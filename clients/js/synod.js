@@ -177,6 +177,10 @@ export class Synod {
    * @param {Options} [options]
    */
   constructor(url, token, options = {}) {
+    // `URL` would take the host of `localhost:7600` for a scheme.
+    if (!/^\s*https?:\/\//i.test(String(url))) {
+      throw new TypeError('the address of the node has to begin with http:// or https://: `synod web url` prints it');
+    }
     this.#url = new URL(url).href.replace(/\/+$/, '');
     if (typeof token !== 'string') throw new TypeError('the token is missing: `synod web token` makes one');
     this.#token = token.trim();

@@ -165,3 +165,10 @@ test('the node tells how it is', async (t) => {
   const { agents } = await synod.status();
   assert.ok(agents.some(({ name }) => name === 'bank'));
 });
+
+test('an address without its scheme is refused at once', () => {
+  for (const address of ['localhost:7600', '127.0.0.1:7600', 'ws://localhost:7600', '/', undefined]) {
+    assert.throws(() => new Synod(address, token), { name: 'TypeError', message: /http:\/\/ or https:\/\// });
+  }
+  for (const address of [new URL(url), ` ${url}\n`, 'HTTPS://example.org/synod']) new Synod(address, token).close();
+});
