@@ -50,7 +50,10 @@ fn describe(event: &ChangeEvent) -> String {
         ChangeEvent::Asserted(change) => line("assertz", change),
         ChangeEvent::Retracted(change) => line("retract", change),
         ChangeEvent::Missed { after } => {
-            format!("% the watch has ended: changes came too fast behind index {after}")
+            format!(
+                "% the watch has ended after index {after}: the facts were exchanged or loaded anew, or changed too \
+                 fast; :watch again"
+            )
         }
     }
 }
