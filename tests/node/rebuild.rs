@@ -283,6 +283,47 @@ fn an_exchange_tells_what_it_does_not_do_and_the_past_knows_of_it() {
 }
 
 #[test]
+fn an_exchange_does_not_undo_transactions_unasked() {
+    let world = World::new();
+    let node = world.up_with("bank", &bank(0));
+    node.broadcast("deposit(1, 10)");
+    node.wait_query("bank", "account(1, 10)");
+    world.run_ok(["transact", "retract(account(1, 10)), assertz(account(1, 7))"]);
+    let same = world.program("same.pl", &bank(0));
+    let is_refused = || {
+        let swap = world.run(["rebuild", "bank", &same, "--swap"]);
+        assert!(swap.code == 2 && swap.stderr.contains("undo what transactions"), "{swap:?}");
+        assert_eq!(accounts(&node, "bank"), [(1, 7)].into());
+    };
+    is_refused();
+    for verb in ["diff", "accept"] {
+        let told = world.run(["rebuild", verb, "bank"]);
+        assert!(told.code == 0 && told.stderr.contains("account/2 at index"), "{told:?}");
+    }
+    // The way back undoes nothing, and returns what was written.
+    let back = world.run(["rebuild", "back", "bank"]);
+    assert!(back.code == 0 && !back.stderr.contains("transactions"), "{back:?}");
+    is_refused();
+    // What was given up once stands in the way of no later rebuild.
+    world.run_ok(["rebuild", "accept", "bank"]);
+    world.run_ok(["rebuild", "bank", &world.program("fee.pl", &bank(1)), "--swap"]);
+    assert_eq!(accounts(&node, "bank"), [(1, 9)].into());
+    node.down();
+}
+
+#[test]
+fn the_commands_of_a_predicate_include_its_exchange() {
+    let world = World::new();
+    let node = world.up_with("bank", &bank(0));
+    world.run_ok(["rebuild", "bank", &world.program("fee.pl", &bank(1)), "--swap"]);
+    for (functor, is_named) in [("account/2", true), ("seen/1", true), ("count/2", false)] {
+        let shown = world.run(["log", "show", "--functor", functor]);
+        assert_eq!(shown.stdout.contains(" exchange "), is_named, "{functor}: {shown:?}");
+    }
+    node.down();
+}
+
+#[test]
 fn an_exchange_names_the_letters_that_come_back() {
     let world = World::new();
     let text = bank(0)

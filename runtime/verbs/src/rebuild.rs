@@ -6,6 +6,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 use synod_api::{AgentInfo, Problem, RebuildInfo, RebuildRequest};
 use synod_cli::{Client, Failure, Global, Out, Progress, Table, Verdict, encode, say, units};
+use synod_store::past::NOT_REBUILT;
 use tokio::time::sleep;
 
 /// How often the progress is shown.
@@ -30,7 +31,7 @@ pub(crate) struct Rebuild {
     /// Begin with the events from an index or a time on [default: beginning, if the log is whole]
     #[arg(long, env = "SYNOD_FROM", value_name = "PLACE", hide_env = true)]
     from: Option<String>,
-    /// Take the agent's place as soon as it has caught up, unless that empties a predicate or brings back a forgotten subject
+    /// Take the agent's place as soon as it has caught up, unless that empties a predicate, undoes transactions or brings back a forgotten subject
     #[arg(long, env = "SYNOD_SWAP", hide_env = true, value_parser = units::switch())]
     swap: bool,
 }
@@ -134,6 +135,7 @@ fn check_swap(info: &RebuildInfo) -> Result<(), Failure> {
     let name = &info.agent;
     let emptied = info.predicates.iter().filter(|of| of.old > 0 && of.new == 0);
     let emptied: Vec<&str> = emptied.map(|of| &*of.predicate).collect();
+    let mut warnings = info.rebuild.iter().flat_map(|rebuild| &rebuild.warnings);
     let why = if !emptied.is_empty() {
         format!("the new program has no facts of {}", emptied.join(", "))
     } else if !info.revived.is_empty() {
@@ -141,6 +143,8 @@ fn check_swap(info: &RebuildInfo) -> Result<(), Failure> {
             "the rebuild has facts about subjects that were forgotten: {}",
             info.revived.join(", ")
         )
+    } else if warnings.any(|warning| warning.text.starts_with(NOT_REBUILT)) {
+        "the exchange would undo what transactions have written beside the handlers".to_owned()
     } else {
         return Ok(());
     };

@@ -12,6 +12,7 @@ mod nodes;
 mod predicates;
 mod sealing;
 mod swap;
+mod transactions;
 mod warnings;
 
 use super::alias::prefix;
@@ -123,6 +124,8 @@ impl Agents {
                     let mut info = self.info(rebuild).await;
                     info.warnings.extend(self.warn_of_exchange(&agent, rebuild).await?);
                     info.warnings.extend(warnings::of_revived(rebuild, &revived));
+                    info.warnings
+                        .extend(transactions::warn_of(&agent, rebuild, &predicates).await?);
                     if let Some(why) = self.why_overtaken(&agent.space, name).await? {
                         info.warnings.push(warnings::warning(&info.program, why));
                     }

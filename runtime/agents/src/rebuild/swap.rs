@@ -3,7 +3,7 @@
 use super::exchange::PREVIOUS_FILE;
 use super::predicates::shared_by;
 use super::warnings::{has_changed, of_revived, warning};
-use super::{difference, not_rebuilt};
+use super::{difference, not_rebuilt, transactions};
 use crate::context::AgentHandle;
 use crate::definition::Definition;
 use crate::letters::opened;
@@ -100,16 +100,14 @@ impl Agents {
             return Err(error("refused", text));
         }
         // This reads all facts, so it is done while both still run.
-        let mut revived = Vec::new();
-        if agent.space.subjects().is_used() {
-            let shared = shared_by(&rebuild.definition);
-            revived = difference::of(&agent.space, &agent.definition.name, shared).await?.revived;
-        }
-        let revived = of_revived(&rebuild, &revived);
+        let shared = shared_by(&rebuild.definition);
+        let difference = difference::of(&agent.space, &agent.definition.name, shared).await?;
+        let revived = of_revived(&rebuild, &difference.revived);
+        let lost = transactions::warn_of(&agent, &rebuild, &difference.predicates).await?;
         let agents = self.clone();
         let swapped = tokio::spawn(async move { agents.stop_and_swap(&agent, &rebuild).await });
         let mut info = swapped.await.map_err(|_| stopping())??;
-        info.warnings.extend(revived);
+        info.warnings.extend(revived.into_iter().chain(lost));
         Ok(info)
     }
 

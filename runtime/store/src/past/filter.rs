@@ -1,5 +1,6 @@
 //! Selection of commands in a log.
 
+use super::entry::is_exchange_of;
 use super::{At, FactGoal, PastError};
 use serde::{Deserialize, Serialize};
 use synod_api::clock::unix_micros;
@@ -62,7 +63,7 @@ pub struct Filter {
     /// The agent whose command it is.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub agent: Option<String>,
-    /// The predicate or functor, `name/arity`, of one of its effects.
+    /// The predicate or functor, `name/arity`, of one of its effects, or a predicate that it exchanges.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub functor: Option<String>,
     /// A goal that a changed fact matches, as text. Its entries are those of
@@ -91,6 +92,7 @@ impl Filter {
         let is_by = |agent: &String| entry.agent.as_ref() == Some(agent);
         let is_of = |functor: &String| {
             entry.effects.iter().any(|LogEffect { functor: of, .. }| of.as_ref() == Some(functor))
+                || is_exchange_of(entry, functor)
         };
         self.agent.as_ref().is_none_or(is_by) && self.functor.as_ref().is_none_or(is_of)
     }

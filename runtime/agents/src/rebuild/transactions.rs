@@ -1,0 +1,81 @@
+//! The facts that were written beside an agent's handlers. No event leads to them, so a rebuild lacks them.
+
+use super::warnings::warning;
+use crate::alias::prefix;
+use crate::context::AgentHandle;
+use crate::stopping;
+use std::collections::BTreeMap;
+use synod_api::{ErrorBody, FactsDifference, Problem, REBUILD_SUFFIX};
+use synod_core::command::{Command, Op, Origin, Transaction};
+use synod_core::kb::Indicator;
+use synod_store::past::{At, NOT_REBUILT, Past, PastError};
+
+/// Names the predicates whose facts differ, and that transactions have written. Reads the log if any differ.
+pub(super) async fn warn_of(
+    agent: &AgentHandle,
+    rebuild: &AgentHandle,
+    predicates: &[FactsDifference],
+) -> Result<Option<Problem>, ErrorBody> {
+    let differing = predicates.iter().filter(|of| of.removed + of.added > 0);
+    let differing: Vec<&String> = differing.map(|of| &of.predicate).collect();
+    if differing.is_empty() {
+        return Ok(None);
+    }
+    let past = agent.space.past().await.map_err(|e| e.body())?;
+    let name = agent.definition.name.clone();
+    let written = tokio::task::spawn_blocking(move || last_written(&past, &name)).await;
+    let written = written.map_err(|_| stopping())?.map_err(|e| e.body())?;
+    let lost = written.iter().filter(|(of, _)| differing.contains(&&of.to_string()));
+    let lost: Vec<String> = lost.map(|(of, index)| format!("{of} at index {index}")).collect();
+    let text = format!(
+        "{NOT_REBUILT}, so write it again after the exchange if it is due; `synod log show --fact` finds it, the last of {}",
+        lost.join(", ")
+    );
+    let file = rebuild.definition.program.display().to_string();
+    Ok((!lost.is_empty()).then(|| warning(&file, text)))
+}
+
+/// Returns for each predicate the last transaction of a client that its facts come from. Blocks.
+fn last_written(past: &Past, agent: &str) -> Result<BTreeMap<Indicator, u64>, PastError> {
+    let (place, mut commands) = match past.place_before(At::Index(0)) {
+        Err(PastError::Gone { first }) => past.place_before(At::Index(first - 1)),
+        whole => whole,
+    }?;
+    let (rebuild, prefix) = (format!("{agent}{REBUILD_SUFFIX}"), prefix(agent));
+    let (mut written, mut index) = (BTreeMap::<Indicator, u64>::new(), place.index);
+    while let Some((_, command)) = commands.next_command()? {
+        index += 1;
+        match Command::decode(&command) {
+            Ok(Command::Transact(transaction)) if is_of_client(&transaction) => {
+                let predicates = transaction.ops.iter().filter_map(|op| match op {
+                    Op::Assert { fact, .. } => Indicator::of(fact),
+                    Op::Retract { predicate, .. } => Some(predicate.clone()),
+                    Op::Emit { .. } => None,
+                });
+                written.extend(predicates.map(|of| (of, index)));
+            }
+            // What was written is put aside with the facts, and `back` returns it.
+            Ok(Command::Exchange(exchange)) => {
+                for (one, other) in exchange.predicates {
+                    let (of_one, of_other) = (written.remove(&one), written.remove(&other));
+                    written.extend(of_other.map(|index| (one, index)));
+                    written.extend(of_one.map(|index| (other, index)));
+                }
+            }
+            // A new rebuild begins without facts.
+            Ok(Command::Rewind(rewind)) if rewind.agent == rebuild => {
+                written.retain(|of, _| !of.name.starts_with(&*prefix));
+            }
+            _ => {}
+        }
+    }
+    Ok(written)
+}
+
+/// Whether a transaction is neither a handler's, nor one by which a node seals or forgets facts. Those retract without having
+/// read anything, which no goal can.
+fn is_of_client(transaction: &Transaction) -> bool {
+    let retracts = transaction.ops.iter().any(|op| matches!(op, Op::Retract { .. }));
+    let is_of_node = retracts && transaction.reads.is_empty();
+    !is_of_node && !matches!(transaction.origin, Origin::Agent { .. })
+}
