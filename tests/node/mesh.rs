@@ -146,6 +146,36 @@ fn members_reach_each_other_by_their_addresses_through_restarts_and_kills() {
 }
 
 #[test]
+fn a_network_admits_nobody_once_its_space_is_left_nor_by_another_of_that_name() {
+    let Some(hosts) = Hosts::at_home("a network of a space that was left", 2) else { return };
+    hosts.take_part(0, json!({"ip": "10.10.10.1/24"}));
+    hosts.take_part(1, json!({}));
+    hosts.wait_ping(1, "10.10.10.1");
+    let says = |text: &str| hosts.network(1)["remarks"].to_string().contains(text);
+
+    let mut leave = hosts.sites.inside(1, crate::world::SYNOD);
+    leave.args(["space", "leave", "home"]).env("SYNOD_DATA", &hosts.worlds[1].data);
+    let said = String::from_utf8(leave.output().unwrap().stderr).unwrap();
+    assert!(said.contains("`synod net rm office` removes it"), "{said}");
+    wait_for("the network to miss its space", || says("has left the space home"));
+    assert_eq!(hosts.network(1)["peers"], json!([]));
+
+    hosts.node(1).post("/v1/spaces", &json!({"name": "home"}));
+    wait_for("the network to refuse the other space", || says("an earlier space home"));
+    let guest = json!({"guest": "phone", "at": "192.0.2.1"});
+    for (verb, request) in [("set", json!({"ip": "10.10.10.7"})), ("export", guest)] {
+        let path = format!("/v1/networks/office/{verb}");
+        let (_, answer) = hosts.node(1).ask("POST", &path, &request).unwrap();
+        assert_eq!(answer["code"], "not_found", "{verb}: {answer}");
+    }
+    assert_eq!(hosts.node(1).space("home")["facts"], 0, "nothing is claimed there");
+
+    let removed = hosts.node(1).post("/v1/networks/office/remove", &json!({})).to_string();
+    assert!(!removed.contains("still has"), "{removed}");
+    assert_eq!(hosts.take_part(1, json!({"ip": "10.10.20.1/24"})), "10.10.20.1/24");
+}
+
+#[test]
 fn what_cannot_go_straight_is_relayed_until_it_can() {
     let Some(hosts) = Hosts::at_home("a relay in a private network", 3) else { return };
     let addresses: Vec<String> = (0..3).map(|n| hosts.take_part(n, json!({}))).collect();

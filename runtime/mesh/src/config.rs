@@ -6,6 +6,8 @@ use std::net::{IpAddr, Ipv4Addr};
 use std::path::{Path, PathBuf};
 use synod_api::hex::{fixed, hex};
 use synod_api::{ErrorBody, error};
+use synod_capability::Host;
+use synod_space::Space;
 use synod_store::folder::{FolderError, random_key, write_json};
 use synod_udp_shim::network::{DEVICE_PREFIX, MAX_DEVICE_NAME, Prefix};
 
@@ -72,6 +74,26 @@ impl Config {
 
     pub(crate) fn space_id(&self) -> Result<[u8; 32], ErrorBody> {
         fixed(&self.space_id).ok_or_else(|| damaged(&self.name, "its space's id cannot be read"))
+    }
+
+    /// The network's space. The error is `not_found` if the node has left it. The name alone does not tell: another space,
+    /// with other members, may have it by then.
+    pub(crate) fn space_on(&self, host: &dyn Host) -> Result<Space, ErrorBody> {
+        let Self { name, space, .. } = self;
+        let text = match host.space(space) {
+            Ok(found) if found.id() == self.space_id()? => return Ok(found),
+            Ok(_) => format!(
+                "it belongs to an earlier space {space}, not to the one that this node has: `synod net rm {name}`, and add \
+                 it again if it is meant for these members"
+            ),
+            Err(why) if why.code == "not_found" => {
+                format!(
+                    "this node has left the space {space}: join that again, or `synod net rm {name}`"
+                )
+            }
+            Err(why) => return Err(why),
+        };
+        Err(error("not_found", text))
     }
 
     pub(crate) fn with_guests(&self, guests: Vec<Guest>) -> Self {

@@ -80,7 +80,7 @@ impl Networks {
         let endpoint = endpoint(&at, running.config.port)?;
         let secret = random_key().map_err(|e| error("internal", e.to_string()))?;
         let key = BASE64.encode(&Plane::new(secret, Ipv4Addr::UNSPECIFIED).key());
-        let space = host.space(&config.space)?;
+        let space = config.space_on(host)?;
         let guest = Guest { name: request.guest.clone(), key, address: Ipv4Addr::UNSPECIFIED };
         let address = admit(net, &space, &running, config, guest).await?;
         lock(&running.guests).clone_from(&config.guests);

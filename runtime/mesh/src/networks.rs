@@ -175,7 +175,7 @@ impl Networks {
         let mut networks = self.file.read()?;
         let config = networks.iter_mut().find(|known| known.name == name);
         let config = config.ok_or_else(|| unknown(name))?;
-        let space = host.space(&config.space)?;
+        let space = config.space_on(&**host)?;
         let before = self.lock().remove(name);
         let was_open = matches!(before, Some(Ok(_)));
         close(before.and_then(Result::ok)).await;
@@ -223,9 +223,10 @@ impl Networks {
         if let Err(e) = std::fs::remove_file(self.keys_file(name)) {
             tracing::debug!("the keys of the network {name} are not there: {e}");
         }
-        let is_withdrawn = match host.space(&config.space) {
+        let is_withdrawn = match config.space_on(&**host) {
             Ok(space) => self.withdraw(net, &space, name).await,
-            Err(_) => false,
+            // The members withdraw the claim of a node that has left.
+            Err(why) => why.code == "not_found",
         };
         let remark = format!(
             "the space {} still has this node's address, because it cannot be written now: add and remove the network \

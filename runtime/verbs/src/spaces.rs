@@ -212,6 +212,7 @@ async fn leave(client: &Client, name: &str, global: &Global) -> Result<Verdict, 
              `synod space recover`"
         ));
     }
+    remark_on_networks(client, name).await;
     let mut out = global.out();
     if out.is_json() {
         out.json(&left)?;
@@ -221,6 +222,18 @@ async fn leave(client: &Client, name: &str, global: &Global) -> Result<Verdict, 
         out.line(format_args!("left {name}; what this node had of it is in {}", left.aside))?;
     }
     Ok(Verdict::Yes)
+}
+
+/// Names the private networks of a space that was left. A node may be built without them, and then has no such route.
+async fn remark_on_networks(client: &Client, space: &str) {
+    let networks: Vec<Value> = client.get("/v1/networks").await.unwrap_or_default();
+    let of_space = networks.iter().filter(|network| network["space"] == space);
+    for name in of_space.filter_map(|network| network["name"].as_str()) {
+        say(format_args!(
+            "synod: the network {name} keeps its device, and reaches no member until this node joins {space} again: \
+             `synod net rm {name}` removes it"
+        ));
+    }
 }
 
 async fn set_retention(

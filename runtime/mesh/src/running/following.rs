@@ -45,12 +45,15 @@ struct View {
 pub(crate) async fn follow(running: Weak<Running>, net: Arc<Net>, host: Arc<dyn Host>) {
     loop {
         let Some(this) = running.upgrade() else { return };
-        let space = host.space(&this.config.space);
+        let space = this.config.space_on(&*host);
         // Before the space is read, so that no change is missed.
         let applied = space.as_ref().ok().map(|space| space.feed().follow());
         let wanted = Arc::clone(&this.wanted);
         let updated = match &space {
             Ok(space) => this.update(&net, space).await,
+            Err(why) if why.code == "not_found" => {
+                this.drop_members(&net).await.and(Err(why.clone()))
+            }
             Err(why) => Err(why.clone()),
         };
         let trouble = updated.err().map(|why| why.message);
@@ -83,7 +86,7 @@ pub(crate) async fn follow(running: Weak<Running>, net: Arc<Net>, host: Arc<dyn 
 impl Running {
     /// Learns who takes part, before anybody can ask: until its first update the network would seem to have no members.
     pub(crate) async fn learn_members(&self, net: &Net, host: &dyn Host) {
-        let Ok(space) = host.space(&self.config.space) else { return };
+        let Ok(space) = self.config.space_on(host) else { return };
         if let Ok(Some(view)) = timeout(MEMBERS_TIMEOUT, self.view(net, &space)).await {
             *lock(&self.members) = view.members;
         }
@@ -137,6 +140,13 @@ impl Running {
             return Err(error("no_quorum", text));
         }
         Ok(())
+    }
+
+    /// Admits no member any more: without the space, this node would never hear that one of them is removed.
+    async fn drop_members(self: &Arc<Self>, net: &Net) -> Result<(), ErrorBody> {
+        self.configure(net, &[], &[]).await;
+        lock(&self.members).clear();
+        self.lead_to(Vec::new()).await
     }
 
     async fn lead_to(self: &Arc<Self>, members: Vec<Claim>) -> Result<(), ErrorBody> {
