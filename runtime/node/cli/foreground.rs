@@ -317,6 +317,8 @@ pub(crate) fn block_on<T>(
     let is_terminal = io::IsTerminal::is_terminal(&io::stderr());
     let has_colour = is_terminal && std::env::var_os("NO_COLOR").is_none_or(|no| no.is_empty());
     let log = tracing_subscriber::fmt().with_writer(io::stderr).with_ansi(has_colour);
+    // A line that cannot be written, as on a full disk, would be reported on stderr again, by a macro that panics then.
+    let log = log.log_internal_errors(false);
     // Kademlia warns of an empty routing table, which is normal in a new network, and gossipsub of each guest that asks
     // for a place in a mesh. The swarm names each host of the gateway.
     let libp2p = if level > LevelFilter::INFO { level } else { level.min(LevelFilter::ERROR) };
