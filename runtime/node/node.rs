@@ -23,6 +23,7 @@ mod recovering;
 mod rejoining;
 mod removing;
 mod sessions;
+mod silence;
 mod spaces;
 mod start;
 mod tail;

@@ -1,7 +1,8 @@
-//! Tests of clients of a node whose disk is full.
+//! Tests of a node whose disk is full, and of its clients and peers.
 
 use crate::disk::{FACTS, fill, node_on_disk_of, on_disk_of, with_mounts};
-use crate::world::wait_for;
+use crate::group::{Place, SPACE, ticket};
+use crate::world::{World, wait_for};
 use serde_json::json;
 use std::fs;
 
@@ -88,5 +89,53 @@ fn an_engine_that_has_nothing_to_begin_with_says_so() {
         fs::remove_file(filler).unwrap();
         assert_eq!(world.run_ok(["query", "X = 1"]), "X = 1.\n");
         node.down();
+    });
+}
+
+#[test]
+fn a_node_runs_although_its_own_log_finds_no_room() {
+    with_mounts("full_disk::a_node_runs_although_its_own_log_finds_no_room", || {
+        let world = on_disk_of("32m");
+        let node = world.up(&["--min-free", "0"]);
+        node.broadcast("p(1)");
+        node.down();
+        fill(&world, 0);
+        world.run_ok(["up", "--detach"]);
+        let shown = world.run(["log", "show"]);
+        world.run_ok(["down"]);
+        assert!(shown.stdout.contains("p(1)"), "{shown:?}");
+        assert_eq!(fs::read(world.data.join("node.log")).unwrap(), b"", "no line found room");
+    });
+}
+
+#[test]
+fn a_voter_that_waits_for_room_counts_as_away() {
+    with_mounts("full_disk::a_voter_that_waits_for_room_counts_as_away", || {
+        let (mut alpha, mut beta) = (Place::new("alpha"), Place::new("beta"));
+        alpha.start().post("/v1/spaces", &json!({ "name": SPACE }));
+        let ticket = ticket(&alpha, json!({}));
+        beta.start();
+        assert_eq!(beta.join(&ticket).0, 200);
+        let disk = on_disk_of("32m");
+        let world = World::of_folder(&disk.data);
+        let _stuck = world.up(&["--node", "stuck", "--no-mdns", "--min-free", "0"]);
+        world.run_ok(["space", "join", &ticket]);
+        wait_for("three voters", || alpha.node().space(SPACE)["voters_reachable"] == 3);
+        fill(&world, 0);
+        // The log has allocated some room ahead.
+        let large = format!("p(\"{}\")", "x".repeat(100 << 10));
+        wait_for("the disk to be found full", || {
+            alpha.node().broadcast(&large);
+            world.run_ok(["status"]).contains("the disk is full")
+        });
+        wait_for("alpha to lead and to miss a voter", || {
+            drop(alpha.world.run(["space", "transfer", "alpha"]));
+            let space = alpha.node().space(SPACE);
+            space["role"] == "leader" && space["voters_reachable"] == 2
+        });
+        let shown = alpha.world.run(["space", "members"]);
+        assert!(shown.stderr.contains("stuck has a connection but does not answer"), "{shown:?}");
+        let removed = alpha.world.run(["space", "remove", "beta"]);
+        assert!(removed.stderr.contains("nothing can be written without stuck"), "{removed:?}");
     });
 }

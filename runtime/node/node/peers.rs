@@ -1,5 +1,6 @@
 //! The network side of a node: peers, gossip, calls, readiness.
 
+use super::silence::silent_members;
 use super::{Inner, LOCAL, Node, copies};
 use std::sync::Arc;
 use std::time::Duration;
@@ -181,11 +182,14 @@ impl Node {
         let me = net.me().to_bytes();
         let voters: Vec<_> = membership
             .members()
-            .values()
-            .filter(|member| member.part == MemberRole::Voter)
+            .iter()
+            .filter(|(_, member)| member.part == MemberRole::Voter)
             .collect();
-        let is_there = |peer: &[u8]| peer == me || net.reaches(peer, &space.id());
-        let reachable = voters.iter().filter(|member| is_there(&member.peer)).count();
+        let silent = silent_members(space);
+        let is_there = |id: &u64, peer: &[u8]| {
+            peer == me || net.reaches(peer, &space.id()) && !silent.contains(id)
+        };
+        let reachable = voters.iter().filter(|(id, member)| is_there(id, &member.peer)).count();
         let leader = leader.and_then(|id| membership.members().get(&id)).map(|m| m.node.clone());
         let progress = space.member_progress();
         let lag =

@@ -6,7 +6,7 @@ use super::recovering::renew_engines;
 use super::rejoining::{
     MEMBERS_LOST, has_lost_members, member_file, wait_until_member, watch_membership,
 };
-use super::{LOCAL, Node, StartError, observing, stopping_error};
+use super::{LOCAL, Node, StartError, observing, silence, stopping_error};
 use bytes::Bytes;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
@@ -410,6 +410,10 @@ impl Node {
         let is_waiting =
             leader.is_none() && !space.is_observed() && membership.members().is_empty();
         let waiting = is_waiting.then(|| NO_LOG_YET.to_owned());
+        let silent = silence::silent_members(&space);
+        let stuck = silent.iter().filter_map(|id| membership.members().get(id));
+        let stuck = stuck.filter(|member| net.is_connected(&member.peer));
+        let remarks = waiting.into_iter().chain(stuck.map(|member| silence::remark(&member.node)));
         let info = |(&id, member): (&u64, &synod_core::apply::Member)| {
             let reached = reached.get(&id).filter(|_| Some(id) != me);
             MemberInfo {
@@ -426,7 +430,8 @@ impl Node {
                 .to_owned(),
                 is_leader: leader == Some(id),
                 is_here: me == Some(id),
-                is_connected: me == Some(id) || net.is_connected(&member.peer),
+                is_connected: me == Some(id)
+                    || net.is_connected(&member.peer) && !silent.contains(&id),
                 lag: reached.map(|reached| reached.lag),
             }
         };
@@ -447,7 +452,7 @@ impl Node {
             gone_on: space.superseded_by(),
             members: membership.members().iter().map(info).collect(),
             observers: observing::observers(&self.0.folder.name, &space, &net, index),
-            remarks: waiting.into_iter().chain(self.two_histories(space.name())).collect(),
+            remarks: remarks.chain(self.two_histories(space.name())).collect(),
         })
     }
 
