@@ -403,6 +403,17 @@ fn no_card_sees_anything_of_the_groups_and_all_else_goes_its_way() {
         let captured = drain(&capture);
         assert_eq!(captured.len(), 25);
         assert!(captured.iter().filter(|(bytes, ..)| bytes == &long).count() == 5);
+        // The marks of VPNs and routing policies make no difference.
+        let near = bound("127.0.0.1:0");
+        for mark in [0x6d6f_6c65, 0x0200_0000, u32::MAX] {
+            socket2::SockRef::from(&sender).set_mark(mark).unwrap();
+            let left: u64 = (0..20).map(|_| sent(b"x", "10.9.0.2:9".parse().unwrap())).sum();
+            assert!(left >= 20, "{left} of 20 datagrams with the mark {mark:x} left the host");
+            sender.send_to(b"near", near.local_addr().unwrap()).unwrap();
+            assert_eq!(recv(&near).0, b"near");
+            sender.send_to(b"marked", TO).unwrap();
+            assert_eq!(next(&capture)[0].0, b"marked");
+        }
         // What has a time-to-live of 0 stays on the host, and is not captured.
         socket2::SockRef::from(&sender).set_multicast_ttl_v4(0).unwrap();
         sender.send_to(b"mine", TO).unwrap();

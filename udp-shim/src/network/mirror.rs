@@ -3,7 +3,7 @@
 //! - What this host sends to a tunnel's groups goes its way as if there were no tunnel: the kernel alone decides which
 //!   applications receive it, and on which interface. A complete copy goes by `lo` to the capturing socket (`dup`,
 //!   `tproxy`), with its original addresses. Copies are not tracked, not routed, and reach no other socket.
-//! - It does not leave the host. It is marked with one bit, and what has this bit is forwarded to `lo` at the
+//! - It does not leave the host. It is marked, and what has this mark is forwarded to `lo` at the
 //!   interface's `egress` hook, and dropped there. If it were dropped earlier, senders that ask for errors
 //!   (`IP_RECVERR`) would get one. Unlike ports, a mark also stays on the fragments of a datagram that exceeds the
 //!   interface's MTU.
@@ -31,12 +31,31 @@ use std::fmt::Write as _;
 use std::net::Ipv4Addr;
 use std::time::Duration;
 
-/// The bit that keeps a packet on this host. The other bits of its mark stay as they are.
-const LOCAL: u32 = 0x0800_0000;
-/// The bit of a copy.
-const COPY: u32 = 0x0400_0000;
-/// The bit of a packet that was forwarded to `lo` to be dropped.
-const DROPPED: u32 = 0x0200_0000;
+/// What the rules have made of a packet. The upper half of its mark says so as a whole: single bits are also set in the
+/// marks of VPNs and routing policies, whose packets would be dropped.
+#[derive(Clone, Copy)]
+enum Stage {
+    /// It stays on this host.
+    Local = 0x5359,
+    Copy = 0x535a,
+    /// It was forwarded to `lo` to be dropped.
+    Dropped = 0x535b,
+}
+
+/// The statement that takes the stage off a packet.
+const NO_STAGE: &str = "meta mark set meta mark and 0xffff";
+
+impl Stage {
+    /// The expression that matches packets at this stage.
+    fn test(self) -> String {
+        format!("meta mark and 0xffff0000 == {:#x}0000", self as u16)
+    }
+
+    /// The statement that puts a packet at this stage.
+    fn set(self) -> String {
+        format!("{NO_STAGE} or {:#x}0000", self as u16)
+    }
+}
 
 /// The priorities of the chains that copy. They follow other programs' rules, so that what these drop is not copied.
 const ANSWERED: i32 = 9_999;
@@ -100,7 +119,7 @@ impl Mirror {
                 "{delivered} udp checksum 0 delete @sources {{ ip saddr . udp sport }}\n\
                  {delivered} udp checksum {CAPTURE_REPLIES} udp checksum set 0 add @sources {{ ip saddr . udp sport }}"
             );
-            let kept = format!("meta mark set meta mark and {} or {LOCAL}", !COPY);
+            let kept = Stage::Local.set();
             script.push_str(&self.reply_chains("ip", &learn, ("127.0.0.1", &kept)));
             let others = format!("ip saddr {VIRTUAL} ip saddr != {own} accept\nip ttl 0 accept\n");
             script.push_str(&mirror_chain("ip", &others, &to, "127.0.0.1"));
@@ -117,7 +136,7 @@ impl Mirror {
                 .push_str(&notrack_chain(&format!("{set_ports}meta mark {MARK} notrack accept\n")));
             let delivered = format!("{} {}", own_marks(), sent_by(port));
             let learn = format!("{delivered} add @sources {{ ip6 saddr . udp sport }}");
-            let nowhere = format!("ip6 daddr set {NOWHERE} meta mark set meta mark and {}", !COPY);
+            let nowhere = format!("ip6 daddr set {NOWHERE} {NO_STAGE}");
             script.push_str(&self.reply_chains("ip6", &learn, ("::1", &nowhere)));
             script.push_str(&mirror_chain("ip6", "ip6 hoplimit 0 accept\n", &to, "::1"));
             script.push_str(&capture_chain("ip6", &to, &format!("[::1]:{port}")));
@@ -166,15 +185,17 @@ impl Mirror {
         let listed = (!ranges.is_empty()).then(|| format!("{{ {} }}", ranges.join(", ")));
         let ports = listed.into_iter().chain(["@speakers".to_owned()]);
         let from = ports.map(|ports| format!("udp sport {ports} jump answers\n"));
+        let (is_local, is_copy, copy) =
+            (Stage::Local.test(), Stage::Copy.test(), Stage::Copy.set());
         format!(
             "chain answers {{\n\
              {ip} daddr . udp dport @sources update @sources {{ {ip} daddr . udp dport }} \
-             meta mark set meta mark or {COPY} dup to {lo} device \"lo\" {rest} accept\n}}\n\
+             {copy} dup to {lo} device \"lo\" {rest} accept\n}}\n\
              chain answered {{ type filter hook output priority {ANSWERED}; policy accept;\n\
              {learn}\n\
              {} accept\n\
-             meta mark and {COPY} == {COPY} accept\n\
-             meta mark and {LOCAL} == {LOCAL} accept\n\
+             {is_copy} accept\n\
+             {is_local} accept\n\
              oifname \"{DEVICE_PREFIX}*\" accept\n{}}}\n",
             own_marks(),
             from.collect::<String>()
@@ -215,18 +236,18 @@ fn notrack_chain(rules: &str) -> String {
 /// The chain that copies what is sent to the groups. Copies pass through it too.
 fn mirror_chain(ip: &str, others: &str, to: &str, lo: &str) -> String {
     let marks = own_marks();
-    let stays = format!("meta mark set meta mark and {} or {LOCAL}", !COPY);
+    let (is_copy, copy, stays) = (Stage::Copy.test(), Stage::Copy.set(), Stage::Local.set());
     let sender = format!("{ip} daddr . udp sport");
     format!(
         "chain mirrored {{ type filter hook output priority {MIRRORED}; policy accept;\n\
          {marks} accept\n\
-         meta mark and {COPY} == {COPY} accept\n\
+         {is_copy} accept\n\
          oifname \"{DEVICE_PREFIX}*\" accept\n\
          {others}\
          {to} oifname @segment udp dport {DISCOVERY} update @at_segment {{ {sender} }}\n\
          {to} oifname @segment udp dport != {DISCOVERY} update @at_segment {{ {sender} timeout {LEFT_AFTER} }}\n\
          {to} oifname != @segment {sender} @at_segment {stays} accept\n\
-         {to} add @speakers {{ udp sport }} meta mark set meta mark or {COPY} dup to {lo} device \"lo\" \
+         {to} add @speakers {{ udp sport }} {copy} dup to {lo} device \"lo\" \
          {stays}\n}}\n"
     )
 }
@@ -234,12 +255,12 @@ fn mirror_chain(ip: &str, others: &str, to: &str, lo: &str) -> String {
 /// The chain that passes copies to the capturing socket when they arrive on `lo`. If that is closed they are dropped,
 /// or applications would receive them as well.
 fn capture_chain(ip: &str, to: &str, at: &str) -> String {
+    let is_copy = Stage::Copy.test();
     let replies = format!("{ip} daddr . udp dport @sources");
-    let rule =
-        |kind| format!("iif \"lo\" meta mark and {COPY} == {COPY} {kind} tproxy to {at} accept\n");
+    let rule = |kind| format!("iif \"lo\" {is_copy} {kind} tproxy to {at} accept\n");
     format!(
         "chain captured {{ type filter hook prerouting priority -150; policy accept;\n{}{}\
-         iif \"lo\" meta mark and {COPY} == {COPY} {to} drop\n}}\n",
+         iif \"lo\" {is_copy} {to} drop\n}}\n",
         rule(to),
         rule(&replies)
     )
@@ -249,13 +270,14 @@ fn capture_chain(ip: &str, to: &str, at: &str) -> String {
 fn drop_chain() -> String {
     format!(
         "chain gone {{ type filter hook prerouting priority -450; policy accept;\n\
-         iif \"lo\" meta mark and {DROPPED} == {DROPPED} drop\n}}\n"
+         iif \"lo\" {} drop\n}}\n",
+        Stage::Dropped.test()
     )
 }
 
 /// The table for the interfaces' egress. It alone is replaced when the interfaces change.
 pub(super) fn egress_table(table: &str, interfaces: &[String]) -> String {
-    let marks = own_marks();
+    let (marks, is_local, dropped) = (own_marks(), Stage::Local.test(), Stage::Dropped.set());
     let mut script = format!("{}table netdev {table} {{\n", delete_table("netdev", table));
     for (n, interfaces) in interfaces.chunks(MAX_DEVICES).enumerate() {
         let interfaces: Vec<String> = interfaces.iter().map(|name| format!("\"{name}\"")).collect();
@@ -264,7 +286,7 @@ pub(super) fn egress_table(table: &str, interfaces: &[String]) -> String {
             script,
             "chain kept_{n} {{ type filter hook egress devices = {{ {interfaces} }} priority 0; policy accept;\n\
              {marks} drop\n\
-             meta mark and {LOCAL} == {LOCAL} meta mark set meta mark or {DROPPED} fwd to \"lo\"\n}}\n"
+             {is_local} {dropped} fwd to \"lo\"\n}}\n"
         );
     }
     script.push_str("}\n");
@@ -310,20 +332,20 @@ mod tests {
              meta l4proto udp notrack\n}\n\
              chain answers {\n\
              ip daddr . udp dport @sources update @sources { ip daddr . udp dport } \
-             meta mark set meta mark or 67108864 dup to 127.0.0.1 device \"lo\" \
-             meta mark set meta mark and 4227858431 or 134217728 accept\n}\n\
+             meta mark set meta mark and 0xffff or 0x535a0000 dup to 127.0.0.1 device \"lo\" \
+             meta mark set meta mark and 0xffff or 0x53590000 accept\n}\n\
              chain answered { type filter hook output priority 9999; policy accept;\n\
              meta mark 5462350 meta priority 0:fa1 udp checksum 0 delete @sources { ip saddr . udp sport }\n\
              meta mark 5462350 meta priority 0:fa1 udp checksum 1 udp checksum set 0 add @sources { ip saddr . udp sport }\n\
              meta mark 5462348-5462350 accept\n\
-             meta mark and 67108864 == 67108864 accept\n\
-             meta mark and 134217728 == 134217728 accept\n\
+             meta mark and 0xffff0000 == 0x535a0000 accept\n\
+             meta mark and 0xffff0000 == 0x53590000 accept\n\
              oifname \"syn-*\" accept\n\
              udp sport { 1044, 20005-20006 } jump answers\n\
              udp sport @speakers jump answers\n}\n\
              chain mirrored { type filter hook output priority 10000; policy accept;\n\
              meta mark 5462348-5462350 accept\n\
-             meta mark and 67108864 == 67108864 accept\n\
+             meta mark and 0xffff0000 == 0x535a0000 accept\n\
              oifname \"syn-*\" accept\n\
              ip saddr 127.64.0.0/10 ip saddr != 127.70.1.2 accept\n\
              ip ttl 0 accept\n\
@@ -334,20 +356,20 @@ mod tests {
              update @at_segment { ip daddr . udp sport timeout 2s }\n\
              ip daddr { 230.5.5.0-230.5.5.255, 239.0.0.2 } udp dport { 1044, 20005-20006 } \
              oifname != @segment ip daddr . udp sport @at_segment \
-             meta mark set meta mark and 4227858431 or 134217728 accept\n\
+             meta mark set meta mark and 0xffff or 0x53590000 accept\n\
              ip daddr { 230.5.5.0-230.5.5.255, 239.0.0.2 } udp dport { 1044, 20005-20006 } \
-             add @speakers { udp sport } meta mark set meta mark or 67108864 dup to 127.0.0.1 device \"lo\" \
-             meta mark set meta mark and 4227858431 or 134217728\n}\n\
+             add @speakers { udp sport } meta mark set meta mark and 0xffff or 0x535a0000 dup to 127.0.0.1 device \"lo\" \
+             meta mark set meta mark and 0xffff or 0x53590000\n}\n\
              chain captured { type filter hook prerouting priority -150; policy accept;\n\
-             iif \"lo\" meta mark and 67108864 == 67108864 \
+             iif \"lo\" meta mark and 0xffff0000 == 0x535a0000 \
              ip daddr { 230.5.5.0-230.5.5.255, 239.0.0.2 } udp dport { 1044, 20005-20006 } \
              tproxy to 127.0.0.1:4001 accept\n\
-             iif \"lo\" meta mark and 67108864 == 67108864 \
+             iif \"lo\" meta mark and 0xffff0000 == 0x535a0000 \
              ip daddr . udp dport @sources tproxy to 127.0.0.1:4001 accept\n\
-             iif \"lo\" meta mark and 67108864 == 67108864 \
+             iif \"lo\" meta mark and 0xffff0000 == 0x535a0000 \
              ip daddr { 230.5.5.0-230.5.5.255, 239.0.0.2 } udp dport { 1044, 20005-20006 } drop\n}\n\
              chain gone { type filter hook prerouting priority -450; policy accept;\n\
-             iif \"lo\" meta mark and 33554432 == 33554432 drop\n}\n}\n\
+             iif \"lo\" meta mark and 0xffff0000 == 0x535b0000 drop\n}\n}\n\
              table ip6 synod_1\ndelete table ip6 synod_1\n\
              table ip6 synod_1 {\n\
              set sources { type ipv6_addr . inet_service; flags dynamic,timeout; timeout 3600s; size 65535; }\n\
@@ -361,19 +383,19 @@ mod tests {
              meta mark 5462350 notrack accept\n}\n\
              chain answers {\n\
              ip6 daddr . udp dport @sources update @sources { ip6 daddr . udp dport } \
-             meta mark set meta mark or 67108864 dup to ::1 device \"lo\" \
-             ip6 daddr set ff11::5359 meta mark set meta mark and 4227858431 accept\n}\n\
+             meta mark set meta mark and 0xffff or 0x535a0000 dup to ::1 device \"lo\" \
+             ip6 daddr set ff11::5359 meta mark set meta mark and 0xffff accept\n}\n\
              chain answered { type filter hook output priority 9999; policy accept;\n\
              meta mark 5462348-5462350 meta priority 0:fa2 add @sources { ip6 saddr . udp sport }\n\
              meta mark 5462348-5462350 accept\n\
-             meta mark and 67108864 == 67108864 accept\n\
-             meta mark and 134217728 == 134217728 accept\n\
+             meta mark and 0xffff0000 == 0x535a0000 accept\n\
+             meta mark and 0xffff0000 == 0x53590000 accept\n\
              oifname \"syn-*\" accept\n\
              udp sport { 1044, 20005-20006 } jump answers\n\
              udp sport @speakers jump answers\n}\n\
              chain mirrored { type filter hook output priority 10000; policy accept;\n\
              meta mark 5462348-5462350 accept\n\
-             meta mark and 67108864 == 67108864 accept\n\
+             meta mark and 0xffff0000 == 0x535a0000 accept\n\
              oifname \"syn-*\" accept\n\
              ip6 hoplimit 0 accept\n\
              ip6 daddr { ff02::fb } udp dport { 1044, 20005-20006 } \
@@ -383,24 +405,24 @@ mod tests {
              update @at_segment { ip6 daddr . udp sport timeout 2s }\n\
              ip6 daddr { ff02::fb } udp dport { 1044, 20005-20006 } \
              oifname != @segment ip6 daddr . udp sport @at_segment \
-             meta mark set meta mark and 4227858431 or 134217728 accept\n\
+             meta mark set meta mark and 0xffff or 0x53590000 accept\n\
              ip6 daddr { ff02::fb } udp dport { 1044, 20005-20006 } add @speakers { udp sport } \
-             meta mark set meta mark or 67108864 dup to ::1 device \"lo\" \
-             meta mark set meta mark and 4227858431 or 134217728\n}\n\
+             meta mark set meta mark and 0xffff or 0x535a0000 dup to ::1 device \"lo\" \
+             meta mark set meta mark and 0xffff or 0x53590000\n}\n\
              chain captured { type filter hook prerouting priority -150; policy accept;\n\
-             iif \"lo\" meta mark and 67108864 == 67108864 \
+             iif \"lo\" meta mark and 0xffff0000 == 0x535a0000 \
              ip6 daddr { ff02::fb } udp dport { 1044, 20005-20006 } tproxy to [::1]:4002 accept\n\
-             iif \"lo\" meta mark and 67108864 == 67108864 \
+             iif \"lo\" meta mark and 0xffff0000 == 0x535a0000 \
              ip6 daddr . udp dport @sources tproxy to [::1]:4002 accept\n\
-             iif \"lo\" meta mark and 67108864 == 67108864 \
+             iif \"lo\" meta mark and 0xffff0000 == 0x535a0000 \
              ip6 daddr { ff02::fb } udp dport { 1044, 20005-20006 } drop\n}\n\
              chain gone { type filter hook prerouting priority -450; policy accept;\n\
-             iif \"lo\" meta mark and 33554432 == 33554432 drop\n}\n}\n\
+             iif \"lo\" meta mark and 0xffff0000 == 0x535b0000 drop\n}\n}\n\
              table netdev synod_1\ndelete table netdev synod_1\n\
              table netdev synod_1 {\n\
              chain kept_0 { type filter hook egress devices = { \"eth0\", \"wlan0\" } priority 0; policy accept;\n\
-             meta mark 5462348-5462350 drop\nmeta mark and 134217728 == 134217728 \
-             meta mark set meta mark or 33554432 fwd to \"lo\"\n}\n}\n"
+             meta mark 5462348-5462350 drop\nmeta mark and 0xffff0000 == 0x53590000 \
+             meta mark set meta mark and 0xffff or 0x535b0000 fwd to \"lo\"\n}\n}\n"
         );
     }
 
