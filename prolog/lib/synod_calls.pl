@@ -23,6 +23,7 @@ expansion of the program may match are ignored, too.
 :- dynamic(spec/3).             % Name, Arity, Spec: declared by meta_predicate/1
 :- dynamic(module_of/2).        % File, Module
 :- dynamic(has_control/1).      % File: it has a goal that synod_control rewrites
+:- dynamic(has_open_call/0).    % a goal is a variable
 :- dynamic(cleared/3).          % File, Name, Arity: a goal is retractall/1 of it
 :- dynamic(expanded/2).         % Kind (term or goal), Pattern: what an expansion of the program matches
 
@@ -139,7 +140,7 @@ calls_of(Goal, PIs) :-
 %%%% Goals. These predicates note what they find as a side effect, and may succeed several times or fail.
 
 goals(Goal, P) :-
-    callable(Goal),
+    is_certain(Goal, P),
     (   Goal = Module:Goal1 ->
         within(Module, P, P1),
         goals(Goal1, P1)
@@ -155,6 +156,12 @@ goals(Goal, P) :-
         ;   arguments(Goal, Name, Arity, 0, P)
         )
     ).
+
+is_certain(Goal, P) :-
+    (   var(Goal), P \== goal, \+ has_open_call -> assertz(has_open_call)
+    ;   true
+    ),
+    callable(Goal).
 
 note_added(Goal, p(File, From, To, _, Via)) :-
     functor(Goal, Adder, 1),
@@ -314,7 +321,7 @@ library_meta(Name, Arity, Spec) :-
 
 closure(Extra, Goal, P) :-
     (   Extra =:= 0 -> goals(Goal, P)
-    ;   callable(Goal),
+    ;   is_certain(Goal, P),
         (   Goal = Module:Goal1 ->
             within(Module, P, P1),
             closure(Extra, Goal1, P1)
@@ -331,7 +338,7 @@ is_lambda('+\\').
 is_lambda('^').
 
 existential(Goal, P) :-
-    nonvar(Goal),
+    is_certain(Goal, P),
     (   Goal = _^Goal1 -> existential(Goal1, P)
     ;   goals(Goal, P)
     ).

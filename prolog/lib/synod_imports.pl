@@ -5,7 +5,7 @@ an import brings, is imported from the library that has it. The check pass plans
 first clause of the file, so that the loader knows then which arguments are goals. `:- agent(autoload(false)).` turns
 this off.
 
-A goal gets its imports just before it is solved.
+A goal gets its imports just before it is solved, and so does one that a program has as data and calls.
 */
 
 :- module(synod_imports, [
@@ -105,6 +105,7 @@ plain_directive(File, (:- meta_predicate(Spec))) :-
 
 needed_directive(File, Directive) :-
     (   \+ no_imports, import_directive(File, Directive)
+    ;   \+ no_imports, import_hook(File, Directive)
     ;   missing_declaration(File, Directive)
     ).
 
@@ -121,6 +122,26 @@ import_directive(File, Directive) :-
     ;   Imports = Imports0
     ),
     directive(File, Used, Imports, Directive).
+
+% A term with the name of a library's predicate may be data for good, or be asserted. So it is imported only if it is
+% called: the machine expands a goal that it finds undefined.
+import_hook(File, (user:goal_expansion(Goal, _) :- synod_imports:import_called(Name/Arity, Module), fail)) :-
+    synod_calls:has_open_call,
+    host(named_in(File), Named),
+    findall(PI, needed(File, PI), Needed),
+    sort(Named, PIs),
+    member(Name/Arity, PIs),
+    \+ member(Name/Arity, Needed),
+    \+ synod_check:seen(_, Name/Arity),
+    \+ synod_calls:known(Name, Arity),
+    \+ synod_calls:defines(user, Name, Arity),
+    functor(Goal, Name, Arity),
+    ( synod_calls:module_of(File, Module) -> true ; Module = user ).
+
+% The hook also gets the goals of clauses that are being read, those of libraries too.
+import_called(PI, Module) :-
+    \+ catch(( prolog_load_context(stream, Stream), synod_source:position(Stream, _) ), _, fail),
+    import_undefined([PI], Module).
 
 % Its grammar rules are about codes.
 is_for_swi(File) :-
@@ -143,12 +164,22 @@ needs_swi(File, PI) :-
     ;   true
     ).
 
+% Scryer's programs import format/2, and those of agents are Scryer's.
+needs_swi(File, format/Arity) :-
+    \+ synod_check:uses_synod,
+    \+ is_for_scryer(File),
+    needed(File, format/Arity).
+
 %% may_be_for_swi(+File) is semidet.
 %
 % A file that does not have library(swi), and imports nothing by which one sees that it was written for Scryer.
 may_be_for_swi(File) :-
     \+ has_swi(File),
-    \+ ( member(Library, [between, charsio, dcgs, format, iso_ext, reif]), imported(File, library(Library), _) ).
+    \+ is_for_scryer(File).
+
+is_for_scryer(File) :-
+    member(Library, [between, charsio, dcgs, format, iso_ext, reif]),
+    imported(File, library(Library), _).
 
 types_as_swi(File) :-
     synod_dialect:char_test(File, _, _, swi),

@@ -97,13 +97,12 @@ not replicated. It gives file, line and the name that may have been meant.
 A program need not import what it calls: what it does not define is imported from the library of Scryer Prolog that has
 it, as SWI-Prolog's autoloader does. What the program defines always wins. Predicates for files, processes and the
 network, and those of `library(clpz)`, have to be imported; a warning names the library. `:- agent(autoload(false)).`
-turns this off. A goal that stands only in data, as in the rules of an interpreter, is not seen: import its library, such
-as `library(lists)`, or `library(swi)` for `not/1`.
+turns this off. A goal that stands only in data, as in the rules of an interpreter, is imported when it is first called.
 
 `library(swi)` has the everyday predicates of SWI-Prolog that Scryer lacks: strings, `format/2` with atoms, lambdas,
 `aggregate_all/3` and so on. In a file that imports it, `write/1`, `is/2` and other built-in predicates behave as there,
-too. It is imported by itself, at the cost of about 0.2 s, if a program calls something that only it has. `4/2` is
-then 2, and otherwise 2.0. So a file that computes with `/` or `**` and does not say what it is written for gets a warning,
+too. It is imported by itself, at the cost of about 0.2 s, if a program calls something that only it has, or
+`format/2` without `library(synod)`. `4/2` is then 2, and otherwise 2.0. So a file that computes with `/` or `**` and does not say what it is written for gets a warning,
 as does one whose `write("text")` would give a list. An import of `library(format)` or `library(dcgs)` says Scryer. These are
 taken as in SWI-Prolog, too: `:- dynamic p/1.`, `:- Goal.`, `?- Goal.`, `:- [file].`, `include/1`, `ensure_loaded/1`,
 `initialization/2`, `:- if`, `library(clpfd)`, `*->`, `not/1`, quoted text over several lines, back-quoted codes, and `\+`

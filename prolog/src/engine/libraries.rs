@@ -1,7 +1,8 @@
 //! Which library has a predicate that a program calls and neither defines nor imports.
 
 use super::arguments::{chars, indicators};
-use std::collections::BTreeMap;
+use super::clauses::code;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::LazyLock;
 use synod_core::term::Term;
 use synod_core::term::text::{self, Dialect};
@@ -133,6 +134,16 @@ pub(super) fn imports(predicates: &Term, used: &Term) -> Term {
     };
     let imports = imported_from(indicators(predicates), &used);
     Term::List(imports.into_iter().map(import).collect())
+}
+
+/// Returns the predicates that are imported by themselves and whose names are words of a text.
+pub(super) fn named_in(text: &str) -> Term {
+    let is_name = |word: &&str| word.starts_with(char::is_lowercase);
+    let names: BTreeSet<&str> = code(text).filter(is_name).collect();
+    let automatic = LIBRARIES.iter().filter(|library| library.is_automatic);
+    let exports = automatic.flat_map(|library| &library.exports);
+    let named = exports.filter(|(name, _)| names.contains(name.as_str()));
+    Term::List(named.cloned().map(indicator).collect())
 }
 
 fn indicator((name, arity): (String, u32)) -> Term {

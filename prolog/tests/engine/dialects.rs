@@ -6,6 +6,7 @@ use synod_prolog::frame::{FromEngine, Sandbox};
 
 crate::tests! {
     what_a_program_calls_is_imported
+    goals_in_data_are_imported_when_they_are_called
     an_import_that_changes_arithmetic_is_a_warning
     declarations_may_stand_in_one_directive
     declarations_may_follow_the_clauses
@@ -115,6 +116,30 @@ fn what_a_program_calls_is_imported() {
     );
 }
 
+fn goals_in_data_are_imported_when_they_are_called() {
+    let program = "
+try(G) :- G.
+map(F, X, Y) :- call(F, X, Y).
+goal(X, ( reverse([1,2], R), maplist(twice, R, X) )).
+twice(X, Y) :- Y is 2*X.
+p(X) :- try(member(X, [1])).
+p(X) :- map(length, [a,b], X).
+p(X) :- map(last, [1,3], X).
+p(X) :- goal(X, G), try(G).
+p(X) :- try(assertz(edges(a, b))), try(edges(a, X)).
+";
+    let answers = ["X = 1", "X = 2", "X = 3", "X = [4,2]", "X = b"];
+    for head in ["", ":- module(m, [p/1]).", ":- use_module(library(synod))."] {
+        let mut node = Node::start(&format!("{head}{program}"), Options::side());
+        assert_eq!(node.query("p(X)").0, answers, "{head}");
+    }
+    for head in ["", ":- module(m, [p/1])."] {
+        let early = ":- dynamic(q/1).\n:- initialization(( try(member(X, [7])), assertz(q(X)) )).";
+        let text = format!("{head}\n{early}\ntry(G) :- G.\np(X) :- q(X).");
+        assert_eq!(Node::start(&text, Options::side()).query("p(X)").0, ["X = 7"], "{head}");
+    }
+}
+
 fn an_import_that_changes_arithmetic_is_a_warning() {
     let program = "
 same(N, X) :- X is N/2.0 + float(N)/2 + round(N/2).
@@ -146,7 +171,10 @@ fn other_results_than_in_swi_prolog_are_warnings() {
         ("p(N, X) :- X is N/2.", "A // B is always an integer"),
         ("p(N, X) :- X is N**2.", "A ^ B is always an integer"),
         (r#"p :- write("Hello")."#, "as a list of characters"),
-        (r#"p :- format("Hello ~w~n", ["Ann"])."#, "as a list of characters"),
+        (
+            r#":- use_module(library(synod)). p :- format("~w~n", ["Ann"])."#,
+            "as a list of characters",
+        ),
     ] {
         let found = warnings(clause);
         assert!(matches!(&*found, [(1, _, text)] if text.contains(warning)), "{clause}: {found:?}");

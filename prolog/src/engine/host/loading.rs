@@ -352,10 +352,9 @@ impl Host {
 pub(super) fn program_output(output: &[u8]) -> Vec<u8> {
     let is_of_library = |line: &[u8]| {
         let rest = std::str::from_utf8(line.strip_prefix(b"% Warning: overwriting ")?).ok()?;
-        Some(
-            crate::engine::libraries::SYNOD
-                .contains(&format!("\n    {},", rest.split_once(" because")?.0)),
-        )
+        let export = format!("\n    {}", rest.split_once(" because")?.0);
+        let library = crate::engine::libraries::SYNOD;
+        Some([',', ' '].iter().any(|end| library.contains(&format!("{export}{end}"))))
     };
     let lines = output.split_inclusive(|byte| *byte == b'\n');
     let is_kept = |line: &&[u8]| {
@@ -377,6 +376,13 @@ fn line_and_column(text: &str, offset: u64) -> (u32, u32) {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn only_predicates_of_the_library_are_overwritten_without_a_warning() {
+        let warning = |name| format!("% Warning: overwriting {name} because the clauses differ\n");
+        let output = ["send/2", "agent_log/3", "own/1"].map(warning).concat();
+        assert_eq!(program_output(output.as_bytes()), warning("own/1").as_bytes());
+    }
 
     #[test]
     fn columns_count_characters_and_never_leave_the_text() {

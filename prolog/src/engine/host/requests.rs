@@ -149,6 +149,7 @@ impl Host {
             "library" => self.library(&arg).map(Reply::Term),
             "clause" => Ok(self.add_clause(arg)),
             "exports" => Ok(Reply::Term(libraries::exports(&arg))),
+            "named_in" => Ok(Reply::Term(libraries::named_in(&self.loading.text(&chars(&arg))))),
             "char_lists" => {
                 let lists = char_lists(&self.loading.text(&chars(&arg)));
                 Ok(Reply::Term(Term::List(lists.into_iter().map(Term::string).collect())))
