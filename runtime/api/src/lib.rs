@@ -13,6 +13,7 @@ pub mod moment;
 mod monitor;
 pub mod near;
 mod peers;
+pub mod quorum;
 mod rebuild;
 pub mod rfc3339;
 mod session;

@@ -4,10 +4,10 @@ use super::Node;
 use super::silence::silent_members;
 use std::time::Duration;
 use synod_api::clock::unix_micros;
+use synod_api::quorum::{needed, successors};
 use synod_api::{ErrorBody, MemberInfo, Members, error};
 use synod_core::group::LeaderRequest;
 use synod_space::Space;
-use synod_verbs::quorum::{needed, successors};
 
 /// How long this node waits until it has applied the removal of a member.
 const REMOVE_TIMEOUT: Duration = Duration::from_secs(5);

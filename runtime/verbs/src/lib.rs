@@ -23,7 +23,7 @@ mod peer_listen;
 mod peer_log;
 mod publish;
 mod query;
-pub mod quorum;
+mod quorum;
 mod rebuild;
 mod recover;
 mod repl;
