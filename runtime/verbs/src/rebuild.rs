@@ -6,7 +6,6 @@ use std::path::PathBuf;
 use std::time::Duration;
 use synod_api::{AgentInfo, Problem, RebuildInfo, RebuildRequest};
 use synod_cli::{Client, Failure, Global, Out, Progress, Table, Verdict, encode, say, units};
-use synod_store::past::NOT_REBUILT;
 use tokio::time::sleep;
 
 /// How often the progress is shown.
@@ -135,7 +134,6 @@ fn check_swap(info: &RebuildInfo) -> Result<(), Failure> {
     let name = &info.agent;
     let emptied = info.predicates.iter().filter(|of| of.old > 0 && of.new == 0);
     let emptied: Vec<&str> = emptied.map(|of| &*of.predicate).collect();
-    let mut warnings = info.rebuild.iter().flat_map(|rebuild| &rebuild.warnings);
     let why = if !emptied.is_empty() {
         format!("the new program has no facts of {}", emptied.join(", "))
     } else if !info.revived.is_empty() {
@@ -143,8 +141,11 @@ fn check_swap(info: &RebuildInfo) -> Result<(), Failure> {
             "the rebuild has facts about subjects that were forgotten: {}",
             info.revived.join(", ")
         )
-    } else if warnings.any(|warning| warning.text.starts_with(NOT_REBUILT)) {
-        "the exchange would undo what transactions have written beside the handlers".to_owned()
+    } else if !info.undone.is_empty() {
+        format!(
+            "the exchange would undo what transactions have written to {}",
+            info.undone.join(", ")
+        )
     } else {
         return Ok(());
     };

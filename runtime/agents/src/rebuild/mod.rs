@@ -116,6 +116,10 @@ impl Agents {
         if rebuild.is_none() && predicates.iter().all(|predicate| predicate.new == 0) {
             return Err(not_rebuilt(name));
         }
+        let undone = match &rebuild {
+            Some(_) => transactions::undone(&agent, &predicates).await?,
+            None => Default::default(),
+        };
         Ok(RebuildInfo {
             agent: name.to_owned(),
             held_back: rebuild.as_ref().map_or(0, |rebuild| rebuild.status.held_back()),
@@ -124,8 +128,7 @@ impl Agents {
                     let mut info = self.info(rebuild).await;
                     info.warnings.extend(self.warn_of_exchange(&agent, rebuild).await?);
                     info.warnings.extend(warnings::of_revived(rebuild, &revived));
-                    info.warnings
-                        .extend(transactions::warn_of(&agent, rebuild, &predicates).await?);
+                    info.warnings.extend(transactions::warning_of(rebuild, &undone));
                     if let Some(why) = self.why_overtaken(&agent.space, name).await? {
                         info.warnings.push(warnings::warning(&info.program, why));
                     }
@@ -135,6 +138,7 @@ impl Agents {
             },
             predicates,
             revived,
+            undone: undone.into_keys().collect(),
         })
     }
 

@@ -103,7 +103,8 @@ impl Agents {
         let shared = shared_by(&rebuild.definition);
         let difference = difference::of(&agent.space, &agent.definition.name, shared).await?;
         let revived = of_revived(&rebuild, &difference.revived);
-        let lost = transactions::warn_of(&agent, &rebuild, &difference.predicates).await?;
+        let undone = transactions::undone(&agent, &difference.predicates).await?;
+        let lost = transactions::warning_of(&rebuild, &undone);
         let agents = self.clone();
         let swapped = tokio::spawn(async move { agents.stop_and_swap(&agent, &rebuild).await });
         let mut info = swapped.await.map_err(|_| stopping())??;

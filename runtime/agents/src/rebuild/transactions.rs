@@ -8,31 +8,37 @@ use std::collections::BTreeMap;
 use synod_api::{ErrorBody, FactsDifference, Problem, REBUILD_SUFFIX};
 use synod_core::command::{Command, Op, Origin, Transaction};
 use synod_core::kb::Indicator;
-use synod_store::past::{At, NOT_REBUILT, Past, PastError};
+use synod_store::past::{At, Past, PastError};
 
-/// Names the predicates whose facts differ, and that transactions have written. Reads the log if any differ.
-pub(super) async fn warn_of(
+/// Returns the predicates whose facts differ and that transactions have written, each with the index of the last one.
+/// Reads the log if any differ.
+pub(super) async fn undone(
     agent: &AgentHandle,
-    rebuild: &AgentHandle,
     predicates: &[FactsDifference],
-) -> Result<Option<Problem>, ErrorBody> {
+) -> Result<BTreeMap<String, u64>, ErrorBody> {
     let differing = predicates.iter().filter(|of| of.removed + of.added > 0);
     let differing: Vec<&String> = differing.map(|of| &of.predicate).collect();
     if differing.is_empty() {
-        return Ok(None);
+        return Ok(BTreeMap::new());
     }
     let past = agent.space.past().await.map_err(|e| e.body())?;
     let name = agent.definition.name.clone();
     let written = tokio::task::spawn_blocking(move || last_written(&past, &name)).await;
     let written = written.map_err(|_| stopping())?.map_err(|e| e.body())?;
-    let lost = written.iter().filter(|(of, _)| differing.contains(&&of.to_string()));
-    let lost: Vec<String> = lost.map(|(of, index)| format!("{of} at index {index}")).collect();
+    let written = written.into_iter().map(|(of, index)| (of.to_string(), index));
+    Ok(written.filter(|(of, _)| differing.contains(&of)).collect())
+}
+
+/// The warning about what [`undone`] has found.
+pub(super) fn warning_of(rebuild: &AgentHandle, undone: &BTreeMap<String, u64>) -> Option<Problem> {
+    let last: Vec<_> = undone.iter().map(|(of, index)| format!("{of} at index {index}")).collect();
     let text = format!(
-        "{NOT_REBUILT}, so write it again after the exchange if it is due; `synod log show --fact` finds it, the last of {}",
-        lost.join(", ")
+        "its facts lack what transactions have written beside the handlers, so write it again after the exchange if \
+         it is due; `synod log show --fact` finds it, the last of {}",
+        last.join(", ")
     );
     let file = rebuild.definition.program.display().to_string();
-    Ok((!lost.is_empty()).then(|| warning(&file, text)))
+    (!undone.is_empty()).then(|| warning(&file, text))
 }
 
 /// Returns for each predicate the last transaction of a client that its facts come from. Blocks.

@@ -5,9 +5,6 @@ use synod_core::kb::Indicator;
 /// What the names of the predicates begin with in which rebuilds keep their facts.
 pub const REBUILD_PREFIX: &str = "rebuild:";
 
-/// How the warning begins by which a node tells its clients that an exchange would undo transactions.
-pub const NOT_REBUILT: &str = "its facts lack what transactions have written beside the handlers";
-
 /// Whether a predicate is Synod's own, such as `'$subject'/3`, or a rebuild's. Lists of all facts leave these out.
 pub fn is_bookkeeping(predicate: &Indicator) -> bool {
     predicate.name.starts_with('$') || predicate.name.starts_with(REBUILD_PREFIX)

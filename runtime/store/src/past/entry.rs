@@ -228,12 +228,6 @@ pub(super) fn describe_command(
     }
 }
 
-/// Whether an entry is an exchange of this predicate. It has no effects, and names its predicates in `what`.
-pub(super) fn is_exchange_of(entry: &LogEntry, functor: &str) -> bool {
-    let names = |what: &String| format!("{what} ").contains(&format!(" {functor} "));
-    entry.kind == "exchange" && entry.refused.is_none() && entry.what.as_ref().is_some_and(names)
-}
-
 fn of_agent(entry: &mut LogEntry, agent: String) {
     entry.by.clone_from(&agent);
     entry.agent = Some(agent);

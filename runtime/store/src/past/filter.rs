@@ -1,6 +1,5 @@
 //! Selection of commands in a log.
 
-use super::entry::is_exchange_of;
 use super::{At, FactGoal, PastError};
 use serde::{Deserialize, Serialize};
 use synod_api::clock::unix_micros;
@@ -129,6 +128,12 @@ pub(super) fn written(indicator: &Indicator) -> String {
 pub fn time(text: &str) -> Result<u64, String> {
     moment::parse(text, unix_micros())
         .ok_or_else(|| format!("no time: those are as in {}", moment::EXAMPLES))
+}
+
+/// Whether an entry is an exchange of this predicate. It has no effects, and names its predicates in `what`.
+fn is_exchange_of(entry: &LogEntry, functor: &str) -> bool {
+    let names = |what: &String| format!("{what} ").contains(&format!(" {functor} "));
+    entry.kind == "exchange" && entry.refused.is_none() && entry.what.as_ref().is_some_and(names)
 }
 
 #[cfg(test)]
