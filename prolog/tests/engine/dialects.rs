@@ -277,7 +277,8 @@ fn reading_the_terminal_is_a_warning() {
 }
 
 fn errors_that_other_systems_lack_say_what_to_do() {
-    let mut node = Node::start("p(1).\nhi(X) :- format(\"~w\", X).\n", Options::side());
+    let program = ":- use_module(library(format)).\np(1).\nhi(X) :- format(\"~w\", X).\n";
+    let mut node = Node::start(program, Options::side());
     for (goal, remedy) in [
         ("clause(p(_), _)", ":- dynamic("),
         ("atom_concat(a, 1, _)", "(swi)"),
