@@ -3,7 +3,7 @@
 
 use crate::hosts::{GROUP, TO, hosts, is_silent, output_of, receive};
 use crate::support::installed;
-use crate::world::{SYNOD, wait_for};
+use crate::world::{Process, SYNOD, wait_for};
 use serde_json::json;
 use std::net::{SocketAddr, UdpSocket};
 use std::time::Duration;
@@ -141,6 +141,27 @@ fn what_others_take_out_of_the_kernel_is_there_again() {
         hosts.remove(0);
         assert!(!hosts.sites.kernel(0).contains("synod"));
     }
+}
+
+#[test]
+fn a_repair_is_logged_with_its_time() {
+    let test = "hazards::a_repair_is_logged_with_its_time";
+    let Some(mut hosts) = hosts(test, 1) else { return };
+    // The log of that node is not read.
+    drop(hosts.take(0));
+    let data = &hosts.worlds[0].data;
+    let mut up = hosts.sites.inside(0, SYNOD);
+    up.args(["up", "--no-mdns"]).env("SYNOD_DATA", data);
+    let mut node = Process::start(up, true);
+    node.until("control.sock");
+    let add = ["tunnel", "add", "feed", "--group", "239.0.0.2", "--port", "20005"];
+    let (is_added, said) = output_of(hosts.sites.inside(0, SYNOD), &add, data);
+    assert!(is_added, "{said}");
+    hosts.sites.filter(0, "flush ruleset");
+    node.until("somebody had flushed the rules");
+    let line = node.seen.last().unwrap();
+    let (time, _) = line.split_once("Z  WARN tunnel feed: ").unwrap_or_else(|| panic!("{line}"));
+    assert!(time.starts_with("20") && time.contains('T'), "{line}");
 }
 
 #[test]

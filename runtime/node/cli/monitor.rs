@@ -34,7 +34,10 @@ impl Monitor {
             .map_err(|error| failed(error.into()))?;
         let null = std::fs::File::open("/dev/null").map_err(failed)?;
         rustix::stdio::dup2_stdin(&null).map_err(|error| failed(error.into()))?;
-        serve(socket, &self.folder).map_err(failed)?;
+        // Its lines go to the node's log, and have the same form. It has no environment that could forbid colour.
+        let log = tracing_subscriber::fmt().with_writer(std::io::stderr).with_ansi(false);
+        log.log_internal_errors(false).with_target(false).init();
+        serve(socket, &self.folder, |line| tracing::warn!("{line}")).map_err(failed)?;
         Ok(Verdict::Yes)
     }
 }

@@ -20,7 +20,7 @@ use rustix::thread::{CapabilitySet, set_name};
 use std::collections::BTreeMap;
 use std::ffi::CString;
 use std::fs::DirBuilder;
-use std::io::{self, Write};
+use std::io;
 use std::net::UdpSocket;
 use std::os::fd::{AsFd, BorrowedFd, OwnedFd};
 use std::os::unix::fs::DirBuilderExt;
@@ -44,11 +44,13 @@ struct Server {
     open: BTreeMap<u32, (String, Opened)>,
     last: u32,
     gateways: Gateways,
+    log: fn(&str),
 }
 
 /// Serves the node at the other end of the socket until that closes, then removes its configuration from the kernel.
-/// Writes state files to `folder`, and nothing elsewhere.
-pub fn serve(socket: OwnedFd, folder: &Path) -> io::Result<()> {
+/// Writes state files to `folder`, and nothing elsewhere. `log` gets a line for each repair, and for what could not be
+/// done. It must not panic, as on a full disk: the monitor has to continue, to remove its configuration.
+pub fn serve(socket: OwnedFd, folder: &Path, log: fn(&str)) -> io::Result<()> {
     // These signals end the node, which needs the monitor until it has ended.
     sys::ignore_signals();
     raise_open_files();
@@ -63,6 +65,7 @@ pub fn serve(socket: OwnedFd, folder: &Path) -> io::Result<()> {
         open: BTreeMap::new(),
         last: 0,
         gateways: Gateways::default(),
+        log,
     };
     let (mut rounds, mut repaired, mut last) = (Rounds::default(), Instant::now(), Vec::new());
     let ended = loop {
@@ -152,7 +155,7 @@ impl Server {
                     return Err(format!("no tunnel with rules is open with number {id}"));
                 };
                 for report in config.set_sources(&sources) {
-                    log(&format!("tunnel {name}: {report}"));
+                    (self.log)(&format!("tunnel {name}: {report}"));
                 }
                 Ok((config.blocked().map_or(Answer::Done, Answer::Blocked), Vec::new()))
             }
@@ -239,7 +242,7 @@ impl Server {
             drop(opened);
             let state = self.state_file(&name);
             if state.exists() {
-                log(&format!(
+                (self.log)(&format!(
                     "tunnel {name}: not all that was put into the kernel could be taken out: {} says \
                      what it is; `synod doctor --fix-network`, or the next start, tries again",
                     state.display()
@@ -271,12 +274,6 @@ impl Server {
         self.open.insert(id, (name, opened));
         Ok((Answer::Opened { id, mode, raws, remarks }, fds))
     }
-}
-
-/// Writes a line to the node's standard error. If that fails, as on a full disk, the monitor must continue, to remove
-/// its configuration.
-fn log(line: &str) {
-    drop(writeln!(io::stderr(), "synod: {line}"));
 }
 
 /// Sends a reply with its file descriptors, in several messages if there are many.
