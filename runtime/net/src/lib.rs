@@ -243,8 +243,8 @@ impl Net {
         });
         let handler = Arc::new(EventHandler(Arc::downgrade(&net)));
         let bridge = synod_bridge::start_with(bridge_config, handler)?;
-        save_addresses(folder.root(), &asked, &bridge).await;
         save_flags(folder.root(), &config.listen);
+        save_addresses(folder.root(), &asked, &bridge).await;
         if let Some(warning) = &net.moved {
             tracing::warn!("{warning}");
         }

@@ -4,6 +4,7 @@ use super::{NetConfig, NetError};
 use rustls_pki_types::pem::PemObject;
 use rustls_pki_types::{CertificateDer, PrivateKeyDer};
 use serde::{Deserialize, Serialize};
+use std::io;
 use std::net::IpAddr;
 use std::path::Path;
 use std::time::Duration;
@@ -12,6 +13,8 @@ use synod_store::folder::replace_file;
 
 /// The file in the data folder with the ports that the system assigned, so that the node uses them again.
 const LISTEN_FILE: &str = "listen.json";
+/// Where a node listens if it cannot do so where it was told to.
+const LOOPBACK: &str = "/ip4/127.0.0.1/tcp/0";
 /// How long listeners may take to report an address.
 const ADDRESS_TIMEOUT: Duration = Duration::from_secs(5);
 
@@ -26,8 +29,12 @@ struct ListenFile {
     flags: Vec<String>,
 }
 
-fn read(root: &Path) -> Option<ListenFile> {
-    serde_json::from_slice(&std::fs::read(root.join(LISTEN_FILE)).ok()?).ok()
+/// A file that is not there counts as one that says nothing.
+fn read(root: &Path) -> io::Result<ListenFile> {
+    match std::fs::read(root.join(LISTEN_FILE)) {
+        Err(e) if e.kind() == io::ErrorKind::NotFound => Ok(ListenFile::default()),
+        bytes => Ok(serde_json::from_slice(&bytes?)?),
+    }
 }
 
 fn write(root: &Path, file: &ListenFile) {
@@ -48,14 +55,25 @@ pub(crate) fn flags(root: &Path, config: &NetConfig) -> (Vec<String>, Option<Str
     if !config.listen.is_empty() {
         return (config.listen.clone(), None);
     }
+    let remembered = match read(root) {
+        Ok(file) => file.flags,
+        // It may have kept the node from some interfaces.
+        Err(e) => {
+            let warning = format!(
+                "{} cannot be read ({e}), so this node listens on loopback only, and its peers may not find it: \
+                 start it with --listen, or remove the file and start it to listen on all interfaces",
+                root.join(LISTEN_FILE).display()
+            );
+            return (vec![LOOPBACK.to_owned()], Some(warning));
+        }
+    };
     let is_usable = |address: &String| {
         let has = |name: &str| address.split('/').any(|part| part == name);
         let lacks_certificate = config.certificate.is_none() && (has("tls") || has("wss"));
         let lacks_transport = config.private.is_some() && has("udp");
         !lacks_certificate && !lacks_transport && is_free(address)
     };
-    let (mut usable, lost): (Vec<_>, Vec<_>) =
-        remembered_listen(root).into_iter().partition(is_usable);
+    let (mut usable, lost): (Vec<_>, Vec<_>) = remembered.into_iter().partition(is_usable);
     // Without any address the node would listen on all interfaces.
     if usable.is_empty() && !lost.is_empty() {
         usable.push(other_port(&lost));
@@ -85,7 +103,7 @@ fn other_port(addresses: &[String]) -> String {
         format!("{}/tcp/0", host.join("/"))
     };
     let found = addresses.iter().map(on_host).find(|address| is_free(address));
-    found.unwrap_or_else(|| "/ip4/127.0.0.1/tcp/0".to_owned())
+    found.unwrap_or_else(|| LOOPBACK.to_owned())
 }
 
 fn is_free(address: &str) -> bool {
@@ -97,7 +115,7 @@ fn is_free(address: &str) -> bool {
 
 /// The addresses that the node last used with the same options, if all of their ports are free.
 pub(crate) fn saved_addresses(root: &Path, asked: &[String]) -> Option<Vec<String>> {
-    let mut file = read(root)?;
+    let mut file = read(root).ok()?;
     let is_usable = file.asked == asked && !file.listen.is_empty();
     if !is_usable || !file.listen.iter().all(|address| is_free(address)) {
         return None;
@@ -125,7 +143,14 @@ pub(crate) async fn save_addresses(root: &Path, asked: &[String], bridge: &Bridg
     let listeners = bridge.listeners().await;
     let configured = listeners.iter().filter(|listener| listener.origin == Origin::Configured);
     let listen = configured.map(|listener| listener.with_port().to_string()).collect();
-    write(root, &ListenFile { asked: asked.to_vec(), listen, ..read(root).unwrap_or_default() });
+    save_ports(root, asked, listen);
+}
+
+/// A damaged file stays as it is: one without its `flags` would open all interfaces at the next start.
+fn save_ports(root: &Path, asked: &[String], listen: Vec<String>) {
+    if let Ok(file) = read(root) {
+        write(root, &ListenFile { asked: asked.to_vec(), listen, ..file });
+    }
 }
 
 /// Reads certificates and their key from PEM files.
@@ -186,6 +211,25 @@ mod tests {
         }
         save_flags(folder.path(), &[free.to_owned()]);
         assert_eq!(start(), (vec![free.to_owned()], None));
+    }
+
+    #[test]
+    fn a_damaged_listen_file_opens_no_interface_until_the_node_is_told_where_to_listen() {
+        let folder = tempfile::tempdir().unwrap();
+        let start = || flags(folder.path(), &NetConfig::default());
+        for damaged in [&b""[..], &[0; 81], b"{\"asked\": ["] {
+            std::fs::write(folder.path().join(LISTEN_FILE), damaged).unwrap();
+            for _ in 0..2 {
+                let (usable, warning) = start();
+                assert_eq!(usable, [LOOPBACK]);
+                assert!(warning.unwrap().contains("listen.json cannot be read"));
+                save_flags(folder.path(), &[]);
+                save_ports(folder.path(), &usable, usable.clone());
+            }
+            let given = vec!["/ip4/127.0.0.2/tcp/0".to_owned()];
+            save_flags(folder.path(), &given);
+            assert_eq!(start(), (given, None));
+        }
     }
 
     #[test]
