@@ -411,7 +411,7 @@ fn a_stock_client_takes_part_by_a_member() {
     }
     hosts.wait_ping(1, address);
     hosts.node(0).post("/v1/networks/office/export", &json!({"guest": "phone", "remove": true}));
-    wait_for("the guest to be out", || !hosts.pings(2, ip_of(&addresses[0])));
+    assert!(!hosts.pings(2, ip_of(&addresses[0])), "it is out before the space is read again");
 }
 
 fn range_of(address: &str) -> String {

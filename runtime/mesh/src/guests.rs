@@ -53,6 +53,10 @@ impl Networks {
             })?;
             let gone = config.guests.remove(at);
             lock(&running.guests).clone_from(&config.guests);
+            // The task that follows the space does not do it while that is closed, or keeps it waiting.
+            if let Some(key) = gone.public_key() {
+                running.worker.change(|plane| plane.remove_peer(key));
+            }
             self.file.write(&networks)?;
             return Ok(GuestSettings {
                 address: gone.address.to_string(),

@@ -128,13 +128,18 @@ impl Plane {
         self.outside = outside;
     }
 
+    /// Ends the sessions with a peer, and admits it no more.
+    pub(crate) fn remove_peer(&mut self, key: Key) {
+        self.peers.remove(&key);
+        self.sessions.retain(|_, of| *of != key);
+        self.routes.set(key, &[]);
+    }
+
     /// Sets the peers. The sessions with those that remain go on, and others end.
     pub fn set_peers(&mut self, peers: &BTreeMap<Key, PeerConfig>) {
         let gone = self.peers.keys().filter(|key| !peers.contains_key(*key));
         for key in gone.copied().collect::<Vec<_>>() {
-            self.peers.remove(&key);
-            self.sessions.retain(|_, of| *of != key);
-            self.routes.set(key, &[]);
+            self.remove_peer(key);
         }
         for (key, config) in peers {
             let new = || {

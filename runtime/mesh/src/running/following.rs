@@ -208,8 +208,7 @@ impl Running {
             let addresses = vec![Prefix::of(guest.address.into())];
             Some((key, PeerConfig { addresses, is_guest: true, ..PeerConfig::default() }))
         };
-        let guests: Vec<(Key, PeerConfig)> = lock(&self.guests).iter().filter_map(guest).collect();
-        let peers: BTreeMap<Key, PeerConfig> = with_key.map(peer).chain(guests).collect();
+        let mut peers: BTreeMap<Key, PeerConfig> = with_key.map(peer).collect();
         let others =
             members.iter().map(|claim| (&claim.node, claim.ip(), self.ipv6_of(claim.peer)));
         let this = (&self.node, self.address.address, self.ipv6.address);
@@ -218,6 +217,9 @@ impl Running {
             domain: self.config.domain(),
             members: others.chain([this]).filter_map(named).collect(),
         };
+        // Held until the plane has them, so that a guest that is removed meanwhile does not come back.
+        let guests = lock(&self.guests);
+        peers.extend(guests.iter().filter_map(guest));
         self.worker.change(|plane| {
             plane.set_peers(&peers);
             plane.set_outside(outside);
