@@ -233,7 +233,7 @@ impl Task {
             (self.has_progressed, self.is_used) = (true, true);
         }
         self.is_started |= is_start;
-        self.failures.note(*done, *first, failed);
+        self.failures.note(&current.items, *done, *first, failed);
         let errors: Vec<String> = failed
             .iter()
             .map(|failure| {

@@ -1,7 +1,8 @@
 //! Counts the events in a row whose handlers did not succeed, after which an agent pauses.
 
+use crate::triggers::Item;
 use synod_api::AgentOptions;
-use synod_prolog::frame::Failed;
+use synod_prolog::frame::{Failed, Trigger};
 
 /// The default of [`AgentOptions::pause_after`] if errors make letters. A space keeps no more than ten times as many.
 const PAUSE_AFTER: u64 = 100;
@@ -10,6 +11,8 @@ const PAUSE_AFTER: u64 = 100;
 #[derive(Debug)]
 pub(super) struct Failures {
     in_a_row: u64,
+    /// The same among events and letters: a timer that succeeds between them does not show that they can be handled.
+    events_in_a_row: u64,
     /// How many make the agent pause; 0 for never.
     most: u64,
     keeps_all_letters: bool,
@@ -21,7 +24,7 @@ impl Failures {
         let most = options.pause_after.unwrap_or(default);
         // A rebuild meets all events at once that have become letters over time.
         let keeps_all_letters = makes_letters && most > 0 && options.rebuild.is_none();
-        Self { in_a_row: 0, most, keeps_all_letters }
+        Self { in_a_row: 0, events_in_a_row: 0, most, keeps_all_letters }
     }
 
     /// Whether the agent pauses before a letter takes the place of an older one.
@@ -30,20 +33,22 @@ impl Failures {
     }
 
     /// Notes the handlers of the items `first..first + done`.
-    pub(super) fn note(&mut self, done: u32, first: u32, failed: &[Failed]) {
-        for item in first..first.saturating_add(done) {
-            match failed.iter().any(|failure| failure.item == item) {
-                true => self.in_a_row += 1,
-                false => self.in_a_row = 0,
+    pub(super) fn note(&mut self, items: &[Item], done: u32, first: u32, failed: &[Failed]) {
+        for (n, item) in (0..).zip(items).skip(first as usize).take(done as usize) {
+            let has_failed = failed.iter().any(|failure| failure.item == n);
+            let count = |row: &mut u64| *row = if has_failed { *row + 1 } else { 0 };
+            count(&mut self.in_a_row);
+            if item.position.is_some() || matches!(item.trigger, Trigger::Recorded { .. }) {
+                count(&mut self.events_in_a_row);
             }
         }
     }
 
     /// Returns why the agent is to pause, if it is.
     pub(super) fn pause_reason(&self) -> Option<String> {
-        let is_reached = self.most > 0 && self.in_a_row >= self.most;
-        is_reached
-            .then(|| format!("the handlers of {} events in a row did not succeed", self.in_a_row))
+        let row = self.in_a_row.max(self.events_in_a_row);
+        let is_reached = self.most > 0 && row >= self.most;
+        is_reached.then(|| format!("the handlers of {row} events in a row did not succeed"))
     }
 }
 
@@ -51,6 +56,33 @@ impl Failures {
 mod tests {
     use super::*;
     use synod_api::Letters;
+    use synod_core::kb::Position;
+
+    /// Whether two failures pause an agent after these events and timers. Those in capitals fail.
+    fn pauses(triggers: &str) -> bool {
+        let options = AgentOptions { pause_after: Some(2), ..AgentOptions::default() };
+        let mut failures = Failures::new(&options, false);
+        let at = Position { index: 1, n: 0 };
+        for kind in triggers.chars() {
+            let item = match kind {
+                'e' | 'E' => Item::positioned(Trigger::Gap { from: 1, to: 1 }, at, at),
+                _ => Item::unpositioned(Trigger::Timer { term: Vec::new() }),
+            };
+            let failed = Failed { item: 0, text: String::new(), is_letter: false };
+            failures.note(&[item], 1, 0, kind.is_uppercase().then_some(failed).as_slice());
+        }
+        failures.pause_reason().is_some()
+    }
+
+    #[test]
+    fn a_timer_does_not_end_a_row_of_failed_events() {
+        for triggers in ["EE", "EtE", "TT", "ET"] {
+            assert!(pauses(triggers), "{triggers}");
+        }
+        for triggers in ["EeE", "TtT", "TeT", "EtT"] {
+            assert!(!pauses(triggers), "{triggers}");
+        }
+    }
 
     #[test]
     fn failures_in_a_row_pause_the_agent() {
@@ -60,13 +92,14 @@ mod tests {
         };
         let options = AgentOptions { pause_after: Some(3), ..AgentOptions::default() };
         let mut failures = Failures::new(&options, false);
-        failures.note(4, 0, &failed(&[0, 1, 3]));
+        let items = vec![Item::unpositioned(Trigger::Timer { term: Vec::new() }); 8];
+        failures.note(&items, 4, 0, &failed(&[0, 1, 3]));
         assert_eq!(failures.pause_reason(), None);
-        failures.note(1, 4, &failed(&[4]));
+        failures.note(&items, 1, 4, &failed(&[4]));
         assert_eq!(failures.pause_reason(), None);
-        failures.note(2, 5, &failed(&[5, 6]));
+        failures.note(&items, 2, 5, &failed(&[5, 6]));
         assert!(failures.pause_reason().is_some_and(|why| why.contains("4 events")));
-        failures.note(1, 7, &[]);
+        failures.note(&items, 1, 7, &[]);
         assert_eq!(failures.pause_reason(), None, "one has succeeded");
     }
 
