@@ -134,6 +134,19 @@ fn a_removed_leader_is_not_named_as_the_leader() {
 }
 
 #[test]
+fn removing_the_leader_casts_no_doubt_on_voters_that_are_connected() {
+    let group = Group::of_three();
+    let leader = group.leader();
+    let (asked, leader) = (&group.places[(leader + 1) % 3], &group.places[leader]);
+    wait_for("all to be connected voters", || {
+        let is_there = |it: &Value| it["part"] == "voter" && it["is_connected"] == true;
+        asked.members()["members"].as_array().unwrap().iter().all(is_there)
+    });
+    let shown = asked.world.run_ok(["space", "remove", leader.name]);
+    assert!(!shown.contains("reachable?"), "{shown}");
+}
+
+#[test]
 fn who_was_removed_while_it_was_away_is_told_so_and_joins_anew() {
     let mut group = Group::of_three();
     let leader = group.leader();

@@ -1,5 +1,6 @@
 //! Prints the members of a space.
 
+use synod_api::quorum::needed;
 use synod_api::{MemberInfo, Members, ObserverInfo, Recovered};
 use synod_cli::{Failure, Global, Table, Verdict, say};
 
@@ -20,6 +21,9 @@ pub(super) fn show(members: &Members, global: &Global) -> Result<Verdict, Failur
         Some(_) if role == "leader" => "led by this node".to_owned(),
         Some(id) => format!("led by {}", node_of(id)),
         None if role == "observer" => "observed by this node".to_owned(),
+        None if !members.members.is_empty() && needed(&members.members).is_none() => {
+            "without a leader at the moment; most of its voters are connected".to_owned()
+        }
         None => "without a leader: are most of its voters reachable?".to_owned(),
     };
     out.line(format_args!("{space}  {led}  term {term}  index {index}"))?;
