@@ -19,6 +19,7 @@ expansion of the program may match are ignored, too.
 :- dynamic(added/6).            % File, From, To, Name, Arity, Via: a goal asserts a clause of it
 :- dynamic(has_text/1).         % File: a grammar rule has characters as terminals
 :- dynamic(dynamic_rule/2).     % File, From: a rule of a dynamic predicate begins there
+:- dynamic(in_added_rule/4).    % File, From, To, PI: a goal asserts a rule that calls it
 :- dynamic(known/2).            % Name, Arity: declared in the text, or clauses are asserted
 :- dynamic(spec/3).             % Name, Arity, Spec: declared by meta_predicate/1
 :- dynamic(module_of/2).        % File, Module
@@ -169,7 +170,11 @@ note_added(Goal, p(File, From, To, _, Via)) :-
     arg(1, Goal, Clause),
     head_of(Clause, Head),
     functor(Head, Name, Arity),
-    assertz(added(File, From, To, Name, Arity, [Adder/1|Via])).
+    assertz(added(File, From, To, Name, Arity, [Adder/1|Via])),
+    Clause = (_ :- Body),
+    calls_of(Body, PIs),
+    member(PI, PIs),
+    assertz(in_added_rule(File, From, To, PI)).
 
 note_cleared(retractall(Head), p(File, _, _, [], _)) :-
     callable(Head),

@@ -107,6 +107,16 @@ needed_directive(File, Directive) :-
     (   \+ no_imports, import_directive(File, Directive)
     ;   \+ no_imports, import_hook(File, Directive)
     ;   missing_declaration(File, Directive)
+    ;   clause_hook(File, Directive)
+    ).
+
+% library(synod) and library(swi) replace clause/2, too.
+clause_hook(File, (goal_expansion(clause(Head, Body), synod:stored_clause(Module, Head, Body)) :- true)) :-
+    \+ imported(File, library(synod), _),
+    once(synod_calls:called(_, _, File, [], clause, 2, _)),
+    once(( member(Name, [retract, retractall]), synod_calls:called(_, _, _, _, Name, 1, _) )),
+    (   synod_calls:module_of(File, Module) -> true
+    ;   \+ synod_check:uses_synod, \+ has_swi(File), Module = user
     ).
 
 import_directive(File, Directive) :-
@@ -266,6 +276,20 @@ missing_declaration(File, (:- dynamic(Name/Arity))) :-
 undefined_exports(File, Library, PIs) :-
     host(exports(Library), PIs0),
     findall(PI, ( member(PI, PIs0), \+ is_defined_for(File, PI), \+ synod_check:replicates(PI) ), PIs).
+
+%% is_provided(@Goal) is semidet.
+%
+% Whether a goal's predicate was imported by a plan, or is one of library(swi).
+is_provided(Goal) :-
+    callable(Goal),
+    functor(Goal, Name, Arity),
+    (   brought(Name/Arity) -> true
+    ;   synod_terms:has_swi,
+        \+ synod_check:seen(_, Name/Arity),
+        \+ '$dynamic_property'(user, Name, Arity),
+        host(exports(swi), PIs),
+        once(member(Name/Arity, PIs))
+    ).
 
 %% load_library(+Library) is det.
 %

@@ -401,8 +401,12 @@ expansion(bagof(Template, Goal, Bag), Expanded) :- solutions_expansion(bag, Temp
 expansion(setof(Template, Goal, Set), Expanded) :- solutions_expansion(set, Template, Goal, Set, Expanded).
 
 replaced(Goal, Expanded) :-
-    \+ ( bb_get(synod_rule, Rule), keeps_goals(Rule) ),
+    \+ is_in_dynamic_rule,
     expansion(Goal, Expanded).
+
+is_in_dynamic_rule :-
+    bb_get(synod_rule, Rule),
+    keeps_goals(Rule).
 
 keeps_goals(asserted).
 % It may have been the last one of a file that is loaded by now.

@@ -243,7 +243,7 @@ asserta_(Clause) :-
 %
 % As clause/2 in `user`, with the goals that the program has, and not those that stand in for them.
 clause_(Head, Body) :-
-    user:clause(Head, Body0),
+    synod:stored_clause(user, Head, Body0),
     (   Body0 == true -> Body = true
     ;   original(Body0, Body1),
         (   has_difference(Body1) ->
@@ -252,6 +252,11 @@ clause_(Head, Body) :-
         ;   Body = Body1
         )
     ).
+
+retract_(Head, Body) :-
+    synod:stored_clause(user, Head, Stored),
+    original(Stored, Body),
+    once(user:retract((Head :- Stored))).
 
 has_difference(Goal) :-
     nonvar(Goal),
@@ -297,6 +302,7 @@ original_of(format_(S, F, As), format(S, F, As)).
 original_of(terminal(Xs, Ys), Ys = Xs).
 original_of(listing(_, PI), listing(PI)).
 original_of(clause_(H, B), clause(H, B)).
+original_of(retract_(H, B), retract((H :- B))).
 original_of(assertz_(C), assertz(C)).
 original_of(asserta_(C), asserta(C)).
 original_of(A0, A) :- stand_in(A, A0).
@@ -569,6 +575,10 @@ user:goal_expansion(assert(C), assertz(C1)) :- swi:active(M), ( M == user -> C1 
 user:goal_expansion(assertz(C), swi:assertz_(C)) :- swi:active_alone.
 user:goal_expansion(asserta(C), swi:asserta_(C)) :- swi:active_alone.
 user:goal_expansion(clause(H, B), swi:clause_(H, B)) :- swi:active_alone.
+user:goal_expansion(retract(C), swi:retract_(H, B)) :-
+    nonvar(C),
+    C = (H :- B),
+    swi:active_alone.
 user:goal_expansion(listing(PI), swi:listing(File, PI)) :-
     swi:active(_),
     prolog_load_context(source, File).

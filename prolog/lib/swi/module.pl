@@ -18,7 +18,7 @@ main :-
   is `[]`. Facts and events do not keep the two apart: from them, `[a,b]` is text. So it is in a clause
   that also has `"ab"`, and in the heads of a file that has.
 - The standard order of terms has numbers by their values: for the predicates of this library,
-  and in the whole of a program that imports it.
+  and in the static predicates of a program that imports it.
 - Text in a grammar rule matches codes, too, but only in a file that imports this library, or has
   it imported by itself, as one that uses `library(dcg/basics)` does.
 - setarg/3 works for a term that the clause has made before, as by duplicate_term/2.

@@ -157,16 +157,28 @@ clause(Module, Head0, Body) :-
         ),
         Body = true,
         fact(Head)
-    ;   M == user -> builtins:clause(Head, Body)      % user:'$clause'/2 does not exist
+    ;   stored_clause(M, Head, Body)
+    ).
+
+% stored_clause(+Module, ?Head, ?Body): the clauses that are there when it is called. If one is retracted meanwhile, the
+% machine's clause/2 skips others, or panics.
+stored_clause(M, Head, Body) :-
+    findall(Head-Body, synod:engine_clause(M, Head, Body), Clauses),
+    member(Head-Body, Clauses).
+
+engine_clause(M, Head, Body) :-
+    (   M == user -> builtins:clause(Head, Body)      % user:'$clause'/2 does not exist
     ;   builtins:clause(M:Head, Body)
     ).
 
-% property(+Head, ?Property): predicate_property/2. What clause/2 can read is dynamic, for a meta-interpreter.
+% property(+Head, ?Property): predicate_property/2. What clause/2 can read is dynamic, for a meta-interpreter, and
+% what the program calls without an import is built in.
 property(Head0, Property) :-
     (   ( nonvar(Head0), Head0 = _:Head -> true ; Head = Head0 ),
         callable(Head),
         replicated_head(Head) ->
         Property = (dynamic)
+    ;   Property == built_in, synod_imports:is_provided(Head0) -> true
     ;   predicate_property(Head0, Property)
     ).
 

@@ -30,6 +30,10 @@ user:term_expansion(_, _) :-
 user:goal_expansion(halt, synod:quit(0)).
 user:goal_expansion(halt(Status), synod:quit(Status)).
 
+user:goal_expansion(predicate_property(Head, Property), synod:property(Head, Property)) :-
+    Property == built_in,
+    \+ synod_terms:is_in_dynamic_rule.
+
 % Registers the functors whose goals are looked at for expansion at all.
 user:goal_expansion(assertz(_), _) :- fail.
 user:goal_expansion(asserta(_), _) :- fail.
@@ -37,6 +41,5 @@ user:goal_expansion(retract(_), _) :- fail.
 user:goal_expansion(retractall(_), _) :- fail.
 user:goal_expansion(abolish(_), _) :- fail.
 user:goal_expansion(clause(_, _), _) :- fail.
-user:goal_expansion(predicate_property(_, _), _) :- fail.
 user:goal_expansion(consult(_), _) :- fail.
 user:goal_expansion(set_prolog_flag(_, _), _) :- fail.

@@ -13,6 +13,9 @@ crate::tests! {
     other_results_than_in_swi_prolog_are_warnings
     what_only_library_swi_computes_imports_it
     a_meta_interpreter_reads_facts
+    clauses_may_be_retracted_while_they_are_read
+    a_meta_interpreter_calls_what_is_imported_by_itself
+    a_rule_is_retracted_as_it_is_written
     included_clauses_stand_where_they_are_included
     sorting_in_a_dynamic_rule_is_a_warning
     types_of_characters_are_those_of_swi_prolog_or_a_warning
@@ -223,6 +226,50 @@ fn sorting_in_a_dynamic_rule_is_a_warning() {
     let found = warnings(&format!(":- dynamic p/2.\n{rule}"));
     assert!(matches!(&*found, [(2, _, text)] if text.contains("sort/2 misjudges")), "{found:?}");
     assert_eq!(warnings(rule), []);
+    for text in
+        [":- dynamic p/2.\np(A, B) :- A @< B.", "q.\nr :- assertz((p(A, B) :- sort(A, B)))."]
+    {
+        let found = warnings(text);
+        assert!(matches!(&*found, [(2, _, text)] if text.contains("misjudges")), "{found:?}");
+    }
+}
+
+fn a_meta_interpreter_calls_what_is_imported_by_itself() {
+    let program = "
+:- dynamic(size/2).
+size(L, N) :- length(L, N).
+solve(G) :- predicate_property(G, built_in), !, call(G).
+solve(G) :- clause(G, B), solve(B).
+";
+    for head in ["", ":- use_module(library(swi)).", ":- use_module(library(synod))."] {
+        let mut node = Node::start(&format!("{head}{program}"), Options::side());
+        assert_eq!(node.query("solve(size([1,2], N))").0, ["N = 2"], "{head}");
+    }
+}
+
+fn a_rule_is_retracted_as_it_is_written() {
+    let program = "
+:- use_module(library(swi)).
+:- dynamic(hi/0).
+hi :- write(1).
+hi :- write(2).
+hi :- X is 4/2, X > 1.
+p(Bs) :- retract((hi :- write(2))), findall(B, retract((hi :- B)), [B1, (_ is B2, _)]), \\+ hi, Bs = [B1, B2].
+";
+    assert_eq!(Node::start(program, Options::side()).query("p(X)").0, ["X = [write(1),4/2]"]);
+}
+
+fn clauses_may_be_retracted_while_they_are_read() {
+    let program = "
+:- dynamic(q/1).
+q(1). q(2). q(3). q(4).
+p(Xs) :- retract(q(2)), findall(X, ( clause(q(X), true), once(retract(q(X))) ), Xs).
+";
+    let libraries = [":- use_module(library(swi)).", ":- use_module(library(synod))."];
+    for head in ["", ":- module(m, [p/1]).", libraries[0], libraries[1]] {
+        let mut node = Node::start(&format!("{head}{program}"), Options::side());
+        assert_eq!(node.query("p(X)").0, ["X = [1,3,4]"], "{head}");
+    }
 }
 
 fn a_meta_interpreter_reads_facts() {

@@ -77,8 +77,8 @@ pub(super) fn message(what: &Term) -> String {
             arg(0)
         ),
         Some(("uncorrected", 1)) => format!(
-            "in a rule of a dynamic predicate, {} misjudges strings and lists such as [a, X]: call it in a static \
-             predicate",
+            "in a rule of a dynamic predicate, {} misjudges strings and lists such as [a, X], and all floats come before \
+             all integers: call it in a static predicate",
             arg(0)
         ),
         Some(("maps_case", 0)) => {
