@@ -60,7 +60,7 @@ const LONGEST_PAUSE = 10_000;
 const LONGEST_ATTEMPT = 15_000;
 /** A longer timer would end at once. */
 const LONGEST_TIMER = 2 ** 31 - 1;
-/** A WebSocket that is silent for so long is asked whether it still works. */
+/** A node that is silent for so long is asked whether it is still there. */
 const SILENCE = 30_000;
 /** Events that wait for a slow reader. A stream with more is ended, and continued later. */
 const MAX_WAITING = 1000;
@@ -80,6 +80,7 @@ const UNSETTLED = new Set([
 const TURNED_AWAY = new Set(['http', 'unauthorized']);
 /** Statuses that another attempt would get, too. */
 const FINAL = new Set([400, 401, 403, 405, 410, 413, 421]);
+const NO_ANSWER = 'the node does not answer';
 const NO_SOCKETS = 'the node answers, but not by WebSocket: have the proxy before it pass WebSockets on, '
   + 'or give the client the option {WebSocket: null}';
 
@@ -168,6 +169,9 @@ export class Synod {
   #tasks = new Set();
   /** @type {Set<Socket>} */
   #sockets = new Set();
+  #hadSocket = false;
+  /** @type {Promise<boolean> | undefined} */
+  #probe;
   #writer;
   #isClosed = false;
 
@@ -184,6 +188,10 @@ export class Synod {
     this.#url = new URL(url).href.replace(/\/+$/, '');
     if (typeof token !== 'string') throw new TypeError('the token is missing: `synod web token` makes one');
     this.#token = token.trim();
+    // `WebSocket` and `fetch` would refuse it with an error that quotes it.
+    if (/[^\w!#$%&'*+.^`|~-]/.test(this.#token)) {
+      throw new TypeError('the token has characters that no token has: give only synod_…, without "Bearer" or quotes');
+    }
     this.#label = options.label ?? 'synod.js';
     // Browsers refuse a `fetch` that is called as a method of something else.
     this.#fetch = options.fetch ?? globalThis.fetch.bind(globalThis);
@@ -378,7 +386,7 @@ export class Synod {
     const request = get('/v1/log/diff', { space, from: exchange.index - 1, to: exchange.index, fact: predicate });
     /** @type {object[]} */
     const effects = [];
-    for await (const effect of this.#stream(request, signal)) effects.push({ ...effect, n: effects.length });
+    for await (const effect of this.#once(request, signal)) effects.push({ ...effect, n: effects.length });
     return { ...exchange, effects };
   }
 
@@ -496,6 +504,31 @@ export class Synod {
   }
 
   /**
+   * Waits for a part of an answer as long as the node is there. A deadline would not do: goals and streams may be silent for long.
+   *
+   * @template T
+   * @param {Promise<T>} part
+   * @param {AbortSignal} signal
+   * @returns {Promise<T>}
+   */
+  #heard(part, signal) {
+    return new Promise((resolve, reject) => {
+      const timer = setInterval(async () => {
+        if (!(await this.#isThere())) reject(unreachable(NO_ANSWER));
+      }, SILENCE);
+      reached(part, signal).finally(() => clearInterval(timer)).then(resolve, reject);
+    });
+  }
+
+  /** Whether the node answers, if only by a refusal. */
+  #isThere() {
+    this.#probe ??= inTime((signal) => this.#read(get('/v1/agents'), signal))
+      .then(() => true, (error) => codeOf(error) !== 'unreachable')
+      .finally(() => (this.#probe = undefined));
+    return this.#probe;
+  }
+
+  /**
    * @param {Request} request
    * @param {string} accept
    * @param {AbortSignal} signal
@@ -505,9 +538,9 @@ export class Synod {
     const headers = { authorization: `Bearer ${this.#token}`, accept };
     if (body) headers['content-type'] = 'application/json';
     const init = { method, headers, signal, body: body && JSON.stringify(body) };
-    const response = await reached(this.#fetch(this.#url + path, init), signal);
+    const response = await this.#heard(this.#fetch(this.#url + path, init), signal);
     if (response.ok) return response;
-    throw refusal(await reached(response.text(), signal), response.status);
+    throw refusal(await this.#heard(response.text(), signal), response.status);
   }
 
   /**
@@ -517,7 +550,7 @@ export class Synod {
    */
   async #send(request, signal) {
     const response = await this.#respond(request, 'application/json', signal);
-    const text = await reached(response.text(), signal);
+    const text = await this.#heard(response.text(), signal);
     const isJson = response.headers.get('content-type')?.startsWith('application/json');
     return isJson ? JSON.parse(text) : text;
   }
@@ -532,7 +565,7 @@ export class Synod {
     try {
       return await this.request(method, path, body, { signal });
     } catch (error) {
-      if (codeOf(error) !== 'unreachable') throw error;
+      if (codeOf(error) !== 'unreachable' || isSilence(error)) throw error;
       return this.request(method, path, body, { signal });
     }
   }
@@ -634,7 +667,7 @@ export class Synod {
     const decoder = new TextDecoder();
     let rest = '';
     for (;;) {
-      const { done, value } = await reached(reader.read(), signal);
+      const { done, value } = await this.#heard(reader.read(), signal);
       if (done) return;
       const from = Math.max(0, rest.length - 1);
       rest += decoder.decode(value, { stream: true });
@@ -648,11 +681,12 @@ export class Synod {
   /**
    * @param {Request} request
    * @param {AbortSignal} [signal]
+   * @param {() => void} [opened]
    */
-  async *#once(request, signal) {
+  async *#once(request, signal, opened) {
     const task = this.#begin(signal);
     try {
-      yield* this.#stream(request, task.signal);
+      yield* this.#stream(request, task.signal, opened);
     } finally {
       task.abort();
     }
@@ -675,10 +709,14 @@ export class Synod {
     const task = this.#begin(signal);
     const mayBegin = isPatient ? patiently(this.#patience) : () => false;
     let [isOpen, isFirst, pause, told] = [false, true, SHORTEST_PAUSE, ''];
+    let wasSilent = false;
     try {
       for (;;) {
         let hasWorked = false;
         try {
+          // A request that is lost now would pass for a slow one when the node is back.
+          if (wasSilent && !(await this.#within(task.signal, (signal) => waitFor(this.#isThere(), signal)))) throw unreachable(NO_ANSWER);
+          wasSilent = false;
           await prepare?.(task.signal);
           for await (const event of this.#events(ask(), task.signal, () => void (isOpen = true))) {
             const whole = complete ? await complete(event) : event;
@@ -687,13 +725,15 @@ export class Synod {
           }
         } catch (error) {
           if (task.signal.aborted || !(error instanceof SynodError) || isFinal(error)) throw error;
+          wasSilent = isSilence(error);
           if (isFirst && (!isOpen || error.status)) {
             if (!mayBegin(error, pause)) throw error;
             await sleep(pause, task.signal);
             [isOpen, pause] = [false, longer(pause)];
             continue;
           }
-          if (tellsFailures && !hasWorked && told !== error.code) {
+          // The next attempt may mend a break at once, but after silence the answers are old already.
+          if (tellsFailures && (!hasWorked || wasSilent) && told !== error.code) {
             told = error.code;
             yield { event: 'failure', error };
           }
@@ -716,7 +756,7 @@ export class Synod {
    * @returns {AsyncGenerator<any, void, void>}
    */
   async *#events(request, signal, opened) {
-    if (!this.#WebSocket || JSON.stringify(request).length > MAX_ASKED) return yield* this.#stream(request, signal, opened);
+    if (!this.#WebSocket || JSON.stringify(request).length > MAX_ASKED) return yield* this.#once(request, signal, opened);
     // The socket would wait for a signal that has come.
     signal.throwIfAborted();
     const socket = this.#socket();
@@ -734,10 +774,10 @@ export class Synod {
    * @param {AbortSignal} signal
    */
   async #checkRefusal(signal) {
-    const agents = await this.#send(get('/v1/agents'), signal).catch((error) => {
+    const agents = await inTime((signal) => this.#send(get('/v1/agents'), signal), signal).catch((error) => {
       if (error.status === 401 || error.status === 421) throw error;
     });
-    if (agents) throw unreachable(NO_SOCKETS);
+    if (agents && !this.#hadSocket) throw unreachable(NO_SOCKETS);
   }
 
   /** Browsers open few connections, so that all streams share one. */
@@ -746,6 +786,7 @@ export class Synod {
     const url = `${this.#url.replace(/^http/, 'ws')}/v1/live`;
     const connection = new this.#WebSocket(url, ['synod', `synod-token.${this.#token}`]);
     const socket = new Socket(connection, () => this.#sockets.delete(socket));
+    socket.opened.then(() => (this.#hadSocket = true));
     this.#sockets.add(socket);
     return socket;
   }
@@ -1067,17 +1108,17 @@ class Socket {
     this.opened = new Promise((resolve) => connection.addEventListener('open', resolve));
     this.opened.then(() => (this.wasOpen = true));
     const timer = setInterval(() => this.#check(), SILENCE);
-    this.end = () => {
+    this.end = (why = 'the WebSocket was closed') => {
       if (this.#isOver) return;
       this.#isOver = true;
       clearInterval(timer);
       ended();
-      for (const mailbox of this.#mailboxes.values()) mailbox.end(unreachable('the WebSocket was closed'));
+      for (const mailbox of this.#mailboxes.values()) mailbox.end(unreachable(why));
       connection.close();
     };
     connection.addEventListener('message', ({ data }) => this.#take(JSON.parse(data)));
-    connection.addEventListener('error', this.end);
-    connection.addEventListener('close', this.end);
+    connection.addEventListener('error', () => this.end());
+    connection.addEventListener('close', () => this.end());
   }
 
   get hasRoom() {
@@ -1136,9 +1177,9 @@ class Socket {
 
   /** Any answer will do, also a refusal. Browsers do not tell of connections that lead nowhere. */
   #check() {
-    if (this.#isQuiet) return this.end();
+    if (this.#isQuiet || !this.wasOpen) return this.end(NO_ANSWER);
     this.#isQuiet = true;
-    if (this.wasOpen) this.#connection.send(JSON.stringify({ id: 0, path: '/' }));
+    this.#connection.send(JSON.stringify({ id: 0, path: '/' }));
   }
 }
 
@@ -1376,7 +1417,7 @@ function patiently(patience) {
 async function inTime(attempt, signal, limit = LONGEST_ATTEMPT) {
   const task = new AbortController();
   if (signal) endWith(task, signal);
-  const timer = setTimeout(() => task.abort(unreachable('the node does not answer')), Math.min(limit, LONGEST_TIMER));
+  const timer = setTimeout(() => task.abort(unreachable(NO_ANSWER)), Math.min(limit, LONGEST_TIMER));
   try {
     return await attempt(task.signal);
   } finally {
@@ -1518,6 +1559,11 @@ function endsStream({ code, status = 0 }) {
 /** @param {unknown} error */
 function isUnsettled(error) {
   return UNSETTLED.has(codeOf(error));
+}
+
+/** @param {unknown} error */
+function isSilence(error) {
+  return error instanceof SynodError && error.message === NO_ANSWER;
 }
 
 /** @param {unknown} error */

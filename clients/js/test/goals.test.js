@@ -172,3 +172,9 @@ test('an address without its scheme is refused at once', () => {
   }
   for (const address of [new URL(url), ` ${url}\n`, 'HTTPS://example.org/synod']) new Synod(address, token).close();
 });
+
+test('a token with more around it is refused, and not quoted', () => {
+  for (const pasted of ['Bearer synod_secret', '"synod_secret"', 'synod_secret\nmore', 'synod_secret…']) {
+    assert.throws(() => new Synod(url, pasted), (error) => error instanceof TypeError && !error.message.includes('secret'));
+  }
+});
