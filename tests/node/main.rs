@@ -52,6 +52,7 @@ mod members;
 mod mesh;
 #[cfg(all(feature = "mesh", feature = "tunnels"))]
 mod mesh_hazards;
+mod min_index;
 #[cfg(feature = "tunnels")]
 mod mirrored;
 mod modules;
@@ -74,6 +75,7 @@ mod programs;
 #[allow(dead_code, reason = "another test binary uses the rest of it")]
 mod pty;
 mod rebuild;
+mod rebuild_calls;
 mod recover;
 mod rejoin;
 mod released;

@@ -265,6 +265,8 @@ fn an_exchange_tells_what_it_does_not_do_and_the_past_knows_of_it() {
     node.run_agent(&world.program("reader.pl", reader), "reader", json!({}));
     let new = world.program("new_bank.pl", &bank(0));
     let swap = world.run(["rebuild", "bank", &new, "--swap"]);
+    assert!(swap.code == 2 && swap.stderr.contains("writes to seen/1"), "{swap:?}");
+    let swap = world.run(["rebuild", "accept", "bank"]);
     assert!(swap.code == 0 && !swap.stdout.contains("with its facts"), "{swap:?}");
     let letter = format!("deposit(1,99) at {letter}.0");
     for told in ["seen/1 is not rebuilt", "only read it: reader", "is never sent", &letter] {

@@ -75,7 +75,7 @@ class Facts:
 
 @dataclass(frozen=True)
 class Committed:
-    """An event in the log. Reads with `min_index=` this index see what it has done."""
+    """An event in the log. A query with `min_index=` this index waits for its handler."""
 
     index: int
 

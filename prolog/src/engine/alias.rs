@@ -19,7 +19,7 @@ pub(super) struct Alias {
 
 impl Alias {
     pub(super) fn new(alias: Option<&frame::Alias>) -> Self {
-        let Some(frame::Alias { prefix, shared }) = alias else { return Self::default() };
+        let Some(frame::Alias { prefix, shared, .. }) = alias else { return Self::default() };
         let shared = shared.iter().map(|of| Indicator::new(&of.name, of.arity)).collect();
         Self { prefix: prefix.clone(), shared }
     }

@@ -241,6 +241,9 @@ impl Host {
     }
 
     pub(super) fn agent(&self) -> &str {
+        if let Some(alias) = &self.start.alias {
+            return &alias.agent;
+        }
         match &self.start.role {
             Role::Agent { name, .. } => name,
             Role::Side { agent, .. } => agent,

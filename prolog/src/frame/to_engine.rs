@@ -221,6 +221,8 @@ wire_struct! {
         pub prefix: String,
         /// The predicates that have the same name in both.
         pub shared: Vec<Predicate>,
+        /// The agent that is rebuilt, whose name the program knows as its own.
+        pub agent: String,
     }
 }
 

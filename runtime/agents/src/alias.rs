@@ -20,5 +20,5 @@ pub(super) fn alias(of: &RebuildOf) -> frame::Alias {
         let (name, arity) = predicate.rsplit_once('/')?;
         Some(Predicate { name: name.to_owned(), arity: arity.parse().ok()? })
     });
-    frame::Alias { prefix: prefix(&of.agent), shared: shared.collect() }
+    frame::Alias { prefix: prefix(&of.agent), shared: shared.collect(), agent: of.agent.clone() }
 }

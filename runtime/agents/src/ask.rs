@@ -39,7 +39,14 @@ pub(super) async fn answer(
                 Ask::Instances { agent } => {
                     Ok(gather::instances(space, context, agent, &engine.rights).await)
                 }
-                Ask::Outside { key } => outside::known(context, space, agent, &key).await,
+                Ask::Outside { key } => {
+                    let known = outside::known(context, space, agent, &key).await;
+                    match (known, &engine.for_rebuild) {
+                        // Without an answer from before, the other system would be called next.
+                        (Ok(Term::Atom(_)), Some(of)) => Err(context.refuse_rebuild(of, agent)),
+                        (known, _) => known,
+                    }
+                }
                 Ask::DoneOutside { key, goal } => {
                     outside::keep(context, space, agent, &key, &goal).await
                 }

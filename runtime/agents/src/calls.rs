@@ -38,12 +38,20 @@ pub(super) async fn open_call(
         0 => CALL_TIMEOUT,
         ms => Duration::from_millis(ms),
     };
+    let agent = engine.rebuilds.as_deref().unwrap_or(agent);
+    let rebuilt = engine.for_rebuild.as_ref().or(engine.rebuilds.as_ref());
+    let rebuilt = rebuilt.filter(|_| !goal.asks_for_exports());
+    let callee = match rebuilt {
+        Some(of) => context.callee_of_rebuild(of, callee),
+        None => callee,
+    };
     // Another node finds out for itself which role this one has.
     let caller = |role: &str| {
         Some(Caller { agent: agent.to_owned(), node: context.node.clone(), role: role.to_owned() })
     };
-    let (rights, is_read_only) = (engine.rights.clone(), engine.is_read_only);
-    let goal = Goal { rights, is_read_only, caller: caller(""), ..goal };
+    let (rights, is_read_only) = (engine.rights.clone(), engine.is_read_only || rebuilt.is_some());
+    let goal =
+        Goal { rights, is_read_only, for_rebuild: rebuilt.cloned(), caller: caller(""), ..goal };
     // Else the program has said how many answers it wants at a time.
     let may_run_ahead = goal.chunk == 0;
     let name = callee.clone();
@@ -53,6 +61,9 @@ pub(super) async fn open_call(
         let goal = Goal { step: Some(Arc::clone(&step)), caller: caller(role), ..goal };
         let events = callee.solve(context, goal).map_err(|why| system_error(why.message))?;
         return Ok(OpenCall::new(events, timeout, Resume::Here(step), name, may_run_ahead));
+    }
+    if let Some(of) = rebuilt {
+        return Err(context.refuse_rebuild(of, &callee));
     }
     let Some((net, locations)) = context.locate(&callee, None, &goal.rights).await else {
         return Err(existence_error("agent", Term::atom(callee)));

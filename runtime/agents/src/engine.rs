@@ -36,6 +36,10 @@ pub(super) struct Engine {
     pub(super) depth: u32,
     /// Whether what it runs may change nothing, also by other agents.
     pub(super) is_read_only: bool,
+    /// The agent that its program rebuilds.
+    pub(super) rebuilds: Option<String>,
+    /// See [`Goal::for_rebuild`].
+    pub(super) for_rebuild: Option<String>,
     /// The rights with which it calls agents and sends messages.
     pub(super) rights: Rights,
     socket: OwnedWriteHalf,
@@ -96,6 +100,8 @@ impl Engine {
             calls: BTreeMap::new(),
             depth: 0,
             is_read_only: false,
+            rebuilds: start.alias.as_ref().map(|alias| alias.agent.clone()),
+            for_rebuild: None,
             rights: Rights::Own,
             socket: writing,
             declared: None,
@@ -136,6 +142,7 @@ impl Engine {
         self.depth = goal.depth;
         self.rights = goal.rights.clone();
         self.is_read_only = goal.is_read_only;
+        self.for_rebuild.clone_from(&goal.for_rebuild);
     }
 
     /// Answers a `Pull`.

@@ -124,8 +124,7 @@ pub(super) async fn exports(
     agent: &str,
     of: String,
 ) -> Term {
-    let Ok(goal) = Term::structure("$exports", [Term::Var(0)]).encode() else { return Term::EMPTY };
-    let calls = vec![Called { agent: of, goal }];
+    let calls = vec![Called { agent: of, goal: Goal::exports_term() }];
     let time = u64::try_from(EXPORTS_TIMEOUT.as_millis()).unwrap_or(u64::MAX);
     let found = all(context, engine, agent, calls, &Wanted::One, time).await;
     let answer = found.first().and_then(|result| result.answers.first());

@@ -4,6 +4,7 @@ use super::step::Step;
 use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, OnceLock};
 use synod_api::{ErrorBody, Once};
+use synod_core::term::Term;
 use synod_net::Rights;
 use synod_prolog::frame::{self, Answer, Caller, GoalKind, GoalText};
 
@@ -25,6 +26,10 @@ pub(super) struct Goal {
     pub(super) caller: Option<Caller>,
     /// Whether the goal may change nothing: neither facts nor anything outside.
     pub(super) is_read_only: bool,
+    /// The agent whose rebuild has called the goal, itself or through others.
+    pub(super) for_rebuild: Option<String>,
+    /// Receives whether the agent had events up to `at_least` left to handle.
+    pub(super) agent_behind: Option<Arc<AtomicBool>>,
     /// Limits what the goal can call and send to.
     pub(super) rights: Rights,
     pub(super) step: Option<Arc<Step>>,
@@ -55,10 +60,22 @@ impl Goal {
             depth,
             caller: None,
             is_read_only: false,
+            for_rebuild: None,
+            agent_behind: None,
             rights: Rights::Own,
             step: None,
             reads: None,
         }
+    }
+
+    /// Returns the encoded goal that asks an agent what it exports.
+    pub(super) fn exports_term() -> Vec<u8> {
+        Term::structure("$exports", [Term::Var(0)]).encode().unwrap_or_default()
+    }
+
+    /// Whether it is that goal, which runs nothing of the agent's program.
+    pub(super) fn asks_for_exports(&self) -> bool {
+        matches!(&self.text, GoalText::Term { term } if *term == Self::exports_term())
     }
 
     /// Returns the client's number of a transaction, which makes it happen once.

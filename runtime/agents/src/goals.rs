@@ -7,6 +7,7 @@ use super::step::Step;
 use super::{Agents, MAX_QUEUED_EVENTS, SolveKind};
 use crate::frames::answer_of;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 use synod_api::{ErrorBody, GoalEvent, GoalRequest, Scope, Visitor, error};
 use synod_net::Rights;
@@ -60,7 +61,7 @@ impl Agents {
         let resume = Arc::new(Notify::new());
         let remote = RemoteGoal { agent, space: request_space, goal };
         let events = remote::solve(&self.context, net, locations, remote, Arc::clone(&resume));
-        Ok(forward(events, None, kind, Some((step, resume))))
+        Ok(forward(events, None, kind, Some((step, resume)), Arc::default()))
     }
 
     fn solve_locally(
@@ -70,8 +71,10 @@ impl Agents {
         request: GoalRequest,
     ) -> Result<mpsc::Receiver<GoalEvent>, ErrorBody> {
         let (step, goal) = self.prepare(kind, request)?;
-        let events = agent.solve(&self.context, Goal { step, ..goal })?;
-        Ok(forward(events, Some(agent.space.clone()), kind, None))
+        let is_behind = Arc::default();
+        let goal = Goal { step, agent_behind: Some(Arc::clone(&is_behind)), ..goal };
+        let events = agent.solve(&self.context, goal)?;
+        Ok(forward(events, Some(agent.space.clone()), kind, None, is_behind))
     }
 
     pub(super) fn prepare(
@@ -99,6 +102,8 @@ impl Agents {
             caller: request.visitor.map(|visitor| caller_of(visitor.name)),
             step: None,
             reads: None,
+            for_rebuild: None,
+            agent_behind: None,
         };
         Ok((step.map(Arc::new), goal))
     }
@@ -202,6 +207,7 @@ fn forward(
     space: Option<Space>,
     kind: SolveKind,
     remote: Option<Resume>,
+    is_behind: Arc<AtomicBool>,
 ) -> mpsc::Receiver<GoalEvent> {
     let (sender, receiver) = mpsc::channel(MAX_QUEUED_EVENTS);
     tokio::spawn(async move {
@@ -224,7 +230,8 @@ fn forward(
                 resume.notify_one();
                 continue;
             }
-            for event in goal_events(event, space.as_ref(), kind) {
+            for event in goal_events(event, space.as_ref(), kind, is_behind.load(Ordering::Relaxed))
+            {
                 if sender.send(event).await.is_err() {
                     return;
                 }
@@ -234,7 +241,12 @@ fn forward(
     receiver
 }
 
-fn goal_events(event: SideEvent, space: Option<&Space>, kind: SolveKind) -> Vec<GoalEvent> {
+fn goal_events(
+    event: SideEvent,
+    space: Option<&Space>,
+    kind: SolveKind,
+    agent_behind: bool,
+) -> Vec<GoalEvent> {
     let mut events = Vec::new();
     let last = match event {
         SideEvent::Answers(answers) => {
@@ -250,7 +262,7 @@ fn goal_events(event: SideEvent, space: Option<&Space>, kind: SolveKind) -> Vec<
             let stale = space.and_then(Space::leaderless_for).filter(|_| kind == SolveKind::Query);
             let millis = |stale: Duration| u64::try_from(stale.as_millis()).unwrap_or(u64::MAX);
             let stale_ms = stale.map(millis).or(stale_ms);
-            GoalEvent::End { succeeded, more, index, stale_ms }
+            GoalEvent::End { succeeded, more, index, stale_ms, agent_behind }
         }
         SideEvent::Threw { text, .. } => GoalEvent::Error(error("threw", text)),
         SideEvent::Failed(body) => GoalEvent::Error(body),

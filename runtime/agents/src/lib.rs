@@ -39,6 +39,7 @@ mod peers;
 mod predicates;
 mod program;
 mod rebuild;
+mod rebuild_calls;
 mod rebuilder;
 mod rebuilt;
 mod record;

@@ -213,13 +213,17 @@ impl PastEngine {
         let event = match end {
             End::More if self.answered >= most => {
                 self.engine.send(&ToEngine::Stop { id: ID })?;
-                GoalEvent::End { succeeded, more: true, index, stale_ms: None }
+                GoalEvent::End { succeeded, more: true, index, stale_ms: None, agent_behind: false }
             }
             End::More => return self.engine.send(&ToEngine::More { id: ID, chunk: 1 }),
             End::Running => return Ok(()),
-            End::Done | End::False => {
-                GoalEvent::End { succeeded, more: is_cut, index, stale_ms: None }
-            }
+            End::Done | End::False => GoalEvent::End {
+                succeeded,
+                more: is_cut,
+                index,
+                stale_ms: None,
+                agent_behind: false,
+            },
             End::Syntax { problems: found } => {
                 let problems = problems(found);
                 let first = problems.first().map_or("the goal cannot be read", |first| &first.text);

@@ -1,6 +1,7 @@
 //! Side engines solve goals of clients and of other agents, with an agent's program and the same facts. So a goal
 //! never delays the agent, and an engine that is no longer needed can be killed.
 
+mod catch_up;
 mod goal_run;
 mod group;
 mod outcome;
@@ -17,15 +18,13 @@ use std::time::Duration;
 use synod_api::{ErrorBody, error};
 use synod_space::{Reading, Space};
 use tokio::sync::mpsc;
-use tokio::time::{sleep, timeout};
+use tokio::time::sleep;
 use turn::{busy, ready_engine};
 
 /// Goals that one agent solves or has waiting at once, at most.
 const MAX_GOALS: usize = 1024;
 /// Capacity of the queue of a goal's events. When it is full, the engine waits.
 const MAX_QUEUED_EVENTS: usize = 64;
-/// How long a goal waits until the agent has handled the events up to the requested index. Then it is solved anyway.
-const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(1);
 /// How long a goal without a client may go on, until its engine waits.
 const ABANDON_TIMEOUT: Duration = Duration::from_millis(100);
 /// Engines that are tried for one goal, if they fall too far behind the space.
@@ -96,8 +95,8 @@ async fn solve_in_side_engine(
         );
         return Err(error("behind", text));
     }
-    let mut run = GoalRun::new(agent, context, goal, events);
     if let Some(index) = goal.as_of {
+        let mut run = GoalRun::new(agent, context, goal, events);
         let base = space.write_state_at(index).await.map_err(|e| e.body())?;
         let mut engine = context.load_past(agent, &base, index).await.map_err(|e| e.body())?;
         let solved = run.solve(&mut engine).await;
@@ -108,8 +107,9 @@ async fn solve_in_side_engine(
         drop(events.send(outcome).await);
         return Ok(());
     }
-    if goal.at_least > 0 && agent.status.is_running() {
-        drop(timeout(CATCH_UP_TIMEOUT, agent.status.wait_until_handled(goal.at_least)).await);
+    let (agent, is_behind) = &catch_up::wait(agent, context, goal.at_least).await;
+    if let Some(told) = &goal.agent_behind {
+        told.store(*is_behind, Ordering::Relaxed);
     }
     if let Some(told) = group::transact(agent, context, goal, label).await {
         for event in told {
@@ -117,6 +117,7 @@ async fn solve_in_side_engine(
         }
         return Ok(());
     }
+    let mut run = GoalRun::new(agent, context, goal, events);
     let mut attempts = 0;
     loop {
         attempts += 1;

@@ -1,5 +1,6 @@
 //! An agent's status: its state and counters. Its task updates them.
 
+use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Mutex, MutexGuard, OnceLock, PoisonError};
 use std::time::Instant;
@@ -44,6 +45,20 @@ pub(crate) struct Status {
     held_back: AtomicU64,
     /// The index at which it is exchanged with its rebuild, once that is known.
     last_index: OnceLock<u64>,
+    doubts: Mutex<Doubts>,
+    /// The last index for which a goal has waited in vain.
+    overdue_index: AtomicU64,
+}
+
+/// Why the facts of a rebuild may not be those that its program would have made at the time.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Doubts {
+    /// The other agents that it has called.
+    pub(super) called: BTreeSet<String>,
+    /// The agents to which calls were refused.
+    pub(super) refused: BTreeSet<String>,
+    /// The shared predicates to which writes were held back.
+    pub(super) unwritten: BTreeSet<String>,
 }
 
 /// The part of a status that changes as a whole.
@@ -201,6 +216,18 @@ impl Status {
 
     pub(super) fn held_back(&self) -> u64 {
         self.held_back.load(Ordering::Relaxed)
+    }
+
+    pub(super) fn doubts(&self) -> MutexGuard<'_, Doubts> {
+        self.doubts.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    pub(super) fn set_overdue_index(&self, index: u64) {
+        self.overdue_index.fetch_max(index, Ordering::Relaxed);
+    }
+
+    pub(super) fn overdue_index(&self) -> u64 {
+        self.overdue_index.load(Ordering::Relaxed)
     }
 
     /// Notes that the agent handles the past from an index on.

@@ -107,7 +107,7 @@ pub struct GoalRequest {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub limit: Option<u64>,
     /// The index that the knowledge base must have reached first. The agent must also have handled the events up to it,
-    /// unless this takes more than a second.
+    /// or [`GoalEvent::End`] says that it is behind.
     #[serde(default)]
     pub min_index: u64,
     /// For `query`: the index of the state to read, without writing.
@@ -153,6 +153,9 @@ pub enum GoalEvent {
         /// written what it has not seen.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         stale_ms: Option<u64>,
+        /// Whether the goal was solved before the agent had handled the events up to `min_index`.
+        #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+        agent_behind: bool,
     },
     /// The goal has a syntax error or threw, or its engine ended. The last event.
     Error(ErrorBody),
@@ -479,6 +482,9 @@ pub struct Answers {
     /// As in [`GoalEvent::End`].
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub stale_ms: Option<u64>,
+    /// As in [`GoalEvent::End`].
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub agent_behind: bool,
 }
 
 /// A module to publish in a space.

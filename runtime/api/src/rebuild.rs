@@ -44,6 +44,12 @@ pub struct RebuildInfo {
     /// The predicates whose facts differ and that transactions have written: an exchange would undo these.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub undone: Vec<String>,
+    /// The agents to which calls were refused: these would change something, or the agent does not run on this node.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub refused_calls: Vec<String>,
+    /// The shared predicates to which writes were held back, so that later handlers did not read them.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub unwritten: Vec<String>,
 }
 
 /// How the facts of a predicate differ.

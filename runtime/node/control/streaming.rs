@@ -145,8 +145,8 @@ async fn collect_goal(
             }
             // The goal continues after a request to `/v1/goals/NAME/more`.
             GoalEvent::More => {}
-            GoalEvent::End { succeeded, more, index, stale_ms } => {
-                return Ok(Answers { succeeded, more, index, stale_ms, ..all });
+            GoalEvent::End { succeeded, more, index, stale_ms, agent_behind } => {
+                return Ok(Answers { succeeded, more, index, stale_ms, agent_behind, ..all });
             }
             GoalEvent::Error(error) => return Err(error.into()),
         }
@@ -196,8 +196,13 @@ mod tests {
         GoalEvent::Answer(Answer { text: text.into(), bindings, residuals })
     }
 
-    const END: GoalEvent =
-        GoalEvent::End { succeeded: true, more: false, index: 7, stale_ms: None };
+    const END: GoalEvent = GoalEvent::End {
+        succeeded: true,
+        more: false,
+        index: 7,
+        stale_ms: None,
+        agent_behind: false,
+    };
 
     fn accept(value: &'static str) -> HeaderMap {
         HeaderMap::from_iter([(header::ACCEPT, HeaderValue::from_static(value))])

@@ -163,7 +163,7 @@ impl Feed {
     }
 
     /// The index after which all changes are in the feed.
-    pub(super) fn base(&self) -> u64 {
+    pub fn base(&self) -> u64 {
         self.read().base
     }
 

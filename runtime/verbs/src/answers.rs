@@ -73,6 +73,14 @@ pub(crate) async fn print_all(
     Ok(ended)
 }
 
+/// Says that a goal was solved before its agent had caught up.
+pub(crate) fn say_behind() {
+    say(format_args!(
+        "synod: the agent has not handled all earlier events yet (`synod status` says why): the answer lacks what \
+         comes of them"
+    ));
+}
+
 /// Prints an event of a goal. Returns how the goal ended if this was the last event.
 pub fn print_event(out: &mut Out, goal: &str, event: GoalEvent) -> Result<Option<Ended>, Failure> {
     match event {
@@ -83,7 +91,10 @@ pub fn print_event(out: &mut Out, goal: &str, event: GoalEvent) -> Result<Option
         // Sent only if `step` is set in the request.
         GoalEvent::More => {}
         GoalEvent::Error(error) => return Err(Failure::in_text(error, goal)),
-        GoalEvent::End { succeeded, more, index, stale_ms } => {
+        GoalEvent::End { succeeded, more, index, stale_ms, agent_behind } => {
+            if agent_behind {
+                say_behind();
+            }
             if let Some(stale) = stale_ms {
                 let seconds = stale as f64 / 1000.0;
                 say(format_args!(

@@ -30,7 +30,7 @@ pub(crate) struct Rebuild {
     /// Begin with the events from an index or a time on [default: beginning, if the log is whole]
     #[arg(long, env = "SYNOD_FROM", value_name = "PLACE", hide_env = true)]
     from: Option<String>,
-    /// Take the agent's place as soon as it has caught up, unless that empties a predicate, undoes transactions or brings back a forgotten subject
+    /// Take the agent's place as soon as it has caught up, unless that empties a predicate, undoes transactions or brings back a forgotten subject, or its calls or shared writes were not carried out
     #[arg(long, env = "SYNOD_SWAP", hide_env = true, value_parser = units::switch())]
     swap: bool,
 }
@@ -134,7 +134,12 @@ fn check_swap(info: &RebuildInfo) -> Result<(), Failure> {
     let name = &info.agent;
     let emptied = info.predicates.iter().filter(|of| of.old > 0 && of.new == 0);
     let emptied: Vec<&str> = emptied.map(|of| &*of.predicate).collect();
-    let why = if !emptied.is_empty() {
+    let why = if !info.refused_calls.is_empty() {
+        format!(
+            "calls of {} were refused (a rebuild's may only read, on this node; others belong into once_outside/2)",
+            info.refused_calls.join(", ")
+        )
+    } else if !emptied.is_empty() {
         format!("the new program has no facts of {}", emptied.join(", "))
     } else if !info.revived.is_empty() {
         format!(
@@ -145,6 +150,11 @@ fn check_swap(info: &RebuildInfo) -> Result<(), Failure> {
         format!(
             "the exchange would undo what transactions have written to {}",
             info.undone.join(", ")
+        )
+    } else if !info.unwritten.is_empty() {
+        format!(
+            "writes to {}, which other agents declare as well, were held back",
+            info.unwritten.join(", ")
         )
     } else {
         return Ok(());

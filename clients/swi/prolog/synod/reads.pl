@@ -31,6 +31,7 @@
 %       The most answers.
 %     - min_index(+Index)
 %       See what was committed at Index, such as an event of synod_broadcast/2.
+%       Its handler is waited for up to ten seconds.
 %     - as_of(+Index)
 %       Use the facts as of Index.
 %     - node(+Alias)

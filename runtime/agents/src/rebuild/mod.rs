@@ -120,6 +120,7 @@ impl Agents {
             Some(_) => transactions::undone(&agent, &predicates).await?,
             None => Default::default(),
         };
+        let doubts = rebuild.as_ref().map(|it| it.status.doubts().clone()).unwrap_or_default();
         Ok(RebuildInfo {
             agent: name.to_owned(),
             held_back: rebuild.as_ref().map_or(0, |rebuild| rebuild.status.held_back()),
@@ -139,6 +140,8 @@ impl Agents {
             predicates,
             revived,
             undone: undone.into_keys().collect(),
+            refused_calls: doubts.refused.into_iter().collect(),
+            unwritten: doubts.unwritten.into_iter().collect(),
         })
     }
 

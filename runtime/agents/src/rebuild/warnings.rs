@@ -22,6 +22,7 @@ impl Agents {
     ) -> Result<Vec<Problem>, ErrorBody> {
         let mut texts = of_predicates(agent, rebuild).await?;
         texts.extend(of_failures(rebuild));
+        texts.extend(of_calls(rebuild));
         texts.extend(self.of_letters(agent, rebuild).await?);
         texts.extend(of_programs(agent, rebuild).await?);
         let file = rebuild.definition.program.display().to_string();
@@ -140,6 +141,20 @@ async fn of_predicates(
         texts
     });
     look.await.ok_or_else(stopping)
+}
+
+fn of_calls(rebuild: &AgentHandle) -> Vec<String> {
+    let doubts = rebuild.status.doubts();
+    let refused = doubts.refused.iter().map(|agent| {
+        format!(
+            "its calls of {agent} were refused, since they would change something or {agent} does not run here: its \
+             facts lack what came of them; such calls belong into once_outside/2"
+        )
+    });
+    let answered = doubts.called.difference(&doubts.refused).map(|agent| {
+        format!("it has called {agent}, which answers by the facts of now, not of the event's time")
+    });
+    refused.chain(answered).collect()
 }
 
 fn of_failures(rebuild: &AgentHandle) -> Option<String> {

@@ -176,6 +176,8 @@ impl Agents {
             step: Some(Arc::new(self.context.steps.unnamed())),
             reads: None,
             is_read_only: false,
+            for_rebuild: None,
+            agent_behind: None,
         })
     }
 }

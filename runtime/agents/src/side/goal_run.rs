@@ -9,10 +9,12 @@ use crate::errors::resource_error;
 use crate::frames::{halted, past_error, problems, read_only_error};
 use crate::goal::{Goal, SideEvent};
 use crate::log::level_name;
+use crate::rebuild_calls;
 use bytes::Bytes;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 use synod_api::{ErrorBody, Once, error};
+use synod_core::term::Term;
 use synod_core::transaction::Draft;
 use synod_prolog::Death;
 use synod_prolog::frame::{self, Ask, Effect, End, FromEngine, GoalKind, ToEngine};
@@ -98,6 +100,12 @@ impl<'a> GoalRun<'a> {
         self.lost_answer(&text).unwrap_or_else(|| error("engine", text))
     }
 
+    /// Notes that the goal would change something, and returns the error, if a rebuild has called it.
+    fn refuse_rebuild(&self) -> Option<Term> {
+        let of = self.goal.for_rebuild.as_ref()?;
+        Some(self.context.refuse_rebuild(of, &self.agent.definition.name))
+    }
+
     fn own_limit(&self) -> &'static str {
         if self.goal.caller.is_some() { ", or less by its exported/2" } else { "" }
     }
@@ -147,7 +155,10 @@ impl<'a> GoalRun<'a> {
         loop {
             let frame = engine.receive().await?;
             if self.goal.is_read_only && reaches_outside(&frame) {
-                let text = "the goal may only read, and would send something";
+                let text = match self.refuse_rebuild() {
+                    Some(_) => rebuild_calls::WHY,
+                    None => "the goal may only read, and would send something",
+                };
                 self.send(SideEvent::Failed(error("refused", text))).await;
                 return Ok(false);
             }
@@ -276,7 +287,8 @@ impl<'a> GoalRun<'a> {
                 frame::Outcome::Refused { error: past_error().encode().unwrap_or_default() }
             }
             _ if self.goal.is_read_only => {
-                frame::Outcome::Refused { error: read_only_error().encode().unwrap_or_default() }
+                let error = self.refuse_rebuild().unwrap_or_else(read_only_error);
+                frame::Outcome::Refused { error: error.encode().unwrap_or_default() }
             }
             _ if !self.goal.rights.cover(space) => {
                 refused("the node that asks is no member of the space any more")

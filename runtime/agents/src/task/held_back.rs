@@ -43,6 +43,12 @@ impl Task {
             Op::Emit { .. } => false,
         });
         for op in others {
+            let shared = match &op {
+                Op::Assert { fact, .. } => Indicator::of(fact),
+                Op::Retract { predicate, .. } => Some(predicate.clone()),
+                Op::Emit { .. } => None,
+            };
+            self.status().doubts().unwritten.extend(shared.map(|of| of.to_string()));
             let what = match op {
                 Op::Assert { fact, .. } => format!("assertz({})", text_of(&fact)),
                 Op::Retract { predicate, .. } => format!("retract of {predicate}"),

@@ -2,6 +2,7 @@
 
 use super::input::{Input, Line};
 use super::keys::{Key, KeyReader};
+use crate::answers::say_behind;
 use crate::last_index::LastIndex;
 use serde_json::Value;
 use std::collections::VecDeque;
@@ -105,10 +106,13 @@ impl Goal<'_> {
                     }
                     show_output(self.out, &text)?;
                 }
-                Some(GoalEvent::End { succeeded, index, stale_ms, .. }) => {
+                Some(GoalEvent::End { succeeded, index, stale_ms, agent_behind, .. }) => {
                     match pending.take() {
                         Some(answer) => self.answer(&answer, count + 1, ".\n")?,
                         None => self.no_answer(succeeded, count)?,
+                    }
+                    if agent_behind {
+                        say_behind();
                     }
                     if self.as_of.is_none() {
                         self.last_index.update_by_read(index, stale_ms.is_some());

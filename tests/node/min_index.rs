@@ -1,0 +1,45 @@
+//! Tests of goals that name an index: they see what handlers have made of the events up to there, or are told.
+
+use crate::group::Group;
+use crate::world::{Node, World};
+use serde_json::{Value, json};
+
+const PROGRAM: &str = ":- use_module(library(synod)).
+:- use_module(library(time)).
+:- replicated(done/1).
+on(event(_, _, work(Seconds))) :- sleep(Seconds), assertz(done(Seconds)).";
+
+/// Returns `succeeded` and `agent_behind` of a goal.
+fn ask(node: &Node, goal: &str, index: u64) -> Value {
+    let answer = node.post("/v1/query", &json!({"goal": goal, "agent": "a", "min_index": index}));
+    json!([answer["succeeded"], answer["agent_behind"]])
+}
+
+#[test]
+fn a_goal_waits_for_an_agent_that_works_or_starts_and_tells_of_one_that_is_paused() {
+    let world = World::new();
+    let node = world.up(&[]);
+    node.run_kept(&world.program("a.pl", PROGRAM), "a", json!({"pause_after": 1}));
+    assert_eq!(ask(&node, "done(3)", node.broadcast("work(3)")), json!([true, null]));
+    node.down();
+    let node = world.up(&[]);
+    assert_eq!(ask(&node, "done(1)", node.broadcast("work(1)")), json!([true, null]));
+    let last = node.broadcast("work(never)");
+    node.wait_agent("a", |agent| agent["state"] == "paused");
+    assert_eq!(ask(&node, "done(1)", last), json!([true, null]));
+    assert_eq!(ask(&node, "done(0)", node.broadcast("work(0)")), json!([false, true]));
+    world.run_ok(["broadcast", "work(0)"]);
+    let asked = world.run(["query", "done(1)"]);
+    assert!(asked.code == 0 && asked.stderr.contains("has not handled"), "{asked:?}");
+    node.down();
+}
+
+#[test]
+fn a_goal_at_a_standby_waits_for_the_node_that_runs_the_agent() {
+    let group = Group::of_three_with("a", PROGRAM);
+    let standby = &group.places[(group.holder("a") + 1) % 3];
+    let index = standby.try_broadcast("work(2)").1["index"].as_u64().unwrap();
+    assert_eq!(ask(standby.node(), "done(2)", index), json!([true, null]));
+    let index = standby.try_broadcast("without_handler").1["index"].as_u64().unwrap();
+    assert_eq!(ask(standby.node(), "true", index), json!([true, null]));
+}

@@ -1,0 +1,78 @@
+//! Tests of what a rebuild is to other agents, and to itself.
+
+use crate::group::Group;
+use crate::world::World;
+use serde_json::json;
+
+const LEDGER: &str = ":- use_module(library(synod)).
+:- replicated(entry/1).
+:- exported(book/1).
+:- exported(price/1, [to(agent(orders))]).
+book(K) :- assertz(entry(K)).
+price(7).";
+
+fn orders(body: &str) -> String {
+    format!(
+        ":- use_module(library(synod)).
+:- replicated(done/1).
+on(event(_, _, buy(K))) :- {body}, assertz(done(K))."
+    )
+}
+
+#[test]
+fn the_calls_of_a_rebuild_change_nothing() {
+    let world = World::new();
+    let node = world.up_with("ledger", LEDGER);
+    let front = ":- use_module(library(synod)).
+pass(K) :- ledger::book(K).
+shout(K) :- broadcast(buy(K)).
+mail(K) :- send(ledger, K).
+pay(K) :- once_outside(K, throw(paid)).";
+    node.run_agent(&world.program("front.pl", front), "front", json!({}));
+    let safe = orders("once_outside(K, ledger::book(K)), ledger::price(7)");
+    node.run_kept(&world.program("orders.pl", &safe), "orders", json!({}));
+    node.broadcast("buy(1)");
+    node.wait_query("orders", "done(1)");
+    for call in ["ledger::book", "front::pass", "front::shout", "front::mail", "front::pay"] {
+        let new = world.program("new.pl", &orders(&format!("catch({call}(K), _, true)")));
+        let swap = world.run(["rebuild", "orders", &new, "--swap"]);
+        assert!(swap.code == 2 && swap.stderr.contains("once_outside/2"), "{call}: {swap:?}");
+        world.run_ok(["rebuild", "drop", "orders"]);
+    }
+    let swap = world.run(["rebuild", "orders", &world.program("same.pl", &safe), "--swap"]);
+    assert!(swap.code == 0 && swap.stderr.contains("has called ledger"), "{swap:?}");
+    node.broadcast("buy(2)");
+    node.wait_query("orders", "done(2)");
+    assert_eq!(node.query("orders", "done(K)"), ["K = 1", "K = 2"]);
+    assert_eq!(node.query("ledger", "entry(K)"), ["K = 1", "K = 2"]);
+    node.down();
+}
+
+#[test]
+fn a_rebuild_calls_no_other_node() {
+    let group = Group::of_three_with("ledger", LEDGER);
+    let holder = group.holder("ledger");
+    let (place, text) = (&group.places[(holder + 1) % 3], orders("ledger::book(K)"));
+    assert_eq!(place.run("orders", &text).0, 200);
+    place.node().wait_query("orders", "catch(ledger::price(_), _, fail)");
+    place.world.run_ok(["broadcast", "buy(1)"]);
+    place.node().wait_query("orders", "done(1)");
+    let same = place.world.program("same.pl", &text);
+    let swap = place.world.run(["rebuild", "orders", &same, "--swap"]);
+    assert!(swap.code == 2 && swap.stderr.contains("once_outside/2"), "{swap:?}");
+    assert_eq!(group.places[holder].node().query("ledger", "entry(K)"), ["K = 1"]);
+}
+
+#[test]
+fn a_rebuild_goes_by_the_name_of_its_agent() {
+    let world = World::new();
+    let program = |version: u8| {
+        orders("self(Me), Me::version(V), assertz(done(Me-V))") + &format!("\nversion({version}).")
+    };
+    let node = world.up_with("orders", &program(1));
+    node.broadcast("buy(1)");
+    node.wait_query("orders", "done(orders-1)");
+    world.run_ok(["rebuild", "orders", &world.program("new.pl", &program(2)), "--swap"]);
+    assert_eq!(node.query("orders", "done(Me-V)"), ["Me = orders, V = 2"]);
+    node.down();
+}
