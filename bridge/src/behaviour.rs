@@ -2,6 +2,7 @@
 
 use crate::Error;
 use crate::frame::VERSIONS;
+use crate::hole_punching::HolePunching;
 use crate::identity::Identity;
 use crate::limits::{Limits, MAX_GOSSIP_IDS, MAX_TOPICS, SUBSCRIPTIONS_BYTES};
 use crate::links::Links;
@@ -15,8 +16,8 @@ use libp2p::kad::store::MemoryStore;
 use libp2p::swarm::NetworkBehaviour;
 use libp2p::swarm::behaviour::toggle::Toggle;
 use libp2p::{
-    StreamProtocol, autonat, connection_limits, dcutr, identify, kad, mdns,
-    memory_connection_limits, ping, relay,
+    StreamProtocol, autonat, connection_limits, identify, kad, mdns, memory_connection_limits,
+    ping, relay,
 };
 use std::time::Duration;
 
@@ -41,7 +42,7 @@ pub(crate) struct Behaviour {
     mdns: Toggle<mdns::tokio::Behaviour>,
     relay_client: relay::client::Behaviour,
     relay: relay::Behaviour,
-    dcutr: dcutr::Behaviour,
+    dcutr: HolePunching,
     autonat: autonat::Behaviour,
 }
 
@@ -79,6 +80,7 @@ impl Behaviour {
         // too, whose tasks panic at that: they carry nothing any more, and are never reported as closed.
         let mut relay = relay::Behaviour::new(id, relay);
         relay.set_status(Some(relay::Status::Enable));
+        let dcutr = HolePunching::new(id, links.overlays.is_hidden);
         Ok(Self {
             limits: connection_limits::Behaviour::new(connections),
             memory,
@@ -91,7 +93,7 @@ impl Behaviour {
             mdns: Toggle::from(mdns),
             relay_client,
             relay,
-            dcutr: dcutr::Behaviour::new(id),
+            dcutr,
             autonat: autonat::Behaviour::new(id, autonat::Config::default()),
         })
     }

@@ -9,12 +9,14 @@ use crate::guests::Guest;
 use crate::limits::{MAX_GOSSIP, MAX_NAME, MAX_TOPICS};
 use crate::listeners::Listening;
 use crate::lock::lock;
+use crate::overlays::{Carried, Overlays};
 use crate::stats::{Counters, Stats};
 use crate::stream::Stream;
 use crate::{Error, Identified, Listener, journal, raw};
 use libp2p::core::transport::ListenerId;
 use libp2p::{Multiaddr, PeerId, StreamProtocol};
 use std::fmt;
+use std::net::IpAddr;
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 use tokio::runtime::Handle;
@@ -33,6 +35,7 @@ pub struct Bridge {
     pub(crate) listening: watch::Receiver<Listening>,
     pub(crate) changes: watch::Receiver<()>,
     pub(crate) journal: journal::Journal,
+    pub(crate) overlays: Arc<Overlays>,
     pub(crate) commands: mpsc::Sender<Command>,
 }
 
@@ -309,6 +312,16 @@ impl Bridge {
     pub fn reject_gossip(&self, author: PeerId, topic: &str, why: &str) {
         // If the swarm is busy, the author's next message will do.
         drop(self.commands.try_send(Command::Reject(author, topic.to_owned(), why.to_owned())));
+    }
+
+    /// Says whether a network on top of the bridge hands the packets for an address to a peer. That counts while this
+    /// host sends them from a [hidden](crate::Config::is_hidden) address, and until it is said anew under that name.
+    pub fn set_overlay(
+        &self,
+        name: &str,
+        carried: impl Fn(PeerId, IpAddr) -> Option<Carried> + Send + 'static,
+    ) {
+        self.overlays.set(name, Box::new(carried));
     }
 
     /// Returns a reader of the journal of connections.

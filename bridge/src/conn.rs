@@ -8,6 +8,7 @@ use crate::lock::lock;
 use crate::stats::Traffic;
 use crate::stream::Stream;
 use libp2p::futures::task::AtomicWaker;
+use libp2p::multiaddr::Protocol;
 use libp2p::swarm::ConnectionId;
 use libp2p::{Multiaddr, PeerId};
 use std::collections::{HashMap, VecDeque};
@@ -383,9 +384,16 @@ impl Connection {
 impl From<&Conn> for Connection {
     fn from(conn: &Conn) -> Self {
         let rtt = conn.rtt.load(Ordering::Relaxed);
+        let address = match conn.relay.get() {
+            // libp2p gives only the peer's id.
+            Some(relay) if conn.inbound => {
+                relay.clone().with(Protocol::P2pCircuit).with(Protocol::P2p(conn.peer))
+            }
+            _ => conn.address.clone(),
+        };
         Self {
             peer: conn.peer,
-            address: conn.address.clone(),
+            address,
             relay: conn.relay.get().cloned(),
             inbound: conn.inbound,
             since: conn.since,

@@ -2,24 +2,26 @@
 //! accepted, and an address that is listened on by name is never hidden.
 
 use crate::address::host;
+use crate::overlays::{Loop, Overlays};
 use libp2p::Multiaddr;
 use libp2p::core::transport::{DialOpts, ListenerId, Transport, TransportError, TransportEvent};
 use std::collections::{HashMap, HashSet};
-use std::net::IpAddr;
+use std::io;
 use std::pin::Pin;
+use std::sync::Arc;
 use std::task::{Context, Poll, ready};
 
-/// A transport that does not report some addresses of its listeners.
+/// A transport that does not report some addresses of its listeners, and refuses the dials that [`Overlays`] does.
 pub(crate) struct Hiding<T> {
     inner: T,
-    is_hidden: fn(IpAddr) -> bool,
+    overlays: Arc<Overlays>,
     /// The listeners on all addresses of the host, with those that were hidden.
     wildcards: HashMap<ListenerId, HashSet<Multiaddr>>,
 }
 
 impl<T> Hiding<T> {
-    pub(crate) fn new(inner: T, is_hidden: fn(IpAddr) -> bool) -> Self {
-        Self { inner, is_hidden, wildcards: HashMap::new() }
+    pub(crate) fn new(inner: T, overlays: Arc<Overlays>) -> Self {
+        Self { inner, overlays, wildcards: HashMap::new() }
     }
 
     /// Notes an event. Returns whether it is withheld.
@@ -27,7 +29,7 @@ impl<T> Hiding<T> {
         match event {
             TransportEvent::NewAddress { listener_id, listen_addr } => {
                 let Some(hidden) = self.wildcards.get_mut(listener_id) else { return false };
-                let is_hidden = host(listen_addr).is_some_and(self.is_hidden);
+                let is_hidden = host(listen_addr).is_some_and(self.overlays.is_hidden);
                 hidden.extend(is_hidden.then(|| listen_addr.clone()));
                 is_hidden
             }
@@ -43,7 +45,7 @@ impl<T> Hiding<T> {
     }
 }
 
-impl<T: Transport + Unpin> Transport for Hiding<T> {
+impl<T: Transport<Error = io::Error> + Unpin> Transport for Hiding<T> {
     type Output = T::Output;
     type Error = T::Error;
     type ListenerUpgrade = T::ListenerUpgrade;
@@ -63,6 +65,9 @@ impl<T: Transport + Unpin> Transport for Hiding<T> {
     }
 
     fn dial(&mut self, to: Multiaddr, opts: DialOpts) -> Result<T::Dial, TransportError<T::Error>> {
+        if self.overlays.refuses_dial(&to) {
+            return Err(TransportError::Other(io::Error::other(Loop)));
+        }
         self.inner.dial(to, opts)
     }
 

@@ -5,6 +5,7 @@ use crate::conn::Conn;
 use crate::gate::Gate;
 use crate::handler::Handler;
 use crate::limits::Limits;
+use crate::overlays::{Loop, Overlays};
 use crate::report::{Report, Shared};
 use libp2p::core::Endpoint;
 use libp2p::core::transport::PortUse;
@@ -27,6 +28,7 @@ pub(crate) struct LinkEvent {
 
 pub(crate) struct Links {
     pub(crate) gate: Gate,
+    pub(crate) overlays: Arc<Overlays>,
     shared: Arc<Shared>,
     limits: Limits,
     conns: HashMap<ConnectionId, Arc<Conn>>,
@@ -39,9 +41,15 @@ pub(crate) struct Links {
 }
 
 impl Links {
-    pub(crate) fn new(gate: Gate, shared: Arc<Shared>, limits: Limits) -> Self {
+    pub(crate) fn new(
+        gate: Gate,
+        overlays: Arc<Overlays>,
+        shared: Arc<Shared>,
+        limits: Limits,
+    ) -> Self {
         Self {
             gate,
+            overlays,
             shared,
             limits,
             conns: HashMap::new(),
@@ -69,6 +77,12 @@ impl Links {
         local: Option<&Multiaddr>,
     ) -> Result<Handler, ConnectionDenied> {
         self.gate.check_peer(&peer, Instant::now()).map_err(ConnectionDenied::new)?;
+        // It would count as direct, and end the relayed connection that it may travel in.
+        if self.overlays.carried(peer, address).is_some()
+            && self.conns.values().any(|conn| conn.peer == peer && conn.relay.get().is_some())
+        {
+            return Err(ConnectionDenied::new(Loop));
+        }
         let conn = Conn::new(id, peer, address.clone(), local.is_some(), &self.limits);
         // Of an inbound connection, only the local address names the relay.
         if let Some(relayed) = Some(local.unwrap_or(address)).filter(|it| is_relayed(it)) {

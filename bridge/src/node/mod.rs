@@ -32,6 +32,7 @@ use crate::limits::{
 use crate::links::Links;
 use crate::listeners::Listening;
 use crate::lock::lock;
+use crate::overlays::Overlays;
 use crate::policy::Policy;
 use crate::raw::streams::{Incoming, Protocols, Streams};
 use crate::relaying::{self, Circuits};
@@ -181,11 +182,12 @@ fn prepare(
     let hello = Hello { versions: config.versions, boot: random() };
     let shared = Shared { hello, deliver: Arc::clone(&deliver), counters: Arc::clone(&counters) };
     let gate = Gate::new(config.allow, &config.limits);
-    let links = Links::new(gate, Arc::new(shared), config.limits.clone());
+    let overlays = Arc::new(Overlays::new(config.is_hidden, &config.peers));
+    let links = Links::new(gate, Arc::clone(&overlays), Arc::new(shared), config.limits.clone());
     let (guard, muxers) = mpsc::channel(1);
     let (key, certificate) = (config.identity.keypair(), config.certificate.as_ref());
     let (transport, relayed) = transport::build(key, config.private, certificate, &guard)?;
-    let transport = Hiding::new(transport, config.is_hidden).boxed();
+    let transport = Hiding::new(transport, Arc::clone(&overlays)).boxed();
     let circuits = Arc::default();
     let relay = relaying::config(config.relay, config.is_hub, &config.limits, &circuits);
     let (protocols, (incoming, raw_streams)) =
@@ -273,6 +275,7 @@ fn prepare(
         listening,
         changes: node.changes.subscribe(),
         journal: node.journal.clone(),
+        overlays,
         commands: command_sender,
     };
     Ok((bridge, node, commands, lookups))

@@ -6,6 +6,7 @@ mod gossip;
 mod guests;
 mod hostile;
 mod lanes;
+mod overlays;
 mod peers;
 mod relays;
 mod streams;

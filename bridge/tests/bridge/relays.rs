@@ -5,7 +5,7 @@ use synod_bridge::{Config, Connection, Event, Identity, Lane, Multiaddr, Private
 use tempfile::TempDir;
 
 /// Returns the address at which a node can be reached through a relay.
-async fn relayed(node: &Node) -> Multiaddr {
+pub(crate) async fn relayed(node: &Node) -> Multiaddr {
     let mut found = None;
     until("the relay to listen for it", async || {
         found = node.bridge.listening().await.first().cloned();
@@ -105,6 +105,8 @@ async fn a_relayed_connection_outlives_a_change_of_addresses() {
     hidden.bridge.use_relays(vec![relay.address().await]).await;
     assert_eq!(peer.bridge.connect(relayed(&hidden).await).await, Ok(hidden.id()));
     hidden.until_connected(peer.id()).await;
+    let inbound = hidden.bridge.connections().into_iter().find(|it| it.peer == peer.id()).unwrap();
+    assert!(inbound.address.to_string().contains("/p2p-circuit/p2p/"), "{inbound:?}");
 
     hidden.bridge.use_relays(Vec::new()).await;
     until("its last address to go", async || hidden.bridge.listening().await.is_empty()).await;

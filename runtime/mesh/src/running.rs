@@ -19,7 +19,7 @@ use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 use streams::{carry, queue};
 use synod_api::{ErrorBody, error};
-use synod_bridge::PeerId;
+use synod_bridge::{Carried, PeerId};
 use synod_capability::{Host, lock};
 use synod_net::Net;
 use synod_udp_shim::network::monitor::Monitor;
@@ -151,6 +151,20 @@ impl Running {
             tokio::spawn(carry(Arc::downgrade(self), Arc::clone(net), streamed));
         }
         *lock(&self.task) = Some(tokio::spawn(task).abort_handle());
+    }
+
+    /// Tells the bridge which addresses lead to which member, so that it connects with them outside of this network.
+    fn tell_bridge(&self, net: &Net, members: &[Claim]) {
+        let Some(bridge) = net.bridge() else { return };
+        let members: Vec<_> =
+            members.iter().map(|it| (it.clone(), self.ipv6_of(it.peer))).collect();
+        bridge.set_overlay(&self.config.name, move |peer, ip| {
+            let (member, ipv6) = members.iter().find(|(it, _)| it.peer == peer)?;
+            if ip == member.ip() || ip == *ipv6 {
+                return Some(Carried::Own);
+            }
+            member.routes.iter().any(|range| range.contains(ip)).then_some(Carried::Behind)
+        });
     }
 
     /// Has the device lead to the ranges behind other members, if this host uses them, and lets them reach those behind it.

@@ -114,6 +114,7 @@ impl Running {
         };
         let keys = self.rotation.follow(group).await;
         let lacks_key = keys.is_empty() && !view.members.is_empty();
+        self.tell_bridge(net, &view.members);
         self.configure(net, &view.members, &keys).await;
         let led = self.lead_to(view.members.clone()).await;
         *lock(&self.members) = view.members;

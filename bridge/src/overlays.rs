@@ -1,0 +1,70 @@
+//! Keeps connections out of overlays: networks whose packets for a peer may travel in the connection with that peer,
+//! which would then have to carry itself. Peers that an overlay reaches by way of another one are not concerned.
+
+use crate::address::host;
+use crate::book::split_peer_id;
+use crate::lock::lock;
+use libp2p::{Multiaddr, PeerId};
+use std::collections::HashMap;
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, UdpSocket};
+use std::sync::Mutex;
+
+/// Why an overlay hands the packets for an address to a peer.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Carried {
+    /// It is the peer's address there, which that announces only if its user says so. It is dialed, but replaces no
+    /// relayed connection.
+    Own,
+    /// It is in a range behind the peer. The peer itself is dialed there only if [`Config::peers`](crate::Config::peers)
+    /// names it.
+    Behind,
+}
+
+type Overlay = Box<dyn Fn(PeerId, IpAddr) -> Option<Carried> + Send>;
+
+#[derive(Debug, thiserror::Error)]
+#[error("that leads through the private network with this very peer")]
+pub(crate) struct Loop;
+
+pub(crate) struct Overlays {
+    /// Whether an address of this host is in an overlay.
+    pub(crate) is_hidden: fn(IpAddr) -> bool,
+    /// The hosts that the user has named.
+    named: Vec<IpAddr>,
+    by_name: Mutex<HashMap<String, Overlay>>,
+}
+
+impl Overlays {
+    pub(crate) fn new(is_hidden: fn(IpAddr) -> bool, named: &[Multiaddr]) -> Self {
+        Self {
+            is_hidden,
+            named: named.iter().filter_map(host).collect(),
+            by_name: Mutex::default(),
+        }
+    }
+
+    pub(crate) fn set(&self, name: &str, overlay: Overlay) {
+        lock(&self.by_name).insert(name.to_owned(), overlay);
+    }
+
+    /// Returns why a peer would carry a connection with itself at an address, by this host's routes of now.
+    pub(crate) fn carried(&self, peer: PeerId, address: &Multiaddr) -> Option<Carried> {
+        let ip = host(address)?;
+        let carried = lock(&self.by_name).values().find_map(|overlay| overlay(peer, ip))?;
+        source_for(ip).is_some_and(self.is_hidden).then_some(carried)
+    }
+
+    pub(crate) fn refuses_dial(&self, to: &Multiaddr) -> bool {
+        let carried = split_peer_id(to).1.and_then(|peer| self.carried(peer, to));
+        carried == Some(Carried::Behind) && !host(to).is_some_and(|ip| self.named.contains(&ip))
+    }
+}
+
+/// Asks the kernel from which address it would send to a host. Nothing is sent.
+fn source_for(to: IpAddr) -> Option<IpAddr> {
+    let any: IpAddr =
+        if to.is_ipv4() { Ipv4Addr::UNSPECIFIED.into() } else { Ipv6Addr::UNSPECIFIED.into() };
+    let socket = UdpSocket::bind((any, 0)).ok()?;
+    socket.connect((to, 9)).ok()?;
+    Some(socket.local_addr().ok()?.ip())
+}
