@@ -1,6 +1,6 @@
 //! Tests of mirroring tunnels: datagrams from other hosts arrive as on one network segment.
 
-use crate::hosts::{TO, hosts, is_silent, output_of, pattern, receive, two_hosts};
+use crate::hosts::{Hosts, TO, hosts, is_silent, output_of, pattern, receive, two_hosts};
 use crate::world::{SYNOD, wait_for};
 use serde_json::json;
 use std::net::{Ipv4Addr, SocketAddr, UdpSocket};
@@ -111,6 +111,45 @@ fn answers_cross_where_firewalls_let_the_nodes_alone_through() {
             assert_eq!(receive(&member).0, b"on");
         }
         assert!(is_silent(&asks) && is_silent(&member));
+    }
+}
+
+#[test]
+fn unicast_takes_the_network_again_when_the_peer_has_stopped_restarted_or_left() {
+    let test =
+        "mirrored::unicast_takes_the_network_again_when_the_peer_has_stopped_restarted_or_left";
+    let Some(mut hosts) = hosts(test, 2) else { return };
+    // The applications' port passes, the nodes' test does not.
+    let rules = "table inet filter { chain forward { type filter hook forward priority 0;
+                     udp dport != 20005 drop; }; }";
+    hosts.sites.filter(2, rules);
+    hosts.add_everywhere(&json!({"capture": "mirror"}));
+    let (asks, member) = (hosts.member(0), hosts.member(1));
+    asks.set_multicast_loop_v4(false).unwrap();
+    for how in ["stopped", "restarted", "left"] {
+        asks.send_to(b"well?", TO).unwrap();
+        let source = receive(&member).1;
+        let element = format!("{} . {}", source.ip(), source.port());
+        let is_captured = |hosts: &Hosts| {
+            let sets = hosts.sites.inside(1, "nft").args(["list", "ruleset"]).output().unwrap();
+            String::from_utf8_lossy(&sets.stdout).contains(&element)
+        };
+        assert!(is_captured(&hosts), "{how}");
+        match how {
+            "left" => drop(hosts.remove(0)),
+            _ => drop(hosts.take(0)),
+        }
+        if how == "restarted" {
+            hosts.start(0);
+            (0..2).for_each(|n| hosts.wait_open(n));
+        }
+        wait_for("the source to be forgotten", || !is_captured(&hosts));
+        member.send_to(how.as_bytes(), source).unwrap();
+        assert_eq!(receive(&asks).0, how.as_bytes());
+        if how == "stopped" {
+            hosts.start(0);
+            (0..2).for_each(|n| hosts.wait_open(n));
+        }
     }
 }
 

@@ -119,10 +119,27 @@ pub(crate) fn enable_udp_checksum(socket: BorrowedFd<'_>) -> io::Result<()> {
     set_option(socket, (libc::SOL_IPV6, libc::IPV6_CHECKSUM), AT)
 }
 
-fn set_option(
+/// Joins a group on an interface, for one source.
+pub(crate) fn join_source(
+    socket: BorrowedFd<'_>,
+    group: IpAddr,
+    source: IpAddr,
+    interface: u32,
+) -> io::Result<()> {
+    let [gsr_group, gsr_source] = [group, source].map(|ip| {
+        let mut storage = socket2::SockAddr::from(SocketAddr::new(ip, 0)).as_storage();
+        // SAFETY: that is the type which it wraps.
+        unsafe { *storage.view_as::<libc::sockaddr_storage>() }
+    });
+    let level = if group.is_ipv6() { libc::SOL_IPV6 } else { libc::SOL_IP };
+    let request = libc::group_source_req { gsr_interface: interface, gsr_group, gsr_source };
+    set_option(socket, (level, libc::MCAST_JOIN_SOURCE_GROUP), request)
+}
+
+fn set_option<T: Copy>(
     socket: BorrowedFd<'_>,
     (level, option): (libc::c_int, libc::c_int),
-    value: libc::c_int,
+    value: T,
 ) -> io::Result<()> {
     // SAFETY: the kernel reads as many bytes as `value` has.
     let status = unsafe {

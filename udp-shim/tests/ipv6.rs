@@ -175,6 +175,60 @@ fn whoever_was_heard_is_answered_where_nothing_leads_to_it() {
 }
 
 #[test]
+fn answers_are_left_to_the_network_and_captured_again() {
+    let name = "answers_are_left_to_the_network_and_captured_again";
+    mirroring(name, "ip neigh replace fe80::1234 lladdr 02:00:00:00:00:02 dev va", || {
+        let mut network = Network::open(&both(name)).unwrap();
+        let [_, ipv6] = captures(&mut network);
+        let application = member(0, false, false);
+        let question = foreign(at(FAR), (GROUP, PORT).into(), b"question");
+        assert_eq!(network.injector().deliver_from(&[question]), 0);
+        let (_, from) = recv(&application);
+        network.injector().capture_replies(at(FAR), false);
+        let before = cable_packets();
+        (0..20).for_each(|_| assert_eq!(application.send_to(b"direct", from).unwrap(), 6));
+        assert!(cable_packets() - before >= 20 && nothing([&ipv6]));
+        network.injector().capture_replies(at(FAR), true);
+        application.send_to(b"carried", from).unwrap();
+        assert_eq!(next_batch(&ipv6)[0].0, b"carried");
+        assert!(silent(&application));
+    });
+}
+
+#[test]
+fn what_is_delivered_with_a_time_to_live_is_heard_once() {
+    let name = "what_is_delivered_with_a_time_to_live_is_heard_once";
+    mirroring(name, "", || {
+        let network = Network::open(&NetworkSpec { ttl: 255, ..both(name) }).unwrap();
+        let application = member(0, false, false);
+        let far = foreign(at(FAR), (GROUP, PORT).into(), b"far");
+        assert_eq!(network.injector().deliver_from(&[far]), 0);
+        assert_eq!(recv(&application).0, b"far");
+        assert!(silent(&application));
+    });
+}
+
+#[test]
+fn source_specific_groups_are_not_joined_on_the_card() {
+    let name = "source_specific_groups_are_not_joined_on_the_card";
+    mirroring(name, "ip route add default dev va", || {
+        // The last is based on a prefix (RFC 3306), and is for any source.
+        let texts = ["232.1.1.1", "ff35::8000:1", "ff35:40:fd00::1"];
+        let all: [IpAddr; 3] = texts.map(|text| text.parse().unwrap());
+        let groups = Groups::new(all.to_vec(), vec![PORT.to_string().parse().unwrap()]).unwrap();
+        let network = Network::open(&NetworkSpec { groups, capture: None, ..both(name) }).unwrap();
+        let joined = Command::new("ip").args(["maddr", "show", "dev", "va"]).output().unwrap();
+        let joined = String::from_utf8(joined.stdout).unwrap();
+        assert_eq!(texts.map(|group| joined.contains(group)), [false, false, true], "{joined}");
+        // It is no failure that nobody listens.
+        for (source, group) in [("203.0.113.9:1900", all[0]), (FAR, all[1])] {
+            let far = foreign(at(source), (group, PORT).into(), b"far");
+            assert_eq!(network.injector().deliver_from(&[far]), 0);
+        }
+    });
+}
+
+#[test]
 fn no_card_sees_anything_of_it() {
     let name = "no_card_sees_anything_of_it";
     mirroring(name, "", || {

@@ -278,6 +278,9 @@ fn with_firewall(name: &str, chain: &str) {
         let (mode, notes) = opened(&auto);
         assert_eq!(mode, Mode::Redirect, "{notes}");
         assert!(notes.contains("firewall of this host drops what comes to 239.0.0.2:20005 on va"));
+        for part in ["from 10.9.0.0 (", "not even this host", "`--capture mirror`"] {
+            assert!(notes.contains(part), "{notes}");
+        }
         let (mode, notes) = opened(&spec(name, Mode::Mirror));
         assert!(mode == Mode::Mirror && notes.starts_with("a firewall"), "{notes}");
         assert!(notes.contains("output chain"), "{notes}");
@@ -495,11 +498,12 @@ fn answers_go_by_the_network_or_are_captured_as_is_said_of_their_source() {
         let from = SocketAddrV4::new(NIC, TO.port());
         let captured = drain(&capture);
         assert_eq!(captured, vec![(b"answer".to_vec(), from, FAR); 20]);
-        network.injector().stop_capturing_replies(FAR.into());
+        network.injector().capture_replies(FAR.into(), false);
         application.send_to(b"by itself", FAR).unwrap();
         assert!(nothing([&capture]) && silent(&application));
-        answer(true);
-        drain(&capture);
+        network.injector().capture_replies(FAR.into(), true);
+        application.send_to(b"again", FAR).unwrap();
+        assert_eq!(next(&capture), [(b"again".to_vec(), from, FAR)]);
         // A reply to that arrives too, at an application that is bound to this address.
         let here = bound((NIC, 0));
         let own = v4(here.local_addr().unwrap());

@@ -49,7 +49,8 @@ pub(super) struct Link {
 struct Queue {
     waiting: Mutex<Waiting>,
     changed: Notify,
-    is_open: AtomicBool,
+    /// Since when there is no stream; none while there is one.
+    closed: Mutex<Option<Instant>>,
     /// Whether frames were queued since the peer was last asked for an answer.
     is_used: AtomicBool,
     /// Whether that answer was late. It outlasts the stream, since the next one opens on a path that loses data, too.
@@ -84,7 +85,8 @@ impl Link {
         latency: Arc<Latency>,
         first: Bytes,
     ) -> Self {
-        let queue = Arc::new(Queue::default());
+        let queue =
+            Arc::new(Queue { closed: Mutex::new(Some(Instant::now())), ..Queue::default() });
         let task = write(net, place.clone(), Arc::clone(&queue), latency, first);
         Self { place, queue, writer: runtime.spawn(task).abort_handle() }
     }
@@ -105,7 +107,12 @@ impl Link {
     }
 
     pub(super) fn is_open(&self) -> bool {
-        self.queue.is_open.load(Ordering::Relaxed)
+        self.queue.closed().is_none()
+    }
+
+    /// Whether frames are lost: the peer refuses them, or has had no stream for longer than they wait.
+    pub(super) fn is_away(&self) -> bool {
+        self.is_excluded() || self.queue.closed().is_some_and(|since| since.elapsed() >= MAX_AGE)
     }
 
     /// Whether what is written reaches the peer late, or not at all.
@@ -133,6 +140,10 @@ impl Drop for Link {
 impl Queue {
     fn lock(&self) -> MutexGuard<'_, Waiting> {
         self.waiting.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn closed(&self) -> MutexGuard<'_, Option<Instant>> {
+        self.closed.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     fn excluded(&self) -> MutexGuard<'_, Option<Instant>> {
@@ -171,13 +182,13 @@ async fn write(
         };
         let ended = match opened {
             Ok(stream) => {
-                queue.is_open.store(true, Ordering::Relaxed);
+                *queue.closed() = None;
                 let ended = tokio::select! {
                     biased;
                     ended = write_to(stream, &queue, &latency, &first) => ended,
                     never = watch(&net, place.peer, &queue) => match never {},
                 };
-                queue.is_open.store(false, Ordering::Relaxed);
+                *queue.closed() = Some(Instant::now());
                 ended.err().map(|e| e.to_string())
             }
             Err(e) => Some(e),

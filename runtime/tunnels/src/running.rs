@@ -253,6 +253,10 @@ impl Shared {
         let mut direct = Vec::new();
         {
             let mut state = self.lock();
+            state.tunnel.set_boot(&id, frame.head.boot);
+            if state.tunnel.has_reply_changes() {
+                self.update_replies(&mut state);
+            }
             for (nth, carried) in frame.datagrams.iter().enumerate() {
                 let delivery = state.tunnel.received(now, &id, &frame.head, nth as u64, carried);
                 let delivery = match delivery {
@@ -358,7 +362,7 @@ impl Shared {
             if !to.ip().is_multicast() {
                 let reply = tunnel.replied_to_source(now, source, to, bytes.len());
                 if reply.is_some_and(|reply| reply.is_last) {
-                    self.injector.stop_capturing_replies(to);
+                    self.injector.capture_replies(to, false);
                 }
                 self.send_reply((tunnel, all), reply, bytes, at);
                 continue;
@@ -388,9 +392,20 @@ impl Shared {
             tunnel.count_drops(Reason::Queue, lost);
         }
         drop(segment);
+        if state.tunnel.has_reply_changes() {
+            self.update_replies(&mut state);
+        }
         drop(state);
         if let Some(ordering) = &self.ordering {
             ordered.into_iter().for_each(|(to, ordered)| ordering.offer(to, ordered));
+        }
+    }
+
+    /// Tells the rules whose replies the tunnel can carry now.
+    fn update_replies(&self, State { tunnel, links, .. }: &mut State) {
+        links.iter().for_each(|(address, link)| tunnel.set_away(*address, link.is_away()));
+        for (source, is_captured) in tunnel.take_reply_changes() {
+            self.injector.capture_replies(source, is_captured);
         }
     }
 

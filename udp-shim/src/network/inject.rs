@@ -69,10 +69,10 @@ impl Injector {
         }
     }
 
-    /// Stops capturing what applications here send to a source of another host, which now reaches it directly.
-    pub fn stop_capturing_replies(&self, source: SocketAddr) {
+    /// Starts or stops capturing what applications here send to a source of another host.
+    pub fn capture_replies(&self, source: SocketAddr, is_captured: bool) {
         if let Some(sender) = &self.interface_sender {
-            sender.stop_capturing_replies(source);
+            sender.capture_replies(source, is_captured);
         }
     }
 

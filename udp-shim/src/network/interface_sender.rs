@@ -7,10 +7,10 @@
 
 use super::gso::Foreign;
 use super::gso::{self, GsoSender};
-use super::mirror::CAPTURE_REPLIES;
+use super::mirror::{CAPTURE_REPLIES, FORGET_LENGTH, LEARN_LENGTH};
 use super::multicast_interface::MulticastInterface;
 use super::rules::MARK;
-use super::sockets::{join_groups, send_all};
+use super::sockets::{is_source_specific, join_groups, send_all};
 use super::{NetworkError, kernel, members, set_transparent};
 use crate::interface::Interfaces;
 use crate::join::{MAX_DATAGRAM_BYTES, RECEIVE_BUFFER_BYTES};
@@ -34,6 +34,8 @@ pub(super) struct InterfaceSender {
     /// One for each family of the tunnel.
     senders: Vec<Sender>,
     groups: Vec<IpAddr>,
+    /// One of the tunnel's ports, which firewalls let pass.
+    port: u16,
     target: Mutex<Target>,
 }
 
@@ -99,14 +101,14 @@ impl InterfaceSender {
         }
         let groups = to.groups().to_vec();
         let target = Target::new(MulticastInterface::of(&groups)?, &groups)?;
-        Ok(Self { senders, groups, target: Mutex::new(target) })
+        let port = to.ports().first().map_or(0, |ports| ports.first());
+        Ok(Self { senders, groups, port, target: Mutex::new(target) })
     }
 
     /// Sends datagrams. Returns how many the kernel did not accept, or claim to be from this host.
     pub(super) fn send(&self, datagrams: &[Foreign<'_>]) -> u64 {
         let target = lock(&self.target);
-        let is_other =
-            |one: &&Foreign<'_>| !target.own.iter().any(|(own, _)| one.source.ip() == *own);
+        let is_other = |one: &&Foreign<'_>| !target.is_own(one.source.ip());
         let others: Vec<_> = datagrams.iter().filter(is_other).copied().collect();
         drop(target);
         let is_same =
@@ -161,15 +163,17 @@ impl InterfaceSender {
         send_all(raw.as_fd(), &all)
     }
 
-    /// Stops capturing what applications here send to this source.
-    pub(super) fn stop_capturing_replies(&self, source: SocketAddr) {
+    /// Starts or stops capturing what applications here send to this source.
+    pub(super) fn capture_replies(&self, source: SocketAddr, is_captured: bool) {
+        if is_captured && lock(&self.target).is_own(source.ip()) {
+            return;
+        }
         let group = self.groups.iter().find(|group| group.is_ipv4() == source.is_ipv4());
         let (Some(sender), Some(group)) = (self.sender(source), group) else { return };
-        // A rule forgets the source, since the checksum field is 0. No application receives this datagram, since its
-        // length is invalid.
-        let to = SocketAddr::new(*group, source.port());
-        let mut header = udp_header(&Foreign { source, to, bytes: b"", is_led: false }, 0);
-        header[4..6].copy_from_slice(&1_u16.to_be_bytes());
+        let to = SocketAddr::new(*group, self.port);
+        let mut header = udp_header(&Foreign { source, to, bytes: b"", is_led: is_captured }, 0);
+        let length = if is_captured { LEARN_LENGTH } else { FORGET_LENGTH };
+        header[4..6].copy_from_slice(&length.to_be_bytes());
         let from = Some((lock(&self.target).interface.index, source.ip()));
         let parts = [IoSlice::new(&header)];
         send_all(sender.raw.as_fd(), &[Outgoing { parts: &parts, to, from }]);
@@ -197,9 +201,15 @@ impl InterfaceSender {
 
 impl Target {
     fn new(interface: MulticastInterface, groups: &[IpAddr]) -> Result<Self, NetworkError> {
-        let members = join_groups(groups, interface.index);
+        let groups: Vec<_> =
+            groups.iter().copied().filter(|group| !is_source_specific(*group)).collect();
+        let members = join_groups(&groups, interface.index);
         let _members = members.map_err(kernel(format!("joining on {}", interface.name)))?;
         Ok(Self { interface, own: own_addresses()?, _members })
+    }
+
+    fn is_own(&self, address: IpAddr) -> bool {
+        self.own.iter().any(|(own, _)| address == *own)
     }
 
     fn interface_to(&self, to: IpAddr) -> u32 {

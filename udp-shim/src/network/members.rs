@@ -1,6 +1,7 @@
 //! The kernel's lists of who has joined which group on which interface.
 
 use super::rules::DEVICE_PREFIX;
+use super::sockets::is_source_specific;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
 const IPV4: &str = "/proc/thread-self/net/igmp";
@@ -25,9 +26,11 @@ pub(super) fn list() -> Vec<Members> {
 ///
 /// Programs that use mDNS join on every interface and miss nothing, so only interfaces with more members count.
 pub(super) fn unserved(all: &[Members], groups: &[IpAddr], interface: &str) -> Option<String> {
-    // The tunnel itself is a member where it delivers, and on `lo`.
+    // The tunnel itself is a member on `lo`, and for most groups where it delivers.
     let others = |one: &Members| {
-        one.count.saturating_sub(u32::from([interface, "lo"].contains(&one.interface.as_str())))
+        let is_member =
+            one.interface == "lo" || (one.interface == interface && !is_source_specific(one.group));
+        one.count.saturating_sub(u32::from(is_member))
     };
     let served = |group| all.iter().find(|one| one.group == group && one.interface == interface);
     let Members { interface: theirs, group, .. } = all.iter().find(|one| {
@@ -116,5 +119,7 @@ mod tests {
         for (here, there) in [(2, ("eth1", 1)), (1, ("lo", 1)), (1, ("syn-a", 1))] {
             assert_eq!(named(here, there), None, "{there:?}");
         }
+        let all = ["eth0", "eth1"].map(|interface| members(interface, "232.1.1.1", 1));
+        assert_eq!(unserved(&all, &[all[0].group], "eth0"), None);
     }
 }

@@ -63,6 +63,10 @@ const MIRRORED: i32 = 10_000;
 
 /// The value of the UDP checksum field if replies to a datagram's source are to be captured.
 pub(super) const CAPTURE_REPLIES: u16 = 1;
+/// The UDP lengths of datagrams that only make the rules forget or learn their source. They are invalid, so no
+/// application receives these. The rules for IPv6 read them, since the kernel fills in the checksum there.
+pub(super) const FORGET_LENGTH: u16 = 1;
+pub(super) const LEARN_LENGTH: u16 = 2;
 /// A group that leaves no interface.
 const NOWHERE: &str = "ff11::5359";
 
@@ -135,7 +139,10 @@ impl Mirror {
             script
                 .push_str(&notrack_chain(&format!("{set_ports}meta mark {MARK} notrack accept\n")));
             let delivered = format!("{} {}", own_marks(), sent_by(port));
-            let learn = format!("{delivered} add @sources {{ ip6 saddr . udp sport }}");
+            let learn = format!(
+                "{delivered} udp length {FORGET_LENGTH} delete @sources {{ ip6 saddr . udp sport }}\n\
+                 {delivered} udp length != {FORGET_LENGTH} add @sources {{ ip6 saddr . udp sport }}"
+            );
             let nowhere = format!("ip6 daddr set {NOWHERE} {NO_STAGE}");
             script.push_str(&self.reply_chains("ip6", &learn, ("::1", &nowhere)));
             script.push_str(&mirror_chain("ip6", "ip6 hoplimit 0 accept\n", &to, "::1"));
@@ -276,6 +283,8 @@ fn drop_chain() -> String {
 }
 
 /// The table for the interfaces' egress. It alone is replaced when the interfaces change.
+///
+/// A raw socket of IPv6 gets an error for what is dropped here, and would deliver it once more.
 pub(super) fn egress_table(table: &str, interfaces: &[String]) -> String {
     let (marks, is_local, dropped) = (own_marks(), Stage::Local.test(), Stage::Dropped.set());
     let mut script = format!("{}table netdev {table} {{\n", delete_table("netdev", table));
@@ -285,6 +294,7 @@ pub(super) fn egress_table(table: &str, interfaces: &[String]) -> String {
         let _ = write!(
             script,
             "chain kept_{n} {{ type filter hook egress devices = {{ {interfaces} }} priority 0; policy accept;\n\
+             meta mark {MARK} meta protocol ip6 {dropped} fwd to \"lo\"\n\
              {marks} drop\n\
              {is_local} {dropped} fwd to \"lo\"\n}}\n"
         );
@@ -386,7 +396,8 @@ mod tests {
              meta mark set meta mark and 0xffff or 0x535a0000 dup to ::1 device \"lo\" \
              ip6 daddr set ff11::5359 meta mark set meta mark and 0xffff accept\n}\n\
              chain answered { type filter hook output priority 9999; policy accept;\n\
-             meta mark 5462348-5462350 meta priority 0:fa2 add @sources { ip6 saddr . udp sport }\n\
+             meta mark 5462348-5462350 meta priority 0:fa2 udp length 1 delete @sources { ip6 saddr . udp sport }\n\
+             meta mark 5462348-5462350 meta priority 0:fa2 udp length != 1 add @sources { ip6 saddr . udp sport }\n\
              meta mark 5462348-5462350 accept\n\
              meta mark and 0xffff0000 == 0x535a0000 accept\n\
              meta mark and 0xffff0000 == 0x53590000 accept\n\
@@ -421,6 +432,7 @@ mod tests {
              table netdev synod_1\ndelete table netdev synod_1\n\
              table netdev synod_1 {\n\
              chain kept_0 { type filter hook egress devices = { \"eth0\", \"wlan0\" } priority 0; policy accept;\n\
+             meta mark 5462350 meta protocol ip6 meta mark set meta mark and 0xffff or 0x535b0000 fwd to \"lo\"\n\
              meta mark 5462348-5462350 drop\nmeta mark and 0xffff0000 == 0x53590000 \
              meta mark set meta mark and 0xffff or 0x535b0000 fwd to \"lo\"\n}\n}\n"
         );

@@ -18,6 +18,10 @@ use std::net::{Ipv4Addr, SocketAddrV4};
 use std::sync::Mutex;
 use std::time::Instant;
 
+/// What those should know who get `redirect` without having asked for it.
+const REDIRECT_COST: &str =
+    " (listeners that are tied to a card, as Java's are, hear nothing, not even this host)";
+
 /// The open sockets and their configuration. Dropping it removes the configuration.
 #[derive(Debug)]
 pub(super) struct Opened {
@@ -80,7 +84,9 @@ impl Opened {
                 let mut opened = Self::with_fallback(next, spec)?;
                 if opened.mode == next {
                     let (by, better) = (next.name(), mode.name());
-                    let remark = format!("it captures by {by}, because {better} cannot be: {why}");
+                    let cost = if next == Mode::Redirect { REDIRECT_COST } else { "" };
+                    let remark =
+                        format!("it captures by {by}{cost}, because {better} cannot be: {why}");
                     opened.remarks.insert(0, remark);
                 }
                 Ok(opened)
@@ -188,7 +194,9 @@ impl Opened {
             KernelConfig::install(state, &spec.state, (rules, tcp_script(spec)))?;
         // The fallback delivers on `lo`, which the firewall may allow.
         if let (Some(why), None) = (config.probe()?, spec.capture) {
-            return Err(NetworkError::Cannot(why));
+            return Err(NetworkError::Cannot(format!(
+                "{why}; if it admits the peers' addresses, add the tunnel with `--capture mirror`"
+            )));
         }
         Ok(Self { remarks, captures, raws, config: Some(config), ..Self::empty(Mode::Mirror) })
     }

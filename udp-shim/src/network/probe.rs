@@ -51,13 +51,13 @@ pub(super) fn blocked(
         Family::V6 => format!("ip6 {table}"),
     };
     let interface = MulticastInterface::of(&[*group])?;
-    let member = sockets::join_groups(&[*group], interface.index);
-    let _member = member.map_err(kernel("joining a group"))?;
     let has_sources = family == Family::V4 && !sources.is_empty();
     let sources = match has_sources {
         true => sources.iter().copied().map(IpAddr::V4).collect(),
         false => vec![neighbour(interface.index, family)?],
     };
+    let member = sockets::join_for(*group, &sources, interface.index);
+    let _member = member.map_err(kernel("joining a group"))?;
     let ports = groups.ports().iter().take(MAX_PORTS).map(|ports| ports.first());
     let packets: Vec<(IpAddr, u16)> =
         ports.flat_map(|port| sources.iter().map(move |source| (*source, port))).collect();
@@ -74,8 +74,8 @@ pub(super) fn blocked(
     };
     execute(&nft(format!("delete chain {table} arrived\n")))?;
     Ok(missing?.map(|(source, port)| {
-        let from = if has_sources { format!(" from {source}") } else { String::new() };
-        format!("{} on {}{from}", SocketAddr::new(*group, port), interface.name)
+        let what = if has_sources { "" } else { " (an address tried in place of a peer's)" };
+        format!("{} on {} from {source}{what}", SocketAddr::new(*group, port), interface.name)
     }))
 }
 

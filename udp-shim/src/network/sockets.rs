@@ -7,7 +7,7 @@ use crate::sys::Outgoing;
 use socket2::{Domain, InterfaceIndexOrAddress, Protocol, Socket, Type};
 use std::io;
 use std::net::{IpAddr, Ipv4Addr};
-use std::os::fd::BorrowedFd;
+use std::os::fd::{AsFd, BorrowedFd};
 
 /// Opens a socket that can send on `lo` with any source. A process without CAP_NET_RAW cannot remove its mark, and the
 /// tunnel's rules let nothing with the mark leave by another interface.
@@ -42,6 +42,34 @@ pub(super) fn join_groups(groups: &[IpAddr], interface: u32) -> io::Result<Vec<S
     let is_same = |a: &IpAddr, b: &IpAddr| a.is_ipv4() == b.is_ipv4();
     let groups = groups.chunk_by(is_same).flat_map(|groups| groups.chunks(MAX_MEMBERSHIPS));
     groups.map(|groups| join_family(groups, interface)).collect()
+}
+
+/// Whether a group's members name their sources (RFC 4607). One member for any source would make the host report that
+/// in place of their sources, and routers ignore such a report (RFC 4604).
+pub(super) fn is_source_specific(group: IpAddr) -> bool {
+    match group {
+        IpAddr::V4(group) => group.octets()[0] == 232,
+        IpAddr::V6(group) => matches!(group.segments(), [0xff30..=0xff3f, 0, ..]),
+    }
+}
+
+/// Joins a group on an interface, so that at least these sources are received.
+pub(super) fn join_for(
+    group: IpAddr,
+    sources: &[IpAddr],
+    interface: u32,
+) -> io::Result<Vec<Socket>> {
+    if !is_source_specific(group) {
+        return join_groups(&[group], interface);
+    }
+    let domain = if group.is_ipv6() { Domain::IPV6 } else { Domain::IPV4 };
+    // One socket may name only a few (`igmp_max_msf`).
+    let join = |source: &IpAddr| {
+        let socket = Socket::new(domain, Type::DGRAM, Some(Protocol::UDP))?;
+        sys::join_source(socket.as_fd(), group, *source, interface)?;
+        Ok(socket)
+    };
+    sources.iter().map(join).collect()
 }
 
 /// Memberships of one socket, at most (`igmp_max_memberships`).

@@ -10,6 +10,7 @@
 //! 3. It passes each datagram of a peer's frame to [`Tunnel::received`]. The result is a datagram to be sent here, if
 //!    any, perhaps from a new stand-in, whose socket must be opened first.
 //! 4. It calls [`Tunnel::expire`] periodically, and closes the sockets of expired stand-ins.
+//! 5. It passes [`Tunnel::take_reply_changes`] on to the rules that capture replies.
 //!
 //! A peer can make claims only about itself, namely that a datagram came from its side. It cannot send as another node,
 //! nor to any address except the tunnel's groups and the sources that were captured here. It cannot use more than its
@@ -73,6 +74,8 @@ pub struct Tunnel {
     flows: Flows,
     stand_ins: StandIns,
     peers: BTreeMap<Ipv4Addr, Peer>,
+    /// Sources of which the rules have to be told whether to capture their replies.
+    reply_changes: BTreeSet<SocketAddr>,
     /// How long a source may be silent before it is forgotten.
     idle: Duration,
     counters: TunnelCounters,
@@ -87,6 +90,9 @@ struct Peer {
     is_reachable: bool,
     /// Sources on the peer's side whose replies the tunnel carries.
     sources: RemoteSources,
+    /// The greatest boot number of its frames.
+    boot: u64,
+    is_away: bool,
     dedup: Dedup,
     rate: Rate,
 }
@@ -167,6 +173,7 @@ impl Tunnel {
             flows: Flows::new(me, IDLE),
             stand_ins: StandIns::new(IDLE),
             peers: BTreeMap::new(),
+            reply_changes: BTreeSet::new(),
             idle: IDLE,
             counters: TunnelCounters::default(),
         }
@@ -192,6 +199,8 @@ impl Tunnel {
             reached: Vec::new(),
             is_reachable: false,
             sources: RemoteSources::default(),
+            boot: 0,
+            is_away: false,
             dedup: Dedup::default(),
             rate: Rate::new(now),
         };
@@ -201,10 +210,49 @@ impl Tunnel {
 
     /// Removes a peer. Its stand-ins expire by themselves, since it may return.
     pub fn remove_peer(&mut self, id: &[u8]) {
-        let address = virtual_address(id);
-        if self.peers.get(&address).is_some_and(|peer| *peer.id == *id) {
-            self.peers.remove(&address);
+        if self.has_peer(id)
+            && let Some(peer) = self.peers.remove(&virtual_address(id))
+        {
+            self.reply_changes.extend(peer.sources.all());
         }
+    }
+
+    /// Notes the boot number of a peer's frame, before its datagrams. After a restart the peer does not know its earlier
+    /// sources, and would drop replies to them.
+    pub fn set_boot(&mut self, id: &[u8], boot: u64) {
+        let peer = self.peers.get_mut(&virtual_address(id));
+        if let Some(peer) = peer.filter(|peer| *peer.id == *id && peer.boot < boot) {
+            peer.boot = boot;
+            self.reply_changes.extend(std::mem::take(&mut peer.sources).all());
+        }
+    }
+
+    /// Sets whether nothing can be sent to the peer with this virtual address. Its sources are kept for its return.
+    pub fn set_away(&mut self, address: Ipv4Addr, is_away: bool) {
+        if let Some(peer) = self.peers.get_mut(&address).filter(|peer| peer.is_away != is_away) {
+            peer.is_away = is_away;
+            self.reply_changes.extend(peer.sources.all());
+        }
+    }
+
+    /// Whether there is something [to take](Self::take_reply_changes).
+    pub fn has_reply_changes(&self) -> bool {
+        !self.reply_changes.is_empty()
+    }
+
+    /// Returns sources, and whether their replies are to be captured from now on. What the tunnel cannot carry is left to
+    /// the network, which may.
+    pub fn take_reply_changes(&mut self) -> Vec<(SocketAddr, bool)> {
+        let sources = std::mem::take(&mut self.reply_changes);
+        let is_carried = |source| self.peer_of(source).is_some_and(|(_, peer)| !peer.is_away);
+        sources.into_iter().map(|source| (source, is_carried(source))).collect()
+    }
+
+    /// The peer that has a source. If several claim it, the latest one counts, and those that are away come last.
+    fn peer_of(&self, source: SocketAddr) -> Option<(&Ipv4Addr, &Peer)> {
+        let claiming =
+            self.peers.iter().filter(|(_, peer)| peer.sources.last_used(source).is_some());
+        claiming.max_by_key(|(_, peer)| (!peer.is_away, peer.sources.last_used(source)))
     }
 
     /// Sets the addresses of a peer's host that this host reaches, and that no other host has. What comes from them
@@ -261,10 +309,12 @@ impl Tunnel {
         to: SocketAddr,
         len: usize,
     ) -> Option<Answer> {
-        let last_used =
-            |(address, peer): (&Ipv4Addr, &Peer)| Some((peer.sources.last_used(to)?, *address));
-        // If two peers claim the same source, the latest one counts.
-        let Some((_, capturer)) = self.peers.iter().filter_map(last_used).max() else {
+        let peer = self.peer_of(to).map(|(address, peer)| (*address, peer.is_away));
+        // Each reply renews the source in the rules, so it would never expire there.
+        if peer.is_none_or(|(_, is_away)| is_away) {
+            self.reply_changes.insert(to);
+        }
+        let Some((capturer, _)) = peer else {
             return self.reject(Reason::NoFlow);
         };
         if !address::is_valid_source(source, self.me) {

@@ -28,6 +28,10 @@ impl RemoteSources {
         self.0.get(&source).copied()
     }
 
+    pub(super) fn all(&self) -> impl Iterator<Item = SocketAddr> {
+        self.0.keys().copied()
+    }
+
     /// Forgets the sources that were idle for this long.
     pub(super) fn expire(&mut self, now: Duration, idle: Duration) {
         self.0.retain(|_, last_used| now.saturating_sub(*last_used) < idle);

@@ -154,6 +154,36 @@ fn who_is_heard_as_itself_is_answered_through_the_tunnel_where_that_is_the_way()
 }
 
 #[test]
+fn answers_are_captured_only_while_they_can_be_carried() {
+    let mut b = tunnel(B, A);
+    let (question, here) = (carried("[fe80::a]:5000", "[ff02::c]:20005"), at("[fe80::b]:20005"));
+    let hear = |b: &mut Tunnel, peer, boot| {
+        b.set_boot(peer, boot);
+        b.received(NOW, peer, &head(peer, boot, 0), 0, &question).unwrap();
+    };
+    let (captured, released) = ([(question.source, true)], [(question.source, false)]);
+    hear(&mut b, A, 1);
+    b.set_boot(A, 1);
+    assert!(!b.has_reply_changes());
+    b.set_away(virtual_address(A), true);
+    assert_eq!(b.take_reply_changes(), released);
+    b.set_away(virtual_address(A), false);
+    assert_eq!(b.take_reply_changes(), captured);
+    b.set_boot(A, 2);
+    assert_eq!(b.take_reply_changes(), released);
+    assert_eq!(b.replied_to_source(NOW, here, question.source, 1), None);
+    assert_eq!(b.take_reply_changes(), released);
+    // A source of two peers goes with the second.
+    b.add_peer(NOW, b"gamma").unwrap();
+    hear(&mut b, A, 2);
+    hear(&mut b, b"gamma", 1);
+    b.remove_peer(A);
+    assert_eq!(b.take_reply_changes(), captured);
+    b.remove_peer(b"gamma");
+    assert_eq!(b.take_reply_changes(), released);
+}
+
+#[test]
 fn what_stand_ins_send_is_not_captured_and_they_do_not_talk_to_each_other() {
     let mut b = tunnel(B, A);
     let delivery = b.by_stand_in(NOW, A, &head(A, 1, 0), 0, &carried("10.0.0.1:5", GROUP)).unwrap();

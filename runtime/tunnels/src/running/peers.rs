@@ -149,6 +149,7 @@ impl Shared {
         for stand_in in tunnel.expire(now) {
             sockets.remove(&stand_in);
         }
+        self.update_replies(&mut state);
     }
 }
 
