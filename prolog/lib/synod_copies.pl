@@ -17,12 +17,19 @@ these updates.
 
 :- use_module(library(synod_host)).
 
-% accessor(+Head, -Clause): the clause of a replicated predicate in the module that declares it.
+% accessor(+Head, -Clause): the clause of a replicated predicate in the module that declares it. The index of a copy
+% finds no boxed numbers (see synod_numbers).
 accessor(Head, Clause) :-
     functor(Head, _, Arity),
     (   Arity =:= 0 -> Clause = (Head :- synod:fact(Head))
-    ;   arg(1, Head, First),
-        Clause = (Head :- ( nonvar(First) -> synod_copy:Head ; synod:fact(Head) ))
+    ;   Head =.. [Name,First|Others],
+        Unboxed =.. [Name,Key|Others],
+        Clause = (Head :-
+            (   integer(First), abs(First) < 0x7fffffffffffff -> Key is floor(First), synod_copy:Unboxed
+            ;   integer(First) -> synod:fact(Head)
+            ;   nonvar(First) -> synod_copy:Head
+            ;   synod:fact(Head)
+            ))
     ).
 
 % uncopied(+Head): adds the clause that asks the host.

@@ -415,12 +415,15 @@ keeps_goals((dynamic)) :-
 
 % note_term(+Term): the goals that are expanded next are those of Term.
 note_term(Term) :-
-    (   nonvar(Term), Term = (Head :- _), callable(Head),
-        functor(Head, Name, Arity),
-        ( prolog_load_context(module, Module) -> true ; Module = user ),
-        '$dynamic_property'(Module, Name, Arity) -> bb_put(synod_rule, (dynamic))
+    (   nonvar(Term), Term = (Head :- _), callable(Head), is_dynamic(Head) -> bb_put(synod_rule, (dynamic))
     ;   bb_put(synod_rule, static)
     ).
+
+% In the module that is being loaded.
+is_dynamic(Head) :-
+    functor(Head, Name, Arity),
+    ( prolog_load_context(module, Module) -> true ; Module = user ),
+    '$dynamic_property'(Module, Name, Arity).
 
 % asserted_body(+Body0, +Module, -Body): expands the goals of a rule that is asserted, except these.
 asserted_body(Body0, Module, Body) :-

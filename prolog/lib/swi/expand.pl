@@ -137,7 +137,8 @@ msb(N, X0, X) :-
 
 is_(X, E) :-
     eval(E, X0),
-    X = X0.
+    % Unboxed, as in synod_numbers.
+    ( integer(X0) -> X is floor(X0) ; X = X0 ).
 
 compared(Order, A, B) :-
     eval(A, X),

@@ -261,4 +261,4 @@ replicated_clause(Clause, Name/Arity) :-
 is_accessor(Clause, Head) :-
     callable(Head),
     accessor(Head, Accessor),
-    Clause == Accessor.
+    synod_terms:subsumes(Accessor, Clause).

@@ -47,8 +47,10 @@ add(End, Module, Clause) :-
             must_be_body(Body),
             throw(error(permission_error(modify, replicated_procedure, Name/Arity), assertz/1))
         )
-    ;   Body == true -> native(End, M:Head)
-    ;   native(End, M:(Head :- Body))
+    ;   synod_numbers:check_dynamic(Head),
+        (   Body == true -> native(End, M:Head)
+        ;   native(End, M:(Head :- Body))
+        )
     ).
 
 native(z, Clause) :- builtins:assertz(Clause).

@@ -8,7 +8,7 @@ use std::io::{Read, Write};
 
 /// Synod's libraries, each after those that it uses, since `use_module(library(N))` finds a module that was loaded
 /// under that name. `synod` is last, because it hooks into the loader.
-const LIBRARIES: [(&str, &str); 27] = [
+const LIBRARIES: [(&str, &str); 28] = [
     ("synod_terms", include_str!("../../lib/synod_terms.pl")),
     ("synod_host", include_str!("../../lib/synod_host.pl")),
     ("synod_copies", include_str!("../../lib/synod_copies.pl")),
@@ -36,6 +36,7 @@ const LIBRARIES: [(&str, &str); 27] = [
     ("synod_tables", include_str!("../../lib/synod_tables.pl")),
     ("synod_engine", include_str!("../../lib/synod_engine.pl")),
     ("synod_names", include_str!("../../lib/synod_names.pl")),
+    ("synod_numbers", include_str!("../../lib/synod_numbers.pl")),
     ("synod", SYNOD),
 ];
 

@@ -13,6 +13,7 @@ crate::tests! {
     any_sequence_of_goals_says_the_same_with_copies_by_key_and_without
     a_predicate_that_is_too_large_is_copied_by_key
     what_is_no_string_is_not_taken_for_one
+    a_copy_hides_no_fact_whose_key_is_a_number
     a_copy_of_a_key_counts_as_read_and_no_other_key_does
     a_copy_of_a_key_goes_on_in_the_middle_of_a_transaction
     strings_are_copied_whatever_the_program_reads_them_as
@@ -322,4 +323,17 @@ fn a_copy_is_dropped_in_the_middle_of_a_transaction() {
     let goal = "transaction(( assertz(p(1, y)), p(1, y) )), \\+ transaction(( retract(p(1, y)), fail )), \
                 findall(Y, p(1, Y), L)";
     assert_eq!(node.transact(goal).0, ["L = \"zy\""]);
+}
+
+fn a_copy_hides_no_fact_whose_key_is_a_number() {
+    let keys = ["2^60", "2^55", "2^55-1", "-(2^55)", "2^60+1-2^60", "2", "0.5"];
+    let mut node = node(1);
+    for (n, key) in keys.iter().enumerate() {
+        node.query(&format!("K is {key}, assertz(p(K, {n}))"));
+    }
+    for (n, key) in keys.iter().enumerate().cycle().take(3 * keys.len()) {
+        let goal = format!("K is {key}, findall(N, p(K, N), [{n}])");
+        assert_eq!(node.query(&goal).0.len(), 1, "{goal}");
+    }
+    assert_eq!(counters(&mut node)["predicates_made"], 1);
 }

@@ -6,6 +6,7 @@ crate::tests! {
     lists_that_begin_with_characters_are_terms_like_others
     large_and_cyclic_terms_are_ordered
     dynamic_rules_keep_their_goals
+    clauses_are_found_by_large_integers_and_by_what_is_computed_from_them
 }
 
 const PROGRAM: &str = "
@@ -84,4 +85,29 @@ less(A, B) :- A @< B.
     let asserted =
         "assertz(( ordered(L) :- sort(L, L) )), clause(ordered([]), B), [a] @< [a,b], L = []";
     assert_eq!(node.query(asserted).0, ["L = [], B = sort([],[])"]);
+}
+
+fn clauses_are_found_by_large_integers_and_by_what_is_computed_from_them() {
+    let program = r"
+user(1798349104000000001, ann). user(2, bob). user(-36028797018963969, cid) :- true.
+pair(_, 36028797018963968, 36028797018963969, a). pair(_, 1, 2, b).
+side(0, heads). side(1, tails). side(2, edge).
+toss(N, X) :- R is N mod 2 + 1, side(R, X).
+top(N, X) :- R is N >> 60, side(R, X).
+:- dynamic(kept/2).
+kept(1798349104000000001, X) :- X is 7 mod 2.
+";
+    let mut node = Node::start(program, Options { evaluates: false, ..Options::side() });
+    for (goal, answer) in [
+        ("user(1798349104000000001, X)", "X = ann"),
+        ("user(-36028797018963969, X)", "X = cid"),
+        ("user(X, ann)", "X = 1798349104000000001"),
+        ("pair(x, 36028797018963968, 36028797018963969, X)", "X = a"),
+        ("toss(1798349104000000001, X)", "X = edge"),
+        ("top(1798349104000000001, X)", "X = tails"),
+        (r"R is 1798349104000000001 /\ 1, side(R, tails)", "R = 1"),
+        ("clause(kept(1798349104000000001, _), _ is 7 mod X)", "X = 2"),
+    ] {
+        assert_eq!(node.query(goal).0, [answer], "{goal}");
+    }
 }

@@ -1,0 +1,94 @@
+/** Numbers that the machine's index of clauses does not find.
+
+The machine keeps integers from 2^55 on, and rationals, in boxes. Its index compares the address of a box, so a call with
+one misses its clauses. What is computed from a boxed integer is boxed, too, however small it is, and floor/1 unboxes it.
+*/
+
+:- module(synod_numbers, []).
+
+:- use_module(library(iso_ext), [bb_get/2, bb_put/2]).
+
+is_large(Term) :-
+    (   integer(Term) -> abs(Term) >= 0x7fffffffffffff
+    ;   number(Term), \+ float(Term)
+    ).
+
+%%%% Heads. A clause is indexed by its first argument that is no variable.
+
+has_large_key(Head) :-
+    compound(Head),
+    has_large_key(1, Head).
+
+has_large_key(N, Head) :-
+    arg(N, Head, Argument),
+    (   var(Argument) -> N1 is N+1, has_large_key(N1, Head)
+    ;   is_large(Argument)
+    ).
+
+% Clause unifies the key in its body. Dynamic clauses have to stay as they are for clause/2 and retract/1.
+without_large_key(Clause0, (Head :- Body)) :-
+    nonvar(Clause0),
+    (   Clause0 = (Head0 :- Body0) -> Body = (Goal, Body0)
+    ;   Head0 = Clause0, Body = Goal
+    ),
+    has_large_key(Head0),
+    (   synod_terms:is_dynamic(Head0) -> check_dynamic(Head0), fail
+    ;   Head0 =.. [Name|Arguments0],
+        key_goal(Arguments0, Arguments, Goal),
+        Head =.. [Name|Arguments]
+    ).
+
+key_goal([A0|As0], [A|As], Goal) :-
+    (   var(A0) -> A = A0, key_goal(As0, As, Goal)
+    ;   As = As0, Goal = (A = A0)
+    ).
+
+% check_dynamic(+Head): warns if calls may miss a dynamic clause. Once for an engine.
+check_dynamic(Head) :-
+    (   has_large_key(Head), \+ bb_get(synod_large_key, told) ->
+        bb_put(synod_large_key, told),
+        functor(Head, Name, Arity),
+        write(user_error, 'warning: calls of the dynamic predicate '),
+        writeq(user_error, Name/Arity),
+        write(user_error, ' miss clauses that begin with an integer from 2^55 on, or a rational: write id(Number), or make it replicated\n'),
+        flush_output(user_error)
+    ;   true
+    ).
+
+%%%% Expressions.
+
+% unboxed(+Expression0, +Room, -Expression, -IsChanged): walks down Room levels, since a goal that is called may be cyclic.
+unboxed(E0, Room0, E, IsChanged) :-
+    (   compound(E0), Room0 > 0, E0 \= floor(_), E0 \= [_|_] ->
+        (   narrows(E0) -> E = floor(E0), IsChanged = true
+        ;   Room is Room0-1,
+            E0 =.. [Name|Es0],
+            all_unboxed(Es0, Room, Es, IsChanged),
+            E =.. [Name|Es]
+        )
+    ;   E = E0
+    ).
+
+all_unboxed([], _, [], _).
+all_unboxed([E0|Es0], Room, [E|Es], IsChanged) :-
+    unboxed(E0, Room, E, IsChanged),
+    all_unboxed(Es0, Room, Es, IsChanged).
+
+% These make small integers of large ones, and never a float.
+narrows(_ mod _).
+narrows(_ rem _).
+narrows(_ // _).
+narrows(_ div _).
+narrows(_ >> _).
+narrows(_ /\ _).
+narrows(xor(_, _)).
+narrows(gcd(_, _)).
+
+%%%% This comes last: from here on it receives every term and goal that is loaded.
+
+user:goal_expansion((X is E0), (X is E)) :-
+    synod_numbers:unboxed(E0, 8, E, IsChanged),
+    IsChanged == true,
+    \+ synod_terms:is_in_dynamic_rule.
+user:term_expansion(Clause0, Clause) :-
+    synod_numbers:without_large_key(Clause0, Clause).
