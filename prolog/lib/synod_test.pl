@@ -27,6 +27,7 @@ in for the predicates of `use_module(remote(Agent), PIs)`.
 
 :- module(synod_test, [effect/1, event/1, expect/1, given/1, trigger/1]).
 
+:- use_module(library(iso_ext), [bb_get/2, bb_put/2]).
 :- use_module(library(lists), [length/2, member/2, nth1/3]).
 :- use_module(library(synod)).
 :- use_module(library(synod_host)).
@@ -43,7 +44,7 @@ given(Facts) :-
     (   Facts = [Fact|Rest] -> given(Fact), given(Rest)
     ;   Facts == [] -> true
     ;   undeclared(Facts, PI) -> throw(failed([undeclared(PI)]))
-    ;   synod:add(z, user, Facts)
+    ;   synod:add(z, user, Facts), fresh_tables
     ).
 
 undeclared(Fact, Name/Arity) :-
@@ -55,9 +56,13 @@ undeclared(Fact, Name/Arity) :-
 
 %% event(+Term) is det.
 %
-% Has the program handle an event, as if somebody had broadcast Term. It is an error if no handler takes it.
+% Has the program handle an event, as if somebody had broadcast Term. It is an error if no handler takes it. The
+% events of a test have the positions 1-1, 2-1 and so on.
 event(Term) :-
-    trigger(event(1-1, test, Term)).
+    bb_get(synod_test_index, Index0),
+    Index is Index0+1,
+    bb_put(synod_test_index, Index),
+    trigger(event(Index-1, test, Term)).
 
 %% trigger(+Trigger) is det.
 %
@@ -95,11 +100,14 @@ expect(Goal) :-
     ;   throw(failed([expected(Goal)]))
     ).
 
-% tested(+N, -Name, -Why): runs the Nth test. Why is empty if it has passed. Fails if there is no such test.
-tested(N, NameText, Why) :-
-    findall(Name-Goal, case(Name, Goal), Cases),
-    nth1(N, Cases, Name-Goal),
-    synod_engine:ball_chars(Name, NameText),
+% names(-Names): those of all tests, as strings.
+names(Names) :-
+    findall(Text, ( case(Name, _), synod_engine:ball_chars(Name, Text) ), Names).
+
+% tested(+N, -Why): runs the Nth test. Why is empty if it has passed.
+tested(N, Why) :-
+    findall(Goal, case(_, Goal), Goals),
+    nth1(N, Goals, Goal),
     catch(synod:transaction(synod_test:attempt(Goal)), Ball, true),
     (   nonvar(Ball), Ball = tested(Why0) -> Why = Why0
     ;   synod_engine:ball_chars(Ball, Why)
@@ -108,6 +116,7 @@ tested(N, NameText, Why) :-
 % What is thrown rolls the transaction back.
 attempt(Goal) :-
     host_do(test),
+    bb_put(synod_test_index, 0),
     (   catch(user:Goal, Ball, true) ->
         (   var(Ball) -> Why = []
         ;   why(Ball, Why0),

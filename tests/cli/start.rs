@@ -249,6 +249,25 @@ test(plunit, [throws(x)]) :- throw(x).
 }
 
 #[test]
+fn a_test_that_ends_its_engine_is_named_and_the_others_run() {
+    let world = World::on_loopback();
+    let program = r"
+:- use_module(library(synod)).
+:- replicated(order/1).
+:- table has_order/0.
+has_order :- order(_).
+on(event(At, _, buy)) :- assertz(order(At)).
+test(ends) :- halt(1).
+test(positions) :- event(buy), event(buy), expect(findall(At, order(At), [1-1, 2-1])).
+test(tables) :- expect(\+ has_order), given(order(1)), expect(has_order).
+";
+    world.program("shop.pl", program);
+    let ran = here(&world, &["test", "shop.pl"]);
+    assert!(ran.code == 1 && ran.stdout.starts_with("FAILED  ends: "), "{ran:?}");
+    assert!(ran.stdout.contains("\nok      positions\nok      tables\n"), "{ran:?}");
+}
+
+#[test]
 fn what_tests_import_does_not_change_the_program() {
     let world = World::on_loopback();
     let program = "least(X) :- sort([3, 4.5], [X|_]).\nhalf(X) :- X is 4/2.\n";

@@ -10,7 +10,7 @@ use std::time::Instant;
 use synod::scratch::Files;
 use synod_agents::sources;
 use synod_api::{AgentInfo, AgentOptions, Answers, GoalRequest, PublishRequest, RunRequest};
-use synod_cli::{Client, Failure, Global, Signals, Verdict, client};
+use synod_cli::{CallError, Client, Failure, Global, Signals, Verdict, client};
 use synod_verbs::{down, lines};
 
 /// The name of the agent whose program is tested.
@@ -92,27 +92,29 @@ impl Test {
         lines::print_warnings(&warnings);
         let (mut out, started) = (global.out(), Instant::now());
         let (mut passed, mut failed) = (0, 0);
-        for n in 1.. {
-            let request = GoalRequest {
-                goal: format!("synod_test:tested({n}, Name, Why)"),
-                agent: Some(AGENT.to_owned()),
-                limit: Some(1),
-                ..GoalRequest::default()
-            };
-            let answers: Answers = client.post("/v1/query", &request).await?;
-            let Some(answer) = answers.answers.first() else { break };
-            let text = |name: &str| answer.bindings.get(name).and_then(Value::as_str);
-            let (name, why) = (text("Name").unwrap_or_default(), text("Why").unwrap_or_default());
+        let (names, _) = ask(client, "synod_test:names(X)".to_owned()).await?;
+        for (n, name) in (1..).zip(names.as_array().into_iter().flatten()) {
+            let name = name.as_str().unwrap_or_default();
             if self.name.as_ref().is_some_and(|part| !name.contains(part.as_str())) {
                 continue;
             }
+            let (why, output) = match ask(client, format!("synod_test:tested({n}, X)")).await {
+                Ok((why, output)) => (why.as_str().unwrap_or_default().to_owned(), output),
+                // A test that loops ends its engine. The next one gets another.
+                Err(CallError::ErrorReply(e)) if matches!(&*e.code, "engine" | "halted") => {
+                    (e.message, String::new())
+                }
+                Err(error) => return Err(error.into()),
+            };
             let is_passed = why.is_empty();
             *(if is_passed { &mut passed } else { &mut failed }) += 1;
             if out.is_json() {
-                out.json(&json!({"test": name, "passed": is_passed, "why": why, "output": answers.output}))?;
+                out.json(
+                    &json!({"test": name, "passed": is_passed, "why": why, "output": output}),
+                )?;
                 continue;
             }
-            out.text(&answers.output)?;
+            out.text(&output)?;
             match is_passed {
                 true => out.line(format_args!("ok      {name}"))?,
                 false => out.line(format_args!("FAILED  {name}: {why}"))?,
@@ -131,6 +133,16 @@ impl Test {
         }
         Ok(if failed == 0 { Verdict::Yes } else { Verdict::No })
     }
+}
+
+/// Returns the value of `X` in a goal's first answer, and what the goal has printed.
+async fn ask(client: &Client, goal: String) -> Result<(Value, String), CallError> {
+    let agent = Some(AGENT.to_owned());
+    let request = GoalRequest { goal, agent, limit: Some(1), ..GoalRequest::default() };
+    let Answers { answers, output, .. } = client.post("/v1/query", &request).await?;
+    let value = answers.first().and_then(|answer| answer.bindings.get("X"));
+    let value = value.ok_or_else(|| CallError::NoReply("a test has no result".to_owned()))?;
+    Ok((value.clone(), output))
 }
 
 /// Publishes the files beside a program that it or its tests use as modules of the space. Returns what has failed.
