@@ -41,6 +41,10 @@ fn a_call_outside_is_done_once_whatever_becomes_of_its_handler() {
     let replayed = world.run(["replay", "--agent", &program]);
     assert!(replayed.stdout.ends_with("; 0 would have been another\n"), "{replayed:?}");
     assert_eq!(payments(), "1\n");
+    // A goal that may only read could not keep the answer, and calls nobody.
+    let live = world.run(["query", "--live", "once_outside(other, charge(9, _))"]);
+    assert!(live.code == 2 && live.stderr.contains("read_only"), "{live:?}");
+    assert_eq!(payments(), "1\n");
     // The engine dies after the call, each time.
     node.broadcast("pay(2)");
     node.wait_agent("shop", |agent| agent["letters"] == 1);

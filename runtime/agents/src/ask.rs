@@ -4,6 +4,7 @@ use super::calls::{begin_call, open_call, open_udp_request, send_answers};
 use super::context::Context;
 use super::engine::{Engine, EngineError};
 use super::errors::{error_term, existence_error, not_newest, system_error};
+use super::frames::read_only_error;
 use super::goal::Goal;
 use super::modules::{module_text, write_version};
 use super::offline::reply;
@@ -44,6 +45,7 @@ pub(super) async fn answer(
                     match (known, &engine.for_rebuild) {
                         // Without an answer from before, the other system would be called next.
                         (Ok(Term::Atom(_)), Some(of)) => Err(context.refuse_rebuild(of, agent)),
+                        (Ok(Term::Atom(_)), None) if engine.is_read_only => Err(read_only_error()),
                         (known, _) => known,
                     }
                 }
