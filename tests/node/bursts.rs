@@ -123,3 +123,41 @@ on(event(_, _, tick)) :- ( retract(ticks(N0)) -> true ; N0 = 0 ), N is N0+1, ass
     assert_eq!(changes, expected);
     node.down();
 }
+
+#[test]
+fn a_watch_begins_and_ends_at_the_trigger_whose_handler_says_so() {
+    let world = World::new();
+    let node = world.up_with(
+        "w",
+        r#"
+:- use_module(library(synod)).
+:- replicated([p/1, told/1]).
+on(event(_, _, burst)) :-
+    assertz(p(0)), broadcast(go), assertz(p(1)), broadcast(note(a)), assertz(p(2)), assertz(p(3)), broadcast(note(b)).
+on(event(_, _, go)) :- watch(p/1).
+on(event(_, _, note(X))) :- assertz(told(X)).
+on(changed(assertz(p(N)))) :- assertz(told(N)), ( N == 2 -> unwatch(p/1) ; true ).
+"#,
+    );
+    node.broadcast("burst");
+    node.wait_query("w", "told(b)");
+    assert_eq!(node.query("w", "told(X)"), ["X = 1", "X = a", "X = 2", "X = b"]);
+    node.down();
+}
+
+#[test]
+fn messages_that_wait_end_with_their_subscription() {
+    let world = World::new();
+    let node = world.up_with(
+        "s",
+        r#"
+:- use_module(library(synod)).
+:- replicated(told/1).
+on(start) :- subscribe(t), subscribe(u), publish(t, 1), publish(t, 2), publish(u, 3).
+on(message(Topic, _, N)) :- assertz(told(N)), unsubscribe(Topic).
+"#,
+    );
+    node.wait_query("s", "told(3)");
+    assert_eq!(node.query("s", "told(X)"), ["X = 1", "X = 3"]);
+    node.down();
+}

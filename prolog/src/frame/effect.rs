@@ -1,5 +1,6 @@
 //! What a run does beside writing facts, and the node carries out.
 
+use super::Trigger;
 use super::shared::Level;
 use super::wire::wire_enum;
 
@@ -103,6 +104,16 @@ wire_enum! {
 }
 
 impl Effect {
+    /// Whether it takes back a trigger without a position that waits.
+    pub fn cancels(&self, trigger: &Trigger) -> bool {
+        match (self, trigger) {
+            (Self::Cancel { term }, Trigger::Timer { term: due }) => term == due,
+            (Self::UnwatchGoal { goal }, Trigger::Live { goal: due, .. }) => goal == due,
+            (Self::Unsubscribe { topic }, Trigger::Message { topic: due, .. }) => topic == due,
+            _ => false,
+        }
+    }
+
     /// Whether it belongs to the agent itself. Goals that are solved beside it have no timers, watches or subscriptions.
     pub fn is_of_agent(&self) -> bool {
         match self {

@@ -31,6 +31,7 @@ fn samples() -> (Vec<ToEngine>, Vec<FromEngine>) {
         },
         ToEngine::Changes { changes: changes.clone() },
         ToEngine::Triggers {
+            is_fixed: false,
             batch: 2,
             changes: changes.clone(),
             items: vec![

@@ -26,6 +26,8 @@ wire_enum! {
             items: Vec<Trigger>,
             /// The predicates of which each single change must reach the log, because they are watched.
             watched: Vec<Predicate>,
+            /// Whether all triggers are due whatever their handlers cancel or watch, as those of a recorded run are.
+            is_fixed: bool,
         },
         /// The reply to `Propose`.
         3 => Outcome {

@@ -304,7 +304,8 @@ on(event(_, _, try)) :-
 on(event(_, _, bad(G))) :- catch(call(G), error(E, _), ( writeq(E), nl )).
 ";
     let mut node = Node::start(program, Options::agent());
-    node.events(&["go", "try"]);
+    // A handler that changes the watches ends its batch.
+    node.events(&["try", "go"]);
     let effects = &node.proposals[0].1;
     let tick = || encoded("tick");
     assert_eq!(

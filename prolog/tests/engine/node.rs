@@ -395,7 +395,7 @@ impl Node {
         self.batch += 1;
         let changes = self.changes_since(0);
         let (batch, watched) = (self.batch, self.watched.clone());
-        self.send(&ToEngine::Triggers { batch, changes, items, watched });
+        self.send(&ToEngine::Triggers { batch, changes, items, watched, is_fixed: false });
     }
 
     /// Handles events after a frame that had no room for any change.
@@ -404,7 +404,13 @@ impl Node {
         self.batch += 1;
         let changes = Changes { to: 0, more: true, sequence: Vec::new() };
         let items = texts.iter().map(|text| self.event(text)).collect();
-        self.send(&ToEngine::Triggers { batch: self.batch, changes, items, watched: vec![] });
+        self.send(&ToEngine::Triggers {
+            batch: self.batch,
+            changes,
+            items,
+            watched: vec![],
+            is_fixed: false,
+        });
         self.wait_for_next();
     }
 

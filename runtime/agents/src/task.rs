@@ -107,8 +107,6 @@ struct Batch {
     items: Vec<Item>,
     /// How many of the items are handled.
     done: usize,
-    /// The timers that its handlers have cancelled. The engine leaves the rest of a batch that has one of them.
-    cancelled: Vec<Vec<u8>>,
     /// The keys of the subjects that the items name. Not known if one was forgotten while the batch was made.
     about: Option<BTreeSet<KeyId>>,
 }
@@ -476,9 +474,15 @@ impl Task {
         self.seal_log(about.clone());
         let about = (about.is_empty() || !self.scan.is_outdated(&self.space)).then_some(about);
         // Stored first: if this engine is too far behind, the next one handles the batch.
-        self.batch = Some(Batch { number, items, done: 0, cancelled: Vec::new(), about });
+        self.batch = Some(Batch { number, items, done: 0, about });
         let (changes, watched) = (engine.changes()?, engine.watched(&self.agent));
-        let triggers = ToEngine::Triggers { batch: number, changes, items: triggers, watched };
+        let triggers = ToEngine::Triggers {
+            batch: number,
+            changes,
+            items: triggers,
+            watched,
+            is_fixed: false,
+        };
         engine.send(&triggers).await
     }
 

@@ -16,6 +16,8 @@ use synod_store::past::PastError;
 const MAX_HISTORY_CHANGES: usize = 4096;
 /// Bytes of changes taken from the feed at a time.
 const MAX_FEED_BYTES: usize = 4 << 20;
+/// Reads whose changes are kept while their triggers wait.
+const MAX_READS: usize = 4;
 /// Warnings about unreadable datagrams that are kept until they are logged.
 const MAX_WARNINGS: usize = 16;
 
@@ -40,9 +42,9 @@ impl Item {
         Self { trigger, position: Some((at, after)), deaths: 0 }
     }
 
-    /// Whether it is the timer with this term.
-    pub(super) fn is_timer(&self, term: &[u8]) -> bool {
-        matches!(&self.trigger, Trigger::Timer { term: own } if own == term)
+    /// Whether a [`Filter`] has selected it from the log.
+    pub(super) fn is_selected(&self) -> bool {
+        self.position.is_some() && !matches!(self.trigger, Trigger::Gap { .. })
     }
 }
 
@@ -51,20 +53,21 @@ impl Item {
 pub(super) struct Watches(BTreeMap<Indicator, (bool, Watch)>);
 
 impl Watches {
-    /// Watches a predicate. With `others`, changes by the agent itself do not count.
+    /// Watches a predicate. With `others`, changes by the agent itself do not count. Returns whether that is new.
     pub(super) fn watch(
         &mut self,
         watched: &Arc<Watched>,
         agent: &str,
         predicate: Indicator,
         others: bool,
-    ) {
+    ) -> bool {
         let watch = watched.watch(Some(predicate.clone()), others.then_some(agent));
-        self.0.insert(predicate, (others, watch));
+        self.0.insert(predicate, (others, watch)).is_none_or(|(before, _)| before != others)
     }
 
-    pub(super) fn unwatch(&mut self, predicate: &Indicator) {
-        self.0.remove(predicate);
+    /// Returns whether the predicate was watched.
+    pub(super) fn unwatch(&mut self, predicate: &Indicator) -> bool {
+        self.0.remove(predicate).is_some()
     }
 
     fn includes(&self, predicate: &Indicator, is_own: bool) -> bool {
@@ -87,6 +90,8 @@ pub(super) struct Scan {
     /// The first position that was not read yet.
     next: Position,
     ready: VecDeque<Item>,
+    /// What the waiting triggers and the last batch were selected from.
+    reads: VecDeque<Changes>,
     /// Changes that the feed no longer has. Kept open between reads, since opening it reads the log from a snapshot
     /// on.
     history: Option<History>,
@@ -106,6 +111,7 @@ impl Scan {
             agent: agent.to_owned(),
             next: from,
             ready: VecDeque::new(),
+            reads: VecDeque::new(),
             history: None,
             warnings: Vec::new(),
             last: None,
@@ -141,10 +147,23 @@ impl Scan {
     /// Has the waiting triggers read again, without those about forgotten subjects.
     pub(super) fn rewind(&mut self, space: &Space) {
         self.destroyed = space.subjects().destroyed();
+        self.reads.clear();
         if !self.ready.is_empty() {
             (self.next, self.history) = (self.next(), None);
             self.ready.clear();
         }
+    }
+
+    /// Replaces the waiting triggers by those that another filter selects, from a position in or after the last batch.
+    pub(super) fn select_again(&mut self, from: Position, filter: Filter<'_>) {
+        let (end, warnings) = (self.next, self.warnings.len());
+        self.ready.retain(|item| !item.is_selected());
+        self.next = from;
+        for changes in std::mem::take(&mut self.reads) {
+            self.read_changes(changes, filter);
+        }
+        self.next = end;
+        self.warnings.truncate(warnings);
     }
 
     /// Returns the next triggers, `max` at most.
@@ -155,12 +174,17 @@ impl Scan {
         max: usize,
     ) -> Result<Vec<Item>, PastError> {
         let begun = *self.begun.get_or_insert_with(|| space.feed().applied());
-        while self.ready.len() < max {
+        loop {
+            let first = self.next().index;
+            self.reads.retain(|changes| changes.to >= first);
+            if self.ready.len() >= max || self.reads.len() >= MAX_READS {
+                break;
+            }
             let (before, after) = (self.next, self.next.index.saturating_sub(1));
             match space.subjects().changes_after(space.feed(), after, MAX_FEED_BYTES, begun) {
                 Some(changes) => {
                     self.history = None;
-                    self.read_changes(&changes, filter);
+                    self.read_changes(changes, filter);
                 }
                 None => self.read_history(space, filter).await?,
             }
@@ -177,11 +201,14 @@ impl Scan {
         Ok(self.ready.drain(..len).collect())
     }
 
-    fn read_changes(&mut self, changes: &Changes, filter: Filter<'_>) {
+    fn read_changes(&mut self, changes: Changes, filter: Filter<'_>) {
         for change in &changes.changes {
             self.read_change(change, filter);
         }
         self.next = self.next.max(Position { index: changes.to + 1, n: 0 });
+        if !changes.changes.is_empty() {
+            self.reads.push_back(changes);
+        }
     }
 
     /// Reads changes that the feed no longer has.
@@ -203,7 +230,7 @@ impl Scan {
         let (changes, to, history) = read.await.map_err(|_| PastError::Closed)??;
         self.history = history;
         let changes: Vec<Arc<Change>> = changes;
-        self.read_changes(&Changes { changes, to, more: true }, filter);
+        self.read_changes(Changes { changes, to, more: true }, filter);
         Ok(())
     }
 

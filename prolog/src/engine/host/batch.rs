@@ -37,6 +37,7 @@ const CONFLICTING_CALLS: &str = "it calls another agent, and what it has read ch
 pub(super) struct Batch {
     number: u64,
     items: Vec<Trigger>,
+    is_fixed: bool,
     /// The first item of the running list, and the list's length.
     first: usize,
     len: usize,
@@ -121,21 +122,27 @@ impl Host {
                 return Ok(self.end_list());
             }
         }
-        if self.cancels_waiting_timer() {
+        if self.outdates_rest() {
             return Ok(self.end_batch());
         }
         self.start_handler();
         Ok(Reply::Done)
     }
 
-    /// Whether the handler that has just ended has cancelled a timer that comes later in the batch.
-    fn cancels_waiting_timer(&self) -> bool {
+    /// Whether the handler that has just ended has changed which triggers are due after it.
+    fn outdates_rest(&self) -> bool {
         let waiting = &self.batch.items[self.batch.first + self.batch.ended..];
-        let waits = |cancelled: &Vec<u8>| {
-            waiting.iter().any(|it| matches!(it, Trigger::Timer { term } if term == cancelled))
+        let outdates = |effect: &Effect| match effect {
+            Effect::Watch { .. } | Effect::Unwatch { .. } => {
+                waiting.iter().any(Trigger::has_position)
+            }
+            Effect::Cancel { .. } | Effect::UnwatchGoal { .. } | Effect::Unsubscribe { .. } => {
+                waiting.iter().any(|trigger| effect.cancels(trigger))
+            }
+            _ => false,
         };
         let effects = self.batch.mark.map_or(&[][..], |mark| self.run.effects_since(mark));
-        effects.iter().any(|effect| matches!(effect, Effect::Cancel { term } if waits(term)))
+        !self.batch.is_fixed && effects.iter().any(outdates)
     }
 
     /// Ends the batch after the handlers that have ended. The node hands out again what is still due of the rest.
@@ -199,7 +206,8 @@ impl Host {
         self.watchdog.stop_timer();
         self.link.send(&FromEngine::Next);
         match self.link.receive() {
-            ToEngine::Triggers { batch, changes, items, watched } => {
+            ToEngine::Triggers { batch, changes, items, watched, is_fixed } => {
+                self.batch.is_fixed = is_fixed;
                 self.facts.watched.set_predicates(&watched);
                 self.watchdog.start_timer();
                 self.facts.apply(&changes);
@@ -276,7 +284,7 @@ impl Host {
                 break;
             }
             self.batch.ended += 1;
-            if self.cancels_waiting_timer() {
+            if self.outdates_rest() {
                 self.end_batch();
                 break;
             }

@@ -224,7 +224,7 @@ impl Engine {
         let sequence = std::mem::take(&mut self.pending).into_vec();
         let changes = Changes { to: version, more: false, sequence };
         let (batch, watched) = (self.batches, Vec::new());
-        self.send(&ToEngine::Triggers { batch, changes, items, watched })?;
+        self.send(&ToEngine::Triggers { batch, changes, items, watched, is_fixed: true })?;
         while !self.is_idle && !handled.is_over {
             let frame = self.receive()?;
             self.handle_frame(frame, version, (kb, modules), outside, &mut handled)?;

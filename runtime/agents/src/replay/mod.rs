@@ -45,6 +45,8 @@ pub struct Replay {
     waiting_bytes: usize,
     is_claimed: bool,
     cursor: Position,
+    /// The position of the newest event.
+    last_event: Option<Position>,
     watches: BTreeMap<Indicator, bool>,
     modules: Modules,
     engine: Option<Engine>,
@@ -95,6 +97,11 @@ pub enum ReplayError {
     },
 }
 
+fn last_event(change: &Change) -> Option<Position> {
+    let (n, _) = change.effects.iter().rfind(|(_, e)| matches!(e, Effect::Emitted { .. }))?;
+    Some(Position { index: change.index, n: *n })
+}
+
 fn size(change: &Change) -> usize {
     let bytes = change.effects.iter().map(|(_, effect)| match effect {
         Effect::Emitted { event: bytes }
@@ -118,6 +125,7 @@ impl Replay {
             waiting_bytes: 0,
             is_claimed: false,
             cursor: Position::default(),
+            last_event: None,
             watches: BTreeMap::new(),
             modules: Modules::default(),
             engine: None,
@@ -162,6 +170,7 @@ impl Replay {
             _ => None,
         };
         let Some(change) = change else { return Ok(compared) };
+        self.last_event = last_event(&change).or(self.last_event);
         if self.concerns(&change) {
             self.waiting_bytes += size(&change);
             self.waiting.push_back(Arc::clone(&change));
@@ -229,10 +238,14 @@ impl Replay {
         })
     }
 
-    /// Whether a change has triggers of the agent.
+    /// Whether a change may have triggers of the agent.
     fn concerns(&self, change: &Change) -> bool {
-        let has_event = change.effects.iter().any(|(_, e)| matches!(e, Effect::Emitted { .. }));
-        has_event || change.predicates().any(|predicate| self.watches.contains_key(predicate))
+        // The handler of an event that waits may begin a watch. That is rare, and gets little of the room.
+        let may_be_watched = self.last_event.is_some_and(|at| at >= self.cursor)
+            && self.waiting_bytes < MAX_WAITING_BYTES / 16;
+        may_be_watched
+            || last_event(change).is_some()
+            || change.predicates().any(|predicate| self.watches.contains_key(predicate))
     }
 
     fn compare(

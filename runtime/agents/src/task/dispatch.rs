@@ -97,6 +97,29 @@ impl Task {
         self.scan.rewind(&self.space);
     }
 
+    /// Drops items that were taken and are not handled yet. The engine leaves the rest of a batch that has one of them.
+    pub(super) fn drop_taken(&mut self, is_it: impl Fn(&Item) -> bool) {
+        self.suspects.retain(|item| !is_it(item));
+        if let Some(batch) = &mut self.batch {
+            let rest = batch.items.split_off(batch.done.min(batch.items.len()));
+            batch.items.extend(rest.into_iter().filter(|item| !is_it(item)));
+        }
+    }
+
+    /// Selects anew what was read ahead, since the last handler has changed the watches.
+    pub(super) fn select_again(&mut self) {
+        let first = self.batch.as_ref().and_then(|batch| batch.items.first());
+        let suspect = self.suspects.iter().find_map(|item| item.position);
+        // A trigger without a position comes after all that was passed over.
+        let from = match first.is_some_and(|item| item.position.is_some()) {
+            true => self.cursor,
+            false => suspect.map_or(self.scan.next(), |(at, _)| at),
+        };
+        self.drop_taken(Item::is_selected);
+        let filter = Filter { watches: &self.watches, datagrams: self.claimed.datagrams };
+        self.scan.select_again(from, filter);
+    }
+
     /// Whether the engine's batch may be about a subject that was forgotten after it was read.
     pub(super) fn has_forgotten_subject(&self) -> bool {
         let is_destroyed = |id: &KeyId| self.space.subjects().keys_of([*id]).is_missing();
@@ -129,7 +152,6 @@ impl Task {
         }
         let was_alone = batch.items.len() == 1;
         let mut left: VecDeque<Item> = batch.items.into_iter().skip(batch.done).collect();
-        left.retain(|item| !batch.cancelled.iter().any(|term| item.is_timer(term)));
         // If there were several, the cause is not known yet.
         if was_alone && let Some(mut item) = left.pop_front() {
             item.deaths += 1;
@@ -245,10 +267,8 @@ impl Task {
         if let Some(batch) = self.batch.take() {
             let (unpositioned, positioned): (Vec<Item>, Vec<Item>) =
                 batch.items.into_iter().skip(batch.done).partition(|i| i.position.is_none());
-            let is_still_due = |trigger: &Trigger| match trigger {
-                Trigger::Start | Trigger::Engine | Trigger::Recorded { .. } => false,
-                Trigger::Timer { term } => !batch.cancelled.contains(term),
-                _ => true,
+            let is_still_due = |trigger: &Trigger| {
+                !matches!(trigger, Trigger::Start | Trigger::Engine | Trigger::Recorded { .. })
             };
             let triggers = unpositioned.into_iter().map(|item| item.trigger);
             self.handle.mailbox.put_back(triggers.filter(is_still_due));

@@ -21,21 +21,22 @@ impl Task {
                 }
                 Effect::After { micros, term } => self.arm(micros, false, term),
                 Effect::Every { micros, term } => self.arm(micros, true, term),
-                Effect::Cancel { term } => {
-                    self.timers.cancel(&term);
-                    self.handle.mailbox.remove_timer(&term);
-                    self.suspects.retain(|item| !item.is_timer(&term));
-                    if let Some(batch) = &mut self.batch {
-                        batch.cancelled.push(term);
-                    }
+                Effect::Cancel { ref term } => {
+                    self.timers.cancel(term);
+                    self.handle.mailbox.remove_timer(term);
+                    self.drop_taken(|item| effect.cancels(&item.trigger));
                 }
                 Effect::Watch { name, arity, others } => {
                     let watched = self.space.feed().watched();
                     let predicate = Indicator::new(&name, arity);
-                    self.watches.watch(watched, &self.agent, predicate, others);
+                    if self.watches.watch(watched, &self.agent, predicate, others) {
+                        self.select_again();
+                    }
                 }
                 Effect::Unwatch { name, arity } => {
-                    self.watches.unwatch(&Indicator::new(&name, arity));
+                    if self.watches.unwatch(&Indicator::new(&name, arity)) {
+                        self.select_again();
+                    }
                 }
                 Effect::WatchGoal { goal } => {
                     let watched = self.watched_goals.watch(&self.context, &self.handle, goal);
@@ -43,9 +44,15 @@ impl Task {
                         self.log("error", &format!("a goal is not watched: {}", why.message));
                     }
                 }
-                Effect::UnwatchGoal { goal } => self.watched_goals.unwatch(&goal),
+                Effect::UnwatchGoal { ref goal } => {
+                    self.watched_goals.unwatch(goal);
+                    self.drop_waiting(&effect);
+                }
                 Effect::Subscribe { topic } => self.handle.subscribe(&topic),
-                Effect::Unsubscribe { topic } => self.handle.unsubscribe(&topic),
+                Effect::Unsubscribe { ref topic } => {
+                    self.handle.unsubscribe(topic);
+                    self.drop_waiting(&effect);
+                }
                 Effect::Capability { goal } => {
                     self.context
                         .perform_by_capability(&self.definition.name, &self.space, &goal)
@@ -71,6 +78,11 @@ impl Task {
                 }
             }
         }
+    }
+
+    fn drop_waiting(&mut self, effect: &Effect) {
+        self.handle.mailbox.remove(|trigger| effect.cancels(trigger));
+        self.drop_taken(|item| effect.cancels(&item.trigger));
     }
 
     fn arm(&mut self, micros: u64, every: bool, term: Vec<u8>) {
