@@ -113,12 +113,17 @@ fn is_free(address: &str) -> bool {
         .is_some_and(|at| synod_bridge::try_bind(at.into(), address.contains("/udp/")).is_ok())
 }
 
-/// The addresses that the node last used with the same options, if all of their ports are free.
+/// The addresses that the node last used with the same options. For one whose port is taken, it is what was asked for.
 pub(crate) fn saved_addresses(root: &Path, asked: &[String]) -> Option<Vec<String>> {
     let mut file = read(root).ok()?;
-    let is_usable = file.asked == asked && !file.listen.is_empty();
-    if !is_usable || !file.listen.iter().all(|address| is_free(address)) {
+    if file.asked != asked || file.listen.is_empty() {
         return None;
+    }
+    for (saved, asked) in file.listen.iter_mut().zip(asked) {
+        if saved != asked && !is_free(saved) {
+            tracing::warn!("{saved} is not free, so this node takes another port there");
+            saved.clone_from(asked);
+        }
     }
     // A start in a private network has no QUIC, and so saves no port for it.
     let is_udp = |address: &&String| address.contains("/udp/");
@@ -230,6 +235,16 @@ mod tests {
             save_flags(folder.path(), &given);
             assert_eq!(start(), (given, None));
         }
+    }
+
+    #[test]
+    fn a_port_that_is_taken_moves_no_other() {
+        let folder = tempfile::tempdir().unwrap();
+        let asked = crate::DEFAULT_LISTEN.map(str::to_owned).to_vec();
+        let other = UdpSocket::bind("127.0.0.1:0").unwrap();
+        let taken = format!("/ip4/127.0.0.1/udp/{}/quic-v1", other.local_addr().unwrap().port());
+        save_ports(folder.path(), &asked, vec![LOOPBACK.to_owned(), taken]);
+        assert_eq!(saved_addresses(folder.path(), &asked).unwrap(), [LOOPBACK, &asked[1]]);
     }
 
     #[test]
