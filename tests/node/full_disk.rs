@@ -86,8 +86,11 @@ fn an_engine_that_has_nothing_to_begin_with_says_so() {
         let filler = fill(&world, 0);
         let ran = world.run(["query", "X = 1"]);
         assert!(ran.code == 2 && ran.stderr.contains("no space is left"), "{ran:?}");
+        let warns = || world.run_ok(["status", "--json"]).contains("no snapshot was written");
+        assert!(warns());
         fs::remove_file(filler).unwrap();
         assert_eq!(world.run_ok(["query", "X = 1"]), "X = 1.\n");
+        assert!(!warns());
         node.down();
     });
 }

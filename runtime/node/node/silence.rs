@@ -17,6 +17,7 @@ pub(super) fn silent_members(space: &Space) -> BTreeSet<u64> {
 /// Says why a node that has a connection counts as not connected.
 pub(super) fn remark(node: &str) -> String {
     format!(
-        "{node} has a connection but does not answer, as when its disk is full or hangs: see `synod status` there"
+        "{node} has a connection but does not answer, as when it sleeps, has lost its network, or its disk is full or \
+         hangs: see `synod status` there"
     )
 }

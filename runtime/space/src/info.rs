@@ -2,11 +2,14 @@
 
 use super::{Leader, MAX_PROPOSAL_BYTES, MAX_PROPOSALS, Space, Unavailable};
 use std::collections::BTreeMap;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 use synod_api::hex::hex;
 use synod_api::{ObservedInfo, SpaceInfo, near};
 use synod_core::apply::{MAX_AGENTS, MAX_MODULES, State};
 use synod_core::kb::MAX_PREDICATES;
+
+/// How long a write may take before it is warned of.
+const SLOW_WRITE: Duration = Duration::from_secs(5);
 
 impl Space {
     /// The space's part of `synod status`.
@@ -32,6 +35,15 @@ impl Space {
             near::limit("predicates", predicates, MAX_PREDICATES as u64),
             near::limit("agents", agents, MAX_AGENTS as u64),
             near::limit("modules", modules, MAX_MODULES as u64),
+            self.inner
+                .snapshots
+                .failure()
+                .filter(|_| !is_full)
+                .map(|why| format!("no snapshot was written, so retention waits: {why}")),
+            shared
+                .writing_for()
+                .filter(|time| !is_full && *time >= SLOW_WRITE)
+                .map(|time| format!("a write has waited {} s for the disk", time.as_secs())),
         ];
         let observer = self.observer_status();
         // Why nothing can be written; for an observer, why it cannot follow the space.

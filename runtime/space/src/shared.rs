@@ -230,10 +230,15 @@ impl Shared {
         known.0 = leader;
     }
 
+    /// How long the write has taken that is under way, if one is.
+    pub(super) fn writing_for(&self) -> Option<Duration> {
+        lock(&self.writing_since).map(|since| since.elapsed())
+    }
+
     /// For how long the order thread has waited for a full or hung disk, if other voters can write meanwhile. It then
     /// neither leads nor hears of them.
     fn deaf_for(&self) -> Option<Duration> {
-        let waited = lock(&self.writing_since).map(|since| since.elapsed())?;
+        let waited = self.writing_for()?;
         let may_lead = |(id, member): (&u64, &synod_core::apply::Member)| {
             *id != self.me && member.part == MemberRole::Voter
         };

@@ -75,7 +75,7 @@ pub struct Snapshots {
     disk: FsDisk,
     space: [u8; 32],
     newest: Arc<watch::Sender<Option<Arc<Saved>>>>,
-    /// Why the last snapshot could not be written.
+    /// Why the last snapshot could not be written; empty if it was.
     failed: Arc<watch::Sender<String>>,
     pause: Arc<Pause>,
     /// The thread that writes a snapshot, or has written the last one.
@@ -152,6 +152,11 @@ impl Snapshots {
     /// Returns a receiver that is notified of each snapshot that could not be written, with the reason.
     pub fn subscribe_errors(&self) -> watch::Receiver<String> {
         self.failed.subscribe()
+    }
+
+    /// Why the last snapshot could not be written, if so.
+    pub fn failure(&self) -> Option<String> {
+        Some(self.failed.borrow().clone()).filter(|why| !why.is_empty())
     }
 
     /// The valid snapshots, from newest to oldest, as input for retention.
@@ -360,6 +365,11 @@ impl Snapshots {
             .spawn(move || match write(writer, &queue, &disk) {
                 Ok(Some(path)) => {
                     let path = disk.root().join(path);
+                    // Receivers wait for failures only.
+                    all.failed.send_if_modified(|why| {
+                        why.clear();
+                        false
+                    });
                     all.newest.send_replace(Some(Arc::new(Saved { index, path: path.clone() })));
                     let kept = all.kept().unwrap_or_else(|e| {
                         tracing::warn!("snapshots cannot be read: {e}");
