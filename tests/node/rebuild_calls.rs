@@ -76,3 +76,28 @@ fn a_rebuild_goes_by_the_name_of_its_agent() {
     assert_eq!(node.query("orders", "done(Me-V)"), ["Me = orders, V = 2"]);
     node.down();
 }
+
+#[test]
+fn an_exchange_repeats_no_watched_change() {
+    let world = World::new();
+    let node = world.up_with("ledger", LEDGER);
+    let text = orders("true")
+        + "
+:- replicated(entry/1).
+on(start) :- watch(entry/1).
+on(changed(assertz(entry(K)))) :- ( integer(K) -> assertz(entry(seen(K))) ; true ).";
+    node.run_kept(&world.program("orders.pl", &text), "orders", json!({}));
+    let book = |n: u8| {
+        world.run_ok(["transact", "--agent", "ledger", &format!("book({n})")]);
+        node.wait_query("ledger", &format!("entry(seen({n}))"));
+    };
+    node.broadcast("buy(1)");
+    book(1);
+    let swap = world.run(["rebuild", "orders", &world.program("same.pl", &text), "--swap"]);
+    assert_eq!(swap.code, 0, "{swap:?}");
+    book(2);
+    assert_eq!(world.run(["rebuild", "back", "orders"]).code, 0);
+    book(3);
+    assert_eq!(node.query("ledger", "entry(seen(K))"), ["K = 1", "K = 2", "K = 3"]);
+    node.down();
+}

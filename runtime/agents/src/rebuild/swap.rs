@@ -13,7 +13,8 @@ use crate::{Agents, StartReason, stopping};
 use std::time::Duration;
 use synod_api::{AgentInfo, ErrorBody, Problem, REBUILD_SUFFIX, RunRequest, error};
 use synod_core::apply::Outcome;
-use synod_core::command::Command;
+use synod_core::command::{Command, Origin, Record, Transaction};
+use synod_core::kb::Position;
 use synod_space::{Ended, Space, proposal_error, unknown_outcome};
 use synod_store::past::PastError;
 use tokio::sync::oneshot;
@@ -125,7 +126,8 @@ impl Agents {
         self.end(agent, Release::No).await;
         self.end(rebuild, Release::No).await;
         let exchanged = async {
-            stopped.map_err(|_| too_long())??;
+            let last = stopped.map_err(|_| too_long())??;
+            pass_handled_changes(agent, rebuild, last).await?;
             drop_unanswered(agent, rebuild).await?;
             let warnings = self.warn_of_exchange(agent, rebuild).await?;
             self.exchange(agent, rebuild).await.map(|()| warnings)
@@ -198,8 +200,9 @@ async fn check_way_back(space: &Space, name: &str, previous: &Definition) -> Res
     Ok(())
 }
 
-/// Has both handle the events up to the same one, so that the new program does nothing again and misses nothing.
-async fn stop_together(agent: &AgentHandle, rebuild: &AgentHandle) -> Result<(), ErrorBody> {
+/// Has both handle the events up to the same one, so that the new program does nothing again and misses nothing. Returns
+/// that index.
+async fn stop_together(agent: &AgentHandle, rebuild: &AgentHandle) -> Result<u64, ErrorBody> {
     // Neither begins another event while the last one is chosen. The rebuild may wait for the agent, so it is first.
     stop_after(rebuild, 0).await?;
     stop_after(agent, 0).await?;
@@ -209,7 +212,36 @@ async fn stop_together(agent: &AgentHandle, rebuild: &AgentHandle) -> Result<(),
     stop_after(rebuild, last).await?;
     agent.status.wait_until_handled(last).await;
     rebuild.status.wait_until_handled(last).await;
-    Ok(())
+    Ok(last)
+}
+
+/// Moves a rebuild's cursor over the watched changes that the agent has handled after the last event. A rebuild watches
+/// nothing, and the exchange gives the agent its cursor.
+async fn pass_handled_changes(
+    agent: &AgentHandle,
+    rebuild: &AgentHandle,
+    last: u64,
+) -> Result<(), ErrorBody> {
+    let (of, name) = (agent.definition.name.clone(), rebuild.definition.name.clone());
+    let look = agent.space.read_state(move |state| {
+        let (old, new) = (state.agents().get(&of)?, state.agents().get(&name)?);
+        let (from, to) = (new.cursor, old.cursor.min(Position { index: last + 1, n: 0 }));
+        let (epoch, seq) = (new.epoch, new.next_seq());
+        let record = Record::default();
+        (from < to).then_some(Origin::Agent { name, epoch, seq, from, to, record, letter: None })
+    });
+    let Some(origin) = look.await.ok_or_else(stopping)? else { return Ok(()) };
+    let empty = Transaction { origin, version: 0, reads: Vec::new(), ops: Vec::new() };
+    commit(&agent.space, &Command::Transact(empty)).await
+}
+
+async fn commit(space: &Space, command: &Command) -> Result<(), ErrorBody> {
+    match space.commit(command).await {
+        Some(Ended::Applied(Outcome::Committed(_))) => Ok(()),
+        Some(Ended::Applied(Outcome::Refused(_, why))) => Err(error("refused", why.to_string())),
+        Some(Ended::NotProposed(why)) => Err(proposal_error(&why)),
+        None => Err(unknown_outcome()),
+    }
 }
 
 async fn stop_after(agent: &AgentHandle, index: u64) -> Result<(), ErrorBody> {
@@ -237,14 +269,7 @@ async fn drop_unanswered(agent: &AgentHandle, rebuild: &AgentHandle) -> Result<(
         return Ok(());
     }
     let count = positions.len();
-    match space.commit(&Command::DropLetters { agent: name, positions }).await {
-        Some(Ended::Applied(Outcome::Committed(_))) => {}
-        Some(Ended::Applied(Outcome::Refused(_, why))) => {
-            return Err(error("refused", why.to_string()));
-        }
-        Some(Ended::NotProposed(why)) => return Err(proposal_error(&why)),
-        None => return Err(unknown_outcome()),
-    }
+    commit(space, &Command::DropLetters { agent: name, positions }).await?;
     let text = format!(
         "{count} letters of the rebuild are dropped: once_outside/2 was never called for them"
     );

@@ -35,6 +35,11 @@ pub struct Agent {
 }
 
 impl Agent {
+    /// Returns the number for the next command of its epoch.
+    pub fn next_seq(&self) -> u64 {
+        self.last.as_ref().map_or(0, |(seq, _)| *seq).saturating_add(1)
+    }
+
     /// Whether a node holds it in this epoch.
     pub(super) fn is_held_in(&self, epoch: u64) -> bool {
         self.epoch == epoch && self.holder.is_some()
