@@ -161,3 +161,23 @@ on(message(Topic, _, N)) :- assertz(told(N)), unsubscribe(Topic).
     assert_eq!(node.query("s", "told(X)"), ["X = 1", "X = 3"]);
     node.down();
 }
+
+#[test]
+fn a_replay_knows_that_a_timer_has_ended_a_watch() {
+    let world = World::new();
+    let text = "
+:- use_module(library(synod)).
+:- replicated([p/1, told/1]).
+on(start) :- watch(p/1), after(0.01, end).
+on(timer(end)) :- unwatch(p/1), after(0.01, write).
+on(timer(write)) :- assertz(p(1)), broadcast(last).
+on(changed(X)) :- assertz(told(X)).
+on(event(_, _, X)) :- assertz(told(X)).
+";
+    let (node, program) = (world.up(&[]), world.program("w.pl", text));
+    node.run_agent(&program, "w", json!({}));
+    node.wait_query("w", "told(last)");
+    let replayed = world.run(["replay", "--agent", &program]);
+    assert!(replayed.stdout.ends_with("; 0 would have been another\n"), "{replayed:?}");
+    node.down();
+}

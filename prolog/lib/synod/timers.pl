@@ -66,6 +66,7 @@ seconds_micros(Seconds, Micros) :-
 % What is assertz(Fact), asserta(Fact) or retract(Fact). A fact that one handler adds and removes again is not a
 % change. The same holds for a fact that successive handlers of an agent on another node add and remove, as they may
 % be committed together. A watch that an event's handler sets or ends does so at that event's place in the log.
+% The writes of handlers stand where they are committed, which for an agent that is behind is after all events that wait.
 %
 % ```
 % on(start) :- watch(account/2).

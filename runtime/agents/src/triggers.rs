@@ -53,21 +53,29 @@ impl Item {
 pub(super) struct Watches(BTreeMap<Indicator, (bool, Watch)>);
 
 impl Watches {
-    /// Watches a predicate. With `others`, changes by the agent itself do not count. Returns whether that is new.
+    /// Watches a predicate. With `others`, changes by the agent itself do not count.
     pub(super) fn watch(
         &mut self,
         watched: &Arc<Watched>,
         agent: &str,
         predicate: Indicator,
         others: bool,
-    ) -> bool {
+    ) {
         let watch = watched.watch(Some(predicate.clone()), others.then_some(agent));
-        self.0.insert(predicate, (others, watch)).is_none_or(|(before, _)| before != others)
+        self.0.insert(predicate, (others, watch));
     }
 
-    /// Returns whether the predicate was watched.
-    pub(super) fn unwatch(&mut self, predicate: &Indicator) -> bool {
-        self.0.remove(predicate).is_some()
+    pub(super) fn unwatch(&mut self, predicate: &Indicator) {
+        self.0.remove(predicate);
+    }
+
+    pub(super) fn are_changed_by(&self, effect: &frame::Effect) -> bool {
+        let (name, arity, wanted) = match effect {
+            frame::Effect::Watch { name, arity, others } => (name, arity, Some(others)),
+            frame::Effect::Unwatch { name, arity } => (name, arity, None),
+            _ => return false,
+        };
+        self.0.get(&Indicator::new(name, *arity)).map(|(others, _)| others) != wanted
     }
 
     fn includes(&self, predicate: &Indicator, is_own: bool) -> bool {

@@ -154,10 +154,11 @@ impl Task {
     }
 
     /// Handles a run that wrote nothing, of triggers without a position. The log records it only if the program
-    /// asks for that, or if it handled a letter.
+    /// asks for that, if it handled a letter, or if it changes the watches, which a replay has to know.
     pub(super) async fn handle_effects(&mut self, engine: &Engine, run: Run, effects: Vec<Effect>) {
         let letter = self.letter_of(&run);
-        let record = match self.claimed.records || letter.is_some() {
+        let changes_watches = effects.iter().any(|effect| self.watches.are_changed_by(effect));
+        let record = match self.claimed.records || letter.is_some() || changes_watches {
             true => self.record_of(&run, &effects),
             false => Record::default(),
         };

@@ -26,17 +26,17 @@ impl Task {
                     self.handle.mailbox.remove_timer(term);
                     self.drop_taken(|item| effect.cancels(&item.trigger));
                 }
+                Effect::Watch { .. } | Effect::Unwatch { .. }
+                    if !self.watches.are_changed_by(&effect) => {}
                 Effect::Watch { name, arity, others } => {
                     let watched = self.space.feed().watched();
                     let predicate = Indicator::new(&name, arity);
-                    if self.watches.watch(watched, &self.agent, predicate, others) {
-                        self.select_again();
-                    }
+                    self.watches.watch(watched, &self.agent, predicate, others);
+                    self.select_again();
                 }
                 Effect::Unwatch { name, arity } => {
-                    if self.watches.unwatch(&Indicator::new(&name, arity)) {
-                        self.select_again();
-                    }
+                    self.watches.unwatch(&Indicator::new(&name, arity));
+                    self.select_again();
                 }
                 Effect::WatchGoal { goal } => {
                     let watched = self.watched_goals.watch(&self.context, &self.handle, goal);
