@@ -6,7 +6,7 @@ one misses its clauses. What is computed from a boxed integer is boxed, too, how
 
 :- module(synod_numbers, []).
 
-:- use_module(library(iso_ext), [bb_get/2, bb_put/2]).
+:- use_module(library(iso_ext), [bb_b_put/2, bb_get/2, bb_put/2]).
 
 is_large(Term) :-
     (   integer(Term) -> abs(Term) >= 0x7fffffffffffff
@@ -26,17 +26,26 @@ has_large_key(N, Head) :-
     ).
 
 % Clause unifies the key in its body. Dynamic clauses have to stay as they are for clause/2 and retract/1.
-without_large_key(Clause0, (Head :- Body)) :-
+without_large_key(Clause0, Clause) :-
     nonvar(Clause0),
     (   Clause0 = (Head0 :- Body0) -> Body = (Goal, Body0)
     ;   Head0 = Clause0, Body = Goal
     ),
     has_large_key(Head0),
-    (   synod_terms:is_dynamic(Head0) -> check_dynamic(Head0), fail
+    \+ bb_get(synod_large_hook, off),
+    (   other_expansion(Clause0, Other) -> Clause = Other
+    ;   synod_terms:is_dynamic(Head0) -> check_dynamic(Head0), fail
     ;   Head0 =.. [Name|Arguments0],
         key_goal(Arguments0, Arguments, Goal),
-        Head =.. [Name|Arguments]
+        Head =.. [Name|Arguments],
+        Clause = (Head :- Body)
     ).
+
+% The program's hooks stand behind this one, and have to see the clause as it was written. What they make comes here again.
+other_expansion(Clause0, Clause) :-
+    bb_b_put(synod_large_hook, off),
+    user:term_expansion(Clause0, Clause),
+    bb_b_put(synod_large_hook, on).
 
 key_goal([A0|As0], [A|As], Goal) :-
     (   var(A0) -> A = A0, key_goal(As0, As, Goal)
@@ -50,7 +59,7 @@ check_dynamic(Head) :-
         functor(Head, Name, Arity),
         write(user_error, 'warning: calls of the dynamic predicate '),
         writeq(user_error, Name/Arity),
-        write(user_error, ' miss clauses that begin with an integer from 2^55 on, or a rational: write id(Number), or make it replicated\n'),
+        write(user_error, ' miss clauses that begin with an integer from 2^55 on, or a rational: write id(Number) in its place\n'),
         flush_output(user_error)
     ;   true
     ).

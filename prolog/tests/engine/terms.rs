@@ -94,6 +94,8 @@ pair(_, 36028797018963968, 36028797018963969, a). pair(_, 1, 2, b).
 side(0, heads). side(1, tails). side(2, edge).
 toss(N, X) :- R is N mod 2 + 1, side(R, X).
 top(N, X) :- R is N >> 60, side(R, X).
+term_expansion(row(I, N), named(I, N)).
+row(1, dora). row(1798349104000000001, emil).
 :- dynamic(kept/2).
 kept(1798349104000000001, X) :- X is 7 mod 2.
 ";
@@ -101,6 +103,7 @@ kept(1798349104000000001, X) :- X is 7 mod 2.
     for (goal, answer) in [
         ("user(1798349104000000001, X)", "X = ann"),
         ("user(-36028797018963969, X)", "X = cid"),
+        ("named(1798349104000000001, X)", "X = emil"),
         ("user(X, ann)", "X = 1798349104000000001"),
         ("pair(x, 36028797018963968, 36028797018963969, X)", "X = a"),
         ("toss(1798349104000000001, X)", "X = edge"),
