@@ -49,7 +49,7 @@ pay(K) :- once_outside(K, throw(paid)).";
 }
 
 #[test]
-fn a_rebuild_calls_no_other_node() {
+fn a_rebuild_writes_on_no_other_node() {
     let group = Group::of_three_with("ledger", LEDGER);
     let holder = group.holder("ledger");
     let (place, text) = (&group.places[(holder + 1) % 3], orders("ledger::book(K)"));

@@ -62,20 +62,23 @@ pub(super) async fn open_call(
         let events = callee.solve(context, goal).map_err(|why| system_error(why.message))?;
         return Ok(OpenCall::new(events, timeout, Resume::Here(step), name, may_run_ahead));
     }
-    if let Some(of) = rebuilt {
-        return Err(context.refuse_rebuild(of, &callee));
-    }
     let Some((net, locations)) = context.locate(&callee, None, &goal.rights).await else {
-        return Err(existence_error("agent", Term::atom(callee)));
+        return Err(match rebuilt {
+            Some(of) => context.refuse_rebuild(of, &callee),
+            None => existence_error("agent", Term::atom(callee)),
+        });
     };
-    if is_read_only {
+    if is_read_only && rebuilt.is_none() {
         // Its node would let the goal write.
         let formal = [Term::atom("call"), Term::atom("agent_of_other_node"), Term::atom(callee)];
         return Err(error_term(Term::structure("permission_error", formal)));
     }
     let resume = Arc::new(Notify::new());
     let remote = RemoteGoal { agent: callee, space: None, goal };
-    let events = remote::solve(context, net, locations, remote, Arc::clone(&resume));
+    let mut events = remote::solve(context, net, locations, remote, Arc::clone(&resume));
+    if let Some(of) = rebuilt {
+        events = Arc::clone(context).noting_refusals(of.clone(), name.clone(), events);
+    }
     Ok(OpenCall::new(events, timeout, Resume::Elsewhere(resume), name, may_run_ahead))
 }
 

@@ -2,12 +2,15 @@
 //! answers of later calls would lack it. The rebuild's status notes that, since its program may catch the error.
 
 use super::context::Context;
+use super::goal::SideEvent;
 use super::status::Doubts;
+use std::sync::Arc;
 use synod_api::REBUILD_SUFFIX;
 use synod_core::term::Term;
+use tokio::sync::mpsc;
 
 /// Why a call is refused.
-pub(super) const WHY: &str = "the calls of a rebuild may only read, and only on its node: put this one into \
+pub(super) const WHY: &str = "the calls of a rebuild may only read, from agents that run: put this one into \
                               once_outside/2, which gives a rebuild the answer that the agent got";
 
 impl Context {
@@ -25,6 +28,36 @@ impl Context {
         self.doubt(of, |doubts| doubts.refused.insert(callee.to_owned()));
         let formal = Term::structure("permission_error", ["call", "agent", callee].map(Term::atom));
         Term::structure("error", [formal, Term::structure("synod", [Term::string(WHY)])])
+    }
+
+    /// Passes on the events of a rebuild's call to another node, and notes if that refuses it.
+    pub(super) fn noting_refusals(
+        self: Arc<Self>,
+        of: String,
+        callee: String,
+        mut events: mpsc::Receiver<SideEvent>,
+    ) -> mpsc::Receiver<SideEvent> {
+        let (sender, receiver) = mpsc::channel(1);
+        tokio::spawn(async move {
+            loop {
+                let event = tokio::select! {
+                    event = events.recv() => event,
+                    () = sender.closed() => None,
+                };
+                let Some(event) = event else { return };
+                let is_refused = match &event {
+                    SideEvent::Threw { text, .. } => {
+                        text.replace(' ', "").contains("permission_error(call,agent,")
+                    }
+                    other => matches!(other, SideEvent::Failed(_)),
+                };
+                if is_refused {
+                    self.doubt(&of, |doubts| doubts.refused.insert(callee.clone()));
+                }
+                drop(sender.send(event).await);
+            }
+        });
+        receiver
     }
 
     fn doubt(&self, of: &str, note: impl FnOnce(&mut Doubts) -> bool) {

@@ -136,7 +136,7 @@ fn check_swap(info: &RebuildInfo) -> Result<(), Failure> {
     let emptied: Vec<&str> = emptied.map(|of| &*of.predicate).collect();
     let why = if !info.refused_calls.is_empty() {
         format!(
-            "calls of {} were refused (a rebuild's may only read, on this node; others belong into once_outside/2)",
+            "calls of {} were refused (a rebuild's may only read; others belong into once_outside/2)",
             info.refused_calls.join(", ")
         )
     } else if !emptied.is_empty() {

@@ -5,7 +5,7 @@
 //!             at_least, as_of / null, once / null, depth, ? caller, ? limits]
 //!   kind   = 0 query / 1 transact / 2 call / 3 terms        goal = tstr (Prolog text) / bstr (a term)
 //!   once   = [session, seq, acked]
-//!   limits = [is_visitor, is_for_agent]             only if one is true; a node that does not know them refuses the goal
+//!   limits = [is_visitor, is_for_agent, ? is_for_rebuild]    only if one is true; a node that does not know them refuses the goal
 //! event    = [0, text, [* [name, text, bstr / null]], [* residual], bstr / null]      an answer
 //!          / [1, bstr]                             output of the goal
 //!          / [2]                                   the goal waits; any byte requests more answers
@@ -57,13 +57,15 @@ pub(crate) struct CallRequest {
     pub(crate) is_visitor: bool,
     /// Whether the goal may reach no other agent.
     pub(crate) is_for_agent: bool,
+    /// Whether a rebuild has called the goal, so that it may change nothing.
+    pub(crate) is_for_rebuild: bool,
 }
 
 impl CallRequest {
     pub(crate) fn encode(&self) -> Vec<u8> {
         let mut w = Writer::new();
         let tokens = &self.tokens[..self.tokens.len().min(MAX_TOKENS)];
-        let has_limits = self.is_visitor || self.is_for_agent;
+        let has_limits = self.is_visitor || self.is_for_agent || self.is_for_rebuild;
         let has_caller = has_limits || !self.caller.is_empty();
         w.array(12 + usize::from(has_caller) + usize::from(has_limits))
             .uint(VERSION)
@@ -102,7 +104,12 @@ impl CallRequest {
             w.text(&self.caller);
         }
         if has_limits {
-            w.array(2).bool(self.is_visitor).bool(self.is_for_agent);
+            w.array(2 + usize::from(self.is_for_rebuild))
+                .bool(self.is_visitor)
+                .bool(self.is_for_agent);
+        }
+        if self.is_for_rebuild {
+            w.bool(true);
         }
         w.into_vec()
     }
@@ -140,12 +147,13 @@ impl CallRequest {
         };
         let depth = r.uint32()?;
         let caller = if len >= 13 { r.text()?.to_owned() } else { String::new() };
-        let (is_visitor, is_for_agent) = match len {
-            14 => {
-                r.array_of(2)?;
-                (r.bool()?, r.bool()?)
-            }
-            _ => (false, false),
+        let (is_visitor, is_for_agent, is_for_rebuild) = match len {
+            14 => match r.array()? {
+                2 => (r.bool()?, r.bool()?, false),
+                3 => (r.bool()?, r.bool()?, r.bool()?),
+                _ => return Err(r.invalid("limits that this node does not know")),
+            },
+            _ => (false, false, false),
         };
         r.end()?;
         Ok(Self {
@@ -163,6 +171,7 @@ impl CallRequest {
             caller,
             is_visitor,
             is_for_agent,
+            is_for_rebuild,
         })
     }
 }
@@ -358,6 +367,7 @@ mod tests {
             caller: String::new(),
             is_visitor: false,
             is_for_agent: false,
+            is_for_rebuild: false,
         }
     }
 
@@ -406,6 +416,7 @@ mod tests {
                 CallRequest { caller: "shop".to_owned(), ..asked.clone() },
                 CallRequest { is_visitor: true, ..asked.clone() },
                 CallRequest { is_for_agent: true, ..asked.clone() },
+                CallRequest { is_for_rebuild: true, ..asked.clone() },
                 asked,
             ] {
                 let read = CallRequest::decode(&asked.encode()).unwrap();

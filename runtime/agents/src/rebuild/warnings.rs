@@ -147,7 +147,7 @@ fn of_calls(rebuild: &AgentHandle) -> Vec<String> {
     let doubts = rebuild.status.doubts();
     let refused = doubts.refused.iter().map(|agent| {
         format!(
-            "its calls of {agent} were refused, since they would change something or {agent} does not run here: its \
+            "its calls of {agent} were refused, since they would change something or {agent} does not answer: its \
              facts lack what came of them; such calls belong into once_outside/2"
         )
     });

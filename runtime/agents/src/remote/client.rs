@@ -210,6 +210,7 @@ impl Call<'_> {
             depth: *depth,
             caller: caller.map(|caller| caller.agent.clone()).unwrap_or_default(),
             is_visitor,
+            is_for_rebuild: self.remote.goal.for_rebuild.is_some(),
             is_for_agent: rights.scope().is_some_and(|scope| scope.agent.is_some()),
         };
         let request = request.encode();

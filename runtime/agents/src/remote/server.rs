@@ -175,8 +175,9 @@ impl Agents {
             rights,
             step: Some(Arc::new(self.context.steps.unnamed())),
             reads: None,
-            is_read_only: false,
-            for_rebuild: None,
+            is_read_only: request.is_for_rebuild,
+            // No agent of this node is meant.
+            for_rebuild: request.is_for_rebuild.then(String::new),
             agent_behind: None,
         })
     }
