@@ -5,6 +5,7 @@ use std::collections::VecDeque;
 use std::fs::File;
 use std::io::{Read, Seek};
 use std::path::{Path, PathBuf};
+use std::sync::LazyLock;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 use synod_core::apply::{self, Change, Refusal, State};
@@ -21,6 +22,10 @@ use synod_sim::disk::SimDisk;
 
 /// The longest wait for a frame.
 const FRAME_TIMEOUT: Duration = Duration::from_secs(60);
+
+/// As in a real node, one machine boots and engines are its copies. It ends when this process does.
+static TEMPLATE: LazyLock<Template> =
+    LazyLock::new(|| Template::new(std::env::current_exe().unwrap()));
 
 pub(crate) struct Node {
     pub(crate) engine: Spawned,
@@ -120,12 +125,12 @@ impl Node {
 
     /// Starts an engine without waiting.
     pub(crate) fn launch(program: &str, options: Options) -> Self {
-        let exe = std::env::current_exe().unwrap();
-        let args: Vec<_> = [Some("engine"), options.kernel].into_iter().flatten().collect();
-        Self::launch_by(|stderr| synod_prolog::spawn(&exe, args, stderr), program, options)
+        let Some(kernel) = options.kernel else { return Self::copy(&TEMPLATE, program, options) };
+        let spawn = |stderr| synod_prolog::spawn(TEMPLATE.executable(), ["engine", kernel], stderr);
+        Self::launch_by(spawn, program, options)
     }
 
-    /// The same, as a copy of a template.
+    /// The same, as a copy of this template.
     pub(crate) fn copy(template: &Template, program: &str, options: Options) -> Self {
         Self::launch_by(|stderr| template.spawn(stderr.into()), program, options)
     }

@@ -72,18 +72,23 @@ fn a_copy_ends_as_any_engine() {
 }
 
 fn a_template_that_was_killed_is_started_again() {
+    let own = std::process::id();
+    let children = || -> Vec<u32> {
+        let list = std::fs::read_to_string(format!("/proc/{own}/task/{own}/children")).unwrap();
+        list.split_whitespace().map(|pid| pid.parse().unwrap()).collect()
+    };
+    // `cargo test` has run other tests in this process.
+    let earlier = children();
     let template = template();
     let first = loaded(Node::copy(&template, PROGRAM, Options::side()));
     let parent = |pid: u32| {
         let stat = std::fs::read_to_string(format!("/proc/{pid}/stat")).unwrap();
         stat.rsplit(") ").next().unwrap().split(' ').nth(1).unwrap().parse::<u32>().unwrap()
     };
-    let own = std::process::id();
     assert_eq!(parent(first.engine.child.id()), own, "a copy is a child of the node");
-    let children = std::fs::read_to_string(format!("/proc/{own}/task/{own}/children")).unwrap();
-    let others = children.split_whitespace().map(|pid| pid.parse::<u32>().unwrap());
+    let others = children().into_iter().filter(|pid| !earlier.contains(pid));
     let booted: Vec<u32> = others.filter(|pid| *pid != first.engine.child.id()).collect();
-    let [booted] = booted.as_slice() else { panic!("one template: {children}") };
+    let [booted] = booted.as_slice() else { panic!("one template: {booted:?}") };
     // SAFETY: takes numbers only; the process is a child that this test has started.
     assert_eq!(unsafe { libc::kill(booted.cast_signed(), libc::SIGKILL) }, 0);
     let null = || File::options().write(true).open("/dev/null").unwrap();
