@@ -43,3 +43,16 @@ fn a_goal_at_a_standby_waits_for_the_node_that_runs_the_agent() {
     let index = standby.try_broadcast("without_handler").1["index"].as_u64().unwrap();
     assert_eq!(ask(standby.node(), "true", index), json!([true, null]));
 }
+
+#[test]
+fn a_goal_that_is_passed_on_waits_and_tells_likewise() {
+    let group = Group::of_three_with("other", ":- use_module(library(synod)).");
+    let (home, away) = (&group.places[0], &group.places[1]);
+    assert_eq!(home.run("a", PROGRAM).0, 200);
+    away.node().wait_query("other", "catch(a::true, _, fail)");
+    away.world.run_ok(["broadcast", "work(2)"]);
+    away.world.run_ok(["call", "a", "done(2)"]);
+    // Each is within the limit of a handler, and together they are more than a goal waits.
+    let indexes = [(); 6].map(|()| away.node().broadcast("work(3)"));
+    assert_eq!(ask(away.node(), "true", indexes[5]), json!([true, true]));
+}

@@ -7,8 +7,10 @@ use serde_json::json;
 const LEDGER: &str = ":- use_module(library(synod)).
 :- replicated(entry/1).
 :- exported(book/1).
+:- exported(try/1).
 :- exported(price/1, [to(agent(orders))]).
 book(K) :- assertz(entry(K)).
+try(K) :- catch(book(K), _, true).
 price(7).";
 
 fn orders(body: &str) -> String {
@@ -57,9 +59,12 @@ fn a_rebuild_writes_on_no_other_node() {
     place.node().wait_query("orders", "catch(ledger::price(_), _, fail)");
     place.world.run_ok(["broadcast", "buy(1)"]);
     place.node().wait_query("orders", "done(1)");
-    let same = place.world.program("same.pl", &text);
-    let swap = place.world.run(["rebuild", "orders", &same, "--swap"]);
-    assert!(swap.code == 2 && swap.stderr.contains("once_outside/2"), "{swap:?}");
+    for text in [text, orders("ledger::try(K)")] {
+        let new = place.world.program("new.pl", &text);
+        let swap = place.world.run(["rebuild", "orders", &new, "--swap"]);
+        assert!(swap.code == 2 && swap.stderr.contains("once_outside/2"), "{swap:?}");
+        place.world.run_ok(["rebuild", "drop", "orders"]);
+    }
     assert_eq!(group.places[holder].node().query("ledger", "entry(K)"), ["K = 1"]);
 }
 

@@ -44,7 +44,7 @@ pub(super) async fn answer(
                     let known = outside::known(context, space, agent, &key).await;
                     match (known, &engine.for_rebuild) {
                         // Without an answer from before, the other system would be called next.
-                        (Ok(Term::Atom(_)), Some(of)) => Err(context.refuse_rebuild(of, agent)),
+                        (Ok(Term::Atom(_)), Some(rebuild)) => Err(rebuild.refuse(agent)),
                         (Ok(Term::Atom(_)), None) if engine.is_read_only => Err(read_only_error()),
                         (known, _) => known,
                     }

@@ -5,9 +5,11 @@ use super::engine::{Engine, EngineError};
 use super::errors::{error_term, existence_error, limit_error, system_error};
 use super::goal::{Goal, MAX_CALL_DEPTH, SideEvent};
 use super::open_call::{OpenCall, Resume, TimedOut, no_answers, thrown};
+use super::rebuild_calls::CallingRebuild;
 use super::remote::{self, RemoteGoal};
 use std::sync::Arc;
 use std::time::Duration;
+use synod_api::REBUILD_SUFFIX;
 use synod_core::apply::MemberRole;
 use synod_core::term::Term;
 use synod_prolog::frame::{Caller, ToEngine};
@@ -39,19 +41,18 @@ pub(super) async fn open_call(
         ms => Duration::from_millis(ms),
     };
     let agent = engine.rebuilds.as_deref().unwrap_or(agent);
-    let rebuilt = engine.for_rebuild.as_ref().or(engine.rebuilds.as_ref());
-    let rebuilt = rebuilt.filter(|_| !goal.asks_for_exports());
-    let callee = match rebuilt {
-        Some(of) => context.callee_of_rebuild(of, callee),
+    let rebuild = calling_rebuild(context, engine).filter(|_| !goal.asks_for_exports());
+    let callee = match &rebuild {
+        Some(rebuild) => rebuild.callee(callee, &context.node),
         None => callee,
     };
     // Another node finds out for itself which role this one has.
     let caller = |role: &str| {
         Some(Caller { agent: agent.to_owned(), node: context.node.clone(), role: role.to_owned() })
     };
-    let (rights, is_read_only) = (engine.rights.clone(), engine.is_read_only || rebuilt.is_some());
+    let (rights, is_read_only) = (engine.rights.clone(), engine.is_read_only || rebuild.is_some());
     let goal =
-        Goal { rights, is_read_only, for_rebuild: rebuilt.cloned(), caller: caller(""), ..goal };
+        Goal { rights, is_read_only, for_rebuild: rebuild.clone(), caller: caller(""), ..goal };
     // Else the program has said how many answers it wants at a time.
     let may_run_ahead = goal.chunk == 0;
     let name = callee.clone();
@@ -63,23 +64,30 @@ pub(super) async fn open_call(
         return Ok(OpenCall::new(events, timeout, Resume::Here(step), name, may_run_ahead));
     }
     let Some((net, locations)) = context.locate(&callee, None, &goal.rights).await else {
-        return Err(match rebuilt {
-            Some(of) => context.refuse_rebuild(of, &callee),
+        return Err(match rebuild {
+            Some(rebuild) => rebuild.refuse(&callee),
             None => existence_error("agent", Term::atom(callee)),
         });
     };
-    if is_read_only && rebuilt.is_none() {
+    if is_read_only && rebuild.is_none() {
         // Its node would let the goal write.
         let formal = [Term::atom("call"), Term::atom("agent_of_other_node"), Term::atom(callee)];
         return Err(error_term(Term::structure("permission_error", formal)));
     }
     let resume = Arc::new(Notify::new());
     let remote = RemoteGoal { agent: callee, space: None, goal };
-    let mut events = remote::solve(context, net, locations, remote, Arc::clone(&resume));
-    if let Some(of) = rebuilt {
-        events = Arc::clone(context).noting_refusals(of.clone(), name.clone(), events);
-    }
+    let events = remote::solve(context, net, locations, remote, Arc::clone(&resume));
     Ok(OpenCall::new(events, timeout, Resume::Elsewhere(resume), name, may_run_ahead))
+}
+
+/// Returns the rebuild that an engine belongs to, or solves a goal for.
+fn calling_rebuild(context: &Context, engine: &Engine) -> Option<CallingRebuild> {
+    engine.for_rebuild.clone().or_else(|| {
+        let of = engine.rebuilds.clone()?;
+        let rebuild = context.agent(&format!("{of}{REBUILD_SUFFIX}"));
+        let doubts = rebuild.map(|it| Arc::clone(&it.status.doubts)).unwrap_or_default();
+        Some(CallingRebuild { of: Some(of), doubts })
+    })
 }
 
 /// Returns this node's role in a space.

@@ -3,6 +3,7 @@
 use super::goal::Goal;
 use super::log::AgentLog;
 use super::open_call::OpenCall;
+use super::rebuild_calls::CallingRebuild;
 use super::versions::versions;
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
@@ -39,7 +40,7 @@ pub(super) struct Engine {
     /// The agent that its program rebuilds.
     pub(super) rebuilds: Option<String>,
     /// See [`Goal::for_rebuild`].
-    pub(super) for_rebuild: Option<String>,
+    pub(super) for_rebuild: Option<CallingRebuild>,
     /// The rights with which it calls agents and sends messages.
     pub(super) rights: Rights,
     socket: OwnedWriteHalf,

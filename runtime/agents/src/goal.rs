@@ -1,5 +1,6 @@
 //! A goal to be solved, and the events that come of it.
 
+use super::rebuild_calls::CallingRebuild;
 use super::step::Step;
 use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, OnceLock};
@@ -26,8 +27,7 @@ pub(super) struct Goal {
     pub(super) caller: Option<Caller>,
     /// Whether the goal may change nothing: neither facts nor anything outside.
     pub(super) is_read_only: bool,
-    /// The agent whose rebuild has called the goal, itself or through others.
-    pub(super) for_rebuild: Option<String>,
+    pub(super) for_rebuild: Option<CallingRebuild>,
     /// Receives whether the agent had events up to `at_least` left to handle.
     pub(super) agent_behind: Option<Arc<AtomicBool>>,
     /// Limits what the goal can call and send to.

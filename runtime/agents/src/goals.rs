@@ -58,10 +58,11 @@ impl Agents {
         };
         let request_space = request.space.clone();
         let (step, goal) = self.prepare(kind, request)?;
-        let resume = Arc::new(Notify::new());
+        let (resume, is_behind) = (Arc::new(Notify::new()), Arc::default());
+        let goal = Goal { agent_behind: Some(Arc::clone(&is_behind)), ..goal };
         let remote = RemoteGoal { agent, space: request_space, goal };
         let events = remote::solve(&self.context, net, locations, remote, Arc::clone(&resume));
-        Ok(forward(events, None, kind, Some((step, resume)), Arc::default()))
+        Ok(forward(events, None, kind, Some((step, resume)), is_behind))
     }
 
     fn solve_locally(

@@ -1,8 +1,8 @@
 //! An agent's status: its state and counters. Its task updates them.
 
-use std::collections::BTreeSet;
+use super::rebuild_calls::Doubts;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Mutex, MutexGuard, OnceLock, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 use std::time::Instant;
 use synod_api::{CatchingUp, ExportInfo, Problem};
 use synod_prolog::frame::Export;
@@ -45,20 +45,9 @@ pub(crate) struct Status {
     held_back: AtomicU64,
     /// The index at which it is exchanged with its rebuild, once that is known.
     last_index: OnceLock<u64>,
-    doubts: Mutex<Doubts>,
+    pub(super) doubts: Arc<Mutex<Doubts>>,
     /// The last index for which a goal has waited in vain.
     overdue_index: AtomicU64,
-}
-
-/// Why the facts of a rebuild may not be those that its program would have made at the time.
-#[derive(Clone, Debug, Default)]
-pub(super) struct Doubts {
-    /// The other agents that it has called.
-    pub(super) called: BTreeSet<String>,
-    /// The agents to which calls were refused.
-    pub(super) refused: BTreeSet<String>,
-    /// The shared predicates to which writes were held back.
-    pub(super) unwritten: BTreeSet<String>,
 }
 
 /// The part of a status that changes as a whole.

@@ -1,6 +1,8 @@
 //! `synod call AGENT GOAL`.
 
 use super::answers;
+use super::last_index::LastIndex;
+use super::space_arg::space_running;
 use super::text_args::TextArgs;
 use clap::Args;
 use synod_api::GoalRequest;
@@ -31,12 +33,14 @@ pub(crate) struct Call {
 impl Call {
     pub(crate) async fn run(self, global: &Global) -> Result<Verdict, Failure> {
         let client = global.client()?;
+        let space = space_running(&client, &self.agent, self.space.as_deref()).await;
+        let last_index = space.as_ref().map(|space| LastIndex::load(global, space));
         let request = GoalRequest {
             goal: self.goal,
             agent: Some(self.agent),
-            space: self.space,
+            space: self.space.or(space.map(|space| space.name)),
             limit: self.limit,
-            min_index: 0,
+            min_index: last_index.as_ref().map_or(0, LastIndex::get),
             as_of: None,
             once: None,
             step: None,
@@ -51,6 +55,9 @@ impl Call {
             return Ok(Verdict::No);
         }
         let ended = answers::print_all(global, &request.goal, events).await?;
+        if let Some(mut last_index) = last_index {
+            last_index.update_by_read(ended.index, ended.is_stale);
+        }
         Ok(ended.verdict)
     }
 }

@@ -78,6 +78,25 @@ impl SpaceArg {
     }
 }
 
+/// Finds the space in which an agent runs, among all or the `named` one. None if this node or client cannot tell.
+pub(crate) async fn space_running(
+    client: &Client,
+    agent: &str,
+    named: Option<&str>,
+) -> Option<SpaceInfo> {
+    let mut status: Status = client.get("/v1/status").await.ok()?;
+    status.agents.retain(|known| matches!(&*known.state, "running" | "waiting"));
+    let name = match named.or_else(|| agent_here(&status, Some(agent))) {
+        Some(name) => name,
+        None => {
+            let nodes: Vec<NodeRecord> = client.get("/v1/peers/directory").await.ok()?;
+            agent_elsewhere(&status, &nodes, agent)?
+        }
+    };
+    // An observer calls as a stranger, whose indexes do not count.
+    status.spaces.iter().find(|space| space.name == name && space.role != "observer").cloned()
+}
+
 /// Returns the space of an agent on this node, without a name of the only one that has not ended.
 fn agent_here<'a>(status: &'a Status, agent: Option<&str>) -> Option<&'a str> {
     let own = agent.and_then(|name| name.strip_suffix(&*status.node)?.strip_suffix('@'));

@@ -13,11 +13,13 @@
 //!          / [4, text, bstr / null]                the goal threw
 //!          / [5, code, message, id / null]         the goal could not be solved
 //!          / [6, [* answer]]                       answers, as in the first event without its 0
+//! remark   = [7, 0]                                 the agent had events up to at_least left to handle
+//!          / [7, 1]                                 something was refused because a rebuild calls
 //! control  = h'01' more answers / h'02' no more   from the client, while its goal is solved
 //! ```
 //!
 //! The caller is the agent that calls. By the first version of the protocol it is left out, a stream carries one goal,
-//! there is no event 6, and the control is the byte alone. Before each other message is its length: four bytes,
+//! there is no event 6 and no remark, and the control is the byte alone. Before each other message is its length: four bytes,
 //! big-endian. The tokens prove which spaces the sender is a member of. The agent is in one of these, and so are those that
 //! the goal calls and sends to.
 
@@ -228,6 +230,23 @@ fn write_answer(w: &mut Writer, Answer { text, bindings, residuals, term }: &Ans
         w.text(residual);
     }
     write_optional_bytes(w, term.as_deref());
+}
+
+/// What the node that asks is to know about a goal. It comes before the events that it concerns.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Remark {
+    AgentBehind = 0,
+    RebuildRefused = 1,
+}
+
+impl Remark {
+    pub(crate) fn encode(self) -> [u8; 3] {
+        [0x82, 7, self as u8]
+    }
+
+    pub(crate) fn decode(bytes: &[u8]) -> Option<Self> {
+        [Self::AgentBehind, Self::RebuildRefused].into_iter().find(|it| it.encode() == bytes)
+    }
 }
 
 /// Whether an event is the last of its goal.

@@ -8,12 +8,13 @@ use crate::peers::stream::{Control, IdleStreams};
 use crate::peers::wire;
 use std::io;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use synod_api::{ErrorBody, Once, error};
 use synod_net::{Net, Place};
 use synod_prolog::frame::{Caller, GoalKind};
 use synod_space::Space;
 use tokio::sync::{Notify, mpsc};
-use wire::CallRequest;
+use wire::{CallRequest, Remark};
 
 /// Capacity of the queue of events from another node. When it is full, the stream waits.
 const MAX_QUEUED_EVENTS: usize = 16;
@@ -24,6 +25,16 @@ pub(crate) struct RemoteGoal {
     /// The space that it was looked for in; all if `None`.
     pub(crate) space: Option<String>,
     pub(crate) goal: Goal,
+}
+
+impl RemoteGoal {
+    fn note(&self, remark: Remark) {
+        match (remark, &self.goal.agent_behind, &self.goal.for_rebuild) {
+            (Remark::AgentBehind, Some(is_behind), _) => is_behind.store(true, Ordering::Relaxed),
+            (Remark::RebuildRefused, _, Some(rebuild)) => rebuild.note_refusal(&self.agent),
+            _ => {}
+        }
+    }
 }
 
 /// Solves a goal on the first of these nodes that can. After [`SideEvent::More`] it waits for `resume`. Dropping
@@ -58,8 +69,11 @@ pub(crate) fn solve(
         }
         let why = match solved {
             Ok(()) => return,
-            Err(Failed::NotBegun(why) | Failed::Interrupted { why, .. }) => why,
+            Err(Failed::NotBegun(why) | Failed::Interrupted { why, .. } | Failed::Ended(why)) => {
+                why
+            }
         };
+        remote.note(Remark::RebuildRefused);
         drop(events.send(SideEvent::Failed(why)).await);
     });
     receiver
@@ -71,6 +85,8 @@ enum Failed {
     NotBegun(ErrorBody),
     /// The connection broke when it had the goal.
     Interrupted { why: ErrorBody, has_answered: bool },
+    /// It has ended the goal with an error that no other node would spare it.
+    Ended(ErrorBody),
 }
 
 struct Call<'a> {
@@ -99,6 +115,7 @@ impl Call<'_> {
     fn can_go_on_after(&self, why: &Failed) -> bool {
         match why {
             Failed::NotBegun(_) => true,
+            Failed::Ended(_) => false,
             Failed::Interrupted { has_answered, .. } => {
                 !has_answered && !matches!(self.remote.goal.kind, GoalKind::Transact)
             }
@@ -135,6 +152,10 @@ impl Call<'_> {
                 bytes = stream.receive() => bytes.map_err(|e| self.interrupted(place, &e, has_answered))?,
                 () = self.events.closed() => break,
             };
+            if let Some(remark) = Remark::decode(&bytes) {
+                self.remote.note(remark);
+                continue;
+            }
             let event = wire::decode(&bytes);
             let event = event.map_err(|e| broken(io::Error::other(e)))?;
             if wire::is_last(&bytes) {
@@ -149,6 +170,7 @@ impl Call<'_> {
                     SideEvent::Failed(body) if !has_answered && can_try_next(&body) => {
                         Err(Failed::NotBegun(body))
                     }
+                    SideEvent::Failed(body) => Err(Failed::Ended(body)),
                     event => {
                         // If the receiver is gone, nobody wants to know.
                         drop(self.events.send(event).await);

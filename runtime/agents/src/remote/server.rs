@@ -5,9 +5,11 @@ use super::super::context::AgentHandle;
 use super::with_timeout;
 use crate::goal::{Goal, SideEvent};
 use crate::peers::stream::{CallStream, Control, IDLE_TIMEOUT};
-use crate::peers::wire::{self, CallRequest, MAX_BYTES};
+use crate::peers::wire::{self, CallRequest, MAX_BYTES, Remark};
+use crate::rebuild_calls::CallingRebuild;
 use std::io;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use synod_api::{ErrorBody, Scope, error};
 use synod_bridge::{PeerId, Stream};
 use synod_core::apply::MemberRole;
@@ -100,6 +102,7 @@ impl Agents {
         };
         let is_query = matches!(goal.kind, GoalKind::Query);
         let step = goal.step.clone();
+        let new_remarks = remarks_of(&goal);
         let mut events = match agent.solve(&self.context, goal) {
             Ok(events) => events,
             Err(body) => return stream.send(&refusal(body)).await,
@@ -135,6 +138,9 @@ impl Agents {
                 messages.truncate(large);
                 let text = format!("an answer is over the bound of {MAX_BYTES} bytes");
                 messages.append(&mut refusal(error("too_large", text)));
+            }
+            if stream.is_lasting {
+                messages.splice(..0, new_remarks().into_iter().map(|it| it.encode().to_vec()));
             }
             // Without a timeout: the peer may take its time.
             stream.send(&messages).await?;
@@ -176,10 +182,24 @@ impl Agents {
             step: Some(Arc::new(self.context.steps.unnamed())),
             reads: None,
             is_read_only: request.is_for_rebuild,
-            // No agent of this node is meant.
-            for_rebuild: request.is_for_rebuild.then(String::new),
-            agent_behind: None,
+            for_rebuild: request.is_for_rebuild.then(CallingRebuild::default),
+            agent_behind: Some(Arc::default()),
         })
+    }
+}
+
+/// Returns a function that returns the remarks on a goal since its last call.
+fn remarks_of(goal: &Goal) -> impl Fn() -> Vec<Remark> + use<> {
+    let (behind, rebuild) = (goal.agent_behind.clone(), goal.for_rebuild.clone());
+    move || {
+        let mut remarks = Vec::new();
+        if behind.as_ref().is_some_and(|it| it.swap(false, Ordering::Relaxed)) {
+            remarks.push(Remark::AgentBehind);
+        }
+        if rebuild.as_ref().is_some_and(CallingRebuild::take_refusals) {
+            remarks.push(Remark::RebuildRefused);
+        }
+        remarks
     }
 }
 

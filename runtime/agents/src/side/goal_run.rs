@@ -102,8 +102,7 @@ impl<'a> GoalRun<'a> {
 
     /// Notes that the goal would change something, and returns the error, if a rebuild has called it.
     fn refuse_rebuild(&self) -> Option<Term> {
-        let of = self.goal.for_rebuild.as_ref()?;
-        Some(self.context.refuse_rebuild(of, &self.agent.definition.name))
+        Some(self.goal.for_rebuild.as_ref()?.refuse(&self.agent.definition.name))
     }
 
     fn own_limit(&self) -> &'static str {
