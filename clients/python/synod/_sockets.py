@@ -108,6 +108,8 @@ async def connect_async(
 async def _within(waiting: Awaitable[T], timeout: float | None) -> T:
     try:
         return await asyncio.wait_for(waiting, timeout)
-    except asyncio.TimeoutError:
+    except asyncio.TimeoutError as error:
+        if getattr(error, "errno", None):
+            raise
         # Until Python 3.10 this is no TimeoutError.
         raise TimeoutError("the time is up") from None

@@ -82,6 +82,8 @@ class Proxy:
         self.seen: list[str] = []
         # The statuses with which it answers the next requests itself, as a reverse proxy does.
         self.refusals: list[int] = []
+        # While it is frozen, connections stay and nothing passes.
+        self.is_frozen = False
         self._lost: dict[str, str] = {}
         self._is_away = False
         self._open: list[socket.socket] = []
@@ -149,7 +151,8 @@ class Proxy:
                 if state["loses"] == "all" and not is_request:
                     self._is_away = True
                     break
-                sink.sendall(data)
+                if not self.is_frozen:
+                    sink.sendall(data)
         except OSError:
             pass
         _end(source)

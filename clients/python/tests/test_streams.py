@@ -42,6 +42,21 @@ class Streams(NodeTest):
             change = next(changes)
             self.assertEqual((texts(change.added), texts(change.removed)), (["X = 2"], ["X = 1"]))
 
+    @mock.patch("synod.protocol.link.SILENCE", 1.0)
+    def test_a_live_goal_tells_of_a_frozen_node_and_not_of_a_silent_one(self) -> None:
+        with Proxy() as proxy, self.through(proxy, 3.0).live("true") as changes:
+            next(changes)
+
+            def freeze() -> None:
+                eventually(lambda: proxy.seen.count("/v1/agents") >= 2, "probes")
+                proxy.is_frozen = True
+
+            threading.Thread(target=freeze).start()
+            self.assertIsInstance(next(changes).error, synod.Disconnected)
+            self.assertTrue(proxy.is_frozen)
+            proxy.is_frozen = False
+            self.assertIsNone(next(changes).error)
+
     def test_a_live_goal_goes_on_after_refusals_of_a_proxy(self) -> None:
         with Proxy() as proxy, self.through(proxy).live("true") as changes:
             next(changes)

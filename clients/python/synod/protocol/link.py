@@ -18,6 +18,8 @@ from .http import Events, Malformed, Request, Response
 MAX_IDLE = 64
 # For how many seconds a busy node is asked again.
 MAX_BUSY = 30.0
+# After how many seconds without a byte a node is asked whether it is still there.
+SILENCE = 30.0
 # What a node answers while it cannot do something that it may do later.
 PASSING = frozenset({"behind", "busy", "no_quorum", "rebuilding", "stopping", "unreachable"})
 
@@ -119,6 +121,11 @@ class Link:
             yield Sleep(pause * random.uniform(0.5, 1.5))
         raise AssertionError("the pauses do not end")
 
+    def probe(self) -> Steps[None]:
+        """Raises `Disconnected` unless the node answers, if only by a refusal."""
+        exchange = yield from self.open(Request("GET", "/v1/agents"), SILENCE)
+        exchange.close()
+
     def _take(self) -> Connection | None:
         if self._process != os.getpid():
             # After a fork the connections are the parent's.
@@ -191,9 +198,17 @@ class Exchange:
 
     def _receive(self, timeout: float | None) -> Steps[None]:
         try:
-            self._response.feed((yield Receive(self._connection, timeout)))
+            wait = SILENCE if timeout is None else timeout
+            self._response.feed((yield Receive(self._connection, wait)))
         except (OSError, Malformed) as error:
-            raise Disconnected(f"the answer broke off: {_why(error)}", True) from error
+            # A time-out with a number is the system's, which has given the connection up.
+            if timeout is not None or not isinstance(error, TimeoutError) or error.errno:
+                raise Disconnected(f"the answer broke off: {_why(error)}", True) from error
+            # Streams may be silent for long, but so is a frozen node, whose host keeps the connection.
+            try:
+                yield from self._link.probe()
+            except Disconnected as gone:
+                raise Disconnected(gone.message, True) from gone
 
 
 def _why(error: Exception) -> str:
