@@ -366,7 +366,10 @@ pub(crate) fn open_tun(name: &str) -> io::Result<(OwnedFd, bool)> {
     // The length of a `virtio_net_hdr`.
     let header: libc::c_int = 10;
     let flags = OFlags::RDWR | OFlags::CLOEXEC | OFlags::NONBLOCK;
-    let file = open("/dev/net/tun", flags, Mode::empty())?;
+    let file = open("/dev/net/tun", flags, Mode::empty()).map_err(|e| {
+        let how = "load it by `sudo modprobe tun`; a container needs --device /dev/net/tun";
+        io::Error::new(e.kind(), format!("/dev/net/tun: {e}: {how}"))
+    })?;
     // SAFETY: all zeroes is a valid value of this structure.
     let mut request: libc::ifreq = unsafe { mem::zeroed() };
     // The last byte stays zero.

@@ -20,7 +20,13 @@ impl Node {
             let why = "give it without /p2p; relays are named in peers.json";
             return Err(failed(why.to_owned()));
         }
-        tcp::check_free(&address).map_err(|error| failed(error.to_string()))?;
+        tcp::check_free(&address).map_err(|error| match error.kind() {
+            std::io::ErrorKind::PermissionDenied => failed(format!(
+                "{error}: a port below 1024 needs CAP_NET_BIND_SERVICE, which a node keeps only if it starts with \
+                 such a port as --listen"
+            )),
+            _ => failed(error.to_string()),
+        })?;
         let id = self.swarm.listen_on(address.clone()).map_err(|error| match error {
             TransportError::MultiaddrNotSupported(_) => failed(
                 "give an address like /ip4/0.0.0.0/tcp/4001, /ip4/0.0.0.0/tcp/4002/ws or \
