@@ -26,7 +26,7 @@ fn write(term: &Term, operators: &BTreeSet<String>, out: &mut String) -> Option<
         Term::Integer(n) => drop(write!(out, "{n}")),
         Term::Atom(name) if &**name == "[]" => out.push_str("[]"),
         Term::Atom(name) => out.push_str(plain_name(name, operators)?),
-        Term::String(text) if text.chars().all(is_plain) => drop(write!(out, "\"{text}\"")),
+        Term::String(text) => write_string(text, out)?,
         Term::List(items) => {
             out.push('[');
             write_all(items, operators, out)?;
@@ -59,6 +59,17 @@ fn plain_name<'a>(name: &'a str, operators: &BTreeSet<String>) -> Option<&'a str
     (is_word && !operators.contains(name)).then_some(name)
 }
 
-fn is_plain(c: char) -> bool {
-    c == ' ' || c.is_ascii_graphic() && !matches!(c, '"' | '\\')
+/// Appends a string as the machine quotes it.
+fn write_string(text: &str, out: &mut String) -> Option<()> {
+    out.push('"');
+    for c in text.chars() {
+        match c {
+            '"' | '\'' | '\\' | '\n' | '\r' | '\t' => out.extend(c.escape_default()),
+            _ if c.is_control() => return None,
+            _ if c.is_whitespace() && c != ' ' => drop(write!(out, "\\x{:x}\\", u32::from(c))),
+            _ => out.push(c),
+        }
+    }
+    out.push('"');
+    Some(())
 }

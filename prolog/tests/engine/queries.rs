@@ -70,6 +70,12 @@ p(1). p(2).
     ] {
         assert_eq!(node.query(query), (strings(answers), end), "{query}");
     }
+    for text in [r"it\'s", r#"\"é\\ 😀\""#, r"a\r\n\t\xa0\b"] {
+        // The machine writes an answer that has a float, and the host the other.
+        for goal in [format!("X = \"{text}\""), format!("X = \"{text}\", Y = 0.5")] {
+            assert_eq!(node.query(&goal).0, [goal]);
+        }
+    }
     // The values, encoded.
     node.ask("X = [1,2.5,\"s\",Y], Z = Y", GoalKind::Query, 1);
     let FromEngine::Answers { answers, .. } = node.next_frame() else { panic!() };
