@@ -93,7 +93,8 @@ take(Module, Clause) :-
     (   replicated_head(Head) ->
         Body = true,
         take_fact(Head)
-    ;   builtins:retract(M:(Head :- Body))
+    ;   check_gap(M, Head),
+        builtins:retract(M:(Head :- Body))
     ).
 
 take_fact(Head) :-
@@ -146,8 +147,36 @@ take_all(Module, Head0) :-
             ;   true
             )
         )
-    ;   builtins:retractall(M:Head)
+    ;   check_gap(M, Head),
+        builtins:retractall(M:Head)
     ).
+
+% Scryer's index repeats the clause behind a retracted one, if it comes there by backtracking. Warns once for an engine.
+check_gap(M, Head) :-
+    (   \+ bb_get(synod_gap, told), \+ \+ leaves_gap(M, Head) ->
+        bb_put(synod_gap, told),
+        functor(Head, Name, Arity),
+        write(user_error, 'warning: calls of the dynamic predicate '),
+        writeq(user_error, Name/Arity),
+        write(user_error, ' may repeat answers after this retraction, by a fault of Scryer: declare it replicated, or read it by clause/2\n'),
+        flush_output(user_error)
+    ;   true
+    ).
+
+% The first clause that Head takes is not the first one of its key. Different strings do not disturb each other.
+leaves_gap(M, Head) :-
+    functor(Head, Name, Arity),
+    Arity > 0,
+    '$dynamic_property'(M, Name, Arity),
+    '$term_attributed_variables'(Head, []),
+    ( engine_clause(M, Head, _) -> arg(1, Head, Key) ),
+    nonvar(Key),
+    (   '$is_partial_string'(Key) -> Alike = Key
+    ;   functor(Key, KeyName, KeyArity), functor(Alike, KeyName, KeyArity)
+    ),
+    functor(First, Name, Arity),
+    arg(1, First, Alike),
+    ( engine_clause(M, First, _) -> First \= Head ).
 
 % clause(+Module, +Head, ?Body): clause/2.
 clause(Module, Head0, Body) :-
