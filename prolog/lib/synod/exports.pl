@@ -38,7 +38,7 @@ export_options([Option|Options], To, Limits) :-
     (   var(Option) -> instantiation_error(exported/2)
     ;   Option = to(Who), is_caller(Who) -> To = [Who|To1], Limits = Limits1
     ;   Option = time(Seconds) ->
-        seconds_micros(Seconds, Micros),
+        seconds_micros(Seconds, exported/2, Micros),
         Millis is max(1, Micros // 1000),
         To = To1, Limits = [time(Millis)|Limits1]
     ;   member(Name, [inferences, memory, answers]), Option =.. [Name, N] ->

@@ -52,7 +52,7 @@ remote_options([], Chunk, Chunk, Timeout, Timeout).
 remote_options([Option|Options], Chunk0, Chunk, Timeout0, Timeout) :-
     (   var(Option) -> instantiation_error(remote/3)
     ;   Option = timeout(Seconds) ->
-        seconds_micros(Seconds, Micros),
+        seconds_micros(Seconds, remote/3, Micros),
         Timeout1 is Micros // 1000,
         remote_options(Options, Chunk0, Chunk, Timeout1, Timeout)
     ;   Option = chunk(N) ->
@@ -227,7 +227,7 @@ time_option(Options, Timeout) :-
     (   Options == [] -> Timeout = 0
     ;   Options = [Option|Options1],
         (   var(Option) -> instantiation_error(remote_all/4)
-        ;   Option = timeout(Seconds) -> seconds_micros(Seconds, Micros)
+        ;   Option = timeout(Seconds) -> seconds_micros(Seconds, remote_all/4, Micros)
         ;   domain_error(remote_option, Option, remote_all/4)
         ),
         (   Options1 == [] -> Timeout is max(1, Micros // 1000)

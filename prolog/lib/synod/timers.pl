@@ -17,7 +17,7 @@
 %    error(domain_error(seconds,-1),after/2).
 % ```
 after(Seconds, Term) :-
-    seconds_micros(Seconds, Micros),
+    seconds_micros(Seconds, after/2, Micros),
     must_be_bound(Term, after/2),
     host_do(after(Micros, Term)).
 
@@ -31,7 +31,7 @@ after(Seconds, Term) :-
 % on(timer(tick)) :- write(tick), nl.
 % ```
 every(Seconds, Term) :-
-    seconds_micros(Seconds, Micros),
+    seconds_micros(Seconds, every/2, Micros),
     (   Micros >= 1000 -> true
     ;   domain_error(timer_period, Seconds, every/2)
     ),
@@ -51,13 +51,13 @@ cancel(Term) :-
     must_be_bound(Term, cancel/1),
     host_do(cancel(Term)).
 
-seconds_micros(Seconds, Micros) :-
-    (   var(Seconds) -> instantiation_error(after/2)
+seconds_micros(Seconds, PI, Micros) :-
+    (   var(Seconds) -> instantiation_error(PI)
     ;   number(Seconds) -> true
-    ;   type_error(number, Seconds, after/2)
+    ;   type_error(number, Seconds, PI)
     ),
     (   Seconds >= 0, Seconds =< 1000000000 -> Micros is round(Seconds * 1000000)
-    ;   domain_error(seconds, Seconds, after/2)
+    ;   domain_error(seconds, Seconds, PI)
     ).
 
 %% watch(+PI) is det.

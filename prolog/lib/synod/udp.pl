@@ -62,10 +62,10 @@ udp_request(Scope, Term, Reply, Options) :-
     ).
 
 udp_options([], Timeout, Timeout).
-udp_options([Option|Options], Timeout0, Timeout) :-
+udp_options([Option|Options], _, Timeout) :-
     (   var(Option) -> instantiation_error(udp_request/4)
     ;   Option = timeout(Seconds) ->
-        seconds_micros(Seconds, Micros),
+        seconds_micros(Seconds, udp_request/4, Micros),
         Timeout1 is max(1, Micros // 1000),
         udp_options(Options, Timeout1, Timeout)
     ;   domain_error(udp_option, Option, udp_request/4)
