@@ -28,6 +28,8 @@ pub(crate) fn read_seeds(folder: &Path) -> Result<Seeds, Error> {
     let path = folder.join(SEEDS_FILE);
     let failed = |why: String| Error::File { path: path.clone(), why };
     match fs::read_to_string(&path) {
+        // So a power cut leaves the file, if it comes soon after the first start.
+        Ok(text) if text.trim_matches('\0').trim().is_empty() => Ok(Seeds::default()),
         // An editor may have put a byte order mark before it.
         Ok(text) => serde_json::from_str(text.trim_start_matches('\u{feff}')).map_err(|error| {
             failed(format!("{error}: expected {{\"peers\": [], \"signallers\": []}}"))
@@ -102,6 +104,10 @@ mod tests {
         fs::write(&file, "\u{feff}{\"peers\": [\"/ip4/10.0.0.1/tcp/1\"], \"signallers\": []}\r\n")
             .unwrap();
         assert_eq!(read_seeds(folder.path()).unwrap().peers.len(), 1);
+        for unwritten in ["", "\0\0\0"] {
+            fs::write(&file, unwritten).unwrap();
+            assert!(read_seeds(folder.path()).unwrap().peers.is_empty());
+        }
         fs::write(&file, "{\"peers\": [\"nonsense\"]}").unwrap();
         let error = read_seeds(folder.path()).unwrap_err().to_string();
         assert!(error.contains("peers.json"), "{error}");

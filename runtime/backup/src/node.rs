@@ -166,7 +166,9 @@ impl RestoreNode<'_> {
             let to = aside.join(checked(self.archive, path)?);
             folder::make(to.parent().unwrap_or(aside))?;
             let text = self.archive.read(path)?.unwrap_or_default();
-            fs::write(&to, text).map_err(|e| RestoreError::Io(to, e))?;
+            let written = fs::write(&to, text).and_then(|()| fs::File::open(&to)?.sync_all());
+            written.map_err(|e| RestoreError::Io(to.clone(), e))?;
+            folder::sync(to.parent().unwrap_or(aside))?;
         }
         let wrong = |why: String| ArchiveError::Index(self.archive.path().to_owned(), why);
         let definition = format!("{below}agent.json");
