@@ -4,6 +4,7 @@ use super::{NetConfig, NetError};
 use rustls_pki_types::pem::PemObject;
 use rustls_pki_types::{CertificateDer, PrivateKeyDer};
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
 use std::io;
 use std::net::IpAddr;
 use std::path::Path;
@@ -113,11 +114,20 @@ fn is_free(address: &str) -> bool {
         .is_some_and(|at| synod_bridge::try_bind(at.into(), address.contains("/udp/")).is_ok())
 }
 
-/// The addresses that the node last used with the same options. For one whose port is taken, it is what was asked for.
+/// The addresses that the node last used for these. For one whose port is taken, it is what was asked for.
 pub(crate) fn saved_addresses(root: &Path, asked: &[String]) -> Option<Vec<String>> {
     let mut file = read(root).ok()?;
-    if file.asked != asked || file.listen.is_empty() {
+    if file.listen.is_empty() {
         return None;
+    }
+    if file.asked != asked {
+        // Otherwise it is not known which port belongs to which address.
+        if file.asked.len() != file.listen.len() {
+            return None;
+        }
+        let mut saved: BTreeMap<_, _> = file.asked.into_iter().zip(file.listen).collect();
+        file.listen =
+            asked.iter().map(|it| saved.remove(it).unwrap_or_else(|| it.clone())).collect();
     }
     for (saved, asked) in file.listen.iter_mut().zip(asked) {
         if saved != asked && !is_free(saved) {
@@ -245,6 +255,15 @@ mod tests {
         let taken = format!("/ip4/127.0.0.1/udp/{}/quic-v1", other.local_addr().unwrap().port());
         save_ports(folder.path(), &asked, vec![LOOPBACK.to_owned(), taken]);
         assert_eq!(saved_addresses(folder.path(), &asked).unwrap(), [LOOPBACK, &asked[1]]);
+    }
+
+    #[test]
+    fn a_listener_that_comes_or_goes_moves_no_other() {
+        let folder = tempfile::tempdir().unwrap();
+        let [any, gone, new] =
+            ["tcp/0", "tcp/0/wss", "tcp/0/ws"].map(|it| format!("/ip4/0.0.0.0/{it}"));
+        save_ports(folder.path(), &[gone.clone(), any.clone()], vec![gone, LOOPBACK.to_owned()]);
+        assert_eq!(saved_addresses(folder.path(), &[any, new.clone()]).unwrap(), [LOOPBACK, &new]);
     }
 
     #[test]
