@@ -84,6 +84,8 @@ after_loading(_, Module) :-
     dispatched(Module),
     report_datagrams(Module),
     report_events(Module),
+    findall(Name/Arity, synod_changes:changes(Name, Arity), Written),
+    host_do(written(Written)),
     report_surprises(Module),
     report_unknown(Module),
     end_clauses,

@@ -496,3 +496,43 @@ fn a_standby_with_the_program_from_before_does_not_take_over() {
     place.node().wait_query("bank", "seen(1)");
     assert_eq!(accounts(place.node(), "bank"), [(1, 20)].into());
 }
+
+#[test]
+fn the_past_is_not_handled_into_the_facts_of_another_agent() {
+    let world = World::new();
+    let node = world.up_with("bank", &bank(0));
+    node.broadcast("deposit(1, 10)");
+    node.wait_query("bank", "account(1, 10)");
+    let run = |file: &str| world.run(["run", "--detach", "--from", "beginning", file]);
+    let second = world.program("second.pl", &bank(0));
+    let refused = run(&second);
+    assert!(refused.code == 2 && refused.stderr.contains("count twice"), "{refused:?}");
+    let reader = ":- use_module(library(synod)).\n:- replicated(account/2).";
+    assert_eq!(run(&world.program("reader.pl", reader)).code, 0);
+    assert_eq!(node.query("bank", "account(1, X)"), ["X = 10"]);
+    // A retired agent leaves the predicate to rebuilds.
+    world.run_ok(["agent", "stop", "reader"]);
+    world.run_ok(["run", "--detach", "--agent", "reader", &world.program("empty.pl", "")]);
+    world.run_ok(["agent", "stop", "reader"]);
+    assert_eq!(world.run(["rebuild", "bank", &second, "--swap"]).code, 0);
+    node.down();
+}
+
+#[test]
+fn a_program_is_not_swapped_in_over_its_errors() {
+    let world = World::new();
+    let node = world.up_with("bank", &bank(0));
+    node.broadcast("deposit(1, 10)");
+    let index = node.broadcast("deposit(1, 5)");
+    node.wait_query("bank", "account(1, 15)");
+    let swap = |goal: &str| {
+        let text = bank(0).replace("Sum is", &format!("( Amount == 5 -> {goal} ; true ), Sum is"));
+        world.run(["rebuild", "bank", &world.program("new.pl", &text), "--swap"])
+    };
+    let erred = swap("atom_length(_, _)");
+    assert!(erred.code == 2 && erred.stderr.contains(&format!("index {index};")), "{erred:?}");
+    assert_eq!(node.query("bank", "account(1, X)"), ["X = 15"]);
+    world.run_ok(["rebuild", "drop", "bank"]);
+    assert_eq!(swap("throw(too_small)").code, 0);
+    node.down();
+}

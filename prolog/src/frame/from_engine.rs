@@ -22,6 +22,8 @@ wire_enum! {
             datagrams: bool,
             /// The events that it has clauses for, each as `name/arity`; none if there may be others.
             events: Option<Vec<String>>,
+            /// The predicates that its text asserts or retracts, each as `name/arity`.
+            written: Vec<String>,
             /// The predicates that can be called from elsewhere; none if all can be.
             exports: Vec<Export>,
             /// Warnings of the check pass and the loader.

@@ -132,6 +132,7 @@ fn samples() -> (Vec<ToEngine>, Vec<FromEngine>) {
             letters: false,
             datagrams: true,
             events: Some(vec!["open/1".into()]),
+            written: vec!["a/2".into()],
             exports: vec![Export {
                 predicate: "book/2".into(),
                 about: "the books".into(),

@@ -1,7 +1,7 @@
 //! Where in the log a new agent begins.
 
 use super::context::Context;
-use super::program::LoadError;
+use super::program::{LoadError, Loaded};
 use synod_api::clock::unix_micros;
 use synod_api::{ErrorBody, error};
 use synod_core::apply::Outcome;
@@ -45,6 +45,30 @@ pub(super) async fn find(space: &Space, from: &str) -> Result<Position, ErrorBod
         Err(e) => return Err(e.body()),
     };
     Ok(Position { index: first, n: 0 })
+}
+
+/// Refuses a program that would handle the past into another agent's facts, which have what came of it already.
+pub(super) async fn check_own_facts(
+    space: &Space,
+    agent: &str,
+    loaded: &Loaded,
+) -> Result<(), LoadError> {
+    let mut written: Vec<_> = loaded.declared.iter().map(|it| it.predicate.clone()).collect();
+    written.retain(|of| loaded.written.contains(&format!("{}/{}", of.name, of.arity)));
+    let instances = format!("{agent}@");
+    let look = space.read_state(move |state| {
+        written.retain(|of| state.kb().predicate(of).is_some_and(|facts| !facts.is_empty()));
+        let mut others = state.agents().iter().filter(|(name, _)| !name.starts_with(&instances));
+        others.find_map(|(name, other)| {
+            let shared = other.declared.iter().find(|it| written.contains(&it.predicate))?;
+            Some((name.clone(), shared.predicate.clone()))
+        })
+    });
+    let Some((other, predicate)) = look.await.flatten() else { return Ok(()) };
+    Err(LoadError::NotClaimed(format!(
+        "it writes {predicate}, which has facts and which {other} declares, so past events could count twice: give \
+         the predicate another name, or make its facts anew by `synod rebuild {other} FILE`"
+    )))
 }
 
 /// Returns the members of a space that run an earlier release, which would refuse commands of this version of the

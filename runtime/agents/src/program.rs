@@ -27,6 +27,8 @@ pub(crate) struct Loaded {
     pub(super) subjects: Vec<frame::Declaration>,
     /// The events that the program has clauses for, if these are all.
     pub(super) events: Option<Vec<String>>,
+    /// The predicates that its text asserts or retracts, each as `name/arity`.
+    pub(super) written: Vec<String>,
     pub(super) exports: Vec<frame::Export>,
     pub(super) text: Arc<str>,
     /// BLAKE3 of the program's text.

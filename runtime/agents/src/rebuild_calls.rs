@@ -4,6 +4,7 @@
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use synod_api::REBUILD_SUFFIX;
+use synod_core::kb::Position;
 use synod_core::term::Term;
 
 /// Why a call is refused.
@@ -19,6 +20,8 @@ pub(super) struct Doubts {
     pub(super) refused: BTreeSet<String>,
     /// The shared predicates to which writes were held back.
     pub(super) unwritten: BTreeSet<String>,
+    /// The first event that was skipped for an error, and not refused by a failure or a term of the program's own.
+    pub(super) skipped: Option<Position>,
 }
 
 /// The rebuild that has called a goal, itself or through others. The default stands for one of another node.

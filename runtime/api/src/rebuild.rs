@@ -50,6 +50,9 @@ pub struct RebuildInfo {
     /// The shared predicates to which writes were held back, so that later handlers did not read them.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub unwritten: Vec<String>,
+    /// The index of the first event that was skipped because its handler threw `error(_, _)`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub first_error: Option<u64>,
 }
 
 /// How the facts of a predicate differ.

@@ -30,7 +30,7 @@ pub(crate) struct Rebuild {
     /// Begin with the events from an index or a time on [default: beginning, if the log is whole]
     #[arg(long, env = "SYNOD_FROM", value_name = "PLACE", hide_env = true)]
     from: Option<String>,
-    /// Take the agent's place as soon as it has caught up, unless that empties a predicate, undoes transactions or brings back a forgotten subject, or its calls or shared writes were not carried out
+    /// Take the agent's place as soon as it has caught up, unless that empties a predicate, undoes transactions or brings back a forgotten subject, or it has thrown errors, or its calls or shared writes were not carried out
     #[arg(long, env = "SYNOD_SWAP", hide_env = true, value_parser = units::switch())]
     swap: bool,
 }
@@ -134,6 +134,7 @@ fn check_swap(info: &RebuildInfo) -> Result<(), Failure> {
     let name = &info.agent;
     let emptied = info.predicates.iter().filter(|of| of.old > 0 && of.new == 0);
     let emptied: Vec<&str> = emptied.map(|of| &*of.predicate).collect();
+    let differs = info.predicates.iter().any(|of| of.removed + of.added > 0);
     let why = if !info.refused_calls.is_empty() {
         format!(
             "calls of {} were refused (a rebuild's may only read; others belong into once_outside/2)",
@@ -156,6 +157,8 @@ fn check_swap(info: &RebuildInfo) -> Result<(), Failure> {
             "writes to {}, which other agents declare as well, were held back",
             info.unwritten.join(", ")
         )
+    } else if let Some(index) = info.first_error.filter(|_| differs) {
+        format!("the facts differ, and handlers have thrown errors, first at index {index}")
     } else {
         return Ok(());
     };

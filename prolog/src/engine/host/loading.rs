@@ -40,6 +40,8 @@ pub(super) struct Loading {
     pub(super) callers: Exports,
     /// The events that the program has clauses for, if these are all.
     pub(super) events: Option<Vec<String>>,
+    /// The predicates that its text asserts or retracts, each as `name/arity`.
+    pub(super) written: Vec<String>,
     /// The facts and events whose arguments name subjects.
     subjects: Vec<Declaration>,
     problems: Vec<Problem>,
@@ -307,6 +309,7 @@ impl Host {
             letters: self.loading.letters,
             datagrams: self.loading.datagrams,
             events: self.loading.events.take(),
+            written: std::mem::take(&mut self.loading.written),
             exports,
             warnings: self.loading.take_warnings(),
             output,

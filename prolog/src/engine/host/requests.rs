@@ -181,11 +181,8 @@ impl Host {
             "batch" => self.loading.max_batch = Some(index(arg)?),
             "datagrams" => self.loading.datagrams = true,
             "print_loaded" => self.print_loaded(),
-            "events" => {
-                let named =
-                    indicators(arg).into_iter().map(|(name, arity)| format!("{name}/{arity}"));
-                self.loading.events = Some(named.collect());
-            }
+            "events" => self.loading.events = Some(indicator_texts(arg)),
+            "written" => self.loading.written = indicator_texts(arg),
             "names" => self.loading.names = indicators(arg),
             "own_rules" => self.loading.callers.own.rules.extend(indicators(arg)),
             "own_facts" => self.loading.callers.own.facts.extend(indicators(arg)),
@@ -303,4 +300,8 @@ impl Host {
             _ => Err(unknown(name)),
         }
     }
+}
+
+fn indicator_texts(list: &Term) -> Vec<String> {
+    indicators(list).into_iter().map(|(name, arity)| format!("{name}/{arity}")).collect()
 }

@@ -141,6 +141,7 @@ impl Agents {
             revived,
             undone: undone.into_keys().collect(),
             refused_calls: doubts.refused.into_iter().collect(),
+            first_error: doubts.skipped.map(|at| at.index),
             unwritten: doubts.unwritten.into_iter().collect(),
         })
     }

@@ -123,7 +123,8 @@ async fn of_predicates(
             let why = match others.is_empty() {
                 true => "another agent declared it when the rebuild began".to_owned(),
                 false => format!(
-                    "other agents declare it, too, even if they are stopped or only read it: {}",
+                    "other agents declare it, too, even if they are stopped or only read it: {}; one that is retired \
+                     gives it up when an empty program is run under its name",
                     others.join(", ")
                 ),
             };

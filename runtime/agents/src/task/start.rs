@@ -156,7 +156,10 @@ impl Agents {
                 Mode::One => definition.name.clone(),
                 Mode::Each => format!("{}@{}", definition.name, self.context.node),
             };
-            self.holder_for(space, &agent, &loaded, wish).await?;
+            let holder = self.holder_for(space, &agent, &loaded, wish).await?;
+            if wish.is_new && matches!(holder, Holder::Free { .. }) {
+                beginning::check_own_facts(space, &definition.name, &loaded).await?;
+            }
             if !self.context.declare_subjects_of(handle, &loaded).await? {
                 return Ok((engine, loaded, agent));
             }
@@ -180,8 +183,8 @@ impl Agents {
             }
             Some(Holder::Free { epoch, .. }) if epoch > 0 && wish.is_new => {
                 Err(LoadError::NotClaimed(format!(
-                    "{agent} has been here before and goes on where it was: run the program under another name \
-                     (--agent) to begin earlier, or rebuild the agent (synod rebuild)"
+                    "{agent} has been here before and goes on where it was: `synod rebuild` has it handle its \
+                     history again"
                 )))
             }
             Some(holder) => Ok(holder),
