@@ -26,7 +26,7 @@ pub(crate) enum NoAddress {
         "{0} is not for a host: it is the first of {1}, or one of the last two, which are for names and for all hosts"
     )]
     Reserved(Ipv4Addr, Prefix),
-    #[error("{0} is {1}'s: take another one, or none, and the lowest free one is yours")]
+    #[error("{0} is {1}'s: give another one as --ip of `synod net add` or `synod net set`")]
     Taken(Ipv4Addr, String),
     #[error("all addresses of {0} are taken")]
     Full(Prefix),

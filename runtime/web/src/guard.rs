@@ -79,7 +79,10 @@ pub(crate) async fn permit(request: Request, token: &Token) -> Result<Request, A
     let (method, path) = (request.method(), request.uri().path());
     let role = needed(method, path);
     if token.role < role {
-        let text = format!("{method} {path} takes a token with the role {}", role.name());
+        let text = format!(
+            "{method} {path}, if there is such a request, takes a token with the role {}",
+            role.name()
+        );
         return Err(ApiError::new("forbidden", text));
     }
     let mut request = confine(request, token).await?;
