@@ -44,21 +44,20 @@ apply_updates([Update|Updates]) :-
 
 % Copy the whole predicate.
 apply_update(make(Name, Arity)) :-
-    functor(Head, Name, Arity),
     host(copy(Name, Arity), Facts),
-    builtins:retractall(synod_copy:Head),
+    emptied(Name, Arity),
     unkeyed(Name, Arity),
     filled(Facts).
 % Drop all copies.
 apply_update(drop(Name, Arity)) :-
     functor(Head, Name, Arity),
-    builtins:retractall(synod_copy:Head),
+    emptied(Name, Arity),
     unkeyed(Name, Arity),
     uncopied(Head).
 % Look for copies of keys, of which there are none yet.
 apply_update(keyed(Name, Arity)) :-
     functor(Head, Name, Arity),
-    builtins:retractall(synod_copy:Head),
+    emptied(Name, Arity),
     unkeyed(Name, Arity),
     text_found(Name, Arity),
     Head =.. [Name,Key|Others],
@@ -91,6 +90,13 @@ apply_update(unkey(Head)) :-
     once_retracted(synod_keyed, Head).
 apply_update(untext(Head)) :-
     once_retracted(synod_text, Head).
+
+% Unlike retractions, abolish/1 leaves the code of calls that are under way as it is. The clause makes the predicate exist.
+emptied(Name, Arity) :-
+    builtins:abolish(synod_copy:(Name/Arity)),
+    functor(Head, Name, Arity),
+    builtins:assertz(synod_copy:Head),
+    once_retracted(synod_copy, Head).
 
 added(z, Fact) :-
     builtins:assertz(synod_copy:Fact).

@@ -29,6 +29,7 @@ mod support;
 mod tables;
 mod template;
 mod terms;
+mod update_view;
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::process::ExitCode;
@@ -75,6 +76,7 @@ fn main() -> ExitCode {
         tables::TESTS,
         template::TESTS,
         terms::TESTS,
+        update_view::TESTS,
     ]
     .concat();
     let has = |flag: &str| args.iter().any(|arg| arg == flag);

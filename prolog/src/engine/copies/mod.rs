@@ -4,32 +4,30 @@
 //! it.
 //!
 //! A copy follows a write where that is cheap and exact, and is dropped otherwise. The copy of a whole predicate
-//! follows facts that are added at its ends. The copy of a key is one clause, and a write to the key replaces it.
+//! follows facts that are added at its ends, under keys with few facts. The copy of a key is one clause, and a write to the key replaces it.
 //! Writes that are rolled back, or committed at another place than the goal had put them, cause the copy to be dropped
 //! or compared.
 //!
 //! The machine updates its copies before it receives the reply to the host call that caused the update, so no goal of
 //! the program runs in between.
 
+mod buckets;
 mod clause;
 mod keys;
 
 pub(super) use clause::goal as key_goal;
 pub(super) use keys::{KeyRead, MAX_KEY_BYTES, MAX_KEY_FACTS};
 
+use buckets::Buckets;
 use bytes::Bytes;
 use clause::Kind;
 use keys::Keys;
 use std::collections::{BTreeMap, VecDeque};
 use synod_core::kb::{End, Indicator, Predicate};
-use synod_core::term::{Term, shape};
+use synod_core::term::Term;
 
 /// The most facts in all copies of an engine.
 const MAX_COPIED_FACTS: usize = 50_000;
-/// The most facts whose first arguments the machine's index cannot distinguish.
-const MAX_ALIKE: usize = 1024;
-/// The same for strings and other lists, which are found faster in copies by key.
-const MAX_LISTS: usize = 64;
 /// How many facts one look-up justifies copying.
 const FACTS_PER_LOOKUP: usize = 8;
 /// How often the required number of look-ups doubles at most. It doubles whenever a copy is dropped.
@@ -69,6 +67,7 @@ struct PredicateCopy {
 #[derive(Debug, Default)]
 struct Whole {
     facts: usize,
+    buckets: Buckets,
     /// How many of them were added to the copy.
     added: usize,
     /// Facts that the running goal has added and the replica does not have yet.
@@ -137,10 +136,10 @@ impl Copies {
         copy.counts_keys |= facts > MAX_COPIED_FACTS || copy.total_lookups >= 2 * self.min_lookups;
         if copy.lookups >= min_lookups << copy.doublings {
             if facts <= MAX_COPIED_FACTS
-                && predicate.is_none_or(has_selective_index)
+                && let Some(buckets) = predicate.map_or(Some(Buckets::default()), Buckets::of)
                 && self.make_room(facts)
             {
-                self.make(indicator, facts);
+                self.make(indicator, Whole { facts, buckets, ..Whole::default() });
                 return;
             }
             self.raise_threshold(indicator);
@@ -251,12 +250,12 @@ impl Copies {
         self.predicates.get_mut(indicator)?.whole.as_mut()
     }
 
-    fn make(&mut self, indicator: &Indicator, facts: usize) {
+    fn make(&mut self, indicator: &Indicator, whole: Whole) {
         self.forget_keys(indicator);
         let Some(copy) = self.predicates.get_mut(indicator) else { return };
-        copy.whole = Some(Whole { facts, ..Whole::default() });
+        self.facts += whole.facts;
+        copy.whole = Some(whole);
         copy.is_keyed = false;
-        self.facts += facts;
         self.counters.predicates_made += 1;
         self.updates.push(Update::Make(indicator.clone()));
     }
@@ -264,10 +263,9 @@ impl Copies {
     /// Has a whole copy follow a fact, or drops it. Returns whether it follows.
     fn add(&mut self, indicator: &Indicator, end: End, fact: &[u8]) -> bool {
         let has_room = self.facts < MAX_COPIED_FACTS;
-        let is_bound = shape::argument(fact, 1).is_none_or(|first| !shape::is_variable(first));
         if let Some(whole) = self.whole(indicator)
             && has_room
-            && is_bound
+            && whole.buckets.follow(fact)
             && whole.added < MAX_ADDED
             && let Ok(fact) = Term::decode(fact)
         {
@@ -340,26 +338,6 @@ impl Update {
     }
 }
 
-/// Returns whether the machine's index on the first argument is as selective as the replica's. It distinguishes
-/// numbers, atoms, and compounds by name and arity. It does not know arguments that were declared as keys.
-fn has_selective_index(predicate: &Predicate) -> bool {
-    if !predicate.declared().is_empty() {
-        return false;
-    }
-    let mut alike: BTreeMap<&[u8], usize> = BTreeMap::new();
-    let mut compounds: BTreeMap<(&str, usize), usize> = BTreeMap::new();
-    predicate.facts_after(None).all(|(_, fact)| {
-        let Some(first) = shape::argument(&fact.bytes, 1) else { return false };
-        let (count, most) = match shape::functor(first) {
-            Some(functor @ (".", 2)) => (compounds.entry(functor).or_default(), MAX_LISTS),
-            Some(functor) => (compounds.entry(functor).or_default(), MAX_ALIKE),
-            None => (alike.entry(first).or_default(), MAX_ALIKE),
-        };
-        *count += 1;
-        *count <= most && !shape::is_variable(first)
-    })
-}
-
 /// Returns the goal that reads a whole predicate.
 pub(super) fn most_general(indicator: &Indicator) -> Term {
     let args: Vec<Term> = (0..indicator.arity).map(Term::Var).collect();
@@ -419,7 +397,7 @@ mod tests {
     #[test]
     fn what_the_machine_cannot_tell_apart_is_not_copied() {
         let many = |first: fn(u32) -> Term| -> Vec<(u32, Term)> {
-            (0..=MAX_ALIKE as u32).map(|n| (n, first(n))).collect()
+            (0..=buckets::MAX_ALIKE as u32).map(|n| (n, first(n))).collect()
         };
         for (first, is_copied) in [
             ((|n| Term::Integer(n.into())) as fn(u32) -> Term, true),
@@ -472,7 +450,7 @@ mod tests {
         copies.added(&p, End::Last, &fact(4));
         copies.reset_own_writes();
         assert!(todo(&mut copies).unwrap().contains("drop(p,2)"));
-        // The fact is not at an end, its first argument is a variable, or there were too many.
+        // The fact is not at an end, its first argument is a variable, or there were too many: in all, or of one key.
         for write in [
             (|copies: &mut Copies, p: &Indicator, fact: &[u8]| copies.replica_adds(p, None, fact))
                 as fn(&mut Copies, &Indicator, &[u8]),
@@ -480,9 +458,13 @@ mod tests {
                 let open = Term::structure("p", [Term::Var(0), Term::EMPTY]).encode().unwrap();
                 copies.replica_adds(p, Some(End::Last), &open);
             },
-            |copies, p, fact| {
-                (0..=MAX_ADDED).for_each(|_| copies.replica_adds(p, Some(End::Last), fact));
+            |copies, p, _| {
+                for n in 10..=10 + MAX_ADDED {
+                    let fact = Term::structure("p", [Term::integer(n), Term::EMPTY]);
+                    copies.replica_adds(p, Some(End::Last), &fact.encode().unwrap());
+                }
             },
+            |copies, p, fact| (0..3).for_each(|_| copies.replica_adds(p, Some(End::Last), fact)),
         ] {
             let mut copies = made();
             write(&mut copies, &p, &fact(4));
