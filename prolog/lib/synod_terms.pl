@@ -347,7 +347,7 @@ witness(Template, Goal, Solutions, Witness, Inner) :-
 solutions(Kind, [Pair|Pairs0], Witness, Solutions) :-
     (   Witness == [] -> values([Pair|Pairs0], Bag)
     ;   by_variant([Pair|Pairs0], Keyed0),
-        keysort(Keyed0, Keyed),
+        sort_keys(Keyed0, Keyed, program),
         group(Keyed, Pairs),
         witnessed(Pairs, Witness, Bag)
     ),

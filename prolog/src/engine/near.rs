@@ -67,6 +67,8 @@ pub(super) fn with_remedy(error: String) -> String {
         "with `:- use_module(library(swi)).`, atom_concat/3 and its like take numbers, too"
     } else if error.starts_with("error(type_error(list,") && error.ends_with("must_be/2)") {
         "if it was format/2: it takes an argument without a list only with `:- use_module(library(swi)).`"
+    } else if error.starts_with("error(type_error(type,") {
+        "with `:- use_module(library(swi)).`, must_be/2 knows SWI-Prolog's types, such as positive_integer"
     } else if error.starts_with("error(permission_error(modify,facts,load)") {
         "each engine loads the program anew: write first facts in `on(start)`"
     } else if error.starts_with("error(permission_error(modify,replicated_procedure,")

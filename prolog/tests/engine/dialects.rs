@@ -355,6 +355,9 @@ fn numbers_are_ordered_by_value_only_with_library_swi() {
     }
     let mut node = Node::start(&format!("{program}q(X) :- last([1], X).\n"), Options::side());
     assert_eq!(node.query("p(L)").0, ["L = [1,2,2.5]"]);
+    let groups =
+        "groups(L) :- findall(K, bagof(V, member(K-V, [2-a, 2.5-b, 1-c]), _), L), last([1], _).";
+    assert_eq!(Node::start(groups, Options::side()).query("groups(L)").0, ["L = [1,2,2.5]"]);
 }
 
 fn an_order_against_the_values_is_a_warning() {
