@@ -159,6 +159,7 @@ fn a_founder_whose_log_goes_back_to_when_it_was_alone_joins_anew() {
     let log = fs::OpenOptions::new().write(true).open(segment(&group.places[0])).unwrap();
     log.set_len(72).unwrap();
     drop(log);
+    lose_high_water(&group.places[0]);
     group.places[0].start();
     wait_votes_anew(&group.places[0], before, &group.places[1]);
     group.wait_whole();
@@ -332,9 +333,39 @@ fn a_voter_that_has_lost_the_end_of_its_log_between_two_records_joins_anew() {
     let log = fs::OpenOptions::new().write(true).open(segment(place)).unwrap();
     log.set_len(border).unwrap();
     drop(log);
+    lose_high_water(place);
     group.places[victim].start();
     wait_rejoined(&group.places[victim], before);
     group.wait_whole();
+}
+
+/// Leaves it to the other members to notice that the log is too short.
+fn lose_high_water(place: &Place) {
+    fs::remove_file(place.world.data.join("spaces").join(SPACE).join("synced")).unwrap();
+}
+
+#[test]
+fn a_voter_that_has_lost_the_end_of_its_log_does_not_elect_one_that_never_had_it() {
+    let mut group = with_events(Group::of_three(), 0, 5);
+    let (leader, victim) = (group.leader(), group.follower());
+    let stale = 3 - leader - victim;
+    let before = id(&group.places[victim]).unwrap();
+    group.places[stale].kill();
+    let early = fs::read(segment(&group.places[victim])).unwrap();
+    assert_eq!(group.places[leader].try_broadcast("event(kept)").0, 200);
+    group.places[victim].kill();
+    group.places[leader].kill();
+    fs::write(segment(&group.places[victim]), early).unwrap();
+    group.places[stale].start();
+    let status = group.places[victim].start().get("/v1/status").to_string();
+    assert!(status.contains("the log has lost its end"), "{status}");
+    group.places[leader].start();
+    wait_rejoined(&group.places[victim], before);
+    group.wait_whole();
+    for place in &group.places {
+        let log = place.world.run_ok(["log", "show", "--space", SPACE]);
+        assert!(log.contains("event(kept)"), "{log}");
+    }
 }
 
 #[test]

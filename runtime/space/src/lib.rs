@@ -15,6 +15,7 @@ mod change_stream;
 mod clock;
 mod fatal;
 mod feed;
+mod high_water;
 mod history;
 mod info;
 mod latency;

@@ -3,6 +3,7 @@
 use super::apply_thread::{ApplyDriver, ApplyInput, ApplyThread, Replica};
 use super::clock;
 use super::fatal::exit_on_panic;
+use super::high_water::{HighWater, end_of};
 use super::links::Links;
 use super::mailbox::{Receiver, mailbox};
 use super::observing::{ObserverShared, ObserverThread};
@@ -28,7 +29,7 @@ use synod_core::log::{self, Limits, Log, OpenError, ReadError};
 use synod_core::member::{Applier, ReplicaId, Resumed, Sequencer, Start, resume};
 use synod_core::order::{self, Config, Members, Recovered, StartError};
 use synod_core::retention::Retention;
-use synod_store::files::{BEGUN, RESTORED, SHORTENED};
+use synod_store::files::{BEGUN, RESTORED, SHORTENED, SYNCED};
 use synod_store::fs_disk::FsDisk;
 use synod_store::snapshots::{Loaded, SnapshotError, Snapshots};
 
@@ -122,6 +123,20 @@ pub enum OpenSpaceError {
         /// The file that records this.
         mark: PathBuf,
     },
+    /// The log ends below its high-water mark.
+    #[error(
+        "the log has lost its end: {} had been synced up to byte {bytes}; put the log back, or remove {} to go on without \
+         what was acknowledged there",
+        segment.display(), mark.display()
+    )]
+    EndLost {
+        /// The segment that the log ended in.
+        segment: PathBuf,
+        /// Its length then.
+        bytes: u64,
+        /// The file that records this.
+        mark: PathBuf,
+    },
     /// No snapshot has what retention has removed from the log.
     #[error(
         "the snapshots in {} are damaged or gone, and the log begins only at entry {first}: put them back, or restore \
@@ -167,7 +182,8 @@ impl OpenSpaceError {
     pub fn is_data_loss(&self) -> bool {
         match self {
             Self::Log(e) => matches!(e, OpenError::Damaged(_) | OpenError::Missing(_)),
-            Self::LogMissing(_) | Self::LogShort { .. } | Self::Shortened(_) => true,
+            Self::LogMissing(_) | Self::LogShort { .. } | Self::EndLost { .. } => true,
+            Self::Shortened(_) => true,
             Self::SnapshotMissing { .. } | Self::Read(ReadError::Damaged(_)) => true,
             _ => false,
         }
@@ -246,6 +262,13 @@ impl OpenSpace {
         let dir = Path::new("log");
         match Log::open(disk.clone(), dir, self.id, Limits::default()) {
             Ok((mut log, recovered)) => {
+                if let Some((name, bytes)) =
+                    HighWater::read(&self.folder).filter(|mark| *mark > end_of(&log))
+                {
+                    let (segment, mark) =
+                        (self.folder.join(dir).join(name), self.folder.join(SYNCED));
+                    return Err(OpenSpaceError::EndLost { segment, bytes, mark });
+                }
                 if let Some(cut) = &recovered.cut {
                     tracing::warn!(
                         "{cut}; they are cut off: the write was not finished, and nothing of it was acknowledged, \

@@ -4,6 +4,8 @@
 pub const BEGUN: &str = "begun";
 /// Exists if the log has lost entries that this node had acknowledged.
 pub const SHORTENED: &str = "shortened";
+/// How far the log has been synced, if the space has had other members.
+pub const SYNCED: &str = "synced";
 /// Exists if this folder is a copy, and another node is the member.
 pub const RESTORED: &str = "restored.json";
 /// Exists if a recovery has left another history of the space on another node.

@@ -3,6 +3,7 @@
 use super::OrderInput;
 use crate::availability::Unavailable;
 use crate::fatal::fatal;
+use crate::high_water::{HighWater, end_of};
 use crate::mailbox::Receiver;
 use crate::proposal::Ended;
 use crate::replace_file::replace_file;
@@ -42,13 +43,14 @@ pub(crate) struct LogWriter {
     unchecked_bytes: usize,
     /// The name of the segment that was written last, and its inode.
     segment: Option<(PathBuf, u64)>,
+    high_water: Option<HighWater>,
 }
 
 impl LogWriter {
     pub(crate) fn new(log: Log<FsDisk>, shared: Arc<Shared>) -> Self {
         shared.check_disk();
         shared.set_log_bytes(log.bytes());
-        let mut writer = Self { log, shared, unchecked_bytes: 0, segment: None };
+        let mut writer = Self { log, shared, unchecked_bytes: 0, segment: None, high_water: None };
         writer.note_segment();
         writer
     }
@@ -67,6 +69,16 @@ impl LogWriter {
         if self.last_segment().is_none() {
             let name = self.log.reader().files().pop().map(|last| last.file);
             self.segment = name.and_then(|name| self.inode(&name).ok().map(|inode| (name, inode)));
+        }
+    }
+
+    /// A sole member has no vote that could mislead others. A mark that cannot be written stays lower, which is still true.
+    fn raise_high_water(&mut self) {
+        if self.high_water.is_none() && self.shared.membership().members().len() > 1 {
+            self.high_water = HighWater::open(self.shared.disk().root()).ok();
+        }
+        if let Some(mark) = &self.high_water {
+            drop(mark.raise(&end_of(&self.log)));
         }
     }
 
@@ -144,6 +156,7 @@ impl LogWriter {
             std::thread::sleep(FULL_RETRY_INTERVAL);
         }
         self.note_segment();
+        self.raise_high_water();
         self.shared.unblock();
         self.shared.set_log_bytes(self.log.bytes());
         let due = (self.shared.min_free() / 4).clamp(MIN_DISK_CHECK_BYTES, MAX_DISK_CHECK_BYTES);
