@@ -376,8 +376,17 @@ fn whoever_reads_the_recent_past_learns_nothing_of_a_forgotten_subject() {
     node.wait_query("registry", "person(max, _, _)");
     assert_eq!(node.query("registry", "person(P, _, _)"), ["P = max"]);
 
-    world.run_ok(["rebuild", "registry", &program, "--swap"]);
+    // The rebuild does not count her among the citizens.
+    let ran = world.run(["rebuild", "registry", &program, "--swap"]);
+    assert!(ran.code == 2 && ran.stderr.contains("citizens/2 differ, perhaps"), "{ran:?}");
+    let ran = world.run(["rebuild", "accept", "registry"]);
+    assert!(ran.code == 0 && ran.stderr.contains("totals lack these"), "{ran:?}");
     assert_eq!(node.query("registry", "person(P, _, _)"), ["P = max"]);
+    let export = world.path().join("log.cbor").display().to_string();
+    world.run_ok(["log", "export", &export]);
+    for how in [&["replay", &export][..], &["replay", &export, "--agent", &program]] {
+        assert!(world.run(how).stderr.contains("an export has no keys"), "{how:?}");
+    }
     // The list of all facts has only those of programs.
     assert_eq!(world.run_ok(["replay"]), "citizens(berlin,1).\nperson(max,'Max',berlin).\n");
     let diff = world.run_ok(["diff", "0", "now"]);

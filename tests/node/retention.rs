@@ -228,6 +228,8 @@ fn a_log_that_was_cut_is_replayed_and_exported_with_a_node_and_without() {
         }
         let ran = world.run(["log", "export", "--events", "-", "--term", "other(X)"]);
         assert!(ran.code == 0 && ran.stderr.contains("retention has removed them"), "{ran:?}");
+        let ran = world.run(["log", "show", "--fact", "last(1)"]);
+        assert!(ran.code == 1 && ran.stderr.contains("retention has removed them"), "{ran:?}");
         let ran = world.run(["log", "show", "--since", "2999-01-01", "--until", "2999-01-01"]);
         assert!(ran.code == 1 && ran.stderr.contains("for a whole day"), "{ran:?}");
     };

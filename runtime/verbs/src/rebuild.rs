@@ -30,7 +30,7 @@ pub(crate) struct Rebuild {
     /// Begin with the events from an index or a time on [default: beginning, if the log is whole]
     #[arg(long, env = "SYNOD_FROM", value_name = "PLACE", hide_env = true)]
     from: Option<String>,
-    /// Take the agent's place as soon as it has caught up, unless that empties a predicate, undoes transactions or brings back a forgotten subject, or it has thrown errors, or its calls or shared writes were not carried out
+    /// Take the agent's place as soon as it has caught up, unless that empties a predicate, undoes transactions, brings back a forgotten subject or may miss its events in totals, or it has thrown errors, or its calls or shared writes were not carried out
     #[arg(long, env = "SYNOD_SWAP", hide_env = true, value_parser = units::switch())]
     swap: bool,
 }
@@ -146,6 +146,11 @@ fn check_swap(info: &RebuildInfo) -> Result<(), Failure> {
         format!(
             "the rebuild has facts about subjects that were forgotten: {}",
             info.revived.join(", ")
+        )
+    } else if !info.recounted.is_empty() {
+        format!(
+            "facts of {} differ, perhaps for lack of the events of forgotten subjects",
+            info.recounted.join(", ")
         )
     } else if !info.undone.is_empty() {
         format!(

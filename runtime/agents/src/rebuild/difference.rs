@@ -6,7 +6,7 @@ use std::collections::{BTreeSet, HashMap};
 use synod_api::json::text_of;
 use synod_api::{ErrorBody, FactsDifference};
 use synod_core::kb::Indicator;
-use synod_core::subject::{KeyRing, Opened};
+use synod_core::subject::{FORGOTTEN, KeyRing, Opened};
 use synod_core::term::shape;
 use synod_space::Space;
 
@@ -23,6 +23,8 @@ pub(super) struct Difference {
     pub(super) predicates: Vec<FactsDifference>,
     /// The subjects of added facts that were forgotten once. Events that were not sealed bring them back.
     pub(super) revived: Vec<String>,
+    /// The predicates without subjects that lose facts, if a subject was forgotten: these may be totals of its events.
+    pub(super) recounted: Vec<String>,
 }
 
 /// Compares the facts of a rebuild with its agent's. Facts in another order are equal.
@@ -32,6 +34,10 @@ pub(super) async fn of(
     shared: Vec<String>,
 ) -> Result<Difference, ErrorBody> {
     let (mut all, mut revived) = (Vec::new(), BTreeSet::new());
+    let mut recounted = Vec::new();
+    let look =
+        space.read_state(|state| state.kb().predicate(&Indicator::new(FORGOTTEN, 1)).is_some());
+    let has_forgotten = look.await.ok_or_else(stopping)?;
     let pairs = pairs(space, agent, shared).await?.into_iter();
     for (known, stored) in pairs.filter(|(known, _)| *known != rebuilt::predicate(agent)) {
         let mut balance = Balance::new();
@@ -64,9 +70,12 @@ pub(super) async fn of(
         }
         let examples = differing.into_iter().map(|(fact, sign)| format!("{sign}{fact}")).collect();
         let predicate = known.to_string();
+        if has_forgotten && removed > 0 && named.is_empty() {
+            recounted.push(predicate.clone());
+        }
         all.push(FactsDifference { predicate, old, new, removed, added, examples });
     }
-    Ok(Difference { predicates: all, revived: revived.into_iter().collect() })
+    Ok(Difference { predicates: all, revived: revived.into_iter().collect(), recounted })
 }
 
 /// Whether a subject no longer has its first key, which is the one that a ring without keys names.

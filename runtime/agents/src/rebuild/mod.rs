@@ -112,7 +112,9 @@ impl Agents {
             Some(rebuild) => predicates::shared_by(&rebuild.definition),
             None => predicates::shared(&agent.space, name).await?,
         };
-        let Difference { predicates, revived } = difference::of(&agent.space, name, shared).await?;
+        let difference = difference::of(&agent.space, name, shared).await?;
+        let forgotten = rebuild.as_ref().map(|it| warnings::of_forgotten(it, &difference));
+        let Difference { predicates, revived, recounted } = difference;
         if rebuild.is_none() && predicates.iter().all(|predicate| predicate.new == 0) {
             return Err(not_rebuilt(name));
         }
@@ -128,7 +130,7 @@ impl Agents {
                 Some(rebuild) => {
                     let mut info = self.info(rebuild).await;
                     info.warnings.extend(self.warn_of_exchange(&agent, rebuild).await?);
-                    info.warnings.extend(warnings::of_revived(rebuild, &revived));
+                    info.warnings.extend(forgotten.into_iter().flatten());
                     info.warnings.extend(transactions::warning_of(rebuild, &undone));
                     if let Some(why) = self.why_overtaken(&agent.space, name).await? {
                         info.warnings.push(warnings::warning(&info.program, why));
@@ -139,6 +141,7 @@ impl Agents {
             },
             predicates,
             revived,
+            recounted,
             undone: undone.into_keys().collect(),
             refused_calls: doubts.refused.into_iter().collect(),
             first_error: doubts.skipped.map(|at| at.index),

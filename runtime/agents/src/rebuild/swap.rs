@@ -2,7 +2,7 @@
 
 use super::exchange::PREVIOUS_FILE;
 use super::predicates::shared_by;
-use super::warnings::{has_changed, of_revived, warning};
+use super::warnings::{has_changed, of_forgotten, warning};
 use super::{difference, not_rebuilt, transactions};
 use crate::context::AgentHandle;
 use crate::definition::Definition;
@@ -103,13 +103,13 @@ impl Agents {
         // This reads all facts, so it is done while both still run.
         let shared = shared_by(&rebuild.definition);
         let difference = difference::of(&agent.space, &agent.definition.name, shared).await?;
-        let revived = of_revived(&rebuild, &difference.revived);
+        let forgotten = of_forgotten(&rebuild, &difference);
         let undone = transactions::undone(&agent, &difference.predicates).await?;
         let lost = transactions::warning_of(&rebuild, &undone);
         let agents = self.clone();
         let swapped = tokio::spawn(async move { agents.stop_and_swap(&agent, &rebuild).await });
         let mut info = swapped.await.map_err(|_| stopping())??;
-        info.warnings.extend(revived.into_iter().chain(lost));
+        info.warnings.extend(forgotten.into_iter().chain(lost));
         Ok(info)
     }
 

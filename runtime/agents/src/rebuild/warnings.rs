@@ -1,5 +1,6 @@
 //! What somebody who exchanges an agent and its rebuild would not expect.
 
+use super::difference::Difference;
 use super::exchange::has_previous;
 use super::predicates::{declared, pairs, shared_by};
 use crate::context::AgentHandle;
@@ -79,17 +80,29 @@ pub(super) fn warning(file: &str, text: String) -> Problem {
     Problem { severity: "warning".to_owned(), file: file.to_owned(), line: 0, column: 0, text }
 }
 
-/// Names the forgotten subjects that a rebuild brings back.
-pub(super) fn of_revived(rebuild: &AgentHandle, revived: &[String]) -> Option<Problem> {
-    let more =
-        (revived.len() > MAX_NAMED).then(|| format!("and {} more", revived.len() - MAX_NAMED));
-    let named: Vec<String> = revived.iter().take(MAX_NAMED).cloned().chain(more).collect();
-    let text = format!(
-        "it adds facts about subjects that were forgotten, as events do that were not sealed; unless they have come \
-         back since, `synod forget` them again: {}",
-        named.join(", ")
-    );
-    (!named.is_empty()).then(|| warning(&rebuild.definition.program.display().to_string(), text))
+/// Names the forgotten subjects that a rebuild brings back, and the predicates that may lack their events.
+pub(super) fn of_forgotten(rebuild: &AgentHandle, difference: &Difference) -> Vec<Problem> {
+    let Difference { revived, recounted, .. } = difference;
+    let mut texts = Vec::new();
+    if !revived.is_empty() {
+        let more =
+            (revived.len() > MAX_NAMED).then(|| format!("and {} more", revived.len() - MAX_NAMED));
+        let named: Vec<String> = revived.iter().take(MAX_NAMED).cloned().chain(more).collect();
+        texts.push(format!(
+            "it adds facts about subjects that were forgotten, as events do that were not sealed; unless they have come \
+             back since, `synod forget` them again: {}",
+            named.join(", ")
+        ));
+    }
+    if !recounted.is_empty() {
+        texts.push(format!(
+            "it passes over sealed events about subjects that were forgotten, so totals lack these, which may be why \
+             facts of {} are removed",
+            recounted.join(", ")
+        ));
+    }
+    let file = rebuild.definition.program.display().to_string();
+    texts.into_iter().map(|text| warning(&file, text)).collect()
 }
 
 /// Whether a file has another text than the program that the space knows an agent by.

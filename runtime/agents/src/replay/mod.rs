@@ -151,6 +151,11 @@ impl Replay {
         self.state.index()
     }
 
+    /// Returns the facts after the last command.
+    pub fn kb(&self) -> &Kb {
+        self.state.kb()
+    }
+
     /// Applies the next command of the log; `time` is that of its batch. Returns the comparison if the command was
     /// a run of the agent.
     pub fn command(&mut self, time: u64, bytes: &Bytes) -> Result<Option<Comparison>, ReplayError> {

@@ -197,6 +197,9 @@ impl Replay {
             Ok(true)
         })?;
         progress.clear();
+        if let Some(replay) = &replay {
+            self.warn_of_sealed(replay.kb());
+        }
         Ok(replay.map(|replay| replay.told()).unwrap_or_default())
     }
 }

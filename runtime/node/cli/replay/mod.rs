@@ -6,7 +6,9 @@ mod kb;
 use clap::Args;
 use std::path::PathBuf;
 use synod::past::At;
-use synod_cli::{Failure, Global, Verdict, units};
+use synod_cli::{Failure, Global, Verdict, say, units};
+use synod_core::kb::Kb;
+use synod_core::subject::Declared;
 use synod_verbs::SpaceArg;
 
 /// The facts as they were at any index or time, and a goal's answers on them
@@ -78,6 +80,15 @@ impl Replay {
         match self.agent.clone() {
             Some(program) => self.agent(&program, global).await,
             None => self.kb(global).await,
+        }
+    }
+
+    fn warn_of_sealed(&self, kb: &Kb) {
+        if self.file.is_some() && !Declared::of(kb).is_empty() {
+            say(format_args!(
+                "synod: an export has no keys, so what this space seals about subjects matches no goal, and handlers that \
+                 meet it differ: replay the space itself, without a file"
+            ));
         }
     }
 }

@@ -8,7 +8,7 @@ use clap::Args;
 use serde::Serialize;
 use std::collections::VecDeque;
 use std::path::Path;
-use synod_cli::{Failure, Global, Progress, Verdict, say, table::bytes, units};
+use synod_cli::{Failure, Global, Progress, Verdict, table::bytes, units};
 use synod_store::past::export::PIECE;
 use synod_store::past::{Filter, Span};
 
@@ -121,15 +121,7 @@ impl Source {
     ) -> Result<Self, Failure> {
         let source = source::Source::find(global, space).await?;
         let name = source.name(space).await?;
-        if span.from.is_none()
-            && span.since.is_none()
-            && let Some(first) = source.cut_at(space).await?
-        {
-            say(format_args!(
-                "synod: the events of {name} before index {first} are left out: retention has removed them (see \
-                 `synod space retain`)"
-            ));
-        }
+        source.warn_of_cut(space, &span, "events").await?;
         let entries = Entries::open(source, space, span, filter).await?;
         Ok(Self { space: name, entries, rows: VecDeque::new() })
     }

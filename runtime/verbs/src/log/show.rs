@@ -44,6 +44,9 @@ impl Show {
         let client = global.client()?;
         let space = self.space.for_agent(&client, filter.agent.as_deref()).await?;
         let source = Source::find(global, &space).await?;
+        if !self.quiet {
+            source.warn_of_cut(&space, &span, "commands").await?;
+        }
         let mut entries = Entries::open(source, &space, span, filter).await?;
         while let Some(entry) = entries.next().await? {
             verdict = Verdict::Yes;

@@ -58,6 +58,26 @@ impl Source {
         }
     }
 
+    /// Says so if a span from the beginning lacks what retention has removed. `what` is what the reader looks for.
+    pub(super) async fn warn_of_cut(
+        &self,
+        space: &SpaceArg,
+        span: &Span,
+        what: &str,
+    ) -> Result<(), Failure> {
+        if span.from.is_none()
+            && span.since.is_none()
+            && let Some(first) = self.cut_at(space).await?
+        {
+            let name = self.name(space).await?;
+            say(format_args!(
+                "synod: the {what} of {name} before index {first} are left out: retention has removed them (see \
+                 `synod space retain`)"
+            ));
+        }
+        Ok(())
+    }
+
     /// Returns the first index that is left, if retention has cut the log.
     pub async fn cut_at(&self, space: &SpaceArg) -> Result<Option<u64>, Failure> {
         match self {
