@@ -169,6 +169,41 @@ fn answers_cross_by_their_own_tunnel_if_a_host_has_several() {
 }
 
 #[test]
+fn answers_cross_from_a_port_of_a_wide_range() {
+    let Some(hosts) = hosts("mirrored::answers_cross_from_a_port_of_a_wide_range", 2) else {
+        return;
+    };
+    let rules = "table inet filter { chain forward { type filter hook forward priority 0;
+                     meta l4proto udp drop; }; }";
+    hosts.sites.filter(2, rules);
+    hosts.add_everywhere(&json!({"ports": ["1-65535"]}));
+    let (asks, member) = (hosts.socket(0, "0.0.0.0:0"), hosts.member(1));
+    asks.send_to(b"well?", TO).unwrap();
+    member.send_to(b"yes", receive(&member).1).unwrap();
+    assert_eq!(receive(&asks).0, b"yes");
+}
+
+#[test]
+fn a_tunnel_still_mirrors_after_a_restart_behind_a_firewall_that_admits_only_its_peers() {
+    let test = "mirrored::a_tunnel_still_mirrors_after_a_restart_behind_a_firewall_that_admits_only_its_peers";
+    let Some(mut hosts) = hosts(test, 2) else { return };
+    hosts.add_everywhere(&json!({}));
+    let rules = format!(
+        "table inet filter {{ chain input {{ type filter hook input priority 0;
+             iifname != lo ip saddr != {} udp dport 20005 drop; }}; }}",
+        hosts.sites.ip(0)
+    );
+    hosts.sites.filter(1, &rules);
+    drop(hosts.take(1));
+    hosts.start(1);
+    (0..2).for_each(|n| hosts.wait_open(n));
+    assert_eq!(hosts.tunnel(1)["capture"], "mirror");
+    let (asks, member) = (hosts.socket(0, "0.0.0.0:0"), hosts.member(1));
+    asks.send_to(b"well?", TO).unwrap();
+    assert_eq!(receive(&member).1.ip().to_string(), hosts.sites.ip(0));
+}
+
+#[test]
 fn a_firewall_that_drops_what_peers_send_is_named_until_it_lets_that_in() {
     let test = "mirrored::a_firewall_that_drops_what_peers_send_is_named_until_it_lets_that_in";
     let Some(hosts) = hosts(test, 2) else { return };

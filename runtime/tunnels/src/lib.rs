@@ -57,7 +57,7 @@ use synod_capability::Host;
 use synod_net::{Net, peer_id};
 use synod_store::folder::{NETWORK, random, write_json};
 use synod_udp_shim::network::monitor::Monitor;
-use synod_udp_shim::network::{self, Kept, Network, NetworkSpec};
+use synod_udp_shim::network::{self, Kept, Mode, Network, NetworkSpec};
 use synod_udp_shim::tunnel::{Tunnel, virtual_address};
 use tokio::sync::Notify;
 use tokio::task::{AbortHandle, spawn_blocking};
@@ -109,6 +109,16 @@ struct File {
     /// Distinguishes this data folder's firewall rules from those of others.
     tag: String,
     tunnels: Vec<TunnelRequest>,
+    /// The names of those that have mirrored without being told to.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    mirrored: BTreeSet<String>,
+}
+
+impl File {
+    fn note_mode(&mut self, request: &TunnelRequest, open: &Open) -> bool {
+        let is_chosen = request.capture.is_none() && open.network.mode() == Mode::Mirror;
+        is_chosen && self.mirrored.insert(request.name.clone())
+    }
 }
 
 impl Tunnels {
@@ -153,13 +163,20 @@ impl Tunnels {
             }
             Err(e) => Err(e),
         };
-        let file = match file {
+        let mut file = match file {
             Ok(file) => file,
             Err(e) => return tracing::error!("no tunnel is opened: {}", e.message),
         };
-        for request in &file.tunnels {
-            let open = self.open(net, host, request, &file).await.map_err(|e| e.message);
-            if let Err(why) = &open {
+        for request in &file.tunnels.clone() {
+            let open = self.reopen(net, host, request, &file).await.map_err(|e| e.message);
+            let noted = match &open {
+                Ok(open) if file.note_mode(request, open) => {
+                    self.write(&file).map_err(|e| e.message)
+                }
+                Ok(_) => Ok(()),
+                Err(why) => Err(why.clone()),
+            };
+            if let Err(why) = noted {
                 tracing::error!("tunnel {}: {why}", request.name);
             }
             let running = Running { request: request.clone(), open };
@@ -167,6 +184,25 @@ impl Tunnels {
             self.open_later(net, host, &request.name);
         }
         drop(changing);
+    }
+
+    /// A tunnel that has mirrored goes on doing so if it can. The test of the firewall, which chooses the capture, comes
+    /// from a made-up address, and fails where only the peers are admitted.
+    async fn reopen(
+        &self,
+        net: &Arc<Net>,
+        host: &Arc<dyn Host>,
+        request: &TunnelRequest,
+        file: &File,
+    ) -> Result<Open, ErrorBody> {
+        if request.capture.is_none() && file.mirrored.contains(&request.name) {
+            let mirror =
+                TunnelRequest { capture: Some(Mode::Mirror.to_string()), ..request.clone() };
+            if let Ok(open) = self.open(net, host, &mirror, file).await {
+                return Ok(open);
+            }
+        }
+        self.open(net, host, request, file).await
     }
 
     /// Adds a tunnel, which remains configured until it is removed.
@@ -217,6 +253,7 @@ impl Tunnels {
             return Err(error("multicast", text.trim_end().to_owned()));
         }
         file.tunnels.push(request.clone());
+        file.note_mode(&request, &open);
         if let Err(e) = self.write(&file) {
             self.close(vec![open]).await;
             return Err(e);
@@ -240,6 +277,7 @@ impl Tunnels {
         let mut file = self.read()?;
         let before = file.tunnels.len();
         file.tunnels.retain(|request| request.name != name);
+        file.mirrored.remove(name);
         if file.tunnels.len() == before {
             let text =
                 format!("there is no tunnel {name}: `synod tunnel list` shows those that are");

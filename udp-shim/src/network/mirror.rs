@@ -26,7 +26,7 @@
 
 use super::gso::{own_marks, set_ports_rule};
 use super::rules::{DEVICE_PREFIX, MARK, VIRTUAL, delete_table, untracked};
-use crate::tunnel::{Family, Groups};
+use crate::tunnel::{Family, Groups, Ports};
 use std::fmt::Write as _;
 use std::net::Ipv4Addr;
 use std::time::Duration;
@@ -76,6 +76,8 @@ const MAX_SOURCES: usize = 65_535;
 /// The largest range of ports that is assumed to belong to the tunnel's applications. A larger one also contains ports
 /// that the kernel assigns to others.
 const MAX_RANGE: usize = 256;
+/// What counts of a larger range: not the ports of the system's services, nor those that the kernel assigns.
+const REGISTERED: (u16, u16) = (1024, 32_767);
 
 /// The ports of SSDP, WS-Discovery, mDNS and LLMNR. Their programs are silent for long, and answer on single interfaces,
 /// without having left the others.
@@ -187,8 +189,13 @@ impl Mirror {
 
     /// The chains that learn these sources, and copy the replies to them. `rest` is what happens to a reply itself.
     fn reply_chains(&self, ip: &str, learn: &str, (lo, rest): (&str, &str)) -> String {
-        let ranges = self.to.ports().iter().filter(|ports| ports.count() <= MAX_RANGE);
-        let ranges: Vec<String> = ranges.map(ToString::to_string).collect();
+        let own = |ports: &Ports| match ports.count() {
+            ..=MAX_RANGE => Some(*ports),
+            _ if ip == "ip6" => None,
+            _ => Ports::new(ports.first().max(REGISTERED.0), ports.last().min(REGISTERED.1)).ok(),
+        };
+        let ranges = self.to.ports().iter().filter_map(own);
+        let ranges: Vec<String> = ranges.map(|ports| ports.to_string()).collect();
         let listed = (!ranges.is_empty()).then(|| format!("{{ {} }}", ranges.join(", ")));
         let ports = listed.into_iter().chain(["@speakers".to_owned()]);
         let from = ports.map(|ports| format!("udp sport {ports} jump answers\n"));
