@@ -26,12 +26,12 @@ groups:
           description: "Mend its program, then: synod agent reload {{ $labels.agent }}"
 
       - alert: SynodAgentDown
-        expr: synod_agent_up == 0 and on (space, agent) synod_agent_paused == 0
+        expr: synod_agent_up + synod_agent_paused + synod_agent_standby == 0
         for: 5m
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.agent }} does not run on this node"
-          description: "synod status says why. An agent that stands by for another node is no trouble."
+          description: "synod status says why."
 
       - alert: SynodAgentLetters
         expr: synod_agent_letters > 0
@@ -100,6 +100,13 @@ groups:
         annotations:
           summary: "The disk of {{ $labels.space }} is nearly full"
           description: "Writes are refused below {{ $labels.space }}'s reserve. synod space retain keeps less of the past."
+
+      - alert: SynodDataLoss
+        expr: synod_data_losses > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "Acknowledged writes are lost, or cannot be read"
+          description: "synod status says which, and what to do."
 
       - alert: SynodDuplicateIdentity
         expr: synod_duplicate_identities > 0

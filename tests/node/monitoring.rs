@@ -115,6 +115,23 @@ fn the_trouble_of_an_agent_and_of_a_disk_is_told() {
 }
 
 #[test]
+fn a_standby_is_no_trouble_and_lost_writes_are() {
+    if lacks_tools("a_standby_is_no_trouble_and_lost_writes_are") {
+        return;
+    }
+    let group = Group::of_three_with("a", PROGRAM);
+    assert_eq!(group.places[0].try_broadcast("good").0, 200);
+    group.wait_agree();
+    let agent = |place: &crate::group::Place| place.node().get("/v1/status")["agents"][0].clone();
+    let standby = group.places.iter().find(|place| agent(place)["state"] == "standby").unwrap();
+    assert_eq!(agent(standby)["lag_seconds"], 0.0);
+    let all = metrics(&standby.world);
+    expect(&standby.world, &all, &all, &[]);
+    std::fs::write(standby.world.data.join("spaces/shared/lost-end"), "index 7").unwrap();
+    expect(&standby.world, &all, &metrics(&standby.world), &["SynodDataLoss"]);
+}
+
+#[test]
 fn missing_voters_are_told() {
     if lacks_tools("missing_voters_are_told") {
         return;

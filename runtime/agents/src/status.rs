@@ -145,10 +145,12 @@ impl Status {
         self.skipped.load(Ordering::Relaxed)
     }
 
-    /// Returns for how long the agent has not caught up with `last`, as far as this was asked for.
+    /// Returns for how long the agent has not caught up with `last`, as far as this was asked for. A standby has nothing
+    /// to catch up with.
     pub(super) fn lag_seconds(&self, last: u64, now: Instant) -> f64 {
+        let stands_by = self.run_state().state == "standby";
         let mut since = self.behind_since.lock().unwrap_or_else(PoisonError::into_inner);
-        if self.handled_index() >= last {
+        if stands_by || self.handled_index() >= last {
             *since = None;
             return 0.0;
         }

@@ -6,7 +6,7 @@
 use axum::http::header;
 use axum::response::{IntoResponse, Response};
 use std::sync::Arc;
-use synod_api::{AgentInfo, NetInfo, SpaceInfo, Status};
+use synod_api::{AgentInfo, DATA_LOSS, NetInfo, SpaceInfo, Status};
 use synod_capability::{Kind, Metric, Metrics, Part};
 
 /// The format's media type.
@@ -76,6 +76,9 @@ const AGENTS: &[Metric<AgentInfo>] = &[
     ("up", Kind::Gauge, "Whether an engine runs.", |a| {
         Some(f64::from(u8::from(a.state == "running")))
     }),
+    ("standby", Kind::Gauge, "Whether it stands by for another node.", |a| {
+        Some(f64::from(u8::from(a.state == "standby")))
+    }),
     ("epoch", Kind::Gauge, "Epoch: the index of the claim.", |a| Some(a.epoch as f64)),
     ("lag_commands", Kind::Gauge, "Commands not yet processed.", |a| Some(a.lag as f64)),
     ("handled_total", Kind::Counter, "Triggers handled.", |a| Some(a.handled as f64)),
@@ -126,6 +129,9 @@ fn text(status: &Status, parts: &[Arc<dyn Part>]) -> String {
     out.value("synod_uptime_seconds", &[], status.uptime_s as f64);
     out.head("synod_memory_bytes", Kind::Gauge, "Resident memory of the node.");
     out.value("synod_memory_bytes", &[], status.memory as f64);
+    let losses = status.warnings.iter().filter(|warning| warning.starts_with(DATA_LOSS));
+    out.head("synod_data_losses", Kind::Gauge, "Warnings of lost or unreadable writes.");
+    out.value("synod_data_losses", &[], losses.count() as f64);
     let name = "synod_refused_frames_total";
     out.head(name, Kind::Counter, "Frames and streams of peers that belong to no space here.");
     out.value(name, &[], status.refused_frames as f64);
