@@ -115,6 +115,7 @@ struct File {
 }
 
 impl File {
+    /// Returns whether the file has changed.
     fn note_mode(&mut self, request: &TunnelRequest, open: &Open) -> bool {
         let is_chosen = request.capture.is_none() && open.network.mode() == Mode::Mirror;
         is_chosen && self.mirrored.insert(request.name.clone())
@@ -169,15 +170,13 @@ impl Tunnels {
         };
         for request in &file.tunnels.clone() {
             let open = self.reopen(net, host, request, &file).await.map_err(|e| e.message);
-            let noted = match &open {
-                Ok(open) if file.note_mode(request, open) => {
-                    self.write(&file).map_err(|e| e.message)
-                }
-                Ok(_) => Ok(()),
-                Err(why) => Err(why.clone()),
-            };
-            if let Err(why) = noted {
+            if let Err(why) = &open {
                 tracing::error!("tunnel {}: {why}", request.name);
+            }
+            if open.as_ref().is_ok_and(|open| file.note_mode(request, open))
+                && let Err(e) = self.write(&file)
+            {
+                tracing::error!("tunnel {}: {}", request.name, e.message);
             }
             let running = Running { request: request.clone(), open };
             self.lock().insert(request.name.clone(), running);

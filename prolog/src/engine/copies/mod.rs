@@ -4,9 +4,9 @@
 //! it.
 //!
 //! A copy follows a write where that is cheap and exact, and is dropped otherwise. The copy of a whole predicate
-//! follows facts that are added at its ends, under keys with few facts. The copy of a key is one clause, and a write to the key replaces it.
-//! Writes that are rolled back, or committed at another place than the goal had put them, cause the copy to be dropped
-//! or compared.
+//! follows facts that are added at its ends, under keys with few facts. The copy of a key is one clause, and a write to
+//! the key replaces it. Writes that are rolled back, or committed at another place than the goal had put them, cause the
+//! copy to be dropped or compared.
 //!
 //! The machine updates its copies before it receives the reply to the host call that caused the update, so no goal of
 //! the program runs in between.
