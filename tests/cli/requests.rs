@@ -77,6 +77,40 @@ fn what_is_not_there_is_said_to_be_not_there() {
 }
 
 #[test]
+fn a_post_may_name_its_space_in_the_query() {
+    let world = World::new();
+    let node = world.up_with("shop", SHOP);
+    for name in ["news", "shop"] {
+        node.post("/v1/spaces", &json!({ "name": name }));
+    }
+    let post = |path: &str, body: Value| request(&world.data, "POST", path, body.to_string());
+    for (query, body) in [("news", json!(null)), ("shop", json!("shop"))] {
+        let event = json!({ "term": format!("for_{query}"), "space": body });
+        assert_eq!(post(&format!("/v1/broadcast?space={query}"), event).0, 200);
+    }
+    for (space, events) in [("news", &["for_news"][..]), ("shop", &["for_shop"]), ("local", &[])] {
+        let log = world.run(["log", "show", "--space", space]);
+        assert_eq!(log.code, 0, "{log:?}");
+        let found = ["for_news", "for_shop"].into_iter().filter(|term| log.stdout.contains(term));
+        assert_eq!(found.collect::<Vec<_>>(), events, "{space}");
+    }
+    let both = post("/v1/broadcast?space=news", json!({ "term": "a", "space": "shop" }));
+    refused(&both, 400, "bad_request", "names the space news");
+    for (path, body) in [
+        ("session", json!({ "label": "a" })),
+        ("facts", json!({ "pattern": "a" })),
+        ("modules", json!({ "name": "m", "text": ":- module(m, [])." })),
+    ] {
+        refused(&post(&format!("/v1/{path}?space=mars"), body), 404, "not_found", "mars");
+    }
+    for path in ["query", "transact"] {
+        let ask = |space| post(&format!("/v1/{path}?space={space}"), json!({ "goal": "true" }));
+        assert_eq!(ask("local").0, 200);
+        refused(&ask("news"), 404, "not_found", "no agent");
+    }
+}
+
+#[test]
 fn bytes_that_are_no_request_harm_nobody() {
     let world = World::new();
     let node = world.up(&[]);

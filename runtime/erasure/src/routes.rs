@@ -6,7 +6,7 @@ use axum::routing::post;
 use axum::{Json, Router};
 use std::sync::Arc;
 use synod_api::{ForgetRequest, Forgotten};
-use synod_capability::{ApiError, Host, JsonBody, read_text};
+use synod_capability::{ApiError, Host, JsonInSpace, read_text};
 
 pub(super) fn router(host: Arc<dyn Host>) -> Router {
     Router::new().route("/v1/forget", post(forget_subject)).with_state(host)
@@ -14,7 +14,7 @@ pub(super) fn router(host: Arc<dyn Host>) -> Router {
 
 async fn forget_subject(
     State(host): State<Arc<dyn Host>>,
-    JsonBody(request): JsonBody<ForgetRequest>,
+    JsonInSpace(request): JsonInSpace<ForgetRequest>,
 ) -> Result<Json<Forgotten>, ApiError> {
     let spaces = host.spaces();
     let default = || synod_api::default_space(spaces.iter().map(|space| space.name()));

@@ -5,7 +5,7 @@ use axum::extract::State;
 use axum::routing::post;
 use axum::{Json, Router};
 use synod_api::{Facts, FactsRequest};
-use synod_capability::{ApiError, JsonBody, read_text};
+use synod_capability::{ApiError, JsonInSpace, read_text};
 
 pub(super) fn router() -> Router<Node> {
     Router::new().route("/v1/facts", post(facts))
@@ -13,7 +13,7 @@ pub(super) fn router() -> Router<Node> {
 
 async fn facts(
     State(node): State<Node>,
-    JsonBody(request): JsonBody<FactsRequest>,
+    JsonInSpace(request): JsonInSpace<FactsRequest>,
 ) -> Result<Json<Facts>, ApiError> {
     let pattern = read_text(&request.pattern)?;
     Ok(Json(node.facts(request, pattern).await?))

@@ -9,7 +9,7 @@ use axum::response::Response;
 use axum::routing::post;
 use axum::{Extension, Router};
 use synod_api::{LiveRequest, Visitor};
-use synod_capability::{ApiError, JsonBody};
+use synod_capability::{ApiError, JsonInSpace};
 
 pub(super) fn router() -> Router<Node> {
     Router::new().route("/v1/live", post(live))
@@ -18,7 +18,7 @@ pub(super) fn router() -> Router<Node> {
 async fn live(
     State(node): State<Node>,
     visitor: Option<Extension<Visitor>>,
-    JsonBody(request): JsonBody<LiveRequest>,
+    JsonInSpace(request): JsonInSpace<LiveRequest>,
 ) -> Result<Response, ApiError> {
     let goal = bound(&request.goal, &request.bindings)?;
     let visitor = visitor.map(|Extension(visitor)| visitor);

@@ -16,7 +16,7 @@ use synod_api::{
     AddressRequest, ConnectionInfo, GoalRequest, KnownPeer, ListenerInfo, MeInfo, NodeRecord,
     OwnAddress, PeerAnswer, PeerRequest, PeerStats, Ready, Visitor,
 };
-use synod_capability::{ApiError, JsonBody};
+use synod_capability::{ApiError, JsonBody, JsonInSpace};
 
 pub(super) fn router() -> Router<Node> {
     Router::new()
@@ -144,7 +144,7 @@ async fn call(
     State(node): State<Node>,
     headers: HeaderMap,
     visitor: Option<Extension<Visitor>>,
-    JsonBody(goal): JsonBody<GoalRequest>,
+    JsonInSpace(goal): JsonInSpace<GoalRequest>,
 ) -> Result<Response, ApiError> {
     if goal.agent.is_none() {
         return Err(ApiError::new("bad_request", "which agent? a call names its `agent`"));

@@ -22,7 +22,7 @@ use synod_api::{
     PublishRequest, Published, Reloaded, RetriedLetter, RunRequest, SessionOpened, SessionRequest,
     Status, Visitor,
 };
-use synod_capability::{ApiError, JsonBody};
+use synod_capability::{ApiError, JsonBody, JsonInSpace};
 use synod_core::kb::Indicator;
 use synod_core::term::text::{self, Dialect};
 
@@ -119,7 +119,7 @@ async fn shutdown(State(node): State<Node>) -> Json<Value> {
 
 async fn open_session(
     State(node): State<Node>,
-    JsonBody(request): JsonBody<SessionRequest>,
+    JsonInSpace(request): JsonInSpace<SessionRequest>,
 ) -> Reply<SessionOpened> {
     Ok(Json(node.open_session(request.space.as_deref(), &request.label).await?))
 }
@@ -136,7 +136,7 @@ fn require_proof(is_visitor: bool, once: Option<Once>) -> Result<(), ApiError> {
 async fn broadcast(
     State(node): State<Node>,
     visitor: Option<Extension<Visitor>>,
-    JsonBody(request): JsonBody<BroadcastRequest>,
+    JsonInSpace(request): JsonInSpace<BroadcastRequest>,
 ) -> Reply<Outcome> {
     require_proof(visitor.is_some(), request.once)?;
     let term = read_term(&bound(&request.term, &request.bindings)?)?;
@@ -147,7 +147,7 @@ async fn query(
     State(node): State<Node>,
     headers: HeaderMap,
     visitor: Option<Extension<Visitor>>,
-    JsonBody(goal): JsonBody<GoalRequest>,
+    JsonInSpace(goal): JsonInSpace<GoalRequest>,
 ) -> Result<Response, ApiError> {
     let goal = with_bindings(by(visitor, goal))?;
     goal_response(&headers, None, node.solve(SolveKind::Query, goal).await?).await
@@ -157,7 +157,7 @@ async fn transact(
     State(node): State<Node>,
     headers: HeaderMap,
     visitor: Option<Extension<Visitor>>,
-    JsonBody(goal): JsonBody<GoalRequest>,
+    JsonInSpace(goal): JsonInSpace<GoalRequest>,
 ) -> Result<Response, ApiError> {
     require_proof(visitor.is_some(), goal.once)?;
     let (once, goal) = (goal.once, with_bindings(by(visitor, goal))?);
@@ -244,7 +244,7 @@ async fn outcome(
 
 async fn run(
     State(node): State<Node>,
-    JsonBody(request): JsonBody<RunRequest>,
+    JsonInSpace(request): JsonInSpace<RunRequest>,
 ) -> Reply<AgentInfo> {
     if request.options.rebuild.is_some() {
         let why = "options: rebuild is for the node to set: POST /v1/agents/{name}/rebuild";
@@ -335,7 +335,7 @@ async fn move_agent(
 
 async fn publish(
     State(node): State<Node>,
-    JsonBody(request): JsonBody<PublishRequest>,
+    JsonInSpace(request): JsonInSpace<PublishRequest>,
 ) -> Reply<Published> {
     Ok(Json(node.publish_module(request).await?))
 }

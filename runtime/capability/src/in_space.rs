@@ -1,0 +1,68 @@
+//! JSON request bodies that name a space, or leave that to the query string.
+
+use super::body::JsonBody;
+use super::error::ApiError;
+use axum::extract::{FromRequest, Query, Request};
+use serde::Deserialize;
+use serde::de::DeserializeOwned;
+use synod_api::{
+    BroadcastRequest, FactsRequest, ForgetRequest, GoalRequest, LiveRequest, PublishRequest,
+    RunRequest, SessionRequest,
+};
+
+/// A request with the field `space`.
+pub trait NamesSpace: DeserializeOwned {
+    /// Returns that field.
+    fn space_mut(&mut self) -> &mut Option<String>;
+}
+
+macro_rules! name_spaces {
+    ($($request:ty),*) => {$(
+        impl NamesSpace for $request {
+            fn space_mut(&mut self) -> &mut Option<String> {
+                &mut self.space
+            }
+        }
+    )*};
+}
+
+name_spaces!(
+    BroadcastRequest,
+    FactsRequest,
+    ForgetRequest,
+    GoalRequest,
+    LiveRequest,
+    PublishRequest,
+    RunRequest,
+    SessionRequest
+);
+
+/// Extracts a `T` as [`JsonBody`] does. Other routes take `?space=`, and here it must not lead to the default space.
+pub struct JsonInSpace<T>(
+    /// The value.
+    pub T,
+);
+
+#[derive(Deserialize)]
+struct Named {
+    space: Option<String>,
+}
+
+impl<S: Sync, T: NamesSpace> FromRequest<S> for JsonInSpace<T> {
+    type Rejection = ApiError;
+
+    async fn from_request(request: Request, state: &S) -> Result<Self, ApiError> {
+        let named = Query::<Named>::try_from_uri(request.uri());
+        let JsonBody(mut value) = JsonBody::<T>::from_request(request, state).await?;
+        if let Some(in_query) = named?.0.space {
+            let in_body = value.space_mut().get_or_insert_with(|| in_query.clone());
+            if *in_body != in_query {
+                let why = format!(
+                    "the query names the space {in_query}, and the body or token {in_body}: name one"
+                );
+                return Err(ApiError::new("bad_request", why));
+            }
+        }
+        Ok(Self(value))
+    }
+}
