@@ -110,14 +110,11 @@ needed_directive(File, Directive) :-
     ;   clause_hook(File, Directive)
     ).
 
-% library(synod) and library(swi) replace clause/2, too.
-clause_hook(File, (goal_expansion(clause(Head, Body), synod:stored_clause(Module, Head, Body)) :- true)) :-
+% In a module, the machine's clause/2 would read `user` only. library(synod) replaces it, too.
+clause_hook(File, (goal_expansion(clause(Head, Body), synod_dynamic:look_from(Module, Head, Body)) :- true)) :-
     \+ imported(File, library(synod), _),
     once(synod_calls:called(_, _, File, [], clause, 2, _)),
-    once(( member(Name, [retract, retractall]), synod_calls:called(_, _, _, _, Name, 1, _) )),
-    (   synod_calls:module_of(File, Module) -> true
-    ;   \+ synod_check:uses_synod, \+ has_swi(File), Module = user
-    ).
+    once(synod_calls:module_of(File, Module)).
 
 import_directive(File, Directive) :-
     findall(PI, needed(File, PI), PIs0),

@@ -44,7 +44,8 @@ defined(_, Name, Arity) :-
 defined(Module, Name, Arity) :-
     '$get_db_refs'(Module, _, _, PIs),
     member(Name/Arity, PIs),
-    '$dynamic_property'(Module, Name, Arity).
+    '$dynamic_property'(Module, Name, Arity),
+    \+ synod_dynamic:is_helper(Name).
 
 list(Name/Arity, Module) :-
     functor(Head, Name, Arity),
@@ -55,7 +56,7 @@ list(Name/Arity, Module) :-
         fail
     ;   '$dynamic_property'(Module, Name, Arity) ->
         format(":- dynamic(~q).~n", [Name/Arity]),
-        clause(Module:Head, Body),
+        synod_dynamic:look(Module, Head, Body),
         (   Body == true -> portray_clause(Head)
         ;   portray_clause((Head :- Body))
         ),

@@ -95,8 +95,9 @@ typed_clause(PIs, Module, Head, Body) :-
     member(Name/Arity, PIs),
     '$dynamic_property'(Module, Name, Arity),
     \+ synod_check:seen(_, Name/Arity),
+    \+ synod_dynamic:is_helper(Name),
     functor(Head, Name, Arity),
-    Module:clause(Head, Body).
+    synod_dynamic:look(Module, Head, Body).
 
 %% typed_again(+Clauses) is det.
 %

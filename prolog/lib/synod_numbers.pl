@@ -6,7 +6,7 @@ one misses its clauses. What is computed from a boxed integer is boxed, too, how
 
 :- module(synod_numbers, []).
 
-:- use_module(library(iso_ext), [bb_b_put/2, bb_get/2, bb_put/2]).
+:- use_module(library(iso_ext), [bb_b_put/2, bb_get/2]).
 
 is_large(Term) :-
     (   integer(Term) -> abs(Term) >= 0x7fffffffffffff
@@ -25,7 +25,7 @@ has_large_key(N, Head) :-
     ;   is_large(Argument)
     ).
 
-% Clause unifies the key in its body. Dynamic clauses have to stay as they are for clause/2 and retract/1.
+% Clause unifies the key in its body. A dynamic clause stays as it is, and the store finds it.
 without_large_key(Clause0, Clause) :-
     nonvar(Clause0),
     (   Clause0 = (Head0 :- Body0) -> Body = (Goal, Body0)
@@ -34,10 +34,8 @@ without_large_key(Clause0, Clause) :-
     has_large_key(Head0),
     \+ bb_get(synod_large_hook, off),
     (   other_expansion(Clause0, Other) -> Clause = Other
-    ;   synod_terms:is_dynamic(Head0) -> check_dynamic(Head0), fail
-    ;   Head0 =.. [Name|Arguments0],
-        key_goal(Arguments0, Arguments, Goal),
-        Head =.. [Name|Arguments],
+    ;   synod_terms:is_dynamic(Head0) -> synod_dynamic:move_later(Head0), fail
+    ;   key_in_body(Head0, Head, Goal),
         Clause = (Head :- Body)
     ).
 
@@ -47,21 +45,14 @@ other_expansion(Clause0, Clause) :-
     user:term_expansion(Clause0, Clause),
     bb_b_put(synod_large_hook, on).
 
+key_in_body(Head0, Head, Goal) :-
+    Head0 =.. [Name|Arguments0],
+    key_goal(Arguments0, Arguments, Goal),
+    Head =.. [Name|Arguments].
+
 key_goal([A0|As0], [A|As], Goal) :-
     (   var(A0) -> A = A0, key_goal(As0, As, Goal)
     ;   As = As0, Goal = (A = A0)
-    ).
-
-% check_dynamic(+Head): warns if calls may miss a dynamic clause. Once for an engine.
-check_dynamic(Head) :-
-    (   has_large_key(Head), \+ bb_get(synod_large_key, told) ->
-        bb_put(synod_large_key, told),
-        functor(Head, Name, Arity),
-        write(user_error, 'warning: calls of the dynamic predicate '),
-        writeq(user_error, Name/Arity),
-        write(user_error, ' miss clauses that begin with an integer from 2^55 on, or a rational: write id(Number) in its place\n'),
-        flush_output(user_error)
-    ;   true
     ).
 
 %%%% Expressions.

@@ -28,7 +28,7 @@ const VICTIM: &str = r#"
 :- replicated(said/1).
 on(event(_, _, loop)) :- loop.
 on(event(_, _, memory)) :- fill([]).
-on(event(_, _, panic)) :- X = f(X), assertz(native(X)).
+on(event(_, _, panic)) :- X = f(X), '$assertz'(user, native(X), true).
 on(event(_, _, stop)) :- halt(1).
 on(event(_, _, fork)) :- process:process_create("true", [], []).
 on(event(_, _, say(X))) :- assertz(said(X)).

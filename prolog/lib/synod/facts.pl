@@ -47,14 +47,8 @@ add(End, Module, Clause) :-
             must_be_body(Body),
             throw(error(permission_error(modify, replicated_procedure, Name/Arity), assertz/1))
         )
-    ;   synod_numbers:check_dynamic(Head),
-        (   Body == true -> native(End, M:Head)
-        ;   native(End, M:(Head :- Body))
-        )
+    ;   synod_dynamic:add(End, M, (Head :- Body))
     ).
-
-native(z, Clause) :- builtins:assertz(Clause).
-native(a, Clause) :- builtins:asserta(Clause).
 
 must_be_body(Body) :-
     (   var(Body) -> throw(error(instantiation_error, assertz/1))
@@ -93,8 +87,7 @@ take(Module, Clause) :-
     (   replicated_head(Head) ->
         Body = true,
         take_fact(Head)
-    ;   check_gap(M, Head),
-        builtins:retract(M:(Head :- Body))
+    ;   synod_dynamic:take(M, Head, Body)
     ).
 
 take_fact(Head) :-
@@ -147,36 +140,8 @@ take_all(Module, Head0) :-
             ;   true
             )
         )
-    ;   check_gap(M, Head),
-        builtins:retractall(M:Head)
+    ;   builtins:retractall(M:Head)
     ).
-
-% Scryer's index repeats the clause behind a retracted one, if it comes there by backtracking. Warns once for an engine.
-check_gap(M, Head) :-
-    (   \+ bb_get(synod_gap, told), \+ \+ leaves_gap(M, Head) ->
-        bb_put(synod_gap, told),
-        functor(Head, Name, Arity),
-        write(user_error, 'warning: calls of the dynamic predicate '),
-        writeq(user_error, Name/Arity),
-        write(user_error, ' may repeat answers after this retraction, by a fault of Scryer: declare it replicated, or read it by clause/2\n'),
-        flush_output(user_error)
-    ;   true
-    ).
-
-% The first clause that Head takes is not the first one of its key. Different strings do not disturb each other.
-leaves_gap(M, Head) :-
-    functor(Head, Name, Arity),
-    Arity > 0,
-    '$dynamic_property'(M, Name, Arity),
-    '$term_attributed_variables'(Head, []),
-    ( engine_clause(M, Head, _) -> arg(1, Head, Key) ),
-    nonvar(Key),
-    (   '$is_partial_string'(Key) -> Alike = Key
-    ;   functor(Key, KeyName, KeyArity), functor(Alike, KeyName, KeyArity)
-    ),
-    functor(First, Name, Arity),
-    arg(1, First, Alike),
-    ( engine_clause(M, First, _) -> First \= Head ).
 
 % clause(+Module, +Head, ?Body): clause/2.
 clause(Module, Head0, Body) :-
@@ -188,19 +153,14 @@ clause(Module, Head0, Body) :-
         ),
         Body = true,
         fact(Head)
-    ;   stored_clause(M, Head, Body)
+    ;   synod_dynamic:look(Module, M:Head, Body)
     ).
 
-% stored_clause(+Module, ?Head, ?Body): the clauses that are there when it is called. If one is retracted meanwhile, the
-% machine's clause/2 skips others, or panics.
-stored_clause(M, Head, Body) :-
-    findall(Head-Body, synod:engine_clause(M, Head, Body), Clauses),
-    member(Head-Body, Clauses).
-
-engine_clause(M, Head, Body) :-
-    (   M == user -> builtins:clause(Head, Body)      % user:'$clause'/2 does not exist
-    ;   builtins:clause(M:Head, Body)
-    ).
+% A goal that names a module would create it, and the library would pass for loaded.
+is_left_to_swi :-
+    '$module_exists'(swi),
+    '$predicate_defined'(swi, active_alone, 0),
+    '$module_call'(swi, active_alone).
 
 % property(+Head, ?Property): predicate_property/2. What clause/2 can read is dynamic, for a meta-interpreter, and
 % what the program calls without an import is built in.

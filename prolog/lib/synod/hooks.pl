@@ -34,12 +34,15 @@ user:goal_expansion(predicate_property(Head, Property), synod:property(Head, Pro
     Property == built_in,
     \+ synod_terms:is_in_dynamic_rule.
 
+% Without a module, the machine's clause/2 reads `user`, and not from the store. library(swi) has an expansion of its own.
+user:goal_expansion(clause(Head, Body), synod:clause(user, Head, Body)) :-
+    \+ synod:is_left_to_swi.
+
 % Registers the functors whose goals are looked at for expansion at all.
 user:goal_expansion(assertz(_), _) :- fail.
 user:goal_expansion(asserta(_), _) :- fail.
 user:goal_expansion(retract(_), _) :- fail.
 user:goal_expansion(retractall(_), _) :- fail.
 user:goal_expansion(abolish(_), _) :- fail.
-user:goal_expansion(clause(_, _), _) :- fail.
 user:goal_expansion(consult(_), _) :- fail.
 user:goal_expansion(set_prolog_flag(_, _), _) :- fail.

@@ -113,7 +113,9 @@ fails.
 
 These differ: files cannot load each other in a circle, and `|` in a grammar rule needs an import of `library(dcgs)`.
 A module does not see the predicates of `user`: it calls `user:Goal`, or declares arguments by `meta_predicate/1`.
-`clause/2` reads only dynamic predicates; those that are imported by themselves are `built_in`. A program has no terminal, so `read/1` gives `end_of_file`; a warning says so.
+`clause/2` reads only dynamic predicates; those that are imported by themselves are `built_in`. It and `retract/1` see a rule
+rewritten where it has `phrase/2`, `*->` or a number left of `is`, and in a module also at `format/2` and what `library(swi)`
+replaces: retract such a rule by its head, as in `retract((p(_) :- _))`. A program has no terminal, so `read/1` gives `end_of_file`; a warning says so.
 Without `library(swi)` in the program, sorting puts all floats before all integers, as the standard says; the agent's log
 warns when that is against their values. The condition of `:- if` is decided before the program is loaded, by built-in
 predicates, `current_predicate/1` and `exists_source/1`.

@@ -19,6 +19,7 @@ mod writes;
 
 use super::alias::Alias;
 use super::arguments::{may_be_cyclic, signed, unreadable};
+use super::dynamic::Store;
 use super::errors::{self, Ball};
 use super::evaluator::Evaluator;
 use super::facts::{Facts, Page};
@@ -56,6 +57,7 @@ pub(super) struct Host {
     batch: Batch,
     goals: Goals,
     tables: Tables,
+    store: Store,
     pub(super) renewal: RenewalPolicy,
     /// Runs clauses without the machine, if the program allows it.
     pub(super) evaluator: Option<Evaluator>,
@@ -110,6 +112,7 @@ impl Host {
             batch: Batch::default(),
             goals: Goals::default(),
             tables: Tables::default(),
+            store: Store::default(),
             renewal: RenewalPolicy::default(),
             evaluator: None,
             variable: None,

@@ -19,6 +19,7 @@ const SWI: &str = concat!(
     include_str!("../../lib/swi/format.pl"),
     include_str!("../../lib/swi/write.pl"),
     include_str!("../../lib/swi/terms.pl"),
+    include_str!("../../lib/swi/listing.pl"),
     include_str!("../../lib/swi/expand.pl"),
 );
 

@@ -8,7 +8,7 @@ use std::io::{Read, Write};
 
 /// Synod's libraries, each after those that it uses, since `use_module(library(N))` finds a module that was loaded
 /// under that name. `synod` is last, because it hooks into the loader.
-const LIBRARIES: [(&str, &str); 28] = [
+const LIBRARIES: [(&str, &str); 30] = [
     ("synod_terms", include_str!("../../lib/synod_terms.pl")),
     ("synod_host", include_str!("../../lib/synod_host.pl")),
     ("synod_copies", include_str!("../../lib/synod_copies.pl")),
@@ -37,6 +37,8 @@ const LIBRARIES: [(&str, &str); 28] = [
     ("synod_engine", include_str!("../../lib/synod_engine.pl")),
     ("synod_names", include_str!("../../lib/synod_names.pl")),
     ("synod_numbers", include_str!("../../lib/synod_numbers.pl")),
+    ("synod_rules", include_str!("../../lib/synod_rules.pl")),
+    ("synod_dynamic", include_str!("../../lib/synod_dynamic.pl")),
     ("synod", SYNOD),
 ];
 

@@ -7,9 +7,10 @@
 use super::arguments::{index, unknown};
 use super::errors::Ball;
 use super::facts::encoded;
+use super::symbols::symbols;
 use bytes::Bytes;
 use std::collections::{HashMap, HashSet};
-use synod_core::term::{BigInt, Term};
+use synod_core::term::Term;
 
 /// All tables.
 #[derive(Debug, Default)]
@@ -114,6 +115,7 @@ impl Tables {
                 Term::atom("again")
             }
             _ => {
+                // As by Scryer's library, whatever the order of the facts.
                 for table in &self.growing[place..] {
                     self.tables[*table].answers.sort_by_cached_key(symbols);
                 }
@@ -167,55 +169,4 @@ impl Tables {
 
 fn with_id(name: &str, table: usize) -> Term {
     Term::structure(name, [Term::integer(table as u64)])
-}
-
-/// A part of a term. A complete table is ordered by these, as by Scryer's library, whatever the order of the facts.
-#[derive(PartialEq, Eq, PartialOrd, Ord)]
-enum Symbol {
-    Variable,
-    /// A float's bits, changed so that they have its order.
-    Float(i64),
-    Integer(BigInt),
-    Rational,
-    Functor(String, usize),
-}
-
-/// Returns the parts of a term in the order in which they are written.
-fn symbols(term: &Term) -> Vec<Symbol> {
-    let mut all = Vec::new();
-    add_symbols(term, &mut all);
-    all
-}
-
-fn add_symbols(term: &Term, all: &mut Vec<Symbol>) {
-    let functor = |name: &str, arity| Symbol::Functor(name.to_owned(), arity);
-    match term {
-        Term::Var(_) => all.push(Symbol::Variable),
-        Term::Float(float) => {
-            let size = float.abs().to_bits().cast_signed();
-            all.push(Symbol::Float(if *float < 0.0 { -size } else { size }));
-        }
-        Term::Integer(n) => all.push(Symbol::Integer((*n).into())),
-        Term::Big(n) => all.push(Symbol::Integer(n.clone())),
-        Term::Rational(_) => all.push(Symbol::Rational),
-        Term::Atom(name) => all.push(functor(name, 0)),
-        Term::Compound(name, arguments) => {
-            all.push(functor(name, arguments.len()));
-            arguments.iter().for_each(|argument| add_symbols(argument, all));
-        }
-        Term::String(text) => {
-            all.extend(text.chars().flat_map(|c| [functor(".", 2), Symbol::Functor(c.into(), 0)]));
-            all.push(functor("[]", 0));
-        }
-        Term::List(items) | Term::Partial(items, _) => {
-            for item in items {
-                all.push(functor(".", 2));
-                add_symbols(item, all);
-            }
-            match term {
-                Term::Partial(_, tail) => add_symbols(tail, all),
-                _ => all.push(functor("[]", 0)),
-            }
-        }
-    }
 }

@@ -15,6 +15,7 @@ mod copies;
 mod deaths;
 mod dialects;
 mod docs;
+mod dynamic;
 mod errors;
 mod evaluator;
 mod facts;
@@ -29,7 +30,6 @@ mod support;
 mod tables;
 mod template;
 mod terms;
-mod update_view;
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::process::ExitCode;
@@ -65,6 +65,7 @@ fn main() -> ExitCode {
         deaths::TESTS,
         dialects::TESTS,
         docs::TESTS,
+        dynamic::TESTS,
         errors::TESTS,
         evaluator::TESTS,
         facts::TESTS,
@@ -76,7 +77,6 @@ fn main() -> ExitCode {
         tables::TESTS,
         template::TESTS,
         terms::TESTS,
-        update_view::TESTS,
     ]
     .concat();
     let has = |flag: &str| args.iter().any(|arg| arg == flag);

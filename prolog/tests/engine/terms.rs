@@ -6,7 +6,6 @@ crate::tests! {
     lists_that_begin_with_characters_are_terms_like_others
     large_and_cyclic_terms_are_ordered
     dynamic_rules_keep_their_goals
-    a_retraction_that_makes_the_machine_repeat_answers_is_warned_of
     clauses_are_found_by_large_integers_and_by_what_is_computed_from_them
 }
 
@@ -114,15 +113,4 @@ kept(1798349104000000001, X) :- X is 7 mod 2.
     ] {
         assert_eq!(node.query(goal).0, [answer], "{goal}");
     }
-}
-
-fn a_retraction_that_makes_the_machine_repeat_answers_is_warned_of() {
-    let program =
-        ":- use_module(library(synod)).\n:- dynamic(s/2).\ns(a,1). s(a,2). s(a,3). s(a,4). s(b,5).";
-    let mut node = Node::start(program, Options::side());
-    assert_eq!(node.query("retract(s(a,1)), retract(s(b,_)), retractall(s(_,_))").0, ["true"]);
-    assert_eq!(node.stderr(), "");
-    let goal = "retract(s(a,2)), findall(X, clause(s(a,X), true), L)";
-    assert_eq!(node.query(goal).0, ["L = [1,3,4]"]);
-    assert!(node.stderr().contains("s/2 may repeat answers"), "{}", node.stderr());
 }

@@ -115,6 +115,7 @@ impl Host {
                 self.write(|facts| facts.emit(&event))
             }
             "table" => self.tables.request(&arg).map(Reply::Term),
+            "store" => self.store.request(&arg).map(Reply::Term),
             "begin" => self.begin(is_true(&arg)),
             "threw" => self.handler_ended(Some(chars(&arg))),
             "last" => self.answered_values(false, &arg),
