@@ -225,6 +225,18 @@ fn answers_come_as_the_client_accepts_them() {
 }
 
 #[test]
+fn a_float_in_json_keeps_its_last_digit() {
+    let world = World::new();
+    let node = world.up_with("empty", "");
+    for float in [-24.436762286141146, 0.9999999999999999, 0.052451095738052116] {
+        let request =
+            serde_json::json!({"goal": format!("X == {float}"), "bindings": {"X": float}});
+        assert_eq!(node.post("/v1/query", &request)["succeeded"], true, "{float}");
+    }
+    node.down();
+}
+
+#[test]
 fn a_goal_ends_with_the_client_that_asked() {
     let world = World::new();
     let node = world.up(&[]);
