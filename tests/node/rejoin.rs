@@ -339,6 +339,19 @@ fn a_voter_that_has_lost_the_end_of_its_log_between_two_records_joins_anew() {
     group.wait_whole();
 }
 
+#[test]
+fn a_voter_that_cannot_tell_how_far_its_log_was_synced_joins_anew() {
+    let mut group = with_events(Group::of_three(), 0, 5);
+    let victim = group.follower();
+    let before = id(&group.places[victim]).unwrap();
+    group.places[victim].kill();
+    fs::write(group.places[victim].world.data.join("spaces").join(SPACE).join("synced"), "")
+        .unwrap();
+    group.places[victim].start();
+    wait_rejoined(&group.places[victim], before);
+    group.wait_whole();
+}
+
 /// Leaves it to the other members to notice that the log is too short.
 fn lose_high_water(place: &Place) {
     fs::remove_file(place.world.data.join("spaces").join(SPACE).join("synced")).unwrap();

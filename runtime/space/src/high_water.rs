@@ -27,11 +27,21 @@ pub(crate) struct HighWater {
     inode: u64,
 }
 
+/// The file of the mark is there, and has none.
+#[derive(Debug, PartialEq, Eq)]
+pub(crate) struct Damaged;
+
 impl HighWater {
-    pub(crate) fn open(folder: &Path) -> io::Result<Self> {
-        let mut options = File::options();
-        let file = options.write(true).create(true).truncate(false).open(folder.join(SYNCED))?;
-        Ok(Self { inode: file.metadata()?.ino(), file })
+    /// Creates the file with a synced mark, so that no crash leaves one that could be taken for damage.
+    pub(crate) fn create(folder: &Path, end: &End) -> io::Result<Self> {
+        let path = folder.join(SYNCED);
+        let new = path.with_extension("new");
+        let file = File::create(&new)?;
+        let mark = Self { inode: file.metadata()?.ino(), file };
+        mark.raise(end)?;
+        mark.file.sync_data()?;
+        fs::rename(new, path)?;
+        Ok(mark)
     }
 
     pub(crate) fn raise(&self, (segment, bytes): &End) -> io::Result<()> {
@@ -40,12 +50,15 @@ impl HighWater {
     }
 
     /// Returns the mark of a space's folder, if it has one of its own.
-    pub(crate) fn read(folder: &Path) -> Option<End> {
+    pub(crate) fn read(folder: &Path) -> Result<Option<End>, Damaged> {
         let path = folder.join(SYNCED);
-        let (line, own) = (fs::read_to_string(&path).ok()?, fs::metadata(&path).ok()?.ino());
+        let Ok(own) = fs::metadata(&path) else { return Ok(None) };
+        let line = fs::read_to_string(&path).map_err(|_| Damaged)?;
         let words: Vec<&str> = line.split_whitespace().collect();
-        let [segment, bytes, inode] = words[..] else { return None };
-        (inode.parse() == Ok(own)).then_some((segment.into(), bytes.parse().ok()?))
+        let [segment, bytes, inode] = words[..] else { return Err(Damaged) };
+        let number = |digits: &str| digits.parse::<u64>().map_err(|_| Damaged);
+        let end = (segment.into(), number(bytes)?);
+        Ok((number(inode)? == own.ino()).then_some(end))
     }
 }
 
@@ -54,17 +67,21 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_mark_is_read_back_but_not_from_a_copy_or_from_zeros() {
+    fn a_mark_is_read_back_but_not_from_a_copy_and_its_damage_is_noticed() {
         let (folder, other) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
-        let mark = HighWater::open(folder.path()).unwrap();
-        assert_eq!(HighWater::read(folder.path()), None);
+        assert_eq!(HighWater::read(folder.path()), Ok(None));
+        let first = ("01.log".into(), 1);
+        let mark = HighWater::create(folder.path(), &first).unwrap();
+        assert_eq!(HighWater::read(folder.path()), Ok(Some(first)));
         for end in [("01.log".into(), 123_456), ("02.log".into(), 70)] {
             mark.raise(&end).unwrap();
-            assert_eq!(HighWater::read(folder.path()), Some(end));
+            assert_eq!(HighWater::read(folder.path()), Ok(Some(end)));
         }
         fs::copy(folder.path().join(SYNCED), other.path().join(SYNCED)).unwrap();
-        assert_eq!(HighWater::read(other.path()), None);
-        fs::write(folder.path().join(SYNCED), [0; 60]).unwrap();
-        assert_eq!(HighWater::read(folder.path()), None);
+        assert_eq!(HighWater::read(other.path()), Ok(None));
+        for damaged in [&[0; 60][..], b"", b"02.log 70", b"02.log 7x 1", &[0xff]] {
+            fs::write(folder.path().join(SYNCED), damaged).unwrap();
+            assert_eq!(HighWater::read(folder.path()), Err(Damaged));
+        }
     }
 }

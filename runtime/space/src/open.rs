@@ -137,6 +137,12 @@ pub enum OpenSpaceError {
         /// The file that records this.
         mark: PathBuf,
     },
+    /// The high-water mark cannot be read.
+    #[error(
+        "{} is damaged, so nothing tells whether the log has lost its end; remove that file to go on with the log as it is",
+        .0.display()
+    )]
+    EndUnknown(PathBuf),
     /// No snapshot has what retention has removed from the log.
     #[error(
         "the snapshots in {} are damaged or gone, and the log begins only at entry {first}: put them back, or restore \
@@ -183,7 +189,7 @@ impl OpenSpaceError {
         match self {
             Self::Log(e) => matches!(e, OpenError::Damaged(_) | OpenError::Missing(_)),
             Self::LogMissing(_) | Self::LogShort { .. } | Self::EndLost { .. } => true,
-            Self::Shortened(_) => true,
+            Self::Shortened(_) | Self::EndUnknown(_) => true,
             Self::SnapshotMissing { .. } | Self::Read(ReadError::Damaged(_)) => true,
             _ => false,
         }
@@ -262,11 +268,12 @@ impl OpenSpace {
         let dir = Path::new("log");
         match Log::open(disk.clone(), dir, self.id, Limits::default()) {
             Ok((mut log, recovered)) => {
-                if let Some((name, bytes)) =
-                    HighWater::read(&self.folder).filter(|mark| *mark > end_of(&log))
-                {
-                    let (segment, mark) =
-                        (self.folder.join(dir).join(name), self.folder.join(SYNCED));
+                let mark = self.folder.join(SYNCED);
+                let Ok(synced) = HighWater::read(&self.folder) else {
+                    return Err(OpenSpaceError::EndUnknown(mark));
+                };
+                if let Some((name, bytes)) = synced.filter(|synced| *synced > end_of(&log)) {
+                    let segment = self.folder.join(dir).join(name);
                     return Err(OpenSpaceError::EndLost { segment, bytes, mark });
                 }
                 if let Some(cut) = &recovered.cut {

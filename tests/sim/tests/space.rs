@@ -1,7 +1,7 @@
 //! Simulation of a space over several nodes, which run the core's own state machines on simulated disks.
 //!
 //! The network loses, delays and duplicates frames and is partitioned, clocks disagree, disks are full or lose what was
-//! not synced, and nodes crash, join, are promoted and removed, and lose their disks. Meanwhile clients write and read,
+//! not synced, and nodes crash, join, are promoted, demoted and removed, and lose their disks. Meanwhile clients write and read,
 //! and repeat requests whose outcome they do not know. In the end there are no more faults, and the space must recover.
 //!
 //! In some scenarios most voters are lost and one goes on alone, disks lose synced data, or states are corrupted.

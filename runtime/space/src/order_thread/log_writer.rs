@@ -74,11 +74,10 @@ impl LogWriter {
 
     /// A sole member has no vote that could mislead others. A mark that cannot be written stays lower, which is still true.
     fn raise_high_water(&mut self) {
-        if self.high_water.is_none() && self.shared.membership().members().len() > 1 {
-            self.high_water = HighWater::open(self.shared.disk().root()).ok();
-        }
         if let Some(mark) = &self.high_water {
             drop(mark.raise(&end_of(&self.log)));
+        } else if self.shared.membership().members().len() > 1 {
+            self.high_water = HighWater::create(self.shared.disk().root(), &end_of(&self.log)).ok();
         }
     }
 
