@@ -97,6 +97,21 @@ fn requests_cross_and_answers_come_back_by_unicast() {
 }
 
 #[test]
+fn a_peer_that_is_lost_is_named_until_it_is_back() {
+    let test = "tunnels::a_peer_that_is_lost_is_named_until_it_is_back";
+    let Some(mut hosts) = hosts(test, 2) else { return };
+    hosts.add_everywhere(&json!({}));
+    let is_named = |hosts: &Hosts| hosts.tunnel(0).to_string().contains("has been gone");
+    hosts.take(1).kill_with_monitor();
+    wait_for("it to be named", || is_named(&hosts));
+    hosts.start(1);
+    wait_for("it to be back", || !is_named(&hosts));
+    hosts.remove(1);
+    wait_for("it to have left", || hosts.tunnel(0)["peers"] == json!([]));
+    assert!(!is_named(&hosts));
+}
+
+#[test]
 fn the_kernel_is_as_it_was_after_a_stop_and_after_a_kill() {
     let test = "tunnels::the_kernel_is_as_it_was_after_a_stop_and_after_a_kill";
     let Some(mut hosts) = hosts(test, 1) else { return };

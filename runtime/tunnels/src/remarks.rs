@@ -62,6 +62,15 @@ pub(super) fn stalled(node: &str) -> String {
     )
 }
 
+/// Says that a peer which took part is heard of no longer.
+pub(super) fn lost(node: &str, since: std::time::Duration) -> String {
+    format!(
+        "{node} took part, and has been gone for over {} s: it gets nothing of what is sent meanwhile; see whether the node \
+         runs and can be reached",
+        since.as_secs()
+    )
+}
+
 /// Names the peers that have the tunnel, and to which no stream is open.
 pub(super) fn away(peers: &[TunnelPeer]) -> Option<String> {
     let away = peers.iter().filter(|peer| !peer.open && !peer.refuses);

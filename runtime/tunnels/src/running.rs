@@ -68,6 +68,8 @@ struct State {
     provisional: ProvisionalPeers,
     /// Why a peer that has the tunnel does not take part.
     refused: BTreeMap<PeerId, String>,
+    /// The peers that took part until their records expired: their nodes, and since when.
+    lost: BTreeMap<PeerId, (String, Instant)>,
 }
 
 /// The socket of a stand-in, and the task that receives what applications send to it.
@@ -115,6 +117,7 @@ impl Shared {
             inbound: BTreeSet::new(),
             provisional: ProvisionalPeers::default(),
             refused: BTreeMap::new(),
+            lost: BTreeMap::new(),
         };
         Self {
             name: name.to_owned(),
@@ -185,7 +188,7 @@ impl Shared {
 
     pub(super) fn status(&self) -> Status {
         let mut state = self.lock();
-        let State { tunnel, links, refused, sockets, .. } = &mut *state;
+        let State { tunnel, links, refused, lost, sockets, .. } = &mut *state;
         let dropped = links.values().map(Link::take_dropped).sum();
         tunnel.count_drops(Reason::Queue, dropped);
         let (now, segment) = (self.now(), self.segment());
@@ -215,6 +218,7 @@ impl Shared {
                 .cloned()
                 .chain(excluding)
                 .chain(stalled)
+                .chain(lost.values().map(|(node, since)| remarks::lost(node, since.elapsed())))
                 .chain(held)
                 .chain(crowded)
                 .collect(),

@@ -6,16 +6,18 @@ use crate::detours;
 use crate::link::Link;
 use crate::transport::IPV6;
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 use synod_bridge::PeerId;
 use synod_net::{Net, Place};
 use synod_udp_shim::network::LocalAddresses;
-use synod_udp_shim::tunnel::FrameWriter;
+use synod_udp_shim::tunnel::{FrameWriter, Reason};
 use tokio::sync::Notify;
 use tokio::time::sleep;
 
 /// How often the peers are updated from the directory.
 const UPDATE_INTERVAL: Duration = Duration::from_millis(500);
+/// How long a peer that is lost is named.
+const LOST_TIME: Duration = Duration::from_secs(24 * 60 * 60);
 /// How often to check whether all peers have joined.
 const JOINED_INTERVAL: Duration = Duration::from_millis(5);
 
@@ -117,12 +119,21 @@ impl Shared {
         let accept_ipv6 = net.nodes_where(|record| record.tunnels.iter().any(|name| name == IPV6));
         let now = self.now();
         let mut state = self.lock();
-        let State { tunnel, links, ipv6, inbound, provisional, refused, sockets } = &mut *state;
+        let State { tunnel, links, ipv6, inbound, provisional, refused, lost, sockets } =
+            &mut *state;
         *ipv6 = accept_ipv6.into_iter().map(|place| place.peer).collect();
         let is_named = |peer: &PeerId| named.iter().any(|place| place.peer == *peer);
         // Gossip may be late, so an open stream is kept: a peer that no longer has the tunnel ends it.
         let gone = links.extract_if(.., |_, link| !link.is_open() && !is_named(&link.place.peer));
-        gone.for_each(|(_, link)| tunnel.remove_peer(&link.place.peer.to_bytes()));
+        for (_, link) in gone {
+            tunnel.remove_peer(&link.place.peer.to_bytes());
+            tunnel.count_drops(Reason::Queue, link.take_dropped());
+            lost.insert(link.place.peer, (link.place.node.clone(), Instant::now()));
+        }
+        // A record says that the peer is back, or has given the tunnel up.
+        lost.retain(|peer, (_, since)| {
+            net.record_of(*peer).is_none() && since.elapsed() < LOST_TIME
+        });
         refused.retain(|peer, _| is_named(peer));
         for place in named {
             match tunnel.add_peer(now, &place.peer.to_bytes()) {
