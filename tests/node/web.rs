@@ -84,6 +84,9 @@ fn nobody_gets_in_by_another_name_from_another_page_or_without_a_token() {
     let (code, head, _) = door.send("OPTIONS /v1/status", &[page], "");
     assert_eq!(code, 200);
     assert!(head.contains("access-control-allow-origin: https://app.example.org"), "{head}");
+    let (_, head, _) =
+        door.send("OPTIONS /v1/status", &[page, "Access-Control-Request-Headers: traceparent"], "");
+    assert!(head.contains("access-control-allow-headers: traceparent"), "{head}");
     let (code, head, _) = door.send("OPTIONS /v1/status", &["Origin: https://evil.example"], "");
     assert!(code == 403 && !head.contains("access-control-allow-origin"), "{head}");
     let (code, head, _) = door.send("GET /v1/status", &[&token, page], "");

@@ -10,12 +10,14 @@ use axum::body::Body;
 use axum::extract::{Request, State};
 use axum::http::header::{
     ACCESS_CONTROL_ALLOW_HEADERS, ACCESS_CONTROL_ALLOW_METHODS, ACCESS_CONTROL_ALLOW_ORIGIN,
-    ACCESS_CONTROL_MAX_AGE, CACHE_CONTROL, ORIGIN, VARY, WWW_AUTHENTICATE, X_CONTENT_TYPE_OPTIONS,
+    ACCESS_CONTROL_MAX_AGE, ACCESS_CONTROL_REQUEST_HEADERS, CACHE_CONTROL, ORIGIN, VARY,
+    WWW_AUTHENTICATE, X_CONTENT_TYPE_OPTIONS,
 };
 use axum::http::{HeaderName, HeaderValue, Method};
 use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
-use std::sync::Arc;
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::{Duration, Instant};
 use synod_api::{Scope, Visitor, error};
 use synod_capability::ApiError;
 use synod_capability::site::{Door, Expiry, secret_of, secret_of_cookie};
@@ -25,17 +27,43 @@ use synod_capability::site::{Door, Expiry, secret_of, secret_of_cookie};
 pub(crate) struct Gate {
     pub(crate) door: Door,
     pub(crate) tokens: Arc<Tokens>,
+    /// When the log has last named a refused page.
+    pub(crate) last_refusal: Mutex<Option<Instant>>,
+}
+
+/// The shortest time between two lines about refused pages. Anybody can cause them.
+const REFUSAL_INTERVAL: Duration = Duration::from_secs(60);
+
+impl Gate {
+    /// A browser does not show a page the answer that refuses it, so only the log can tell the reason.
+    fn log_refusal(&self, why: &str) {
+        let mut last = self.last_refusal.lock().unwrap_or_else(PoisonError::into_inner);
+        if last.is_none_or(|last| last.elapsed() >= REFUSAL_INTERVAL) {
+            *last = Some(Instant::now());
+            tracing::warn!("web: {why:.300}");
+        }
+    }
 }
 
 /// Passes a request on if its host, page and token allow it.
 pub(crate) async fn guard(State(gate): State<Arc<Gate>>, request: Request, next: Next) -> Response {
     let page = match gate.door.admit(request.headers()) {
         Ok(page) => page,
-        Err(why) => return with_headers(ApiError(why).into_response(), None),
+        Err(why) => {
+            gate.log_refusal(&why.message);
+            return with_headers(ApiError(why).into_response(), None);
+        }
     };
     // Browsers ask so before they send a request with a token.
     if request.method() == Method::OPTIONS && request.headers().contains_key(ORIGIN) {
-        return with_headers(Response::new(Body::empty()), page.as_deref());
+        let mut response = with_headers(Response::new(Body::empty()), page.as_deref());
+        // Wrappers of `fetch` add headers of their own, such as `traceparent`.
+        let asked =
+            request.headers().get(ACCESS_CONTROL_REQUEST_HEADERS).filter(|_| page.is_some());
+        response
+            .headers_mut()
+            .extend(asked.map(|asked| (ACCESS_CONTROL_ALLOW_HEADERS, asked.clone())));
+        return response;
     }
     if matches!(*request.method(), Method::GET | Method::HEAD) && is_open(request.uri().path()) {
         return with_headers(next.run(request).await, page.as_deref());

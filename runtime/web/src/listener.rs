@@ -36,7 +36,10 @@ pub(crate) async fn serve(
         .merge(files::router(folder))
         .route("/v1/live", socket)
         .fallback_service(api)
-        .layer(from_fn_with_state(Arc::new(Gate { door, tokens }), guard));
+        .layer(from_fn_with_state(
+            Arc::new(Gate { door, tokens, last_refusal: Default::default() }),
+            guard,
+        ));
     let tls = tls.map(Certificate::follow);
     let newest = || tls.as_ref().map(|tls| tls.borrow().clone());
     let answer = |stream| answer(stream, newest(), router.clone(), stopping.clone());
