@@ -533,6 +533,13 @@ fn a_program_is_not_swapped_in_over_its_errors() {
     assert!(erred.code == 2 && erred.stderr.contains(&format!("index {index};")), "{erred:?}");
     assert_eq!(node.query("bank", "account(1, X)"), ["X = 15"]);
     world.run_ok(["rebuild", "drop", "bank"]);
+    let with_letters =
+        bank(0).replace("Sum is", "( Amount == 5 -> atom_length(_, _) ; true ), Sum is");
+    let with_letters =
+        world.program("new.pl", &format!("{with_letters}\n:- agent(letters(errors)).\n"));
+    let erred = world.run(["rebuild", "bank", &with_letters, "--swap"]);
+    assert!(erred.code == 2 && erred.stderr.contains(&format!("index {index};")), "{erred:?}");
+    world.run_ok(["rebuild", "drop", "bank"]);
     assert_eq!(swap("throw(too_small)").code, 0);
     node.down();
 }

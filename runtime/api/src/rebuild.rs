@@ -53,7 +53,7 @@ pub struct RebuildInfo {
     /// The shared predicates to which writes were held back, so that later handlers did not read them.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub unwritten: Vec<String>,
-    /// The index of the first event that was skipped because its handler threw `error(_, _)`.
+    /// The index of the first event that was skipped, or is a letter of the rebuild alone, because its handler threw `error(_, _)`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub first_error: Option<u64>,
 }

@@ -123,6 +123,10 @@ impl Agents {
             None => Default::default(),
         };
         let doubts = rebuild.as_ref().map(|it| it.status.doubts().clone()).unwrap_or_default();
+        let first_letter = match &rebuild {
+            Some(rebuild) => self.first_erring_letter(name, rebuild).await?,
+            None => None,
+        };
         Ok(RebuildInfo {
             agent: name.to_owned(),
             held_back: rebuild.as_ref().map_or(0, |rebuild| rebuild.status.held_back()),
@@ -144,7 +148,7 @@ impl Agents {
             recounted,
             undone: undone.into_keys().collect(),
             refused_calls: doubts.refused.into_iter().collect(),
-            first_error: doubts.skipped.map(|at| at.index),
+            first_error: doubts.skipped.map(|at| at.index).into_iter().chain(first_letter).min(),
             unwritten: doubts.unwritten.into_iter().collect(),
         })
     }

@@ -30,6 +30,19 @@ impl Agents {
         Ok(texts.into_iter().map(|text| warning(&file, text)).collect())
     }
 
+    /// Returns the index of the first event that only the rebuild has as a letter, because its handler threw `error(_, _)`.
+    pub(super) async fn first_erring_letter(
+        &self,
+        agent: &str,
+        rebuild: &AgentHandle,
+    ) -> Result<Option<u64>, ErrorBody> {
+        let (old, new) =
+            (self.letters(agent).await?, self.letters(&rebuild.definition.name).await?);
+        let erring = only_in(&new, &old)
+            .filter(|it| it.reason.contains("error(") && !it.reason.contains(NO_OUTSIDE));
+        Ok(erring.filter_map(|letter| letter.position.split('.').next()?.parse().ok()).min())
+    }
+
     /// Names the letters that only one of them has. The agent's cannot stay: the rebuild's facts have what came of them, and
     /// their handlers would add that again. The rebuild's are of events that the agent is done with.
     async fn of_letters(
@@ -48,7 +61,7 @@ impl Agents {
             let since = look.await.ok_or_else(stopping)?.unwrap_or(0);
             unsent.retain(|letter| letter.index > since);
         }
-        let gone = only_in(&unsent, &new).map(|named| {
+        let gone = names(only_in(&unsent, &new)).map(|named| {
             format!(
                 "letters of {name} end with the exchange, and what their handlers would broadcast, publish or send is \
                  never sent, so send it yourself if it is due: {named}"
@@ -56,7 +69,7 @@ impl Agents {
         });
         // The exchange drops these.
         new.retain(|letter| !letter.reason.contains(NO_OUTSIDE));
-        let come = only_in(&new, &old).map(|named| {
+        let come = names(only_in(&new, &old)).map(|named| {
             format!(
                 "events become letters with the exchange, although {name} may have handled them, or their letters were \
                  retried or dropped; the facts lack what came of them, and a retry sends their terms again: {named}"
@@ -66,9 +79,15 @@ impl Agents {
     }
 }
 
-/// Names the letters whose events have none among `others`.
-fn only_in(letters: &[LetterInfo], others: &[LetterInfo]) -> Option<String> {
-    let only = letters.iter().filter(|it| others.iter().all(|other| other.position != it.position));
+/// Returns the letters whose events have none among `others`.
+fn only_in<'a>(
+    letters: &'a [LetterInfo],
+    others: &'a [LetterInfo],
+) -> impl Iterator<Item = &'a LetterInfo> {
+    letters.iter().filter(|it| others.iter().all(|other| other.position != it.position))
+}
+
+fn names<'a>(only: impl Iterator<Item = &'a LetterInfo>) -> Option<String> {
     let only: Vec<&LetterInfo> = only.collect();
     let named = only.iter().take(MAX_NAMED).map(|it| format!("{} at {}", it.event, it.position));
     let more = (only.len() > MAX_NAMED).then(|| format!("and {} more", only.len() - MAX_NAMED));
