@@ -29,6 +29,7 @@ mod start;
 mod tail;
 #[cfg(test)]
 mod tests;
+mod voters;
 
 use bytes::Bytes;
 use closed::ClosedSpaces;

@@ -79,6 +79,48 @@ fn a_learner_votes_before_a_removal_would_cost_the_quorum() {
     assert!(remarks.contains(&format!("nothing can be written without {away}")), "{remarks}");
 }
 
+#[test]
+fn a_voter_that_keeps_the_vote_alone_writes_and_removes_while_the_others_are_away() {
+    let mut group = Group::of_three();
+    let leader = group.leader();
+    let (server, lost) = ((leader + 1) % 3, (leader + 2) % 3);
+    group.places[lost].kill();
+    let missed = group.places[lost].name;
+    let is_missed = |member: &Value| member["node"] == missed && member["is_connected"] == false;
+    let members = || group.places[server].members()["members"].as_array().unwrap().clone();
+    wait_for("it to be missed", || members().iter().any(is_missed));
+    let ran = group.places[server].world.run(["space", "voters", SPACE, "1"]);
+    assert_eq!((ran.code, ran.stdout.matches(" learner ").count()), (0, 2), "{ran:?}");
+    let learner = &group.places[leader];
+    wait_for("it to know", || learner.part(learner.name).as_deref() == Some("learner"));
+    let ran = learner.world.run(["space", "voters", SPACE, "1"]);
+    assert!(ran.code == 2 && ran.stderr.contains("this node does not vote"), "{ran:?}");
+
+    group.places[leader].kill();
+    group.places[server].kill();
+    group.places[server].start();
+    ok(group.places[server].try_broadcast("alone"));
+    // One of them has not heard that it has no vote.
+    group.places[leader].start();
+    group.places[lost].start();
+    wait_for("a write of a learner", || group.places[lost].try_broadcast("back").0 == 200);
+    group.wait_agree();
+    // Two learners that keep up would vote after one second.
+    let until = Instant::now() + Duration::from_secs(3);
+    while Instant::now() < until {
+        ok(group.places[leader].try_broadcast("hello"));
+        assert_eq!(group.places[server].part(missed).as_deref(), Some("learner"));
+    }
+
+    assert_eq!(group.places[server].world.run(["space", "voters", SPACE, "3"]).code, 0);
+    group.wait_voters(3);
+    assert_eq!(group.places[server].world.run(["space", "voters", SPACE, "1"]).code, 0);
+    group.places[leader].kill();
+    group.places[lost].kill();
+    ok(change(&group.places[server], "remove", missed));
+    assert_eq!(group.places[server].part(missed), None);
+}
+
 /// Kills a follower, and waits until the others miss it. Returns its name, the leader and the other follower.
 fn without_a_follower(group: &mut Group) -> (&'static str, &Place, &Place) {
     let leader = group.leader();

@@ -45,7 +45,7 @@ pub use solved::Solved;
 pub use space::{
     AgentBehind, CreateSpace, JoinSpace, LeftSpace, MemberInfo, MemberRequest, Members,
     ObserverInfo, RecoverSpace, Recovered, RetainRequest, Retained, TicketInfo, TicketRequest,
-    recovery_words,
+    VotersRequest, recovery_words,
 };
 use std::collections::BTreeMap;
 pub use visitor::{Scope, Visitor};

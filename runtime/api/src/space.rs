@@ -177,6 +177,14 @@ pub struct RetainRequest {
     pub retain: String,
 }
 
+/// The request of `POST /v1/spaces/{name}/voters`.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct VotersRequest {
+    /// How many members vote.
+    pub voters: usize,
+}
+
 /// The retention of a space.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Retained {

@@ -116,9 +116,10 @@ impl Source {
         for name in snapshots {
             self.files.push(SourceFile::open(&folder, &below, &name, None)?);
         }
-        let retention = format!("{below}/{}", files::RETENTION);
-        if let Some(content) = read_if_there(&data.join(&retention))? {
-            self.files.push(SourceFile::of_bytes(retention, content));
+        for setting in files::SETTINGS.map(|name| format!("{below}/{name}")) {
+            if let Some(content) = read_if_there(&data.join(&setting))? {
+                self.files.push(SourceFile::of_bytes(setting, content));
+            }
         }
         self.spaces.push(entry);
         Ok(())

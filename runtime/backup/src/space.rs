@@ -168,7 +168,8 @@ impl RestoreSpace<'_> {
             let (path, name) = (self.archive.path().to_owned(), self.space.name.clone());
             return Err(RestoreSpaceError::Short(path, name, index, due));
         }
-        for (name, mode) in [(files::RETENTION, 0o644), (files::SUBJECT_KEYS, 0o600)] {
+        let settings = files::SETTINGS.map(|name| (name, 0o644));
+        for (name, mode) in settings.into_iter().chain([(files::SUBJECT_KEYS, 0o600)]) {
             if let Some(content) = self.archive.read(&format!("{root}/{name}"))? {
                 let path = to.join(name);
                 write_file(&path, &content, mode).map_err(|e| FolderError::Io(path, e))?;

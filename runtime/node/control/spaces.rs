@@ -8,7 +8,7 @@ use axum::{Json, Router};
 use serde_json::{Value, json};
 use synod_api::{
     CreateSpace, JoinSpace, LeftSpace, MemberRequest, Members, RecoverSpace, RetainRequest,
-    Retained, SpaceInfo, TicketInfo, TicketRequest,
+    Retained, SpaceInfo, TicketInfo, TicketRequest, VotersRequest,
 };
 use synod_capability::{ApiError, JsonBody};
 
@@ -22,6 +22,7 @@ pub(super) fn router() -> Router<Node> {
         .route("/v1/spaces/members/{what}", post(change))
         .route("/v1/spaces/{name}/leave", post(leave))
         .route("/v1/spaces/{name}/retain", post(retain))
+        .route("/v1/spaces/{name}/voters", post(voters))
         .route("/v1/spaces/{name}/recover", post(recover))
 }
 
@@ -90,6 +91,14 @@ async fn retain(
 ) -> Reply<Retained> {
     let Path(name) = name?;
     Ok(Json(node.retain(&name, &request.retain).await?))
+}
+
+async fn voters(
+    State(node): State<Node>,
+    name: InPath,
+    JsonBody(request): JsonBody<VotersRequest>,
+) -> Reply<Members> {
+    Ok(Json(node.set_voters(&name?.0, request.voters).await?))
 }
 
 async fn recover(

@@ -38,6 +38,7 @@ mod shared;
 mod subjects;
 #[cfg(test)]
 mod tests;
+mod voters;
 mod watched;
 
 use crate::latency::Latency;

@@ -175,6 +175,14 @@ pub enum OpenSpaceError {
         /// The reason.
         why: String,
     },
+    /// The number of voters cannot be read.
+    #[error("{}: {why}; write the number of voters into it, or remove it", path.display())]
+    Voters {
+        /// The file.
+        path: PathBuf,
+        /// The reason.
+        why: String,
+    },
     /// The keys of its subjects cannot be read.
     #[error("{0}")]
     SubjectKeys(std::io::Error),
@@ -206,6 +214,7 @@ impl OpenSpace {
         let (snapshots, newest) = Snapshots::open(disk.clone(), self.id)?;
         super::received_snapshot::remove_temporary(&disk)?;
         let retention = super::retention::read(&disk)?;
+        let target_voters = super::voters::read(&disk)?;
         let founders = || Members::of_voters([FOUNDER]);
         let (mut state, applied, at_snapshot, file) = match newest {
             Some(Loaded { state, at, members, path }) => {
@@ -244,6 +253,7 @@ impl OpenSpace {
             members,
             snapshot_time,
             retention,
+            target_voters,
         };
         if let Some(anchor) = self.observes.clone() {
             return self.start_observer(opened, file.map_or(0, |_| applied.index), anchor);
@@ -409,6 +419,7 @@ impl OpenSpace {
         let ids = (member, generation);
         let shared = Arc::new(Shared::new(disk.clone(), self.min_free, membership, ids));
         shared.set_retention(opened.retention);
+        shared.set_target_voters(opened.target_voters);
         let (feed, snapshots) = (Arc::new(feed), Arc::new(snapshots));
         let subjects = Arc::new(subjects);
         let (order, inputs) = mailbox();
@@ -495,6 +506,7 @@ struct Opened {
     members: Members,
     snapshot_time: Option<u64>,
     retention: Retention,
+    target_voters: usize,
 }
 
 /// Applies a batch of the log.

@@ -8,6 +8,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock};
 use std::time::{Duration, Instant};
 use synod_core::apply::{MemberRole, Membership};
 use synod_core::group::Proposals;
+use synod_core::group::TARGET_VOTERS;
 use synod_core::log::disk::Disk;
 use synod_core::order::{Members, Progress};
 use synod_core::retention::Retention;
@@ -65,6 +66,7 @@ pub(super) struct Shared {
     log_bytes: AtomicU64,
     first_index: AtomicU64,
     retention: Mutex<Retention>,
+    target_voters: AtomicUsize,
     snapshot_bytes: AtomicU64,
     /// The pending proposals of this node.
     proposals: Mutex<Proposals<Pending>>,
@@ -117,6 +119,7 @@ impl Shared {
             log_bytes: AtomicU64::new(0),
             first_index: AtomicU64::new(1),
             retention: Mutex::default(),
+            target_voters: AtomicUsize::new(TARGET_VOTERS),
             snapshot_bytes: AtomicU64::new(SNAPSHOT_BYTES),
             proposals: Mutex::default(),
             membership: RwLock::new(Arc::new(membership)),
@@ -488,6 +491,14 @@ impl Shared {
     /// Called when the order thread has received a frame.
     pub(super) fn leave_inbox(&self, bytes: usize) {
         self.inbox_bytes.fetch_sub(bytes, Ordering::Relaxed);
+    }
+
+    pub(super) fn target_voters(&self) -> usize {
+        self.target_voters.load(Ordering::Relaxed)
+    }
+
+    pub(super) fn set_target_voters(&self, voters: usize) {
+        self.target_voters.store(voters, Ordering::Relaxed);
     }
 
     pub(super) fn retention(&self) -> Retention {

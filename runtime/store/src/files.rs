@@ -14,5 +14,9 @@ pub const TWO_HISTORIES: &str = "two-histories";
 pub const LOST_END: &str = "lost-end";
 /// The retention, as users write it. Without this file, everything is kept.
 pub const RETENTION: &str = "retention";
+/// The number of voters up to which this node promotes learners. Without this file, it is the usual one.
+pub const VOTERS: &str = "voters";
+/// What a person has set for the space on this node.
+pub const SETTINGS: [&str; 2] = [RETENTION, VOTERS];
 /// The keys of the space's subjects. Whoever has them can read what the log says about these.
 pub const SUBJECT_KEYS: &str = "subjects.keys";

@@ -314,11 +314,12 @@ impl Folder {
         make(fresh)?;
         write_imported(fresh, name, id)?;
         write_json(&fresh.join(file), part)?;
-        let retention = self.root.join("spaces").join(name).join(files::RETENTION);
-        match fs::read(&retention) {
-            Ok(bytes) => write_new(&fresh.join(files::RETENTION), &bytes),
-            Err(_) => Ok(()),
+        for setting in files::SETTINGS {
+            if let Ok(bytes) = fs::read(self.root.join("spaces").join(name).join(setting)) {
+                write_new(&fresh.join(setting), &bytes)?;
+            }
         }
+        Ok(())
     }
 
     /// Returns the folder and the id of a space that must be there.

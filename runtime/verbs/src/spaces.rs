@@ -1,4 +1,4 @@
-//! `synod space create|ticket|join|leave|list|members|promote|remove|transfer|retain|recover`.
+//! `synod space create|ticket|join|leave|list|members|promote|remove|transfer|voters|retain|recover`.
 
 use super::create::Create;
 use super::members::show;
@@ -9,7 +9,7 @@ use clap::{Args, Subcommand};
 use serde_json::Value;
 use synod_api::{
     AgentBehind, JoinSpace, LeftSpace, MemberInfo, MemberRequest, Members, RetainRequest, Retained,
-    SpaceInfo, TicketInfo, TicketRequest,
+    SpaceInfo, TicketInfo, TicketRequest, VotersRequest,
 };
 use synod_cli::{Client, Failure, Global, Table, Verdict, encode, say, units};
 use synod_core::retention::Retention;
@@ -40,6 +40,8 @@ pub(crate) enum Space {
     Remove(Member),
     /// Transfer the leadership to a voter
     Transfer(Member),
+    /// Set how many members vote
+    Voters(Voters),
     /// Set how much of a space's log this node keeps
     Retain(Retain),
     /// Go on with a space alone, when most of its voters are lost for good
@@ -84,6 +86,19 @@ pub(crate) struct Leave {
     name: String,
 }
 
+/// The arguments of `voters`.
+#[derive(Debug, Args)]
+#[command(after_help = "\
+While this node leads, it promotes learners up to this number; without the setting, up to 3. If more members vote, it \
+takes the lead and makes learners of them, first of those that are away. With 1, no other member has to be there for a \
+write, but nothing can be written without this node, and only its disk is sure to have what was acknowledged.")]
+pub(crate) struct Voters {
+    /// The space
+    name: String,
+    /// From 1 to 7
+    voters: usize,
+}
+
 /// The arguments of `retain`.
 #[derive(Debug, Args)]
 #[command(after_help = "\
@@ -125,7 +140,9 @@ impl Space {
                 let members: Members = client.post("/v1/spaces/join", &join).await?;
                 if !observe && members.members.len() == 2 {
                     say(format_args!(
-                        "synod: with two members, both have to be there to write: with a third, any one may fail"
+                        "synod: once two members vote, both have to be there to write: with a third, any one may fail. If this \
+                         one is often away, `synod space voters {} 1` on the first keeps the vote there",
+                        members.space
                     ));
                 }
                 show(&members, global)
@@ -140,6 +157,10 @@ impl Space {
             Self::Promote(member) => member.change(&client, "promote", global).await,
             Self::Remove(member) => member.remove(&client, global).await,
             Self::Transfer(member) => member.change(&client, "transfer", global).await,
+            Self::Voters(Voters { name, voters }) => {
+                let path = format!("/v1/spaces/{}/voters", encode(&name));
+                show(&client.post(&path, &VotersRequest { voters }).await?, global)
+            }
             Self::Retain(Retain { name, retain }) => {
                 set_retention(&client, &name, retain, global).await
             }

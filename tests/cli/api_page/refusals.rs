@@ -226,6 +226,7 @@ pub(super) const REFUSALS: &[Refusal] = &[
         r#"{"understood": "recover local and lose what others have"}"#,
         "local",
     ),
+    ("POST /v1/spaces/{name}/voters", "/v1/spaces/local/voters", r#"{"voters": 1}"#, "local"),
     ("POST /v1/backup", "", r#"{"space": "x"}"#, "not_found"),
     ("POST /v1/spaces/restore", "", r#"{"name": ".", "from": "FOLDER/a.pl"}"#, "name"),
     ("POST /v1/spaces/restore", "", r#"{"name": "old", "from": "FOLDER/x"}"#, "not_found"),
@@ -233,6 +234,7 @@ pub(super) const REFUSALS: &[Refusal] = &[
     // These are last, since they create another space.
     ("POST /v1/spaces", "", r#"{"name": "news"}"#, ""),
     ("POST /v1/spaces", "", r#"{"name": "news"}"#, "exists"),
+    ("POST /v1/spaces/{name}/voters", "/v1/spaces/news/voters", r#"{"voters": 0}"#, "bad_request"),
     ("POST /v1/spaces/restore", "", r#"{"name": "news", "from": "FOLDER/x"}"#, "exists"),
     (
         "POST /v1/spaces/members/{what}",
@@ -318,6 +320,7 @@ pub(super) const ELSEWHERE: &[(&str, &[&str])] = &[
     ("POST /v1/spaces/{name}/recover", &["recovered", "refused", "unknown"]),
     ("POST /v1/spaces/{name}/leave", &["refused", "disk"]),
     ("POST /v1/spaces/{name}/retain", &["disk"]),
+    ("POST /v1/spaces/{name}/voters", &["observer", "refused", "disk"]),
     ("POST /v1/groups/join", &["full", "net", "disk"]),
     ("POST /v1/groups/part", &["disk"]),
     ("GET /v1/groups/members", &["net"]),

@@ -6,7 +6,7 @@
 //!   propose   = [2, token, 1, boot, attempt, first, [* command]]    commands for the leader to append
 //!   rejected  = [2, token, 2, boot, attempt, first, count, reason]  commands that were not appended:
 //!                                                                   0 busy, 1 not the leader, 2 too large
-//!   request   = [2, token, 3, boot, number, operation, member]      0 promote, 1 remove, 2 transfer to
+//!   request   = [2, token, 3, boot, number, operation, member]      0 promote, 1 remove, 2 transfer to, 3 demote
 //!   answer    = [2, token, 4, boot, number, null / tstr]            done, or the error
 //!   removed   = [2, token, 5, member, index]                        the receiver is no longer this member
 //!   recovered = [2, token, 6, generation]                           the space was recovered without the receiver
@@ -145,6 +145,8 @@ pub enum LeaderRequest {
     Remove(u64),
     /// Transfers the leadership to this member.
     Transfer(u64),
+    /// Makes this voter a learner.
+    Demote(u64),
 }
 
 /// Returns the token of frames from one peer to another, in a space with this key and generation.
@@ -209,6 +211,7 @@ impl Frame {
                     LeaderRequest::Promote(member) => (0, member),
                     LeaderRequest::Remove(member) => (1, member),
                     LeaderRequest::Transfer(member) => (2, member),
+                    LeaderRequest::Demote(member) => (3, member),
                 };
                 w.uint(*boot).uint(*number).uint(operation).uint(member);
             }
@@ -314,6 +317,7 @@ impl Frame {
                     0 => LeaderRequest::Promote(member),
                     1 => LeaderRequest::Remove(member),
                     2 => LeaderRequest::Transfer(member),
+                    3 => LeaderRequest::Demote(member),
                     _ => return Err(r.invalid("an unknown request")),
                 };
                 Self::LeaderRequest { boot, number, request }
@@ -365,10 +369,11 @@ mod tests {
         });
         let reason =
             prop::sample::select(&[Rejection::Busy, Rejection::NotLeader, Rejection::TooLarge]);
-        let request = (0..3u8, any::<u64>()).prop_map(|(operation, id)| match operation {
+        let request = (0..4u8, any::<u64>()).prop_map(|(operation, id)| match operation {
             0 => LeaderRequest::Promote(id),
             1 => LeaderRequest::Remove(id),
-            _ => LeaderRequest::Transfer(id),
+            2 => LeaderRequest::Transfer(id),
+            _ => LeaderRequest::Demote(id),
         });
         prop_oneof![
             vec(any::<u8>(), 0..40).prop_map(|bytes| Frame::Raft(bytes.into())),

@@ -2,7 +2,7 @@
 //!
 //! - An admitted node becomes a learner. Earlier members with the same peer id are removed, because the node has lost
 //!   their disk.
-//! - While there are fewer voters than [`TARGET_VOTERS`], learners that keep up become voters, two at a time if that
+//! - While there are fewer voters than the leader's target, learners that keep up become voters, two at a time if that
 //!   makes the number of voters odd: two voters are no safer than one, and stop as soon as either does.
 //! - Nothing demotes or removes a member because of a timeout.
 
@@ -13,8 +13,8 @@ use crate::time::Time;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-/// The number of voters that a space has if it has enough members.
-const TARGET_VOTERS: usize = 3;
+/// The number of voters that a space has if it has enough members, unless its leader is told otherwise.
+pub const TARGET_VOTERS: usize = 3;
 /// How long a learner has to keep up before it becomes a voter, if the number of voters becomes even.
 const PROMOTION_DELAY: Duration = Duration::from_secs(10);
 /// The same, if the number becomes odd: the group is safer for it at once.
@@ -46,6 +46,10 @@ pub(super) enum PlanError {
     Behind { id: u64, lag: u64 },
     #[error("{0} is the only voter: nobody would be left to decide anything")]
     OnlyVoter(u64),
+    #[error("{0} does not vote")]
+    NoVote(u64),
+    #[error("{0} leads: transfer the leadership first")]
+    Leads(u64),
     #[error("another change of the members is under way: try again in a moment")]
     UnderWay,
 }
@@ -68,6 +72,8 @@ pub(super) struct GroupStatus<'a> {
     pub(super) progress: &'a [Progress],
     /// The last entry in the leader's log.
     pub(super) last: u64,
+    /// The number of voters up to which learners are promoted.
+    pub(super) target: usize,
 }
 
 impl MembershipPlanner {
@@ -103,7 +109,7 @@ impl MembershipPlanner {
             let older: Vec<u64> = known.iter().filter(is_older).map(|(&id, _)| id).collect();
             return Some(change(members, &older, &[id], &[]));
         }
-        let lack = TARGET_VOTERS.saturating_sub(members.voters.len());
+        let lack = status.target.saturating_sub(members.voters.len());
         if lack == 0 {
             return None;
         }
@@ -158,6 +164,18 @@ pub(super) fn promote(id: u64, status: GroupStatus<'_>) -> Result<Plan, PlanErro
     Ok(change(members, &[], &[], &[id]))
 }
 
+/// Returns the change that makes a voter a learner on request.
+pub(super) fn demote(id: u64, leader: u64, status: GroupStatus<'_>) -> Result<Plan, PlanError> {
+    check(id, status)?;
+    if !status.members.voters.contains(&id) {
+        return Err(PlanError::NoVote(id));
+    }
+    if id == leader {
+        return Err(PlanError::Leads(id));
+    }
+    Ok(change(status.members, &[], &[id], &[]))
+}
+
 /// Returns the change that removes a member on request.
 pub(super) fn remove(id: u64, status: GroupStatus<'_>) -> Result<Plan, PlanError> {
     check(id, status)?;
@@ -193,6 +211,7 @@ fn change(members: &Members, removed: &[u64], learners: &[u64], voters: &[u64]) 
     }
     for &id in learners {
         changes.push(MemberChange::Learner(id));
+        configure.voters.remove(&id);
         configure.learners.insert(id);
     }
     for &id in voters {
@@ -242,7 +261,8 @@ mod tests {
     ) -> Option<Vec<MemberChange>> {
         let progress = progress(reached);
         let (membership, progress) = (state.membership(), &progress[..]);
-        let status = GroupStatus { membership, members, progress, last: 5_000 };
+        let status =
+            GroupStatus { membership, members, progress, last: 5_000, target: TARGET_VOTERS };
         planner.plan(Time::from_millis(millis), status).map(|plan| plan.changes)
     }
 
@@ -313,9 +333,39 @@ mod tests {
         let (membership, members, progress) =
             (state.membership(), &raft, progress(&[(2, 0), (3, 0)]));
         for millis in [0, 2_000, 20_000] {
-            let status = GroupStatus { membership, members, progress: &progress, last: 5 };
+            let status =
+                GroupStatus { membership, members, progress: &progress, last: 5, target: 3 };
             assert_eq!(planner.plan(Time::from_millis(millis), status), None);
         }
+    }
+
+    #[test]
+    fn learners_are_promoted_up_to_the_target() {
+        let mut state = space(&[("a", 0), ("b", 0), ("c", 0), ("d", 0), ("e", 0)]);
+        let configure = Configure { learners: [2, 3, 4, 5].into(), ..Configure::default() };
+        state.apply(0, &Command::Configure(configure).encode());
+        let (raft, progress) =
+            (members(&[1], &[2, 3, 4, 5]), progress(&[(2, 5), (3, 5), (4, 5), (5, 5)]));
+        let (membership, members, progress) = (state.membership(), &raft, &progress[..]);
+        let promoted = |target| {
+            let mut planner = MembershipPlanner::default();
+            let status = GroupStatus { membership, members, progress, last: 5, target };
+            assert_eq!(planner.plan(Time::ZERO, status), None);
+            planner.plan(Time::from_millis(99_000), status).map_or(0, |plan| plan.changes.len())
+        };
+        assert_eq!([1, 2, 3, 5, 7].map(promoted), [0, 1, 2, 4, 4]);
+    }
+
+    #[test]
+    fn a_voter_that_does_not_lead_can_be_demoted() {
+        let state = space(&[("a", 0), ("b", 0), ("c", 0)]);
+        let (membership, members) = (state.membership(), &members(&[1, 2], &[3]));
+        let status = GroupStatus { membership, members, progress: &[], last: 5, target: 1 };
+        assert_eq!(demote(1, 1, status), Err(PlanError::Leads(1)));
+        assert_eq!(demote(3, 1, status), Err(PlanError::NoVote(3)));
+        let Plan { changes, configure } = demote(2, 1, status).unwrap();
+        assert_eq!(changes, [MemberChange::Learner(2)]);
+        assert_eq!((configure.voters, configure.learners), ([1].into(), [2, 3].into()));
     }
 
     #[test]
@@ -324,7 +374,7 @@ mod tests {
         let raft = members(&[1], &[2]);
         let progress = progress(&[(2, 3_000)]);
         let (membership, members, progress) = (state.membership(), &raft, &progress[..]);
-        let status = |last| GroupStatus { membership, members, progress, last };
+        let status = |last| GroupStatus { membership, members, progress, last, target: 3 };
         assert_eq!(promote(9, status(0)), Err(PlanError::NoMember(9)));
         assert_eq!(promote(1, status(0)), Err(PlanError::Votes(1)));
         assert_eq!(promote(3, status(0)), Err(PlanError::NotYet(3)));

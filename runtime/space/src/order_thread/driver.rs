@@ -139,6 +139,10 @@ impl SequencerDriver for OrderDriver {
         }
     }
 
+    fn target_voters(&self) -> usize {
+        self.shared.target_voters()
+    }
+
     fn retention(&self) -> Retention {
         self.shared.retention()
     }

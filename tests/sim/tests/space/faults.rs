@@ -324,7 +324,9 @@ impl World {
             0..3 => some(&voters, n).map(LeaderRequest::Transfer),
             3..5 if voters.len() < MAX_VOTERS => some(&learners, n).map(LeaderRequest::Promote),
             5 if voters.len() > 2 && self.may_lose_a_voter() => {
-                some(&voters, n).map(LeaderRequest::Remove)
+                let ask =
+                    if self.rng.one_in(3) { LeaderRequest::Demote } else { LeaderRequest::Remove };
+                some(&voters, n).map(ask)
             }
             6 => some(&learners, n).map(LeaderRequest::Remove),
             7 => return self.change_tickets(m),

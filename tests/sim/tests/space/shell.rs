@@ -224,6 +224,10 @@ impl SequencerDriver for Shell {
         self.effects.push(Effect::Fetch { reader, first, last, max_bytes });
     }
 
+    fn target_voters(&self) -> usize {
+        synod_core::group::TARGET_VOTERS
+    }
+
     fn retention(&self) -> Retention {
         self.retention
     }

@@ -135,6 +135,7 @@ impl<T, A> Coordinator<T, A> {
         let status = status(cx, &progress);
         let plan = match request {
             LeaderRequest::Promote(id) => planner::promote(id, status),
+            LeaderRequest::Demote(id) => planner::demote(id, self.me.member, status),
             LeaderRequest::Remove(id) => planner::remove(id, status),
             LeaderRequest::Transfer(to) => return self.transfer_leadership(cx, to, requester),
         };
@@ -235,5 +236,5 @@ impl<T, A> Coordinator<T, A> {
 
 fn status<'a, T>(cx: &Context<'a, T>, progress: &'a [Progress]) -> GroupStatus<'a> {
     let (membership, members) = (cx.membership, cx.raft.members());
-    GroupStatus { membership, members, progress, last: cx.raft.last() }
+    GroupStatus { membership, members, progress, last: cx.raft.last(), target: cx.target_voters }
 }

@@ -101,6 +101,8 @@ pub struct Context<'a, T> {
     pub raft: &'a dyn RaftStatus,
     /// The members, according to what has been applied.
     pub membership: &'a Membership,
+    /// The number of voters up to which this node promotes learners while it leads.
+    pub target_voters: usize,
     /// This node's pending proposals.
     pub own: &'a mut Proposals<T>,
 }

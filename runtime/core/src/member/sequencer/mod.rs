@@ -69,6 +69,8 @@ pub trait SequencerDriver: Sized {
     /// Reads old entries, and passes them back as [`Input::Fetched`].
     fn fetch(&mut self, first: u64, last: u64, max_bytes: u64);
 
+    /// The number of voters up to which learners are promoted while this node leads.
+    fn target_voters(&self) -> usize;
     /// How much of the history is kept.
     fn retention(&self) -> Retention;
     /// The snapshots on the disk, newest first. `None` if they cannot be listed.
@@ -549,8 +551,9 @@ impl<D: SequencerDriver> Sequencer<D> {
     fn pass_to_coordinator(&mut self, driver: &mut D, input: group::Input<D::Pending, D::Reply>) {
         let (now, wall, membership) = (driver.now(), driver.wall_clock(), driver.membership());
         let (raft, coordinator) = (&self.order, &mut self.coordinator);
+        let (membership, target_voters) = (&*membership, driver.target_voters());
         driver.proposals(|own| {
-            let mut context = Context { now, wall, raft, membership: &membership, own };
+            let mut context = Context { now, wall, raft, membership, target_voters, own };
             coordinator.handle(&mut context, input);
         });
     }
@@ -558,8 +561,9 @@ impl<D: SequencerDriver> Sequencer<D> {
     fn show_progress(&self, driver: &mut D) {
         let (now, membership) = (driver.now(), driver.membership());
         let (raft, coordinator) = (&self.order, &self.coordinator);
+        let (membership, target_voters) = (&*membership, driver.target_voters());
         let progress = driver.proposals(|own| {
-            coordinator.progress(&Context { now, wall: 0, raft, membership: &membership, own })
+            coordinator.progress(&Context { now, wall: 0, raft, membership, target_voters, own })
         });
         let silence = |member| coordinator.silence(member, now);
         driver.show_progress(&progress, raft.last().index, silence);

@@ -1,0 +1,72 @@
+//! Setting the number of a space's voters on a person's request.
+
+use super::Node;
+use std::time::Duration;
+use synod_api::{ErrorBody, MemberInfo, Members, error};
+use synod_core::group::{LeaderRequest, TARGET_VOTERS};
+use synod_core::order::MAX_VOTERS;
+use synod_space::{OBSERVER_ERROR, Space};
+use tokio::task::spawn_blocking;
+use tokio::time::{Instant, sleep};
+
+/// How long demotions are tried. A leader refuses one until it has applied the one before.
+const DEMOTE_TIMEOUT: Duration = Duration::from_secs(10);
+const RETRY_DELAY: Duration = Duration::from_millis(50);
+
+impl Node {
+    /// Sets how many members of a space vote while this node leads. If more do, it takes the lead and demotes them.
+    pub async fn set_voters(&self, name: &str, voters: usize) -> Result<Members, ErrorBody> {
+        let space = self.shared_space(Some(name))?;
+        if space.is_observed() {
+            return Err(error("observer", OBSERVER_ERROR));
+        }
+        if !(1..=MAX_VOTERS).contains(&voters) {
+            let text = format!("a space has 1 to {MAX_VOTERS} voters, not {voters}");
+            return Err(error("bad_request", text));
+        }
+        let members = self.members(Some(name)).await?.members;
+        let Some(me) = members.iter().find(|member| member.is_here && member.part == "voter")
+        else {
+            let text = "this node does not vote: run this on one that is to go on voting, or `synod space promote` \
+                        this one first";
+            return Err(error("refused", text));
+        };
+        // Another leader would promote the demoted again.
+        if surplus(&members, voters).is_some() {
+            let led = space.ask(LeaderRequest::Transfer(me.id)).await;
+            led.map_err(|why| error("refused", why))?;
+        }
+        let setting = space.clone();
+        let set = spawn_blocking(move || setting.set_target_voters(voters)).await;
+        set.map_err(|e| error("disk", e.to_string()))?.map_err(|e| error("disk", e.to_string()))?;
+        let mut members = self.demote_surplus(&space, voters).await?;
+        if ![1, TARGET_VOTERS].contains(&voters) {
+            members.remarks.push(format!(
+                "this holds while this node leads: run `synod space voters {name} {voters}` on the other voters, too"
+            ));
+        }
+        Ok(members)
+    }
+
+    async fn demote_surplus(&self, space: &Space, voters: usize) -> Result<Members, ErrorBody> {
+        let deadline = Instant::now() + DEMOTE_TIMEOUT;
+        loop {
+            let members = self.members(Some(space.name())).await?;
+            let Some(id) = surplus(&members.members, voters) else { return Ok(members) };
+            if let Err(why) = space.ask(LeaderRequest::Demote(id)).await {
+                if Instant::now() >= deadline {
+                    return Err(error("refused", format!("member {id} still votes: {why}")));
+                }
+                sleep(RETRY_DELAY).await;
+            }
+        }
+    }
+}
+
+/// Returns the voter to demote next. Those that are away go first, so that the others remain a majority.
+fn surplus(members: &[MemberInfo], target: usize) -> Option<u64> {
+    let voters = members.iter().filter(|member| member.part == "voter");
+    let is_too_many = voters.clone().count() > target;
+    let others = voters.filter(|voter| is_too_many && !voter.is_here);
+    others.max_by_key(|voter| (!voter.is_connected, voter.id)).map(|voter| voter.id)
+}

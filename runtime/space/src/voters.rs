@@ -1,0 +1,39 @@
+//! How many voters a space gets while this node leads: a setting in a text file in the space's folder.
+
+use super::replace_file::replace_file;
+use super::{OpenSpaceError, Space};
+use std::io;
+use synod_core::group::TARGET_VOTERS;
+use synod_core::log::disk::DiskError;
+use synod_core::order::MAX_VOTERS;
+use synod_store::FsDisk;
+use synod_store::files::VOTERS;
+
+/// Reads the setting.
+pub(super) fn read(disk: &FsDisk) -> Result<usize, OpenSpaceError> {
+    let path = disk.root().join(VOTERS);
+    let why = match std::fs::read_to_string(&path) {
+        Ok(text) => match text.trim().parse() {
+            Ok(voters @ 1..=MAX_VOTERS) => return Ok(voters),
+            _ => format!("this is no number from 1 to {MAX_VOTERS}"),
+        },
+        Err(e) if e.kind() == io::ErrorKind::NotFound => return Ok(TARGET_VOTERS),
+        Err(e) => e.to_string(),
+    };
+    Err(OpenSpaceError::Voters { path, why })
+}
+
+impl Space {
+    /// The number of voters up to which this node promotes learners while it leads.
+    pub fn target_voters(&self) -> usize {
+        self.inner.shared.target_voters()
+    }
+
+    /// Changes that number. Blocks.
+    pub fn set_target_voters(&self, voters: usize) -> Result<(), DiskError> {
+        let shared = &self.inner.shared;
+        replace_file(shared.disk(), VOTERS, format!("{voters}\n").as_bytes())?;
+        shared.set_target_voters(voters);
+        Ok(())
+    }
+}
