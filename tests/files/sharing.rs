@@ -183,6 +183,32 @@ fn a_removed_node_says_that_the_members_may_not_find_what_it_shares() {
 }
 
 #[test]
+fn a_node_that_a_recovery_has_left_out_serves_the_former_members_no_longer() {
+    let [server, lost, other] = ["server", "lost", "other"].map(Peer::new);
+    server.found_with(&lost);
+    server.world.run_ok(["space", "voters", "team", "1"]);
+    let ticket = server.world.run_ok(["space", "ticket", "team"]);
+    other.world.run_ok(["space", "join", ticket.trim()]);
+    for name in ["before", "after"] {
+        other.share(name, name.as_bytes(), "--space team");
+    }
+    lost.connect(&other.address());
+    wait_for("the file", || lost.file("get before").code == 0);
+    // The recovery drops the only voter, and is made by a fourth node.
+    let heir = Peer::new("heir");
+    heir.world.run_ok(["space", "join", ticket.trim()]);
+    server.world.run_ok(["broadcast", "last"]);
+    server.node.down();
+    let words = "recover team and lose what others have";
+    let recover = || heir.world.run(["space", "recover", "team", "--understood", words]);
+    wait_for("the recovery", || recover().stderr.contains("go on trusting each other"));
+    heir.connect(&other.address());
+    let members = || other.node.get("/v1/spaces/members?space=team");
+    wait_for("it to be told", || members()["gone_on"] == 1);
+    assert_ne!(lost.file("get after").code, 0);
+}
+
+#[test]
 fn several_peers_send_at_once_each_at_its_rate() {
     let (givers, taker) = (["a", "b", "c"].map(Peer::new), Peer::new("d"));
     let bytes = noise(12 * MIB);

@@ -37,7 +37,7 @@ pub(crate) fn may_have<'a>(
 pub(crate) fn may_offer(net: &Net, peer: PeerId, audience: &Audience) -> bool {
     let has_both = |id: &[u8; 32]| {
         let space = net.spaces().into_iter().find(|space| space.id() == *id);
-        space.is_some_and(|space| space.membership().of_peer(&peer.to_bytes()).is_some())
+        space.is_some_and(|space| space.admits(&peer.to_bytes()))
     };
     admits(audience, has_both, |group| net.is_in_group(net.me(), group))
 }

@@ -9,7 +9,7 @@ use synod_net::Net;
 pub(crate) fn space_shared_with(peer: PeerId, id: &str, net: &Net) -> io::Result<[u8; 32]> {
     let id = fixed(id).ok_or_else(|| io::Error::other("a malformed id"))?;
     let space = net.spaces().into_iter().find(|space| space.id() == id);
-    if space.is_none_or(|space| space.membership().of_peer(&peer.to_bytes()).is_none()) {
+    if space.is_none_or(|space| !space.admits(&peer.to_bytes())) {
         return Err(io::Error::other("it is no member of a space here"));
     }
     Ok(id)

@@ -117,7 +117,7 @@ pub(super) async fn serve(net: &Net, peer: PeerId, mut stream: Stream) -> io::Re
     let member = net.routes.space_of(peer, &token);
     // A removed member still knows the key of the others.
     let id = peer.to_bytes();
-    let member = member.filter(|space| space.membership().of_peer(&id).is_some());
+    let member = member.filter(|space| space.admits(&id));
     let answer = match (member, request.gives) {
         (Some(space), true) => {
             let keys = with_timeout(read_message(&mut stream, MAX_KEYS_BYTES)).await?;

@@ -48,13 +48,12 @@ impl Rights {
         self.scope().is_none_or(|scope| scope.has_agent(name))
     }
 
-    /// Whether they include the agents of a space. They end as soon as the peer is removed from the space.
+    /// Whether they include the agents of a space. They end as soon as the peer or this node is out of the space.
     pub fn cover(&self, space: &Space) -> bool {
         match self {
             Self::Own => true,
             Self::Peer { peer, spaces } => {
-                spaces.contains(&space.id())
-                    && space.membership().of_peer(&peer.to_bytes()).is_some()
+                spaces.contains(&space.id()) && space.admits(&peer.to_bytes())
             }
             Self::Within(within) => within.1.space == space.name() && within.0.cover(space),
         }

@@ -69,6 +69,13 @@ impl Node {
         drop(tokio::time::timeout(JOIN_TIMEOUT, leads).await);
         let mut members = self.members(Some(name)).await?;
         members.remarks.extend(super::removing::open_tickets(&space, true));
+        let dropped = members.recovered.as_ref().map(|it| &it.dropped[..]).unwrap_or_default();
+        if dropped.len() > 1 {
+            members.remarks.push(format!(
+                "the former members go on trusting each other, also with files and private networks, until each has heard \
+                 of this or has left. If one was stolen, run `synod space leave {name}` on the others at once"
+            ));
+        }
         Ok(members)
     }
 

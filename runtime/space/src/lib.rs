@@ -118,6 +118,8 @@ struct Inner {
     meter: Meter,
     latency: Latency,
     was_sole_voter: bool,
+    /// Whether the space is this node's alone, whatever members its log names.
+    is_alone: bool,
 }
 
 impl Space {
@@ -195,9 +197,24 @@ impl Space {
         }
     }
 
+    /// Whether the space is this node's alone. Its log may name members all the same: those of where it was exported.
+    pub fn is_alone(&self) -> bool {
+        self.inner.is_alone
+    }
+
     /// The membership, according to what this node has applied.
     pub fn membership(&self) -> Arc<Membership> {
-        self.inner.shared.membership()
+        if self.is_alone() { Arc::default() } else { self.inner.shared.membership() }
+    }
+
+    /// Whether this node knows that the space goes on without it. It hears of no further removal then.
+    pub fn is_left_behind(&self) -> bool {
+        self.superseded_by().is_some() || self.inner.shared.removed_at().is_some()
+    }
+
+    /// Whether a peer may have what is for members.
+    pub fn admits(&self, peer: &[u8]) -> bool {
+        !self.is_left_behind() && self.membership().of_peer(peer).is_some()
     }
 
     /// How often the space was recovered by hand.

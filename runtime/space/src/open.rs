@@ -458,6 +458,7 @@ impl OpenSpace {
             meter: Default::default(),
             latency: Default::default(),
             was_sole_voter: false,
+            is_alone: self.me.peer.is_empty(),
         };
         Parts { inner, inputs, disk, writer, apply_thread }
     }

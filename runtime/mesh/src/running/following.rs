@@ -119,7 +119,12 @@ impl Running {
         let led = self.lead_to(view.members.clone()).await;
         *lock(&self.members) = view.members;
         if !view.is_member {
-            let text = format!("this node is no member of the space {}", space.name());
+            let recovered = if space.superseded_by().is_some() {
+                ", which was recovered without it"
+            } else {
+                ""
+            };
+            let text = format!("this node is no member of the space {}{recovered}", space.name());
             return Err(error("removed", text));
         }
         let config = self.current_config();
@@ -161,7 +166,7 @@ impl Running {
     async fn view(&self, net: &Net, space: &Space) -> Option<View> {
         let (_, claims) = read_claims(space, &self.config.name).await?;
         let membership = space.membership();
-        let is_member = membership.of_peer(&self.me.to_bytes()).is_some();
+        let is_member = space.admits(&self.me.to_bytes());
         let mut view =
             View { members: Vec::new(), own: None, first: None, is_stale: false, is_member };
         for mut claim in claims.into_iter().map(|claimed| claimed.claim) {
