@@ -2,7 +2,7 @@
 
 use crate::disk::{fill, on_disk_of, with_mounts};
 use crate::group::{Group, MAX_FAILOVER_TIME, Place, SPACE, ticket, time_until};
-use crate::world::{SetOnDrop, World};
+use crate::world::{SetOnDrop, World, wait_for};
 use serde_json::{Value, json};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Instant;
@@ -159,4 +159,66 @@ fn another_program_under_a_held_name_is_refused_and_the_same_one_stands_by() {
     let standing = three.node().wait_agent("seen", |agent| agent["state"] == "standby");
     assert_eq!(standing["why"], "runs on node alpha");
     assert_eq!(one.node().agent("seen")["state"], "running");
+}
+
+#[test]
+fn a_standby_takes_over_with_a_new_program_and_not_with_one_that_was_replaced() {
+    let fee = |version: &str| {
+        format!(
+            ":- use_module(library(synod)).\n:- replicated(fee/2).\non(event(_, _, f(I))) :- assertz(fee(I, {version}))."
+        )
+    };
+    let mut group = Group::of_three_with("fee", &fee("old"));
+    let holder = group.holder("fee");
+    let (second, third) = ((holder + 1) % 3, (holder + 2) % 3);
+    let is_waiting = |place: &Place| {
+        let why =
+            place.node().wait_agent("fee", |agent| agent["state"] == "waiting")["why"].clone();
+        why.as_str().unwrap().contains("has changed its program")
+    };
+    group.places[third].down();
+    group.places[holder].world.program("fee.pl", &fee("new"));
+    let reloaded = group.places[holder].world.run(["agent", "reload", "fee"]);
+    assert!(reloaded.code == 0 && reloaded.stderr.contains("stands by on"), "{reloaded:?}");
+    assert!(is_waiting(&group.places[second]));
+    // This one was away meanwhile.
+    group.places[third].start();
+    wait_for("it to know", || is_waiting(&group.places[third]));
+
+    group.places[holder].down();
+    wait_for("a quorum", || group.places[second].world.run(["facts", "fee/2"]).code == 1);
+    group.places[second].world.run_ok(["broadcast", "f(1)"]);
+    group.places[second].world.program("fee.pl", &fee("new"));
+    group.places[second].node().wait_query("fee", "fee(1, _)");
+    assert_eq!(group.places[second].node().query("fee", "fee(1, X)"), ["X = new"]);
+
+    group.places[holder].world.program("fee.pl", &fee("newer"));
+    let standby =
+        group.places[holder].start().wait_agent("fee", |agent| agent["state"] == "standby");
+    assert!(standby["why"].as_str().unwrap().ends_with("with another program"), "{standby}");
+    group.places[second].down();
+    assert_eq!(group.holder("fee"), holder);
+}
+
+#[test]
+fn the_agent_of_a_shared_space_goes_on_where_its_log_is_imported() {
+    let group = Group::of_three_with("seen", SEEN);
+    let place = &group.places[group.holder("seen")];
+    place.node().broadcast("e(1)");
+    place.node().wait_query("seen", "seen(1, 1)");
+    let world = World::new();
+    let export = world.path().join("shared.cbor");
+    place.world.run_ok(["log", "export", export.to_str().unwrap()]);
+    world.run_ok(["log", "import", export.to_str().unwrap()]);
+    let node = world.up_with("seen", SEEN);
+    node.broadcast("e(1)");
+    node.wait_query("seen", "seen(1, 2)");
+    world.run_ok([
+        "rebuild",
+        "seen",
+        &world.program("new.pl", &SEEN.replace("N0+1", "N0+2")),
+        "--swap",
+    ]);
+    assert_eq!(node.query("seen", "seen(1, N)"), ["N = 4"]);
+    node.down();
 }

@@ -281,7 +281,14 @@ impl Agents {
     /// subscriptions go on.
     pub async fn reload(&self, name: &str) -> Result<Reloaded, ErrorBody> {
         let agent = self.agent(name)?;
-        if let Some(result) = self.load(&agent, LoadReason::Reload).await {
+        if let Some(mut result) = self.load(&agent, LoadReason::Reload).await {
+            // Instances of mode `each` have other names in the space.
+            let is_the_one = agent.status.held().is_some_and(|(held, _)| held == name);
+            if let Some(reloaded) = result.as_mut().ok().filter(|it| it.is_new_epoch && is_the_one)
+            {
+                let file = agent.definition.program.display().to_string();
+                reloaded.warnings.extend(self.warn_of_standbys(name, &file, &agent.space));
+            }
             return result.map_err(|e| {
                 let message = format!("{}; the program from before goes on", e.message);
                 ErrorBody { message, ..e }

@@ -13,6 +13,7 @@ mod letter_room;
 mod modules;
 mod reclaim;
 mod retries;
+mod shared_program;
 mod standby;
 mod start;
 mod takeover;
@@ -70,6 +71,7 @@ struct Task {
     is_standby: bool,
     /// The program that the claim of the epoch describes.
     claimed: Loaded,
+    shared_program: shared_program::SharedProgram,
     seq: u64,
     cursor: Position,
     scan: Scan,

@@ -151,25 +151,29 @@ impl Agents {
         let mut info = self.start_for(space.clone(), run, StartReason::Requested).await?;
         self.release_rebuild(space, name).await;
         info.warnings.extend(warnings);
-        info.warnings.extend(self.warn_of_standbys(&info, space));
+        info.warnings.extend(self.warn_of_standbys(&info.name, &info.program, space));
         Ok(info)
     }
 
-    /// Returns a warning if an agent that was just rebuilt stands by on other nodes, whose programs stay as they are.
-    fn warn_of_standbys(&self, agent: &AgentInfo, space: &Space) -> Option<Problem> {
+    /// Returns a warning if an agent that has just got another program stands by on other nodes, whose files stay as they are.
+    pub(crate) fn warn_of_standbys(
+        &self,
+        name: &str,
+        file: &str,
+        space: &Space,
+    ) -> Option<Problem> {
         let others = self.context.net()?.nodes_where(|record| {
             let is_here = |n: usize| record.spaces.get(n).is_some_and(|of| of.id == space.id());
             let mut agents = record.agents.iter();
             record.node != self.context.node
-                && agents.any(|known| known.name == agent.name && known.space.is_some_and(is_here))
+                && agents.any(|known| known.name == name && known.space.is_some_and(is_here))
         });
         let others: Vec<String> = others.into_iter().map(|place| place.node).collect();
         let text = format!(
-            "{} stands by on {}, and takes over there only with this program: run it there, too",
-            agent.name,
+            "{name} stands by on {}, and takes over there only with this program: change it there, too",
             others.join(", ")
         );
-        (!others.is_empty()).then(|| warning(&agent.program, text))
+        (!others.is_empty()).then(|| warning(file, text))
     }
 }
 

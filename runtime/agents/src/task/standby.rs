@@ -2,13 +2,15 @@
 //! that started it with the same program stand by with the program loaded, and take over when no node holds it.
 //!
 //! The log says which node is the holder. A node that stops an agent releases it, and the leader does so for a node
-//! that is gone. If two nodes claim the agent at the same time, only the first claim after an epoch is accepted.
+//! that is gone. If two nodes claim the agent at the same time, only the first claim after an epoch is accepted. A node
+//! whose program the agent has left behind claims nothing: it would write the facts that the change was to prevent.
 
 use super::takeover::{NextEngine, send_result};
 use super::{Task, next_request};
 use crate::claim::claim_after;
 use crate::context::Context;
 use crate::engine::Engine;
+use crate::load::hash_of;
 use crate::program::{LoadError, Loaded};
 use crate::rebuilder::overtaken;
 use crate::rebuilt::is_outdated;
@@ -25,38 +27,52 @@ const MIN_CHECK_INTERVAL: Duration = Duration::from_millis(50);
 /// The longest interval between two checks of the holder.
 const MAX_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
-/// Which node runs an agent, and whether this one's program is from before a rebuild.
+/// Which node runs an agent, and whether this one's program may.
 pub(super) enum Holder {
     /// No other node, since this epoch.
-    Free { epoch: u64, is_outdated: bool },
+    Free { epoch: u64, outdated: Option<Outdated> },
     /// Another node.
-    Node { node: String, program: [u8; 32], is_outdated: bool },
+    Node { node: String, program: [u8; 32], outdated: Option<Outdated> },
+}
+
+/// Why a node's program may not take an agent over.
+#[derive(Clone, Copy)]
+pub(super) enum Outdated {
+    /// It is from before a rebuild.
+    Rebuilt,
+    /// It has been the agent's, and another node has put this one in its place.
+    Replaced([u8; 32]),
 }
 
 /// Returns which node runs an agent, as far as the log is applied here, or `None` if the space is closed. What this
-/// node held before it was started again is free.
+/// node held before it was started again is free. `last_shared` is the last program here that was the agent's.
 pub(super) async fn holder(
     context: &Context,
     space: &Space,
     agent: &str,
     loaded: &Loaded,
+    last_shared: Option<[u8; 32]>,
 ) -> Option<Holder> {
-    let (name, node) = (agent.to_owned(), context.node.clone());
+    let (name, node, is_alone) = (agent.to_owned(), context.node.clone(), space.is_alone());
     let (mode, program) = (loaded.mode, loaded.program);
     let look = space.read_state(move |state| {
-        let is_outdated = is_outdated(state, &name, &node, program);
+        let rebuilt = is_outdated(state, &name, &node, program).then_some(Outdated::Rebuilt);
         let Some(agent) = state.agents().get(&name) else {
-            return Holder::Free { epoch: 0, is_outdated };
+            return Holder::Free { epoch: 0, outdated: rebuilt };
         };
+        let members = state.membership().members();
+        let is_shared = mode == Mode::One && !is_alone && members.len() > 1;
+        let is_replaced = is_shared && last_shared == Some(program) && agent.program != program;
+        let outdated = rebuilt.or(is_replaced.then_some(Outdated::Replaced(agent.program)));
         // A node that is no member holds nothing, such as the one that an imported space comes from.
-        let is_member = |holder: &String| {
-            state.membership().members().values().any(|member| member.node == *holder)
-        };
+        let is_member = |holder: &String| members.values().any(|member| member.node == *holder);
         match &agent.holder {
-            Some(holder) if *holder != node && mode == Mode::One && is_member(holder) => {
-                Holder::Node { node: holder.clone(), program: agent.program, is_outdated }
+            Some(holder)
+                if *holder != node && mode == Mode::One && !is_alone && is_member(holder) =>
+            {
+                Holder::Node { node: holder.clone(), program: agent.program, outdated }
             }
-            _ => Holder::Free { epoch: agent.epoch, is_outdated },
+            _ => Holder::Free { epoch: agent.epoch, outdated },
         }
     });
     look.await
@@ -79,17 +95,29 @@ impl Task {
     /// Stands by until this node holds the agent. Returns `None` if the agent is to end.
     pub(super) async fn stand_by(&mut self, mut engine: Engine) -> Option<Engine> {
         let mut applied = self.space.feed().follow();
-        let mut known = None;
+        let (mut known, mut tried) = (None, None);
         loop {
-            let held = holder(&self.context, &self.space, &self.agent, &self.claimed).await?;
+            let last_shared = self.shared_program.get();
+            let held =
+                holder(&self.context, &self.space, &self.agent, &self.claimed, last_shared).await?;
             // The holder has been sent these too: after a takeover they would be handled a second time.
             if known.is_some() || matches!(held, Holder::Node { .. }) {
                 self.handle.mailbox.remove(is_for_all);
             }
             match held {
-                Holder::Free { is_outdated: true, .. } | Holder::Node { is_outdated: true, .. } => {
-                    self.say_outdated();
+                Holder::Free { outdated: Some(why), .. }
+                | Holder::Node { outdated: Some(why), .. } => {
                     known = None;
+                    // Once only, since a file that does not load would start an engine at each look.
+                    if let Outdated::Replaced(program) = why
+                        && tried != Some(program)
+                        && hash_of(&self.definition.program).await.is_ok_and(|here| here == program)
+                    {
+                        tried = Some(program);
+                        self.reload_standby(&mut engine, None).await;
+                        continue;
+                    }
+                    self.say_outdated(why);
                 }
                 Holder::Free { epoch, .. } => match self.take_over(epoch).await {
                     Ok(()) => return Some(engine),
@@ -104,11 +132,16 @@ impl Task {
                         known = None;
                     }
                 },
-                Holder::Node { node, .. } => {
-                    if known.as_ref() != Some(&node) {
-                        self.log("info", &format!("node {node} runs it: this one stands by"));
-                        self.status().set_standby(&node, engine.pid);
-                        known = Some(node);
+                Holder::Node { node, program, .. } => {
+                    let is_same = program == self.claimed.program;
+                    let runs = if is_same { node } else { format!("{node}, with another program") };
+                    if is_same {
+                        self.shared_program.set(program).await;
+                    }
+                    if known.as_ref() != Some(&runs) {
+                        self.log("info", &format!("it stands by: the agent runs on node {runs}"));
+                        self.status().set_standby(&runs, engine.pid);
+                        known = Some(runs);
                     }
                 }
             }
@@ -136,11 +169,15 @@ impl Task {
         }
     }
 
-    fn say_outdated(&self) {
+    fn say_outdated(&self, outdated: Outdated) {
         let (name, program) = (&self.definition.name, self.definition.program.display());
-        let why = match &self.definition.options.rebuild {
-            Some(of) => overtaken(&of.agent),
-            None => format!(
+        let why = match (&self.definition.options.rebuild, outdated) {
+            (Some(of), _) => overtaken(&of.agent),
+            (None, Outdated::Replaced(_)) => format!(
+                "another node has changed its program, so it does not take over here: put the same into {program}, \
+                 where it is found by itself"
+            ),
+            (None, Outdated::Rebuilt) => format!(
                 "its facts were rebuilt by another program than {program}, so it does not take over here: `synod agent \
                  stop {name}`, then `synod run FILE --agent {name}` with the new one"
             ),
@@ -241,6 +278,7 @@ impl Task {
         let node = &self.context.node;
         let claimed = claim_after(&self.space, node, &self.agent, &self.claimed, epoch).await?;
         (self.epoch, self.cursor) = claimed;
+        self.shared_program.set(self.claimed.program).await;
         (self.seq, self.is_standby) = (0, false);
         self.reset();
         self.log("info", &format!("it runs here, in epoch {}", self.epoch));

@@ -2,6 +2,7 @@
 
 use super::Task;
 use super::failures::Failures;
+use super::shared_program::SharedProgram;
 use super::standby::{self, Holder};
 use crate::claim::claim_after;
 use crate::context::AgentHandle;
@@ -25,6 +26,8 @@ struct Wish {
     is_requested: bool,
     /// Whether it is to begin in the past, as only an agent can that the space does not know.
     is_new: bool,
+    /// The last program here that was the agent's.
+    last_shared: Option<[u8; 32]>,
 }
 
 impl Agents {
@@ -45,7 +48,8 @@ impl Agents {
             None => self.context.cursor_index(&definition.name, space).await,
         });
         let is_new = begins_at.is_some() && definition.options.rebuild.is_none();
-        let wish = Wish { is_requested, is_new };
+        let mut shared_program = SharedProgram::read(&self.context, space, &definition.name);
+        let wish = Wish { is_requested, is_new, last_shared: shared_program.get() };
         let (engine, loaded, agent) = tokio::select! {
             loaded = self.load_first(handle, wish) => loaded?,
             () = self.context.wait_for_stop() => {
@@ -60,7 +64,7 @@ impl Agents {
         let (epoch, cursor, is_standby) = loop {
             let epoch = match self.holder_for(space, &agent, &loaded, wish).await? {
                 Holder::Node { .. } => break (0, Position::default(), true),
-                Holder::Free { is_outdated: true, .. } if !is_requested => {
+                Holder::Free { outdated: Some(_), .. } if !is_requested => {
                     break (0, Position::default(), true);
                 }
                 Holder::Free { epoch, .. } => epoch,
@@ -78,6 +82,10 @@ impl Agents {
                 Err(why) => refused = Some((epoch, why)),
             }
         };
+        // Who is asked to stand by has the holder's program.
+        if !is_standby || is_requested {
+            shared_program.set(loaded.program).await;
+        }
         let warnings = loaded.warnings.clone();
         let (cursor, seq) = match begins_at {
             Some(to) if !is_standby => {
@@ -103,6 +111,7 @@ impl Agents {
             epoch,
             is_standby,
             claimed: loaded,
+            shared_program,
             seq,
             cursor,
             is_started: false,
@@ -174,7 +183,7 @@ impl Agents {
         loaded: &Loaded,
         wish: Wish,
     ) -> Result<Holder, LoadError> {
-        match standby::holder(&self.context, space, agent, loaded).await {
+        match standby::holder(&self.context, space, agent, loaded, wish.last_shared).await {
             None => Err(LoadError::NotClaimed("the space is closed".to_owned())),
             Some(Holder::Node { node, program, .. })
                 if program != loaded.program && wish.is_requested =>

@@ -187,6 +187,7 @@ impl Task {
     async fn begin_epoch(&mut self, loaded: Loaded) -> Result<(), LoadError> {
         let claimed = claim(&self.space, &self.context.node, &self.agent, &loaded).await?;
         (self.epoch, self.cursor) = claimed;
+        self.shared_program.set(loaded.program).await;
         self.accept(loaded);
         self.seq = 0;
         (self.engine_deaths, self.skips_engine) = (0, false);
