@@ -18,6 +18,13 @@ groups:
           summary: "{{ $labels.agent }} has passed over {{ $value | printf \"%.0f\" }} events that it failed to handle"
           description: "See synod agent logs {{ $labels.agent }}. With :- agent(letters(errors)) such events are kept."
 
+      - alert: SynodAgentMissesEvents
+        expr: synod_agent_missed_commands_total > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "Retention has deleted {{ $value }} commands that {{ $labels.agent }} had not handled"
+          description: "Its facts lack what would have come of them. synod agent logs {{ $labels.agent }} says which."
+
       - alert: SynodAgentPaused
         expr: synod_agent_paused == 1
         labels: {severity: critical}
@@ -99,7 +106,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The disk of {{ $labels.space }} is nearly full"
-          description: "Writes are refused below {{ $labels.space }}'s reserve. synod space retain keeps less of the past."
+          description: "Writes are refused below {{ $labels.space }}'s reserve. synod space retain keeps less of the past, if it is set in time."
 
       - alert: SynodDataLoss
         expr: synod_data_losses > 0

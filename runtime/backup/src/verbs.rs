@@ -50,7 +50,7 @@ pub(super) const RESTORE: Verb = Verb {
 ///
 /// A folder gets a new file each time, with what is new since the last one. A file is replaced once the new backup is
 /// whole and has all spaces of the old one, at least as far. The backup has the facts and the logs of all spaces, and the
-/// agents with their programs, but not the node's private key.
+/// agents that start with the node, with their programs. It has neither stopped agents' programs nor the node's private key.
 #[derive(Debug, Args)]
 #[command(args_conflicts_with_subcommands = true, subcommand_negates_reqs = true)]
 struct Backup {

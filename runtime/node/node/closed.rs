@@ -5,7 +5,9 @@ use std::collections::BTreeMap;
 use std::sync::{MutexGuard, PoisonError};
 use synod_api::hex::hex;
 use synod_api::{ErrorBody, SpaceInfo, error};
+use synod_core::log::disk::Disk;
 use synod_space::{Space, Unavailable};
+use synod_store::FsDisk;
 use synod_store::folder::FolderError;
 
 /// The role of a closed space in lists of spaces.
@@ -81,7 +83,8 @@ impl Node {
     pub(super) fn closed_infos(&self) -> Vec<SpaceInfo> {
         let open = self.spaces();
         let closed = self.closed().into_iter().filter(|(name, _)| !open.contains_key(name));
-        closed.map(|(name, closed)| closed.info(name, self.0.min_free)).collect()
+        let free = || FsDisk::new(self.0.folder.root()).free_space().unwrap_or(0);
+        closed.map(|(name, closed)| closed.info(name, free(), self.0.min_free)).collect()
     }
 }
 
@@ -91,7 +94,7 @@ impl Closed {
         error("damaged", format!("the space {name} is closed on this node: {}", self.why))
     }
 
-    fn info(self, name: String, min_free_bytes: u64) -> SpaceInfo {
+    fn info(self, name: String, free_bytes: u64, min_free_bytes: u64) -> SpaceInfo {
         SpaceInfo {
             name,
             id: self.id.map(|id| hex(&id)).unwrap_or_default(),
@@ -105,7 +108,7 @@ impl Closed {
             log_bytes: 0,
             first: 0,
             retain: "-".to_owned(),
-            free_bytes: 0,
+            free_bytes,
             min_free_bytes,
             commands_per_s: 0.0,
             proposals: 0,
