@@ -519,6 +519,30 @@ fn the_past_is_not_handled_into_the_facts_of_another_agent() {
 }
 
 #[test]
+fn the_same_program_gets_the_same_facts_or_is_not_swapped_in() {
+    let program = ":- use_module(library(synod)).\n:- replicated(got/1).\non(event(_, _, add(X))) :- assertz(got(X)).
+on(start) :- ( got(start) -> true ; assertz(got(start)) ).
+on(event(_, _, arm)) :- after(0.001, rung).\non(timer(rung)) :- assertz(got(timer)).";
+    let world = World::new();
+    let node = world.up(&[]);
+    node.broadcast("add(before)");
+    let file = world.program("t.pl", program);
+    world.run_ok(["run", "--detach", &file]);
+    node.broadcast("add(since)");
+    let facts = || node.query("t", "got(X), X \\== start");
+    assert_eq!(facts(), ["X = since"]);
+    for (from, expected) in [(None, 1), (None, 1), (Some("--from=beginning"), 2), (None, 2)] {
+        world.run_ok(["rebuild", "t", &file, "--swap"].into_iter().chain(from));
+        assert_eq!(facts().len(), expected, "{from:?}");
+    }
+    node.broadcast("arm");
+    node.wait_query("t", "got(timer)");
+    let refused = world.run(["rebuild", "t", &file, "--swap"]);
+    assert!(refused.code == 2 && refused.stderr.contains("have written to got/1"), "{refused:?}");
+    node.down();
+}
+
+#[test]
 fn a_program_is_not_swapped_in_over_its_errors() {
     let world = World::new();
     let node = world.up_with("bank", &bank(0));

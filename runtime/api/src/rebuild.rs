@@ -44,7 +44,7 @@ pub struct RebuildInfo {
     /// The predicates without subjects that lose facts, if a subject was forgotten: these may be totals of its events.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub recounted: Vec<String>,
-    /// The predicates whose facts differ and that transactions have written: an exchange would undo these.
+    /// The predicates whose facts differ and that were written without an event: an exchange would undo these.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub undone: Vec<String>,
     /// The agents to which calls were refused: these would change something, or the agent does not run on this node.

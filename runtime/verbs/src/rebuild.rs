@@ -27,7 +27,7 @@ pub(crate) struct Rebuild {
     /// The changed program
     #[arg(required = true)]
     file: Option<PathBuf>,
-    /// Begin with the events from an index or a time on [default: beginning, if the log is whole]
+    /// Begin with the events from an index or a time on, or from the log's `beginning` [default: where the agent began, if the log is whole]
     #[arg(long, env = "SYNOD_FROM", value_name = "PLACE", hide_env = true)]
     from: Option<String>,
     /// Take the agent's place as soon as it has caught up, unless that empties a predicate, undoes transactions, brings back a forgotten subject or may miss its events in totals, or it has thrown errors, or its calls or shared writes were not carried out
@@ -154,7 +154,7 @@ fn check_swap(info: &RebuildInfo) -> Result<(), Failure> {
         )
     } else if !info.undone.is_empty() {
         format!(
-            "the exchange would undo what transactions have written to {}",
+            "the exchange would undo what transactions, or handlers of messages and timers, have written to {}",
             info.undone.join(", ")
         )
     } else if !info.unwritten.is_empty() {

@@ -8,6 +8,7 @@
 
 mod difference;
 mod exchange;
+mod history;
 mod nodes;
 mod predicates;
 mod sealing;
@@ -61,7 +62,7 @@ impl Agents {
         self.check_no_other_rebuild(&agent.space, name).await?;
         let from = match request.from {
             Some(from) => from,
-            None => whole_history(&agent.space).await?,
+            None => history::beginning_of(&agent.space, name).await?,
         };
         let shared = predicates::shared(&agent.space, name).await?;
         let rebuild = Some(RebuildOf { agent: name.to_owned(), shared });
@@ -278,19 +279,6 @@ fn written(committed: Committed) -> Result<bool, ErrorBody> {
         Committed::NotProposed(why) => Err(synod_space::proposal_error(&why)),
         Committed::Unknown(_) => Err(synod_space::unknown_outcome()),
     }
-}
-
-/// Returns where a rebuild begins unless it is told. Its facts would lack what the log has lost.
-async fn whole_history(space: &Space) -> Result<String, ErrorBody> {
-    let first = beginning::find(space, beginning::BEGINNING).await?.index;
-    if first > 1 {
-        let text = format!(
-            "the log begins at index {first}, so the new facts would lack what came of earlier events: if that is \
-             meant, say `--from beginning`"
-        );
-        return Err(error("refused", text));
-    }
-    Ok(beginning::BEGINNING.to_owned())
 }
 
 fn not_rebuilt(name: &str) -> ErrorBody {

@@ -1,4 +1,4 @@
-//! The facts that were written beside an agent's handlers. No event leads to them, so a rebuild lacks them.
+//! The facts that were written beside an agent's handlers of events. No event leads to them, so a rebuild lacks them.
 
 use super::warnings::warning;
 use crate::alias::prefix;
@@ -33,7 +33,7 @@ pub(super) async fn undone(
 pub(super) fn warning_of(rebuild: &AgentHandle, undone: &BTreeMap<String, u64>) -> Option<Problem> {
     let last: Vec<_> = undone.iter().map(|(of, index)| format!("{of} at index {index}")).collect();
     let text = format!(
-        "its facts lack what transactions have written beside the handlers, so write it again after the exchange if \
+        "its facts lack what transactions, or handlers of messages and timers, have written, so write it again after the exchange if \
          it is due; `synod log show --fact` finds it, the last of {}",
         last.join(", ")
     );
@@ -41,7 +41,7 @@ pub(super) fn warning_of(rebuild: &AgentHandle, undone: &BTreeMap<String, u64>) 
     (!undone.is_empty()).then(|| warning(&file, text))
 }
 
-/// Returns for each predicate the last transaction of a client that its facts come from. Blocks.
+/// Returns for each predicate the last transaction without an event that its facts come from. Blocks.
 fn last_written(past: &Past, agent: &str) -> Result<BTreeMap<Indicator, u64>, PastError> {
     let (place, mut commands) = match past.place_before(At::Index(0)) {
         Err(PastError::Gone { first }) => past.place_before(At::Index(first - 1)),
@@ -52,7 +52,7 @@ fn last_written(past: &Past, agent: &str) -> Result<BTreeMap<Indicator, u64>, Pa
     while let Some((_, command)) = commands.next_command()? {
         index += 1;
         match Command::decode(&command) {
-            Ok(Command::Transact(transaction)) if is_of_client(&transaction) => {
+            Ok(Command::Transact(transaction)) if lacks_event(&transaction) => {
                 let predicates = transaction.ops.iter().filter_map(|op| match op {
                     Op::Assert { fact, .. } => Indicator::of(fact),
                     Op::Retract { predicate, .. } => Some(predicate.clone()),
@@ -78,10 +78,18 @@ fn last_written(past: &Past, agent: &str) -> Result<BTreeMap<Indicator, u64>, Pa
     Ok(written)
 }
 
-/// Whether a transaction is neither a handler's, nor one by which a node seals or forgets facts. Those retract without having
-/// read anything, which no goal can.
-fn is_of_client(transaction: &Transaction) -> bool {
+/// Whether a rebuild would not repeat a transaction, or a part of it.
+fn lacks_event(transaction: &Transaction) -> bool {
+    if let Origin::Agent { record, .. } = &transaction.origin {
+        // The event of a letter that was retried is among them.
+        let is_repeated = |trigger: &[u8]| {
+            let of = Indicator::of(trigger);
+            let of = of.as_ref().map(|of| (&*of.name, of.arity));
+            matches!(of, Some(("start" | "engine", 0) | ("event", 3) | ("udp" | "datagram", 4)))
+        };
+        return !record.triggers.iter().all(|trigger| is_repeated(trigger));
+    }
+    // A node that seals or forgets facts retracts without having read anything, which no goal can.
     let retracts = transaction.ops.iter().any(|op| matches!(op, Op::Retract { .. }));
-    let is_of_node = retracts && transaction.reads.is_empty();
-    !is_of_node && !matches!(transaction.origin, Origin::Agent { .. })
+    !(retracts && transaction.reads.is_empty())
 }
