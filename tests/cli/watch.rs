@@ -48,7 +48,7 @@ fn a_save_reloads_and_what_does_not_load_is_told() {
         save(
             &world,
             "shop.pl",
-            &format!("{}on(x) :- foo((.\nok.\nbad :- = = 1.\n", versioned(MAIN, "3")),
+            &format!("{}on(x) :- foo((.\nok.\nbad :- a b.\n", versioned(MAIN, "3")),
         );
         let message = run.until("[watch]");
         assert!(

@@ -105,8 +105,8 @@ too. It is imported by itself, at the cost of about 0.2 s, if a program calls so
 `format/2` without `library(synod)`. `4/2` is then 2, and otherwise 2.0. So a file that computes with `/` or `**` and does not say what it is written for gets a warning,
 as does one whose `write("text")` would give a list. An import of `library(format)` or `library(dcgs)` says Scryer. These are
 taken as in SWI-Prolog, too: `:- dynamic p/1.`, `:- Goal.`, `?- Goal.`, `:- [file].`, `include/1`, `ensure_loaded/1`,
-`initialization/2`, `:- if`, `library(clpfd)`, `*->`, `not/1`, quoted text over several lines, back-quoted codes, and `\+`
-in grammar rules.
+`initialization/2`, `:- if`, `library(clpfd)`, `*->`, `not/1`, quoted text over several lines, back-quoted codes, `\+`
+in grammar rules, and built-in operators as operands (`Op == +`); one that the program declares needs parentheses there.
 Directives that are goals run when the program has been loaded; a warning says so if one changes clauses below it.
 `halt/0` while a program is loaded ends it as a script. So does `initialization(main, main)`, with an error if `main`
 fails.

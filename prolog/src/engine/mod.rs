@@ -15,6 +15,7 @@
 mod alias;
 mod arguments;
 mod ask;
+mod bare_operators;
 mod cbor;
 mod char_lists;
 mod clauses;

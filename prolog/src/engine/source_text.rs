@@ -1,7 +1,9 @@
 //! Source texts as other Prolog systems take them, put into what the machine reads.
 //!
-//! Lines stay where they are, so that messages name the right ones. Only behind back-quoted codes the columns move.
+//! Lines stay where they are, so that messages name the right ones. Only behind back-quoted codes and bare operators
+//! the columns move.
 
+use super::bare_operators::in_parentheses;
 use super::clauses::{code, ends_clause};
 use super::grammar_text::{Change, GrammarText};
 use std::borrow::Cow;
@@ -38,6 +40,7 @@ pub fn decoded(bytes: &[u8]) -> Result<Cow<'_, str>, TextError> {
 /// - a first line that begins with `#!` becomes a comment;
 /// - in grammar rules `\+` becomes `-`, and `->` gets an alternative; see [`GrammarText`];
 /// - `net(name@3)` becomes `net('name@3')`;
+/// - an operator that is an operand gets parentheses;
 /// - no-break spaces become spaces, and single carriage returns line breaks.
 pub(super) fn converted(text: &str) -> Option<String> {
     let mut out = String::with_capacity(text.len() + 16);
@@ -86,7 +89,7 @@ pub(super) fn converted(text: &str) -> Option<String> {
         }
         before = piece.chars().next_back().unwrap_or(' ');
     }
-    (out != text).then_some(out)
+    in_parentheses(&out).or((out != text).then_some(out))
 }
 
 /// Whether the text before a parenthesis ends with the name `net`.

@@ -6,10 +6,12 @@ use super::text::SYMBOLS;
 use synod_core::term::text::{self, Dialect, Fault, PieceKind, Pieces};
 
 /// Returns the place and the cause of the syntax error in the clause that begins at `from`. `None` if Synod's own
-/// reader finds none, or may be wrong because the clause has operators of the program, which it does not know.
+/// reader finds none, or may be wrong because the clause has operators of the program, which it does not know. A
+/// typed goal needs no full stop.
 pub(super) fn error_in(
     text: &str,
     from: usize,
+    needs_stop: bool,
     is_own_operator: impl Fn(&str) -> bool,
 ) -> Option<(usize, String)> {
     let clause = text.get(from..)?;
@@ -27,6 +29,10 @@ pub(super) fn error_in(
             return Some((from + end, "a term is missing before the full stop".to_owned()));
         }
         (_, Some(_)) => return None,
+        (Err(_), None) if !needs_stop && !names(clause).any(&is_own_operator) => {
+            return Some((from + clause.len(), "a term is missing at the end".to_owned()));
+        }
+        (_, None) if !needs_stop => return None,
         (_, None) => {
             return Some((from, "the clause has no end: a full stop is missing".to_owned()));
         }

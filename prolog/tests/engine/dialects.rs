@@ -37,9 +37,29 @@ crate::tests! {
     directives_of_other_systems_do_what_they_do_there
     a_number_left_of_is_is_compared
     tell_and_see_can_be_nested
+    operators_are_operands_without_parentheses
     negation_and_open_conditions_are_parts_of_grammar_rules
     text_in_a_grammar_with_dcg_basics_matches_codes
     files_in_other_encodings_are_read_or_refused_by_name
+}
+
+fn operators_are_operands_without_parentheses() {
+    let program = "
+:- table fits/1.
+:- dynamic on/2.
+:- op(700, xfx, likes).
+fits(P) :- P \\== table.
+value(Op, X) :- ( Op == + -> X = 3 ; Op = *, X = 2 ).
+first([table-a, mod/2]).
+";
+    let mut node = Node::start(program, Options::side());
+    assert_eq!(
+        node.query("fits(a), \\+ fits(table), value(+, X), value(*, Y)").0,
+        ["X = 3, Y = 2"]
+    );
+    assert_eq!(node.query("first([T-a, M/2]), T == table").0, ["T = table, M = (mod)"]);
+    let refused = format!("{:?}", node.query("X = likes").1);
+    assert!(refused.contains("needs parentheses"), "{refused}");
 }
 
 fn negation_and_open_conditions_are_parts_of_grammar_rules() {

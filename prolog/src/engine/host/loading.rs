@@ -18,7 +18,7 @@ use std::ops::Range;
 use std::path::Path;
 use synod_core::kb::Indicator;
 use synod_core::term::Term;
-use synod_core::term::text::{self, Dialect};
+use synod_core::term::text;
 
 /// The most problems that are reported.
 const MAX_PROBLEMS: usize = 200;
@@ -121,20 +121,16 @@ impl Loading {
     /// Returns the place and the message of a syntax error in the clause at an offset. The machine's reader
     /// reports only the end of the clause. Synod's own reader says what is wrong, but does not know the program's
     /// operators.
-    fn syntax_error(&self, text: &str, from: u64, what: &Term) -> (u64, String) {
+    fn syntax_error(&self, text: &str, from: u64, what: &Term, needs_stop: bool) -> (u64, String) {
         let offset = |n: u64| usize::try_from(n).unwrap_or(usize::MAX).min(text.len());
-        let is_own = |name: &str| self.operators.contains(name) && !is_standard(name);
-        match syntax::error_in(text, offset(from), is_own) {
+        let is_own = |name: &str| {
+            self.operators.contains(name) && !text::is_infix(name) && !text::is_prefix(name)
+        };
+        match syntax::error_in(text, offset(from), needs_stop, is_own) {
             Some((at, why)) => (at as u64, format!("syntax error: {why}")),
             None => (from, message(what)),
         }
     }
-}
-
-/// Returns whether Synod's own reader knows an operator.
-fn is_standard(name: &str) -> bool {
-    let uses = [format!("a {name} b"), format!("{name} b"), format!("a {name}")];
-    uses.iter().any(|text| text::read(text, Dialect::Scryer).is_ok())
 }
 
 impl Host {
@@ -184,7 +180,7 @@ impl Host {
                 None => {
                     let text = goal.trim_end_matches(['\n', '.']);
                     match is_syntax(what) {
-                        true => self.loading.syntax_error(text, from, what),
+                        true => self.loading.syntax_error(text, from, what, false),
                         false => (to, message(what)),
                     }
                 }
@@ -194,7 +190,7 @@ impl Host {
             let source = self.loading.text(&file);
             let (at, text) = match unknown {
                 Some((name, text)) => (near::place(&source, from, to, &name), text),
-                None if is_syntax(what) => self.loading.syntax_error(&source, from, what),
+                None if is_syntax(what) => self.loading.syntax_error(&source, from, what, true),
                 None => (from, message(what)),
             };
             let (line, column) = line_and_column(&source, at);

@@ -161,7 +161,9 @@ pub(super) fn message(what: &Term) -> String {
         ),
         Some(("no_goal", 0)) => "there is no goal".into(),
         Some(("incomplete_reduction", 0)) => {
-            "syntax error: is a comma, an operator or a full stop missing?".into()
+            "syntax error: is a comma, an operator or a full stop missing? An operator that is meant as an atom needs \
+             parentheses"
+                .into()
         }
         Some((name, 0)) => format!("syntax error: {}", name.replace('_', " ")),
         _ => format!("syntax error: {what}"),

@@ -22,6 +22,7 @@ mod write;
 pub use bind::bind;
 pub use canonical::write_encoded;
 pub use lex::{Fault, SyntaxError};
+pub use operators::{is_infix, is_prefix};
 pub use pieces::{PieceKind, Pieces, escape_len};
 pub use read::{Read, read, read_as_written, read_named, read_with_terms};
 pub use write::{WriteOptions, write};

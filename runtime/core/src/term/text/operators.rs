@@ -15,6 +15,16 @@ pub(super) const ARGUMENT: u16 = 999;
 /// The maximum priority of any term.
 pub(super) const TERM: u16 = 1200;
 
+/// Whether a name is a prefix operator at the start.
+pub fn is_prefix(name: &str) -> bool {
+    prefix(name).is_some()
+}
+
+/// Whether a name is an infix operator at the start.
+pub fn is_infix(name: &str) -> bool {
+    infix(name).is_some()
+}
+
 pub(super) fn prefix(name: &str) -> Option<Operator> {
     let (priority, right) = match name {
         "-" | "+" | "\\" => (200, 200),
