@@ -236,8 +236,12 @@ fn a_closed_space_can_be_left_and_counts_for_no_quorum() {
     wait_for("it to hear of the others", || {
         let members = place.members();
         let mut all = members["members"].as_array().unwrap().iter();
-        all.all(|member| member["is_connected"] == true)
-            && place.node().space(SPACE)["voters_reachable"] == 1
+        let connections = place.node().get("/v1/peers/connections").to_string();
+        all.all(|member| {
+            let is_here = member["is_here"] == true;
+            member["is_connected"] == is_here
+                && (is_here || connections.contains(member["peer"].as_str().unwrap()))
+        }) && place.node().space(SPACE)["voters_reachable"] == 1
     });
     let words = synod::api::recovery_words(SPACE);
     place.world.run_ok(["space", "recover", SPACE, "--understood", &words]);

@@ -362,8 +362,8 @@ async fn readmit(
     (id, token): ([u8; 32], [u8; 16]),
     (node, nonce): (&str, [u8; 16]),
 ) -> Result<Welcome, String> {
-    let no_member = "the space is not open there either, or this node is no member of it any more and needs a new \
-                     ticket (synod space ticket)";
+    let no_member = "the space is not open there either, or this node is no member of it any more and has to leave it \
+                     (synod space leave) before it joins by a new ticket";
     let space = net.routes.space_of(peer, &token).filter(|space| space.id() == id);
     let space = space.ok_or(no_member)?;
     let (_, key) = net.routes.find(&id).ok_or(no_member)?;

@@ -416,6 +416,11 @@ impl Node {
         let remarks = waiting.into_iter().chain(stuck.map(|member| silence::remark(&member.node)));
         let info = |(&id, member): (&u64, &synod_core::apply::Member)| {
             let reached = reached.get(&id).filter(|_| Some(id) != me);
+            // The record of a node that has just joined does not name the space yet.
+            let is_there = match member.part {
+                MemberRole::Voter => net.reaches(&member.peer, &space.id()),
+                _ => net.is_connected(&member.peer),
+            };
             MemberInfo {
                 id,
                 node: member.node.clone(),
@@ -430,8 +435,7 @@ impl Node {
                 .to_owned(),
                 is_leader: leader == Some(id),
                 is_here: me == Some(id),
-                is_connected: me == Some(id)
-                    || net.is_connected(&member.peer) && !silent.contains(&id),
+                is_connected: me == Some(id) || is_there && !silent.contains(&id),
                 lag: reached.map(|reached| reached.lag),
             }
         };
