@@ -61,3 +61,32 @@ fn a_member_that_is_behind_destroys_the_newest_key_of_a_subject() {
     let log = other.world.run_ok(["log", "show", "--space", SPACE]);
     assert!(!log.contains("Musterfrau"), "{log}");
 }
+
+#[test]
+fn an_agent_waits_at_events_for_which_the_node_lacks_the_keys() {
+    let program = ":- use_module(library(synod)).\n:- replicated(got/1).\n:- agent(events([pay/2+subject(1)])).
+on(event(_, _, pay(_, A))) :- assertz(got(A)).\non(event(_, _, tick(A))) :- assertz(got(A)).";
+    let world = World::new();
+    let node = world.up_with("m", program);
+    world.run_ok(["agent", "stop", "m"]);
+    node.broadcast("pay(bob, 1)");
+    node.broadcast("tick(2)");
+    node.down();
+    let file = world.data.join("spaces/local/subjects.keys");
+    let keys = std::fs::read(&file).unwrap();
+    std::fs::remove_file(&file).unwrap();
+    let node = world.up_with("m", program);
+    // One that begins behind them goes on.
+    let other = ":- use_module(library(synod)).\n:- replicated(seen/1).\non(event(_, _, tick(A))) :- assertz(seen(A)).";
+    world.run_ok(["run", "--detach", &world.program("other.pl", other)]);
+    node.broadcast("tick(3)");
+    node.wait_query("other", "seen(3)");
+    assert_eq!(world.run(["facts", "got/1"]).stdout, "");
+    node.down();
+    std::fs::write(&file, keys).unwrap();
+    let node = world.up(&[]);
+    world.run(["run", "--detach", &world.program("m.pl", program)]);
+    node.wait_query("m", "got(3)");
+    assert_eq!(node.query("m", "got(X)"), ["X = 1", "X = 2", "X = 3"]);
+    node.down();
+}

@@ -162,6 +162,13 @@ impl Scan {
         }
     }
 
+    /// Drops what was read, and reads again from a position.
+    pub(super) fn return_to(&mut self, from: Position) {
+        (self.next, self.history) = (from, None);
+        self.ready.clear();
+        self.reads.clear();
+    }
+
     /// Replaces the waiting triggers by those that another filter selects, from a position in or after the last batch.
     pub(super) fn select_again(&mut self, from: Position, filter: Filter<'_>) {
         let (end, warnings) = (self.next, self.warnings.len());

@@ -147,6 +147,9 @@ impl Space {
             if lacked && is_used {
                 // Readers have missed what could not be opened.
                 feed.restart(state.index());
+                subjects.clear_unread();
+                // Those that the restart has woken may have looked before that.
+                feed.restart(state.index());
             }
             Ok(is_used)
         });

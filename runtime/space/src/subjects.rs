@@ -31,6 +31,8 @@ pub struct SpaceSubjects {
     changes: AtomicU64,
     /// How many keys were destroyed since the space was opened.
     destroyed: AtomicU64,
+    /// The last index with an event that was left out for lack of the keys; 0 once readers can read it again.
+    last_unread: AtomicU64,
     /// Whether the file is older than what is in memory.
     is_stale: AtomicBool,
     /// Held while the file is written.
@@ -43,6 +45,13 @@ struct Inner {
     subjects: Arc<Subjects>,
     /// The fingerprint of the keys that the space uses, if it has any.
     expected: Option<u64>,
+}
+
+impl Inner {
+    fn lacks_keys(&self) -> bool {
+        let has = |of| !self.subjects.keys.is_missing() && self.subjects.keys.fingerprint() == of;
+        self.expected.is_some_and(|expected| !has(expected))
+    }
 }
 
 impl SpaceSubjects {
@@ -65,6 +74,7 @@ impl SpaceSubjects {
             is_used: AtomicBool::new(false),
             changes: AtomicU64::new(0),
             destroyed: AtomicU64::new(0),
+            last_unread: AtomicU64::new(0),
             is_stale: AtomicBool::new(false),
             writing: Mutex::default(),
             inner: RwLock::new(Inner { subjects: Arc::new(subjects), expected: None }),
@@ -152,8 +162,21 @@ impl SpaceSubjects {
 
     /// Opens a change for its readers.
     pub(super) fn open_change(&self, mut change: Change) -> Change {
-        self.read().subjects.open_change(&mut change);
+        let inner = self.read();
+        if !inner.subjects.open_change(&mut change).is_empty() && inner.lacks_keys() {
+            self.last_unread.fetch_max(change.index, Ordering::Release);
+        }
         change
+    }
+
+    /// Whether readers have been kept from an event at or after an index, since this node lacks the keys.
+    pub fn has_unread_from(&self, index: u64) -> bool {
+        self.last_unread.load(Ordering::Acquire) >= index.max(1)
+    }
+
+    /// Called when readers get all events with the keys that have come.
+    pub(super) fn clear_unread(&self) {
+        self.last_unread.store(0, Ordering::Release);
     }
 
     fn follow(&self, effects: &[Effect]) {
@@ -285,9 +308,7 @@ impl SpaceSubjects {
 
     /// Whether the space uses keys that this node does not have.
     pub fn lacks_keys(&self) -> bool {
-        let inner = self.read();
-        let has = |of| !inner.subjects.keys.is_missing() && inner.subjects.keys.fingerprint() == of;
-        inner.expected.is_some_and(|expected| !has(expected))
+        self.read().lacks_keys()
     }
 
     /// Whether this node has the keys that the space uses.

@@ -5,6 +5,7 @@ use crate::letters::letter_content;
 use crate::triggers::{Filter, Item, Scan};
 use bytes::Bytes;
 use std::collections::VecDeque;
+use std::sync::Arc;
 use synod_core::apply::{Outcome, Refusal};
 use synod_core::command::{Command, Letter, MAX_REASON_BYTES, Record, Transaction};
 use synod_core::kb::Position;
@@ -56,8 +57,7 @@ impl Task {
         if self.batches.is_multiple_of(2) && !self.handle.mailbox.is_empty() {
             return Some(unpositioned(self.handle.mailbox.take(MAX_BATCH)));
         }
-        let filter = Filter { watches: &self.watches, datagrams: self.claimed.datagrams };
-        match self.scan.take(&self.space, filter, MAX_BATCH).await {
+        match self.take_from_log().await {
             Ok(items) => {
                 let warnings = self.scan.take_warnings();
                 warnings.iter().for_each(|warning| self.log("warning", warning));
@@ -86,6 +86,31 @@ impl Task {
             return None;
         }
         Some(unpositioned(triggers))
+    }
+
+    /// Returns the next triggers of the log. There are none while the agent would pass over what is sealed: without the keys,
+    /// that looks as if it was forgotten.
+    async fn take_from_log(&mut self) -> Result<Vec<Item>, PastError> {
+        let (subjects, from) = (Arc::clone(self.space.subjects()), self.scan.next());
+        let lacked = subjects.lacks_keys();
+        let has_sealed_facts = || {
+            let sealed = subjects.declared();
+            self.claimed.declared.iter().any(|of| sealed.arguments(&of.predicate).is_some())
+        };
+        if lacked && has_sealed_facts() || subjects.has_unread_from(from.index) {
+            return Ok(Vec::new());
+        }
+        let filter = Filter { watches: &self.watches, datagrams: self.claimed.datagrams };
+        let items = self.scan.take(&self.space, filter, MAX_BATCH).await?;
+        if subjects.has_unread_from(from.index) || lacked && !subjects.lacks_keys() {
+            self.log(
+                "warning",
+                "it waits at sealed events, until this node has the keys of the space's subjects",
+            );
+            self.scan.return_to(from);
+            return Ok(Vec::new());
+        }
+        Ok(items)
     }
 
     /// Has all that waits read from the log again: an event about a forgotten subject would bring it back.
