@@ -259,3 +259,20 @@ fn a_client_that_reads_slowly_misses_nothing() {
         known.get("u3") == Some(&199) && known.len() == 8
     });
 }
+
+#[test]
+fn a_node_that_may_be_behind_begins_no_live_answers() {
+    let program = ":- use_module(library(synod)).\n:- replicated(n/1).";
+    let mut group = crate::group::Group::of_three_with("count", program);
+    group.places[2].down();
+    wait_for("a write", || group.places[0].world.run(["transact", "assertz(n(1))"]).code == 0);
+    group.places[0].kill();
+    group.places[1].kill();
+    let node = group.places[2].start();
+    let request = json!({"goal": "n(X)", "agent": "count"});
+    wait_for("the refusal", || {
+        let (status, answer) = node.ask("POST", "/v1/live", &request).unwrap();
+        assert!(status >= 400, "{answer}");
+        answer["code"] == "no_quorum"
+    });
+}
