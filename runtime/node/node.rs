@@ -223,6 +223,13 @@ impl Node {
             if let ("failed" | "waiting" | "paused", Some(why)) = (&*agent.state, &agent.why) {
                 warnings.push(format!("{}: {why}", agent.name));
             }
+            if agent.is_misordered {
+                warnings.push(format!(
+                    "{}: it has ordered a float before a smaller integer, as the standard says; with \
+                     `:- use_module(library(swi)).` numbers are ordered by value",
+                    agent.name
+                ));
+            }
             if agent.letters > 0 {
                 let (name, letters) = (&agent.name, agent.letters);
                 let noun = if letters == 1 { "letter" } else { "letters" };

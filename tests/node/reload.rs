@@ -372,3 +372,18 @@ fn a_log_is_followed_over_restarts_and_deaths_and_kept_over_runs() {
     assert!(log.iter().any(|line| line == "output two"), "{log:#?}");
     node.down();
 }
+
+#[test]
+fn the_status_warns_of_numbers_out_of_order_until_the_program_is_changed() {
+    let program = ":- use_module(library(synod)).\non(event(_, _, go(L))) :- sort(L, _).";
+    let world = World::new();
+    let node = world.up_with("best", program);
+    let warns = || world.run_ok(["status"]).contains("best: it has ordered a float before");
+    assert!(!warns());
+    node.broadcast("go([2, 9.5])");
+    wait_for("the warning", warns);
+    world.program("best.pl", &format!(":- use_module(library(swi)).\n{program}"));
+    world.run_ok(["agent", "reload", "best"]);
+    assert!(!warns());
+    node.down();
+}

@@ -117,7 +117,7 @@ A module does not see the predicates of `user`: it calls `user:Goal`, or declare
 rewritten where it has `phrase/2`, `*->` or a number left of `is`, and in a module also at `format/2` and what `library(swi)`
 replaces: retract such a rule by its head, as in `retract((p(_) :- _))`. A program has no terminal, so `read/1` gives `end_of_file`; a warning says so.
 Without `library(swi)` in the program, sorting puts all floats before all integers, as the standard says; the agent's log
-warns when that is against their values. The condition of `:- if` is decided before the program is loaded, by built-in
+and `synod status` warn when that is against their values. The condition of `:- if` is decided before the program is loaded, by built-in
 predicates, `current_predicate/1` and `exists_source/1`.
 Grammar rules, and goals and rules that are built at run time, have no `*->`; in these goals and rules a cut in the
 condition of an if-then-else also cuts its else branch, so use `once/1` there.

@@ -74,6 +74,7 @@ impl Agents {
             max_memory,
             near: near.into_iter().flatten().collect(),
             warnings: agent.status.warnings(),
+            is_misordered: agent.log.is_misordered(),
             events: agent.status.events(),
             exports: agent.status.exports(),
         }

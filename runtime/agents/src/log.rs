@@ -5,6 +5,7 @@ use std::collections::VecDeque;
 use std::fs::{File, OpenOptions};
 use std::io::{Read, Seek, SeekFrom, Write};
 use std::path::{Path, PathBuf};
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use synod_api::LogLine;
 use synod_api::clock::unix_micros;
@@ -31,6 +32,8 @@ pub(crate) type Seal = Box<dyn Fn(&str) -> String + Send>;
 /// The log of one agent. What was written about subjects is sealed in memory, too: it ends when they are forgotten.
 pub(crate) struct AgentLog {
     inner: Mutex<Inner>,
+    /// Whether an engine has warned of the order of numbers since the program was changed.
+    is_misordered: AtomicBool,
 }
 
 struct Inner {
@@ -72,7 +75,16 @@ impl AgentLog {
                 seal: None,
                 last_seal: None,
             }),
+            is_misordered: AtomicBool::new(false),
         }
+    }
+
+    pub(super) fn set_misordered(&self, is_so: bool) {
+        self.is_misordered.store(is_so, Ordering::Relaxed);
+    }
+
+    pub(super) fn is_misordered(&self) -> bool {
+        self.is_misordered.load(Ordering::Relaxed)
     }
 
     /// Has all that follows sealed, or no longer.

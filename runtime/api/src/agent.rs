@@ -188,6 +188,9 @@ pub struct AgentInfo {
     /// Warnings from loading its program.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub warnings: Vec<Problem>,
+    /// Whether its program has ordered a float before a smaller integer.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_misordered: bool,
     /// The events that its program has clauses for, each as `name/arity`; absent if it may handle others.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub events: Option<Vec<String>>,

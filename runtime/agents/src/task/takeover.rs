@@ -114,6 +114,7 @@ impl Task {
             LoadReason::Restart => self.restart_epoch(loaded).await?,
             LoadReason::Renew | LoadReason::Reload if is_changed => {
                 self.begin_epoch(loaded).await?;
+                self.handle.log.set_misordered(false);
                 // Events that killed the old program may be harmless for the new one.
                 self.suspects.iter_mut().for_each(|suspect| suspect.deaths = 0);
                 self.log("info", "the program has changed: it goes on in a new epoch");
