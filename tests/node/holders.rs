@@ -151,7 +151,7 @@ fn another_program_under_a_held_name_is_refused_and_the_same_one_stands_by() {
     assert!(why.contains("alpha") && why.contains("another program"), "{why}");
     assert!(!two.world.has_subjects());
     let (status, answer) = three.run("seen", SEEN);
-    assert_eq!(status, 200, "{answer}");
+    assert_eq!((status, &answer["state"]), (200, &json!("standby")), "{answer}");
     // As an instance, it would claim the agent whoever holds it.
     three.world.program("seen.pl", &format!("{SEEN}\n:- agent(each).\n"));
     let reloaded = three.world.run(["agent", "reload", "seen"]);

@@ -56,6 +56,18 @@ fn names(text: &str) -> impl Iterator<Item = &str> {
 fn in_words(clause: &str, at: usize, what: &Fault) -> String {
     let is_first = clause[..at].rsplit('\n').next().is_some_and(|before| before.trim().is_empty());
     match what {
+        Fault::Unexpected { .. }
+            if clause[at..].starts_with('|') && clause[..at].contains("-->") =>
+        {
+            format!(
+                "{what}: write ; between alternatives, or put `:- use_module(library(dcgs)).` before it"
+            )
+        }
+        Fault::Unexpected { .. }
+            if ["=@=", "\\=@=", "=>"].iter().any(|op| clause[at..].starts_with(op)) =>
+        {
+            format!("{what}: `:- use_module(library(swi)).` declares this operator")
+        }
         Fault::Unexpected { found, expected } if *expected != "a term" && is_first && at > 0 => {
             format!(
                 "unexpected {found}: the line before needs a comma, an operator or a full stop at its end"

@@ -43,6 +43,8 @@ fn errors_name_their_clause_and_their_cause() {
         ("\nb. /* c.\nd.", (3, 4), "the comment has no end"),
         ("b([1,2).", (2, 3), "[ is closed by ): a ] is missing"),
         ("b. } c.", (2, 4), "} closes no bracket"),
+        ("b --> [x] | [y].", (2, 11), "library(dcgs)"),
+        ("b(X) :- X =@= c.", (2, 11), "library(swi)"),
         ("b :- c", (2, 1), "a full stop is missing"),
         (
             ":- op(700, xfx, likes).\na likes b c.",

@@ -46,6 +46,10 @@ impl Agents {
                 "paused" => format!(
                     "the agent {name} is paused: mend the program, then: synod agent reload {name}"
                 ),
+                "standby" => format!(
+                    "the agent {name} {}: retry its letters there",
+                    agent.status.run_state().why.unwrap_or_default()
+                ),
                 _ => format!("the agent {name} does not run: `synod run` it, then retry"),
             };
             error("stopped", text)

@@ -38,12 +38,18 @@ impl Forget {
             }
             Err(error) => return Err(error.into()),
         };
+        let facts: u64 = forgotten.facts.values().sum();
+        if facts == 0 {
+            say(format_args!(
+                "synod: no fact named it: a subject is the argument that `+subject(N)` declares, written as it is there; \
+                 the atom ann is not the text \"ann\""
+            ));
+        }
         let mut out = global.out();
         if out.is_json() {
             out.json(&forgotten)?;
             return Ok(Verdict::Yes);
         }
-        let facts: u64 = forgotten.facts.values().sum();
         let predicates: Vec<&str> = forgotten.facts.keys().map(String::as_str).collect();
         let of = if facts == 0 { String::new() } else { format!(" of {}", predicates.join(", ")) };
         let letters = match forgotten.letters {
@@ -55,11 +61,6 @@ impl Forget {
             "{} is forgotten at index {index}: {facts} facts{of}{letters}",
             request.subject
         ))?;
-        if facts == 0 {
-            say(format_args!(
-                "synod: no fact named it: a subject is the argument that `+subject(N)` declares, written as it is there"
-            ));
-        }
         remains(&forgotten).iter().for_each(|line| say(format_args!("synod: {line}")));
         Ok(Verdict::Yes)
     }

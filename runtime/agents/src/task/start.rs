@@ -63,7 +63,13 @@ impl Agents {
         let was_mended = loaded.letters && has_other_program(space, &agent, loaded.program).await;
         let (epoch, cursor, is_standby) = loop {
             let epoch = match self.holder_for(space, &agent, &loaded, wish).await? {
-                Holder::Node { .. } => break (0, Position::default(), true),
+                Holder::Node { node, .. } => {
+                    // The answer to the request says so, and does not wait for the task.
+                    if is_requested {
+                        handle.status.set_standby(&node, engine.pid);
+                    }
+                    break (0, Position::default(), true);
+                }
                 Holder::Free { outdated: Some(_), .. } if !is_requested => {
                     break (0, Position::default(), true);
                 }

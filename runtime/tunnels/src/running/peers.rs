@@ -128,7 +128,10 @@ impl Shared {
         for (_, link) in gone {
             tunnel.remove_peer(&link.place.peer.to_bytes());
             tunnel.count_drops(Reason::Queue, link.take_dropped());
-            lost.insert(link.place.peer, (link.place.node.clone(), Instant::now()));
+            // The record of one that was never heard may have outlasted its tunnel.
+            if inbound.contains(&link.place.peer) {
+                lost.insert(link.place.peer, (link.place.node.clone(), Instant::now()));
+            }
         }
         // A record says that the peer is back, or has given the tunnel up.
         lost.retain(|peer, (_, since)| {
