@@ -61,6 +61,14 @@ groups:
           summary: "{{ $value | printf \"%.0f\" }} engines of {{ $labels.agent }} have died in ten minutes"
           description: "synod agent logs {{ $labels.agent }} says of what: time, memory, or a crash."
 
+      - alert: SynodNodeDown
+        expr: max_over_time(synod_info[1d]) unless on (node) synod_info
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.node }} has had metrics within the last day, and has none"
+          description: "The node does not run, or is not asked."
+
       - alert: SynodNoLeader
         expr: synod_space_leader_known == 0
         for: 1m

@@ -87,6 +87,27 @@ fn a_member_that_needs_what_was_let_go_catches_up_by_a_snapshot() {
 }
 
 #[test]
+fn a_node_that_lacks_events_of_an_agent_leaves_it_to_one_that_has_them() {
+    let mut group = Group::of_three();
+    let leader = group.leader();
+    let (away, keeper) = ((leader + 1) % 3, (leader + 2) % 3);
+    assert_eq!(group.places[away].run("last", LAST).0, 200);
+    group.wait_agree();
+    let seen = group.places[away].members()["index"].as_u64().unwrap();
+    group.places[away].kill();
+    let node = group.places[leader].node();
+    retain(node, SPACE, "1MiB");
+    note(node, 1..=MANY);
+    wait_for("the log to be cut", || first(node, SPACE) > seen + 10);
+    let leaves =
+        |agent: &Value| agent["why"].as_str().is_some_and(|why| why.contains("lacks events"));
+    group.places[away].start().wait_agent("last", leaves);
+    assert_eq!(group.places[keeper].run("last", LAST).0, 200);
+    group.places[away].node().wait_agent("last", |agent| agent["state"] == "standby");
+    group.places[keeper].node().wait_agent("last", |agent| agent["handled"].as_u64() >= Some(MANY));
+}
+
+#[test]
 fn a_space_of_several_nodes_keeps_to_it_while_much_is_written() {
     const EVENTS: usize = 160;
     let mut group = Group::of_three();

@@ -30,6 +30,11 @@ impl Space {
         self.inner.shared.retention()
     }
 
+    /// Whether this node has the changes from an index on, in its log or in memory.
+    pub fn has_changes_from(&self, index: u64) -> bool {
+        self.inner.shared.first_index() <= index || self.feed().base() < index
+    }
+
     /// Changes how much is kept. What need not be kept any more is removed soon. Blocks.
     pub fn retain(&self, retention: Retention) -> Result<(), DiskError> {
         let shared = &self.inner.shared;

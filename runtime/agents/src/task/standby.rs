@@ -15,7 +15,7 @@ use crate::program::{LoadError, Loaded};
 use crate::rebuilder::overtaken;
 use crate::rebuilt::is_outdated;
 use crate::request::{LoadReply, Release, TaskRequest};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 use synod_api::Reloaded;
 use synod_core::command::Mode;
 use synod_prolog::frame::Trigger;
@@ -27,10 +27,16 @@ const MIN_CHECK_INTERVAL: Duration = Duration::from_millis(50);
 /// The longest interval between two checks of the holder.
 const MAX_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
+/// How long a node that lacks events of an agent leaves it to the others.
+const GAP_DELAY: Duration = Duration::from_secs(10);
+const GAP_REASON: &str =
+    "this node lacks events that it has not handled, and leaves it to standbys for ten seconds";
+
 /// Which node runs an agent, and whether this one's program may.
 pub(super) enum Holder {
-    /// No other node, since this epoch.
-    Free { epoch: u64, outdated: Option<Outdated> },
+    /// No other node, since this epoch. With `has_gap`, this one lacks events that the agent has not handled, and another
+    /// may have them.
+    Free { epoch: u64, outdated: Option<Outdated>, has_gap: bool },
     /// Another node.
     Node { node: String, program: [u8; 32], outdated: Option<Outdated> },
 }
@@ -54,11 +60,11 @@ pub(super) async fn holder(
     last_shared: Option<[u8; 32]>,
 ) -> Option<Holder> {
     let (name, node, is_alone) = (agent.to_owned(), context.node.clone(), space.is_alone());
-    let (mode, program) = (loaded.mode, loaded.program);
+    let (mode, program, here) = (loaded.mode, loaded.program, space.clone());
     let look = space.read_state(move |state| {
         let rebuilt = is_outdated(state, &name, &node, program).then_some(Outdated::Rebuilt);
         let Some(agent) = state.agents().get(&name) else {
-            return Holder::Free { epoch: 0, outdated: rebuilt };
+            return Holder::Free { epoch: 0, outdated: rebuilt, has_gap: false };
         };
         let members = state.membership().members();
         let is_shared = mode == Mode::One && !is_alone && members.len() > 1;
@@ -72,7 +78,10 @@ pub(super) async fn holder(
             {
                 Holder::Node { node: holder.clone(), program: agent.program, outdated }
             }
-            _ => Holder::Free { epoch: agent.epoch, outdated },
+            _ => {
+                let has_gap = is_shared && !here.has_changes_from(agent.cursor.index);
+                Holder::Free { epoch: agent.epoch, outdated, has_gap }
+            }
         }
     });
     look.await
@@ -95,7 +104,7 @@ impl Task {
     /// Stands by until this node holds the agent. Returns `None` if the agent is to end.
     pub(super) async fn stand_by(&mut self, mut engine: Engine) -> Option<Engine> {
         let mut applied = self.space.feed().follow();
-        let (mut known, mut tried) = (None, None);
+        let (mut known, mut tried, mut free_since) = (None, None, None);
         loop {
             let last_shared = self.shared_program.get();
             let held =
@@ -103,6 +112,9 @@ impl Task {
             // The holder has been sent these too: after a takeover they would be handled a second time.
             if known.is_some() || matches!(held, Holder::Node { .. }) {
                 self.handle.mailbox.remove(is_for_all);
+            }
+            if matches!(held, Holder::Node { .. }) {
+                free_since = None;
             }
             match held {
                 Holder::Free { outdated: Some(why), .. }
@@ -118,6 +130,14 @@ impl Task {
                         continue;
                     }
                     self.say_outdated(why);
+                }
+                Holder::Free { has_gap: true, .. }
+                    if free_since.get_or_insert_with(Instant::now).elapsed() < GAP_DELAY =>
+                {
+                    self.status().set_waiting(GAP_REASON);
+                    // The log may name this node as the holder from before it was started.
+                    self.give_way().await;
+                    known = None;
                 }
                 Holder::Free { epoch, .. } => match self.take_over(epoch).await {
                     Ok(()) => return Some(engine),

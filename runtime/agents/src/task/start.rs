@@ -70,7 +70,9 @@ impl Agents {
                     }
                     break (0, Position::default(), true);
                 }
-                Holder::Free { outdated: Some(_), .. } if !is_requested => {
+                Holder::Free { outdated: Some(_), .. } | Holder::Free { has_gap: true, .. }
+                    if !is_requested =>
+                {
                     break (0, Position::default(), true);
                 }
                 Holder::Free { epoch, .. } => epoch,
