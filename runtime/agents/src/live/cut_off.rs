@@ -9,6 +9,22 @@ const PATIENCE: Duration = Duration::from_secs(10);
 /// How often that is looked at.
 pub(super) const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
+fn is_cut_off(space: &Space) -> bool {
+    space.leaderless_for().is_some_and(|time| time >= PATIENCE)
+}
+
+/// Waits until the node has all acknowledged writes: a client that comes from another node must not be told older answers
+/// than it has, unless the warning comes with them.
+pub(super) async fn catch_up(space: &Space) -> Result<(), ErrorBody> {
+    let is_alone = space.membership().members().len() <= 1;
+    if is_alone || is_cut_off(space) || space.read_index().await.is_some() {
+        return Ok(());
+    }
+    let text = "no leader has answered in time, so this node may have older answers than others: `synod space members` \
+                shows who is connected";
+    Err(error("no_quorum", text))
+}
+
 /// What a client was told.
 #[derive(Default)]
 pub(super) struct Told {
@@ -32,7 +48,7 @@ impl Told {
 
     /// Returns the warning, or what ends it, if one of them is due.
     pub(super) fn due(&mut self, space: &Space) -> Option<LiveEvent> {
-        let is_cut_off = space.leaderless_for().is_some_and(|time| time >= PATIENCE);
+        let is_cut_off = is_cut_off(space);
         if std::mem::replace(&mut self.is_warned, is_cut_off) == is_cut_off {
             return None;
         }

@@ -13,7 +13,7 @@ use super::Agents;
 use super::goals::scope_of;
 use super::subscriptions::answers::{Found, News};
 use super::subscriptions::goal::Asked;
-use cut_off::{CHECK_INTERVAL, Told};
+use cut_off::{CHECK_INTERVAL, Told, catch_up};
 use goal::subscribe;
 use synod_api::{ErrorBody, LiveEvent, LiveRequest};
 use tokio::sync::mpsc;
@@ -27,13 +27,7 @@ impl Agents {
         let scope = scope_of(request.visitor.as_ref());
         let agent =
             self.agent_for_goal(request.agent.as_deref(), request.space.as_deref(), scope)?;
-        // A client that comes from another node must not be told answers from before those that it has.
-        if agent.space.membership().members().len() > 1 && agent.space.read_index().await.is_none()
-        {
-            let text = "no leader has answered in time, so this node may have older answers than others: `synod space \
-                        members` shows who is connected";
-            return Err(synod_api::error("no_quorum", text));
-        }
+        catch_up(&agent.space).await?;
         let chosen = request.agent.is_none().then(|| agent.definition.name.clone());
         let goal = Asked::Text(request.goal);
         let is_visitor = request.visitor.is_some();
