@@ -52,6 +52,8 @@ export function webSocketWith(options) {
     constructor(url, protocols) {
       // As the standard has it. Otherwise a message that comes with the handshake is told before libp2p listens.
       super(url, protocols, { allowSynchronousEvents: false, ...options });
+      // Nor does the standard throw an error that nobody listens for, like that of a dial which libp2p has given up.
+      this.on('error', () => {});
     }
   };
 }

@@ -60,9 +60,13 @@ fn run(test: &str, main: &str, packages: &[&str]) {
     }
     in_namespace(test, NETWORK, || {
         let tests = Path::new(env!("CARGO_MANIFEST_DIR")).join(main);
-        let output = Command::new("node").arg("--test").arg(tests).env("SYNOD", SYNOD).output();
-        let output = output.unwrap();
-        let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
-        assert!(output.status.success(), "{}{}", text(&output.stdout), text(&output.stderr));
+        let mut node = Command::new("node");
+        node.args(["--test", "--test-reporter=spec"]).arg(tests).env("SYNOD", SYNOD);
+        let output = node.output().unwrap();
+        let report = [output.stdout, output.stderr].concat();
+        let report = String::from_utf8_lossy(&report);
+        // Logs of CI are cut short, and those that have passed would fill them.
+        let failures: Vec<_> = report.lines().filter(|line| !line.starts_with('✔')).collect();
+        assert!(output.status.success(), "{}", failures.join("\n"));
     });
 }
