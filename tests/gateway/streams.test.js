@@ -133,12 +133,19 @@ test('streams end with the page at their other end', { timeout: 20_000 }, async 
 });
 
 test('what a page sends just before it closes its socket still arrives', async (t) => {
-  const [ann, bob] = await pair(t, V1);
-  const [atAnn, atBob] = await ann.connect(bob, protocol);
-  ann.send({ type: 'data', id: atAnn, data: 'bye' });
-  ann.socket.close();
-  await bob.expect('data', { id: atBob, data: Buffer.from('bye') });
-  await bob.expect('closed', { id: atBob });
+  const gateway = await TestGateway.start(t);
+  const bob = await gateway.page();
+  await bob.listen(protocol);
+  // The end of the connection races with the data.
+  for (let round = 0; round < 50; round++) {
+    const ann = await gateway.page();
+    const [atAnn, atBob] = await ann.connect(bob, protocol);
+    ann.send({ type: 'data', id: atAnn, data: 'bye' });
+    if (round % 2) ann.send({ type: 'close', id: atAnn });
+    ann.socket.close();
+    await bob.expect('data', { id: atBob, data: Buffer.from('bye') });
+    await bob.expect('closed', { id: atBob });
+  }
 });
 
 test('v2: Friends has no answer, unless an id is none', async (t) => {

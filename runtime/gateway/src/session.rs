@@ -2,19 +2,21 @@
 
 use crate::outbox::Outbox;
 use crate::pages::{Claim, Pages, Relays};
-use crate::stream::carry;
+use crate::stream::{End, carry, linger};
 use crate::wire::{Dialect, MAX_DATA, Opened, Reply, Request, Target};
 use bytes::Bytes;
 use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
 use synod_bridge::raw::{Host, Incoming, Stream, StreamProtocol};
-use tokio::sync::mpsc;
+use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc};
 use tokio::task::JoinSet;
 use tokio::time::timeout;
 
 /// Streams of a page, with those that are being opened or closed.
 const MAX_STREAMS: usize = 256;
+/// Streams that the page has closed, and that wait for their peers to do so.
+const MAX_LINGERING: usize = 64;
 const MAX_LISTENERS: usize = 64;
 const MAX_PROTOCOL_BYTES: usize = 255;
 /// Messages that wait to be written to a stream.
@@ -36,6 +38,9 @@ pub(crate) struct Session {
     /// The tasks of the streams, which return their ids.
     carriers: JoinSet<u64>,
     dials: JoinSet<Dialed>,
+    /// A place for each stream. It is free before the page is told of the end, which may open the next one at once.
+    places: Arc<Semaphore>,
+    lingering: Arc<Semaphore>,
     next_id: u64,
 }
 
@@ -49,6 +54,7 @@ pub(crate) struct Dialed {
     peer: String,
     protocol: String,
     frames: bool,
+    place: OwnedSemaphorePermit,
     /// No stream if only a connection was wanted.
     result: Result<Option<Stream>, String>,
 }
@@ -86,6 +92,8 @@ impl Session {
             streams,
             carriers,
             dials,
+            places: Arc::new(Semaphore::new(MAX_STREAMS)),
+            lingering: Arc::new(Semaphore::new(MAX_LINGERING)),
             next_id: 0,
         })
     }
@@ -104,19 +112,20 @@ impl Session {
         match event {
             Event::Incoming(Incoming { peer, protocol, stream, .. }) => {
                 let frames = self.listeners.get(protocol.as_ref()).copied();
-                let Some(frames) = frames.filter(|_| self.has_room()) else { return };
+                let Some((frames, place)) = frames.zip(self.place()) else { return };
                 let (id, peer) = (self.next_id, &peer.to_string());
                 self.outbox
                     .send(Reply::Accepted(Opened { id, peer, protocol: protocol.as_ref() }))
                     .await;
-                self.add(stream, frames, Some(protocol));
+                self.add(stream, place, frames, Some(protocol));
             }
-            Event::Dialed(Dialed { ref peer, ref protocol, frames, result }) => match result {
+            Event::Dialed(Dialed { ref peer, ref protocol, frames, place, result }) => match result
+            {
                 Ok(Some(stream)) => {
                     self.outbox
                         .send(Reply::Connected(Opened { id: self.next_id, peer, protocol }))
                         .await;
-                    self.add(stream, frames, None);
+                    self.add(stream, place, frames, None);
                 }
                 Ok(None) => {}
                 Err(ref why) => self.outbox.send(Reply::Refused { peer, protocol, why }).await,
@@ -200,9 +209,8 @@ impl Session {
     fn connect(&mut self, peer: &str, name: &str, frames: bool, relay: bool) -> Result<(), String> {
         let Target { peer, mut addresses } = Target::parse(peer)?;
         let protocol = if relay { None } else { Some(protocol_of(name)?) };
-        if !self.has_room() {
-            return Err(format!("a page has at most {MAX_STREAMS} streams"));
-        }
+        let place =
+            self.place().ok_or_else(|| format!("a page has at most {MAX_STREAMS} streams"))?;
         let (pages, host, name) = (Arc::clone(&self.pages), self.host.clone(), name.to_owned());
         self.dials.spawn(async move {
             // A page that was loaded again has its key, and other ports.
@@ -211,23 +219,36 @@ impl Session {
                 (Ok(()), Some(protocol)) => host.open(peer, protocol).await.map(Some),
                 (connected, _) => connected.map(|()| None),
             };
-            Dialed { peer: peer.to_string(), protocol: name, frames, result }
+            Dialed { peer: peer.to_string(), protocol: name, frames, place, result }
         });
         Ok(())
     }
 
-    fn has_room(&self) -> bool {
-        self.carriers.len() + self.dials.len() < MAX_STREAMS
+    fn place(&self) -> Option<OwnedSemaphorePermit> {
+        Arc::clone(&self.places).try_acquire_owned().ok()
     }
 
     /// Carries a stream of which the page was told under the next id.
-    fn add(&mut self, stream: Stream, frames: bool, listener: Option<StreamProtocol>) {
+    fn add(
+        &mut self,
+        mut stream: Stream,
+        place: OwnedSemaphorePermit,
+        frames: bool,
+        listener: Option<StreamProtocol>,
+    ) {
         let (id, (sender, writes)) = (self.next_id, mpsc::channel(MAX_WRITES));
         self.next_id += 1;
         self.streams.insert(id, Writes { sender, listener });
-        let carried = carry(id, stream, frames, writes, self.outbox.clone(), WRITE_TIMEOUT);
+        let (outbox, lingering) = (self.outbox.clone(), Arc::clone(&self.lingering));
         self.carriers.spawn(async move {
-            carried.await;
+            let end = carry(id, &mut stream, frames, writes, &outbox, WRITE_TIMEOUT).await;
+            let turn = lingering.try_acquire().ok().filter(|_| matches!(end, End::Page));
+            let kept = turn.map(|turn| (turn, stream));
+            drop(place);
+            outbox.send(Reply::Closed(id, &end.reason())).await;
+            if let Some((_turn, stream)) = kept {
+                linger(stream, CLOSE_TIMEOUT).await;
+            }
             id
         });
     }

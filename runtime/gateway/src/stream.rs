@@ -3,7 +3,7 @@
 use crate::outbox::Outbox;
 use crate::wire::{MAX_DATA, Reply};
 use bytes::Bytes;
-use futures_util::io::BufReader;
+use futures_util::io::{BufReader, copy, sink};
 use futures_util::{AsyncBufReadExt, AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use std::io::{self, ErrorKind};
 use std::time::Duration;
@@ -13,33 +13,56 @@ use tokio::time::timeout;
 /// What is read at first, so that idle streams are small, and at most.
 const READ_BYTES: (usize, usize) = (4 << 10, 64 << 10);
 
-/// Carries a stream until it ends, or `writes` does, and tells the page of that.
+/// Who has ended a stream.
+pub(crate) enum End {
+    Page,
+    Peer,
+    Error(io::Error),
+}
+
+impl End {
+    /// What the page is told.
+    pub(crate) fn reason(&self) -> String {
+        match self {
+            Self::Page => String::new(),
+            Self::Peer => "EOF".to_owned(),
+            Self::Error(error) => error.to_string(),
+        }
+    }
+}
+
+/// Carries a stream until it ends, or `writes` does.
 pub(crate) async fn carry(
     id: u64,
     stream: impl AsyncRead + AsyncWrite + Unpin,
     has_frames: bool,
     mut writes: mpsc::Receiver<Bytes>,
-    outbox: Outbox,
+    outbox: &Outbox,
     patience: Duration,
-) {
+) -> End {
     let (reader, mut writer) = stream.split();
     let read = async {
         match has_frames {
-            true => read_frames(id, reader, &outbox).await,
-            false => read_chunks(id, reader, &outbox).await,
+            true => read_frames(id, reader, outbox).await,
+            false => read_chunks(id, reader, outbox).await,
         }
     };
     let ended = tokio::select! {
-        read = read => read.map(|()| "EOF"),
-        written = write(&mut writer, has_frames, &mut writes, patience) => written.map(|()| ""),
+        read = read => read.map(|()| End::Peer),
+        written = write(&mut writer, has_frames, &mut writes, patience) => written.map(|()| End::Page),
     };
     drop(writes);
     // A stream that is dropped before it is closed is reset, and its peer may lose what it has not read yet.
     if ended.is_ok() {
         drop(timeout(patience, writer.close()).await);
     }
-    drop(writer);
-    outbox.send(Reply::Closed(id, &ended.map_or_else(|e| e.to_string(), str::to_owned))).await;
+    ended.unwrap_or_else(End::Error)
+}
+
+/// Waits until the peer has closed its end, too. Only that shows that it has all: a connection that ends sooner may lose
+/// what is on its way.
+pub(crate) async fn linger(stream: impl AsyncRead, patience: Duration) {
+    drop(timeout(patience, copy(stream, &mut sink())).await);
 }
 
 async fn read_chunks(
@@ -157,7 +180,8 @@ mod tests {
     async fn carried(peer: Deaf) -> Vec<(u8, String)> {
         let ((outbox, mut sent), (page, writes)) = (Outbox::new(Dialect::One), mpsc::channel(1));
         page.send(Bytes::from("hello")).await.unwrap();
-        carry(0, peer, true, writes, outbox, Duration::from_millis(100)).await;
+        let end = carry(0, peer, true, writes, &outbox, Duration::from_millis(100)).await;
+        outbox.send(Reply::Closed(0, &end.reason())).await;
         let all = std::iter::from_fn(|| sent.try_recv().ok());
         all.map(|message| (message[0], String::from_utf8_lossy(&message[9..]).into_owned()))
             .collect()
