@@ -93,6 +93,7 @@ struct Inner {
     /// The name of the space that the node is joining.
     joining: std::sync::Mutex<Option<String>>,
     fact_readers: Semaphore,
+    fact_streams: Arc<Semaphore>,
     started: Instant,
     stop: Notify,
     is_stopping: std::sync::atomic::AtomicBool,
@@ -185,6 +186,7 @@ impl Node {
             space_changes: Mutex::default(),
             joining: std::sync::Mutex::default(),
             fact_readers: Semaphore::new(facts::MAX_READERS),
+            fact_streams: Arc::new(Semaphore::new(facts::MAX_STREAMS)),
             started: Instant::now(),
             stop: Notify::new(),
             is_stopping: Default::default(),

@@ -67,6 +67,27 @@ fn facts_are_read_without_an_agent() {
 }
 
 #[test]
+fn facts_are_all_printed_however_many_they_are() {
+    let world = World::new();
+    let _node = world.up_with("shop", SHOP);
+    for from in (0..24_000).step_by(4000) {
+        let fill = format!("forall(between({from}, {}, N), assertz(stock(N, 1)))", from + 3999);
+        world.run_ok(["transact", &fill]);
+    }
+    world.run_ok(["transact", "assertz(stock(last, 2))"]);
+    let mut expected: Vec<String> = (0..24_000).map(|n| format!("stock({n},1).")).collect();
+    expected.push("stock(last,2).".to_owned());
+    let all = world.run(["facts", "stock/2", "--local"]);
+    assert_eq!((all.code, all.stderr.as_str()), (0, ""));
+    assert!(lines(&all.stdout) == expected, "{} lines", all.stdout.lines().count());
+    let some = world.run_ok(["facts", "stock/2", "--limit", "12345"]);
+    assert!(lines(&some) == expected[..12_345], "{} lines", some.lines().count());
+    // No index finds it.
+    assert_eq!(world.run_ok(["facts", "stock(_, 2)"]), "stock(last,2).\n");
+    assert_eq!(world.run(["facts", "stock(_, 3)"]).code, 1);
+}
+
+#[test]
 fn a_query_sees_what_became_of_the_events_before_it() {
     let world = World::new();
     let _node = world.up_with("shop", SHOP);

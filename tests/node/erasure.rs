@@ -176,6 +176,12 @@ fn facts_that_are_there_are_sealed_when_a_program_says_that_they_name_subjects()
     assert!(warned.contains("subjects.keys"), "{warned}");
     let told = world.run(["forget", "erika"]);
     assert!(told.code == 2 && told.stderr.contains("does not have the keys"), "{told:?}");
+    let reader = ":- use_module(library(synod)).\n:- replicated(person/2).";
+    world.run_ok(["run", "--detach", &world.program("reader.pl", reader)]);
+    for read in [&["facts", "person/2"][..], &["query", "person(_, _)", "--agent", "reader"]] {
+        let told = world.run(read);
+        assert!(told.code == 2 && told.stderr.contains("does not have the keys"), "{told:?}");
+    }
     node.down();
     std::fs::write(&file, keys).unwrap();
     let node = world.up(&[]);

@@ -22,6 +22,9 @@ pub struct FactsRequest {
     /// acknowledged anywhere before the request.
     #[serde(default)]
     pub local: bool,
+    /// Whether the reply is a stream of results that have all facts of one moment. `limit` is then that of each.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub all: bool,
 }
 
 /// The result of a query.

@@ -166,6 +166,7 @@ async fn read(
             limit: None,
             min_index: 0,
             local,
+            all: false,
         };
         let body = serde_json::to_vec(&request);
         let body: Bytes = body.map_err(|error| Failure::error(format!("JSON: {error}")))?.into();

@@ -1,12 +1,12 @@
 //! Reads facts from the state of a space, without an engine.
 
 use super::{Node, stopping_error};
-use bytes::Bytes;
 use std::sync::Arc;
 use synod_api::{ErrorBody, FactInfo, Facts, FactsRequest, error, json};
-use synod_core::apply::{Goal, ReadError};
+use synod_core::apply::{self, Goal, ReadError, State};
 use synod_core::term::Term;
 use synod_space::{Reading, Space};
+use tokio::sync::mpsc::{self, Receiver};
 use tokio::task::spawn_blocking;
 
 /// Maximum, and default, number of facts in a reply.
@@ -15,45 +15,91 @@ const MAX_FACTS: usize = 10_000;
 const MAX_BYTES: usize = 4 << 20;
 /// Maximum number of concurrent reads, since each takes time of the thread that applies commands.
 pub(super) const MAX_READERS: usize = 8;
+/// Maximum number of concurrent reads of all facts, each of which keeps a reference to every one.
+pub(super) const MAX_STREAMS: usize = 8;
 /// More facts are formatted in a blocking task.
 const MAX_INLINE: usize = 64;
 
 impl Node {
-    /// Returns the facts that match a pattern.
+    /// Returns the facts that match a pattern, as far as they fit into one reply.
     pub async fn facts(&self, request: FactsRequest, pattern: Term) -> Result<Facts, ErrorBody> {
+        let max = max_facts(&request);
+        let read = move |state: &mut State, goal| state.read(&goal, max, MAX_BYTES);
+        let (found, space) = self.read_facts(&request, pattern, read).await?;
+        let found = found.map_err(|e| match e {
+            ReadError::Scan(_) => error("too_large", e.to_string()),
+            e => error("bad_request", e.to_string()),
+        })?;
+        let stale_ms = stale_ms(&space, &request);
+        match found.facts.len() {
+            0..=MAX_INLINE => Ok(reply(found, stale_ms)),
+            _ => spawn_blocking(move || reply(found, stale_ms)).await.map_err(|_| stopping_error()),
+        }
+    }
+
+    /// Returns all facts of one moment that match a pattern, in parts.
+    pub async fn all_facts(
+        &self,
+        request: FactsRequest,
+        pattern: Term,
+    ) -> Result<Receiver<Facts>, ErrorBody> {
+        let permit = Arc::clone(&self.0.fact_streams).try_acquire_owned().map_err(|_| {
+            error("busy", format!("{MAX_STREAMS} clients are reading all facts: try again later"))
+        })?;
+        let (mut selection, space) = self.read_facts(&request, pattern, State::select).await?;
+        let (max, stale_ms) = (max_facts(&request).max(1), stale_ms(&space, &request));
+        let (subjects, (sender, parts)) = (Arc::clone(space.subjects()), mpsc::channel(1));
+        spawn_blocking(move || {
+            let _permit = permit;
+            loop {
+                let part = reply(selection.take(subjects.get(), max, MAX_BYTES), stale_ms);
+                let is_last = !part.more;
+                if sender.blocking_send(part).is_err() || is_last {
+                    return;
+                }
+            }
+        });
+        Ok(parts)
+    }
+
+    /// Passes the state to `read` once it is recent enough for a request.
+    async fn read_facts<T: Send + 'static>(
+        &self,
+        request: &FactsRequest,
+        pattern: Term,
+        read: impl FnOnce(&mut State, Goal) -> T + Send + 'static,
+    ) -> Result<(T, Space), ErrorBody> {
         let space = self.space(request.space.as_deref())?;
         let goal = Goal::new(pattern).map_err(|e| error("bad_request", e.to_string()))?;
         let reading = if request.local { Reading::Own } else { Reading::Newest };
         space.check_reads(reading).map_err(|why| why.body())?;
         reach(&space, request.min_index, request.local).await?;
-        let wanted = request.limit.and_then(|limit| usize::try_from(limit).ok());
-        let max = wanted.unwrap_or(MAX_FACTS).min(MAX_FACTS);
+        space.subjects().check_readable([goal.predicate()]).map_err(|why| why.body())?;
         let _permit = self.0.fact_readers.acquire().await.map_err(|_| stopping_error())?;
         let subjects = Arc::clone(space.subjects());
         let read = space.read_state_mut(move |state| {
             // Keys and declarations change with the state, so they are taken together with it.
             let goal = if subjects.is_used() { goal.opened_by(&subjects.get()) } else { goal };
-            state.read(&goal, max, MAX_BYTES)
+            read(state, goal)
         });
-        let found = read.await.ok_or_else(stopping_error)?.map_err(|e| match e {
-            ReadError::Scan(_) => error("too_large", e.to_string()),
-            e => error("bad_request", e.to_string()),
-        })?;
-        let infos = |facts: Vec<Bytes>| facts.iter().map(|fact| info(fact)).collect::<Vec<_>>();
-        let facts = match found.facts.len() {
-            0..=MAX_INLINE => infos(found.facts),
-            _ => spawn_blocking(move || infos(found.facts)).await.map_err(|_| stopping_error())?,
-        };
-        let stale = space.leaderless_for().filter(|_| request.local);
-        Ok(Facts {
-            facts,
-            more: found.more,
-            is_known: found.is_known,
-            similar: found.similar,
-            index: found.index,
-            stale_ms: stale.map(|stale| u64::try_from(stale.as_millis()).unwrap_or(u64::MAX)),
-        })
+        Ok((read.await.ok_or_else(stopping_error)?, space))
     }
+}
+
+fn max_facts(request: &FactsRequest) -> usize {
+    let wanted = request.limit.and_then(|limit| usize::try_from(limit).ok());
+    wanted.unwrap_or(MAX_FACTS).min(MAX_FACTS)
+}
+
+fn stale_ms(space: &Space, request: &FactsRequest) -> Option<u64> {
+    let stale = space.leaderless_for().filter(|_| request.local)?;
+    Some(u64::try_from(stale.as_millis()).unwrap_or(u64::MAX))
+}
+
+fn reply(found: apply::Facts, stale_ms: Option<u64>) -> Facts {
+    let apply::Facts { facts, more, is_known, similar, index } = found;
+    let facts = facts.iter().map(|fact| info(fact)).collect();
+    Facts { facts, more, is_known, similar, index, stale_ms }
 }
 
 /// Waits until the state is recent enough for a read.

@@ -39,7 +39,8 @@ async fn codes(node: &Node) -> Vec<(&'static str, String)> {
         let pattern = Term::structure("p", [Term::Var(0)]);
         let (space, limit, min_index) = (None, None, 0);
         let text = "p(X)".to_owned();
-        let request = synod_api::FactsRequest { pattern: text, space, limit, min_index, local };
+        let request =
+            synod_api::FactsRequest { pattern: text, space, limit, min_index, local, all: false };
         code(node.facts(request, pattern).await.err())
     };
     let solve = async |kind| {

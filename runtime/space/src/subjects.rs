@@ -3,6 +3,7 @@
 //!
 //! The keys are a file of the space's folder, beside the log. A member that has none gets it from another one.
 
+use super::availability::Unavailable;
 use super::feed::{Changes, Feed, Published};
 use std::collections::BTreeSet;
 use std::fs::{self, OpenOptions};
@@ -309,6 +310,19 @@ impl SpaceSubjects {
     /// Whether the space uses keys that this node does not have.
     pub fn lacks_keys(&self) -> bool {
         self.read().lacks_keys()
+    }
+
+    /// Checks that this node can open the facts of these predicates. Without the keys, they would look forgotten.
+    pub fn check_readable<'a>(
+        &self,
+        predicates: impl IntoIterator<Item = &'a Indicator>,
+    ) -> Result<(), Unavailable> {
+        let inner = self.read();
+        let is_sealed = |predicate| inner.subjects.declared.arguments(predicate).is_some();
+        match inner.lacks_keys() && predicates.into_iter().any(is_sealed) {
+            true => Err(Unavailable::NoKeys(SealError::NoKeys.to_string())),
+            false => Ok(()),
+        }
     }
 
     /// Whether this node has the keys that the space uses.

@@ -4,7 +4,7 @@ use super::last_index::LastIndex;
 use super::space_arg::SpaceArg;
 use clap::Args;
 use synod_api::{Facts as Found, FactsRequest};
-use synod_cli::{CallError, Failure, Global, Verdict, say, units};
+use synod_cli::{CallError, Client, Events, Failure, Global, Verdict, say, units};
 
 /// Print the facts of a space that match a pattern: no agent is asked, and no program needed
 #[derive(Debug, Args)]
@@ -38,21 +38,29 @@ impl Facts {
             // `--local` accepts facts older than those seen before.
             min_index: if self.local { 0 } else { last_index.get() },
             local: self.local,
+            all: false,
         };
-        let found: Found = match client.post("/v1/facts", &request).await {
-            Ok(found) => found,
+        let (mut found, mut rest) = match read(&client, &request).await {
+            Ok(read) => read,
             Err(CallError::ErrorReply(error)) => {
                 return Err(Failure::in_text(error, &request.pattern));
             }
             Err(error) => return Err(error.into()),
         };
         last_index.update_by_read(found.index, found.stale_ms.is_some());
-        let mut out = global.out();
-        for fact in &found.facts {
-            match out.is_json() {
-                true => out.json(fact)?,
-                false => out.line(format_args!("{}.", fact.text))?,
+        let verdict = if found.facts.is_empty() { Verdict::No } else { Verdict::Yes };
+        let (mut out, mut left) = (global.out(), self.limit.unwrap_or(u64::MAX));
+        loop {
+            for (fact, _) in found.facts.iter().zip(0..left) {
+                match out.is_json() {
+                    true => out.json(fact)?,
+                    false => out.line(format_args!("{}.", fact.text))?,
+                }
             }
+            left = left.saturating_sub(found.facts.len() as u64);
+            let Some(rest) = rest.as_mut().filter(|_| found.more && left > 0) else { break };
+            let broke_off = || Failure::error("the node broke off before the last fact");
+            found = rest.next().await?.ok_or_else(broke_off)?;
         }
         if !found.is_known {
             let meant = match found.similar.as_slice() {
@@ -69,10 +77,25 @@ impl Facts {
                 stale as f64 / 1e3
             ));
         }
-        if found.more && request.limit.is_none() {
-            let count = found.facts.len();
-            say(format_args!("synod: there are more than these {count}: `synod query` gives all"));
-        }
-        Ok(if found.facts.is_empty() { Verdict::No } else { Verdict::Yes })
+        Ok(verdict)
     }
+}
+
+/// Returns the first facts, and a stream of the others if one reply cannot have all that are wanted.
+async fn read(
+    client: &Client,
+    request: &FactsRequest,
+) -> Result<(Found, Option<Events<Found>>), CallError> {
+    match client.post::<Found>("/v1/facts", request).await {
+        Ok(found) if !found.more || request.limit == Some(found.facts.len() as u64) => {
+            return Ok((found, None));
+        }
+        Ok(_) => {}
+        Err(CallError::ErrorReply(error)) if error.code == "too_large" => {}
+        Err(error) => return Err(error),
+    }
+    let all = FactsRequest { all: true, ..request.clone() };
+    let mut parts = client.post_events("/v1/facts", &all).await?;
+    let first = parts.next().await?;
+    Ok((first.ok_or_else(|| CallError::NoReply("the node broke off".to_owned()))?, Some(parts)))
 }

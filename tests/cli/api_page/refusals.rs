@@ -294,7 +294,7 @@ pub(super) const ELSEWHERE: &[(&str, &[&str])] = &[
     ("POST /v1/web/tokens", &["full", "disk"]),
     ("GET /v1/web/tokens", &["disk"]),
     ("POST /v1/web/tokens/{id}/revoke", &["disk"]),
-    ("POST /v1/facts", &["too_large", "no_quorum", "rebuilding"]),
+    ("POST /v1/facts", &["too_large", "busy", "no_quorum", "rebuilding"]),
     ("POST /v1/forget", &["bad_request", "no_quorum", "disk"]),
     ("GET /v1/agents/{name}/logs", &["too_large"]),
     ("POST /v1/agents/{name}/letters/drop", &["refused"]),

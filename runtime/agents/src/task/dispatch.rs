@@ -93,11 +93,8 @@ impl Task {
     async fn take_from_log(&mut self) -> Result<Vec<Item>, PastError> {
         let (subjects, from) = (Arc::clone(self.space.subjects()), self.scan.next());
         let lacked = subjects.lacks_keys();
-        let has_sealed_facts = || {
-            let sealed = subjects.declared();
-            self.claimed.declared.iter().any(|of| sealed.arguments(&of.predicate).is_some())
-        };
-        if lacked && has_sealed_facts() || subjects.has_unread_from(from.index) {
+        let facts = self.claimed.declared.iter().map(|of| &of.predicate);
+        if subjects.check_readable(facts).is_err() || subjects.has_unread_from(from.index) {
             return Ok(Vec::new());
         }
         let filter = Filter { watches: &self.watches, datagrams: self.claimed.datagrams };

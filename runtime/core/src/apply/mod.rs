@@ -39,7 +39,7 @@ pub use key_versions::MAX_KEY_VERSIONS;
 pub use membership::{MAX_TICKETS, Member, MemberRole, Membership, Recovery, Ticket};
 use outcome::bound;
 pub use outcome::{Outcome, Refusal};
-pub use read::{Facts, Goal, MAX_SCANNED_FACTS, ReadError};
+pub use read::{Facts, Goal, MAX_SCANNED_FACTS, ReadError, Selection};
 pub use restore::{Restore, RestoreError};
 use sessions::Admission;
 pub use sessions::{MAX_IDLE_COMMANDS, MAX_IN_FLIGHT, MAX_SESSIONS, Session};

@@ -1,11 +1,12 @@
 //! Reading the facts that match a goal directly from a state, without an engine.
 
 use super::State;
-use crate::kb::{Indicator, Pattern};
+use crate::kb::{Indicator, Pattern, Plan, Predicate};
 use crate::similar::similar;
 use crate::subject::{Opened, Subjects};
 use crate::term::{MAX_ARITY, Term, TermError};
 use bytes::Bytes;
+use std::collections::VecDeque;
 use std::sync::Arc;
 
 /// The maximum number of facts that a read may check. Without a suitable index, this includes facts that do not match.
@@ -90,6 +91,11 @@ impl Goal {
         Ok(Self { indicator, encoded, pattern: Pattern::exact(term), subjects: None })
     }
 
+    /// The predicate that is called.
+    pub fn predicate(&self) -> &Indicator {
+        &self.indicator
+    }
+
     /// Has the facts opened, if their predicate names subjects.
     #[must_use]
     pub fn opened_by(mut self, subjects: &Arc<Subjects>) -> Self {
@@ -101,9 +107,49 @@ impl Goal {
         self
     }
 
-    /// Returns a stored fact as it was written. `None` if its subject was forgotten.
-    fn open(&self, fact: &Bytes) -> Option<Bytes> {
-        self.subjects.as_ref().map_or(Opened::Same, |subjects| subjects.open(fact)).of(fact)
+    /// Returns a stored fact as it was written, if it matches and its subject is not forgotten.
+    fn matching(&self, fact: &Bytes) -> Option<Bytes> {
+        let opened = self.subjects.as_ref().map_or(Opened::Same, |subjects| subjects.open(fact));
+        opened.of(fact).filter(|fact| self.pattern.matches(fact))
+    }
+}
+
+impl Facts {
+    /// Adds a fact, or notes that there are more than fit. `bytes` is the size of those before it.
+    fn add(&mut self, fact: Bytes, bytes: &mut usize, max_facts: usize, max_bytes: usize) {
+        *bytes += fact.len();
+        self.more = (*bytes > max_bytes && !self.facts.is_empty()) || self.facts.len() >= max_facts;
+        if !self.more {
+            self.facts.push(fact);
+        }
+    }
+}
+
+/// The facts of one moment that may match a goal. They share their bytes with the state, and are compared without it.
+#[derive(Debug)]
+pub struct Selection {
+    goal: Goal,
+    candidates: VecDeque<Bytes>,
+    /// What all parts have in common.
+    empty: Facts,
+}
+
+impl Selection {
+    /// Takes the next facts that match, within the limits of [`State::read`]. `subjects` are the keys of this moment, so
+    /// that a subject which was forgotten since the selection is left out.
+    pub fn take(&mut self, subjects: Arc<Subjects>, max_facts: usize, max_bytes: usize) -> Facts {
+        self.goal.subjects = self.goal.subjects.take().and(Some(subjects));
+        let (mut part, mut bytes) = (self.empty.clone(), 0);
+        while let Some(candidate) = self.candidates.front() {
+            if let Some(fact) = self.goal.matching(candidate) {
+                part.add(fact, &mut bytes, max_facts, max_bytes);
+            }
+            if part.more {
+                break;
+            }
+            self.candidates.pop_front();
+        }
+        part
     }
 }
 
@@ -135,37 +181,18 @@ impl State {
         max_facts: usize,
         max_bytes: usize,
     ) -> Result<Facts, ReadError> {
-        self.kb.index(&goal.indicator);
-        let mut plan = self.kb.plan(&goal.indicator, &goal.encoded);
-        if plan.is_scan() {
-            // Repeated scans lead to an index.
-            self.kb.record_scan(&goal.indicator, &goal.encoded);
-            plan = self.kb.plan(&goal.indicator, &goal.encoded);
-        }
-        let mut found = Facts { index: self.index, ..Facts::default() };
-        let Some(predicate) = self.kb.predicate(&goal.indicator) else {
-            let names =
-                self.kb.predicates().map(|(known, _)| (known.name.to_string(), known.arity));
-            let Indicator { name, arity } = &goal.indicator;
-            found.similar = similar(name, *arity, &names.collect::<Vec<_>>());
-            return Ok(found);
-        };
-        found.is_known = true;
+        let (mut found, lookup) = self.look_up(goal);
+        let Some((predicate, plan)) = lookup else { return Ok(found) };
         let (mut after, mut checked, mut bytes) = (None, 0, 0);
         loop {
             let chunk = predicate.find(&plan, after, CHUNK);
             for &(order, fact) in &chunk {
                 after = Some(order);
-                let Some(fact) = goal.open(fact).filter(|fact| goal.pattern.matches(fact)) else {
-                    continue;
-                };
-                bytes += fact.len();
-                let is_full = bytes > max_bytes && !found.facts.is_empty();
-                if is_full || found.facts.len() >= max_facts {
-                    found.more = true;
+                let Some(fact) = goal.matching(fact) else { continue };
+                found.add(fact, &mut bytes, max_facts, max_bytes);
+                if found.more {
                     return Ok(found);
                 }
-                found.facts.push(fact);
             }
             if chunk.len() < CHUNK {
                 return Ok(found);
@@ -175,5 +202,34 @@ impl State {
                 return Err(ReadError::Scan(goal.indicator.clone()));
             }
         }
+    }
+
+    /// Selects all facts that may match a goal, however many they are.
+    pub fn select(&mut self, goal: Goal) -> Selection {
+        let (empty, lookup) = self.look_up(&goal);
+        let found = lookup.map(|(predicate, plan)| predicate.find(&plan, None, predicate.len()));
+        let candidates = found.into_iter().flatten().map(|(_, fact)| fact.clone()).collect();
+        Selection { goal, candidates, empty }
+    }
+
+    /// Returns a result without facts and, if the predicate is known, how to find them.
+    fn look_up(&mut self, goal: &Goal) -> (Facts, Option<(&Predicate, Plan)>) {
+        self.kb.index(&goal.indicator);
+        let mut plan = self.kb.plan(&goal.indicator, &goal.encoded);
+        if plan.is_scan() {
+            // Repeated scans lead to an index.
+            self.kb.record_scan(&goal.indicator, &goal.encoded);
+            plan = self.kb.plan(&goal.indicator, &goal.encoded);
+        }
+        let predicate = self.kb.predicate(&goal.indicator);
+        let mut empty =
+            Facts { index: self.index, is_known: predicate.is_some(), ..Facts::default() };
+        if !empty.is_known {
+            let names =
+                self.kb.predicates().map(|(known, _)| (known.name.to_string(), known.arity));
+            let Indicator { name, arity } = &goal.indicator;
+            empty.similar = similar(name, *arity, &names.collect::<Vec<_>>());
+        }
+        (empty, predicate.map(|predicate| (predicate, plan)))
     }
 }

@@ -1,7 +1,9 @@
 //! Tests of reading facts without an engine.
 
 use super::*;
+use crate::subject::{Declared, KeyRing, Subjects};
 use proptest::prelude::*;
+use std::sync::Arc;
 
 fn assert(fact: Term) -> Op {
     Op::Assert { end: End::Last, fact: fact.encode().unwrap().into() }
@@ -106,4 +108,28 @@ proptest! {
             }
         }
     }
+}
+
+#[test]
+fn a_selection_has_the_facts_of_its_moment_however_many_are_checked() {
+    let mut space = Space::new();
+    let facts: Vec<Term> = (0..20_000_i64).map(|n| pair(n.into(), (n % 3).into())).collect();
+    for chunk in facts.chunks(1000) {
+        space.write(chunk.iter().cloned().map(assert).collect());
+    }
+    let mut selection = space.state.select(Goal::new(pair(Term::Var(0), 1.into())).unwrap());
+    let index = space.state.index();
+    space.write(vec![assert(pair(Term::atom("later"), 1.into()))]);
+    let subjects = Arc::new(Subjects { declared: Declared::default(), keys: KeyRing::missing() });
+    let mut found = Vec::new();
+    loop {
+        let part = selection.take(Arc::clone(&subjects), 999, ALL);
+        assert_eq!(part.index, index);
+        assert_eq!(part.more, part.facts.len() == 999);
+        found.extend(part.facts.iter().map(|fact| Term::decode(fact).unwrap()));
+        if !part.more {
+            break;
+        }
+    }
+    assert_eq!(found, facts.into_iter().skip(1).step_by(3).collect::<Vec<_>>());
 }
