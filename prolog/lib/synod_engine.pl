@@ -89,7 +89,18 @@ after_loading(_, Module) :-
     report_surprises(Module),
     report_unknown(Module),
     end_clauses,
+    prepare_for_goals,
     host(loaded, true).
+
+% Goals have engines of their own, and need what on(engine) sets up as much as handlers do. The agent's engine reports
+% how it has ended.
+prepare_for_goals :-
+    (   synod_check:handler_head(engine), host(prepares, true) ->
+        fresh_tables,
+        \+ \+ ( catch(synod_engine:dispatch(engine), _, true) -> true ; true ),
+        host_do(prepared)
+    ;   true
+    ).
 
 % A script halts in a directive, when its file has been read. A file that it uses may halt before.
 report_script :-

@@ -135,6 +135,31 @@ on(event(_, _, say(X))) :- assertz(said(X)).
 }
 
 #[test]
+fn goals_see_what_on_engine_sets_up_and_do_not_repeat_its_effects() {
+    let world = World::new();
+    let program = r#"
+:- use_module(library(synod)).
+:- replicated(side/1).
+:- dynamic(square/2).
+:- exported([square/2]).
+on(engine) :-
+    subscribe(news), after(0, ready), write(filling), nl,
+    forall(( side(N) ; N = 3 ), ( Square is N * N, assertz(square(N, Square)) )).
+on(timer(ready)) :- broadcast(ready).
+on(event(_, _, ready)) :- assertz(side(4)).
+"#;
+    let node = world.up_with("a", program);
+    node.wait_query("a", "side(4)");
+    assert_eq!(node.query("a", "square(3, X)"), ["X = 9"]);
+    assert_eq!(world.run_ok(["transact", "square(3, X)"]), "X = 9.\n");
+    assert_eq!(world.run_ok(["call", "a", "square(3, X)"]), "X = 9.\n");
+    assert_eq!(node.query("a", "side(X)"), ["X = 4"]);
+    let log = node.log("a").join("\n");
+    assert_eq!(log.matches("filling").count(), 1, "{log}");
+    node.down();
+}
+
+#[test]
 fn halt_stops_the_agent_and_leaves_nothing() {
     let world = World::new();
     let program = r#"

@@ -42,7 +42,7 @@ standard.
 | `on(Trigger)` | called when | delivery |
 |---|---|---|
 | `start` | the agent starts: with its node, too, and after `agent restart` | at each start |
-| `engine` | a new engine process has loaded the program; the handler may not write | in each engine |
+| `engine` | a new engine process has loaded the program; the handler may not write | in each engine, also those for goals |
 | `event(Index-N, From, Term)` | an agent or client has broadcast Term | in order, exactly once |
 | `changed(What)` | a fact of a watched predicate was added or removed; see `watch/1` | in order, exactly once |
 | `live(Goal, Change)` | an answer of a watched goal has come or gone; see `watch/1` | at most once |
@@ -62,6 +62,9 @@ standard.
   was stopped continues where it was.
 - Facts, the agent's position in the log and its dead letters survive crashes. Timers, watches and subscriptions end
   with the node and at a restart: set them up in `on(start)`.
+- A trigger is one call of `on/1`: only the first clause that succeeds counts. Put all that is to happen into one.
+- Goals (queries, transactions from outside, calls of other agents, tests) run in engines of their own. They see the clauses
+  that directives and `on(engine)` assert, and none that other handlers do. There `on(engine)` has no output and no effects.
 - `on(start)` runs at each start. What must happen only once needs a fact that records that it is done.
 - The agent's groups are those of `synod run --multicast`. `synod tunnel add --order` puts datagrams into the order of
   a space, where every agent of the space gets them as events. Group and From are `ip(A,B,C,D)` with a port, Scope is an

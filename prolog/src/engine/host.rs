@@ -232,6 +232,10 @@ impl Host {
 
     fn halt(&mut self, status: &Term) -> Result<Reply, Ball> {
         let status = signed(status)?;
+        if self.is_preparing() {
+            // The agent passes such a handler over, and goes on.
+            return Err(errors::permission("halt", "engine", Term::atom("goal")));
+        }
         let output = self.output.drain();
         if !self.goals.halted(&mut self.link, status, &output) {
             if self.run.phase == Phase::Loading && !output.is_empty() {

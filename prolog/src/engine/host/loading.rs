@@ -51,6 +51,8 @@ pub(super) struct Loading {
     pub(super) origins: BTreeMap<String, Origins>,
     /// The bytes of files that conditional compilation leaves out.
     pub(super) left_out: BTreeMap<String, Vec<Range<usize>>>,
+    /// What the program has printed before `on(engine)` began in an engine for goals.
+    output: Vec<u8>,
     /// What the program of a toplevel has printed while it was loaded.
     printed: Vec<u8>,
     /// The operators that the machine knows now.
@@ -281,13 +283,37 @@ impl Host {
         Ok(())
     }
 
+    /// Begins `on(engine)` in an engine for goals. Returns false in any other: the node sends an agent's the trigger.
+    pub(super) fn begin_preparing(&mut self) -> bool {
+        if self.loading.has_errors() || !matches!(self.start.role, Role::Side { .. }) {
+            return false;
+        }
+        self.loading.output = self.output.drain();
+        self.run.phase = Phase::Engine;
+        true
+    }
+
+    /// Ends `on(engine)` in an engine for goals. Its output is dropped, since the agent's engine prints the same.
+    pub(super) fn end_preparing(&mut self) -> Reply {
+        self.output.drain();
+        self.run.clear();
+        self.run.phase = Phase::Loading;
+        Reply::Done
+    }
+
+    /// Whether `on(engine)` runs in an engine for goals.
+    pub(super) fn is_preparing(&self) -> bool {
+        self.run.phase == Phase::Engine && matches!(self.start.role, Role::Side { .. })
+    }
+
     /// Ends the load. Replies whether it has succeeded.
     pub(super) fn loaded(&mut self) -> Result<Reply, Ball> {
         if self.loading.has_errors() {
             self.report_not_loaded();
             return Ok(false.into());
         }
-        let output = program_output(&self.output.drain());
+        let output = [std::mem::take(&mut self.loading.output), self.output.drain()].concat();
+        let output = program_output(&output);
         if matches!(self.start.role, Role::Side { lasting: true, .. }) {
             self.loading.printed.clone_from(&output);
         }

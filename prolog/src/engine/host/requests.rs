@@ -89,6 +89,8 @@ impl Host {
             "start" => self.start_program(),
             "checked" => self.checked(),
             "initializes" => Ok(self.initializes()),
+            "prepares" => Ok(self.begin_preparing().into()),
+            "prepared" => Ok(self.end_preparing()),
             "loaded" => self.loaded(),
             "not_loaded" => self.not_loaded(),
             "inferences" => exit::fail(exit::INFERENCES, "the inference limit is passed"),

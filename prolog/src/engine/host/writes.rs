@@ -56,6 +56,8 @@ impl Host {
             Phase::Loading if !is_log => {
                 return Err(errors::permission("perform", "effect", Term::atom("load")));
             }
+            // The agent's engine performs it.
+            _ if self.is_preparing() => {}
             _ if effect.is_of_agent() && matches!(self.start.role, Role::Side { .. }) => {
                 return Err(errors::permission("perform", "effect", Term::atom("goal")));
             }
