@@ -82,7 +82,9 @@ impl Subscription {
 
     fn news(&mut self, now: Solved) -> Option<News> {
         let works_again = now.error.is_none() && self.told.error.take().is_some();
-        if let Some(answers) = now.answers {
+        // The answers from before an error are outdated for a client that comes later.
+        let is_outdated = now.error.is_some() && self.told.answers.is_none();
+        if let Some(answers) = now.answers.filter(|_| !is_outdated) {
             let before = self.told.answers.replace(Arc::clone(&answers));
             let known = before.as_ref().map_or(&[][..], |before| &before.all);
             let (added, removed) = difference(known, &answers.all);
@@ -173,5 +175,10 @@ mod tests {
         assert_eq!(told(solved(4, &["b"], None)), "4 +[\"b\"] -[\"a\"]");
         assert_eq!(told(solved(4, &["b"], Some("no"))), "no");
         assert_eq!(told(solved(4, &["b"], None)), "4 +[] -[]", "it works again");
+
+        let mut later = Subscription::new(sender.subscribe());
+        assert!(matches!(later.news(solved(4, &["b"], Some("no"))), Some(News::Error(_))));
+        let first = later.news(solved(5, &["b"], None));
+        assert!(matches!(first, Some(News::Change { index: 5, added, .. }) if added.len() == 1));
     }
 }
