@@ -111,6 +111,9 @@ fn answers_cross_where_firewalls_let_the_nodes_alone_through() {
             assert_eq!(receive(&member).0, b"on");
         }
         assert!(is_silent(&asks) && is_silent(&member));
+        wait_for("the way of answers", || hosts.tunnel(1)["peers"][0]["direct"] == false);
+        let (_, text) = output_of(hosts.sites.inside(1, SYNOD), &["doctor"], &hosts.worlds[1].data);
+        assert!(text.contains("UDP does not reach n0"), "{text}");
     }
 }
 
@@ -219,6 +222,21 @@ fn a_firewall_that_drops_what_peers_send_is_named_until_it_lets_that_in() {
     assert!(text.contains("warn tunnel t: captures by mirror") && text.contains(&what), "{text}");
     hosts.sites.filter(0, "flush chain inet filter input");
     wait_for("the remark to go", || !is_named());
+}
+
+#[test]
+fn a_firewall_that_drops_the_beacons_of_join_is_named_until_it_lets_them_in() {
+    let test = "mirrored::a_firewall_that_drops_the_beacons_of_join_is_named_until_it_lets_them_in";
+    let Some(hosts) = hosts(test, 2) else { return };
+    let rules = "table inet filter { chain input { type filter hook input priority 0; udp dport 47083 drop; }; }";
+    hosts.sites.filter(0, rules);
+    hosts.add_everywhere(&json!({"capture": "join"}));
+    let is_named = |n| hosts.tunnel(n)["remarks"].to_string().contains("drops this node's beacons");
+    wait_for("the remark", || is_named(0));
+    assert!(!is_named(1));
+    let deleted = hosts.sites.inside(0, "nft").args(["delete", "table", "inet", "filter"]).status();
+    assert!(deleted.unwrap().success());
+    wait_for("its end", || !is_named(0));
 }
 
 #[test]

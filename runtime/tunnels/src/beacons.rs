@@ -51,8 +51,10 @@ async fn send(
         let Some(mut bytes) = beacon.signed_part() else { return };
         let signature = net.sign(&bytes);
         bytes.extend_from_slice(&signature);
-        if let Err(e) = socket.say(&bytes) {
-            tracing::debug!("tunnel {}: no beacon was sent: {e}", shared.name());
+        match socket.say(&bytes) {
+            Ok(()) if socket.hears() => shared.expect_beacon(),
+            Ok(()) => {}
+            Err(e) => tracing::debug!("tunnel {}: no beacon was sent: {e}", shared.name()),
         }
     }
 }

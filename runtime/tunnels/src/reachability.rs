@@ -76,6 +76,11 @@ impl Reachability {
         is_reachable == Some(true)
     }
 
+    /// The result of the last probe of a peer's host, if there is one.
+    pub(super) fn last(&self, peer: PeerId) -> Option<bool> {
+        self.lock().get(&peer)?.is_reachable
+    }
+
     /// Whether the first probe of a peer's host has ended, or none was started.
     pub(super) fn is_known(&self, peer: PeerId) -> bool {
         self.lock().get(&peer).is_none_or(|probe| probe.is_reachable.is_some())

@@ -2,6 +2,7 @@
 
 use crate::types::TunnelPeer;
 use std::collections::BTreeSet;
+use synod_udp_shim::network::BEACON_PORT;
 use synod_udp_shim::tunnel::{Groups, MAX_FLOWS, MAX_STAND_INS_PER_PEER, Reason, TunnelCounters};
 
 /// The largest range of ports that applications are assumed to bind. A larger one also has those that kernels assign.
@@ -85,6 +86,39 @@ pub(super) fn away(peers: &[TunnelPeer]) -> Option<String> {
     })
 }
 
+/// Says that the node's own beacons do not come back, as all that this host sends to a group has to with `join`.
+pub(super) fn deaf(groups: &Groups) -> String {
+    let ports: Vec<String> = groups.ports().iter().map(ToString::to_string).collect();
+    format!(
+        "a firewall of this host drops this node's beacons: let UDP come in for the tunnel's groups at ports {} and \
+         {BEACON_PORT}, also on a host that only sends. Without the former nothing is captured, and without the latter hosts \
+         of this segment hear each other twice",
+        ports.join(", ")
+    )
+}
+
+/// Says which way unicast answers take to peers with `mirror`, and so what firewalls have to admit.
+pub(super) fn ways_of_answers(peers: &[TunnelPeer]) -> Vec<String> {
+    let names = |direct| {
+        let peers = peers.iter().filter(|peer| peer.open && peer.direct == Some(direct));
+        Some(peers.map(|peer| peer.node.as_str()).collect::<Vec<_>>().join(", "))
+            .filter(|names| !names.is_empty())
+    };
+    let direct = names(true).map(|names| {
+        format!(
+            "unicast answers go to {names} directly, and are lost where a firewall on the way blocks the applications' \
+             ports (--capture redirect carries them)"
+        )
+    });
+    let led = names(false).map(|names| {
+        format!(
+            "UDP does not reach {names}, so unicast answers go through the tunnel, but only those from its ports or from \
+             a socket that has sent to a group (--capture redirect carries all)"
+        )
+    });
+    direct.into_iter().chain(led).collect()
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -123,6 +157,7 @@ mod tests {
             open,
             refuses,
             near: false,
+            direct: None,
         };
         let peers = [("a", true, false), ("b", false, true), ("c", false, false)].map(peer);
         let text = away(&peers).unwrap();

@@ -199,6 +199,7 @@ impl Shared {
             open: link.is_open() && !link.is_excluded(),
             refuses: link.is_excluded(),
             near: segment.has(now, &link.place.peer.to_bytes()),
+            direct: self.reachability.last(link.place.peer),
         };
         let held = remarks::held_ports(tunnel.groups(), sockets.values().map(|one| one.port));
         let crowded =
@@ -221,6 +222,7 @@ impl Shared {
                 .chain(lost.values().map(|(node, since)| remarks::lost(node, since.elapsed())))
                 .chain(held)
                 .chain(crowded)
+                .chain(segment.is_deaf().then(|| remarks::deaf(tunnel.groups())))
                 .collect(),
         }
     }
@@ -233,6 +235,11 @@ impl Shared {
     pub(super) fn add_beacon(&self, beacon: &Beacon) -> bool {
         let now = self.now();
         self.segment().heard(now, beacon)
+    }
+
+    /// Notes that a beacon was sent which this node should hear, too.
+    pub(super) fn expect_beacon(&self) {
+        self.segment().said();
     }
 
     /// Whether the tunnel's options let a peer take part.

@@ -121,6 +121,9 @@ pub struct TunnelPeer {
     pub refuses: bool,
     /// Whether it is on the same network segment, so that it receives captured datagrams without the tunnel.
     pub near: bool,
+    /// With `mirror`, if its host is reached: whether unicast answers go there directly, and not through the tunnel.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub direct: Option<bool>,
 }
 
 /// The number of datagrams and of the bytes in them.

@@ -43,6 +43,8 @@ pub struct Beacon {
 pub struct Segment {
     me: Vec<u8>,
     nodes: BTreeMap<Vec<u8>, Presence>,
+    /// The number of beacons that this node has sent since it last heard one of its own.
+    unheard: u32,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -99,13 +101,14 @@ fn split_counted(bytes: &[u8], bound: usize) -> Option<(&[u8], &[u8])> {
 impl Segment {
     /// Creates a segment without other nodes.
     pub fn new(me: &[u8]) -> Self {
-        Self { me: me.to_vec(), nodes: BTreeMap::new() }
+        Self { me: me.to_vec(), nodes: BTreeMap::new(), unheard: 0 }
     }
 
     /// Registers a beacon with a verified signature. Returns whether its node was not present before. A beacon that is
     /// not newer than the node's last one may be a replay, and is ignored.
     pub fn heard(&mut self, now: Duration, beacon: &Beacon) -> bool {
         if beacon.id == self.me {
+            self.unheard = 0;
             return false;
         }
         let last = (beacon.boot, beacon.count);
@@ -125,6 +128,16 @@ impl Segment {
         }
         self.nodes.insert(beacon.id.clone(), Presence { at: now, last });
         true
+    }
+
+    /// Notes that this node has sent a beacon.
+    pub fn said(&mut self) {
+        self.unheard = self.unheard.saturating_add(1);
+    }
+
+    /// Whether this node does not hear its own beacons. The last one may still be on its way.
+    pub fn is_deaf(&self) -> bool {
+        self.unheard > 2
     }
 
     /// Whether a node is present on this segment.
