@@ -261,6 +261,17 @@ fn an_agent_whose_program_is_wrong_pauses_and_loses_nothing() {
 }
 
 #[test]
+fn timers_that_fail_pause_an_agent_that_keeps_no_letters() {
+    let world = World::new();
+    let node = world.up(&[]);
+    let text = ":- use_module(library(synod)).\non(start) :- every(0.01, tick).\non(timer(tick)) :- throw(no).\n";
+    node.run_kept(&world.program("a.pl", text), "a", json!({ "pause_after": 3 }));
+    let agent = node.wait_agent("a", |agent| agent["state"] == "paused");
+    assert!(agent["why"].as_str().unwrap().contains("in a row"), "{agent}");
+    node.down();
+}
+
+#[test]
 fn a_program_that_a_fresh_engine_finds_keeps_all_its_letters() {
     let world = World::new();
     let text = keeping("true").replace(" n(X)", " n(X, _)");

@@ -410,6 +410,9 @@ impl Task {
                         }
                         FromEngine::Effects { run, effects } => {
                             self.handle_effects(engine, run, effects).await;
+                            if let Some(why) = self.failures.pause_reason() {
+                                return Ok(Exit::Paused(why));
+                            }
                         }
                         FromEngine::Renew { why } => {
                             self.log("info", &format!("the engine is renewed: {why:?}"));
