@@ -437,6 +437,48 @@ fn a_voter_with_another_history_than_its_leader_joins_anew() {
     assert!(!world.run_ok(["status"]).contains("data loss"));
 }
 
+/// Two nodes commit 20 events. One of them goes back to an old copy and commits others with the third, in the same term
+/// unless votes were split.
+fn another_history_in_the_same_term_is_found_at_once(others: usize) {
+    let mut group = with_events(Group::of_three(), 0, 5);
+    let before = id(&group.places[1]).unwrap();
+    group.places.iter_mut().for_each(Place::kill);
+    let data = group.places[0].world.data.clone();
+    let kept = data.with_extension("copy");
+    copy(&data, &kept);
+    let start_with = |group: &mut Group, other: usize| {
+        group.places[0].start();
+        group.places[other].start();
+        wait_for("a quorum", || group.places[other].try_broadcast("event(first)").0 == 200);
+        group.places[other].members()["term"].as_u64().unwrap()
+    };
+    let term = start_with(&mut group, 1);
+    write(&group.places[1], 20);
+    group.places[..2].iter_mut().for_each(Place::kill);
+    fs::remove_dir_all(&data).unwrap();
+    copy(&kept, &data);
+    while start_with(&mut group, 2) < term {
+        [0, 2].into_iter().for_each(|n| group.places[n].kill());
+    }
+    write(&group.places[2], others);
+    group.places[1].start();
+    wait_rejoined(&group.places[1], before);
+    group.wait_whole();
+    let why = reasons(&group.places[1]);
+    assert!(why[0].starts_with("entry "), "not only at a checkpoint: {why:?}");
+    assert!(group.places[1].world.run_ok(["status"]).contains("data loss: "));
+}
+
+#[test]
+fn a_shorter_history_in_the_same_term_is_found_at_once() {
+    another_history_in_the_same_term_is_found_at_once(2);
+}
+
+#[test]
+fn a_longer_history_in_the_same_term_is_found_at_once() {
+    another_history_in_the_same_term_is_found_at_once(40);
+}
+
 #[test]
 fn a_voter_that_goes_back_to_an_id_that_it_has_no_longer_joins_anew() {
     let mut group = with_events(Group::of_three(), 0, 5);

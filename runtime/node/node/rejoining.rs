@@ -200,8 +200,8 @@ impl Node {
     pub(super) fn loss_warnings(&self) -> Vec<String> {
         let lost = self.0.folder.with_lost_writes().into_iter().map(|folder| {
             format!(
-                "{DATA_LOSS}{} has committed writes that its space has lost, as when most voters were started \
-                 from old copies. Read them with {}. Remove that folder to end this warning",
+                "{DATA_LOSS}{} has committed writes that its space has lost, as when a voter was started \
+                 from an old copy. Read them with {}. Remove that folder to end this warning",
                 folder.display(),
                 how_to_read(&folder)
             )

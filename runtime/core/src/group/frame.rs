@@ -14,7 +14,11 @@
 //!   want      = [2, token, 8, first]                                asks for a snapshot that a log which begins with
 //!                                                                   this entry can continue
 //!   state     = [2, token, 9]                                       follows the file of that snapshot
+//!   sample    = [2, token, 10, term, index, hash]                   a committed entry of the sender, for its leader
+//!   lacking   = [2, token, 11, index]                               the leader's log does not have that entry
 //! ```
+//! Releases before 0.2 ignore the last two kinds.
+//!
 //! A frame can arrive late, twice or never, but only in the process that it was sent to, because a connection never
 //! outlives a process.
 //!
@@ -25,7 +29,7 @@
 use super::Mark;
 use crate::cbor::{Error, ErrorKind, Reader, Writer};
 use crate::command::MAX_SIGNATURE_BYTES;
-use crate::order::MAX_MESSAGE_BYTES;
+use crate::order::{MAX_MESSAGE_BYTES, Position};
 use bytes::Bytes;
 
 /// The version of the frames. Other versions are rejected.
@@ -49,6 +53,8 @@ const RECOVERED: u64 = 6;
 const MARK: u64 = 7;
 const WANT_STATE: u64 = 8;
 const STATE: u64 = 9;
+const SAMPLE: u64 = 10;
+const LACKING: u64 = 11;
 
 /// A frame without its token.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -123,6 +129,18 @@ pub enum Frame {
     },
     /// Follows the file of that snapshot.
     State,
+    /// A committed entry of the sender's log, which its leader has to have, too.
+    Sample {
+        /// Its position.
+        at: Position,
+        /// The BLAKE3 hash of its data.
+        hash: [u8; 32],
+    },
+    /// The leader's log does not have the entry of a sample.
+    Lacking {
+        /// The entry's index.
+        index: u64,
+    },
 }
 
 /// Why commands were not appended to the log.
@@ -240,6 +258,14 @@ impl Frame {
                 w.uint(*first);
             }
             Self::State => begin(0, STATE),
+            Self::Sample { at, hash } => {
+                begin(3, SAMPLE);
+                w.uint(at.term).uint(at.index).bytes(hash);
+            }
+            Self::Lacking { index } => {
+                begin(1, LACKING);
+                w.uint(*index);
+            }
         }
         w.into_vec().into()
     }
@@ -270,9 +296,9 @@ impl Frame {
         let kind = r.uint()?;
         let items = match kind {
             STATE => 3,
-            RAFT | RECOVERED | WANT_STATE => 4,
+            RAFT | RECOVERED | WANT_STATE | LACKING => 4,
             REMOVED => 5,
-            ANSWER => 6,
+            ANSWER | SAMPLE => 6,
             PROPOSE | REQUEST | MARK => 7,
             REJECTED => 8,
             _ => return Err(Error { at, kind: ErrorKind::Invalid("an unknown kind of frame") }),
@@ -334,6 +360,11 @@ impl Frame {
             RECOVERED => Self::Recovered { generation: r.uint()? },
             WANT_STATE => Self::WantState { first: r.uint()? },
             STATE => Self::State,
+            SAMPLE => Self::Sample {
+                at: Position { term: r.uint()?, index: r.uint()? },
+                hash: r.fixed()?,
+            },
+            LACKING => Self::Lacking { index: r.uint()? },
             _ => {
                 let (boot, number) = (r.uint()?, r.uint()?);
                 let why = if r.null() { None } else { Some(read_error(&mut r)?) };
@@ -396,6 +427,11 @@ mod tests {
             any::<u64>().prop_map(|generation| Frame::Recovered { generation }),
             any::<u64>().prop_map(|first| Frame::WantState { first }),
             Just(Frame::State),
+            any::<(u64, u64, [u8; 32])>().prop_map(|(term, index, hash)| Frame::Sample {
+                at: Position { term, index },
+                hash
+            }),
+            any::<u64>().prop_map(|index| Frame::Lacking { index }),
             (any::<(u64, [u8; 32], [u8; 32])>(), vec(any::<u8>(), 0..9)).prop_map(
                 |((index, chain, digest), signature)| {
                     let mark = Mark { index, chain, digest };
@@ -456,6 +492,11 @@ mod tests {
             (Frame::Recovered { generation: 3 }, format!("840250{token}0603")),
             (Frame::WantState { first: 5 }, format!("840250{token}0805")),
             (Frame::State, format!("830250{token}09")),
+            (
+                Frame::Sample { at: Position { term: 2, index: 7 }, hash: [1; 32] },
+                format!("860250{token}0a02075820{}", "01".repeat(32)),
+            ),
+            (Frame::Lacking { index: 7 }, format!("840250{token}0b07")),
             (
                 Frame::Mark {
                     mark: Mark { index: 9, chain: [1; 32], digest: [2; 32] },

@@ -255,6 +255,12 @@ impl Order {
         self.raft.store().last()
     }
 
+    /// Whether the log ends before a position, or has another term there. Compacted entries are not compared.
+    pub fn lacks(&self, at: Position) -> bool {
+        let term = self.raft.store().term_at(at.index);
+        at.index > self.last().index || term.is_some_and(|term| term != at.term)
+    }
+
     /// The progress of the other members, by id. Empty unless this member leads.
     pub fn progress(&self) -> Vec<Progress> {
         if self.role() != Role::Leader {

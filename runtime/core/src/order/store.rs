@@ -200,7 +200,7 @@ impl Store {
         self.terms.last().map_or(self.before.term, |run| run.term)
     }
 
-    fn term_at(&self, index: u64) -> Option<u64> {
+    pub(super) fn term_at(&self, index: u64) -> Option<u64> {
         match self.terms.last() {
             _ if index == self.before.index => Some(self.before.term),
             _ if index < self.before.index || index > self.last => None,

@@ -51,7 +51,7 @@ impl OrderDriver {
     /// Records that the log has lost entries that this node had acknowledged.
     fn record_log_loss(&self, proof: &str) {
         let why = format!(
-            "{proof}: a data folder was restored from an old copy, this node's or those of most others, or a disk \
+            "{proof}: a data folder was restored from an old copy, this node's or another voter's, or a disk \
              has lost what was written. This node no longer votes, and joins the space again by itself as soon as a \
              quorum of the others can be reached"
         );

@@ -408,8 +408,12 @@ impl<T, A> Coordinator<T, A> {
             | Frame::Removed { .. }
             | Frame::Recovered { .. }
             | Frame::Raft(_) => {}
-            // Handled by the caller, which has the keys.
-            Frame::Mark { .. } | Frame::WantState { .. } | Frame::State => {}
+            // Handled by the caller, which has the keys and the log.
+            Frame::Mark { .. }
+            | Frame::WantState { .. }
+            | Frame::State
+            | Frame::Sample { .. }
+            | Frame::Lacking { .. } => {}
         }
     }
 

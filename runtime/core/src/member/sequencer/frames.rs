@@ -51,6 +51,8 @@ impl<D: SequencerDriver> Sequencer<D> {
                 }
                 "its sender is no member".to_owned()
             }
+            Ok(Frame::Sample { at, hash }) => return self.check_sample(driver, &peer, at, hash),
+            Ok(Frame::Lacking { index }) => return self.receive_lacking(driver, &peer, index),
             Ok(Frame::State) => "a state without its file".to_owned(),
             Ok(frame) => {
                 let input = group::Input::Frame { peer, frame, with_snapshot: false };

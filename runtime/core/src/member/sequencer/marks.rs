@@ -1,7 +1,7 @@
 //! Marks of the state, which voters sign, and the checkpoints that the leader makes of them.
 
 use super::{Event, Sequencer, SequencerDriver};
-use crate::command::{Batch, Checkpoint, Command};
+use crate::command::{Batch, Command};
 use crate::group::{Agreement, Frame, Mark, statement};
 use crate::order::{Input, Role};
 use bytes::Bytes;
@@ -53,27 +53,6 @@ impl<D: SequencerDriver> Sequencer<D> {
         // A copy, so that the frame is freed.
         self.marks.add(member, mark, Bytes::copy_from_slice(signature));
         self.propose_checkpoint(driver);
-    }
-
-    /// Handles a checkpoint with another history than this log. If the voters have signed it, this log has lost entries
-    /// that were replaced by others in the same terms.
-    pub(super) fn check_divergence(&mut self, driver: &mut D, checkpoint: &Checkpoint) {
-        if self.is_muted {
-            return;
-        }
-        let Checkpoint { mark, signatures, .. } = checkpoint;
-        let signed = statement(&self.space, self.generation(), mark);
-        if !signatures.iter().all(|s| driver.is_signed_by(&s.peer, &signed, &s.bytes)) {
-            let why = format!(
-                "the log says of index {} that the voters have another history there, and they have not signed it",
-                mark.index
-            );
-            return driver.report(Event::Warning(why));
-        }
-        let (count, index) = (signatures.len(), mark.index);
-        let proof =
-            format!("{count} voters have signed another history than this node's at index {index}");
-        self.stop_voting(driver, proof);
     }
 
     /// Proposes a checkpoint if a majority of the voters agrees. It is not proposed again, because a newer one will do.

@@ -7,6 +7,7 @@
 //! 2. Call [`Sequencer::step`] until it returns [`Step::Idle`]. At [`Step::Sync`], sync the log to disk and call
 //!    [`Sequencer::synced`].
 
+mod divergence;
 mod frames;
 mod marks;
 mod recovery;
@@ -16,14 +17,14 @@ use super::ApplierInput;
 use crate::apply::Membership;
 use crate::command::Checkpoint;
 use crate::group::{
-    self, Action, Collector, Context, Coordinator, Identity, LeaderRequest, LocalStatus,
-    LossDetector, Mark, ProposalError, Proposals, ReceivedSnapshots, token,
+    self, Action, Collector, Context, Coordinator, Identity, LeaderRequest, LossDetector, Mark,
+    ProposalError, Proposals, ReceivedSnapshots, token,
 };
 use crate::log::Log;
 use crate::log::disk::Disk;
 use crate::order::{
-    self, Config, Entry, MessageError, Order, Output, Persist, Position, Progress, Recovered, Role,
-    SnapshotMeta, StartError,
+    self, Config, Entry, Order, Output, Persist, Position, Progress, Recovered, Role, SnapshotMeta,
+    StartError,
 };
 use crate::retention::{KeptSnapshot, Retention};
 use crate::time::Time;
@@ -355,7 +356,10 @@ impl<D: SequencerDriver> Sequencer<D> {
             Input::Snapshot { peer, file, meta, frame } => {
                 return self.receive_snapshot(driver, peer, file, meta, &frame);
             }
-            Input::Connected(peer) => return self.notify(driver, group::Input::Connected(peer)),
+            Input::Connected(peer) => {
+                self.send_sample_again(driver, &peer);
+                return self.notify(driver, group::Input::Connected(peer));
+            }
             Input::Disconnected(peer) => {
                 return self.notify(driver, group::Input::Disconnected(peer));
             }
@@ -462,7 +466,8 @@ impl<D: SequencerDriver> Sequencer<D> {
             Output::Fetch { first, last, max_bytes } => driver.fetch(first, last, max_bytes),
             Output::ReadReady { request_id, index } => {
                 if let Some(read) = self.reads.remove(&request_id) {
-                    driver.report(Event::ReadIndex(read, Some(index)));
+                    // The index may be one of another history.
+                    driver.report(Event::ReadIndex(read, (!self.is_muted).then_some(index)));
                 }
             }
             Output::Refused { from, why } => {
@@ -470,6 +475,7 @@ impl<D: SequencerDriver> Sequencer<D> {
                 driver.report(Event::Refused(format!("of member {from}: {why}")));
             }
             Output::Role { role, term, leader } => {
+                self.send_sample(driver, leader);
                 driver.report(Event::RoleChanged(role, term, leader));
                 self.notify(driver, group::Input::Role { role, term, leader });
                 if role != Role::Leader {
@@ -567,23 +573,5 @@ impl<D: SequencerDriver> Sequencer<D> {
         });
         let silence = |member| coordinator.silence(member, now);
         driver.show_progress(&progress, raft.last().index, silence);
-    }
-
-    /// Checks whether a message was refused because this log has lost entries that this node had acknowledged.
-    fn check_log_loss(&mut self, driver: &mut D, from: u64, refusal: &MessageError) {
-        if self.is_muted {
-            return;
-        }
-        let local = LocalStatus::new(self.me().member, &self.order, &driver.membership(), from);
-        if let Some(proof) = self.loss_detector.check(driver.now(), from, refusal, local) {
-            self.stop_voting(driver, proof);
-        }
-    }
-
-    /// Stops voting for good, also after a restart. The node will join the space again as a new member.
-    fn stop_voting(&mut self, driver: &mut D, proof: String) {
-        self.is_muted = true;
-        self.order.handle(driver.now(), order::Input::StopVoting);
-        driver.report(Event::LogLost(proof));
     }
 }
