@@ -549,7 +549,13 @@ impl World {
         let last = self.checker.last();
         for (w, observer) in &self.observers.all {
             let status = observer.machine.status(self.now);
-            if status.trouble == Some(Trouble::UnknownVoters) {
+            // No voter that it knows can prove what it has deleted, and its user is told to join again.
+            let runs = self.machines.values().filter_map(|machine| machine.run.as_ref());
+            let is_anchor_deleted = runs
+                .filter(|run| can_sign(run) && observer.anchor.voters.contains(&run.shell.me.peer))
+                .all(|run| run.shell.log.first_index() > observer.anchor.place.at.index);
+            let is_unprovable = status.trouble == Some(Trouble::Unproven) && is_anchor_deleted;
+            if status.trouble == Some(Trouble::UnknownVoters) || is_unprovable {
                 self.checker.count("observers left behind", 1);
                 continue;
             }
