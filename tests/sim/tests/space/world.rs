@@ -462,6 +462,7 @@ impl World {
                 self.checker.count("disputed", 1);
             }
             Effect::Shortened(why) => {
+                assert_eq!(self.wiped, Some(m), "node {m} has lost nothing, and says: {why}");
                 self.checker.count("shortened logs found", 1);
                 self.note(|| format!("the log of node {m} is short: {why}"));
                 self.begin_rejoining(m);
