@@ -124,6 +124,32 @@ fn goals_are_solved_while_the_programs_file_is_wrong_or_gone() {
 }
 
 #[test]
+fn goals_and_handlers_have_the_same_program_until_a_reload() {
+    let world = World::new();
+    let save = |n: u32| {
+        world.program("used.pl", &format!(":- module(used, [used/1]).\nused({n}).\n"));
+        world.program("included.pl", &format!("included({n}).\n"));
+        world.program("loaded.pl", &format!("loaded({n}).\n"));
+        let text = format!(
+            ":- use_module(library(synod)).\n:- use_module(used).\n:- include(included).\n:- ensure_loaded(loaded).\n\
+             :- replicated(handled/1).\nversions([{n}, A, B, C]) :- used(A), included(B), loaded(C).\n\
+             on(event(_, _, look)) :- versions(All), assertz(handled(All)).\n"
+        );
+        world.program("a.pl", &text)
+    };
+    let node = world.up(&[]);
+    node.run_agent(&save(1), "a", json!({}));
+    save(2);
+    node.broadcast("look");
+    node.wait_query("a", "handled([1,1,1,1])");
+    assert_eq!(node.query("a", "write(''), versions(All)"), ["All = [1,1,1,1]"]);
+    assert!(node.log("a").iter().any(|line| line.contains("until `synod agent reload a`")));
+    assert_eq!(reload(&node, "a").0, 200);
+    assert_eq!(node.query("a", "write(''), versions(All)"), ["All = [2,2,2,2]"]);
+    node.down();
+}
+
+#[test]
 fn goals_do_not_fall_back_to_a_program_whose_reload_was_refused() {
     let world = World::new();
     let node = world.up_with("a", &SLOW.replace("VERSION", "1"));

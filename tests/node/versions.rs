@@ -38,13 +38,12 @@ fn a_key_that_the_space_does_not_know_is_not_read_by() {
     // Another key without a restart: the file is newer than the running program.
     node.down();
     let node = world.up_with("jobs", JOBS);
-    world.program("jobs.pl", &JOBS.replace("[job/3,", "[job/3+key(3),"));
+    world.program("jobs.pl", &(JOBS.replace("[job/3,", "[job/3+key(3),") + "is_new."));
     let (status, answer) = transact(&node, goal);
-    assert_ne!(status, 200, "{answer}");
-    let message = answer["message"].as_str().unwrap_or_else(|| panic!("{answer}"));
-    assert!(message.contains("synod agent restart jobs"), "{message}");
+    assert_eq!((status, &answer["succeeded"]), (200, &json!(true)), "{answer}");
+    assert_ne!(transact(&node, "is_new").0, 200, "goals have the program that runs");
     node.post("/v1/agents/jobs/restart", &Value::Null);
-    assert_eq!(transact(&node, goal).0, 200);
+    assert_eq!(transact(&node, &format!("is_new, {goal}")).1["succeeded"], true);
     node.down();
 }
 

@@ -34,6 +34,7 @@ standard.
    each save. No event is lost or handled twice. Timers, watches, subscriptions and waiting messages stay, and
    `on(start)` does not run again. A program that does not load is refused with file, line and column, and the old one
    keeps running. An engine that is replaced or has crashed loads the file as it is then, like a reload.
+   Goals always have the program that handlers have.
    It waits until a changed file has been left alone for half a second. `synod agent restart NAME` starts the agent from
    the beginning instead.
 

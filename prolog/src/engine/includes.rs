@@ -36,7 +36,7 @@ impl Origins {
 pub(super) fn spliced(
     file: &str,
     text: String,
-    read: &impl Fn(&str, &str) -> Option<(String, String)>,
+    read: &mut impl FnMut(&str, &str) -> Option<(String, String)>,
 ) -> Spliced {
     if !text.contains("include") {
         return Spliced { text, origins: Origins::default() };
@@ -59,7 +59,7 @@ impl Splicer {
         &mut self,
         file: &str,
         text: &str,
-        read: &impl Fn(&str, &str) -> Option<(String, String)>,
+        read: &mut impl FnMut(&str, &str) -> Option<(String, String)>,
     ) {
         self.open.push(file.to_owned());
         self.continue_at(file, 1);
@@ -114,7 +114,7 @@ mod tests {
 
     #[test]
     fn each_line_is_known_by_its_file() {
-        let read = |_: &str, name: &str| {
+        let mut read = |_: &str, name: &str| {
             let text = match name {
                 "b" => "b1.\n:- include('empty').\n:- include(a).\nb4. % no end",
                 "a" | "empty" => "",
@@ -124,12 +124,12 @@ mod tests {
             Some((name.to_owned(), text.to_owned()))
         };
         let stays = ":- include(module).\n:- include(none).\n/*\n:- include(b).\n*/\n";
-        let whole = spliced("a", format!("a1.\n:- include(b). % why\r\n{stays}"), &read);
+        let whole = spliced("a", format!("a1.\n:- include(b). % why\r\n{stays}"), &mut read);
         let b = "b1.\n\n:- include(a).\nb4. % no end\n";
         assert_eq!(whole.text, format!("a1.\n{b} % why\r\n{stays}"));
         assert_eq!(origins(&whole, 7), ["a1", "b1", "b2", "b3", "b4", "a2", "a3"]);
 
-        let whole = spliced("a", "a1. :- include(\n  b). a2.".into(), &read);
+        let whole = spliced("a", "a1. :- include(\n  b). a2.".into(), &mut read);
         assert_eq!(whole.text, format!("a1. \n{b} a2."));
         assert_eq!(origins(&whole, 6), ["a1", "b1", "b2", "b3", "b4", "a2"]);
     }

@@ -26,6 +26,8 @@ wire_enum! {
             written: Vec<String>,
             /// The predicates that can be called from elsewhere; none if all can be.
             exports: Vec<Export>,
+            /// The files that an agent's engine has read.
+            files: Vec<super::SourceFile>,
             /// Warnings of the check pass and the loader.
             warnings: Vec<Problem>,
             /// What the program has printed meanwhile.

@@ -33,7 +33,7 @@ pub use from_engine::{
     Answer, Ask, Binding, Called, Declaration, End, Export, Failed, FromEngine, GroupResult, Mode,
     Problem, Reading, Renewal, Run, Severity, Solved, Wanted,
 };
-pub use shared::{Changes, GoalText, Level, Position};
+pub use shared::{Changes, GoalText, Level, Position, SourceFile};
 pub use to_engine::{
     Alias, CallResult, Caller, GoalKind, GroupGoal, Limits, Outcome, Predicate, Role, Sandbox,
     SealedFacts, SolveGoal, Start, ToEngine, Trigger, What,
@@ -44,7 +44,7 @@ use synod_core::cbor::{self, Reader, Writer};
 use wire::Wire;
 
 /// The version of the protocol, which [`Start`] carries.
-pub const VERSION: u64 = 18;
+pub const VERSION: u64 = 19;
 
 /// The most bytes of a frame, without its length. A term or a reply with changes has about 1 MiB at most. The rest is
 /// for transactions with many writes.

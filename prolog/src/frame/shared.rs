@@ -15,6 +15,16 @@ wire_struct! {
 }
 
 wire_struct! {
+    /// A file of a program, as an agent's engine has read it.
+    pub struct SourceFile {
+        /// Its absolute path.
+        pub path: String,
+        /// Its contents.
+        pub bytes: Vec<u8>,
+    }
+}
+
+wire_struct! {
     /// The position of an event in its space.
     pub struct Position {
         /// The command's index.

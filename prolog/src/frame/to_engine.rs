@@ -180,8 +180,8 @@ wire_struct! {
         pub space: String,
         /// Absolute path of the program.
         pub program: String,
-        /// The program's text, if it is not the one in its file.
-        pub text: Option<String>,
+        /// Files of the program, to be taken in place of what is on the disk.
+        pub files: Vec<super::SourceFile>,
         /// Absolute path of the folder for modules of the space.
         pub modules: String,
         /// Absolute path of a base file to map; none for an empty replica.

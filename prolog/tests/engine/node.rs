@@ -195,7 +195,7 @@ impl Node {
             node: "n1".into(),
             space: "local".into(),
             program: path.to_string_lossy().into_owned(),
-            text: None,
+            files: Vec::new(),
             modules: node.folder.path().join("modules").to_string_lossy().into_owned(),
             base: base.map(|path| path.to_string_lossy().into_owned()),
             at: node.state.index(),

@@ -49,7 +49,7 @@ pub fn module(
         node: NAME.to_owned(),
         space: NAME.to_owned(),
         program: path(&program),
-        text: None,
+        files: Vec::new(),
         modules: path(&files.path().join("modules")),
         base: None,
         at: 0,

@@ -15,7 +15,9 @@ use std::time::Duration;
 use synod_api::Letters;
 use synod_core::command::{Declaration, Mode};
 use synod_core::kb::Indicator;
-use synod_prolog::frame::{self, FromEngine, Limits, Outcome, Role, Sandbox, Start, ToEngine};
+use synod_prolog::frame::{
+    self, FromEngine, Limits, Outcome, Role, Sandbox, SourceFile, Start, ToEngine,
+};
 use synod_space::Space;
 use tokio::time::{sleep, timeout};
 
@@ -107,10 +109,9 @@ impl Context {
         let mut attempts = 0;
         loop {
             attempts += 1;
-            let text = saved_text(&definition.program, known).await?;
-            let program = hash(&text);
+            let program = hash(&saved_text(&definition.program, known).await?);
             let start = self.start_at_present(definition, space, role.clone()).await?;
-            let loaded = self.load_once(definition, space, handle, start, text.into(), None).await;
+            let loaded = self.load_once(definition, space, handle, start, program, None).await;
             // The engine has read the file after this node did.
             if hash_of(&definition.program).await? != program {
                 if attempts < MAX_ATTEMPTS {
@@ -134,12 +135,17 @@ impl Context {
         let (definition, space) = (&handle.definition, &handle.space);
         let role =
             Role::Side { agent: definition.name.clone(), lasting: definition.options.toplevel };
-        match self.load_as(definition, space, handle, role.clone(), None).await {
-            Err(why) if why.is_of_file() => {
-                let start = self.start_at_present(definition, space, role).await?;
-                self.load_accepted(handle, start, None, why).await
+        if handle.side_engines.accepted().is_none() {
+            return self.load_as(definition, space, handle, role, None).await;
+        }
+        let mut attempts = 0;
+        loop {
+            attempts += 1;
+            let start = self.start_at_present(definition, space, role.clone()).await?;
+            match self.load_accepted(handle, start, None).await {
+                Err(LoadFailure::Behind) if attempts < MAX_ATTEMPTS => {}
+                loaded => return Ok(loaded?),
             }
-            loaded => loaded,
         }
     }
 
@@ -153,33 +159,28 @@ impl Context {
         let (definition, space) = (&handle.definition, &handle.space);
         let role = Role::Side { agent: definition.name.clone(), lasting: false };
         let start = definition.start(role, self, space, Some(base), index);
-        let at = Some(index);
-        let loaded = self.load_once(definition, space, handle, start.clone(), "".into(), at).await;
-        let (engine, _) = match loaded.map_err(LoadError::from) {
-            Err(why) if why.is_of_file() => self.load_accepted(handle, start, at, why).await,
-            loaded => loaded,
-        }?;
-        Ok(engine)
+        Ok(self.load_accepted(handle, start, Some(index)).await?.0)
     }
 
-    /// Starts an engine for goals with the text that the agent runs. `why` its file does not load is the error if this
-    /// does not either.
+    /// Starts an engine for goals with the program that the agent runs, whatever its files contain by now. Otherwise goals
+    /// and handlers would write by different rules.
     async fn load_accepted(
         self: &Arc<Self>,
         handle: &AgentHandle,
         start: Start,
         fixed_version: Option<u64>,
-        why: LoadError,
-    ) -> Result<(Engine, Loaded), LoadError> {
+    ) -> Result<(Engine, Loaded), LoadFailure> {
         let (definition, space) = (&handle.definition, &handle.space);
-        let Some(text) = handle.side_engines.accepted() else { return Err(why) };
-        let start = Start { text: Some(text.to_string()), ..start };
-        let loaded = self.load_once(definition, space, handle, start, text, fixed_version).await;
-        let Ok(loaded) = loaded else { return Err(why) };
-        handle
-            .log
-            .line("warning", &format!("{why}; goals are solved with the program from before"));
-        Ok(loaded)
+        let files = handle.side_engines.accepted().unwrap_or_default();
+        if let Some(path) = first_changed(Arc::clone(&files)).await {
+            let name = &definition.name;
+            let text = format!(
+                "{path} has changed; goals are solved with the program from before until `synod agent reload {name}`"
+            );
+            handle.log.line("warning", &text);
+        }
+        let start = Start { files: files.to_vec(), ..start };
+        self.load_once(definition, space, handle, start, [0; 32], fixed_version).await
     }
 
     /// Returns the first frame for an engine that begins with the facts as they are.
@@ -199,7 +200,7 @@ impl Context {
         space: &Space,
         handle: &AgentHandle,
         start: Start,
-        text: Arc<str>,
+        program: [u8; 32],
         fixed_version: Option<u64>,
     ) -> Result<(Engine, Loaded), LoadFailure> {
         let begins_at = match start.role {
@@ -226,6 +227,7 @@ impl Context {
                         events,
                         written,
                         exports,
+                        files,
                         warnings,
                         output,
                     } => {
@@ -243,8 +245,8 @@ impl Context {
                             events,
                             written,
                             exports,
-                            program: hash(&text),
-                            text: Arc::clone(&text),
+                            program,
+                            files: files.into(),
                             warnings,
                         }));
                     }
@@ -303,6 +305,18 @@ async fn saved_text(path: &Path, known: Option<[u8; 32]>) -> Result<String, Load
         }
         sleep(SAVE_TIME - age).await;
     }
+}
+
+/// Returns the path of a file that is gone or has other contents now.
+async fn first_changed(files: Arc<[SourceFile]>) -> Option<String> {
+    let is_same = |file: &SourceFile| {
+        // Opening a named pipe would wait for its writer.
+        let has_size = std::fs::metadata(&file.path)
+            .is_ok_and(|it| it.is_file() && it.len() == file.bytes.len() as u64);
+        has_size && std::fs::read(&file.path).is_ok_and(|bytes| bytes == file.bytes)
+    };
+    let find = move || files.iter().find(|file| !is_same(file)).map(|file| file.path.clone());
+    tokio::task::spawn_blocking(find).await.ok()?
 }
 
 /// Returns the hash of a program's text.
@@ -367,7 +381,7 @@ impl Definition {
             node: context.node.clone(),
             space: self.space.clone(),
             program: text(&self.program),
-            text: None,
+            files: Vec::new(),
             modules: text(&folder.join("modules")),
             base: base.map(text),
             at,

@@ -30,7 +30,8 @@ pub(crate) struct Loaded {
     /// The predicates that its text asserts or retracts, each as `name/arity`.
     pub(super) written: Vec<String>,
     pub(super) exports: Vec<frame::Export>,
-    pub(super) text: Arc<str>,
+    /// The files that its engine has read.
+    pub(super) files: Arc<[frame::SourceFile]>,
     /// BLAKE3 of the program's text.
     pub(super) program: [u8; 32],
     pub(super) warnings: Vec<Problem>,
@@ -85,11 +86,6 @@ pub(crate) enum LoadError {
 }
 
 impl LoadError {
-    /// Whether the program's file is to blame, so that another text may load.
-    pub(super) fn is_of_file(&self) -> bool {
-        matches!(self, Self::Program(_) | Self::File { .. } | Self::Changing(_) | Self::Halted(_))
-    }
-
     pub(super) fn body(&self) -> ErrorBody {
         let (code, problems) = match self {
             Self::Program(problems) => ("program", problems.clone()),

@@ -138,7 +138,7 @@ impl PastEngine {
             node: NAME.to_owned(),
             space: NAME.to_owned(),
             program: text(&program),
-            text: None,
+            files: Vec::new(),
             modules: text(&scratch._files.0.join("modules")),
             base: Some(text(&base)),
             at: index,

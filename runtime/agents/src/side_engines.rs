@@ -8,7 +8,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use synod_net::Rights;
-use synod_prolog::frame::{SolveGoal, Solved};
+use synod_prolog::frame::{SolveGoal, Solved, SourceFile};
 use tokio::sync::Notify;
 use tokio::time::Instant;
 
@@ -18,8 +18,8 @@ pub(super) struct SideEngines {
     warm: Mutex<Vec<(Engine, Instant)>>,
     /// How often the program was replaced, or may have been. An engine that worked at such a time is not kept.
     pub(super) replacements: AtomicU64,
-    /// The text of the program that the agent runs, or stands by with.
-    accepted: Mutex<Option<Arc<str>>>,
+    /// The files of the program that the agent runs, or stands by with.
+    accepted: Mutex<Option<Arc<[SourceFile]>>>,
     /// Whether a task ends those that wait for too long.
     pub(super) is_watched: AtomicBool,
     /// Engines that solve a goal.
@@ -63,12 +63,12 @@ impl Default for SideEngines {
 }
 
 impl SideEngines {
-    pub(super) fn accepted(&self) -> Option<Arc<str>> {
+    pub(super) fn accepted(&self) -> Option<Arc<[SourceFile]>> {
         self.accepted.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
-    pub(super) fn set_accepted(&self, text: &Arc<str>) {
-        *self.accepted.lock().unwrap_or_else(PoisonError::into_inner) = Some(Arc::clone(text));
+    pub(super) fn set_accepted(&self, files: &Arc<[SourceFile]>) {
+        *self.accepted.lock().unwrap_or_else(PoisonError::into_inner) = Some(Arc::clone(files));
     }
 
     pub(super) fn note_progress(&self) {

@@ -10,7 +10,7 @@ use crate::engine::includes::Origins;
 use crate::engine::run::Phase;
 use crate::engine::subject_keys::subject_keys;
 use crate::engine::{exit, near, sandbox, syntax};
-use crate::frame::{Declaration, Export, FromEngine, Mode, Problem, Role, Severity};
+use crate::frame::{Declaration, Export, FromEngine, Mode, Problem, Role, Severity, SourceFile};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::File;
 use std::io::Write;
@@ -51,6 +51,8 @@ pub(super) struct Loading {
     pub(super) origins: BTreeMap<String, Origins>,
     /// The bytes of files that conditional compilation leaves out.
     pub(super) left_out: BTreeMap<String, Vec<Range<usize>>>,
+    /// The files that have been read, for the agent's engines for goals.
+    pub(super) files: Vec<SourceFile>,
     /// What the program has printed before `on(engine)` began in an engine for goals.
     output: Vec<u8>,
     /// What the program of a toplevel has printed while it was loaded.
@@ -333,6 +335,7 @@ impl Host {
             events: self.loading.events.take(),
             written: std::mem::take(&mut self.loading.written),
             exports,
+            files: std::mem::take(&mut self.loading.files),
             warnings: self.loading.take_warnings(),
             output,
         });

@@ -8,11 +8,14 @@ use crate::engine::includes::{Spliced, spliced};
 use crate::engine::libraries::TEXTS;
 use crate::engine::run::Phase;
 use crate::engine::source_text::{blank, converted, decoded};
-use crate::frame::Ask;
+use crate::frame::{Ask, MAX_FRAME, Role, SourceFile};
 use std::ops::Range;
 use std::path::Path;
 use synod_core::plain_text::TextError;
 use synod_core::term::Term;
+
+/// The most bytes of files that an engine notes. They have to fit into a frame.
+const MAX_NOTED_BYTES: usize = MAX_FRAME / 4 * 3;
 
 impl Host {
     /// Returns the path of a module of the space. While the program loads, a name stands for one file, so that the file
@@ -35,28 +38,56 @@ impl Host {
 impl Host {
     /// Returns the path of a text for the machine to read in place of a file; an empty string if it can read the file.
     pub(super) fn source(&mut self, file: &str) -> Result<Term, Ball> {
-        let given = self.start.text.clone().filter(|_| file == self.start.program);
-        let is_given = given.is_some();
+        let saved = std::fs::read(file).ok();
         // The machine reports a file that cannot be read.
-        let Some(bytes) = given.map(String::into_bytes).or_else(|| std::fs::read(file).ok()) else {
-            return Ok(Term::EMPTY);
-        };
+        let Some(bytes) = self.contents(file, saved.clone()) else { return Ok(Term::EMPTY) };
         let text = match decoded(&bytes) {
             Ok(text) => text,
             Err(error) => return Err(self.undecodable(file, &bytes, &error)),
         };
         let text = converted(&text).unwrap_or_else(|| text.into_owned());
-        let Spliced { mut text, origins } = spliced(file, text, &included_text);
+        let Spliced { mut text, origins } =
+            spliced(file, text, &mut |user, path| self.included_text(user, path));
         self.loading.origins.insert(file.to_owned(), origins);
         for part in self.loading.left_out.get(file).into_iter().flatten() {
             blank(&mut text, part.clone());
         }
-        if !is_given && text.as_bytes() == bytes {
+        if saved.is_some_and(|saved| saved == text.as_bytes()) {
             return Ok(Term::EMPTY);
         }
         let path = self.file_of(&text);
         self.loading.set_text(file, text);
         path
+    }
+
+    /// Returns the bytes to take for a file: those that the node has given, or else the saved ones. An agent's engine notes
+    /// them, so that its goals are solved with the same program even if the file changes.
+    fn contents(&mut self, path: &str, saved: Option<Vec<u8>>) -> Option<Vec<u8>> {
+        let is_loading = self.run.phase == Phase::Loading;
+        let mut known = self.start.files.iter().chain(&self.loading.files);
+        let known = known.find(|file| file.path == path);
+        // A goal that consults a file wants it as it is now.
+        if let Some(file) = known.filter(|_| is_loading || path == self.start.program) {
+            return Some(file.bytes.clone());
+        }
+        let bytes = saved?;
+        let noted: usize = self.loading.files.iter().map(|file| file.bytes.len()).sum();
+        let is_agent = matches!(self.start.role, Role::Agent { .. });
+        let is_published = Path::new(path).starts_with(&self.start.modules);
+        if is_loading && is_agent && !is_published && noted + bytes.len() <= MAX_NOTED_BYTES {
+            self.loading.files.push(SourceFile { path: path.to_owned(), bytes: bytes.clone() });
+        }
+        Some(bytes)
+    }
+
+    /// Returns the path and the text of a file that another one includes.
+    fn included_text(&mut self, user: &str, path: &str) -> Option<(String, String)> {
+        // A file has to have one path, or a circle through `..` would have no end.
+        let path = std::fs::canonicalize(file_named(user, path)?).ok()?;
+        let (saved, path) = (std::fs::read(&path).ok(), path.to_string_lossy().into_owned());
+        let bytes = self.contents(&path, saved)?;
+        let text = decoded(&bytes).ok()?;
+        Some((path, converted(&text).unwrap_or_else(|| text.into_owned())))
     }
 
     /// Leaves some bytes of a file out of the text that [`Host::source`] gives.
@@ -98,16 +129,6 @@ fn file_named(user: &str, path: &str) -> Option<String> {
     let with_extension = folder.join(format!("{path}.pl"));
     let found = [whole, with_extension].into_iter().find(|path| path.is_file());
     found.map(|path| path.to_string_lossy().into_owned())
-}
-
-/// Returns the path and the text of a file that another one includes.
-fn included_text(user: &str, path: &str) -> Option<(String, String)> {
-    // A file has to have one path, or a circle through `..` would have no end.
-    let path = std::fs::canonicalize(file_named(user, path)?).ok()?;
-    let bytes = std::fs::read(&path).ok()?;
-    let text = decoded(&bytes).ok()?;
-    let text = converted(&text).unwrap_or_else(|| text.into_owned());
-    Some((path.to_string_lossy().into_owned(), text))
 }
 
 impl Host {

@@ -132,7 +132,7 @@ impl Engine {
             node: "replay".to_owned(),
             space: program.space.clone(),
             program: text(&program.file),
-            text: None,
+            files: Vec::new(),
             modules: text(&program.modules),
             base: None,
             at: version,

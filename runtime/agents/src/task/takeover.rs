@@ -110,6 +110,7 @@ impl Task {
     ) -> Result<(Engine, Reloaded), LoadError> {
         let (engine, loaded) = loaded?;
         let (warnings, is_changed) = (loaded.warnings.clone(), !loaded.is_same_as(&self.claimed));
+        let has_other_files = loaded.files != self.claimed.files;
         match reason {
             LoadReason::Restart => self.restart_epoch(loaded).await?,
             LoadReason::Renew | LoadReason::Reload if is_changed => {
@@ -127,7 +128,7 @@ impl Task {
             LoadReason::Renew | LoadReason::Reload => self.accept(loaded),
         }
         // Also if nobody has asked for the new program, or waits for it any longer. A toplevel's engine has its session.
-        if is_changed && !self.definition.options.toplevel {
+        if (is_changed || has_other_files) && !self.definition.options.toplevel {
             self.handle.drop_warm();
             self.context.live.solve_again(&self.definition.name);
         }
@@ -156,9 +157,9 @@ impl Task {
         self.show_program();
     }
 
-    /// Makes the agent's program the one that goals fall back to, and that its status tells of.
+    /// Makes the agent's program the one that goals are solved with, and that its status tells of.
     pub(super) fn show_program(&self) {
-        self.handle.side_engines.set_accepted(&self.claimed.text);
+        self.handle.side_engines.set_accepted(&self.claimed.files);
         self.status().set_events(self.claimed.events.clone());
         self.status().set_exports(self.claimed.exports.clone());
     }
