@@ -79,3 +79,23 @@ fn link_local_sources_are_heard_and_answered_as_they_are() {
     hosts.remove(0);
     assert!(!hosts.sites.kernel(0).contains("synod_"), "something is left");
 }
+
+#[test]
+fn datagrams_are_captured_behind_reverse_path_filters_and_rules_that_set_marks() {
+    let test = "ipv6::datagrams_are_captured_behind_reverse_path_filters_and_rules_that_set_marks";
+    let Some(hosts) = hosts(test, 2) else { return };
+    // The first rule is firewalld's.
+    let rules = "table inet filter { chain early { type filter hook prerouting priority 10;
+                     meta nfproto ipv6 fib saddr . mark . iif oif missing drop;
+                     meta nfproto ipv4 fib saddr . iif oif missing drop; iif lo meta mark set 7; }; }";
+    hosts.sites.filter(0, rules);
+    (0..2).for_each(|n| drop(hosts.sites.link_local(n)));
+    hosts.add_everywhere(&json!({"groups": ["239.0.0.2", GROUP], "capture": "mirror"}));
+    let far = hosts.member(1);
+    hosts.socket(0, "0.0.0.0:0").send_to(b"four", crate::hosts::TO).unwrap();
+    assert_eq!(receive(&far).0, b"four");
+    let members = [0, 1].map(|n| member(&hosts, n));
+    members[0].send_to(b"six", (GROUP, PORT)).unwrap();
+    assert!(members.iter().all(|member| receive(member).0 == b"six"));
+    assert!(members.iter().all(is_silent), "nobody hears anything twice");
+}

@@ -60,6 +60,8 @@ impl Stage {
 /// The priorities of the chains that copy. They follow other programs' rules, so that what these drop is not copied.
 const ANSWERED: i32 = 9_999;
 const MIRRORED: i32 = 10_000;
+/// The packet priority of a copy that has arrived on `lo`.
+const COPY_PRIORITY: &str = "535a:1";
 
 /// The value of the UDP checksum field if replies to a datagram's source are to be captured.
 pub(super) const CAPTURE_REPLIES: u16 = 1;
@@ -268,12 +270,17 @@ fn mirror_chain(ip: &str, others: &str, to: &str, lo: &str) -> String {
 
 /// The chain that passes copies to the capturing socket when they arrive on `lo`. If that is closed they are dropped,
 /// or applications would receive them as well.
+///
+/// It follows other programs' rules: a reverse-path filter (`fib`) passes what is on `lo` only while it has no socket. These
+/// rules may replace the mark, so a chain before them notes in the priority what is a copy.
 fn capture_chain(ip: &str, to: &str, at: &str) -> String {
-    let is_copy = Stage::Copy.test();
+    let (is_marked, is_copy) = (Stage::Copy.test(), format!("meta priority {COPY_PRIORITY}"));
     let replies = format!("{ip} daddr . udp dport @sources");
     let rule = |kind| format!("iif \"lo\" {is_copy} {kind} tproxy to {at} accept\n");
     format!(
-        "chain captured {{ type filter hook prerouting priority -150; policy accept;\n{}{}\
+        "chain copied {{ type filter hook prerouting priority -449; policy accept;\n\
+         iif \"lo\" {is_marked} meta priority set {COPY_PRIORITY}\n}}\n\
+         chain captured {{ type filter hook prerouting priority {MIRRORED}; policy accept;\n{}{}\
          iif \"lo\" {is_copy} {to} drop\n}}\n",
         rule(to),
         rule(&replies)
@@ -377,13 +384,15 @@ mod tests {
              ip daddr { 230.5.5.0-230.5.5.255, 239.0.0.2 } udp dport { 1044, 20005-20006 } \
              add @speakers { udp sport } meta mark set meta mark and 0xffff or 0x535a0000 dup to 127.0.0.1 device \"lo\" \
              meta mark set meta mark and 0xffff or 0x53590000\n}\n\
-             chain captured { type filter hook prerouting priority -150; policy accept;\n\
-             iif \"lo\" meta mark and 0xffff0000 == 0x535a0000 \
+             chain copied { type filter hook prerouting priority -449; policy accept;\n\
+             iif \"lo\" meta mark and 0xffff0000 == 0x535a0000 meta priority set 535a:1\n}\n\
+             chain captured { type filter hook prerouting priority 10000; policy accept;\n\
+             iif \"lo\" meta priority 535a:1 \
              ip daddr { 230.5.5.0-230.5.5.255, 239.0.0.2 } udp dport { 1044, 20005-20006 } \
              tproxy to 127.0.0.1:4001 accept\n\
-             iif \"lo\" meta mark and 0xffff0000 == 0x535a0000 \
+             iif \"lo\" meta priority 535a:1 \
              ip daddr . udp dport @sources tproxy to 127.0.0.1:4001 accept\n\
-             iif \"lo\" meta mark and 0xffff0000 == 0x535a0000 \
+             iif \"lo\" meta priority 535a:1 \
              ip daddr { 230.5.5.0-230.5.5.255, 239.0.0.2 } udp dport { 1044, 20005-20006 } drop\n}\n\
              chain gone { type filter hook prerouting priority -450; policy accept;\n\
              iif \"lo\" meta mark and 0xffff0000 == 0x535b0000 drop\n}\n}\n\
@@ -427,12 +436,14 @@ mod tests {
              ip6 daddr { ff02::fb } udp dport { 1044, 20005-20006 } add @speakers { udp sport } \
              meta mark set meta mark and 0xffff or 0x535a0000 dup to ::1 device \"lo\" \
              meta mark set meta mark and 0xffff or 0x53590000\n}\n\
-             chain captured { type filter hook prerouting priority -150; policy accept;\n\
-             iif \"lo\" meta mark and 0xffff0000 == 0x535a0000 \
+             chain copied { type filter hook prerouting priority -449; policy accept;\n\
+             iif \"lo\" meta mark and 0xffff0000 == 0x535a0000 meta priority set 535a:1\n}\n\
+             chain captured { type filter hook prerouting priority 10000; policy accept;\n\
+             iif \"lo\" meta priority 535a:1 \
              ip6 daddr { ff02::fb } udp dport { 1044, 20005-20006 } tproxy to [::1]:4002 accept\n\
-             iif \"lo\" meta mark and 0xffff0000 == 0x535a0000 \
+             iif \"lo\" meta priority 535a:1 \
              ip6 daddr . udp dport @sources tproxy to [::1]:4002 accept\n\
-             iif \"lo\" meta mark and 0xffff0000 == 0x535a0000 \
+             iif \"lo\" meta priority 535a:1 \
              ip6 daddr { ff02::fb } udp dport { 1044, 20005-20006 } drop\n}\n\
              chain gone { type filter hook prerouting priority -450; policy accept;\n\
              iif \"lo\" meta mark and 0xffff0000 == 0x535b0000 drop\n}\n}\n\
