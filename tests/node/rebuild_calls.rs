@@ -106,3 +106,22 @@ on(changed(assertz(entry(K)))) :- ( integer(K) -> assertz(entry(seen(K))) ; true
     assert_eq!(node.query("ledger", "entry(seen(K))"), ["K = 1", "K = 2", "K = 3"]);
     node.down();
 }
+
+#[test]
+fn an_exchange_names_the_agents_that_have_declared_its_predicates_since() {
+    let world = World::new();
+    let node = world.up(&[]);
+    node.run_kept(&world.program("orders.pl", &orders("true")), "orders", json!({}));
+    let swap =
+        world.run(["rebuild", "orders", &world.program("new.pl", &orders("K > 0")), "--swap"]);
+    assert!(swap.code == 0 && !swap.stderr.contains("on(changed)"), "{swap:?}");
+    let watcher =
+        ":- use_module(library(synod)).\n:- replicated(done/1).\non(start) :- watch(done/1).\n";
+    node.run_agent(&world.program("watcher.pl", watcher), "watcher", json!({}));
+    let back = world.run(["rebuild", "back", "orders"]);
+    let is_named = back
+        .stderr
+        .contains("done/1, which other agents have declared since the rebuild began: watcher.");
+    assert!(back.code == 0 && is_named, "{back:?}");
+    node.down();
+}

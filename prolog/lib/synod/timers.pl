@@ -63,6 +63,7 @@ seconds_micros(Seconds, PI, Micros) :-
 %% watch(+PI) is det.
 %
 % Watches a replicated predicate: `on(changed(What))` is called for each change of its facts, in the order of the log.
+% The exchange of an agent and its rebuild is no such change.
 % What is assertz(Fact), asserta(Fact) or retract(Fact). A fact that one handler adds and removes again is not a
 % change. The same holds for a fact that successive handlers of an agent on another node add and remove, as they may
 % be committed together. A watch that an event's handler sets or ends does so at that event's place in the log.

@@ -9,6 +9,7 @@ use crate::offline::NO_OUTSIDE;
 use crate::{Agents, rebuilt, stopping};
 use std::path::Path;
 use synod_api::{ErrorBody, LetterInfo, Problem};
+use synod_core::kb::Indicator;
 use synod_space::Space;
 
 /// Letters or subjects that a warning names, at most.
@@ -136,7 +137,8 @@ pub(super) async fn has_changed(
     Ok(hash_of(file).await.ok() != known)
 }
 
-/// Names the predicates that are not rebuilt, and those whose facts leave with the agent's program.
+/// Names the predicates that are not rebuilt, those that others use meanwhile, and those whose facts leave with the agent's
+/// program.
 async fn of_predicates(
     agent: &AgentHandle,
     rebuild: &AgentHandle,
@@ -146,12 +148,13 @@ async fn of_predicates(
     let pairs = pairs(&agent.space, &name, shared.clone()).await?;
     let look = agent.space.read_state(move |state| {
         let (old, new) = (declared(state, &name), declared(state, &of_rebuild));
+        let others_with = |predicate: &Indicator| -> Vec<&str> {
+            let others = state.agents().keys().filter(|other| **other != name && **other != of_rebuild);
+            others.filter(|other| declared(state, other).contains(predicate)).map(String::as_str).collect()
+        };
         let mut texts = Vec::new();
         for predicate in new.iter().filter(|of| shared.contains(&of.to_string())) {
-            let others = state.agents().keys().filter(|other| {
-                **other != name && **other != of_rebuild && declared(state, other).contains(predicate)
-            });
-            let others: Vec<&str> = others.map(String::as_str).collect();
+            let others = others_with(predicate);
             let why = match others.is_empty() {
                 true => "another agent declared it when the rebuild began".to_owned(),
                 false => format!(
@@ -163,6 +166,14 @@ async fn of_predicates(
             texts.push(format!("{predicate} is not rebuilt and keeps its facts, since {why}"));
         }
         for (known, stored) in &pairs {
+            let later = others_with(known).join(", ");
+            if !later.is_empty() {
+                texts.push(format!(
+                    "the exchange replaces the facts of {known}, which other agents have declared since the rebuild began: \
+                     {later}. What they wrote there is undone, and on(changed) is not called, so what they have made of \
+                     these facts is out of date"
+                ));
+            }
             let count = state.kb().predicate(known).map_or(0, |facts| facts.len());
             if count > 0 && old.contains(known) && !new.contains(stored) {
                 texts.push(format!(
