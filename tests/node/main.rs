@@ -84,6 +84,7 @@ mod replay;
 mod restores;
 mod retention;
 mod rights;
+mod rollbacks;
 #[cfg(all(
     feature = "backup",
     feature = "files",

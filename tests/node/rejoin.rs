@@ -26,13 +26,13 @@ pub(crate) fn damage(place: &Place) -> Vec<u8> {
     bytes
 }
 
-fn copy(from: &Path, to: &Path) {
+pub(crate) fn copy(from: &Path, to: &Path) {
     let copied = Command::new("cp").arg("-a").args([from, to]).status();
     assert!(copied.unwrap().success());
 }
 
 /// Returns a node's Raft id, or `None` while it is rejoining.
-fn id(place: &Place) -> Option<u64> {
+pub(crate) fn id(place: &Place) -> Option<u64> {
     let path = format!("/v1/spaces/members?space={SPACE}");
     let (_, members) = place.node().ask("GET", &path, &Value::Null).ok()?;
     let me = members["members"].as_array()?.iter().find(|member| member["is_here"] == true)?;
@@ -49,7 +49,7 @@ fn wait_noted(group: &Group) {
     wait_for("the members to be noted", || group.running().all(|place| noted(place) == 3));
 }
 
-fn write(place: &Place, count: usize) {
+pub(crate) fn write(place: &Place, count: usize) {
     for n in 0..count {
         let (status, answer) = place.try_broadcast(&format!("event({n})"));
         assert_eq!(status, 200, "{answer}");
@@ -57,19 +57,19 @@ fn write(place: &Place, count: usize) {
 }
 
 /// Has a node write events once all members are noted, and waits until all nodes have them.
-fn with_events(group: Group, by: usize, count: usize) -> Group {
+pub(crate) fn with_events(group: Group, by: usize, count: usize) -> Group {
     wait_noted(&group);
     write(&group.places[by], count);
     group.wait_agree();
     group
 }
 
-fn wait_rejoined(place: &Place, before: u64) {
+pub(crate) fn wait_rejoined(place: &Place, before: u64) {
     wait_for("it to rejoin", || id(place).is_some_and(|id| id > before));
 }
 
 /// Waits until a node votes under a new id. At first it is listed twice, and the old id is the voter.
-fn wait_votes_anew(place: &Place, before: u64, witness: &Place) {
+pub(crate) fn wait_votes_anew(place: &Place, before: u64, witness: &Place) {
     wait_rejoined(place, before);
     let is_it = |member: &Value| {
         member["node"] == place.name
@@ -82,7 +82,7 @@ fn wait_votes_anew(place: &Place, before: u64, witness: &Place) {
 }
 
 /// Returns why the node has rejoined, each time.
-fn reasons(place: &Place) -> Vec<String> {
+pub(crate) fn reasons(place: &Place) -> Vec<String> {
     let left = fs::read_dir(place.world.data.join("left")).unwrap();
     let reason = |left: fs::DirEntry| fs::read_to_string(left.path().join("shortened")).ok();
     left.filter_map(|left| reason(left.unwrap())).collect()
@@ -435,48 +435,6 @@ fn a_voter_with_another_history_than_its_leader_joins_anew() {
     World::of_folder(&read).run_ok(["replay"]);
     fs::remove_dir_all(left).unwrap();
     assert!(!world.run_ok(["status"]).contains("data loss"));
-}
-
-/// Two nodes commit 20 events. One of them goes back to an old copy and commits others with the third, in the same term
-/// unless votes were split.
-fn another_history_in_the_same_term_is_found_at_once(others: usize) {
-    let mut group = with_events(Group::of_three(), 0, 5);
-    let before = id(&group.places[1]).unwrap();
-    group.places.iter_mut().for_each(Place::kill);
-    let data = group.places[0].world.data.clone();
-    let kept = data.with_extension("copy");
-    copy(&data, &kept);
-    let start_with = |group: &mut Group, other: usize| {
-        group.places[0].start();
-        group.places[other].start();
-        wait_for("a quorum", || group.places[other].try_broadcast("event(first)").0 == 200);
-        group.places[other].members()["term"].as_u64().unwrap()
-    };
-    let term = start_with(&mut group, 1);
-    write(&group.places[1], 20);
-    group.places[..2].iter_mut().for_each(Place::kill);
-    fs::remove_dir_all(&data).unwrap();
-    copy(&kept, &data);
-    while start_with(&mut group, 2) < term {
-        [0, 2].into_iter().for_each(|n| group.places[n].kill());
-    }
-    write(&group.places[2], others);
-    group.places[1].start();
-    wait_rejoined(&group.places[1], before);
-    group.wait_whole();
-    let why = reasons(&group.places[1]);
-    assert!(why[0].starts_with("entry "), "not only at a checkpoint: {why:?}");
-    assert!(group.places[1].world.run_ok(["status"]).contains("data loss: "));
-}
-
-#[test]
-fn a_shorter_history_in_the_same_term_is_found_at_once() {
-    another_history_in_the_same_term_is_found_at_once(2);
-}
-
-#[test]
-fn a_longer_history_in_the_same_term_is_found_at_once() {
-    another_history_in_the_same_term_is_found_at_once(40);
 }
 
 #[test]

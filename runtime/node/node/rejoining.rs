@@ -145,8 +145,18 @@ impl Node {
     }
 
     /// Rejoins an open space that has lost data, and restarts its agents.
-    async fn rejoin_open(&self, space: &Space, member: MemberFile) -> Result<(), ErrorBody> {
+    async fn rejoin_open(&self, space: &Space, mut member: MemberFile) -> Result<(), ErrorBody> {
         let (name, id, net) = (space.name().to_owned(), space.id(), self.net().await?);
+        // A folder from before the others joined knows nobody else to ask.
+        if let Some((witness, peer)) = space.witness_of_loss() {
+            member.contacts.insert(witness, hex(&peer));
+            let _guard = self.0.member_files.lock().unwrap_or_else(PoisonError::into_inner);
+            if self.has_opened(space)
+                && let Err(e) = self.0.folder.become_member(&name, &member)
+            {
+                warn_unsaved(space, &e);
+            }
+        }
         // Read now, since agents end when they see that the old member has been removed.
         let agents = self.0.agents.run_requests_of(&name);
         let nonce = random().map_err(|e| disk_error(&e))?;
@@ -214,7 +224,13 @@ impl Node {
                 space.why_unreadable()?
             ))
         });
-        lost.chain(unreadable).collect()
+        let forked = self.0.folder.with_other_history().into_iter().map(|name| {
+            format!(
+                "{DATA_LOSS}this node has committed writes of {name} that the leader lacks. If most voters say so, none \
+                 can join anew: choose one of the two histories (\"Two histories after a rollback\" in docs/spaces.md)"
+            )
+        });
+        lost.chain(forked).chain(unreadable).collect()
     }
 
     /// Has another voter lead a space, if this node does and there is one.

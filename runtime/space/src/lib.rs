@@ -273,6 +273,11 @@ impl Space {
         drop(self.inner.shared.is_log_lost().wait_for(|is_lost| *is_lost).await);
     }
 
+    /// The member that has proved such a loss, and its peer id.
+    pub fn witness_of_loss(&self) -> Option<(u64, Bytes)> {
+        self.inner.shared.witness()
+    }
+
     /// Whether both are handles to the same open space.
     pub fn is(&self, other: &Self) -> bool {
         Arc::ptr_eq(&self.inner, &other.inner)

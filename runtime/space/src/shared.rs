@@ -83,6 +83,8 @@ pub(super) struct Shared {
     restrictions: Mutex<Restrictions>,
     /// Whether the log has lost entries that this node had acknowledged.
     is_log_lost: watch::Sender<bool>,
+    /// The member that has proved that, and its peer id.
+    witness: Mutex<Option<(u64, bytes::Bytes)>>,
     /// The first of the entries that could not be read for another member, and why.
     unreadable: Mutex<Option<(u64, String)>>,
     /// Why the state was rebuilt last, if it was.
@@ -130,6 +132,7 @@ impl Shared {
             reported_generation: AtomicU64::new(0),
             restrictions: Mutex::default(),
             is_log_lost: watch::Sender::new(false),
+            witness: Mutex::default(),
             unreadable: Mutex::default(),
             rebuild_reason: Mutex::default(),
             rebuilds: watch::Sender::new(0),
@@ -408,6 +411,14 @@ impl Shared {
 
     pub(super) fn set_restored(&self, why: String) {
         lock(&self.restrictions).restored = Some(why);
+    }
+
+    pub(super) fn set_witness(&self, member: u64, peer: bytes::Bytes) {
+        *lock(&self.witness) = Some((member, peer));
+    }
+
+    pub(super) fn witness(&self) -> Option<(u64, bytes::Bytes)> {
+        lock(&self.witness).clone()
     }
 
     /// Called when the log was found to have lost entries that this node had acknowledged.

@@ -75,6 +75,10 @@ impl LossDetector {
             MessageError::Diverged { index } => {
                 format!("entry {index} {DIVERGED}")
             }
+            MessageError::SecondLeader => format!(
+                "its log goes back to when it was the only voter, and member {from} leads: what it has written alone \
+                 {DIVERGED}"
+            ),
             MessageError::Misdirected { to } if to > local.me => {
                 let me = local.me;
                 format!(
@@ -87,6 +91,7 @@ impl LossDetector {
         // entries.
         let leader = match local.is_leader {
             true if local.is_alone && !local.knows_sender => None,
+            true if *refusal == MessageError::SecondLeader => None,
             true => return None,
             false => local.leader,
         };
@@ -144,13 +149,14 @@ mod tests {
             assert_eq!(proof(&other, local), None, "{other}");
         }
         assert_eq!(proof(&beyond, LocalStatus { leader: Some(1), ..local }), None);
-        // A leader believes only a stranger, and only if its log has no other voter.
+        // A leader believes only a stranger or another leader, and only if its log has no other voter.
         let leader = LocalStatus { is_leader: true, leader: Some(3), ..local };
         assert_eq!(proof(&beyond, leader), None);
         let alone = LocalStatus { is_alone: true, ..leader };
         assert_eq!(proof(&beyond, alone), None);
         assert!(proof(&beyond, LocalStatus { knows_sender: false, ..alone }).is_some());
         assert_eq!(proof(&beyond, LocalStatus { knows_sender: false, ..leader }), None);
+        assert!(proof(&MessageError::SecondLeader, alone).unwrap().contains(DIVERGED));
     }
 
     #[test]

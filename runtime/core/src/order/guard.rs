@@ -70,6 +70,13 @@ impl Order {
             MessageType::MsgRequestVote | MessageType::MsgRequestPreVote if !self.can_vote => {
                 Err(MessageError::CannotVote)
             }
+            // A former leader that is still a member may not know yet that its term is over.
+            MessageType::MsgHeartbeat | MessageType::MsgAppend | MessageType::MsgSnapshot
+                if self.members.is_sole_voter(self.config.node)
+                    && (current || !self.members.contains(m.from)) =>
+            {
+                Err(MessageError::SecondLeader)
+            }
             MessageType::MsgHeartbeat if current => within_log(m.commit),
             MessageType::MsgAppend if current && let Some(index) = self.contradicted_entry(m) => {
                 Err(MessageError::Diverged { index })

@@ -255,10 +255,13 @@ impl Order {
         self.raft.store().last()
     }
 
-    /// Whether the log ends before a position, or has another term there. Compacted entries are not compared.
+    /// Whether the log ends before a position, or has another term there. Of compacted entries it is only known that they
+    /// are not of a later term than the log.
     pub fn lacks(&self, at: Position) -> bool {
-        let term = self.raft.store().term_at(at.index);
-        at.index > self.last().index || term.is_some_and(|term| term != at.term)
+        let store = self.raft.store();
+        let is_later = || at.term > store.before().term;
+        at.index > self.last().index
+            || store.term_at(at.index).map_or_else(is_later, |term| term != at.term)
     }
 
     /// The progress of the other members, by id. Empty unless this member leads.

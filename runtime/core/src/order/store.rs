@@ -103,6 +103,11 @@ impl Store {
         Position { index: self.last, term: self.last_term() }
     }
 
+    /// The position before the log's first entry.
+    pub(super) fn before(&self) -> Position {
+        self.before
+    }
+
     /// Appends entries. They replace all entries from the first one's index on.
     pub(super) fn append(&mut self, entries: &[eraftpb::Entry]) {
         if let Some(first) = entries.first() {

@@ -316,6 +316,9 @@ pub enum MessageError {
         /// The index of the entry.
         index: u64,
     },
+    /// It is a leader's, although nobody else can lead: this log lacks the entries that made others voters.
+    #[error("it is from a leader, and this node is the only voter")]
+    SecondLeader,
     /// It requests a vote, but this member may not vote: see [`Input::StopVoting`].
     #[error("it requests a vote, and this node does not vote")]
     CannotVote,

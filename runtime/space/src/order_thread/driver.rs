@@ -265,6 +265,7 @@ impl SequencerDriver for OrderDriver {
                 "the voters have different states at index {index}, and none of them has a majority: compare \
                  `synod log export` of each, and report it"
             ),
+            Event::Witness(member, peer) => self.shared.set_witness(member, peer),
             Event::LogLost(proof) => self.record_log_loss(&proof),
             Event::Warning(why) => tracing::warn!("{why}"),
             Event::Fatal(why) => fatal(&why),

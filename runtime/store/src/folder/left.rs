@@ -45,6 +45,13 @@ impl Folder {
         found.sort();
         found
     }
+
+    /// The names of the spaces that have such writes, and have not been moved there yet.
+    pub fn with_other_history(&self) -> Vec<String> {
+        let entries = fs::read_dir(self.root.join("spaces")).into_iter().flatten().flatten();
+        let found = entries.filter(|entry| has_lost_writes(&entry.path()));
+        found.filter_map(|entry| entry.file_name().into_string().ok()).collect()
+    }
 }
 
 /// Returns the ids of the spaces whose folders were put aside in a data folder, in hexadecimal.

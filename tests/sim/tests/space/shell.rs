@@ -331,6 +331,7 @@ impl SequencerDriver for Shell {
                 self.shortened = Some(proof.clone());
                 self.effects.push(Effect::Shortened(proof));
             }
+            Event::Witness(..) => {}
             Event::Warning(why) => self.note("warnings", why),
             Event::Fatal(why) => self.effects.push(Effect::Fatal(why)),
         }

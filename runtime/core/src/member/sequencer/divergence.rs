@@ -91,13 +91,16 @@ impl<D: SequencerDriver> Sequencer<D> {
         }
         let local = LocalStatus::new(self.me().member, &self.order, &driver.membership(), from);
         if let Some(proof) = self.loss_detector.check(driver.now(), from, refusal, local) {
+            if let Some(peer) = self.coordinator.peer_of(&driver.membership(), from) {
+                driver.report(Event::Witness(from, peer));
+            }
             self.stop_voting(driver, proof);
         }
     }
 
     /// Stops voting for good, also after a restart. The node will join the space again as a new member.
     fn stop_voting(&mut self, driver: &mut D, proof: String) {
-        self.is_muted = true;
+        (self.is_muted, self.has_diverged) = (true, proof.contains(DIVERGED));
         self.order.handle(driver.now(), Input::StopVoting);
         driver.report(Event::LogLost(proof));
     }

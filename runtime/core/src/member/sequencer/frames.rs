@@ -53,6 +53,7 @@ impl<D: SequencerDriver> Sequencer<D> {
             }
             Ok(Frame::Sample { at, hash }) => return self.check_sample(driver, &peer, at, hash),
             Ok(Frame::Lacking { index }) => return self.receive_lacking(driver, &peer, index),
+            Ok(Frame::Raft(_)) if self.has_diverged => "this log is of another history".to_owned(),
             Ok(Frame::State) => "a state without its file".to_owned(),
             Ok(frame) => {
                 let input = group::Input::Frame { peer, frame, with_snapshot: false };
@@ -72,7 +73,7 @@ impl<D: SequencerDriver> Sequencer<D> {
         frame: &Bytes,
     ) {
         match Frame::decode(frame) {
-            Ok(frame @ Frame::Raft(_)) => {
+            Ok(frame @ Frame::Raft(_)) if !self.has_diverged => {
                 self.received_snapshots.push(meta, file);
                 self.notify(driver, group::Input::Frame { peer, frame, with_snapshot: true });
             }

@@ -194,6 +194,8 @@ pub enum Event<D: SequencerDriver> {
     Disputed(u64),
     /// The log has lost entries that this node had acknowledged, as this text explains. The node votes no more.
     LogLost(String),
+    /// This member, with this peer id, has proved that. It can let this node in again, even if the log lacks it.
+    Witness(u64, Bytes),
     /// An error after which the node continues.
     Warning(String),
     /// An error after which the node has to stop.
@@ -271,6 +273,9 @@ pub struct Sequencer<D: SequencerDriver> {
     loss_detector: LossDetector,
     /// Whether this node has stopped voting for good.
     is_muted: bool,
+    /// Whether this log has committed entries that the leader lacks. Raft hears nothing then, so that a leader does not count
+    /// this node.
+    has_diverged: bool,
     /// Whether the state is being rebuilt.
     is_repairing: bool,
     /// Whether a snapshot is being sent to a member with a wrong state. Only one is sent at a time.
@@ -310,6 +315,7 @@ impl<D: SequencerDriver> Sequencer<D> {
             kept: Vec::new(),
             loss_detector: LossDetector::default(),
             is_muted: false,
+            has_diverged: false,
             is_repairing: false,
             is_sending_state: false,
             seen_applied: 0,

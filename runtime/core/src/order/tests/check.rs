@@ -100,6 +100,12 @@ impl Checker {
                 assert!(*index >= floor, "{node} reads at {index}, but {floor} was committed");
                 self.counts.reads += 1;
             }
+            // A leader that was removed, and does not know that. The coordinator does not pass its messages on.
+            Output::Refused { from, why: MessageError::SecondLeader } => {
+                let mut since = self.leaders.range(order.hard_state().term..);
+                assert!(since.all(|(_, leader)| leader != from), "{from} leads beside {node}");
+                assert!(!order.members().contains(*from), "{node} rejects the member {from}");
+            }
             Output::Refused { why, .. } => {
                 // Correct members cause no other rejections.
                 let expected = matches!(why, MessageError::NotMember | MessageError::Unexpected);
