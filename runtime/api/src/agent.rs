@@ -143,7 +143,7 @@ pub struct AgentInfo {
     /// How far it has come, if it handles the past.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub catching_up: Option<CatchingUp>,
-    /// The number of events that this node has handled since it started.
+    /// The number of triggers that this node has handled since it started.
     pub handled: u64,
     /// The triggers handled per second, averaged over the last five seconds.
     pub handled_per_s: f64,
