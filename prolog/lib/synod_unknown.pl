@@ -79,6 +79,10 @@ report_triggers :-
         ),
         host_do(problem(warning, File, From, To, no_trigger(Name, Arity))),
         fail
+    ;   ( Trigger = start ; Trigger = engine ),
+        findall(at(File, From, To), ( synod_calls:handles(File, From, To, Event), Event == Trigger ), [_, at(File, From, To)|_]),
+        host_do(problem(warning, File, From, To, second_handler(Trigger, 0))),
+        fail
     ;   true
     ).
 

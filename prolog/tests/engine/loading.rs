@@ -15,6 +15,7 @@ crate::tests! {
     what_is_known_in_some_way_is_no_unknown_procedure
     what_is_called_in_a_module_or_by_a_meta_argument_is_looked_for_there
     a_handler_of_no_trigger_is_warned_of
+    a_second_clause_for_the_start_is_warned_of
     who_surely_has_no_clause_for_datagrams_that_are_events_says_so
     a_declaration_without_the_library_says_what_to_add
     what_the_loader_stops_at_is_told_by_name
@@ -571,4 +572,10 @@ name --> \"world\".
     let goal = "list_to_assoc([k-v], A), get_assoc(k, A, V), format(\"~w~n\", [V])";
     node.query(goal);
     assert_eq!(node.printed(), "v\n");
+}
+
+fn a_second_clause_for_the_start_is_warned_of() {
+    let program = ":- use_module(library(synod)).\non(start).\non(engine).\non(start).\non(_).\n";
+    let text = "this clause of on(start) runs only if the one before fails: put all that is to happen into one";
+    assert_eq!(warnings(program), [(4, 4, text.to_owned())]);
 }

@@ -97,6 +97,9 @@ impl Loading {
             ("undeclared", _) => near::undeclared(&name, arity, &self.names),
             ("unshared", _) => near::unshared(&name, arity),
             ("no_trigger", _) => near::no_trigger(&name, arity),
+            ("second_handler", _) => format!(
+                "this clause of on({name}) runs only if the one before fails: put all that is to happen into one"
+            ),
             _ => return None,
         };
         Some((name, text))
