@@ -135,3 +135,30 @@ fn answers_may_be_large_and_many_and_a_lost_node_is_named() {
     let error = query.until("beta");
     assert!(error.contains("the connection with node beta broke"), "{error}");
 }
+
+#[test]
+fn a_called_goal_writes_only_for_the_answers_that_are_used() {
+    let seats = ":- use_module(library(synod)).
+:- replicated(taken/2).
+book(Who, Free, Seat) :- between(1, 40, Seat), ( Seat > Free -> assertz(taken(Who, Seat)) ; true ).";
+    let group = Group::of_three();
+    let middle =
+        ":- use_module(library(synod)).\nbook(Who, Free, Seat) :- seats::book(Who, Free, Seat).";
+    for (n, name, program) in
+        [(0, "seats", seats), (0, "near", ":- use_module(library(synod))."), (1, "middle", middle)]
+    {
+        assert_eq!(group.places[n].run(name, program).0, 200);
+    }
+    assert_eq!(group.places[2].run("far", ":- use_module(library(synod)).").0, 200);
+    let mut who = 0;
+    for (n, caller, callee) in [(0, "near", "seats"), (2, "far", "seats"), (2, "far", "middle")] {
+        // The answers that write nothing, and the last one that is used.
+        for (free, last) in [(0, 1), (0, 3), (0, 40), (5, 2), (5, 7), (20, 18), (20, 21)] {
+            who += 1;
+            let goal = format!("{callee}::book({who}, {free}, Seat), Seat >= {last}, !");
+            assert_eq!(group.places[n].node().query(caller, &goal), [format!("Seat = {last}")]);
+            let taken = group.places[0].world.run(["facts", &format!("taken({who}, _)")]).stdout;
+            assert_eq!(taken.matches("taken(").count(), (free..last).count(), "{caller}: {goal}");
+        }
+    }
+}

@@ -19,7 +19,8 @@ Agent::Goal :-
 % twice as many each time; from the second on, the next chunk is found while these answers are used. Goal is sent as it
 % is, without goal expansion or module qualification, and is not part of the caller's transaction. Options:
 % timeout(Seconds) is how long to wait for the next answer, 10 by default; chunk(N) finds N answers at a time, and no
-% more before they were used.
+% more before they were used. Goal writes, sends and calls others for an answer only when the caller has backtracked over
+% all before it, so a cut stops that as in a local call.
 %
 % A handler that runs again calls again, and what Goal has written stays: put a call that writes into once_outside/2.
 % If Goal writes what the handler has read, the handler conflicts with its own call. So one that calls agents and meets

@@ -122,10 +122,12 @@ impl Host {
             Question::Call { agent, goal, chunk, timeout_ms } => {
                 self.next_call += 1;
                 let call = self.next_call;
+                self.goals.note_action(&self.link);
                 self.link.send(&FromEngine::Call { call, agent, goal, chunk, timeout_ms });
                 call
             }
             Question::More(call) => {
+                self.goals.note_action(&self.link);
                 self.link.send(&FromEngine::CallMore { call });
                 call
             }
@@ -213,6 +215,7 @@ impl Host {
         };
         let timeout_ms = number(timeout)?;
         self.batch.has_called = true;
+        self.goals.note_action(&self.link);
         self.link.send(&FromEngine::CallAll { calls, wanted, timeout_ms });
         let results = match self.link.receive() {
             ToEngine::AllAnswers { results } => results,

@@ -30,6 +30,8 @@ pub(super) struct Goals {
     pub(super) chunk: u32,
     /// Whether answers that follow each other quickly share a frame, since another program takes them.
     pub(super) gathers: bool,
+    /// Whether another agent has called it.
+    is_call: bool,
     /// Whether the node wants to know what the goal reads.
     pub(super) tells_reads: bool,
     /// How many answers of the chunk were sent or gathered.
@@ -63,6 +65,15 @@ pub(super) enum Variables {
 }
 
 impl Goals {
+    /// Precedes a frame that may change something. The node holds it until the caller has used the answers so far, so these
+    /// are sent first. The next answer ends its chunk, since the caller may want no other.
+    pub(super) fn note_action(&mut self, link: &Link) {
+        if self.is_call {
+            drop(link.lock());
+            self.chunk = 1;
+        }
+    }
+
     /// Reports that the running goal has called `halt`. Returns false if none runs.
     pub(super) fn halted(&mut self, link: &mut Link, status: i64, output: &[u8]) -> bool {
         if !self.is_running {
@@ -126,6 +137,7 @@ impl Host {
             self.goals.id = id;
             self.goals.is_running = true;
             self.goals.chunk = chunk.max(1);
+            self.goals.is_call = matches!(kind, GoalKind::Call);
             self.goals.gathers = matches!(kind, GoalKind::Call | GoalKind::Terms);
             self.goals.tells_reads = matches!(kind, GoalKind::Live);
             self.goals.sent = 0;

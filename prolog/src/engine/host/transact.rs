@@ -40,11 +40,13 @@ impl Host {
         if self.facts.is_read_only() {
             let effects = std::mem::take(&mut self.run.effects);
             if !effects.is_empty() {
+                self.goals.note_action(&self.link);
                 self.link.send(&FromEngine::Effects { run, effects });
             }
             self.end_transaction();
             return Ok(true.into());
         }
+        self.goals.note_action(&self.link);
         match self.run.propose(&mut self.facts, &mut self.link, run) {
             Proposed::Committed => {
                 self.end_transaction();

@@ -34,6 +34,7 @@ impl Host {
                 if self.facts.is_read_only() {
                     return Ok(result);
                 }
+                self.goals.note_action(&self.link);
                 let proposed = self.run.propose(&mut self.facts, &mut self.link, Run::Transaction);
                 self.facts.renew_view();
                 match proposed {
@@ -62,6 +63,7 @@ impl Host {
                 return Err(errors::permission("perform", "effect", Term::atom("goal")));
             }
             Phase::Goal => {
+                self.goals.note_action(&self.link);
                 self.link
                     .send(&FromEngine::Effects { run: Run::Transaction, effects: vec![effect] });
             }

@@ -57,6 +57,13 @@ fn reaches_outside(frame: &FromEngine) -> bool {
     }
 }
 
+/// Whether a frame changes something, or lets another agent do so.
+fn may_act(frame: &FromEngine) -> bool {
+    use FromEngine::{Call, CallAll, CallMore, Propose};
+    matches!(frame, Propose { .. } | Call { .. } | CallMore { .. } | CallAll { .. })
+        || reaches_outside(frame)
+}
+
 impl<'a> GoalRun<'a> {
     pub(super) fn new(
         agent: &'a AgentHandle,
@@ -150,7 +157,9 @@ impl<'a> GoalRun<'a> {
         let caller = self.goal.caller.clone();
         let (kind, goal, size) = (kind.clone(), text.clone(), within(chunk, 0));
         engine.send(&ToEngine::Goal { id: ID, goal, kind, chunk: size, at_least, caller }).await?;
-        let mut answered = 0;
+        // `used` of the answers are known to have been used, and `has_acted` is about the next one.
+        let (mut answered, mut used, mut has_acted) = (0, 0, false);
+        let is_call = matches!(self.goal.kind, GoalKind::Call);
         loop {
             let frame = engine.receive().await?;
             if self.goal.is_read_only && reaches_outside(&frame) {
@@ -160,6 +169,12 @@ impl<'a> GoalRun<'a> {
                 };
                 self.send(SideEvent::Failed(error("refused", text))).await;
                 return Ok(false);
+            }
+            if is_call && may_act(&frame) {
+                if used < answered && !self.wait_until_used().await {
+                    return Ok(false);
+                }
+                (used, has_acted) = (answered, true);
             }
             match frame {
                 // The client is gone, and learns nothing of it.
@@ -205,14 +220,14 @@ impl<'a> GoalRun<'a> {
                             ended(answers, true)
                         }
                         End::More => {
-                            if let Some(step) = &self.goal.step {
-                                self.send(SideEvent::More).await;
-                                tokio::select! {
-                                    () = step.resumed() => {}
-                                    () = self.events.closed() => {}
-                                }
-                            }
-                            if self.events.is_closed() {
+                            // Here the engine can be stopped, and its time does not run.
+                            let is_wanted = if std::mem::take(&mut has_acted) {
+                                used = answered;
+                                self.wait_until_used().await
+                            } else {
+                                self.pause().await
+                            };
+                            if !is_wanted {
                                 engine.send(&ToEngine::Stop { id: ID }).await?;
                                 return Ok(true);
                             }
@@ -268,6 +283,24 @@ impl<'a> GoalRun<'a> {
                 }
             }
         }
+    }
+
+    /// Waits until the client asks for more answers, if it does that. Returns false if it is gone.
+    async fn pause(&mut self) -> bool {
+        if let Some(step) = &self.goal.step {
+            self.send(SideEvent::More).await;
+            tokio::select! {
+                () = step.resumed() => {}
+                () = self.events.closed() => {}
+            }
+        }
+        !self.events.is_closed()
+    }
+
+    /// Waits until the calling program has backtracked over all answers. Returns false if it wants no more. Its node may
+    /// ask for a chunk ahead, but ends the pause after an empty one only when the program needs another answer.
+    async fn wait_until_used(&mut self) -> bool {
+        self.pause().await && self.pause().await
     }
 
     /// Commits a transaction of the goal. After a conflict, the engine runs it again under the same numbers.
