@@ -52,6 +52,13 @@ fn an_agent_moves_between_nodes_and_loses_no_event() {
     let agents = gamma.node().get("/v1/agents");
     assert_eq!((&agents[0]["state"], &agents[0]["failed"]), (&"running".into(), &0.into()));
 
+    // The same program may be placed again; another one does not seem to be.
+    let again = ["run", &file, "--space", SPACE, "--on", "gamma"];
+    alpha.world.run_ok(again);
+    alpha.world.program("rates.pl", ":- module(rates, [rate/1]).\nrate(3).\n");
+    let refused = alpha.world.run(again);
+    assert!(refused.code != 0 && refused.stderr.contains("with another program"), "{refused:?}");
+
     // Who accepts programs is for each node's owner to say, and so is what they may do there.
     let refused =
         gamma.world.run(["run", &file, "--agent", "other", "--space", SPACE, "--on", "alpha"]);

@@ -234,11 +234,6 @@ impl Agents {
             return Err(error("refused", text));
         }
         check_options(&options)?;
-        // It may stand by here already.
-        let known = self.context.agent(&agent).filter(|known| known.status.is_alive());
-        if let Some(known) = known.filter(|known| known.space.id() == space.id()) {
-            return Ok((self.info(&known).await, true));
-        }
         if !space.wait_for_index(index).await {
             let text = format!("node {here} has not got the program yet: try again");
             return Err(error("behind", text));
@@ -247,6 +242,19 @@ impl Agents {
         let version = known.unwrap_or_default().pop().ok_or_else(|| {
             error("not_found", format!("the space {} has no program of {agent}", space.name()))
         })?;
+        // It may stand by here already.
+        let known = self.context.agent(&agent).filter(|known| known.status.is_alive());
+        if let Some(known) = known.filter(|known| known.space.id() == space.id()) {
+            let path = known.definition.program.clone();
+            let text = tokio::task::spawn_blocking(move || sources::bundle(&path)).await;
+            if !text.is_ok_and(|text| text.is_ok_and(|text| text == version.text)) {
+                let text = format!(
+                    "node {here} has {agent} already, with another program: `synod agent stop {agent}` there, and ask again"
+                );
+                return Err(error("exists", text));
+            }
+            return Ok((self.info(&known).await, true));
+        }
         let (folder, name) = (self.context.folder_of(&agent).join("placed"), agent.clone());
         let written =
             tokio::task::spawn_blocking(move || write_files(&folder, &name, &version.text)).await;
