@@ -225,6 +225,24 @@ fn a_firewall_that_drops_what_peers_send_is_named_until_it_lets_that_in() {
 }
 
 #[test]
+fn a_firewall_that_drops_one_group_or_the_end_of_a_range_of_ports_is_named() {
+    let test = "mirrored::a_firewall_that_drops_one_group_or_the_end_of_a_range_of_ports_is_named";
+    for (rule, what) in
+        [("ip daddr 239.9.9.9", "239.9.9.9:20005"), ("udp dport 20006", "239.0.0.2:20006")]
+    {
+        let Some(hosts) = hosts(test, 1) else { return };
+        let chain = format!("chain input {{ type filter hook input priority 0; {rule} drop; }};");
+        hosts.sites.filter(0, &format!("table inet filter {{ {chain} }}"));
+        let added =
+            hosts.add(0, json!({"groups": ["239.0.0.2", "239.9.9.9"], "capture": "mirror"}));
+        assert!(
+            added["remarks"].to_string().contains(&format!("drops what comes to {what}")),
+            "{added}"
+        );
+    }
+}
+
+#[test]
 fn a_firewall_that_drops_the_beacons_of_join_is_named_until_it_lets_them_in() {
     let test = "mirrored::a_firewall_that_drops_the_beacons_of_join_is_named_until_it_lets_them_in";
     let Some(hosts) = hosts(test, 2) else { return };

@@ -59,5 +59,9 @@ pub(super) fn info(running: &Running) -> TunnelInfo {
     info.remarks.extend(shared.ordering.as_ref().and_then(|ordering| ordering.warning()));
     info.remarks.extend(remarks::away(&status.peers));
     info.peers = status.peers;
+    // The probes are those of all tunnels of the node.
+    if network.mode() != synod_udp_shim::network::Mode::Mirror {
+        info.peers.iter_mut().for_each(|peer| peer.direct = None);
+    }
     info
 }

@@ -232,8 +232,8 @@ impl KernelConfig {
             if let Some(what) = probe::blocked(&raw, table, to, &probed.sources)? {
                 probed.blocked = Some(format!(
                     "a firewall of this host drops what comes to {what}: it has to let that in, as for any program that \
-                     hears other hosts, and through its output chain, which the node's deliveries pass too, with their packet \
-                     marks as they are"
+                     hears other hosts (its state is `untracked`, not `new`), and through its output chain, which the node's \
+                     deliveries pass too, with their packet marks as they are"
                 ));
                 break;
             }

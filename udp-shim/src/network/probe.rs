@@ -19,6 +19,8 @@ use std::time::{Duration, Instant};
 
 /// Ports that are probed, at most. Firewalls mostly treat those of one tunnel alike.
 const MAX_PORTS: usize = 16;
+/// Groups of a family that are probed, at most. Each takes some calls of `nft`.
+const MAX_GROUPS: usize = 8;
 /// Addresses of other hosts that are probed, at most.
 pub(super) const MAX_SOURCES: usize = 16;
 /// A value of the checksum field that tells the tunnel's rules nothing about replies to the source.
@@ -35,7 +37,7 @@ const TENTATIVE: u32 = 0x40;
 /// A priority after the rules of all other programs.
 const LAST_PRIORITY: i32 = 10_000;
 
-/// Describes the first port of a family that is blocked, if there is one. The tunnel's table must exist. The packets
+/// Describes the first group and port of a family that is blocked, if there is one. The tunnel's table must exist. The packets
 /// come from `sources`, since firewalls tell these apart, or from a neighbour if there are none of the family.
 pub(super) fn blocked(
     raw: &Socket,
@@ -43,9 +45,37 @@ pub(super) fn blocked(
     (family, groups): (Family, &Groups),
     sources: &[Ipv4Addr],
 ) -> Result<Option<String>, NetworkError> {
-    let Some(group) = groups.groups().iter().find(|group| family.has(**group)) else {
-        return Ok(None);
-    };
+    let ends = groups.ports().iter().flat_map(|ports| [ports.first(), ports.last()]);
+    let mut ports: Vec<u16> = ends.collect();
+    ports.dedup();
+    ports.truncate(MAX_PORTS);
+    let mut found = probed_groups(family, groups).into_iter().filter_map(|group| {
+        blocked_port(raw, table, (family, &group), &ports, sources).transpose()
+    });
+    found.next().transpose()
+}
+
+/// All groups of a family if they are few, and otherwise the ends of their ranges.
+fn probed_groups(family: Family, groups: &Groups) -> Vec<IpAddr> {
+    let mut probed: Vec<IpAddr> = groups.groups().to_vec();
+    probed.retain(|group| family.has(*group));
+    if probed.len() > MAX_GROUPS {
+        let ranges = groups.ranges().into_iter().filter(|range| range.family() == family);
+        probed = ranges.flat_map(|range| [range.first, range.last]).collect();
+        probed.dedup();
+        probed.truncate(MAX_GROUPS);
+    }
+    probed
+}
+
+/// Describes the first of these ports that is blocked for a group.
+fn blocked_port(
+    raw: &Socket,
+    table: &str,
+    (family, group): (Family, &IpAddr),
+    ports: &[u16],
+    sources: &[Ipv4Addr],
+) -> Result<Option<String>, NetworkError> {
     let table = &match family {
         Family::V4 => format!("ip {table}"),
         Family::V6 => format!("ip6 {table}"),
@@ -58,9 +88,8 @@ pub(super) fn blocked(
     };
     let member = sockets::join_for(*group, &sources, interface.index);
     let _member = member.map_err(kernel("joining a group"))?;
-    let ports = groups.ports().iter().take(MAX_PORTS).map(|ports| ports.first());
     let packets: Vec<(IpAddr, u16)> =
-        ports.flat_map(|port| sources.iter().map(move |source| (*source, port))).collect();
+        ports.iter().flat_map(|port| sources.iter().map(move |source| (*source, *port))).collect();
     execute(&nft(counting_chain(table, &packets)))?;
     let deadline = Instant::now() + SETTLE_TIMEOUT;
     let missing = loop {

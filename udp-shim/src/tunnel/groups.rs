@@ -22,8 +22,8 @@ pub struct Ports {
 /// A range of groups: `239.0.0.2`, `230.5.5.0-230.5.5.255`, `ff02::fb`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct GroupRange {
-    first: IpAddr,
-    last: IpAddr,
+    pub(crate) first: IpAddr,
+    pub(crate) last: IpAddr,
 }
 
 /// A version of IP.
