@@ -125,3 +125,22 @@ fn an_exchange_names_the_agents_that_have_declared_its_predicates_since() {
     assert!(back.code == 0 && is_named, "{back:?}");
     node.down();
 }
+
+#[test]
+fn a_rebuild_that_has_dropped_letters_is_not_swapped_in() {
+    let world = World::new();
+    let node = world.up_with("orders", &orders("true").replace("buy(K)", "buy(K, _)"));
+    // Eight fit.
+    for k in 1..=10 {
+        node.broadcast(&format!("buy({k}, '{}')", "x".repeat(500_000)));
+    }
+    node.wait_query("orders", "done(10)");
+    let new = orders("K > 9").replace("buy(K)", "buy(K, _)") + "\n:- agent(letters(errors)).\n";
+    let swap = world.run(["rebuild", "orders", &world.program("new.pl", &new), "--swap"]);
+    assert!(
+        swap.code == 2 && swap.stderr.contains("1 letters of the rebuild were dropped"),
+        "{swap:?}"
+    );
+    assert_eq!(node.query("orders", "done(K)").len(), 10);
+    node.down();
+}

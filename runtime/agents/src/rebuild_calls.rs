@@ -22,6 +22,8 @@ pub(super) struct Doubts {
     pub(super) unwritten: BTreeSet<String>,
     /// The first event that was skipped for an error, and not refused by a failure or a term of the program's own.
     pub(super) skipped: Option<Position>,
+    /// The number of letters that were dropped for newer ones.
+    pub(super) dropped_letters: u64,
 }
 
 /// The rebuild that has called a goal, itself or through others. The default stands for one of another node.

@@ -56,6 +56,9 @@ pub struct RebuildInfo {
     /// The index of the first event that was skipped, or is a letter of the rebuild alone, because its handler threw `error(_, _)`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub first_error: Option<u64>,
+    /// The number of its letters that were dropped for newer ones, if any were.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub dropped_letters: Option<u64>,
 }
 
 /// How the facts of a predicate differ.

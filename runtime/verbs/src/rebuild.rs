@@ -162,6 +162,10 @@ fn check_swap(info: &RebuildInfo) -> Result<(), Failure> {
             "writes to {}, which other agents declare as well, were held back",
             info.unwritten.join(", ")
         )
+    } else if let Some(count) = info.dropped_letters.filter(|_| differs) {
+        format!(
+            "the facts differ, and {count} letters of the rebuild were dropped for lack of room"
+        )
     } else if let Some(index) = info.first_error.filter(|_| differs) {
         format!("the facts differ, and handlers have thrown errors, first at index {index}")
     } else {

@@ -150,6 +150,7 @@ impl Agents {
             undone: undone.into_keys().collect(),
             refused_calls: doubts.refused.into_iter().collect(),
             first_error: doubts.skipped.map(|at| at.index).into_iter().chain(first_letter).min(),
+            dropped_letters: Some(doubts.dropped_letters).filter(|count| *count > 0),
             unwritten: doubts.unwritten.into_iter().collect(),
         })
     }

@@ -24,6 +24,7 @@ impl Agents {
     ) -> Result<Vec<Problem>, ErrorBody> {
         let mut texts = of_predicates(agent, rebuild).await?;
         texts.extend(of_failures(rebuild));
+        texts.extend(of_dropped_letters(rebuild));
         texts.extend(of_calls(rebuild));
         texts.extend(self.of_letters(agent, rebuild).await?);
         texts.extend(of_programs(agent, rebuild).await?);
@@ -207,6 +208,13 @@ fn of_failures(rebuild: &AgentHandle) -> Option<String> {
         format!(
             "{failed} of its handlers failed or threw: its facts lack what these would have written"
         )
+    })
+}
+
+fn of_dropped_letters(rebuild: &AgentHandle) -> Option<String> {
+    let count = rebuild.status.doubts().dropped_letters;
+    (count > 0).then(|| {
+        format!("{count} of its letters were dropped for newer ones: only another rebuild handles their events")
     })
 }
 

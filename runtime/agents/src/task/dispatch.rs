@@ -260,6 +260,7 @@ impl Task {
     pub(super) fn log_letter(&self, why: &str, displaced: &[Position]) {
         self.log("error", &format!("an event is put aside as a letter: {why}"));
         if !displaced.is_empty() {
+            self.status().doubts().dropped_letters += displaced.len() as u64;
             let positions: Vec<String> = displaced.iter().map(Position::to_string).collect();
             let text = "the letters are at their limit, and the oldest are dropped";
             self.log("warning", &format!("{text}: {}", positions.join(", ")));
