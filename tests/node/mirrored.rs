@@ -301,8 +301,11 @@ fn a_path_that_drops_large_packets_is_named_until_it_carries_them() {
         let remarks = hosts.tunnel(0)["remarks"].to_string();
         remarks.contains("what is sent to n1 arrives seconds late or not at all")
     };
-    sender.send_to(&pattern(1400), TO).unwrap();
-    wait_for("the remark", is_named);
+    // One datagram is not enough: the connection may be replaced before the tunnel has noticed, and the next one works.
+    wait_for("the remark", || {
+        sender.send_to(&pattern(1400), TO).unwrap();
+        is_named()
+    });
     assert!(is_silent(&member));
     hosts.sites.filter(2, "flush ruleset");
     wait_for("the remark to go", || !is_named());
