@@ -142,3 +142,38 @@ fn a_voter_that_waits_for_room_counts_as_away() {
         assert!(removed.stderr.contains("nothing can be written without stuck"), "{removed:?}");
     });
 }
+
+#[test]
+fn a_member_that_cannot_store_the_snapshot_that_it_needs_says_that_it_is_stale() {
+    let test =
+        "full_disk::a_member_that_cannot_store_the_snapshot_that_it_needs_says_that_it_is_stale";
+    with_mounts(test, || {
+        let mut alpha = Place::new("alpha");
+        alpha.start().post("/v1/spaces", &json!({ "name": SPACE }));
+        alpha.world.run_ok(["space", "voters", SPACE, "1"]);
+        alpha.world.run_ok(["space", "retain", SPACE, "1MiB"]);
+        let disk = on_disk_of("32m");
+        let world = World::of_folder(&disk.data);
+        let flags = ["--node", "stuck", "--no-mdns", "--min-free", "0"];
+        let stuck = world.up(&flags);
+        world.run_ok(["space", "join", &ticket(&alpha, json!({}))]);
+        let last = stuck.space(SPACE)["index"].as_u64().unwrap();
+        stuck.down();
+        let large = format!("p(\"{}\")", "x".repeat(100 << 10));
+        wait_for("the log to be cut", || {
+            alpha.node().broadcast(&large);
+            alpha.node().space(SPACE)["first"].as_u64().unwrap_or(0) > last + 20
+        });
+        let filler = fill(&world, 0);
+        let stuck = world.up(&flags);
+        let is_stale = || {
+            let request = json!({"pattern": "p(1)", "space": SPACE, "local": true});
+            stuck.post("/v1/facts", &request)["stale_ms"].is_u64()
+        };
+        wait_for("the leader to be heard", || stuck.space(SPACE)["leader"].is_string());
+        wait_for("the answers to be stale", is_stale);
+        fs::remove_file(filler).unwrap();
+        wait_for("it to catch up", || !is_stale());
+        assert!(stuck.space(SPACE)["index"].as_u64().unwrap() > last + 20);
+    });
+}

@@ -109,12 +109,15 @@ pub(super) async fn receive(routes: &Routes, peer: PeerId, mut stream: Stream) -
     if header.frame as usize > MAX_FRAME_BYTES {
         return Err(io::Error::other("its frame is too long"));
     }
-    let mut received = ReceivedSnapshot::begin(&space, header.bytes)?;
-    receive_file(&mut stream, &mut received, header.bytes).await?;
-    let mut frame = vec![0; header.frame as usize];
-    with_timeout(stream.read_exact(&mut frame)).await?;
-    let finished = tokio::task::spawn_blocking(move || received.finish()).await;
-    let (file, meta) = finished.map_err(io::Error::other)??;
+    let stored = async {
+        let mut received = ReceivedSnapshot::begin(&space, header.bytes)?;
+        receive_file(&mut stream, &mut received, header.bytes).await?;
+        let mut frame = vec![0; header.frame as usize];
+        with_timeout(stream.read_exact(&mut frame)).await?;
+        let finished = tokio::task::spawn_blocking(move || received.finish()).await;
+        io::Result::Ok((finished.map_err(io::Error::other)??, frame))
+    };
+    let ((file, meta), frame) = stored.await.inspect_err(|_| space.note_missed_snapshot())?;
     space.receive_snapshot(peer.to_bytes().into(), file, meta, frame.into());
     with_timeout(async {
         stream.write_all(&[ACCEPTED]).await?;

@@ -347,6 +347,11 @@ impl Space {
         drop(self.inner.order.send(Input::Snapshot { peer, file, meta, frame }.into()));
     }
 
+    /// Called when a snapshot that a peer has sent could not be received or stored.
+    pub fn note_missed_snapshot(&self) {
+        self.inner.shared.note_missed_snapshot();
+    }
+
     /// Called when a peer was connected or disconnected.
     pub fn connected(&self, peer: Bytes, is_connected: bool) {
         let input = match is_connected {

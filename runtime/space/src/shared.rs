@@ -20,6 +20,8 @@ use tokio::sync::watch;
 const DISK_CHECK_INTERVAL: Duration = Duration::from_millis(100);
 /// How long a write may take before the disk counts as hung. By then the other voters go on without this node.
 pub(super) const HUNG_WRITE: Duration = Duration::from_secs(2);
+/// A leader sends a snapshot again well within this time, if it is still needed.
+const SNAPSHOT_RETRY: Duration = Duration::from_secs(15);
 /// How long a leader may be silent before a member without a vote counts it as lost. Voters have done so by then.
 const SILENT_LEADER: Duration = Duration::from_secs(2);
 /// The maximum size of peers' frames that wait for the order thread, in bytes.
@@ -85,6 +87,8 @@ pub(super) struct Shared {
     is_log_lost: watch::Sender<bool>,
     /// The member that has proved that, and its peer id.
     witness: Mutex<Option<(u64, bytes::Bytes)>>,
+    /// Since when snapshots have not been stored, when the last was not, and the entry that has been the last applied since.
+    missed_snapshots: Mutex<Option<(Instant, Instant, u64)>>,
     /// The first of the entries that could not be read for another member, and why.
     unreadable: Mutex<Option<(u64, String)>>,
     /// Why the state was rebuilt last, if it was.
@@ -133,6 +137,7 @@ impl Shared {
             restrictions: Mutex::default(),
             is_log_lost: watch::Sender::new(false),
             witness: Mutex::default(),
+            missed_snapshots: Mutex::default(),
             unreadable: Mutex::default(),
             rebuild_reason: Mutex::default(),
             rebuilds: watch::Sender::new(0),
@@ -273,7 +278,19 @@ impl Shared {
     pub(super) fn leaderless_for(&self) -> Option<Duration> {
         let (known, since) = *lock(&self.leader);
         let is_lost = known.leader.is_none() || self.is_silent(known, since);
-        is_lost.then(|| since.elapsed()).max(self.deaf_for())
+        is_lost.then(|| since.elapsed()).max(self.deaf_for()).max(self.stuck_for())
+    }
+
+    pub(super) fn note_missed_snapshot(&self) {
+        let now = Instant::now();
+        let since = self.stuck_for().and_then(|time| now.checked_sub(time)).unwrap_or(now);
+        *lock(&self.missed_snapshots) = Some((since, now, self.applied_entry()));
+    }
+
+    /// For how long this node has heard a leader without following it, since it cannot store the snapshot that it needs.
+    fn stuck_for(&self) -> Option<Duration> {
+        let (since, last, entry) = (*lock(&self.missed_snapshots))?;
+        (entry == self.applied_entry() && last.elapsed() < SNAPSHOT_RETRY).then(|| since.elapsed())
     }
 
     pub(super) fn leader(&self) -> Leader {
