@@ -193,7 +193,7 @@ import socket
 import struct
 import sys
 
-device, me, other, to = sys.argv[1:]
+device, me, other, to, which = sys.argv[1:]
 link = socket.socket(socket.AF_PACKET, socket.SOCK_DGRAM)
 
 
@@ -222,6 +222,12 @@ def send(packet: bytes) -> None:
     link.sendto(packet, (device, 0x0800))
 
 
+if which == "honest":
+    whole = udp(me, b"in two parts" * 100)
+    send(ip(me, 17, whole[800:], fragment=100))
+    send(ip(me, 17, whole[:800], fragment=0x2000))
+    send(ip(me, 17, udp(me, b"in order")))
+    sys.exit()
 send(ip(other, 17, udp(other, b"another member's source")))
 send(ip(me, 17, udp(me, b"a wrong checksum", 0x1234)))
 tcp = struct.pack("!HHIIBBHHH", 5000, 7777, 1, 0, 0xF0, 2, 1024, 0, 0)
@@ -234,10 +240,6 @@ for n in range(3000):
     for _ in range(n % 4):
         packet[random.randrange(min(len(packet), 40))] = random.randrange(256)
     send(bytes(packet))
-whole = udp(me, b"in two parts" * 100)
-send(ip(me, 17, whole[800:], fragment=100))
-send(ip(me, 17, whole[:800], fragment=0x2000))
-send(ip(me, 17, udp(me, b"in order")))
 "#;
 
 #[test]
@@ -251,9 +253,13 @@ fn odd_packets_harm_nobody_and_honest_ones_arrive() {
     let ip = |n: usize| ip_of(&addresses[n]);
     hosts.wait_ping(0, ip(1));
     let to = hosts.socket(1, &format!("{}:7777", ip(1)));
-    let mut sender = hosts.sites.inside(0, "python3");
-    sender.args(["-c", ODD_PACKETS, &hosts.devices(0)[0], ip(0), ip(2), ip(1)]);
-    assert!(sender.status().unwrap().success());
+    for which in ["odd", "honest"] {
+        let mut sender = hosts.sites.inside(0, "python3");
+        sender.args(["-c", ODD_PACKETS, &hosts.devices(0)[0], ip(0), ip(2), ip(1), which]);
+        assert!(sender.status().unwrap().success());
+        // The burst may fill the device's queue, which then drops whatever comes.
+        hosts.wait_ping(0, ip(1));
+    }
     for expected in ["in two parts".repeat(100), "in order".to_owned()] {
         let (datagram, from) = receive(&to);
         assert_eq!(
