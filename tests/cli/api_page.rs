@@ -353,12 +353,12 @@ fn the_errors_that_the_page_names_can_be_provoked() {
         node.run_agent(&path, name, options);
     };
     run("b", SHOP, json!({}));
-    // Goals outlast a fault in the program's own file, but not one in a file that it loads.
-    world.program("part.pl", "p.\n");
+    // Goals outlast changes of a program's files, but not the removal of one that it loads.
+    let part = world.program("part.pl", "p.\n");
     run("c", ":- ensure_loaded('part.pl').\n", json!({}));
     run("short", SHOP, json!({"max_time_ms": 2000}));
     node.post("/v1/agents/b/stop", &Value::Null);
-    world.program("part.pl", "p(.\n");
+    std::fs::remove_file(part).unwrap();
     world.program("wrong.pl", "p(.\n");
     world.program("halts.pl", ":- initialization(halt(3)).\n");
     let step = json!({"goal": "repeat", "agent": "a", "step": "taken"});

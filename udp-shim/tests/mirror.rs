@@ -284,7 +284,8 @@ fn with_firewall(name: &str, chain: &str) {
         let (mode, notes) = opened(&spec(name, Mode::Mirror));
         assert!(mode == Mode::Mirror && notes.starts_with("a firewall"), "{notes}");
         assert!(notes.contains("output chain"), "{notes}");
-        let rule = format!("add rule inet filter {chain} ip daddr {GROUP} udp dport 20005 accept");
+        let rule =
+            format!("add rule inet filter {chain} ip daddr {GROUP} udp dport 20005-20006 accept");
         assert!(Command::new("nft").arg(rule).status().unwrap().success());
         assert_eq!(opened(&auto), (Mode::Mirror, String::new()));
 
