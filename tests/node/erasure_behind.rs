@@ -90,3 +90,21 @@ on(event(_, _, pay(_, A))) :- assertz(got(A)).\non(event(_, _, tick(A))) :- asse
     assert_eq!(node.query("m", "got(X)"), ["X = 1", "X = 2", "X = 3"]);
     node.down();
 }
+
+#[test]
+fn a_swap_does_not_take_from_others_what_a_forgotten_subject_has_paid_them() {
+    let bank = ":- use_module(library(synod)).
+:- replicated(balance/2+subject(1)).
+:- agent(events([pay/3+subject(1)+subject(2)])).
+on(event(_, _, pay(_, To, N))) :- ( retract(balance(To, Old)) -> true ; Old = 0 ), New is Old+N, assertz(balance(To, New)).";
+    let world = World::new();
+    let node = world.up_with("bank", bank);
+    node.broadcast("pay(carl, bob, 10)");
+    node.broadcast("pay(alice, bob, 70)");
+    node.wait_query("bank", "balance(bob, 80)");
+    world.run_ok(["forget", "alice"]);
+    let swap = world.run(["rebuild", "bank", &world.program("same.pl", bank), "--swap"]);
+    assert!(swap.code == 2 && swap.stderr.contains("balance/2 differ, perhaps"), "{swap:?}");
+    assert_eq!(node.query("bank", "balance(bob, N)"), ["N = 80"]);
+    node.down();
+}

@@ -23,7 +23,7 @@ pub(super) struct Difference {
     pub(super) predicates: Vec<FactsDifference>,
     /// The subjects of added facts that were forgotten once. Events that were not sealed bring them back.
     pub(super) revived: Vec<String>,
-    /// The predicates without subjects that lose facts, if a subject was forgotten: these may be totals of its events.
+    /// The predicates that lose facts, if a subject was forgotten: these may be totals of its events, also another subject's.
     pub(super) recounted: Vec<String>,
 }
 
@@ -70,7 +70,7 @@ pub(super) async fn of(
         }
         let examples = differing.into_iter().map(|(fact, sign)| format!("{sign}{fact}")).collect();
         let predicate = known.to_string();
-        if has_forgotten && removed > 0 && named.is_empty() {
+        if has_forgotten && removed > 0 {
             recounted.push(predicate.clone());
         }
         all.push(FactsDifference { predicate, old, new, removed, added, examples });
