@@ -21,6 +21,8 @@ const PROBE_INTERVAL: Duration = Duration::from_secs(30);
 /// The datagrams of one probe, and the time between them.
 const PROBE_DATAGRAMS: usize = 5;
 const DATAGRAM_INTERVAL: Duration = Duration::from_millis(50);
+/// After so many streams without an answer, a peer is taken for one without this protocol.
+const UNANSWERED_PROBES: usize = 3;
 /// How long the probed node waits for a datagram.
 const RECEIVE_TIMEOUT: Duration = Duration::from_secs(1);
 
@@ -61,11 +63,7 @@ impl Reachability {
         probes.insert(peer, Probe { is_reachable, started: Instant::now() });
         let (probes, net) = (Arc::clone(self), Arc::clone(net));
         tokio::spawn(async move {
-            let result = match probe(&net, peer, host).await {
-                // The peer's build does not have this protocol. The existing connection has to be proof enough.
-                Err(e) if e.kind() == io::ErrorKind::UnexpectedEof => Ok(true),
-                result => result,
-            };
+            let result = verdict(|| probe(&net, peer, host)).await;
             let mut probes = probes.lock();
             match (result, probes.get_mut(&peer)) {
                 (Ok(is_reachable), Some(probe)) => probe.is_reachable = Some(is_reachable),
@@ -89,6 +87,20 @@ impl Reachability {
     fn lock(&self) -> MutexGuard<'_, BTreeMap<PeerId, Probe>> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
+}
+
+/// Probes, and again if the stream ends without an answer: it may have ended with one of two connections to the peer. If
+/// it always does, the peer's build does not have this protocol, and the existing connection has to be proof enough.
+async fn verdict<F: Future<Output = io::Result<bool>>>(
+    mut probe: impl FnMut() -> F,
+) -> io::Result<bool> {
+    for _ in 0..UNANSWERED_PROBES {
+        match probe().await {
+            Err(e) if e.kind() == io::ErrorKind::UnexpectedEof => sleep(DATAGRAM_INTERVAL).await,
+            result => return result,
+        }
+    }
+    Ok(true)
 }
 
 async fn probe(net: &Net, peer: PeerId, host: Ipv4Addr) -> io::Result<bool> {
@@ -142,4 +154,18 @@ pub(crate) async fn serve(mut stream: Stream) -> io::Result<()> {
         }
     });
     send_json(&mut stream, &received.await.is_ok()).await
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use std::future::ready;
+
+    #[tokio::test]
+    async fn one_stream_that_ends_does_not_make_a_host_reachable() {
+        let ended = || Err(io::ErrorKind::UnexpectedEof.into());
+        let mut results = [ended(), Ok(false)].into_iter();
+        assert!(!verdict(|| ready(results.next().unwrap())).await.unwrap());
+        assert!(verdict(|| ready(ended())).await.unwrap(), "a build without the protocol");
+    }
 }
