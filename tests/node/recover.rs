@@ -302,3 +302,29 @@ fn who_leads_beside_a_recovered_member_is_told_so_and_leaves_at_once() {
     let id = place.members()["id"].as_str().unwrap().to_owned();
     assert!(!place.world.data.join("cli").join(format!("{id}.index")).exists());
 }
+
+#[test]
+fn a_node_whose_cut_log_has_no_intact_snapshot_is_not_recovered() {
+    let mut group = Group::of_three();
+    let place = &group.places[0];
+    place.world.run_ok(["space", "retain", SPACE, "1MiB"]);
+    let large = format!("note(\"{}\")", "x".repeat(100 << 10));
+    wait_for("the log to be cut", || {
+        place.node().broadcast(&large);
+        place.node().space(SPACE)["first"].as_u64().unwrap() > 1
+    });
+    group.wait_agree();
+    group.places[1..].iter_mut().for_each(Place::kill);
+    let place = &group.places[0];
+    wait_for("the others to be missed", || place.node().space(SPACE)["voters_reachable"] == 1);
+    wait_for("it to give up the lead", || place.members()["role"] != "leader");
+    let folder = place.world.data.join("spaces").join(SPACE).join("snapshots");
+    for file in std::fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().path()) {
+        let mut bytes = std::fs::read(&file).unwrap();
+        let middle = bytes.len() / 2;
+        bytes[middle] ^= 0x10;
+        std::fs::write(file, bytes).unwrap();
+    }
+    let (status, answer) = recover(place, WORDS);
+    assert!(status == 409 && answer.to_string().contains("no intact snapshot"), "{answer}");
+}

@@ -80,12 +80,18 @@ impl Node {
     }
 
     /// Reads the log of a space as the next start will, and returns the damage that would keep it from opening.
-    async fn find_damage(&self, name: &str) -> Option<OpenError> {
+    async fn find_damage(&self, name: &str) -> Option<String> {
         let (folder, _) = self.0.folder.existing_space(name).ok()?;
-        match spawn_blocking(move || Past::of_folder(&folder)).await.ok()? {
-            Err(PastError::Log(e @ (OpenError::Damaged(_) | OpenError::Missing(_)))) => Some(e),
+        let find = move || match Past::of_folder(&folder) {
+            Err(PastError::Log(e @ (OpenError::Damaged(_) | OpenError::Missing(_)))) => {
+                Some(e.to_string())
+            }
+            Ok(past) if past.lacks_snapshot() => {
+                Some("no intact snapshot reaches its beginning".to_owned())
+            }
             _ => None,
-        }
+        };
+        spawn_blocking(find).await.ok()?
     }
 
     /// Fails if a quorum can be reached, or if this node lacks the data of the space.

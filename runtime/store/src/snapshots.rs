@@ -267,6 +267,12 @@ impl Snapshots {
         Ok(None)
     }
 
+    /// The last entry in the newest snapshot that can be read whole, or 0 if none can.
+    pub fn last_intact_entry(&self) -> Result<u64, SnapshotError> {
+        let mut all = snapshot::list(&self.disk, folder())?.into_iter();
+        Ok(all.find_map(|(_, path)| self.load(&path).ok()).map_or(0, |(_, at, _)| at.index))
+    }
+
     /// Returns the newest place that matches.
     pub fn place_before(
         &self,

@@ -176,6 +176,12 @@ impl Past {
         self.id
     }
 
+    /// Whether the log was cut, and no intact snapshot reaches its beginning.
+    pub fn lacks_snapshot(&self) -> bool {
+        let first = self.reader.first_index();
+        first > 1 && self.snapshots.last_intact_entry().is_ok_and(|entry| entry + 1 < first)
+    }
+
     /// Returns the newest available state that `at` includes, or the empty one, and the commands after it.
     pub fn state_before(&self, at: At) -> Result<(State, Commands), PastError> {
         let base = self.snapshots.load_before(|place| at.includes(place))?;
