@@ -86,6 +86,7 @@ fn a_founder_from_before_the_others_joined_stops_leading_and_joins_anew() {
 }
 
 #[test]
+#[cfg(feature = "backup")]
 fn if_most_voters_have_another_history_than_the_leader_all_stop_and_either_can_be_kept() {
     let mut group = with_events(Group::of_three(), 0, 5);
     group.places.iter_mut().for_each(Place::kill);
@@ -106,20 +107,20 @@ fn if_most_voters_have_another_history_than_the_leader_all_stop_and_either_can_b
     fs::remove_dir_all(&data).unwrap();
     copy(&kept, &data);
     assert!(write_with(2, "event(second)") < first);
-    // The node with the higher term wins, and only it can.
-    for n in [1, 0, 2] {
+    // Of the first two, only the one with the higher term can be elected.
+    group.places[1].start();
+    for n in [0, 2] {
         group.places[n].start();
+        let world = &group.places[n].world;
+        wait_for("the warning", || world.run_ok(["status"]).contains("data loss: "));
     }
-    let says = |n: usize| group.places[n].world.run_ok(["status"]).contains("data loss: ");
-    wait_for("the warning", || says(0) || says(2));
-    let (n, other) = if says(0) { (0, 2) } else { (2, 0) };
-    wait_for("no leader", || group.places[1].members()["leader"].is_null() || says(other));
-    group.places[n].down();
-    let world = &group.places[n].world;
+    wait_for("no leader", || group.places[1].members()["leader"].is_null());
+    group.places[2].down();
+    let world = &group.places[2].world;
     let backup = world.path().join("second").display().to_string();
     world.run_ok(["backup", &backup, "--space", SPACE]);
-    group.places[n].start();
-    let world = &group.places[n].world;
+    group.places[2].start();
+    let world = &group.places[2].world;
     world.run_ok(["space", "leave", SPACE]);
     world.run_ok(["space", "create", SPACE, "--from", &backup]);
     assert!(world.run_ok(["log", "show", "--space", SPACE]).contains("event(second)"));
