@@ -116,6 +116,13 @@ groups:
           summary: "The disk of {{ $labels.space }} is nearly full"
           description: "Writes are refused below {{ $labels.space }}'s reserve. synod space retain keeps less of the past, if it is set in time."
 
+      - alert: SynodSnapshotDamaged
+        expr: synod_space_damaged_snapshots_total > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value }} snapshots of {{ $labels.space }} were found damaged"
+          description: "The node takes a new one. Check its disk."
+
       - alert: SynodDataLoss
         expr: synod_data_losses > 0
         labels: {severity: critical}

@@ -25,6 +25,7 @@ const SPACE: &[&str] = &[
     "max_proposals",
     "proposal_bytes",
     "max_proposal_bytes",
+    "damaged_snapshots",
     "voters",
     "voters_reachable",
 ];

@@ -418,6 +418,9 @@ pub struct SpaceInfo {
     pub max_proposal_bytes: u64,
     /// The number of rejected messages from peers since the node started.
     pub refused: u64,
+    /// The number of snapshots that were found damaged since the node started.
+    #[serde(default)]
+    pub damaged_snapshots: u64,
     /// Limits that are almost reached, in words.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub near: Vec<String>,

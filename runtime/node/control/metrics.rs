@@ -27,6 +27,9 @@ const SPACES: &[Metric<SpaceInfo>] = &[
     }),
     ("facts", Kind::Gauge, "Facts in the knowledge base.", |s| Some(s.facts as f64)),
     ("log_bytes", Kind::Gauge, "Size of the log on disk.", |s| Some(s.log_bytes as f64)),
+    ("damaged_snapshots_total", Kind::Counter, "Snapshots that were found damaged.", |s| {
+        Some(s.damaged_snapshots as f64)
+    }),
     ("disk_free_bytes", Kind::Gauge, "Free space of the log's disk.", |s| {
         Some(s.free_bytes as f64)
     }),

@@ -115,6 +115,7 @@ impl Closed {
             max_proposals: 0,
             proposal_bytes: 0,
             max_proposal_bytes: 0,
+            damaged_snapshots: 0,
             refused: 0,
             near: Vec::new(),
             read_only: Some(format!("it is closed: {}", self.why)),

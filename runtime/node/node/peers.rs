@@ -1,6 +1,6 @@
 //! The network side of a node: peers, gossip, calls, readiness.
 
-use super::silence::silent_members;
+use super::silence::absent_members;
 use super::{Inner, LOCAL, Node, copies};
 use std::sync::Arc;
 use std::time::Duration;
@@ -185,9 +185,9 @@ impl Node {
             .iter()
             .filter(|(_, member)| member.part == MemberRole::Voter)
             .collect();
-        let silent = silent_members(space);
+        let absent = absent_members(space);
         let is_there = |id: &u64, peer: &[u8]| {
-            peer == me || net.reaches(peer, &space.id()) && !silent.contains(id)
+            peer == me || net.reaches(peer, &space.id()) && !absent.contains(id)
         };
         let reachable = voters.iter().filter(|(id, member)| is_there(id, &member.peer)).count();
         let leader = leader.and_then(|id| membership.members().get(&id)).map(|m| m.node.clone());

@@ -1,7 +1,7 @@
 //! Removing a member of a space on a person's request.
 
 use super::Node;
-use super::silence::silent_members;
+use super::silence::absent_members;
 use std::time::Duration;
 use synod_api::clock::unix_micros;
 use synod_api::quorum::{needed, successors};
@@ -18,7 +18,7 @@ impl Node {
         let is_banned = ban(space, id).await;
         self.keep_quorum_without(space, id).await?;
         // Only a leader knows them, and this node may be none afterwards.
-        let silent = silent_members(space);
+        let absent = absent_members(space);
         let is_member = || space.membership().members().contains_key(&id);
         let was_member = is_member();
         // A leader that removes itself may end before it has answered.
@@ -33,7 +33,7 @@ impl Node {
         drop(tokio::time::timeout(REMOVE_TIMEOUT, applied.wait_for(is_gone)).await);
         let mut members = self.members(Some(space.name())).await?;
         for member in &mut members.members {
-            member.is_connected &= !silent.contains(&member.id);
+            member.is_connected &= !absent.contains(&member.id);
         }
         members.remarks.extend(lost_quorum(&members.members));
         members.remarks.extend(open_tickets(space, is_banned));

@@ -414,6 +414,9 @@ impl Node {
         let stuck = silent.iter().filter_map(|id| membership.members().get(id));
         let stuck = stuck.filter(|member| net.is_connected(&member.peer));
         let remarks = waiting.into_iter().chain(stuck.map(|member| silence::remark(&member.node)));
+        let stalled = silence::stalled_members(&space);
+        let stalled = stalled.iter().filter_map(|id| membership.members().get(id));
+        let remarks = remarks.chain(stalled.map(|member| silence::stall_remark(&member.node)));
         let info = |(&id, member): (&u64, &synod_core::apply::Member)| {
             let reached = reached.get(&id).filter(|_| Some(id) != me);
             // The record of a node that has just joined does not name the space yet.

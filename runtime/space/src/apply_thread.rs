@@ -18,6 +18,8 @@ use synod_core::apply::State;
 use synod_core::group::Place;
 use synod_core::member::{Applier, ApplierDriver, ApplierInput};
 use synod_core::order::Position;
+use synod_core::snapshot::SnapshotError;
+use synod_store::snapshots::Saved;
 use tokio::sync::oneshot;
 
 /// How long the thread writes a snapshot before it checks for commands.
@@ -32,6 +34,8 @@ pub(super) enum ApplyInput {
     /// Take a snapshot, unless there is one of this index or later. [`Snapshots`](synod_store::snapshots::Snapshots)
     /// publishes it.
     Snapshot { at_least: u64 },
+    /// Take a snapshot, if this one that cannot be read is still the newest.
+    ReplaceSnapshot { damaged: Arc<Saved>, error: SnapshotError },
     /// Call a function when this entry has been applied.
     NotifyApplied { entry: u64, notify: Notify },
     /// Return the log position of the state.
@@ -161,6 +165,21 @@ impl Replica {
         self.applier.begin_snapshot(&mut self.driver);
     }
 
+    fn replace_snapshot(&mut self, damaged: &Arc<Saved>, error: SnapshotError) {
+        let snapshots = &self.driver.snapshots;
+        if !self.driver.is_writing() {
+            // The end of a snapshot may be on its way to the disk.
+            snapshots.settle();
+        }
+        if !snapshots.newest().is_some_and(|newest| Arc::ptr_eq(&newest, damaged)) {
+            return;
+        }
+        snapshots.note_damage(damaged, error);
+        if !self.driver.is_writing() && !self.applier.is_wrong() {
+            self.begin_snapshot();
+        }
+    }
+
     /// Continues the snapshot for a moment, if one is being written. Returns false if the disk is not ready.
     fn write_snapshot(&mut self) -> bool {
         self.driver.write_snapshot(self.applier.state_mut(), Instant::now() + SNAPSHOT_STEP)
@@ -187,6 +206,9 @@ impl Replica {
                 if !self.applier.is_wrong() && !self.driver.has_snapshot(at_least) {
                     self.begin_snapshot();
                 }
+            }
+            ApplyInput::ReplaceSnapshot { damaged, error } => {
+                self.replace_snapshot(&damaged, error)
             }
             ApplyInput::NotifyApplied { entry, notify } => {
                 if self.applier.through().index >= entry {

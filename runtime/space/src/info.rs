@@ -28,6 +28,7 @@ impl Space {
         let (free_bytes, min_free_bytes) = (shared.free_bytes(), shared.min_free());
         let refusal = self.check_writes().err();
         let is_full = matches!(refusal, Some(Unavailable::DiskFull(_)));
+        let damage = self.inner.snapshots.damage();
         let near = [
             near::disk(free_bytes, min_free_bytes).filter(|_| !is_full),
             near::limit("proposals", proposals, max_proposals),
@@ -40,6 +41,9 @@ impl Space {
                 .failure()
                 .filter(|_| !is_full)
                 .map(|why| format!("no snapshot was written, so retention waits: {why}")),
+            damage.as_ref().map(|(_, why)| {
+                format!("a snapshot had to be taken anew, so check this disk: {why}")
+            }),
             shared
                 .writing_for()
                 .filter(|time| !is_full && *time >= SLOW_WRITE)
@@ -72,6 +76,7 @@ impl Space {
             proposal_bytes,
             max_proposal_bytes,
             refused: shared.refused(),
+            damaged_snapshots: damage.map_or(0, |(count, _)| count),
             near: near.into_iter().flatten().collect(),
             read_only,
             observed: observer.map(|status| ObservedInfo {

@@ -27,12 +27,14 @@ mod open;
 mod order_thread;
 mod past;
 mod polling;
+mod progress;
 mod proposal;
 mod proposing;
 pub mod rates;
 mod received_snapshot;
 mod replace_file;
 mod retention;
+mod scrub;
 mod session;
 mod shared;
 mod subjects;
@@ -57,12 +59,14 @@ pub use open::{FOUNDER, LocalMember, OpenSpace, OpenSpaceError};
 use order_thread::OrderInput;
 pub use order_thread::closed_index;
 pub use polling::BUSY_POLL;
+pub use progress::MemberProgress;
 pub use proposal::{Ended, MAX_PROPOSAL_BYTES, MAX_PROPOSALS, NotProposed, Reply, unknown_outcome};
 pub use proposing::proposal_error;
 pub use received_snapshot::ReceivedSnapshot;
+use scrub::Scrubber;
 use session::NodeSession;
+pub use shared::Leader;
 use shared::Shared;
-pub use shared::{Leader, MemberProgress};
 use std::collections::BTreeMap;
 use std::io;
 use std::path::PathBuf;
@@ -109,6 +113,7 @@ struct Inner {
     subjects: Arc<SpaceSubjects>,
     shared: Arc<Shared>,
     snapshots: Arc<Snapshots>,
+    scrubber: Arc<Scrubber>,
     node_session: NodeSession,
     /// Set if this node is an observer.
     observer: Option<Arc<ObserverShared>>,
@@ -401,10 +406,11 @@ impl Space {
         &self.inner.node_session
     }
 
-    /// Called at regular intervals: records the number of commands for the rate, checks the disk, and removes data that
-    /// has become too old.
+    /// Called at regular intervals: records the number of commands for the rate, checks the disk and the snapshot, and
+    /// removes data that has become too old.
     pub fn sample(&self, now: Instant) {
         self.inner.shared.recheck_disk();
+        self.inner.scrubber.tick(now);
         self.inner.meter.sample(now, self.inner.feed.applied());
         if matches!(self.retention(), Retention::Age(_)) {
             self.remove_old();

@@ -10,6 +10,7 @@ use super::observing::{ObserverShared, ObserverThread};
 use super::order_thread::{LogWriter, closed_index};
 use super::order_thread::{OrderDriver, OrderInput, OrderThread};
 use super::polling::Polling;
+use super::scrub::Scrubber;
 use super::session::NodeSession;
 use super::subjects::SpaceSubjects;
 use super::{Feed, Inner, Leader, MarkSchedule, Shared, Space};
@@ -348,6 +349,7 @@ impl OpenSpace {
                 to_apply: inner.apply.clone(),
                 replica: Arc::clone(&apply_thread.replica),
                 snapshots: Arc::clone(&inner.snapshots),
+                scrubber: Arc::clone(&inner.scrubber),
                 shared: Arc::clone(&inner.shared),
                 links: self.links,
                 polling: Polling::new(self.busy_poll),
@@ -446,6 +448,7 @@ impl OpenSpace {
             name: self.name.clone(),
             id: self.id,
             order,
+            scrubber: Arc::new(Scrubber::new(Arc::clone(&snapshots), apply.clone())),
             apply,
             feed,
             subjects,

@@ -11,6 +11,7 @@ impl Space {
     /// Returns a snapshot after which the feed has all changes. Takes a new one if the newest is too old for that.
     /// `None` if the feed has all changes of the space, and there is no snapshot.
     pub async fn base_snapshot(&self) -> Result<Option<PathBuf>, String> {
+        self.verify_snapshot().await?;
         if self.inner.feed.base() == 0 {
             return Ok(self.inner.snapshots.newest().map(|snapshot| snapshot.path.clone()));
         }

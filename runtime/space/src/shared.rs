@@ -1,6 +1,7 @@
 //! The state that a space's threads and its handle share.
 
 use super::availability::{Restrictions, Unavailable};
+use super::progress::{MemberProgress, Tracker};
 use super::proposal::{Ended, Pending, PendingCounts};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
@@ -38,17 +39,6 @@ pub struct Leader {
     pub leader: Option<u64>,
 }
 
-/// What a leader knows about another member.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct MemberProgress {
-    /// The number of log entries that it lacks.
-    pub lag: u64,
-    /// Whether it has sent a message during the last election timeout.
-    pub active: bool,
-    /// How long ago its last message arrived.
-    pub silent: Duration,
-}
-
 /// The shared state.
 #[derive(Debug)]
 pub(super) struct Shared {
@@ -73,7 +63,7 @@ pub(super) struct Shared {
     /// The pending proposals of this node.
     proposals: Mutex<Proposals<Pending>>,
     membership: RwLock<Arc<Membership>>,
-    progress: Mutex<BTreeMap<u64, MemberProgress>>,
+    progress: Mutex<Tracker>,
     /// The new voters of a joint configuration.
     incoming: Mutex<BTreeSet<u64>>,
     /// This node's Raft id.
@@ -314,19 +304,14 @@ impl Shared {
         *self.membership.write().unwrap_or_else(PoisonError::into_inner) = membership;
     }
 
-    /// Stores what a leader whose log ends at `last` knows about the other members. `progress` is empty on other
-    /// members.
+    /// See [`Tracker::update`].
     pub(super) fn set_progress(
         &self,
         progress: &[Progress],
         last: u64,
         silent: impl Fn(u64) -> Duration,
     ) {
-        let progress = progress.iter().map(|p| {
-            let (lag, silent) = (last.saturating_sub(p.matched), silent(p.id));
-            (p.id, MemberProgress { lag, active: p.active, silent })
-        });
-        *lock(&self.progress) = progress.collect();
+        lock(&self.progress).update(Instant::now(), progress, last, silent);
     }
 
     /// Stores Raft's members, before the membership that has the same change.
@@ -340,7 +325,7 @@ impl Shared {
     }
 
     pub(super) fn progress(&self) -> BTreeMap<u64, MemberProgress> {
-        lock(&self.progress).clone()
+        lock(&self.progress).members()
     }
 
     /// Called when this node was removed from the space.

@@ -1,12 +1,16 @@
 //! The snapshots of a space on disk. A thread writes them from items that `apply` produces one by one. They are read
 //! when the space is opened, when an engine starts, and for queries about the past.
 
+mod damage;
 mod pause;
 mod requested;
 mod superfluous;
+#[cfg(test)]
+mod tests;
 
 use super::FsDisk;
 use bytes::Bytes;
+use damage::Damage;
 use pause::Pause;
 use std::path::{Path, PathBuf};
 use std::sync::mpsc::{self, SyncSender, TrySendError};
@@ -78,6 +82,7 @@ pub struct Snapshots {
     /// Why the last snapshot could not be written; empty if it was.
     failed: Arc<watch::Sender<String>>,
     pause: Arc<Pause>,
+    damage: Arc<Mutex<Damage>>,
     /// The thread that writes a snapshot, or has written the last one.
     writer: Arc<Mutex<Option<JoinHandle<()>>>>,
     /// Held while a state of the past is written.
@@ -208,7 +213,7 @@ impl Snapshots {
         self.load(self.relative(file)).map(|(state, ..)| state.place())
     }
 
-    /// Removes a received snapshot that is not needed.
+    /// Removes a snapshot that is not needed.
     pub fn discard(&self, file: &Path) {
         let removed = snapshot::remove(&self.disk, self.relative(file));
         if let Err(e) = removed.and_then(|()| self.disk.sync_dir(folder())) {
@@ -247,6 +252,7 @@ impl Snapshots {
             newest,
             failed: Arc::default(),
             pause: Arc::default(),
+            damage: Arc::default(),
             writer: Arc::default(),
             past: Arc::default(),
         }
@@ -376,6 +382,7 @@ impl Snapshots {
                         why.clear();
                         false
                     });
+                    all.remove_replaced(&path);
                     all.newest.send_replace(Some(Arc::new(Saved { index, path: path.clone() })));
                     let kept = all.kept().unwrap_or_else(|e| {
                         tracing::warn!("snapshots cannot be read: {e}");
@@ -555,42 +562,4 @@ fn write(
     }
     writer.abandon()?;
     Ok(None)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_snapshot_that_finds_the_disk_full_leaves_nothing_and_pauses_the_next() {
-        let dir = tempfile::tempdir().unwrap();
-        let (snapshots, _) = Snapshots::open(FsDisk::new(dir.path()), [7; 32]).unwrap();
-        let (at, members) = (Position::default(), Bytes::new());
-        let meta = Meta { space: [7; 32], index: 1, chain: [0; 32], at, members };
-        drop(Writer::create(&snapshots.disk, folder(), &meta).unwrap());
-        let full = DiskError { operation: "write", path: PathBuf::new(), why: Why::Full };
-        snapshots.fail(&FileError::Disk(full).into());
-        assert_eq!(snapshots.disk.list(folder()).unwrap(), [""; 0]);
-        assert!(snapshots.pause.check(Instant::now(), 0).is_err());
-    }
-
-    #[test]
-    fn snapshots_are_read_while_others_remove_them() {
-        let dir = tempfile::tempdir().unwrap();
-        let snapshots = Snapshots::read_only(FsDisk::new(dir.path()), [7; 32]);
-        let write_and_remove = || {
-            let mut state = State::new([7; 32]);
-            for _ in 0..100 {
-                snapshots.write_now(&mut state, Position::default()).unwrap();
-                snapshots.remove_before(u64::MAX).unwrap();
-            }
-        };
-        std::thread::scope(|scope| {
-            let writer = scope.spawn(write_and_remove);
-            while !writer.is_finished() {
-                snapshots.kept().unwrap();
-                snapshots.load_before(|_| true).unwrap();
-            }
-        });
-    }
 }

@@ -107,6 +107,7 @@ impl Space {
 
     /// Returns the newest snapshot and its position, for observers whose next entry is no longer in the log.
     pub async fn newest_snapshot(&self) -> Option<(Place, PathBuf)> {
+        self.verify_snapshot().await.ok()?;
         let (space, newest) = (self.clone(), self.inner.snapshots.newest()?);
         let found = tokio::task::spawn_blocking(move || {
             let places = space.inner.snapshots.places()?;

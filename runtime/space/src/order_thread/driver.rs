@@ -11,6 +11,7 @@ use crate::mailbox::{Receiver, Sender};
 use crate::polling::Polling;
 use crate::proposal::{Ended, NotProposed, Pending};
 use crate::replace_file::replace_file;
+use crate::scrub::Scrubber;
 use crate::shared::{Leader, Shared};
 use bytes::Bytes;
 use std::path::Path;
@@ -38,6 +39,7 @@ pub(crate) struct OrderDriver {
     pub(crate) to_apply: Sender<ApplyInput>,
     pub(crate) replica: Arc<Mutex<Replica>>,
     pub(crate) snapshots: Arc<Snapshots>,
+    pub(crate) scrubber: Arc<Scrubber>,
     pub(crate) shared: Arc<Shared>,
     pub(crate) links: Arc<dyn Links>,
     pub(crate) polling: Polling,
@@ -169,8 +171,13 @@ impl SequencerDriver for OrderDriver {
     }
 
     fn send_snapshot(&mut self, peer: &Bytes, file: &Path, frame: Bytes, delivery: Delivery) {
-        let to_self = self.to_self.clone();
-        let done = Box::new(move |ok| drop(to_self.send(delivery.ended(ok).into())));
+        let (to_self, scrubber) = (self.to_self.clone(), Arc::clone(&self.scrubber));
+        let done = Box::new(move |ok: bool| {
+            if !ok {
+                scrubber.suspect();
+            }
+            drop(to_self.send(delivery.ended(ok).into()));
+        });
         self.links.offer(peer, self.space, Offer { file: file.to_owned(), frame, done });
     }
 

@@ -1,5 +1,7 @@
 //! Tests of a space with several members in one process, with real threads and disks, and a simulated network.
 
+mod damage;
+
 use super::*;
 use crate::{FOUNDER, Lane, Links, Offer};
 use std::collections::{BTreeMap, BTreeSet};
@@ -70,7 +72,7 @@ impl Links for TestLinks {
             let file = std::fs::read(&offer.file).unwrap();
             let mut received = ReceivedSnapshot::begin(&space, file.len() as u64).unwrap();
             received.write(&file).unwrap();
-            let (file, meta) = received.finish().unwrap();
+            let Ok((file, meta)) = received.finish() else { return (offer.done)(false) };
             space.receive_snapshot(me.clone(), file, meta, offer.frame);
             network.snapshots.lock().unwrap().push((me, to));
             (offer.done)(true);

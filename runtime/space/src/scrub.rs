@@ -1,0 +1,84 @@
+//! Verifies the newest snapshot, and has a new one taken if it is damaged.
+//!
+//! Once retention has cut the log, that file is all that a restart, an engine or a lagging member can begin with. While
+//! the node runs, the state in memory can still replace it.
+
+use super::Space;
+use super::apply_thread::ApplyInput;
+use super::mailbox::Sender;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::{Duration, Instant};
+use synod_store::snapshots::Snapshots;
+
+/// How often the snapshot is verified if nobody needs it.
+const INTERVAL: Duration = Duration::from_secs(600);
+/// After a verification there is none for this multiple of its duration, which bounds the load on the disk.
+const PAUSE_FACTOR: u32 = 20;
+/// A verification that is quicker than this needs no pause.
+const NEGLIGIBLE: Duration = Duration::from_millis(100);
+
+pub(super) struct Scrubber {
+    snapshots: Arc<Snapshots>,
+    apply: Sender<ApplyInput>,
+    /// When the snapshot was last found intact, and how long that took. Locked during a verification.
+    verified: Mutex<(Instant, Duration)>,
+    /// Whether a transfer of the snapshot has failed since.
+    is_suspect: AtomicBool,
+}
+
+impl Scrubber {
+    pub(super) fn new(snapshots: Arc<Snapshots>, apply: Sender<ApplyInput>) -> Self {
+        let verified = Mutex::new((Instant::now(), Duration::ZERO));
+        Self { snapshots, apply, verified, is_suspect: AtomicBool::new(false) }
+    }
+
+    /// Has the snapshot verified at the next [`Scrubber::tick`].
+    pub(super) fn suspect(&self) {
+        self.is_suspect.store(true, Ordering::Relaxed);
+    }
+
+    /// Begins a verification on another thread if one is due.
+    pub(super) fn tick(self: &Arc<Self>, now: Instant) {
+        let Ok((ended, _)) = self.verified.try_lock().map(|verified| *verified) else { return };
+        if self.is_suspect.swap(false, Ordering::Relaxed) || now >= ended + INTERVAL {
+            let scrubber = Arc::clone(self);
+            tokio::task::spawn_blocking(move || scrubber.is_intact());
+        }
+    }
+
+    /// Verifies the snapshot, and requests another if it is damaged. Blocks.
+    fn is_intact(&self) -> bool {
+        let mut verified = self.verified.lock().unwrap_or_else(PoisonError::into_inner);
+        let ((ended, took), began) = (*verified, Instant::now());
+        if took > NEGLIGIBLE && began < ended + took * PAUSE_FACTOR {
+            return true;
+        }
+        let newest = self.snapshots.newest();
+        let failed = newest.and_then(|saved| Some((self.snapshots.verify(&saved).err()?, saved)));
+        let Some((error, damaged)) = failed else {
+            *verified = (Instant::now(), began.elapsed());
+            return true;
+        };
+        *verified = (Instant::now(), Duration::ZERO);
+        drop(self.apply.send(ApplyInput::ReplaceSnapshot { damaged, error }));
+        false
+    }
+}
+
+impl Space {
+    /// Waits until the newest snapshot is intact, if there is one. Fails if a damaged one cannot be replaced.
+    pub(super) async fn verify_snapshot(&self) -> Result<(), String> {
+        let snapshots = &self.inner.snapshots;
+        let (mut newest, mut failed) = (snapshots.follow(), snapshots.subscribe_errors());
+        let scrubber = Arc::clone(&self.inner.scrubber);
+        let is_intact = tokio::task::spawn_blocking(move || scrubber.is_intact()).await;
+        if is_intact.map_err(|e| e.to_string())? {
+            return Ok(());
+        }
+        tokio::select! {
+            changed = newest.changed() => changed.map_err(|e| e.to_string()),
+            _ = failed.changed() => Err(failed.borrow().clone()),
+        }
+    }
+}
