@@ -12,12 +12,33 @@ use crate::order::{MessageError, Role};
 use crate::time::Time;
 use std::time::Duration;
 
-/// What the evidence says of an entry that the space has lost, and that perhaps only this node has.
+/// What the evidence says of an entry that the space has lost, and that perhaps only this node has. Data
+/// folders store these words.
 pub const DIVERGED: &str = "is committed here, and the leader has another in its place";
 /// How long a member has to repeat its claim while no leader is known.
 const MIN_DURATION: Duration = Duration::from_secs(2);
 /// The longest pause between two messages of the same claim.
 const MAX_PAUSE: Duration = Duration::from_secs(1);
+
+/// The evidence that this log is not the space's.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Loss {
+    /// The evidence in words.
+    pub proof: String,
+    /// Whether the log has committed entries that the leader lacks. Otherwise it is only too short.
+    pub has_diverged: bool,
+}
+
+impl Loss {
+    /// The loss of a log in which `what` is committed, and lacks from the leader's.
+    pub fn diverged(what: &str) -> Self {
+        Self { proof: format!("{what} {DIVERGED}"), has_diverged: true }
+    }
+
+    fn shortened(proof: String) -> Self {
+        Self { proof, has_diverged: false }
+    }
+}
 
 /// Collects the evidence that the log is too short.
 #[derive(Clone, Copy, Debug, Default)]
@@ -60,31 +81,26 @@ impl LocalStatus {
 }
 
 impl LossDetector {
-    /// Checks a refused message. Returns a description of the evidence if this log has lost entries.
+    /// Checks a refused message. Returns the evidence if this log has lost entries.
     pub fn check(
         &mut self,
         now: Time,
         from: u64,
         refusal: &MessageError,
         local: LocalStatus,
-    ) -> Option<String> {
-        let proof = match *refusal {
-            MessageError::BeyondLog { theirs, ours } => format!(
+    ) -> Option<Loss> {
+        let loss = match *refusal {
+            MessageError::BeyondLog { theirs, ours } => Loss::shortened(format!(
                 "its log ends at entry {ours} here, and others have this node's word for those up to {theirs}"
-            ),
-            MessageError::Diverged { index } => {
-                format!("entry {index} {DIVERGED}")
-            }
-            MessageError::SecondLeader => format!(
-                "its log goes back to when it was the only voter, and member {from} leads: what it has written alone \
-                 {DIVERGED}"
-            ),
-            MessageError::Misdirected { to } if to > local.me => {
-                let me = local.me;
-                format!(
-                    "it is member {me} here, and others know it as member {to}, which it became later"
-                )
-            }
+            )),
+            MessageError::Diverged { index } => Loss::diverged(&format!("entry {index}")),
+            MessageError::SecondLeader => Loss::diverged(&format!(
+                "its log goes back to when it was the only voter, and member {from} leads: what it has written alone"
+            )),
+            MessageError::Misdirected { to } if to > local.me => Loss::shortened(format!(
+                "it is member {} here, and others know it as member {to}, which it became later",
+                local.me
+            )),
             _ => return None,
         };
         // If this node is the only voter in its log, a stranger that has the space's key proves that the log lacks
@@ -95,7 +111,7 @@ impl LossDetector {
             true => return None,
             false => local.leader,
         };
-        self.is_credible(now, from, leader).then_some(proof)
+        self.is_credible(now, from, leader).then_some(loss)
     }
 
     fn is_credible(&mut self, now: Time, from: u64, leader: Option<u64>) -> bool {
@@ -127,7 +143,7 @@ mod tests {
     fn proof(refusal: &MessageError, local: LocalStatus) -> Option<String> {
         let mut detector = LossDetector::default();
         let mut times = (0..3_000).step_by(INTERVAL as usize).map(Time::from_millis);
-        times.find_map(|now| detector.check(now, 2, refusal, local))
+        times.find_map(|now| detector.check(now, 2, refusal, local)).map(|loss| loss.proof)
     }
 
     #[test]

@@ -22,7 +22,7 @@ pub use coordinator::{
 pub use frame::{Frame, LeaderRequest, MAX_FRAME_BYTES, Rejection, generation_of, token};
 pub use head::{Head, Place};
 pub use head_schedule::{Duty, HeadSchedule, IDLE, duty};
-pub use log_loss::{DIVERGED, LocalStatus, LossDetector};
+pub use log_loss::{DIVERGED, LocalStatus, Loss, LossDetector};
 pub use membership_planner::TARGET_VOTERS;
 pub use proposals::{Proposals, Run};
 pub use rebuilding::{ReceivedState, Signers, StateAnswer, replay};

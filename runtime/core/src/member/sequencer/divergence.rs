@@ -6,7 +6,7 @@
 
 use super::{Event, Sequencer, SequencerDriver};
 use crate::command::Checkpoint;
-use crate::group::{DIVERGED, Frame, LocalStatus, statement};
+use crate::group::{Frame, LocalStatus, Loss, statement};
 use crate::log::Entry;
 use crate::order::{Input, MessageError, Position, Role};
 use bytes::Bytes;
@@ -79,9 +79,8 @@ impl<D: SequencerDriver> Sequencer<D> {
             return driver.report(Event::Warning(why));
         }
         let (count, index) = (signatures.len(), mark.index);
-        let proof =
-            format!("a command up to index {index} {DIVERGED}, as {count} voters have signed");
-        self.stop_voting(driver, proof);
+        let what = format!("as {count} voters have signed, a command up to index {index}");
+        self.stop_voting(driver, Loss::diverged(&what));
     }
 
     /// Checks whether a message was refused because this log has lost entries that this node had acknowledged.
@@ -90,19 +89,19 @@ impl<D: SequencerDriver> Sequencer<D> {
             return;
         }
         let local = LocalStatus::new(self.me().member, &self.order, &driver.membership(), from);
-        if let Some(proof) = self.loss_detector.check(driver.now(), from, refusal, local) {
+        if let Some(loss) = self.loss_detector.check(driver.now(), from, refusal, local) {
             if let Some(peer) = self.coordinator.peer_of(&driver.membership(), from) {
                 driver.report(Event::Witness(from, peer));
             }
-            self.stop_voting(driver, proof);
+            self.stop_voting(driver, loss);
         }
     }
 
     /// Stops voting for good, also after a restart. The node will join the space again as a new member.
-    fn stop_voting(&mut self, driver: &mut D, proof: String) {
-        (self.is_muted, self.has_diverged) = (true, proof.contains(DIVERGED));
+    fn stop_voting(&mut self, driver: &mut D, loss: Loss) {
+        (self.is_muted, self.has_diverged) = (true, loss.has_diverged);
         self.order.handle(driver.now(), Input::StopVoting);
-        driver.report(Event::LogLost(proof));
+        driver.report(Event::LogLost(loss.proof));
     }
 }
 
