@@ -132,7 +132,16 @@ fn members_reach_each_other_by_their_addresses_through_restarts_and_kills() {
     hosts.node(1).post("/v1/networks/office/remove", &json!({}));
     assert!(hosts.devices(1).is_empty());
     wait_for("the others to know", || hosts.network(0)["peers"].as_array().unwrap().len() == 1);
-    // Who is removed from the space is out.
+    // Who is removed from the space is out, and the key is changed also if that node no longer takes part.
+    let key = || hosts.node(0).post("/v1/networks/office/key", &json!({}))["number"].as_u64();
+    let before = key();
+    hosts.node(0).post("/v1/spaces/members/remove?space=home", &json!({"member": "n1"}));
+    wait_for("another key", || key() > before);
+    let made = hosts.node(0).post("/v1/spaces/tickets?space=home", &json!({}));
+    wait_for("it to leave", || {
+        hosts.node(1).ask("POST", "/v1/spaces/home/leave", &json!({})).unwrap().0 == 200
+    });
+    hosts.node(1).post("/v1/spaces/join", &json!({ "ticket": made["ticket"] }));
     hosts.node(0).post("/v1/spaces/members/remove?space=home", &json!({"member": "n2"}));
     wait_for("the member to be out", || !hosts.pings(0, "10.10.10.3"));
     assert!(hosts.network(0)["peers"].as_array().unwrap().is_empty());

@@ -11,7 +11,7 @@ use super::plane::Key;
 use std::collections::BTreeMap;
 use synod_api::hex::{fixed, hex};
 use synod_core::apply::State;
-use synod_core::kb::{Indicator, key};
+use synod_core::kb::{Fact, Indicator, key};
 use synod_core::term::Term;
 
 const NAME: &str = "$net_key";
@@ -33,6 +33,8 @@ pub(crate) struct Epoch {
     pub(crate) valid: u64,
     /// By which its fact is retracted.
     pub(crate) order: i64,
+    /// Whether a member has been removed since its fact was written, and so may have the key.
+    pub(crate) is_exposed: bool,
 }
 
 /// What is to be done about the shared key.
@@ -58,8 +60,12 @@ pub(crate) fn read_key() -> u64 {
 pub(crate) fn epochs_of(state: &State, network: &str) -> Vec<Epoch> {
     let facts = state.kb().predicate(&predicate());
     let facts = facts.into_iter().flat_map(|facts| facts.facts_after(None));
-    let mut all: Vec<Epoch> =
-        facts.filter_map(|(order, fact)| Epoch::read(&fact.bytes, network, order)).collect();
+    let removal = state.membership().last_removal();
+    let read = |(order, fact): (i64, &Fact)| {
+        let epoch = Epoch::read(&fact.bytes, network, order)?;
+        Some(Epoch { is_exposed: fact.id.index < removal, ..epoch })
+    };
+    let mut all: Vec<Epoch> = facts.filter_map(read).collect();
     all.sort_by_key(|epoch| std::cmp::Reverse(epoch.number));
     all
 }
@@ -85,7 +91,14 @@ impl Epoch {
             _ => None,
         };
         let (number, from, valid) = (number_of(number)?, number_of(from)?, number_of(valid)?);
-        (**network == *wanted).then_some(Self { number, hash: fixed(hash)?, from, valid, order })
+        (**network == *wanted).then_some(Self {
+            number,
+            hash: fixed(hash)?,
+            from,
+            valid,
+            order,
+            is_exposed: false,
+        })
     }
 }
 
@@ -114,6 +127,7 @@ pub(crate) fn missing(epochs: &[Epoch], secrets: &Secrets) -> Vec<Epoch> {
 pub(crate) fn next_step(epochs: &[Epoch], now: u64, is_wanted: bool, is_ready: bool) -> Step {
     match epochs.first() {
         None => Step::Make(1),
+        Some(newest) if newest.is_exposed => Step::Make(newest.number + 1),
         Some(newest) if newest.from == 0 => {
             if is_ready {
                 Step::Begin
@@ -135,7 +149,14 @@ mod tests {
     use super::*;
 
     fn epoch(number: u64, from: u64) -> Epoch {
-        Epoch { number, hash: hash_of(&[number as u8; 32]), from, valid: 1000, order: 0 }
+        Epoch {
+            number,
+            hash: hash_of(&[number as u8; 32]),
+            from,
+            valid: 1000,
+            order: 0,
+            is_exposed: false,
+        }
     }
 
     #[test]
@@ -172,5 +193,13 @@ mod tests {
         let two = [epoch(2, 0), epoch(1, 100)];
         assert_eq!(next_step(&two, 9_999, true, false), Step::Nothing);
         assert_eq!(next_step(&two, 601, false, true), Step::Begin);
+    }
+
+    #[test]
+    fn a_key_that_a_removed_member_may_have_is_replaced_whether_it_has_begun_or_not() {
+        for from in [0, 100] {
+            let exposed = [Epoch { is_exposed: true, ..epoch(2, from) }];
+            assert_eq!(next_step(&exposed, 101, false, true), Step::Make(3));
+        }
     }
 }

@@ -81,8 +81,6 @@ pub(crate) struct Group<'a> {
     pub(crate) connected: &'a [PeerId],
     /// Whether this node is the one that looks after the key.
     pub(crate) is_first: bool,
-    /// Whether somebody who has the key is out.
-    pub(crate) has_lost_member: bool,
 }
 
 impl Group<'_> {
@@ -201,7 +199,14 @@ impl Rotation {
                 };
                 self.keep(Secrets::from([(number, secret)]));
                 let valid = u64::try_from(valid.as_millis()).unwrap_or(u64::MAX >> 1);
-                Epoch { number, hash: hash_of(&secret), from: 0, valid, order: 0 }
+                Epoch {
+                    number,
+                    hash: hash_of(&secret),
+                    from: 0,
+                    valid,
+                    order: 0,
+                    is_exposed: false,
+                }
             }
             Step::Begin => match epochs.first() {
                 Some(newest) => Epoch { from: now, ..*newest },
@@ -221,7 +226,12 @@ impl Rotation {
         let fact = fact.map_err(|e| error("internal", e.to_string()))?.into();
         ops.push(Op::Assert { end: End::Last, fact });
         if commit(group.space, Draft { version, reads: vec![read_key()], ops }).await? {
-            self.lock().is_maker = matches!(step, Step::Make(_));
+            let mut state = self.lock();
+            state.is_maker = matches!(step, Step::Make(_));
+            // The key is older than its new fact, which hides a removal that came just before.
+            if step == Step::Begin && group.space.membership().last_removal() > version {
+                state.wanted.get_or_insert(None);
+            }
         }
         Ok(())
     }
@@ -238,8 +248,7 @@ impl Rotation {
             // Whoever made it is gone.
             false => group.is_first && has_newest && waited >= 2 * PATIENCE,
         };
-        let is_wanted = state.wanted.is_some() || group.has_lost_member;
-        match next_step(epochs, now, is_wanted, is_ready) {
+        match next_step(epochs, now, state.wanted.is_some(), is_ready) {
             Step::Make(_) if !group.is_first && state.wanted.is_none() => Step::Nothing,
             // One that nobody has any more is replaced.
             Step::Nothing if group.is_first && !has_newest && waited >= 2 * PATIENCE => {

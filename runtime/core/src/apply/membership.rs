@@ -150,6 +150,11 @@ impl Membership {
         Some(self.removed.get(&id).map_or(self.forgotten, |removed| removed.at))
     }
 
+    /// The index at which a member was last removed; 0 if none was.
+    pub fn last_removal(&self) -> u64 {
+        self.removed.values().map(|removed| removed.at).fold(self.forgotten, u64::max)
+    }
+
     /// Returns the last member id of a removed node, and the index of its removal. `None` if the node is a member, or
     /// is not known to have been one.
     pub fn removed_peer(&self, peer: &[u8]) -> Option<(u64, u64)> {

@@ -110,7 +110,6 @@ impl Running {
             network: &self.config.name,
             connected: &connected,
             is_first: view.first == Some(self.me),
-            has_lost_member: view.is_stale,
         };
         let keys = self.rotation.follow(group).await;
         let lacks_key = keys.is_empty() && !view.members.is_empty();
