@@ -6,7 +6,7 @@ use libfuzzer_sys::fuzz_target;
 use std::net::{IpAddr, Ipv6Addr};
 use std::time::Duration;
 use synod_udp_shim::tunnel::segment::Beacon;
-use synod_udp_shim::tunnel::{Arrival, FrameWriter, Groups, Tunnel, read_frame};
+use synod_udp_shim::tunnel::{Arrival, FrameWriter, Groups, Tunnel, read_frame, without_loopback};
 
 /// The address at which the peer's host is reached.
 const REACHED: [u8; 4] = [10, 0, 0, 1];
@@ -16,6 +16,7 @@ fuzz_target!(|bytes: &[u8]| {
     if let Some((beacon, part, _)) = Beacon::read(bytes) {
         assert_eq!(beacon.signed_part().as_deref(), Some(part));
     }
+    assert_eq!(without_loopback((REACHED, 5353).into(), bytes).len(), bytes.len());
     let Ok(frame) = read_frame(bytes) else { return };
     let mut writer = FrameWriter::new(&frame.head);
     frame.datagrams.iter().for_each(|carried| writer.push(carried));

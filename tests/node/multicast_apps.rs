@@ -4,7 +4,7 @@ use crate::hosts::{Hosts, hosts, pattern, receive};
 use crate::support::{installed, skip};
 use crate::world::{Process, TIMEOUT, wait_for};
 use serde_json::json;
-use std::net::{Ipv4Addr, SocketAddrV4, UdpSocket};
+use std::net::{Ipv4Addr, SocketAddr, SocketAddrV4, UdpSocket};
 use std::process::Command;
 
 /// Whether Python has a module.
@@ -71,6 +71,24 @@ fn mdns_finds_a_service_of_another_host() {
     let found = looks.until("found");
     assert!(found.contains("4001 first.local.") && found.contains("b'a'"), "{found}");
     assert_eq!(looks.wait(), 0);
+}
+
+#[test]
+fn an_answer_of_mdns_names_its_host_and_not_the_one_that_asks() {
+    let test = "multicast_apps::an_answer_of_mdns_names_its_host_and_not_the_one_that_asks";
+    let Some(hosts) = hosts_for(test, 2, "224.0.0.251", "5353", 255) else { return };
+    let group: SocketAddrV4 = "224.0.0.251:5353".parse().unwrap();
+    let responder = hosts.sites.on(0, || member(group));
+    // From `lo`, so that it has a stand-in as behind NAT.
+    let asker = hosts.socket(1, "127.0.0.1:0");
+    asker.send_to(b"question", group).unwrap();
+    let (_, stand_in) = receive(&responder);
+    let head = b"\0\0\x84\0\0\0\0\x01\0\0\0\0\x02ha\x05local\0\0\x01\0\x01\0\0\0\x0a\0\x04";
+    responder.send_to(&[&head[..], &[127, 0, 0, 1]].concat(), stand_in).unwrap();
+    let (answer, from) = receive(&asker);
+    let SocketAddr::V4(from) = from else { panic!("{from}") };
+    assert_eq!(answer, [&head[..], &from.ip().octets()].concat());
+    assert_ne!(from.ip().octets(), [127, 0, 0, 1]);
 }
 
 /// Answers searches by unicast, as devices do.

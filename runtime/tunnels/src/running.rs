@@ -25,7 +25,7 @@ use synod_udp_shim::network::{Captured, Foreign, Injector};
 use synod_udp_shim::tunnel::segment::{Beacon, Segment};
 use synod_udp_shim::tunnel::{
     Answer, Arrival, Carried, Frame, FrameWriter, Head, Ports, Reason, StandIn, Tunnel,
-    TunnelCounters,
+    TunnelCounters, without_loopback,
 };
 use tokio::runtime::Handle;
 use tokio::sync::watch;
@@ -386,6 +386,7 @@ impl Shared {
             if links.is_empty() {
                 continue;
             }
+            let bytes = &without_loopback(captured.source, bytes);
             let carried = Carried { source: captured.source, to, bytes };
             let number = captured.sequence;
             if writer.as_ref().is_some_and(|frame| !frame.has_room(number, &carried, max_bytes)) {
@@ -450,6 +451,7 @@ impl Shared {
             return tunnel.count_drops(Reason::Queue, 1);
         };
         let mut writer = FrameWriter::new(&self.head(tunnel, reply.sequence));
+        let bytes = &without_loopback(reply.source, bytes);
         writer.push(&Carried { source: reply.source, to: reply.to, bytes });
         link.send(Queued { bytes: writer.into_vec().into(), datagrams: 1, at });
     }

@@ -69,8 +69,8 @@ impl Opened {
             (None, None) => match spec.groups.destinations() {
                 Err(GroupsError::TooManyPairs(pairs)) => Self::by(Mode::Mirror, spec).map_err(|why| {
                     NetworkError::Cannot(format!(
-                        "{pairs} pairs of a group and a port take `mirror`, or several tunnels of at most \
-                         {MAX_DESTINATIONS} pairs, and mirror cannot be: {why}"
+                        "{pairs} pairs of a group and a port take `mirror`, and mirror cannot be: {why}. Or name only the \
+                         ports that the application uses: other captures carry {MAX_DESTINATIONS} pairs a tunnel"
                     ))
                 }),
                 _ => Self::with_fallback(Mode::Mirror, spec),

@@ -19,6 +19,7 @@
 mod address;
 mod counters;
 mod dedup;
+mod dns;
 mod flows;
 mod frame;
 mod groups;
@@ -31,6 +32,7 @@ mod usage;
 pub use address::{is_virtual, virtual_address};
 pub use counters::{Reason, Traffic, TunnelCounters};
 pub use dedup::WINDOW;
+pub use dns::without_loopback;
 pub use flows::MAX_FLOWS;
 pub use frame::{
     Carried, Frame, FrameError, FrameWriter, Head, MAX_FRAME_BYTES, MAX_FRAME_DATAGRAMS,
