@@ -1,7 +1,7 @@
 //! Tests of goals that another node's agent solves: they answer as goals do at home, whatever their answers are.
 
 use crate::group::{Group, SPACE};
-use crate::world::{Process, wait_for};
+use crate::world::{Process, World, wait_for};
 use serde_json::json;
 use std::fmt::Write as _;
 
@@ -160,5 +160,25 @@ book(Who, Free, Seat) :- between(1, 40, Seat), ( Seat > Free -> assertz(taken(Wh
             let taken = group.places[0].world.run(["facts", &format!("taken({who}, _)")]).stdout;
             assert_eq!(taken.matches("taken(").count(), (free..last).count(), "{caller}: {goal}");
         }
+    }
+}
+
+#[test]
+fn constraints_come_back_to_a_caller_without_their_libraries() {
+    let world = World::new();
+    let node = world.up(&[]);
+    let server = ":- use_module(library(clpz)).\n\
+                  d(X) :- dif(X, 1).\nw(X) :- when(nonvar(X), X > 1).\nz(X) :- X #> 1.\n";
+    node.run_agent(&world.program("server.pl", server), "server", json!({}));
+    let caller = ":- use_module(library(synod)).\n:- replicated(got/2).\nin(own, own).\n\
+                  first(P, X) :- G =.. [P, X], server::G, member(X, [1, 2]), !.\n\
+                  on(event(_, _, ask(P))) :- first(P, X), in(own, _), assertz(got(P, X)).\n";
+    node.run_agent(&world.program("caller.pl", caller), "caller", json!({}));
+    for name in ["d", "w", "z"] {
+        let goal = format!("first({name}, X), in(own, own)");
+        assert_eq!(world.run_ok(["query", "--agent", "caller", &goal]), "X = 2.\n", "{name}");
+        node.broadcast(&format!("ask({name})"));
+        let fact = format!("got({name},2).\n");
+        wait_for("the handler", || world.run(["facts", &format!("got({name}, _)")]).stdout == fact);
     }
 }

@@ -85,9 +85,20 @@ remote_solution(Answer, Goal, Values) :-
     (   Answer = '@error'(Error) -> throw(Error)
     ;   Answer = answer(Goal0, Residuals) ->
         Goal = Goal0,
-        maplist(call, Residuals)
+        maplist(post_residual, Residuals)
     ;   Values = Answer
     ).
+
+% The caller need not have loaded the library of a constraint. Nothing is imported, since it may use the names itself.
+post_residual(Residual) :-
+    (   Residual = Library:_,
+        member(Library, [clpb, clpz, dif, freeze, when]),
+        \+ '$module_exists'(Library) ->
+        '$load_library_as_stream'(Library, Stream, Path),
+        loader:file_load(Stream, Path)
+    ;   true
+    ),
+    call(Residual).
 
 %%%% Goals solved by several agents at once.
 

@@ -183,7 +183,9 @@ async fn move_to(
 async fn exports(client: &Client, name: &str, global: &Global) -> Result<Verdict, Failure> {
     let agents: Vec<AgentInfo> = client.get("/v1/agents").await?;
     let Some(agent) = agents.into_iter().find(|agent| agent.name == name) else {
-        return Err(Failure::error(format!("no agent {name} is known here: see synod agent list")));
+        return Err(Failure::error(format!(
+            "this node has no agent {name}: run this on the node that has it"
+        )));
     };
     let mut out = global.out();
     if out.is_json() {
