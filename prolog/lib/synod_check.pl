@@ -255,6 +255,13 @@ check_clause(PI, _, File, _, From) :-
     member(PI, [(;)/2, (',')/2, (->)/2, '|'/2, !/0]),
     !,
     host_do(problem(error, File, From, From, control_head(PI))).
+% A program that declares the operator itself has facts of it on purpose.
+check_clause((=>)/2, _, File, _, From) :-
+    \+ seen(File, (=>)/2),
+    '$module_exists'(swi),
+    \+ directive(_, _, _, op(_, _, _)),
+    host_do(problem(warning, File, From, From, single_sided)),
+    fail.
 check_clause(PI, Head, File, Kind, From) :-
     (   PI == on/1, Kind == program, arg(1, Head, Event) -> assertz(handler_head(Event))
     ;   true

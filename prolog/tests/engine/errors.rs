@@ -1,10 +1,11 @@
 //! Errors in programs: their places and causes.
 
-use super::loading::problems;
+use super::loading::{problems, warnings};
 
 crate::tests! {
     all_syntax_errors_are_told_with_line_and_column
     errors_name_their_clause_and_their_cause
+    single_sided_rules_are_warned_of
 }
 
 fn all_syntax_errors_are_told_with_line_and_column() {
@@ -80,4 +81,14 @@ fn errors_name_their_clause_and_their_cause() {
             .any(|(line, column, told)| (*line, *column) == place && told.contains(text));
         assert!(is_told, "{program}: {found:?}");
     }
+}
+
+fn single_sided_rules_are_warned_of() {
+    let rule = "b(X), X > 0 => true.";
+    let told = warnings(&format!(":- use_module(library(swi)).\n{rule}"));
+    assert!(matches!(&told[..], [(2, 1, text)] if text.contains("not supported")), "{told:?}");
+    assert_eq!(
+        warnings(&format!(":- use_module(library(swi)).\n:- op(1200, xfx, =>).\n{rule}")),
+        []
+    );
 }

@@ -131,6 +131,9 @@ pub(super) fn message(what: &Term) -> String {
             "a clause of {}: does a comma, a semicolon or an arrow stand where a full stop was meant?",
             arg(0)
         ),
+        Some(("single_sided", 0)) => {
+            "rules with => are not supported, and this is a fact of =>/2: write `Head :- Guard, !, Body`".into()
+        }
         Some(("built_in", 1)) => format!("{} is built in, and cannot be defined anew", arg(0)),
         Some(("bad_declaration", 0)) => {
             "a declaration names predicates as Name/Arity, such as foo/2".into()
