@@ -174,7 +174,7 @@ fn tables_of_spreadsheets_become_events() {
 /// Whether a command that has stopped says how to go on. Returns the mark.
 fn mark(said: &[String]) -> String {
     let line =
-        said.iter().find(|line| line.contains("--resume ")).unwrap_or_else(|| panic!("{said:?}"));
+        said.iter().rfind(|line| line.contains("--resume ")).unwrap_or_else(|| panic!("{said:?}"));
     line.rsplit(' ').next().unwrap().to_owned()
 }
 
@@ -233,6 +233,23 @@ fn what_ended_early_goes_on_and_sends_nothing_twice() {
     assert!(!over.stderr.contains("no line twice"), "{over:?}");
     node.unwrap().down();
     let expected: Vec<String> = (0..LINES).map(|n| format!("tick({n})")).collect();
+    assert!(events(&world) == expected, "each line is one event, in order");
+}
+
+#[test]
+fn a_killed_command_goes_on_by_the_mark_of_its_start() {
+    const LINES: usize = 30_000;
+    let world = World::new();
+    let file = world.path().join("ticks.txt");
+    let expected: Vec<String> = (0..LINES).map(|n| format!("tick({n})")).collect();
+    std::fs::write(&file, expected.join("\n")).unwrap();
+    let args = ["broadcast", "--lines", text(&file)];
+    let node = world.up(&[]);
+    let mut sending = Process::start(world.command(args), true);
+    wait_for("some events", || node.get("/v1/status")["spaces"][0]["index"].as_u64() > Some(5));
+    sending.signal(rustix::process::Signal::KILL);
+    world.run_ok(args.into_iter().chain(["--resume", &mark(&sending.rest())]));
+    node.down();
     assert!(events(&world) == expected, "each line is one event, in order");
 }
 

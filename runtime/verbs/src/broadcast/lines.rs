@@ -166,6 +166,10 @@ impl LineArgs {
             }
         };
         let is_behind = self.resume.is_some_and(|mark| mark.session > 0);
+        if !is_behind && groups(&rows).nth(1).is_some() {
+            // A command that is killed cannot say where it was, but the space knows.
+            say(format_args!("synod: if this command is killed, add this to it: --resume {mark}"));
+        }
         let mut sender = Sender { client: &client, space: &space, open: None, is_behind };
         let mut signals = Signals::new()?;
         let mut progress = Progress::new("broadcasting");
