@@ -76,6 +76,7 @@ mod programs;
 mod pty;
 mod rebuild;
 mod rebuild_calls;
+mod rebuild_unsent;
 mod recover;
 mod rejoin;
 mod released;

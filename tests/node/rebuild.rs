@@ -359,7 +359,10 @@ on(event(_, _, order(N))) :- {check}, assertz(seen(N)), broadcast(invoice(N)).\n
     let late = node.broadcast("order(2)");
     node.wait_agent("shop", |agent| agent["letters"] == 2);
     let back = world.run(["rebuild", "back", "shop"]);
-    let named = format!("send it yourself if it is due: order(2) at {late}.0\n");
+    let named = format!("the letters order(2) at {late}.0");
+    assert!(back.code == 2 && back.stderr.contains(&format!("{named}. ")), "{back:?}");
+    let back = world.run(["rebuild", "accept", "shop"]);
+    let named = format!("send it yourself if it is due: {named}\n");
     assert!(back.code == 0 && back.stderr.contains(&named), "{back:?}");
     node.down();
 }

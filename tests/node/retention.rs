@@ -171,14 +171,15 @@ fn an_agent_that_fell_behind_is_told_of_the_gap_and_who_asks_what_there_is() {
     let back = world.run(["rebuild", "back", "last"]);
     assert!(back.code == 2 && back.stderr.contains("the log begins at index"), "{back:?}");
     // This one begins after the place where the last rebuild ended.
-    world.run_ok(["rebuild", "last", &program, "--from", "beginning"]);
+    let rebuilt = world.run(["rebuild", "last", &program, "--from", "beginning"]);
+    assert!(rebuilt.code == 0 && rebuilt.stderr.contains("it begins at index"), "{rebuilt:?}");
     world.run_ok(["rebuild", "drop", "last"]);
     let lost = node.query("last", "lost(From, To)");
     let [one] = &lost[..] else { panic!("{lost:?}") };
     let to: u64 = one.rsplit(' ').next().unwrap().parse().unwrap();
     assert_eq!(to + 1, node.space("local")["first"].as_u64().unwrap(), "{one}");
     // An agent without a clause for the gap gets an error.
-    node.run_agent(&deaf, "deaf", json!({}));
+    node.run_kept(&deaf, "deaf", json!({}));
     node.wait_query("deaf", &format!("heard({MANY})"));
     let missed = node.agent("deaf")["missed"].as_u64().unwrap();
     assert!(missed > 10 && node.agent("last")["missed"] == 0, "{missed}");
@@ -186,6 +187,10 @@ fn an_agent_that_fell_behind_is_told_of_the_gap_and_who_asks_what_there_is() {
     assert!(log.contains("error the handler of gap(") && log.contains("no clause"), "{log}");
     let status = world.run_ok(["status"]);
     assert!(status.contains(&format!("MISSED {missed} commands")), "{status}");
+    node.down();
+    let node = world.up(&[]);
+    node.wait_agent("deaf", |agent| agent["state"] == "running" && agent["missed"] == missed);
+    node.run_agent(&program, "last", json!({}));
 
     let asked = node.ask("GET", "/v1/log?from=2", &Value::Null).unwrap();
     let message = asked.1["message"].as_str().unwrap();

@@ -85,7 +85,8 @@ letter, too. Such an agent pauses after 100 events in a row that did not succeed
 agent), and when it has no room for another letter (1,024 letters, or 4 MiB), unless N is 0.
 `synod status` then shows it as `paused`, and `synod status --ready` says no. Mend the program, then `synod agent
 reload NAME`: the agent handles its letters first, in their order, and goes on where it was. A restart of its node
-and a failover end the pause, too, and the count begins anew.
+and a failover end the pause, too, and the count begins anew. **A letter is handled after the events that have overtaken
+it.** Where the last event is to win, keep its position in the fact and compare, or [rebuild](history.md) the agent.
 
 ### Modules and files
 

@@ -1,9 +1,9 @@
 //! Where in the log a new agent begins.
 
 use super::context::Context;
-use super::program::{LoadError, Loaded};
+use super::program::{LoadError, Loaded, warning};
 use synod_api::clock::unix_micros;
-use synod_api::{ErrorBody, error};
+use synod_api::{ErrorBody, Problem, RunRequest, error};
 use synod_core::apply::Outcome;
 use synod_core::command::{Command, Origin, Record, Rewind, Transaction};
 use synod_core::kb::Position;
@@ -45,6 +45,14 @@ pub(super) async fn find(space: &Space, from: &str) -> Result<Position, ErrorBod
         Err(e) => return Err(e.body()),
     };
     Ok(Position { index: first, n: 0 })
+}
+
+/// Returns a warning if an agent was to begin with the first event, and retention has removed that.
+pub(super) fn warning_of_cut(run: &RunRequest, begins_at: Option<Position>) -> Option<Problem> {
+    let index = begins_at?.index;
+    let text = format!("it begins at index {index}: retention has removed the events before");
+    let is_cut = index > 1 && run.from.as_deref() == Some(BEGINNING);
+    is_cut.then(|| warning(&run.program, text))
 }
 
 /// Refuses a program that would handle the past into another agent's facts, which have what came of it already.

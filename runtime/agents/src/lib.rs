@@ -30,6 +30,7 @@ mod load;
 mod log;
 mod mailbox;
 mod messages;
+mod missed;
 mod modules;
 mod multicast;
 mod offline;
@@ -169,12 +170,17 @@ impl Agents {
             handle.status.set_stopped("stopped");
             return Ok(self.info(&handle).await);
         }
+        match reason {
+            StartReason::Autostart(_) => handle.status.add_missed(missed::load(&folder)),
+            StartReason::Requested => missed::clear(&folder),
+        }
         let was_known = has_autostart || before.is_some();
         match self
             .start(&definition, &space, &handle, receiver, (reason, run.keep, begins_at))
             .await
         {
-            Ok(warnings) => {
+            Ok(mut warnings) => {
+                warnings.extend(beginning::warning_of_cut(&run, begins_at));
                 warn(&handle, warnings);
                 if is_open(&handle) {
                     let text = format!(

@@ -163,3 +163,8 @@ pub(crate) fn describe(problem: &Problem) -> String {
         line => format!("{}:{line}:{}: {}", problem.file, problem.column, problem.text),
     }
 }
+
+/// Returns a warning about a program as a whole.
+pub(super) fn warning(file: &str, text: String) -> Problem {
+    Problem { severity: "warning".to_owned(), file: file.to_owned(), line: 0, column: 0, text }
+}

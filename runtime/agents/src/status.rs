@@ -102,8 +102,17 @@ impl Status {
 
     /// Returns the agent's name in the space and its epoch, while it runs.
     pub(super) fn held(&self) -> Option<(String, u64)> {
+        self.held_even_if_paused().filter(|_| self.is_running())
+    }
+
+    /// The same, also while it is paused.
+    pub(super) fn held_even_if_paused(&self) -> Option<(String, u64)> {
         let held = || self.held.lock().unwrap_or_else(PoisonError::into_inner).clone();
-        self.is_running().then(held).flatten()
+        (self.is_running() || self.is_paused()).then(held).flatten()
+    }
+
+    pub(super) fn is_paused(&self) -> bool {
+        self.lock().state == "paused"
     }
 
     pub(super) fn set_standby(&self, node: &str, pid: u32) {

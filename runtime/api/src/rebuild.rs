@@ -47,6 +47,9 @@ pub struct RebuildInfo {
     /// The predicates whose facts differ and that were written without an event: an exchange would undo these.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub undone: Vec<String>,
+    /// The events for which the agent has sent nothing yet and the rebuild would not, in words.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub unsent: Vec<String>,
     /// The agents to which calls were refused: these would change something, or the agent does not run on this node.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub refused_calls: Vec<String>,

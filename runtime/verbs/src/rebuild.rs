@@ -30,7 +30,7 @@ pub(crate) struct Rebuild {
     /// Begin with the events from an index or a time on, or from the log's `beginning` [default: where the agent began, if the log is whole]
     #[arg(long, env = "SYNOD_FROM", value_name = "PLACE", hide_env = true)]
     from: Option<String>,
-    /// Take the agent's place as soon as it has caught up, unless that empties a predicate, undoes transactions, brings back a forgotten subject or may miss its events in totals, or it has thrown errors, or its calls or shared writes were not carried out
+    /// Take the agent's place as soon as it has caught up, unless that empties a predicate, undoes transactions, brings back a forgotten subject or may miss its events in totals, or it has thrown errors, or its calls, shared writes or terms for letters were not carried out
     #[arg(long, env = "SYNOD_SWAP", hide_env = true, value_parser = units::switch())]
     swap: bool,
 }
@@ -162,6 +162,11 @@ fn check_swap(info: &RebuildInfo) -> Result<(), Failure> {
             "writes to {}, which other agents declare as well, were held back",
             info.unwritten.join(", ")
         )
+    } else if !info.unsent.is_empty() {
+        format!(
+            "terms would never be sent for {} (to have them sent, mend the agent's own program and reload it)",
+            info.unsent.join(", and ")
+        )
     } else if let Some(count) = info.dropped_letters.filter(|_| differs) {
         format!(
             "the facts differ, and {count} letters of the rebuild were dropped for lack of room"
@@ -199,7 +204,10 @@ fn show(info: &RebuildInfo, told: &[Problem], out: &mut Out) -> Result<Verdict, 
         out.json(info)?;
         return Ok(Verdict::Yes);
     }
-    let mut table = Table::new(["FACTS", "BEFORE", "REBUILT", "REMOVED", "ADDED"]);
+    let mut table = Table::new(match info.rebuild {
+        Some(_) => ["FACTS", "BEFORE", "REBUILT", "REMOVED", "ADDED"],
+        None => ["FACTS", "NOW", "PUT ASIDE", "ONLY NOW (-)", "ONLY ASIDE (+)"],
+    });
     for of in &info.predicates {
         let numbers = [of.old, of.new, of.removed, of.added].map(|n| n.to_string());
         let [old, new, removed, added] = numbers;

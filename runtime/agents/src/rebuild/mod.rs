@@ -14,6 +14,7 @@ mod predicates;
 mod sealing;
 mod swap;
 mod transactions;
+mod unsent;
 mod warnings;
 
 use super::alias::prefix;
@@ -21,6 +22,7 @@ use super::context::AgentHandle;
 use super::definition::definition_of;
 use super::draft::{Committed, commit_draft};
 use super::log::AgentLog;
+use super::program::warning;
 use super::{Agents, StartReason, beginning, stopping};
 use difference::Difference;
 pub use difference::was_forgotten;
@@ -128,6 +130,10 @@ impl Agents {
             Some(rebuild) => self.first_erring_letter(name, rebuild).await?,
             None => None,
         };
+        let unsent = match rebuild.as_ref().filter(|it| unsent::may_send(it)) {
+            Some(rebuild) => self.unsent(&agent, rebuild).await?,
+            None => Vec::new(),
+        };
         Ok(RebuildInfo {
             agent: name.to_owned(),
             held_back: rebuild.as_ref().map_or(0, |rebuild| rebuild.status.held_back()),
@@ -138,7 +144,7 @@ impl Agents {
                     info.warnings.extend(forgotten.into_iter().flatten());
                     info.warnings.extend(transactions::warning_of(rebuild, &undone));
                     if let Some(why) = self.why_overtaken(&agent.space, name).await? {
-                        info.warnings.push(warnings::warning(&info.program, why));
+                        info.warnings.push(warning(&info.program, why));
                     }
                     Some(info)
                 }
@@ -147,6 +153,7 @@ impl Agents {
             predicates,
             revived,
             recounted,
+            unsent,
             undone: undone.into_keys().collect(),
             refused_calls: doubts.refused.into_iter().collect(),
             first_error: doubts.skipped.map(|at| at.index).into_iter().chain(first_letter).min(),
@@ -203,7 +210,7 @@ impl Agents {
         Ok(())
     }
 
-    /// Returns an agent that runs here and on no other node.
+    /// Returns an agent that runs or is paused here, and on no other node.
     async fn rebuildable(&self, name: &str) -> Result<AgentHandle, ErrorBody> {
         self.wait_for_start(name).await?;
         let agent = self.agent(name)?;
@@ -211,7 +218,7 @@ impl Agents {
             let text = format!("{name} is itself a rebuild: name the agent that it is of");
             return Err(error("refused", text));
         }
-        match agent.status.held() {
+        match agent.status.held_even_if_paused() {
             Some((known, _)) if known == name => Ok(agent),
             Some(_) => {
                 let text = format!(

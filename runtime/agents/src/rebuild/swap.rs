@@ -2,12 +2,13 @@
 
 use super::exchange::PREVIOUS_FILE;
 use super::predicates::shared_by;
-use super::warnings::{has_changed, of_forgotten, warning};
+use super::warnings::{has_changed, of_forgotten};
 use super::{difference, not_rebuilt, transactions};
 use crate::context::AgentHandle;
 use crate::definition::Definition;
 use crate::letters::opened;
 use crate::offline::NO_OUTSIDE;
+use crate::program::warning;
 use crate::request::{Release, TaskRequest};
 use crate::{Agents, StartReason, stopping};
 use std::time::Duration;
@@ -50,7 +51,9 @@ impl Agents {
         })?;
         self.check_no_other_rebuild(&agent.space, name).await?;
         self.check_not_overtaken(&agent.space, name).await?;
-        let rebuild = match self.rebuild_of(name) {
+        let running = self.rebuild_of(name);
+        let is_fresh = running.is_none();
+        let rebuild = match running {
             Some(rebuild) => rebuild,
             None => {
                 let previous: Definition = serde_json::from_slice(&previous)
@@ -63,13 +66,15 @@ impl Agents {
             }
         };
         self.catch_up(&rebuild).await?;
+        self.check_all_sent(&agent, &rebuild, is_fresh).await?;
         self.swap(agent, rebuild).await
     }
 
-    /// Waits until a rebuild has nearly caught up.
+    /// Waits until a rebuild has handled all that is there now, and has nearly caught up with what comes meanwhile.
     async fn catch_up(&self, rebuild: &AgentHandle) -> Result<(), ErrorBody> {
+        let present = rebuild.space.feed().applied();
         loop {
-            let wanted = rebuild.space.feed().applied().saturating_sub(MAX_LAG);
+            let wanted = rebuild.space.feed().applied().saturating_sub(MAX_LAG).max(present);
             let reached = rebuild.status.wait_until_handled(wanted);
             if timeout(Duration::from_secs(1), reached).await.is_ok() {
                 return Ok(());
@@ -123,13 +128,15 @@ impl Agents {
         let stopped = timeout(STOP_TIMEOUT, stop_together(agent, rebuild)).await;
         let (old, new) =
             (self.run_request(&agent.definition), self.run_request(&rebuild.definition));
+        // While a paused agent still says so.
+        let warnings = self.warn_of_exchange(agent, rebuild).await;
         self.end(agent, Release::No).await;
         self.end(rebuild, Release::No).await;
         let exchanged = async {
             let last = stopped.map_err(|_| too_long())??;
             pass_handled_changes(agent, rebuild, last).await?;
             drop_unanswered(agent, rebuild).await?;
-            let warnings = self.warn_of_exchange(agent, rebuild).await?;
+            let warnings = warnings?;
             self.exchange(agent, rebuild).await.map(|()| warnings)
         };
         let warnings = match exchanged.await {
@@ -214,7 +221,9 @@ async fn stop_together(agent: &AgentHandle, rebuild: &AgentHandle) -> Result<u64
     agent.status.set_last_index(last);
     stop_after(agent, last).await?;
     stop_after(rebuild, last).await?;
-    agent.status.wait_until_handled(last).await;
+    if !agent.status.is_paused() {
+        agent.status.wait_until_handled(last).await;
+    }
     rebuild.status.wait_until_handled(last).await;
     Ok(last)
 }
@@ -257,16 +266,17 @@ async fn stop_after(agent: &AgentHandle, index: u64) -> Result<(), ErrorBody> {
 }
 
 /// Drops the letters that a rebuild has because the agent has not called another system for the event, unless the agent has
-/// that letter, too. Handed out again, they would make a call that somebody has given up, or that was never due.
+/// that letter, too, or has not come to the event. Handed out again, they would make a call that somebody has given up, or that was never due.
 async fn drop_unanswered(agent: &AgentHandle, rebuild: &AgentHandle) -> Result<(), ErrorBody> {
     let (space, name) = (&agent.space, rebuild.definition.name.clone());
     let names = [agent.definition.name.clone(), name.clone()];
     let look = space.read_state(move |state| {
-        names.map(|name| state.agents().get(&name).map(|it| it.letters.clone()).unwrap_or_default())
+        let [old, new] = names.map(|name| state.agents().get(&name));
+        Some((old?.cursor, old?.letters.clone(), new?.letters.clone()))
     });
-    let [old, new] = look.await.ok_or_else(stopping)?;
+    let (next, old, new) = look.await.flatten().ok_or_else(stopping)?;
     let unanswered = opened(space, new).into_iter().filter(|(position, letter)| {
-        !old.contains_key(position) && letter.reason.contains(NO_OUTSIDE)
+        *position < next && !old.contains_key(position) && letter.reason.contains(NO_OUTSIDE)
     });
     let positions: Vec<_> = unanswered.map(|(position, _)| position).collect();
     if positions.is_empty() {

@@ -1,8 +1,8 @@
 //! The facts that were written beside an agent's handlers of events. No event leads to them, so a rebuild lacks them.
 
-use super::warnings::warning;
 use crate::alias::prefix;
 use crate::context::AgentHandle;
+use crate::program::warning;
 use crate::stopping;
 use std::collections::BTreeMap;
 use synod_api::{ErrorBody, FactsDifference, Problem, REBUILD_SUFFIX};

@@ -1,12 +1,13 @@
 //! What somebody who exchanges an agent and its rebuild would not expect.
 
 use super::difference::Difference;
-use super::exchange::has_previous;
 use super::predicates::{declared, pairs, shared_by};
+use super::unsent;
 use crate::context::AgentHandle;
 use crate::load::hash_of;
 use crate::offline::NO_OUTSIDE;
-use crate::{Agents, rebuilt, stopping};
+use crate::program::warning;
+use crate::{Agents, stopping};
 use std::path::Path;
 use synod_api::{ErrorBody, LetterInfo, Problem};
 use synod_core::kb::Indicator;
@@ -26,6 +27,8 @@ impl Agents {
         texts.extend(of_failures(rebuild));
         texts.extend(of_dropped_letters(rebuild));
         texts.extend(of_calls(rebuild));
+        let (name, unsent) = (&agent.definition.name, self.unsent(agent, rebuild).await?);
+        texts.extend(unsent.iter().map(|events| unsent::warning_of(name, events)));
         texts.extend(self.of_letters(agent, rebuild).await?);
         texts.extend(of_programs(agent, rebuild).await?);
         let file = rebuild.definition.program.display().to_string();
@@ -45,60 +48,39 @@ impl Agents {
         Ok(erring.filter_map(|letter| letter.position.split('.').next()?.parse().ok()).min())
     }
 
-    /// Names the letters that only one of them has. The agent's cannot stay: the rebuild's facts have what came of them, and
-    /// their handlers would add that again. The rebuild's are of events that the agent is done with.
+    /// Names the letters that only the rebuild has.
     async fn of_letters(
         &self,
         agent: &AgentHandle,
         rebuild: &AgentHandle,
-    ) -> Result<Vec<String>, ErrorBody> {
+    ) -> Result<Option<String>, ErrorBody> {
         let name = &agent.definition.name;
         let old = self.letters(name).await?;
         let mut new = self.letters(&rebuild.definition.name).await?;
-        let mut unsent = old.clone();
-        if has_previous(&self.context.folder_of(&rebuild.definition.name)) {
-            // The program from before was the agent for the events of older letters, and has sent what was due.
-            let name = name.clone();
-            let look = agent.space.read_state(move |state| rebuilt::stopped_at(state, &name));
-            let since = look.await.ok_or_else(stopping)?.unwrap_or(0);
-            unsent.retain(|letter| letter.index > since);
-        }
-        let gone = names(only_in(&unsent, &new)).map(|named| {
-            format!(
-                "letters of {name} end with the exchange, and what their handlers would broadcast, publish or send is \
-                 never sent, so send it yourself if it is due: {named}"
-            )
-        });
         // The exchange drops these.
         new.retain(|letter| !letter.reason.contains(NO_OUTSIDE));
-        let come = names(only_in(&new, &old)).map(|named| {
+        Ok(names(only_in(&new, &old)).map(|named| {
             format!(
                 "events become letters with the exchange, although {name} may have handled them, or their letters were \
                  retried or dropped; the facts lack what came of them, and a retry sends their terms again: {named}"
             )
-        });
-        Ok(gone.into_iter().chain(come).collect())
+        }))
     }
 }
 
 /// Returns the letters whose events have none among `others`.
-fn only_in<'a>(
+pub(super) fn only_in<'a>(
     letters: &'a [LetterInfo],
     others: &'a [LetterInfo],
 ) -> impl Iterator<Item = &'a LetterInfo> {
     letters.iter().filter(|it| others.iter().all(|other| other.position != it.position))
 }
 
-fn names<'a>(only: impl Iterator<Item = &'a LetterInfo>) -> Option<String> {
+pub(super) fn names<'a>(only: impl Iterator<Item = &'a LetterInfo>) -> Option<String> {
     let only: Vec<&LetterInfo> = only.collect();
     let named = only.iter().take(MAX_NAMED).map(|it| format!("{} at {}", it.event, it.position));
     let more = (only.len() > MAX_NAMED).then(|| format!("and {} more", only.len() - MAX_NAMED));
     (!only.is_empty()).then(|| named.chain(more).collect::<Vec<_>>().join(", "))
-}
-
-/// Returns a warning about a program as a whole.
-pub(super) fn warning(file: &str, text: String) -> Problem {
-    Problem { severity: "warning".to_owned(), file: file.to_owned(), line: 0, column: 0, text }
 }
 
 /// Names the forgotten subjects that a rebuild brings back, and the predicates that may lack their events.

@@ -248,6 +248,8 @@ impl Task {
             let item = current.items.get(failure.item as usize);
             if let Some(Trigger::Gap { from, to }) = item.map(|item| &item.trigger) {
                 self.handle.status.add_missed(to.saturating_sub(*from) + 1);
+                let folder = self.context.folder_of(&self.definition.name);
+                crate::missed::save(&folder, self.handle.status.missed());
             }
         }
         let is_skipped = |failure: &&Failed| {

@@ -1,0 +1,26 @@
+//! The number of commands that retention has removed before an agent handled them. It is kept in the agent's folder, since
+//! the facts lack what came of them after a restart of the node, too.
+
+use std::path::Path;
+use synod_store::folder::replace_file;
+
+const FILE: &str = "missed";
+
+/// Reads the number; 0 if there is none.
+pub(super) fn load(folder: &Path) -> u64 {
+    let text = std::fs::read_to_string(folder.join(FILE)).unwrap_or_default();
+    text.trim().parse().unwrap_or(0)
+}
+
+/// Stores the number. Blocks briefly.
+pub(super) fn save(folder: &Path, commands: u64) {
+    let file = folder.join(FILE);
+    if let Err(e) = replace_file(&file, format!("{commands}\n").as_bytes()) {
+        tracing::warn!("{}: {e}", file.display());
+    }
+}
+
+/// Removes the number, if there is one.
+pub(super) fn clear(folder: &Path) {
+    drop(std::fs::remove_file(folder.join(FILE)));
+}
