@@ -405,3 +405,16 @@ fn a_space_is_recovered_by_who_types_what_is_lost_and_only_where_it_must_be() {
     let local = world.run(["space", "recover", "local", "--understood", words]);
     assert!(local.code == 2 && local.stderr.contains("this node's alone"), "{local:?}");
 }
+
+#[test]
+fn a_verdict_does_not_depend_on_a_reader() {
+    let world = World::new();
+    let _node = world.up_with("shop", SHOP);
+    let failing = world.program("failing.pl", "test(wrong) :- fail.\n");
+    for args in [["test", failing.as_str()], ["transact", "fail"]] {
+        let (reader, writer) = std::io::pipe().unwrap();
+        drop(reader);
+        let status = world.command(args).stdout(writer).status().unwrap();
+        assert_eq!(status.code(), Some(1), "{args:?}");
+    }
+}

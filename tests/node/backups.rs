@@ -244,9 +244,9 @@ fn a_backup_that_is_not_whole_takes_the_place_of_none_that_is() {
     let write = |byte: u8| opened.write_all_at(&[byte], middle as u64).unwrap();
     write(!whole[middle]);
     is_kept_aside("own files are damaged");
-    assert_eq!(world.run(["log", "show"]).code, 2);
     let ran = world.run(["status", "--ready", "--strict"]);
     assert!(ran.code == 1 && ran.stderr.contains("is damaged at byte"), "{ran:?}");
+    assert_eq!(world.run(["log", "show"]).code, 2);
     write(whole[middle]);
     node.down();
 

@@ -20,7 +20,9 @@ use synod_api::clock::unix_micros;
 use synod_api::rfc3339;
 use synod_cli::client::block_on;
 use synod_cli::table::{Table, bytes};
-use synod_cli::{Failure, Global, Out, Progress, Signals, Verb, Verdict, say, units};
+use synod_cli::{
+    Client, Failure, Global, Out, Progress, Signals, Verb, Verdict, encode, say, units,
+};
 use synod_core::log;
 use synod_space::closed_index;
 use synod_store::FsDisk;
@@ -126,8 +128,12 @@ struct Shown<'a> {
 impl Backup {
     async fn run(self, global: &Global) -> Result<Verdict, Failure> {
         match (self.action, self.to) {
-            (Some(Action::List(Written { path })), _) => list(&path, &mut global.out()),
-            (Some(Action::Verify(Written { path })), _) => verify(&path, &mut global.out()),
+            (Some(Action::List(Written { path })), _) => {
+                list(&path, &mut global.out().for_verdict())
+            }
+            (Some(Action::Verify(Written { path })), _) => {
+                verify(&path, &mut global.out().for_verdict())
+            }
             (None, Some(to)) => back_up(global, &to, self.space, self.full).await,
             (None, None) => Err(Failure::error("say where to: a file or a folder")),
         }
@@ -141,6 +147,17 @@ fn name_in(data: &Path) -> Result<String, Failure> {
         return Err(Failure::error(format!("{data} is no data folder: name one with --data")));
     }
     super::source::node_name(data).map_err(failure)
+}
+
+/// Has a running node read its logs, so that it finds their damage, too: it then warns, and joins its space again.
+async fn have_logs_read(client: &Client) {
+    let Ok(status) = client.get::<synod_api::Status>("/v1/status").await else { return };
+    for space in status.spaces {
+        // No event has this functor, so nothing is sent.
+        let (name, first) = (encode(&space.name), space.first);
+        let path = format!("/v1/log?space={name}&from={first}&functor={}", encode("'$none'/0"));
+        drop(client.get::<serde_json::Value>(&path).await);
+    }
 }
 
 async fn back_up(
@@ -208,9 +225,12 @@ async fn back_up(
             print(&archive.volumes[0], &mut global.out())?;
             if let Err(e) = archive.check_logs(true) {
                 match archive.volumes[1..].iter().try_for_each(|volume| volume.check(|_| ())) {
-                    Ok(()) => say(format_args!(
-                        "synod: the node's own files are damaged, and so is this backup: {e}"
-                    )),
+                    Ok(()) => {
+                        say(format_args!(
+                            "synod: the node's own files are damaged, and so is this backup: {e}"
+                        ));
+                        have_logs_read(&client).await;
+                    }
                     Err(earlier) => say(format_args!(
                         "synod: this backup continues a damaged one, so begin anew with --full: {earlier}"
                     )),

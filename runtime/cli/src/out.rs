@@ -4,7 +4,7 @@ use crate::Failure;
 use rustix::event::{PollFd, PollFlags, poll};
 use rustix::io::Errno;
 use serde::Serialize;
-use std::fmt::Display;
+use std::fmt::{Arguments, Display};
 use std::io::{IsTerminal, Stdout, Write, stdout};
 
 /// stdout, as text or as JSON.
@@ -15,6 +15,8 @@ pub struct Out {
     is_terminal: bool,
     /// Whether the last text ended with a line break.
     is_at_line_start: bool,
+    /// Whether a closed pipe is no error.
+    outlasts_reader: bool,
 }
 
 impl Out {
@@ -22,7 +24,13 @@ impl Out {
     pub fn new(is_json: bool) -> Self {
         let stdout = stdout();
         let is_terminal = stdout.is_terminal();
-        Self { stdout, is_json, is_terminal, is_at_line_start: true }
+        Self { stdout, is_json, is_terminal, is_at_line_start: true, outlasts_reader: false }
+    }
+
+    /// Discards what is printed once the reader has closed the pipe. For verbs whose exit status is a verdict, which they
+    /// have to reach.
+    pub fn for_verdict(self) -> Self {
+        Self { outlasts_reader: true, ..self }
     }
 
     /// Whether `--json` was given.
@@ -57,11 +65,8 @@ impl Out {
 
     /// Prints a line, after a line break if the last text lacks one.
     pub fn line(&mut self, line: impl Display) -> Result<(), Failure> {
-        if !std::mem::replace(&mut self.is_at_line_start, true) {
-            writeln!(self.stdout)?;
-        }
-        writeln!(self.stdout, "{line}")?;
-        Ok(self.stdout.flush()?)
+        let before = if std::mem::replace(&mut self.is_at_line_start, true) { "" } else { "\n" };
+        self.write(format_args!("{before}{line}\n"))
     }
 
     /// Prints a line break if the last text lacks one.
@@ -74,8 +79,15 @@ impl Out {
         if let Some(last) = text.as_bytes().last() {
             self.is_at_line_start = *last == b'\n';
         }
-        self.stdout.write_all(text.as_bytes())?;
-        Ok(self.stdout.flush()?)
+        self.write(format_args!("{text}"))
+    }
+
+    fn write(&mut self, text: Arguments<'_>) -> Result<(), Failure> {
+        let written = self.stdout.write_fmt(text).and_then(|()| self.stdout.flush());
+        match written.map_err(Failure::from) {
+            Err(Failure::PipeClosed) if self.outlasts_reader => Ok(()),
+            written => written,
+        }
     }
 
     /// Resolves when the reader has closed the pipe, so that a verb that waits for events can end. Never resolves if

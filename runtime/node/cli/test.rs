@@ -90,7 +90,7 @@ impl Test {
             }
         };
         lines::print_warnings(&warnings);
-        let (mut out, started) = (global.out(), Instant::now());
+        let (mut out, started) = (global.out().for_verdict(), Instant::now());
         let (mut passed, mut failed) = (0, 0);
         let (names, _) = ask(client, "synod_test:names(X)".to_owned()).await?;
         for (n, name) in (1..).zip(names.as_array().into_iter().flatten()) {

@@ -35,7 +35,7 @@ impl Letters {
     pub(crate) async fn run(self, client: &Client, global: &Global) -> Result<Verdict, Failure> {
         let Self { name, retry, drop, all } = self;
         let path = format!("/v1/agents/{}/letters", encode(&name));
-        let mut out = global.out();
+        let mut out = global.out().for_verdict();
         match (retry, drop) {
             (Some(positions), _) => {
                 let request = letters_request("--retry", &name, positions, all)?;

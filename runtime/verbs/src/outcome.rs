@@ -27,7 +27,7 @@ impl Outcome {
             Ok(outcome) => outcome,
             Err(error) => return error.into_verdict(),
         };
-        broadcast::print(&mut global.out(), &outcome)?;
+        broadcast::print(&mut global.out().for_verdict(), &outcome)?;
         let is_committed = matches!(outcome, synod_api::Outcome::Committed { .. });
         Ok(if is_committed { Verdict::Yes } else { Verdict::No })
     }

@@ -140,8 +140,8 @@ impl Space {
                 let members: Members = client.post("/v1/spaces/join", &join).await?;
                 if !observe && members.members.len() == 2 {
                     say(format_args!(
-                        "synod: once two members vote, both have to be there to write: with a third, any one may fail. If this \
-                         one is often away, `synod space voters {} 1` on the first keeps the vote there",
+                        "synod: this node gets a vote, unless `synod space voters {} 1` on the first keeps it there, as suits one \
+                         that is often away. Two voters both have to be there to write; of three, any one may fail",
                         members.space
                     ));
                 }

@@ -34,7 +34,7 @@ impl Status {
         let client = global.client()?;
         let mut out = global.out();
         if self.ready {
-            return ready(&client, &mut out, self.strict).await;
+            return ready(&client, &mut out.for_verdict(), self.strict).await;
         }
         if !self.watch {
             show(&client, &mut out, "").await?;

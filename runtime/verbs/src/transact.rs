@@ -90,7 +90,7 @@ impl Transact {
             say(format_args!("synod: {}", error.message));
             return Ok(Verdict::No);
         }
-        let ended = answers::print(&mut global.out(), &request.goal, events).await;
+        let ended = answers::print(&mut global.out().for_verdict(), &request.goal, events).await;
         let ended = ended.map_err(|error| match error {
             GoalError::Failure(failure) => failure,
             GoalError::Call(error) => error.for_proposal(&format!("{}-{}", once.session, once.seq)),

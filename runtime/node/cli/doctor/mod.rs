@@ -44,7 +44,7 @@ impl Doctor {
     pub(crate) async fn run(self, global: &Global) -> Result<Verdict, Failure> {
         let data = global.data()?;
         let client = Client::new(&data);
-        let mut out = global.out();
+        let mut out = global.out().for_verdict();
         if self.fix_network {
             return fix_network(&data, &client, &mut out).await;
         }

@@ -83,7 +83,7 @@ impl Replay {
             max_memory: MAX_MEMORY,
         };
         let (json, name) = (global.out().is_json(), agent.clone());
-        let out = global.out();
+        let out = global.out().for_verdict();
         let work = move || self.replay(source, program, &agent, out).map(|summary| (self, summary));
         let replayed = tokio::task::spawn_blocking(work).await;
         let (replay, summary) = replayed.map_err(|e| Failure::error(e.to_string()))??;
@@ -94,7 +94,7 @@ impl Replay {
             }
         }
         drop(files);
-        let mut out = global.out();
+        let mut out = global.out().for_verdict();
         if json {
             out.json(&Summary { agent: &name, summary })?;
         } else {

@@ -20,7 +20,7 @@ pub(crate) struct Verify {
 
 impl Verify {
     pub(super) fn run(self, global: &Global) -> Result<Verdict, Failure> {
-        let mut out = global.out();
+        let mut out = global.out().for_verdict();
         if let Some(path) = self.path.as_ref().filter(|path| !path.is_dir()) {
             return export(path, &mut out);
         }
