@@ -3,8 +3,10 @@
 # Prometheus gets the metrics from a node's control socket, by node_exporter's textfile collector. Run this every 15 s,
 # for instance by a systemd timer, as the user of the node:
 #
-#     curl -s --unix-socket $SYNOD_DATA/control.sock http://synod/metrics > synod.prom.new
+#     curl -s -m 10 --unix-socket $SYNOD_DATA/control.sock http://synod/metrics > synod.prom.new
 #     mv synod.prom.new /var/lib/prometheus/node-exporter/synod.prom
+#
+# Move the file also if curl fails: a node that does not answer then counts as down.
 #
 # The dashboard in grafana.json shows the same series.
 
@@ -84,6 +86,14 @@ groups:
         annotations:
           summary: "{{ $value }} voters of {{ $labels.space }} can be reached, and that is not all"
           description: "When half of them are missing, the space accepts no writes."
+
+      - alert: SynodTwoVoters
+        expr: synod_space_voters == 2
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.space }} has two voters: it accepts no writes if either fails"
+          description: "Have a third node join, or keep one voter by synod space voters."
 
       - alert: SynodMemberBehind
         expr: synod_space_member_lag_entries > 10000
