@@ -80,6 +80,8 @@ const UNSETTLED = new Set([
 const TURNED_AWAY = new Set(['http', 'unauthorized']);
 /** Statuses that another attempt would get, too. */
 const FINAL = new Set([400, 401, 403, 405, 410, 413, 421]);
+/** Codes among those that end when the program or the facts change, which a live goal waits for once it has begun. */
+const MENDABLE = new Set(['program', 'too_large']);
 const NO_ANSWER = 'the node does not answer';
 const NO_SOCKETS = 'the node answers, but not by WebSocket: have the proxy before it pass WebSockets on, '
   + 'or give the client the option {WebSocket: null}';
@@ -261,7 +263,7 @@ export class Synod {
       return request;
     };
     // An agent starts after its node, and the facts may not suit the goal just then.
-    const isFinal = (/** @type {SynodError} */ error) => FINAL.has(error.status ?? 0);
+    const isFinal = (/** @type {SynodError} */ error) => FINAL.has(error.status ?? 0) && !MENDABLE.has(error.code);
     const how = { isFinal, tellsFailures: true, isPatient: true };
     for await (const { event, agent, ...data } of this.#follow(ask, signal, how)) {
       // After a break other agents may run, too.

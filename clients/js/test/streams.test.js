@@ -85,6 +85,23 @@ for (const { way, WebSocket, skip } of ways) {
     }
   });
 
+  test(`a live goal with too many answers goes on after a break, by ${way}`, { skip }, async (t) => {
+    const between = await proxy(t);
+    const [synod, direct] = [client(t, { WebSocket }, between.url), client(t)];
+    const mine = await account(direct, 1);
+    const { agent, bindings } = mine;
+    const live = synod.live('account(Name, N), between(1, N, X)', { agent, bindings });
+    assert.deepEqual(texts((await live.next()).value.added), [1]);
+    between.isDown = true;
+    between.cut();
+    await pay(direct, mine, 10_001);
+    between.isDown = false;
+    await upTo(live, ({ error }) => error?.code === 'too_large');
+    await pay(direct, mine, 2);
+    const { added, removed } = (await upTo(live, ({ error }) => !error)).at(-1);
+    assert.deepEqual([texts(added), texts(removed)], [[1, 2], [1]]);
+  });
+
   test(`a live goal that throws keeps its answers, by ${way}`, { skip }, async (t) => {
     const synod = client(t, { WebSocket });
     const mine = await account(synod, 1);

@@ -18,8 +18,10 @@ from .link import PASSING, Link, pauses
 T = TypeVar("T")
 T_co = TypeVar("T_co", covariant=True)
 
+# What ends when the program or the facts change.
+MENDABLE = {"program", "threw", "too_large"}
 # What a node, or a proxy before it, may answer while it starts its agents again.
-STARTING = PASSING | {"ambiguous", "engine", "http", "not_found", "stopped", "threw"}
+STARTING = PASSING | {"ambiguous", "engine", "http", "not_found", "stopped"} | MENDABLE
 PATIENCE = 30.0
 STREAM = "text/event-stream"
 
