@@ -16,7 +16,9 @@ const MAX_CIRCUITS: usize = 256;
 /// Circuits of one peer. A tab that joins opens one to each of the others, until WebRTC takes over.
 const MAX_CIRCUITS_PER_PEER: usize = 16;
 const MAX_CIRCUIT_TIME: Duration = Duration::from_secs(600);
-const MAX_CIRCUIT_BYTES: u64 = 16 << 20;
+/// As much as a fast link carries in that time. A lower limit would save no traffic, since a peer may open a circuit each
+/// second, and what is under way is lost with each circuit.
+const MAX_CIRCUIT_BYTES: u64 = 64 << 30;
 /// Requests of one peer in a burst, and the time in which it gains another.
 const PER_PEER: (NonZeroU32, Duration) = (NonZeroU32::new(60).unwrap(), Duration::from_secs(1));
 /// The same for an IP address, which all the browsers of an office may share.
