@@ -2,6 +2,7 @@
 
 mod commands;
 mod dialing;
+mod direct;
 mod duplicates;
 mod gossip;
 mod gossip_liveness;
@@ -41,6 +42,7 @@ use crate::self_dial::SelfDials;
 use crate::stats::Counters;
 use crate::{Config, Error, Identified, Origin, files, transport};
 use dialing::{Dial, Lookup};
+use direct::DirectDials;
 use duplicates::Duplicates;
 use gossip_liveness::GossipLiveness;
 use libp2p::Transport as _;
@@ -112,6 +114,7 @@ pub(crate) struct Node {
     self_dials: SelfDials,
     boots: HashMap<PeerId, Vec<u64>>,
     refusals: ReportedRefusals,
+    direct_dials: DirectDials,
     duplicates: Duplicates,
     relays: Relays,
     /// Refused peers and when to disconnect them.
@@ -247,6 +250,7 @@ fn prepare(
         self_dials: SelfDials::default(),
         boots: HashMap::new(),
         refusals: ReportedRefusals::default(),
+        direct_dials: DirectDials::default(),
         duplicates: Duplicates::default(),
         relays: Relays::new(seeds.signallers, now)?,
         disconnects: Vec::new(),
@@ -361,6 +365,7 @@ impl Node {
             self.gossip_liveness.due(),
             self.relays.due(),
             self.follow_guests_at,
+            self.direct_dials.due(),
             self.duplicates.due(now),
             Some(self.send_peers_at),
         ]
@@ -376,6 +381,7 @@ impl Node {
             self.report_same_identity(self.id, Some(address));
         }
         self.resolve_duplicates(now);
+        self.dial_directly(now);
         self.request_relays(now);
         if self.follow_guests_at.is_some_and(|at| at <= now) {
             self.follow_guests();

@@ -68,6 +68,11 @@ impl Node {
                     self.gossip_liveness.send_now(&peer_id, Instant::now());
                 }
             }
+            SwarmEvent::OutgoingConnectionError { connection_id, peer_id: Some(peer), .. }
+                if self.direct_dials.has(connection_id) =>
+            {
+                self.retry_waiting(peer)
+            }
             SwarmEvent::OutgoingConnectionError { connection_id, peer_id, error } => {
                 self.handle_dial_error(connection_id, peer_id, error);
             }
@@ -292,6 +297,9 @@ impl Node {
         }
         self.send_peers(conn);
         self.close_redundant(conn.peer);
+        if conn.relay.get().is_some() {
+            self.direct_dials.begin(conn.peer, now);
+        }
     }
 
     /// Closes all connections with a peer whose process was replaced by another one. The gossip router would take the

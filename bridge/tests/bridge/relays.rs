@@ -1,7 +1,9 @@
 //! Relays, through which peers reach nodes that they cannot dial.
 
 use crate::{Change, Node, TIMEOUT, until};
-use synod_bridge::{Config, Connection, Event, Identity, Lane, Multiaddr, PrivateKey, SEEDS_FILE};
+use synod_bridge::{
+    Config, Connection, Event, Identity, Lane, Multiaddr, PrivateKey, SEEDS_FILE, is_relayed,
+};
 use tempfile::TempDir;
 
 /// Returns the address at which a node can be reached through a relay.
@@ -114,4 +116,23 @@ async fn a_relayed_connection_outlives_a_change_of_addresses() {
     opened.expect("the connection is stuck").unwrap();
     assert!(hidden.bridge.disconnect(peer.id()).await);
     hidden.until_disconnected(peer.id()).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_relayed_connection_gives_way_when_a_direct_one_becomes_possible() {
+    let relay = Node::start(&|_| {});
+    let [mut hidden, peer] = [(); 2].map(|()| Node::start(&|config| config.listen.clear()));
+    hidden.bridge.use_relays(vec![relay.address().await]).await;
+    assert_eq!(peer.bridge.connect(relayed(&hidden).await).await, Ok(hidden.id()));
+    hidden.until_connected(peer.id()).await;
+    let is_direct = |conn: &Connection| conn.peer == hidden.id() && conn.relay.is_none();
+    hidden.bridge.listen("/ip4/127.0.0.1/tcp/0".parse().unwrap()).await.unwrap();
+    let mut own = None;
+    until("it to listen", async || {
+        own = hidden.bridge.listening().await.into_iter().find(|it| !is_relayed(it));
+        own.is_some()
+    })
+    .await;
+    peer.bridge.add(own.unwrap()).await.unwrap();
+    until("a direct connection", async || peer.bridge.connections().iter().any(is_direct)).await;
 }
