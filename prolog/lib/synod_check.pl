@@ -198,6 +198,7 @@ check_term(Term, Names, File, Kind, From) :-
     ;   Term = (?- Directive) -> check_directive(Directive, Names, File, Kind, From)
     ;   Term = (_ --> _), \+ has(File, dcgs), assertz(has(File, dcgs)), fail
     ;   clause_pi(Term, Head, PI) ->
+        synod_numbers:note_key(Head),
         check_clause(PI, Head, File, Kind, From)
     ;   is_without_head(Term) -> host_do(problem(error, File, From, From, no_head))
     ;   true

@@ -8,6 +8,9 @@ one misses its clauses. What is computed from a boxed integer is boxed, too, how
 
 :- use_module(library(iso_ext), [bb_b_put/2, bb_get/2]).
 
+:- dynamic(keyed/3).            % Name, Arity, Kind: the first of its clauses with an atomic key has an integer, or other
+:- dynamic(has_table/0).        % the index tells an integer from another key of the same predicate
+
 is_large(Term) :-
     (   integer(Term) -> abs(Term) >= 0x7fffffffffffff
     ;   number(Term), \+ float(Term)
@@ -55,7 +58,50 @@ key_goal([A0|As0], [A|As], Goal) :-
     ;   As = As0, Goal = (A = A0)
     ).
 
+%% note_key(+Head) is det.
+%
+% To be called for each clause of the program before it is loaded.
+note_key(Head) :-
+    (   \+ has_table, compound(Head), key_of(1, Head, Key), atomic(Key) ->
+        functor(Head, Name, Arity),
+        ( integer(Key) -> Kind = integer ; Kind = other ),
+        (   keyed(Name, Arity, First) ->
+            ( Kind-First == other-other -> true ; assertz(has_table) )
+        ;   assertz(keyed(Name, Arity, Kind))
+        )
+    ;   true
+    ).
+
+key_of(N, Head, Key) :-
+    arg(N, Head, Argument),
+    (   var(Argument) -> N1 is N+1, key_of(N1, Head, Key)
+    ;   Key = Argument
+    ).
+
 %%%% Expressions.
+
+% A step by a small number leads from a large integer to none that an index has. +/1 marks what has been expanded.
+may_be_boxed(E) :-
+    (   var(E) -> true
+    ;   ( E = V+N ; E = V-N ), var(V), number(N) -> is_large(N)
+    ;   compound(E),
+        \+ ( E = +(_) ; E = floor(_) ; narrows(E) )
+    ).
+
+% Libraries would only get slower. What library(swi) evaluates itself, it unboxes.
+is_left_to_library(_, _) :-
+    synod_imports:source_file(File),
+    \+ synod_check:checked(File).
+is_left_to_library(X, E) :-
+    '$module_exists'(swi),
+    '$predicate_defined'(swi, is_expansion, 3),
+    '$module_call'(swi, is_expansion(X, E, _)).
+
+unbox(Value, X) :-
+    integer(Value),
+    !,
+    X is floor(Value).
+unbox(X, X).
 
 % unboxed(+Expression0, +Room, -Expression, -IsChanged): walks down Room levels, since a goal that is called may be cyclic.
 unboxed(E0, Room0, E, IsChanged) :-
@@ -86,6 +132,11 @@ narrows(gcd(_, _)).
 
 %%%% This comes last: from here on it receives every term and goal that is loaded.
 
+user:goal_expansion((X is E), (Value is +(E), synod_numbers:unbox(Value, X))) :-
+    synod_numbers:has_table,
+    synod_numbers:may_be_boxed(E),
+    \+ synod_numbers:is_left_to_library(X, E),
+    \+ synod_terms:is_in_dynamic_rule.
 user:goal_expansion((X is E0), (X is E)) :-
     synod_numbers:unboxed(E0, 8, E, IsChanged),
     IsChanged == true,

@@ -94,6 +94,8 @@ pair(_, 36028797018963968, 36028797018963969, a). pair(_, 1, 2, b).
 side(0, heads). side(1, tails). side(2, edge).
 toss(N, X) :- R is N mod 2 + 1, side(R, X).
 top(N, X) :- R is N >> 60, side(R, X).
+gap(A, B, X) :- D is B-A, side(D, X).
+formula(E, X) :- V is E, side(V, X).
 term_expansion(row(I, N), named(I, N)).
 row(1, dora). row(1798349104000000001, emil).
 :- dynamic(kept/2).
@@ -107,6 +109,9 @@ kept(1798349104000000001, X) :- X is 7 mod 2.
         ("user(X, ann)", "X = 1798349104000000001"),
         ("pair(x, 36028797018963968, 36028797018963969, X)", "X = a"),
         ("toss(1798349104000000001, X)", "X = edge"),
+        ("gap(1798349104000000001, 1798349104000000002, X)", "X = tails"),
+        ("formula(0 * 10^20, X)", "X = heads"),
+        ("X is 3*0.5", "X = 1.5"),
         ("top(1798349104000000001, X)", "X = tails"),
         (r"R is 1798349104000000001 /\ 1, side(R, tails)", "R = 1"),
         ("clause(kept(1798349104000000001, _), _ is 7 mod X)", "X = 2"),
