@@ -44,6 +44,32 @@ fn a_read_that_waits_finds_a_subject_that_has_come_back_meanwhile() {
 }
 
 #[test]
+fn the_others_in_a_batch_reach_an_agent_that_is_behind() {
+    let program = format!(
+        "{REGISTRY}on(event(_, _, import(All))) :- forall(member(registered(P, N), All), assertz(person(P, N)))."
+    );
+    // From the feed, and from the log.
+    for is_restarted in [false, true] {
+        let world = World::new();
+        let mut node = world.up_with("registry", &program);
+        world.run_ok(["agent", "stop", "registry"]);
+        node.broadcast("import([registered(ann, a), registered(erika, e), registered(max, m)])");
+        let forgotten = world.run(["forget", "erika"]);
+        assert!(forgotten.stderr.contains("registry has not handled"), "{forgotten:?}");
+        if is_restarted {
+            node.down();
+            node = world.up(&[]);
+        }
+        node.run_agent(&world.program("registry.pl", &program), "registry", json!({}));
+        node.wait_query("registry", "person(max, _)");
+        assert_eq!(node.query("registry", "person(P, _)"), ["P = ann", "P = max"]);
+        let shown = world.run_ok(["log", "show"]);
+        assert!(shown.contains("import([registered(ann,a),registered(max,m)])"), "{shown}");
+        node.down();
+    }
+}
+
+#[test]
 fn a_member_that_is_behind_destroys_the_newest_key_of_a_subject() {
     let group = Group::of_three_with("registry", REGISTRY);
     let behind = &group.places[group.follower()];

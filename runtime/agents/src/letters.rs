@@ -143,7 +143,9 @@ pub(super) fn opened(
             Opened::As(event) => letter.event = event,
             Opened::Forgotten => return None,
         }
-        letter.reason = subjects.open_text(&letter.reason)?;
+        // Of a batch, the other subjects' part is left.
+        letter.reason =
+            subjects.open_text(&letter.reason).unwrap_or_else(|| "forgotten".to_owned());
         Some((position, letter))
     };
     letters.into_iter().filter_map(open).collect()

@@ -71,7 +71,7 @@ pub use capabilities::{Capabilities, Solving};
 use context::{AgentHandle, Context};
 use definition::{Definition, definition_of};
 pub use draft::{Committed, commit_draft};
-pub use info::resident;
+pub use info::{agents_behind, overtaken_warnings, resident};
 use log::AgentLog;
 use program::{LoadError, describe};
 pub use rebuild::was_forgotten;

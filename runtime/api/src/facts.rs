@@ -87,6 +87,9 @@ pub struct Forgotten {
     /// The positions of letters that stay, by agent: they contain the subject, but in no argument that is declared as one.
     #[serde(default)]
     pub other_letters: std::collections::BTreeMap<String, Vec<String>>,
+    /// The agents that had events to handle, and will pass over those about the subject.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub behind: Vec<crate::AgentBehind>,
 }
 
 /// Terms of one kind and functor in a log, which contain a subject in clear text.

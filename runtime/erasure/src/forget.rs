@@ -4,7 +4,7 @@ use super::letters::Letters;
 use super::unsealed::{Plain, is_blank_before};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
-use synod_agents::{Committed, commit_draft, is_of_rebuild, was_forgotten};
+use synod_agents::{Committed, agents_behind, commit_draft, is_of_rebuild, was_forgotten};
 use synod_api::{ErrorBody, Forgotten, Unsealed, error};
 use synod_core::apply::State;
 use synod_core::command::Op;
@@ -52,7 +52,7 @@ pub(crate) async fn forget(space: &Space, subject: Term) -> Result<Forgotten, Er
     let (id, sealed) =
         subjects.subject(&subject).map_err(|e| error("bad_request", e.to_string()))?;
     let traces = Traces::new(&subject, &sealed, &subjects)?;
-    let mut facts = BTreeMap::new();
+    let (mut facts, behind) = (BTreeMap::new(), agents_behind(space).await);
     // Facts that are written meanwhile are sealed by the same key until it is destroyed.
     traces.retract(space, None, &mut facts).await?;
     let index = traces.retract(space, Some(id), &mut facts).await?;
@@ -78,6 +78,7 @@ pub(crate) async fn forget(space: &Space, subject: Term) -> Result<Forgotten, Er
         others,
         unsealed,
         other_letters: found.others,
+        behind,
     })
 }
 

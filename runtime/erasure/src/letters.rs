@@ -23,7 +23,7 @@ impl Letters {
         let mut found = Self::default();
         for (name, agent) in state.agents() {
             for (position, letter) in &agent.letters {
-                if subjects.open(&letter.event) == Opened::Forgotten
+                if subjects.open_event(&letter.event) == Opened::Forgotten
                     || subject.is_named_in(&letter.event, &subjects.declared)
                 {
                     found.about.entry(name.clone()).or_default().push(*position);

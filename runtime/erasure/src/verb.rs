@@ -1,7 +1,7 @@
 //! The verb `synod forget`.
 
 use clap::Args;
-use synod_api::{ForgetRequest, Forgotten, Unsealed};
+use synod_api::{AgentBehind, ForgetRequest, Forgotten, Unsealed};
 use synod_cli::client::block_on;
 use synod_cli::{CallError, Failure, Global, Verb, Verdict, say};
 
@@ -61,6 +61,12 @@ impl Forget {
             "{} is forgotten at index {index}: {facts} facts{of}{letters}",
             request.subject
         ))?;
+        for AgentBehind { agent, lag } in &forgotten.behind {
+            say(format_args!(
+                "synod: {agent} has not handled the last {lag} commands: it passes over sealed events about the subject among \
+                 them, so its totals lack these"
+            ));
+        }
         remains(&forgotten).iter().for_each(|line| say(format_args!("synod: {line}")));
         Ok(Verdict::Yes)
     }

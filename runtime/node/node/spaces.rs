@@ -381,7 +381,7 @@ impl Node {
             retain.parse().map_err(|e: RetentionError| error("bad_request", e.to_string()))?;
         let behind = match retention {
             Retention::Everything => Vec::new(),
-            _ => self.0.agents.behind(&space).await,
+            _ => synod_agents::agents_behind(&space).await,
         };
         let done = spawn_blocking(move || space.retain(retention)).await;
         let done = done.map_err(|e| error("disk", e.to_string()))?;

@@ -153,8 +153,11 @@ impl SpaceSubjects {
             let mut again = Arc::unwrap_or_clone(sealed);
             let lost_events = self.read().subjects.open_change(&mut again);
             if change.index > begun {
-                again = Arc::unwrap_or_clone(change);
-                again.effects.retain(|(n, _)| lost_events.binary_search(n).is_err());
+                let is_lost = |n: &u32| lost_events.binary_search(n).is_ok();
+                let rests = std::mem::replace(&mut again, Arc::unwrap_or_clone(change)).effects;
+                again.effects.retain(|(n, _)| !is_lost(n));
+                again.effects.extend(rests.into_iter().filter(|(n, _)| is_lost(n)));
+                again.effects.sort_by_key(|(n, _)| *n);
             }
             Arc::new(again)
         };
@@ -282,7 +285,7 @@ impl SpaceSubjects {
     /// Opens what is sealed in a term.
     pub fn open_term(&self, term: &[u8]) -> Opened {
         match self.is_used() {
-            true => self.read().subjects.open(term),
+            true => self.read().subjects.open_event(term),
             false => Opened::Same,
         }
     }

@@ -10,6 +10,7 @@ use aes_siv::{Aes128SivAead, Nonce};
 use bytes::Bytes;
 use data_encoding::BASE64URL_NOPAD;
 use std::collections::BTreeSet;
+use std::convert::Infallible;
 
 /// The functor of a sealed argument.
 const SEALED: &str = "$sealed";
@@ -178,8 +179,44 @@ impl Subjects {
         }
     }
 
+    /// As [`Subjects::open`], but elements of lists are lost alone, if anything else that is sealed can be read. Otherwise
+    /// one subject would take the others of a batch with it.
+    pub fn open_event(&self, event: &[u8]) -> Opened {
+        match self.open(event) {
+            Opened::Forgotten => self.open_rest(event).map_or(Opened::Forgotten, Opened::As),
+            whole => whole,
+        }
+    }
+
+    fn open_rest(&self, event: &[u8]) -> Option<Bytes> {
+        let mut term = Term::decode(event).ok().filter(|term| !self.is_lost(term))?;
+        let Ok(()) = rewrite(&mut term, &mut |term| {
+            if let Term::List(elements) = term {
+                elements.retain(|element| !self.is_lost(element));
+            }
+            Ok::<_, Infallible>(())
+        });
+        match self.open(&term.encode().ok()?) {
+            Opened::As(rest) => Some(rest),
+            Opened::Same | Opened::Forgotten => None,
+        }
+    }
+
+    /// Whether a term has a part outside of lists whose key is missing.
+    fn is_lost(&self, term: &Term) -> bool {
+        let mut pending = vec![term];
+        while let Some(term) = pending.pop() {
+            match sealed_text(term) {
+                Some(sealed) if matches!(self.open_sealed(sealed), Part::Forgotten) => return true,
+                None if !matches!(term, Term::List(_)) => pending.extend(term.parts()),
+                _ => {}
+            }
+        }
+        false
+    }
+
     /// Opens the effects of a change. Those that say something of a forgotten subject are left out, unless they retract a
-    /// fact, which replicas know by its clause order. Returns the numbers of the events that were left out.
+    /// fact, which replicas know by its clause order. Returns the numbers of the events that are lost, wholly or in part.
     pub fn open_change(&self, change: &mut Change) -> Vec<u32> {
         let mut forgotten = Vec::new();
         change.effects.retain_mut(|(n, effect)| {
@@ -196,10 +233,11 @@ impl Subjects {
                 }
                 Opened::Forgotten => {}
             }
-            if matches!(effect, Effect::Emitted { .. }) {
-                forgotten.push(*n);
-            }
-            matches!(effect, Effect::Retracted { .. })
+            let Effect::Emitted { event } = effect else {
+                return matches!(effect, Effect::Retracted { .. });
+            };
+            forgotten.push(*n);
+            self.open_rest(event).map(|rest| *event = rest).is_some()
         });
         forgotten
     }

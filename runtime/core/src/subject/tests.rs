@@ -62,6 +62,28 @@ fn what_concerns_two_is_unreadable_when_one_is_forgotten() {
 }
 
 #[test]
+fn an_element_of_a_list_is_lost_alone() {
+    let (erika, max) = ("person(erika, e, 1)", "person(max, m, 2)");
+    let cases = [
+        (format!("all([{erika}, {max}, x])"), Some(format!("all([{max}, x])"))),
+        (format!("all([row(1, {erika}), row(2, {max})])"), Some(format!("all([row(2, {max})])"))),
+        (
+            format!("all([[{erika}], page([{erika}, {max}])])"),
+            Some(format!("all([[], page([{max}])])")),
+        ),
+        (format!("all([{erika}, x])"), None),
+        (format!("both({erika}, [{max}])"), None),
+    ];
+    for (event, rest) in cases {
+        let mut subjects = subjects();
+        let stored = subjects.seal_event(&term(&event), &mut BTreeSet::new()).unwrap().unwrap();
+        subjects.keys.destroy(subjects.subject(&Term::atom("erika")).unwrap().0);
+        let rest = rest.map_or(Opened::Forgotten, |rest| Opened::As(term(&rest).into()));
+        assert_eq!(subjects.open_event(&stored), rest, "{event}");
+    }
+}
+
+#[test]
 fn calls_find_sealed_facts_by_their_subjects() {
     let subjects = subjects();
     let read = |text: &str| Term::decode(&term(text)).unwrap();

@@ -31,9 +31,9 @@ impl Opener {
         Self(Some(subjects).filter(|subjects| !subjects.keys.is_missing()))
     }
 
-    /// Returns a term as it was written. `None` if a subject in it was forgotten.
+    /// Returns a term as it was written. `None` if it is lost with a forgotten subject.
     pub(super) fn open(&self, term: &Bytes) -> Option<Bytes> {
-        self.0.as_ref().map_or(Opened::Same, |subjects| subjects.open(term)).of(term)
+        self.0.as_ref().map_or(Opened::Same, |subjects| subjects.open_event(term)).of(term)
     }
 
     /// Returns a term as text.
