@@ -144,3 +144,29 @@ fn a_rebuild_that_has_dropped_letters_is_not_swapped_in() {
     assert_eq!(node.query("orders", "done(K)").len(), 10);
     node.down();
 }
+
+#[test]
+fn totals_by_the_facts_of_now_do_not_replace_those_of_their_time_unasked() {
+    let world = World::new();
+    let head = ":- use_module(library(synod)).\n:- replicated(price/1).\n";
+    let prices = "on(event(_, _, price(P))) :- retractall(price(_)), assertz(price(P)).";
+    let node = world.up_with("prices", &format!("{head}{prices}"));
+    let sales =
+        ":- replicated(sale/2).\non(event(_, _, sold(N))) :- price(P), assertz(sale(N, P)).";
+    let sales = world.program("sales.pl", &format!("{head}{sales}"));
+    world.run_ok(["run", "--detach", &sales]);
+    for price in [10, 99] {
+        node.broadcast(&format!("price({price})"));
+        node.wait_query("prices", &format!("price({price})"));
+        node.broadcast(&format!("sold({price})"));
+        node.wait_query("sales", &format!("sale({price}, {price})"));
+    }
+    let swap = world.run(["rebuild", "sales", &sales, "--swap"]);
+    assert!(swap.code == 2 && swap.stderr.contains("price/1 as it is now"), "{swap:?}");
+    assert_eq!(node.query("sales", "sale(10, P)"), ["P = 10"]);
+    world.run_ok(["rebuild", "drop", "sales"]);
+    assert!(!world.run_ok(["status"]).contains("sales.rebuild"));
+    node.broadcast("sold(1)");
+    assert!(!world.run(["space", "retain", "local", "1MiB"]).stderr.contains("sales.rebuild"));
+    node.down();
+}

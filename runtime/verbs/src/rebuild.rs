@@ -30,7 +30,7 @@ pub(crate) struct Rebuild {
     /// Begin with the events from an index or a time on, or from the log's `beginning` [default: where the agent began, if the log is whole]
     #[arg(long, env = "SYNOD_FROM", value_name = "PLACE", hide_env = true)]
     from: Option<String>,
-    /// Take the agent's place as soon as it has caught up, unless that empties a predicate, undoes transactions, brings back a forgotten subject or may miss its events in totals, or it has thrown errors, or its calls, shared writes or terms for letters were not carried out
+    /// Take the agent's place as soon as it has caught up, unless that empties a predicate, undoes transactions, brings back a forgotten subject or may miss its events in totals, or it has thrown errors or read facts of now, or its calls, shared writes or terms for letters were not carried out
     #[arg(long, env = "SYNOD_SWAP", hide_env = true, value_parser = units::switch())]
     swap: bool,
 }
@@ -166,6 +166,11 @@ fn check_swap(info: &RebuildInfo) -> Result<(), Failure> {
         format!(
             "terms would never be sent for {} (to have them sent, mend the agent's own program and reload it)",
             info.unsent.join(", and ")
+        )
+    } else if differs && !info.read_now.is_empty() {
+        format!(
+            "the facts differ, perhaps because past events have seen {} as it is now, not as it was then",
+            info.read_now.join(", ")
         )
     } else if let Some(count) = info.dropped_letters.filter(|_| differs) {
         format!(

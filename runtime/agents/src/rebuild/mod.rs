@@ -9,6 +9,7 @@
 mod difference;
 mod exchange;
 mod history;
+mod letters;
 mod nodes;
 mod predicates;
 mod sealing;
@@ -115,6 +116,7 @@ impl Agents {
             Some(rebuild) => predicates::shared_by(&rebuild.definition),
             None => predicates::shared(&agent.space, name).await?,
         };
+        let mut read_now = predicates::declared_among(&agent.space, name, shared.clone()).await?;
         let difference = difference::of(&agent.space, name, shared).await?;
         let forgotten = rebuild.as_ref().map(|it| warnings::of_forgotten(it, &difference));
         let Difference { predicates, revived, recounted } = difference;
@@ -126,6 +128,7 @@ impl Agents {
             None => Default::default(),
         };
         let doubts = rebuild.as_ref().map(|it| it.status.doubts().clone()).unwrap_or_default();
+        read_now.extend(doubts.called);
         let first_letter = match &rebuild {
             Some(rebuild) => self.first_erring_letter(name, rebuild).await?,
             None => None,
@@ -154,6 +157,7 @@ impl Agents {
             revived,
             recounted,
             unsent,
+            read_now,
             undone: undone.into_keys().collect(),
             refused_calls: doubts.refused.into_iter().collect(),
             first_error: doubts.skipped.map(|at| at.index).into_iter().chain(first_letter).min(),
@@ -181,7 +185,9 @@ impl Agents {
             return Ok(());
         }
         self.check_no_other_rebuild(&space, name).await?;
-        self.forget_rebuild(&space, name).await
+        self.forget_rebuild(&space, name).await?;
+        self.context.unregister(&rebuild);
+        Ok(())
     }
 
     /// Returns the agent that rebuilds another one, if it runs.

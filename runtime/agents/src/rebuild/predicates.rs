@@ -29,6 +29,21 @@ pub(super) async fn shared(space: &Space, agent: &str) -> Result<Vec<String>, Er
     look.await.ok_or_else(stopping)
 }
 
+/// Returns those among the shared predicates that the rebuild of an agent declares.
+pub(super) async fn declared_among(
+    space: &Space,
+    agent: &str,
+    mut shared: Vec<String>,
+) -> Result<Vec<String>, ErrorBody> {
+    let rebuild = format!("{agent}{REBUILD_SUFFIX}");
+    let look = space.read_state(move |state| {
+        let own: Vec<String> = declared(state, &rebuild).iter().map(|of| of.to_string()).collect();
+        shared.retain(|of| own.contains(of));
+        shared
+    });
+    look.await.ok_or_else(stopping)
+}
+
 /// Returns the predicates that were shared when a rebuild began.
 pub(super) fn shared_by(rebuild: &Definition) -> Vec<String> {
     rebuild.options.rebuild.as_ref().map(|of| of.shared.clone()).unwrap_or_default()

@@ -2,7 +2,7 @@
 
 use super::exchange::PREVIOUS_FILE;
 use super::predicates::shared_by;
-use super::warnings::{has_changed, of_forgotten};
+use super::warnings::{has_changed, of_forgotten, of_held_back};
 use super::{difference, not_rebuilt, transactions};
 use crate::context::AgentHandle;
 use crate::definition::Definition;
@@ -111,10 +111,11 @@ impl Agents {
         let forgotten = of_forgotten(&rebuild, &difference);
         let undone = transactions::undone(&agent, &difference.predicates).await?;
         let lost = transactions::warning_of(&rebuild, &undone);
+        let held_back = of_held_back(&rebuild, &difference);
         let agents = self.clone();
         let swapped = tokio::spawn(async move { agents.stop_and_swap(&agent, &rebuild).await });
         let mut info = swapped.await.map_err(|_| stopping())??;
-        info.warnings.extend(forgotten.into_iter().chain(lost));
+        info.warnings.extend(forgotten.into_iter().chain(lost).chain(held_back));
         Ok(info)
     }
 

@@ -2,7 +2,7 @@
 //! paused agent. After an exchange nobody handles them again, so what the rebuild has held back for them is never sent.
 
 use super::exchange::has_previous;
-use super::warnings::{names, only_in};
+use super::letters::{names, only_in};
 use crate::context::AgentHandle;
 use crate::{Agents, rebuilt, stopping};
 use synod_api::{ErrorBody, error};

@@ -1,6 +1,7 @@
 //! What somebody who exchanges an agent and its rebuild would not expect.
 
 use super::difference::Difference;
+use super::letters::{MAX_NAMED, names, only_in};
 use super::predicates::{declared, pairs, shared_by};
 use super::unsent;
 use crate::context::AgentHandle;
@@ -9,12 +10,9 @@ use crate::offline::NO_OUTSIDE;
 use crate::program::warning;
 use crate::{Agents, stopping};
 use std::path::Path;
-use synod_api::{ErrorBody, LetterInfo, Problem};
+use synod_api::{ErrorBody, Problem};
 use synod_core::kb::Indicator;
 use synod_space::Space;
-
-/// Letters or subjects that a warning names, at most.
-const MAX_NAMED: usize = 10;
 
 impl Agents {
     /// Returns warnings of what an exchange of the two would do now.
@@ -68,21 +66,6 @@ impl Agents {
     }
 }
 
-/// Returns the letters whose events have none among `others`.
-pub(super) fn only_in<'a>(
-    letters: &'a [LetterInfo],
-    others: &'a [LetterInfo],
-) -> impl Iterator<Item = &'a LetterInfo> {
-    letters.iter().filter(|it| others.iter().all(|other| other.position != it.position))
-}
-
-pub(super) fn names<'a>(only: impl Iterator<Item = &'a LetterInfo>) -> Option<String> {
-    let only: Vec<&LetterInfo> = only.collect();
-    let named = only.iter().take(MAX_NAMED).map(|it| format!("{} at {}", it.event, it.position));
-    let more = (only.len() > MAX_NAMED).then(|| format!("and {} more", only.len() - MAX_NAMED));
-    (!only.is_empty()).then(|| named.chain(more).collect::<Vec<_>>().join(", "))
-}
-
 /// Names the forgotten subjects that a rebuild brings back, and the predicates that may lack their events.
 pub(super) fn of_forgotten(rebuild: &AgentHandle, difference: &Difference) -> Vec<Problem> {
     let Difference { revived, recounted, .. } = difference;
@@ -106,6 +89,17 @@ pub(super) fn of_forgotten(rebuild: &AgentHandle, difference: &Difference) -> Ve
     }
     let file = rebuild.definition.program.display().to_string();
     texts.into_iter().map(|text| warning(&file, text)).collect()
+}
+
+/// Says that terms were held back, if there are more facts: these may stand for commands that were never sent.
+pub(super) fn of_held_back(rebuild: &AgentHandle, difference: &Difference) -> Option<Problem> {
+    let count = rebuild.status.held_back();
+    let text = format!(
+        "{count} terms that it would have sent for past events are never sent, also those that belong to facts which it adds"
+    );
+    let has_more = difference.predicates.iter().any(|of| of.new > of.old);
+    let file = rebuild.definition.program.display().to_string();
+    (count > 0 && has_more).then(|| warning(&file, text))
 }
 
 /// Whether a file has another text than the program that the space knows an agent by.
@@ -146,7 +140,7 @@ async fn of_predicates(
                     others.join(", ")
                 ),
             };
-            texts.push(format!("{predicate} is not rebuilt and keeps its facts, since {why}"));
+            texts.push(format!("{predicate} is not rebuilt and keeps its facts, which past events see as they are now, since {why}"));
         }
         for (known, stored) in &pairs {
             let later = others_with(known).join(", ");
