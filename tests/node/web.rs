@@ -1,5 +1,6 @@
 //! Tests of the control API over the network: who gets in, and what each token lets its holder do.
 
+mod broken;
 mod ending;
 
 use crate::support::{installed, skip};

@@ -19,7 +19,7 @@ use synod_api::{ErrorBody, error};
 use synod_space::{Reading, Space};
 use tokio::sync::mpsc;
 use tokio::time::sleep;
-use turn::{busy, ready_engine};
+use turn::{busy, ready_engine, without_program};
 
 /// Goals that one agent solves or has waiting at once, at most.
 const MAX_GOALS: usize = 1024;
@@ -121,7 +121,8 @@ async fn solve_in_side_engine(
     let mut attempts = 0;
     loop {
         attempts += 1;
-        let (turn, mut engine) = ready_engine(agent, context, attempts == 1).await?;
+        let ready = ready_engine(agent, context, attempts == 1).await;
+        let (turn, mut engine) = ready.map_err(|why| without_program(why, goal))?;
         match run.solve(&mut engine).await {
             Ok(is_reusable) => {
                 turn.end(is_reusable.then_some(engine));

@@ -2,6 +2,7 @@
 
 use crate::context::{AgentHandle, Context};
 use crate::engine::Engine;
+use crate::goal::Goal;
 use crate::side_engines::SideEngines;
 use std::sync::atomic::Ordering;
 use std::sync::{Arc, MutexGuard, OnceLock, Weak};
@@ -159,6 +160,14 @@ fn most_warm() -> usize {
 /// The error for a goal that has to wait for too many others.
 pub(super) fn busy(goals: usize) -> ErrorBody {
     error("busy", format!("{goals} goals are being solved already: try again later"))
+}
+
+/// Keeps the paths and the text of a program that does not load from a visitor, whose token is for one space or agent.
+pub(super) fn without_program(why: ErrorBody, goal: &Goal) -> ErrorBody {
+    match why.code == "program" && goal.rights.scope().is_some() {
+        true => error("program", "the agent's program cannot be loaded at present"),
+        false => why,
+    }
 }
 
 /// Returns an engine that is loaded, when it is this goal's turn.
