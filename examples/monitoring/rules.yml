@@ -133,6 +133,13 @@ groups:
           summary: "{{ $value }} snapshots of {{ $labels.space }} were found damaged"
           description: "The node takes a new one. Check its disk."
 
+      - alert: SynodRejoined
+        expr: synod_rejoins_total > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "This node has joined a space anew, since its log was damaged or had lost entries"
+          description: "The node's log says why. Check its disk."
+
       - alert: SynodDataLoss
         expr: synod_data_losses > 0
         labels: {severity: critical}

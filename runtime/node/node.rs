@@ -62,7 +62,7 @@ use synod_space::{
     Space, proposal_error, rates,
 };
 pub use synod_store::folder::LOCAL;
-use synod_store::folder::{Folder, FolderError, random};
+use synod_store::folder::{Folder, FolderError, name_reminder, random};
 use synod_udp_shim::network::monitor::Monitor;
 use tokio::sync::{Mutex, Notify, OnceCell, Semaphore, mpsc};
 use tokio::task::spawn_blocking;
@@ -94,6 +94,8 @@ struct Inner {
     joining: std::sync::Mutex<Option<String>>,
     fact_readers: Semaphore,
     fact_streams: Arc<Semaphore>,
+    /// How often a space was joined anew since the start.
+    rejoins: std::sync::atomic::AtomicU64,
     started: Instant,
     stop: Notify,
     is_stopping: std::sync::atomic::AtomicBool,
@@ -138,6 +140,9 @@ impl Node {
             Some(Copied::Restored) => folder.be_restored(config.name.as_deref(), IDENTITY_FILE)?,
             Some(Copied::Original) => folder.unmark_copy()?,
             None => {}
+        }
+        if let Some(reminder) = name_reminder(folder.root(), config.name.as_deref()) {
+            tracing::warn!("{reminder}");
         }
         folder.check_identity(IDENTITY_FILE)?;
         let copy = folder.copy_reason()?.map(std::sync::OnceLock::from).unwrap_or_default();
@@ -189,6 +194,7 @@ impl Node {
             fact_streams: Arc::new(Semaphore::new(facts::MAX_STREAMS)),
             started: Instant::now(),
             stop: Notify::new(),
+            rejoins: Default::default(),
             is_stopping: Default::default(),
         })))
     }
@@ -213,6 +219,9 @@ impl Node {
         for name in open.keys() {
             warnings.extend(self.lost_end(name));
             warnings.extend(self.two_histories(name).map(|two| format!("{name}: {two}")));
+        }
+        for space in open.values() {
+            warnings.extend(synod_agents::overtaken_warnings(space).await);
         }
         let of_spaces = |why: fn(&Space) -> Option<String>| {
             open.values().filter_map(move |s| Some(format!("{}: {}", s.name(), why(s)?)))
@@ -246,6 +255,7 @@ impl Node {
             uptime_s: self.0.started.elapsed().as_secs(),
             memory: synod_agents::resident(std::process::id()).unwrap_or(0),
             refused_frames: self.0.net.get().map_or(0, |net| net.refusals()),
+            rejoins: self.0.rejoins.load(std::sync::atomic::Ordering::Relaxed),
             spaces,
             agents,
             warnings,

@@ -298,3 +298,13 @@ fn interrupted_tests_take_their_node_with_them() {
     assert_eq!(tests.wait(), 2);
     assert_eq!(std::fs::read_dir(&temporary).unwrap().count(), 0);
 }
+
+#[test]
+fn another_name_for_an_existing_node_is_not_ignored_in_silence() {
+    let world = World::new();
+    for (name, is_told) in [("one", false), ("one", false), ("two", true)] {
+        let up = world.run(["up", "--detach", "--node", name]);
+        world.run_ok(["down"]);
+        assert_eq!(up.stderr.contains("this node stays one"), is_told, "{up:?}");
+    }
+}

@@ -105,6 +105,7 @@ fn a_voter_whose_log_is_damaged_or_gone_joins_anew_and_votes_again() {
         }
         group.places[victim].start();
         wait_votes_anew(&group.places[victim], before, &group.places[2]);
+        assert_eq!(group.places[victim].node().get("/v1/status")["rejoins"], 1);
         group.wait_whole();
         let all = group.places[2].members();
         let ids = all["members"].as_array().unwrap().iter().map(|member| member["id"].as_u64());

@@ -164,6 +164,8 @@ fn an_agent_that_fell_behind_is_told_of_the_gap_and_who_asks_what_there_is() {
     let node = world.up(&[]);
     assert_eq!(node.space("local")["retain"], "1MiB");
     assert!(node.space("local")["first"].as_u64().unwrap() >= first);
+    let warnings = node.get("/v1/status")["warnings"].to_string();
+    assert!(warnings.contains("deaf does not run, and retention"), "{warnings}");
     node.run_agent(&program, "last", json!({}));
     node.wait_query("last", &format!("last({MANY})"));
     let rebuilt = world.run(["rebuild", "last", &program]);

@@ -359,6 +359,9 @@ pub struct Status {
     /// The number of frames and streams from peers that belong to no space of this node, since it started.
     #[serde(default)]
     pub refused_frames: u64,
+    /// How often it has joined a space anew since it started, because its log was damaged or had lost entries.
+    #[serde(default)]
+    pub rejoins: u64,
     /// Its spaces.
     pub spaces: Vec<SpaceInfo>,
     /// Its agents.

@@ -8,7 +8,7 @@ use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt};
 use std::path::Path;
 use std::process::{Command, Stdio};
 use synod_cli::{Failure, say};
-use synod_store::folder::Access;
+use synod_store::folder::{Access, name_reminder};
 
 const LOG_NAME: &str = "node.log";
 
@@ -56,7 +56,8 @@ pub(crate) fn start(
         })));
     }
     // The node has said this in its log, which the user does not see.
-    if let Some(reminder) = Access::read(data).ok().and_then(|it| it.reminder(&node.access())) {
+    let access = Access::read(data).ok().and_then(|it| it.reminder(&node.access()));
+    for reminder in access.into_iter().chain(name_reminder(data, node.name())) {
         say(format_args!("synod: {reminder}"));
     }
     Ok(line.trim_end().to_owned())

@@ -119,6 +119,11 @@ pub(crate) struct NodeArgs {
 }
 
 impl NodeArgs {
+    /// The name for a new node, if one is given.
+    pub(crate) fn name(&self) -> Option<&str> {
+        self.node.as_deref()
+    }
+
     /// The options of a node that is there for a moment, and for nobody else.
     pub(crate) fn for_tests() -> Self {
         Self {

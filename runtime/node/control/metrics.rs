@@ -135,6 +135,8 @@ fn text(status: &Status, parts: &[Arc<dyn Part>]) -> String {
     let losses = status.warnings.iter().filter(|warning| warning.starts_with(DATA_LOSS));
     out.head("synod_data_losses", Kind::Gauge, "Warnings of lost or unreadable writes.");
     out.value("synod_data_losses", &[], losses.count() as f64);
+    out.head("synod_rejoins_total", Kind::Counter, "Spaces joined anew after damage or a loss.");
+    out.value("synod_rejoins_total", &[], status.rejoins as f64);
     let name = "synod_refused_frames_total";
     out.head(name, Kind::Counter, "Frames and streams of peers that belong to no space here.");
     out.value(name, &[], status.refused_frames as f64);

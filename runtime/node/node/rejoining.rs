@@ -108,6 +108,7 @@ impl Node {
     ) -> Result<(Space, MemberFile), ErrorBody> {
         let (aside, member) = self.replace_folder(name, id, joined).map_err(|e| disk_error(&e))?;
         log_aside(name, &member, &aside);
+        self.0.rejoins.fetch_add(1, std::sync::atomic::Ordering::Relaxed);
         let (folder, _) = self.0.folder.space(name).map_err(|e| disk_error(&e))?;
         let open =
             self.space_options(name, id, folder, &member, net).map_err(|e| disk_error(&e))?;

@@ -141,6 +141,14 @@ pub struct MemberFile {
     pub contacts: BTreeMap<u64, String>,
 }
 
+/// Says that a name for the node is not used, since its data folder has another.
+pub fn name_reminder(root: &Path, given: Option<&str>) -> Option<String> {
+    let text = fs::read_to_string(root.join("node.json")).ok()?;
+    let NodeFile { name } = serde_json::from_str(&text).ok()?;
+    let given = given.filter(|given| *given != name)?;
+    Some(format!("this node stays {name}: --node {given} names only the node of a new data folder"))
+}
+
 /// The name of a space, with the contents of a file in its folder.
 pub type Found<T> = (String, Result<T, FolderError>);
 

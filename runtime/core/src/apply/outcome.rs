@@ -40,7 +40,8 @@ pub enum Refusal {
     NoTicket,
     /// Another node of the space has the same name.
     #[error(
-        "another node of the space has its name: to replace that node, `synod space remove` it first"
+        "another node of the space has its name: to replace that node, `synod space remove` it first; otherwise start this \
+         one on a new data folder, with another --node"
     )]
     NameTaken,
     /// The member that it would admit has been removed, or may have been.
