@@ -1,18 +1,21 @@
 //! The composition of all libp2p behaviours.
 
 use crate::Error;
+use crate::address::host;
+use crate::filtered::{Filtered, guarded};
 use crate::frame::VERSIONS;
-use crate::hole_punching::HolePunching;
 use crate::identity::Identity;
 use crate::limits::{Limits, MAX_GOSSIP_IDS, MAX_TOPICS, SUBSCRIPTIONS_BYTES};
 use crate::links::Links;
 use crate::raw::streams::Streams;
 use crate::router::{Gossip, Router};
+use libp2p::dcutr;
 use libp2p::gossipsub;
 use libp2p::gossipsub::{
     AllowAllSubscriptionFilter, MaxCountSubscriptionFilter, MessageAuthenticity,
 };
 use libp2p::kad::store::MemoryStore;
+use libp2p::swarm::FromSwarm;
 use libp2p::swarm::NetworkBehaviour;
 use libp2p::swarm::behaviour::toggle::Toggle;
 use libp2p::{
@@ -40,9 +43,9 @@ pub(crate) struct Behaviour {
     pub(crate) identify: identify::Behaviour,
     ping: ping::Behaviour,
     mdns: Toggle<mdns::tokio::Behaviour>,
-    relay_client: relay::client::Behaviour,
+    relay_client: Filtered<relay::client::Behaviour>,
     relay: relay::Behaviour,
-    dcutr: HolePunching,
+    dcutr: Filtered<dcutr::Behaviour>,
     autonat: autonat::Behaviour,
 }
 
@@ -80,7 +83,12 @@ impl Behaviour {
         // too, whose tasks panic at that: they carry nothing any more, and are never reported as closed.
         let mut relay = relay::Behaviour::new(id, relay);
         relay.set_status(Some(relay::Status::Enable));
-        let dcutr = HolePunching::new(id, links.overlays.is_hidden);
+        // Hole punching offers the addresses at which peers see this node, which do not pass the transport.
+        let is_hidden = links.overlays.is_hidden;
+        let dcutr = Filtered::new(
+            dcutr::Behaviour::new(id),
+            move |event| matches!(event, FromSwarm::NewExternalAddrCandidate(seen) if host(seen.addr).is_some_and(is_hidden)),
+        );
         Ok(Self {
             limits: connection_limits::Behaviour::new(connections),
             memory,
@@ -91,7 +99,7 @@ impl Behaviour {
             identify: identify::Behaviour::new(identify),
             ping: ping::Behaviour::new(ping),
             mdns: Toggle::from(mdns),
-            relay_client,
+            relay_client: guarded(relay_client),
             relay,
             dcutr,
             autonat: autonat::Behaviour::new(id, autonat::Config::default()),

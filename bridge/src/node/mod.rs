@@ -53,6 +53,7 @@ use refusals::ReportedRefusals;
 use relays::Relays;
 use std::collections::{BTreeSet, HashMap};
 use std::convert::Infallible;
+use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::{Duration, Instant, SystemTime};
@@ -75,6 +76,8 @@ const GOSSIP_OVERHEAD: usize = 16 << 10;
 /// How long libp2p keeps a connection without any of Synod's streams.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(20);
 const THREAD_NAME: &str = "bridge";
+/// `EX_SOFTWARE` of sysexits(3).
+const PANIC_STATUS: i32 = 70;
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(2);
 
 pub(crate) struct Node {
@@ -161,7 +164,12 @@ pub(crate) fn start(
     let busy_poll = Arc::clone(&bridge.busy_poll);
     let drive = move || {
         runtime.spawn(async move { busy_poll.run().await });
-        runtime.block_on(node.run(commands, lookups, backlog));
+        let run = AssertUnwindSafe(|| runtime.block_on(node.run(commands, lookups, backlog)));
+        if catch_unwind(run).is_err() {
+            // It would seem connected, and nobody would start it again.
+            tracing::error!("the network's thread has panicked, so the process ends");
+            std::process::exit(PANIC_STATUS);
+        }
         // A DNS lookup that is still running must not keep the thread.
         runtime.shutdown_background();
     };

@@ -61,8 +61,16 @@ impl Node {
         added.retain(|relay| named.iter().all(|named| id(named) != id(relay)));
         let is_dropped = |relay: &Multiaddr| before.contains(relay) && !added.contains(relay);
         waiting.retain(|(_, relay)| !is_dropped(relay));
-        for (listener, _) in listeners.extract_if(|_, relay| is_dropped(relay)) {
+        for (listener, relay) in listeners.extract_if(|_, relay| is_dropped(relay)) {
             self.swarm.remove_listener(listener);
+            // The relay's client does not hear of that: see `guarded`.
+            let is_through = |address: &&Multiaddr| {
+                is_relayed(address)
+                    && address.iter().any(|part| id(&relay).map(Protocol::P2p) == Some(part))
+            };
+            let through: Vec<_> =
+                self.swarm.external_addresses().filter(is_through).cloned().collect();
+            through.iter().for_each(|address| self.swarm.remove_external_address(address));
         }
         let new = added.iter().filter(|relay| !before.contains(relay));
         waiting.extend(new.map(|relay| (now, relay.clone())));

@@ -347,7 +347,12 @@ impl Node {
         if self.id > peer || conns.len() < 2 {
             return;
         }
-        let keep = conns.iter().min_by_key(|conn| (conn.relay.get().is_some(), conn.inbound));
+        // A peer that dials from another address has moved, and its earlier connection leads nowhere.
+        let newest = conns.last().filter(|conn| conn.inbound).and_then(|conn| host(&conn.address));
+        let has_moved = |conn: &Conn| newest.is_some() && host(&conn.address) != newest;
+        let keep = conns.iter().min_by_key(|conn| {
+            (conn.relay.get().is_some(), conn.inbound, conn.inbound && has_moved(conn))
+        });
         let keep = keep.map(|conn| conn.id);
         for conn in conns.iter().filter(|conn| Some(conn.id) != keep) {
             self.swarm.close_connection(conn.id);

@@ -5,6 +5,7 @@ use super::{Listen, circuit};
 use crate::address::resolve;
 use crate::book::split_peer_id;
 use crate::explain::explain;
+use crate::filtered::{Filtered, guarded};
 use crate::listeners::Listening;
 use crate::{Error, tcp, transport};
 use libp2p::core::transport::ListenerId;
@@ -42,7 +43,7 @@ struct Behaviour {
     streams: Streams,
     identify: identify::Behaviour,
     ping: ping::Behaviour,
-    relayed: relay::client::Behaviour,
+    relayed: Filtered<relay::client::Behaviour>,
     dcutr: dcutr::Behaviour,
 }
 
@@ -77,7 +78,7 @@ impl Driver {
             streams: Streams::new(protocols, incoming),
             identify: identify::Behaviour::new(identify),
             ping: ping::Behaviour::default(),
-            relayed,
+            relayed: guarded(relayed),
             dcutr: dcutr::Behaviour::new(id),
         };
         let config =

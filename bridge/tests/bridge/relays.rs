@@ -136,3 +136,21 @@ async fn a_relayed_connection_gives_way_when_a_direct_one_becomes_possible() {
     peer.bridge.add(own.unwrap()).await.unwrap();
     until("a direct connection", async || peer.bridge.connections().iter().any(is_direct)).await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_relay_is_dropped_while_its_answer_is_on_the_way() {
+    let relay = Node::start(&|_| {});
+    let hidden = Node::start(&|config| config.listen.clear());
+    let address = relay.address().await;
+    assert_eq!(hidden.bridge.connect(address.clone()).await, Ok(relay.id()));
+    // A relay accepts thirty requests in a burst.
+    for step in 0..25 {
+        hidden.bridge.use_relays(vec![address.clone()]).await;
+        // It chooses the moment, and waits for nothing.
+        std::thread::sleep(std::time::Duration::from_micros(100 * step));
+        hidden.bridge.use_relays(Vec::new()).await;
+    }
+    hidden.bridge.use_relays(vec![address]).await;
+    let peer = Node::start(&|config| config.listen.clear());
+    assert_eq!(peer.bridge.connect(relayed(&hidden).await).await, Ok(hidden.id()));
+}

@@ -1,30 +1,39 @@
-//! DCUtR without hidden addresses. It offers those at which peers see this node, which do not pass the transport.
+//! A behaviour of libp2p that does not hear some events of the swarm. It is asked about established connections only.
 
-use crate::address::host;
 use libp2p::core::Endpoint;
 use libp2p::core::transport::PortUse;
 use libp2p::swarm::{
     ConnectionDenied, ConnectionId, FromSwarm, NetworkBehaviour, THandler, THandlerInEvent,
     THandlerOutEvent, ToSwarm,
 };
-use libp2p::{Multiaddr, PeerId, dcutr};
-use std::net::IpAddr;
+use libp2p::{Multiaddr, PeerId, relay};
 use std::task::{Context, Poll};
 
-pub(crate) struct HolePunching {
-    inner: dcutr::Behaviour,
-    is_hidden: fn(IpAddr) -> bool,
+type Filter = Box<dyn Fn(&FromSwarm<'_>) -> bool + Send>;
+
+pub(crate) struct Filtered<B> {
+    inner: B,
+    is_kept_from: Filter,
 }
 
-impl HolePunching {
-    pub(crate) fn new(id: PeerId, is_hidden: fn(IpAddr) -> bool) -> Self {
-        Self { inner: dcutr::Behaviour::new(id), is_hidden }
+impl<B> Filtered<B> {
+    pub(crate) fn new(
+        inner: B,
+        is_kept_from: impl Fn(&FromSwarm<'_>) -> bool + Send + 'static,
+    ) -> Self {
+        Self { inner, is_kept_from: Box::new(is_kept_from) }
     }
 }
 
-impl NetworkBehaviour for HolePunching {
-    type ConnectionHandler = THandler<dcutr::Behaviour>;
-    type ToSwarm = dcutr::Event;
+/// Keeps closed listeners from a relay's client. libp2p-relay 0.22 forgets their reservations, and panics if the relay's answer
+/// is still on its way.
+pub(crate) fn guarded(client: relay::client::Behaviour) -> Filtered<relay::client::Behaviour> {
+    Filtered::new(client, |event| matches!(event, FromSwarm::ListenerClosed(_)))
+}
+
+impl<B: NetworkBehaviour> NetworkBehaviour for Filtered<B> {
+    type ConnectionHandler = THandler<B>;
+    type ToSwarm = B::ToSwarm;
 
     fn handle_established_inbound_connection(
         &mut self,
@@ -48,10 +57,8 @@ impl NetworkBehaviour for HolePunching {
     }
 
     fn on_swarm_event(&mut self, event: FromSwarm<'_>) {
-        match event {
-            FromSwarm::NewExternalAddrCandidate(seen)
-                if host(seen.addr).is_some_and(self.is_hidden) => {}
-            _ => self.inner.on_swarm_event(event),
+        if !(self.is_kept_from)(&event) {
+            self.inner.on_swarm_event(event);
         }
     }
 
@@ -64,7 +71,7 @@ impl NetworkBehaviour for HolePunching {
         self.inner.on_connection_handler_event(peer, id, event);
     }
 
-    fn poll(&mut self, cx: &mut Context<'_>) -> Poll<ToSwarm<dcutr::Event, THandlerInEvent<Self>>> {
+    fn poll(&mut self, cx: &mut Context<'_>) -> Poll<ToSwarm<B::ToSwarm, THandlerInEvent<Self>>> {
         self.inner.poll(cx)
     }
 }
