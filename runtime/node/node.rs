@@ -518,6 +518,9 @@ async fn sample(node: Weak<Inner>) {
         let Some(node) = node.upgrade() else { return };
         Node(Arc::clone(&node)).spaces().values().for_each(|space| space.sample(now));
         node.agents.sample(now);
+        for space in Node(Arc::clone(&node)).spaces().values() {
+            node.agents.hold_retention(space).await;
+        }
     }
 }
 

@@ -108,6 +108,29 @@ fn a_node_that_lacks_events_of_an_agent_leaves_it_to_one_that_has_them() {
 }
 
 #[test]
+fn the_log_is_kept_for_an_agent_that_is_behind_also_through_a_restart() {
+    let world = World::new();
+    let node = world.up(&[]);
+    let program = |body: &str| {
+        let head = ":- use_module(library(synod)).\n:- replicated(heard/1).\n";
+        world.program("slow.pl", &format!("{head}on(event(_, _, note(N, _))) :- {body}.\n"))
+    };
+    let options = json!({"letters": "errors", "pause_after": 1});
+    node.run_kept(&program("N < 0"), "slow", options);
+    retain(&node, "local", "1MiB");
+    note(&node, 1..=1);
+    node.wait_agent("slow", |agent| agent["state"] == "paused");
+    note(&node, 2..=MANY);
+    node.down();
+    program("assertz(heard(N))");
+    let node = world.up(&[]);
+    node.wait_query("slow", &format!("heard({MANY})"));
+    assert_eq!(node.query("slow", "heard(N)").len() as u64, MANY);
+    wait_for("the log to be cut now", || first(&node, "local") > 1);
+    node.down();
+}
+
+#[test]
 fn a_space_of_several_nodes_keeps_to_it_while_much_is_written() {
     const EVENTS: usize = 160;
     let mut group = Group::of_three();

@@ -1,17 +1,14 @@
 //! Agents as `agent list` and `status` show them.
 
 use super::Agents;
-use super::alias::prefix;
 use super::context::AgentHandle;
 use super::mailbox::MAILBOX_BYTES;
 use super::status::RunState;
-use super::task::dispatch::MAX_CURSOR_LAG;
 use std::sync::atomic::Ordering;
 use std::time::Instant;
-use synod_api::{AgentBehind, AgentInfo, REBUILD_SUFFIX, near};
-use synod_core::apply::{Agent, Effect, MAX_LETTER_BYTES, MAX_LETTERS, State};
-use synod_core::kb::Position;
-use synod_space::{Space, Unavailable};
+use synod_api::{AgentInfo, near};
+use synod_core::apply::{MAX_LETTER_BYTES, MAX_LETTERS};
+use synod_space::Unavailable;
 
 impl Agents {
     pub(super) async fn info(&self, agent: &AgentHandle) -> AgentInfo {
@@ -90,53 +87,6 @@ impl Agents {
     }
 }
 
-/// Returns the agents of a space that have not handled all of its log: those that run on no node, and those
-/// that run and are far behind.
-pub async fn agents_behind(space: &Space) -> Vec<AgentBehind> {
-    let look = space.read_state(|state| {
-        let place = |agent: &Agent| (agent.cursor, agent.holder.is_some());
-        let all = state.agents().iter().filter(|(name, _)| !is_dropped_rebuild(state, name));
-        all.map(|(name, agent)| (name.clone(), place(agent))).collect::<Vec<_>>()
-    });
-    let is_behind = |(agent, (cursor, is_held)): (String, (Position, bool))| {
-        let lag = space.feed().applied().saturating_sub(cursor.index);
-        // The cursor of a running agent follows commands that are not for it only now and then.
-        let is_behind = (!is_held || lag > MAX_CURSOR_LAG) && has_event_from(space, cursor);
-        is_behind.then_some(AgentBehind { agent, lag })
-    };
-    look.await.unwrap_or_default().into_iter().filter_map(is_behind).collect()
-}
-
-/// Warns of the agents with facts that run on no node, and whose next command this node no longer has.
-pub async fn overtaken_warnings(space: &Space) -> Vec<String> {
-    if space.has_changes_from(1) {
-        return Vec::new();
-    }
-    let look = space.read_state(|state| {
-        let idle = state.agents().iter().filter(|(name, agent)| {
-            agent.holder.is_none() && !agent.declared.is_empty() && !name.ends_with(REBUILD_SUFFIX)
-        });
-        idle.map(|(name, agent)| (name.clone(), agent.cursor.index)).collect::<Vec<_>>()
-    });
-    let idle = look.await.unwrap_or_default().into_iter();
-    let overtaken = idle.filter(|(_, next)| !space.has_changes_from(*next));
-    let warning = |(name, next): (String, u64)| {
-        format!(
-            "{name} does not run, and retention has deleted commands here that it has not handled, from index {next} on; \
-             if it is retired, run an empty file under its name once"
-        )
-    };
-    overtaken.map(warning).collect()
-}
-
-/// The space keeps the cursor of a rebuild that was given up.
-fn is_dropped_rebuild(state: &State, name: &str) -> bool {
-    name.strip_suffix(REBUILD_SUFFIX).map(prefix).is_some_and(|prefix| {
-        let mut own = state.kb().predicates().filter(|(of, _)| of.name.starts_with(&*prefix));
-        own.all(|(_, facts)| facts.is_empty())
-    })
-}
-
 /// Returns an agent's state. On a node that is out of the space no event arrives, so its task notices nothing.
 fn shown_state(agent: &AgentHandle) -> RunState {
     let run_state = agent.status.run_state();
@@ -149,19 +99,6 @@ fn shown_state(agent: &AgentHandle) -> RunState {
     }
     let why = format!("this node is no longer a member of the space {}", agent.space.name());
     RunState { state: "waiting", why: Some(why), ..run_state }
-}
-
-/// Whether there is an event at a position or after it, or the feed does not go back so far.
-fn has_event_from(space: &Space, from: Position) -> bool {
-    let Some(behind) = space.feed().changes_after(from.index.saturating_sub(1), usize::MAX) else {
-        return true;
-    };
-    behind.changes.iter().any(|change| {
-        change.effects.iter().any(|(n, effect)| {
-            let at = Position { index: change.index, n: *n };
-            matches!(effect, Effect::Emitted { .. }) && at >= from
-        })
-    })
 }
 
 /// Returns a process's resident memory in bytes.

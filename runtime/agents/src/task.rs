@@ -74,6 +74,8 @@ struct Task {
     shared_program: shared_program::SharedProgram,
     seq: u64,
     cursor: Position,
+    /// When the cursor is moved at the latest, if the agent stays idle.
+    cursor_due: Option<Instant>,
     scan: Scan,
     /// Whether `on(start)` has been handled in this epoch.
     is_started: bool,
@@ -446,6 +448,7 @@ impl Task {
                 }
                 _ = applied.changed(), if is_idle => {}
                 () = self.handle.mailbox.arrived(), if is_idle => {}
+                () = until(self.cursor_due), if is_idle => {}
                 () = until(due) => {
                     for term in self.timers.due(Instant::now()) {
                         self.handle.mailbox.put_timer(&term);

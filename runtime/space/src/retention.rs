@@ -44,6 +44,13 @@ impl Space {
         Ok(())
     }
 
+    /// Keeps the commands from an index on, whatever the retention. Nothing is removed before this was called.
+    pub fn keep_from(&self, index: u64) {
+        if self.inner.shared.set_needed_from(index) {
+            drop(self.inner.order.send(Input::Retain.into()));
+        }
+    }
+
     /// Has snapshots and log entries removed that need not be kept.
     pub(super) fn remove_old(&self) {
         drop(self.inner.apply.send(ApplyInput::SnapshotIfDue));

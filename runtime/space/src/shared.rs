@@ -86,6 +86,8 @@ pub(super) struct Shared {
     /// The number of times that the state was rebuilt.
     rebuilds: watch::Sender<u64>,
     agreed: AtomicU64,
+    /// The first index that agents still need. It is 0 until the node has said.
+    needed_from: AtomicU64,
     /// The number of messages from peers that were refused.
     refused: AtomicU64,
     /// The size of peers' frames that wait for the order thread, in bytes.
@@ -116,6 +118,7 @@ impl Shared {
             first_index: AtomicU64::new(1),
             retention: Mutex::default(),
             target_voters: AtomicUsize::new(TARGET_VOTERS),
+            needed_from: AtomicU64::new(0),
             snapshot_bytes: AtomicU64::new(SNAPSHOT_BYTES),
             proposals: Mutex::default(),
             membership: RwLock::new(Arc::new(membership)),
@@ -461,6 +464,16 @@ impl Shared {
     /// The last index at which a majority of the voters had the same state; `u64::MAX` if states are not compared.
     pub(super) fn agreed(&self) -> u64 {
         self.agreed.load(Ordering::Relaxed)
+    }
+
+    /// The last index that retention may remove.
+    pub(super) fn removable(&self) -> u64 {
+        self.agreed().min(self.needed_from.load(Ordering::Relaxed).saturating_sub(1))
+    }
+
+    /// Returns whether the index has changed.
+    pub(super) fn set_needed_from(&self, index: u64) -> bool {
+        self.needed_from.swap(index, Ordering::Relaxed) != index
     }
 
     pub(super) fn set_agreed(&self, index: u64) {

@@ -273,8 +273,8 @@ async fn set_retention(
         out.line(format_args!("this node keeps {} of {}", kept.retain, kept.space))?;
         for AgentBehind { agent, lag } in &kept.behind {
             let line = format!(
-                "{agent} has not handled the last {lag} commands: it misses those that are deleted before it \
-                 does, and gets on(gap(From, To))"
+                "{agent} has not handled the last {lag} commands: unless it runs or stands by on this node, it misses those \
+                 that are deleted before it does, and gets on(gap(From, To))"
             );
             let line = out.highlighted(&line);
             out.line(line)?;

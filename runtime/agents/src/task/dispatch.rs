@@ -2,10 +2,12 @@
 
 use super::Task;
 use crate::letters::letter_content;
+use crate::triggers::has_event_from;
 use crate::triggers::{Filter, Item, Scan};
 use bytes::Bytes;
 use std::collections::VecDeque;
 use std::sync::Arc;
+use std::time::Duration;
 use synod_core::apply::{Outcome, Refusal};
 use synod_core::command::{Command, Letter, MAX_REASON_BYTES, Record, Transaction};
 use synod_core::kb::Position;
@@ -13,6 +15,7 @@ use synod_core::subject::KeyId;
 use synod_prolog::frame::{Run, Trigger};
 use synod_space::{Ended, NotProposed, Unavailable};
 use synod_store::past::PastError;
+use tokio::time::Instant;
 
 /// Triggers of one batch, at most.
 const MAX_BATCH: usize = 256;
@@ -22,6 +25,8 @@ const BATCHES_PER_RETRY: u64 = 4;
 const MAX_DEATHS: u32 = 3;
 /// How many commands the cursor of an idle agent may be behind.
 pub(crate) const MAX_CURSOR_LAG: u64 = 8192;
+/// For how long it may be behind events that are not for the agent.
+const MAX_CURSOR_AGE: Duration = Duration::from_secs(60);
 
 impl Task {
     /// Returns the engine's next batch, or `None` if nothing waits.
@@ -151,10 +156,25 @@ impl Task {
         })
     }
 
-    /// Moves an idle agent's cursor if it is far behind, so that little is read again at the next start.
+    /// Moves an idle agent's cursor if it is far behind or has been for long, so that little is read again at the next
+    /// start, and retention need not wait.
     pub(super) async fn move_cursor(&mut self) {
-        let to = self.scan.next();
-        if !self.is_started || to.index.saturating_sub(self.cursor.index) < MAX_CURSOR_LAG {
+        let (to, now) = (self.scan.next(), Instant::now());
+        let is_old = self.cursor_due.take_if(|due| *due <= now).is_some();
+        if !self.is_started || to <= self.cursor {
+            return;
+        }
+        let is_due = match is_old {
+            // Without a quorum the commit would keep the agent from its timers and messages.
+            true => {
+                self.space.leader().leader.is_some() && has_event_from(&self.space, self.cursor)
+            }
+            false => {
+                self.cursor_due.get_or_insert(now + MAX_CURSOR_AGE);
+                to.index - self.cursor.index >= MAX_CURSOR_LAG
+            }
+        };
+        if !is_due {
             return;
         }
         let origin = self.origin(to, Record::default(), None);

@@ -113,6 +113,7 @@ impl Agents {
             begins_with_letters: false,
             watches: Watches::default(),
             watched_goals: Default::default(),
+            cursor_due: None,
             timers: Default::default(),
             scan: Scan::new(&agent, cursor),
             agent,

@@ -302,8 +302,8 @@ impl ObserverThread {
         let kept: Vec<KeptSnapshot> =
             self.kept.iter().filter(|kept| kept.raft_index <= self.snapshot).copied().collect();
         let log = &mut self.writer.log;
-        let (now, agreed) = (unix_micros(), self.shared.agreed());
-        let cut = self.shared.retention().cut(now, &kept, agreed, |index| log.bytes_after(index));
+        let (now, last) = (unix_micros(), self.shared.removable());
+        let cut = self.shared.retention().cut(now, &kept, last, |index| log.bytes_after(index));
         let Some(cut) = cut else { return };
         if kept.last().is_some_and(|oldest| oldest.index < cut.index) {
             if let Err(e) = self.snapshots.remove_before(cut.index) {

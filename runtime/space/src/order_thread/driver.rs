@@ -87,8 +87,8 @@ impl SequencerDriver for OrderDriver {
         self.shared.applied_entry()
     }
 
-    fn agreed(&self) -> u64 {
-        self.shared.agreed()
+    fn removable(&self) -> u64 {
+        self.shared.removable()
     }
 
     fn proposals<T>(&mut self, with: impl FnOnce(&mut Proposals<Pending>) -> T) -> T {

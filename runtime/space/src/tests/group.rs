@@ -516,6 +516,7 @@ async fn entries(space: &Space) -> usize {
 /// Writes, and takes snapshots, until the beginning of the logs is removed.
 async fn forget_the_past(spaces: &[&Space]) {
     for space in spaces {
+        space.keep_from(u64::MAX);
         let retained = (*space).clone();
         let retain = move || retained.retain(Retention::Bytes(0));
         tokio::task::spawn_blocking(retain).await.unwrap().unwrap();

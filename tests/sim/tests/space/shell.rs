@@ -185,7 +185,7 @@ impl SequencerDriver for Shell {
         self.applied
     }
 
-    fn agreed(&self) -> u64 {
+    fn removable(&self) -> u64 {
         self.agreed
     }
 

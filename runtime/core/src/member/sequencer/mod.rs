@@ -54,8 +54,8 @@ pub trait SequencerDriver: Sized {
     fn membership(&self) -> Arc<Membership>;
     /// The last entry of Raft's log that has been applied.
     fn applied(&self) -> u64;
-    /// The last index at which the voters agreed with this node's state.
-    fn agreed(&self) -> u64;
+    /// The last index that retention may remove. The voters have agreed with this node's state there or later.
+    fn removable(&self) -> u64;
     /// Passes this node's pending proposals to a function.
     fn proposals<T>(&mut self, with: impl FnOnce(&mut Proposals<Self::Pending>) -> T) -> T;
 
