@@ -33,6 +33,10 @@ note_order(Term, File, From) :-
 %
 % Module is the program's.
 report_surprises(Program) :-
+    clash(Program, File, From, To, Name, Arity),
+    host_do(problem(error, File, From, To, clash(Name, Arity))),
+    fail.
+report_surprises(Program) :-
     surprise(Program, File, From, To, What),
     \+ told(File, What),
     assertz(told(File, What)),
@@ -41,6 +45,17 @@ report_surprises(Program) :-
     host_do(problem(warning, File, From, To, What)),
     fail.
 report_surprises(_).
+
+% A module would read a dynamic predicate of its own, and its writes would change the facts of the space.
+clash(Program, File, From, To, Name, Arity) :-
+    synod_check:directive(File, From, To, dynamic(PIs)),
+    synod_check:pi_of(PIs, Name/Arity),
+    synod:replicated_pi(Name, Arity),
+    module_of(File, Program, Module),
+    \+ synod:imported(Name, Arity, Module),
+    once(( synod:prepared(Module) ; synod:prepared(user) )),
+    once(synod_calls:called(_, _, File, [], Name, Arity, _)),
+    once(( added(File, _, _, Name, Arity) ; synod_calls:cleared(File, Name, Arity) )).
 
 % Clauses of a predicate that is not declared at all. The check pass reports those that are declared as dynamic.
 surprise(_, File, From, To, undeclared(Name, Arity)) :-

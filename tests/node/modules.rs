@@ -100,3 +100,23 @@ fn an_agent_that_a_module_has_paused_goes_on_when_its_program_names_the_mended_v
     assert_eq!(node.query("asks", "asked(N, 2)"), ["N = 1", "N = 2", "N = 3"]);
     node.down();
 }
+
+#[test]
+fn a_dynamic_predicate_of_a_module_does_not_overwrite_facts_of_its_name() {
+    let world = World::new();
+    let _node = world.up(&[]);
+    let main = ":- use_module(library(synod)).\n:- use_module(util).\n:- replicated(item/1).\n";
+    let main = world.program("main.pl", main);
+    let run = |declaration: &str| {
+        let body = "scratch :- retractall(item(_)), assertz(item(tmp)), item(_).";
+        world
+            .program("util.pl", &format!(":- module(util, [scratch/0]).\n{declaration}\n{body}\n"));
+        world.run(["run", "--detach", &main])
+    };
+    let own = run(":- dynamic(item/1).");
+    assert!(
+        own.code == 2 && own.stderr.contains("util.pl:2:12: item/1 is dynamic here"),
+        "{own:?}"
+    );
+    assert_eq!(run(":- use_module(library(synod)).\n:- replicated(item/1).").code, 0);
+}

@@ -512,9 +512,11 @@ fn files_that_are_used_are_checked_too() {
 fn a_module_that_does_not_declare_the_facts_that_it_uses_is_warned_of() {
     let program = ":- use_module(library(synod)).\n:- use_module(kept).\n:- replicated(item/1).\n";
     let declared = ":- use_module(library(synod)). :- replicated(item/1).";
-    for declaration in [":- dynamic(item/1).", "", declared] {
+    // One that writes to a dynamic predicate of that name, too, does not load.
+    let (reads, writes) = ("item(X)", "assertz(item(X))");
+    for (declaration, put) in [(":- dynamic(item/1).", reads), ("", writes), (declared, writes)] {
         let module = format!(
-            ":- module(kept, [put/1, has/1]).\n{declaration}\nhas(X) :- item(X).\nput(X) :- assertz(item(X)).\n"
+            ":- module(kept, [put/1, has/1]).\n{declaration}\nhas(X) :- item(X).\nput(X) :- {put}.\n"
         );
         let options = Options { files: vec![("kept.pl", module.into())], ..Options::side() };
         let mut node = Node::launch(program, options);
