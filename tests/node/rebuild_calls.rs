@@ -170,3 +170,16 @@ fn totals_by_the_facts_of_now_do_not_replace_those_of_their_time_unasked() {
     assert!(!world.run(["space", "retain", "local", "1MiB"]).stderr.contains("sales.rebuild"));
     node.down();
 }
+
+#[test]
+fn facts_by_the_clock_of_now_do_not_replace_those_of_their_time_unasked() {
+    let world = World::new();
+    let program = ":- use_module(library(synod)).\n:- use_module(library(swi)).\n:- replicated(paid/2).\n\
+                   on(event(_, _, pay(N))) :- get_time(T), assertz(paid(N, T)).\n";
+    let node = world.up_with("till", program);
+    node.broadcast("pay(1)");
+    node.wait_query("till", "paid(1, _)");
+    let swap = world.run(["rebuild", "till", &world.program("same.pl", program), "--swap"]);
+    assert!(swap.code == 2 && swap.stderr.contains("get_time/1 as it is now"), "{swap:?}");
+    node.down();
+}

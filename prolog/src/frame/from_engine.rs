@@ -24,6 +24,8 @@ wire_enum! {
             events: Option<Vec<String>>,
             /// The predicates that its text asserts or retracts, each as `name/arity`.
             written: Vec<String>,
+            /// The predicates for the time and for chance that it calls.
+            impure: Vec<String>,
             /// The predicates that can be called from elsewhere; none if all can be.
             exports: Vec<Export>,
             /// The files that an agent's engine has read.

@@ -133,6 +133,7 @@ fn samples() -> (Vec<ToEngine>, Vec<FromEngine>) {
             datagrams: true,
             events: Some(vec!["open/1".into()]),
             written: vec!["a/2".into()],
+            impure: vec!["get_time/1".into()],
             exports: vec![Export {
                 predicate: "book/2".into(),
                 about: "the books".into(),

@@ -29,6 +29,8 @@ pub(crate) struct Loaded {
     pub(super) events: Option<Vec<String>>,
     /// The predicates that its text asserts or retracts, each as `name/arity`.
     pub(super) written: Vec<String>,
+    /// The predicates for the time and for chance that it calls.
+    pub(super) impure: Vec<String>,
     pub(super) exports: Vec<frame::Export>,
     /// The files that its engine has read.
     pub(super) files: Arc<[frame::SourceFile]>,

@@ -16,6 +16,8 @@ pub(super) const WHY: &str = "the calls of a rebuild may only read, from agents 
 pub(super) struct Doubts {
     /// The other agents that it has called.
     pub(super) called: BTreeSet<String>,
+    /// The predicates for the time and for chance that its text calls.
+    pub(super) impure: Vec<String>,
     /// The agents to which calls were refused.
     pub(super) refused: BTreeSet<String>,
     /// The shared predicates to which writes were held back.

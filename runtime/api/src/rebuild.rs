@@ -50,7 +50,7 @@ pub struct RebuildInfo {
     /// The events for which the agent has sent nothing yet and the rebuild would not, in words.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub unsent: Vec<String>,
-    /// The shared predicates that it declares and the agents that it has called: it sees them as they are now.
+    /// The shared predicates that it declares, and the agents and clocks that it calls: it sees them as they are now.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub read_now: Vec<String>,
     /// The agents to which calls were refused: these would change something, or the agent does not run on this node.

@@ -42,6 +42,8 @@ pub(super) struct Loading {
     pub(super) events: Option<Vec<String>>,
     /// The predicates that its text asserts or retracts, each as `name/arity`.
     pub(super) written: Vec<String>,
+    /// The predicates for the time and for chance that the program calls.
+    pub(super) impure: Vec<String>,
     /// The facts and events whose arguments name subjects.
     subjects: Vec<Declaration>,
     problems: Vec<Problem>,
@@ -96,6 +98,10 @@ impl Loading {
             ("no_fact", _) => near::no_fact(&name, arity, &self.names),
             ("undeclared", _) => near::undeclared(&name, arity, &self.names),
             ("unshared", _) => near::unshared(&name, arity),
+            ("clash", _) => format!(
+                "{name}/{arity} is dynamic here and replicated in another module, so what this one writes would change the \
+                 facts of the space: give it another name, or declare it as replicated here, too"
+            ),
             ("no_trigger", _) => near::no_trigger(&name, arity),
             ("second_handler", _) => format!(
                 "this clause of on({name}) runs only if the one before fails: put all that is to happen into one"
@@ -337,6 +343,7 @@ impl Host {
             datagrams: self.loading.datagrams,
             events: self.loading.events.take(),
             written: std::mem::take(&mut self.loading.written),
+            impure: std::mem::take(&mut self.loading.impure),
             exports,
             files: std::mem::take(&mut self.loading.files),
             warnings: self.loading.take_warnings(),

@@ -186,6 +186,7 @@ impl Host {
             "print_loaded" => self.print_loaded(),
             "events" => self.loading.events = Some(indicator_texts(arg)),
             "written" => self.loading.written = indicator_texts(arg),
+            "impure" => self.loading.impure = indicator_texts(arg),
             "names" => self.loading.names = indicators(arg),
             "own_rules" => self.loading.callers.own.rules.extend(indicators(arg)),
             "own_facts" => self.loading.callers.own.facts.extend(indicators(arg)),

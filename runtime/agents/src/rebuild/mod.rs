@@ -128,7 +128,7 @@ impl Agents {
             None => Default::default(),
         };
         let doubts = rebuild.as_ref().map(|it| it.status.doubts().clone()).unwrap_or_default();
-        read_now.extend(doubts.called);
+        read_now.extend(doubts.called.into_iter().chain(doubts.impure));
         let first_letter = match &rebuild {
             Some(rebuild) => self.first_erring_letter(name, rebuild).await?,
             None => None,

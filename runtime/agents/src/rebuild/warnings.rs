@@ -175,7 +175,10 @@ fn of_calls(rebuild: &AgentHandle) -> Vec<String> {
     let answered = doubts.called.difference(&doubts.refused).map(|agent| {
         format!("it has called {agent}, which answers by the facts of now, not of the event's time")
     });
-    refused.chain(answered).collect()
+    let impure = doubts.impure.iter().map(|predicate| {
+        format!("it calls {predicate}, which answers otherwise now than at the event's time")
+    });
+    refused.chain(answered).chain(impure).collect()
 }
 
 fn of_failures(rebuild: &AgentHandle) -> Option<String> {

@@ -161,6 +161,7 @@ impl Task {
     pub(super) fn show_program(&self) {
         self.handle.side_engines.set_accepted(&self.claimed.files);
         self.status().set_events(self.claimed.events.clone());
+        self.status().doubts().impure.clone_from(&self.claimed.impure);
         self.status().set_exports(self.claimed.exports.clone());
     }
 
