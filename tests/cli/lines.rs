@@ -275,3 +275,20 @@ fn the_events_of_two_spaces_are_merged_by_time() {
     node.down();
     assert_eq!(json_lines(&world.run_ok(merge)), merged);
 }
+
+#[test]
+fn a_mark_is_not_taken_for_that_of_another_session_with_its_number() {
+    let [first, second] = [(); 2].map(|()| World::new());
+    let file = first.path().join("ticks.txt");
+    std::fs::write(&file, "tick\n".repeat(1000)).unwrap();
+    let args = ["broadcast", "--lines", text(&file)];
+    let [_first, _second] = [first.up(&[]), second.up(&[])];
+    let said: Vec<String> = first.run(args).stderr.lines().map(str::to_owned).collect();
+    second.run_ok(["broadcast", "other"]);
+    let resumed = second.run(args.into_iter().chain(["--resume", &mark(&said)]));
+    assert!(
+        resumed.code == 2 && resumed.stderr.contains("does not have the session"),
+        "{resumed:?}"
+    );
+    assert!(!second.run_ok(["log", "show"]).contains("tick"));
+}

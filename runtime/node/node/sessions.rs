@@ -23,6 +23,15 @@ impl Node {
         open(&self.space(space)?, label).await
     }
 
+    /// Refuses a session whose proof is not that of the open one with its number.
+    pub async fn check_session(
+        &self,
+        space: Option<&str>,
+        once: Option<Once>,
+    ) -> Result<(), ErrorBody> {
+        check(&self.space(space)?, once).await
+    }
+
     /// Checks the proof of a transaction, and names the space for which it holds: in another one, the same number is
     /// somebody else's.
     pub(super) async fn keep_to_session(&self, goal: &mut GoalRequest) -> Result<(), ErrorBody> {

@@ -42,7 +42,6 @@
 mod exchange;
 mod wire;
 
-use super::handler::InSpace;
 use crate::node::Node;
 use axum::body::Body;
 use axum::extract::rejection::QueryRejection;
@@ -50,19 +49,31 @@ use axum::extract::{Query, State};
 use axum::http::header::CONTENT_TYPE;
 use axum::response::{IntoResponse, Response};
 use exchange::Exchange;
+use serde::Deserialize;
 pub use synod_api::MAX_IN_FLIGHT;
+use synod_api::{Once, Proof};
 use synod_capability::ApiError;
 
 /// Maximum size of a proposal's draft.
 pub const MAX_DRAFT_BYTES: usize = synod_core::command::MAX_COMMAND_BYTES;
 
+#[derive(Deserialize)]
+pub(super) struct ProposeQuery {
+    space: Option<String>,
+    /// A session that has to be open, and its proof.
+    session: Option<u64>,
+    proof: Option<Proof>,
+}
+
 /// Begins a stream, which is the body of the response.
 pub(super) async fn propose(
     State(node): State<Node>,
-    query: Result<Query<InSpace>, QueryRejection>,
+    query: Result<Query<ProposeQuery>, QueryRejection>,
     requests: Body,
 ) -> Result<Response, ApiError> {
-    let Query(InSpace { space }) = query?;
+    let Query(ProposeQuery { space, session, proof }) = query?;
+    let once = session.map(|session| Once { session, seq: 0, acked: 0, proof });
+    node.check_session(space.as_deref(), once).await?;
     let proposer = node.proposer(space.as_deref())?;
     let answers = Body::new(Exchange::new(requests, proposer));
     Ok(([(CONTENT_TYPE, "application/cbor-seq")], answers).into_response())

@@ -2,8 +2,8 @@
 //!
 //! The whole file is checked before anything is sent. Then its events go out in groups, each of which is one transaction
 //! with a number of the same session. Whatever fails, the command names the lines that are committed and prints a mark
-//! with the session, the next number and a checksum of the events: the same command with this mark sends the rest, and
-//! nothing twice.
+//! with the session, its first number and a checksum of the events: the same command with this mark sends the rest, and
+//! nothing twice. It offers all groups of the session again, since only the space knows which it still has.
 
 use super::super::last_index::LastIndex;
 use super::super::rows::{Format, ReadError, Rows, Template};
@@ -19,7 +19,7 @@ use std::io::Read;
 use std::path::{Path, PathBuf};
 use std::str::FromStr;
 use std::time::Duration;
-use synod_api::Once;
+use synod_api::{Once, Proof};
 use synod_cli::{Client, Failure, Global, Progress, Signals, Verdict, say, units};
 use synod_core::term::Term;
 
@@ -63,20 +63,23 @@ pub(super) struct LineArgs {
     resume: Option<Mark>,
 }
 
-/// A place between two groups of a file.
+/// The session that sends a file from one of its groups on.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct Mark {
     /// 0 if another one has to be opened.
     session: u64,
-    /// The number of the next group, which is also its place in the file, from 1.
+    /// The number of its first group, which is also its place in the file, from 1.
     seq: u64,
     /// Of all events of the file.
     checksum: u32,
+    /// Tells the session from one that has its number in a restored or another space.
+    proof: Option<Proof>,
 }
 
 impl fmt::Display for Mark {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}-{}-{:08x}", self.session, self.seq, self.checksum)
+        write!(f, "{}-{}-{:08x}", self.session, self.seq, self.checksum)?;
+        self.proof.map_or(Ok(()), |proof| write!(f, "-{}", String::from(proof)))
     }
 }
 
@@ -93,6 +96,7 @@ impl FromStr for Mark {
             session: session.parse().map_err(wrong)?,
             seq: seq.parse().map_err(wrong)?,
             checksum: u32::from_str_radix(checksum, 16).map_err(wrong)?,
+            proof: next().ok().map(|text| text.to_owned().try_into()).transpose().or(Err(WRONG))?,
         })
     }
 }
@@ -152,7 +156,7 @@ impl LineArgs {
         let client = global.client()?;
         let info = space.find(&client).await?;
         let mut last_index = LastIndex::load(global, &info);
-        let mut mark = match self.resume {
+        let mark = match self.resume {
             Some(mark) if mark.checksum != checksum => {
                 return Err(Failure::error(format!(
                     "{}: these are not the events that the mark is of: resume with the same file and the same flags",
@@ -161,8 +165,8 @@ impl LineArgs {
             }
             Some(mark) if mark.session > 0 => mark,
             resumed => {
-                let Once { session, .. } = open_session(&client, &space, label).await?;
-                Mark { session, seq: resumed.map_or(FIRST_SEQ, |mark| mark.seq), checksum }
+                let Once { session, proof, .. } = open_session(&client, &space, label).await?;
+                Mark { session, seq: resumed.map_or(FIRST_SEQ, |mark| mark.seq), checksum, proof }
             }
         };
         let is_behind = self.resume.is_some_and(|mark| mark.session > 0);
@@ -176,12 +180,11 @@ impl LineArgs {
         let (mut events, mut index, mut done) = (0, 0, None);
         for (seq, group) in (FIRST_SEQ..).zip(groups(&rows)) {
             if seq >= mark.seq {
-                mark.seq = seq;
                 let sent = tokio::select! {
-                    sent = sender.send(mark, &group) => sent,
+                    sent = sender.send(mark, seq, &group) => sent,
                     () = signals.next() => Err(Stop::Unknown(Failure::error("stopped"))),
                 };
-                if let Some(at) = sent.map_err(|stop| stop.told(file, done, &group, mark))? {
+                if let Some(at) = sent.map_err(|stop| stop.told(file, done, (seq, &group), mark))? {
                     index = at;
                     last_index.update(index);
                     progress.at(index);
@@ -225,18 +228,20 @@ enum Stop {
 
 impl Sender<'_> {
     /// Returns the index of the group, or `None` if an earlier command has committed it and gone on.
-    async fn send(&mut self, mark: Mark, group: &Group) -> Result<Option<u64>, Stop> {
+    async fn send(&mut self, mark: Mark, seq: u64, group: &Group) -> Result<Option<u64>, Stop> {
         let not_sent = if self.is_behind { Stop::Unknown } else { Stop::NotSent };
         let mut why = String::new();
         for _ in 0..RETRIES {
             let proposals = match &mut self.open {
                 Some(proposals) => proposals,
                 None => {
-                    let opened = Proposals::open(self.client, self.space, mark.session).await;
-                    self.open.insert(opened.map_err(not_sent)?)
+                    let proof = mark.proof.filter(|_| self.is_behind);
+                    let opened =
+                        Proposals::open(self.client, self.space, mark.session, proof).await;
+                    self.open.insert(opened.map_err(not_sent)?.ok_or(Stop::Forgotten)?)
                 }
             };
-            match proposals.propose(mark.seq, &group.events).await.map_err(Stop::Unknown)? {
+            match proposals.propose(seq, &group.events).await.map_err(Stop::Unknown)? {
                 Answer::Committed(index) => {
                     self.is_behind = false;
                     return Ok(Some(index));
@@ -255,7 +260,14 @@ impl Sender<'_> {
 
 impl Stop {
     /// Says which lines are committed, and how to go on.
-    fn told(self, file: &Path, done: Option<(usize, usize)>, next: &Group, mark: Mark) -> Failure {
+    fn told(
+        self,
+        file: &Path,
+        done: Option<(usize, usize)>,
+        (seq, next): (u64, &Group),
+        mark: Mark,
+    ) -> Failure {
+        let fresh = Mark { session: 0, seq, proof: None, ..mark };
         let committed = match done {
             Some((first, last)) => format!("lines {first} to {last} are committed"),
             None => "no line is committed".to_owned(),
@@ -265,20 +277,19 @@ impl Stop {
             Self::NotSent(failure) => (failure, "the rest is not".to_owned(), mark),
             Self::Refused(why) => {
                 // The number is used up. Another session has its own.
-                let mark = Mark { session: 0, ..mark };
-                (Failure::error(format!("refused: {why}")), "the rest is not".to_owned(), mark)
+                (Failure::error(format!("refused: {why}")), "the rest is not".to_owned(), fresh)
             }
             Self::Unknown(failure) => {
                 (failure, format!("lines {first} to {last} may be, and the rest is not"), mark)
             }
             Self::Forgotten => {
-                let (file, mark) = (file.display(), Mark { session: 0, ..mark });
+                let file = file.display();
                 let line = format!(
-                    "{file}: the space no longer has the session of the mark; {committed}, and those from line {first} on \
-                     may be"
+                    "{file}: the space does not have the session of the mark, as after a restore or a long time; lines from \
+                     {first} on may be committed"
                 );
                 let advice = format!(
-                    "if `synod log show` has none of them, add this to the same command: --resume {mark}"
+                    "if `synod log show` has none of them, add this to the same command: --resume {fresh}"
                 );
                 return Failure::Error { line, details: vec![advice] };
             }
@@ -373,10 +384,12 @@ mod tests {
 
     #[test]
     fn marks_are_read_as_they_are_printed() {
-        let mark = Mark { session: 12, seq: 3, checksum: 0x12_abcd };
+        let mark = Mark { session: 12, seq: 3, checksum: 0x12_abcd, proof: None };
+        let proven = Mark { proof: Some(Proof([7; 16])), ..mark };
+        assert_eq!(proven.to_string().parse(), Ok(proven));
         assert_eq!(mark.to_string(), "12-3-0012abcd");
         assert_eq!(mark.to_string().parse(), Ok(mark));
-        for wrong in ["", "12-3", "12-3-x", "a-3-1"] {
+        for wrong in ["", "12-3", "12-3-x", "a-3-1", "12-3-1-x"] {
             assert!(wrong.parse::<Mark>().is_err(), "{wrong}");
         }
     }

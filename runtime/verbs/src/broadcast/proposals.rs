@@ -4,7 +4,8 @@ use super::super::space_arg::SpaceArg;
 use bytes::{Buf, Bytes, BytesMut};
 use http_body_util::BodyExt;
 use hyper::body::Incoming;
-use synod_cli::{Client, Failure, growing_body};
+use synod_api::Proof;
+use synod_cli::{CallError, Client, Failure, growing_body};
 use synod_core::cbor::{Error, ErrorKind, Reader, Writer};
 use synod_core::command::Op;
 use synod_core::transaction::Draft;
@@ -32,21 +33,30 @@ pub(super) struct Proposals {
 }
 
 impl Proposals {
+    /// Returns `None` if the space has no session with this proof.
     pub(super) async fn open(
         client: &Client,
         space: &SpaceArg,
         session: u64,
-    ) -> Result<Self, Failure> {
+        proof: Option<Proof>,
+    ) -> Result<Option<Self>, Failure> {
         let (requests, body) = unbounded_channel();
         let mut hello = Writer::new();
         hello.array(1).uint(session);
         // `body` still holds the receiver.
         drop(requests.send(hello.into_vec().into()));
-        let path = format!("/v1/propose{}", space.as_query());
-        let reply = client.post_stream(&path, growing_body(body)).await?;
+        let mut path = format!("/v1/propose{}", space.as_query());
+        if let Some(proof) = proof {
+            let between = if path.contains('?') { '&' } else { '?' };
+            path += &format!("{between}session={session}&proof={}", String::from(proof));
+        }
+        let reply = match client.post_stream(&path, growing_body(body)).await {
+            Err(CallError::ErrorReply(error)) if error.code == "refused" => return Ok(None),
+            reply => reply?,
+        };
         let mut opened = Self { requests, answers: reply.into_body(), received: BytesMut::new() };
         opened.receive(|r| r.array_of(2).and_then(|()| Ok((r.uint()?, r.uint()?)))).await?;
-        Ok(opened)
+        Ok(Some(opened))
     }
 
     /// Proposes a transaction that emits these events, and waits until it has ended.
