@@ -70,6 +70,15 @@ fn the_others_in_a_batch_reach_an_agent_that_is_behind() {
 }
 
 #[test]
+fn a_subject_is_found_inside_the_arguments_of_other_facts() {
+    let world = World::new();
+    let node = world.up_with("registry", &format!("{REGISTRY}:- replicated(note/1).\n"));
+    world.run_ok(["transact", "assertz(note(mail(erika, hello)))"]);
+    assert_eq!(node.post("/v1/forget", &json!({"subject": "erika"}))["others"], json!(["note/1"]));
+    node.down();
+}
+
+#[test]
 fn a_member_that_is_behind_destroys_the_newest_key_of_a_subject() {
     let group = Group::of_three_with("registry", REGISTRY);
     let behind = &group.places[group.follower()];

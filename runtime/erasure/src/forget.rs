@@ -65,9 +65,9 @@ pub(crate) async fn forget(space: &Space, subject: Term) -> Result<Forgotten, Er
     let found = space.read_state(move |state| Letters::find(state, &left, &subject)).await;
     let found = found.ok_or_else(stopping)?;
     let letters = found.drop_from(space).await?;
-    let unsealed = search_log(space, plain).await?;
+    let unsealed = search_log(space, plain.clone()).await?;
     let described =
-        space.read_state(move |state| (sealed_since(state), traces.others(state))).await;
+        space.read_state(move |state| (sealed_since(state), traces.others(state, &plain))).await;
     let (sealed_since, others) = described.ok_or_else(stopping)?;
     let sealed_since = if is_first(space, sealed_since).await { 1 } else { sealed_since };
     Ok(Forgotten {
@@ -254,14 +254,14 @@ impl Traces {
         found
     }
 
-    /// Returns the predicates that name no subjects and have an argument that is this one.
-    fn others(&self, state: &State) -> Vec<String> {
+    /// Returns the predicates that name no subjects and have this one in a fact.
+    fn others(&self, state: &State, subject: &Plain) -> Vec<String> {
         let declared: BTreeSet<&Indicator> = self.predicates.iter().map(|(of, _)| of).collect();
         let others = state.kb().predicates().filter(|(of, _)| !declared.contains(of));
         let others = others.filter(|(of, _)| !matches!(&*of.name, DECLARED | FORGOTTEN | KEYS));
         let with_subject = others.filter(|(_, facts)| {
             let mut facts = facts.facts_after(None);
-            facts.any(|(_, fact)| shape::arguments(&fact.bytes).any(|arg| arg == self.plain))
+            facts.any(|(_, fact)| subject.is_in(&fact.bytes))
         });
         with_subject.map(|(of, _)| of.to_string()).collect()
     }
