@@ -4,10 +4,11 @@
 %
 % Declares the predicates that can be called from elsewhere: by other agents (`Agent::Goal`, `remote/3`,
 % `use_module(remote(Agent), PIs)`) and by other nodes. PIs is a predicate indicator, or a list or comma sequence of
-% them. Such a goal may combine them with `,`, `;`, `->` and `\+`, and test and compare terms. Everything else, such as
-% module qualification and meta-calls, is permission_error(call, remote, PI). Without this declaration every member of
-% the space can call every predicate; `exported([])` leaves them only `true/0`. The node's own clients are never
-% restricted. `synod agent exports` lists the predicates, with the comments before their first clauses.
+% them. Such a goal may combine them with `,`, `;`, `->` and `\+`, and test and compare terms, but has to call one of them.
+% Everything else, such as module qualification and meta-calls, is permission_error(call, remote, PI). Without this
+% declaration every member of the space can call every predicate; `exported([])` leaves them only `true/0`.
+% The node's own clients are never restricted. `synod agent exports` lists the predicates on the agent's node, with the
+% comments before their first clauses.
 
 %% :- exported(+PIs, +Options).
 %

@@ -168,10 +168,20 @@ property(Head0, Property) :-
     (   ( nonvar(Head0), Head0 = _:Head -> true ; Head = Head0 ),
         callable(Head),
         replicated_head(Head) ->
-        Property = (dynamic)
+        fact_property(Property, Head)
     ;   Property == built_in, synod_imports:is_provided(Head0) -> true
     ;   predicate_property(Head0, Property)
     ).
+
+fact_property(Property, Head) :-
+    nonvar(Property),
+    Property = number_of_clauses(Count),
+    !,
+    functor(Head, Name, Arity),
+    functor(Any, Name, Arity),
+    findall(x, fact(Any), All),
+    length(All, Count).
+fact_property((dynamic), _).
 
 % abolish(+Module, @PI): abolish/1.
 abolish(Module, PI0) :-

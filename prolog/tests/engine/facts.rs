@@ -286,6 +286,7 @@ fn large_enumerations_come_in_pages() {
         all(&mut node, "findall(X, q(3, X), L), length(L, N), L = []"),
         Vec::<String>::new()
     );
+    assert_eq!(all(&mut node, "predicate_property(q(1, _), number_of_clauses(N))"), ["N = 5000"]);
     // Thousands of enumerations may be cut.
     let goal = "findall(X, ( q(_, Y), Y < 3000, once(q(X, _)) ), L), length(L, N)";
     assert!(all(&mut node, goal)[0].ends_with("N = 3000"));
