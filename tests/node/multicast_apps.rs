@@ -89,6 +89,11 @@ fn an_answer_of_mdns_names_its_host_and_not_the_one_that_asks() {
     let SocketAddr::V4(from) = from else { panic!("{from}") };
     assert_eq!(answer, [&head[..], &from.ip().octets()].concat());
     assert_ne!(from.ip().octets(), [127, 0, 0, 1]);
+    // An answer comes from the port of mDNS, although a program here has that.
+    let other = hosts.socket(1, "127.0.0.1:5353");
+    other.send_to(&answer, group).unwrap();
+    let (heard, from) = receive(&responder);
+    assert_eq!((heard, from.ip().is_loopback(), from.port()), (answer, true, 5353));
 }
 
 /// Answers searches by unicast, as devices do.

@@ -25,7 +25,7 @@ use synod_udp_shim::network::{Captured, Foreign, Injector};
 use synod_udp_shim::tunnel::segment::{Beacon, Segment};
 use synod_udp_shim::tunnel::{
     Answer, Arrival, Carried, Frame, FrameWriter, Head, Ports, Reason, StandIn, Tunnel,
-    TunnelCounters, without_loopback,
+    TunnelCounters, needs_its_port, without_loopback,
 };
 use tokio::runtime::Handle;
 use tokio::sync::watch;
@@ -292,7 +292,7 @@ impl Shared {
                 }
                 match state.sockets.get(&delivery.stand_in) {
                     Some(found) => {
-                        deliveries.push((Arc::clone(&found.socket), delivery.to, carried.bytes));
+                        deliveries.push((self.sender(found, carried), delivery.to, carried.bytes));
                     }
                     None => state.tunnel.count_drops(Reason::Undelivered, 1),
                 }
@@ -334,6 +334,17 @@ impl Shared {
         let receive = receive::replies(Arc::downgrade(self), stand_in, inbound);
         let receiver = tokio::spawn(receive).abort_handle();
         Ok(StandInSocket { socket: Arc::new(socket), port, receiver })
+    }
+
+    /// Returns the socket from which a stand-in sends a datagram.
+    fn sender(&self, stand_in: &StandInSocket, carried: &Carried<'_>) -> Arc<UdpSocket> {
+        let port = carried.source.port();
+        let at_port = || {
+            let address = stand_in.socket.local_addr().ok()?.ip();
+            self.injector.sender_at(SocketAddr::new(address, port)).ok().map(Arc::new)
+        };
+        let is_needed = stand_in.port != port && needs_its_port(carried.source, carried.bytes);
+        is_needed.then(at_port).flatten().unwrap_or_else(|| Arc::clone(&stand_in.socket))
     }
 
     /// Sends captured datagrams to the peers: those to groups, and replies to sources on other hosts. A batch is either

@@ -147,10 +147,22 @@ impl Injector {
         // Set after binding: no other stand-in can have this address, but applications that start later can bind its
         // port on all addresses, if they share it.
         socket.set_reuse_address(true)?;
-        socket.set_multicast_if_v4(&Ipv4Addr::LOCALHOST)?;
-        socket.set_multicast_ttl_v4(u32::from(self.ttl))?;
         // The system may shorten it.
         socket.set_recv_buffer_size(RECEIVE_BUFFER_BYTES)?;
+        self.sending_on_lo(socket)
+    }
+
+    /// Opens a socket that only sends, from a stand-in's address and a port that applications of this host share.
+    pub fn sender_at(&self, address: SocketAddr) -> io::Result<UdpSocket> {
+        let socket = Socket::new(Domain::IPV4, Type::DGRAM.nonblocking(), Some(Protocol::UDP))?;
+        socket.set_reuse_address(true)?;
+        socket.bind(&address.into())?;
+        self.sending_on_lo(socket)
+    }
+
+    fn sending_on_lo(&self, socket: Socket) -> io::Result<UdpSocket> {
+        socket.set_multicast_if_v4(&Ipv4Addr::LOCALHOST)?;
+        socket.set_multicast_ttl_v4(u32::from(self.ttl))?;
         Ok(socket.into())
     }
 }

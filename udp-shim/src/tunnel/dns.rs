@@ -1,14 +1,12 @@
-//! Loopback addresses in answers of mDNS and LLMNR, which are the only content that a tunnel changes.
-//!
-//! A question from a stand-in arrives on `lo`, and responders answer with the addresses of that interface. On the asking
-//! host these would mean that host itself.
+//! Answers of mDNS and LLMNR, which are the only content that a tunnel looks at.
 
 use std::borrow::Cow;
 use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::ops::Range;
 
 /// The ports of mDNS (RFC 6762) and LLMNR (RFC 4795).
-const PORTS: [u16; 2] = [5353, 5355];
+const PORTS: [u16; 2] = [MDNS, 5355];
+const MDNS: u16 = 5353;
 /// The format is that of RFC 1035, section 4.1.
 const HEADER_BYTES: usize = 12;
 const IS_RESPONSE: u8 = 0x80;
@@ -16,7 +14,15 @@ const POINTER: u8 = 0xc0;
 const A: u16 = 1;
 const AAAA: u16 = 28;
 
+/// Whether a datagram is an answer of mDNS, which is ignored unless it comes from its source's port (RFC 6762, section 6).
+pub fn needs_its_port(source: SocketAddr, bytes: &[u8]) -> bool {
+    source.port() == MDNS && records(bytes).is_some()
+}
+
 /// Returns a datagram, with the address of its source in the place of loopback addresses if it is such an answer.
+///
+/// A question from a stand-in arrives on `lo`, and responders answer with the addresses of that interface. On the asking
+/// host these would mean that host itself.
 pub fn without_loopback(source: SocketAddr, bytes: &[u8]) -> Cow<'_, [u8]> {
     let mut datagram = Cow::Borrowed(bytes);
     let SocketAddr::V4(source) = source else { return datagram };

@@ -32,7 +32,7 @@ mod usage;
 pub use address::{is_virtual, virtual_address};
 pub use counters::{Reason, Traffic, TunnelCounters};
 pub use dedup::WINDOW;
-pub use dns::without_loopback;
+pub use dns::{needs_its_port, without_loopback};
 pub use flows::MAX_FLOWS;
 pub use frame::{
     Carried, Frame, FrameError, FrameWriter, Head, MAX_FRAME_BYTES, MAX_FRAME_DATAGRAMS,
