@@ -180,7 +180,7 @@ fact_property(Property, Head) :-
     functor(Head, Name, Arity),
     functor(Any, Name, Arity),
     findall(x, fact(Any), All),
-    length(All, Count).
+    lists:length(All, Count).
 fact_property((dynamic), _).
 
 % abolish(+Module, @PI): abolish/1.
