@@ -51,7 +51,9 @@ fn all_capabilities_work_together_and_every_count_agrees() {
     // The new program also counts grams, of all that was ever sold.
     let weighing = source("tally.pl").replace("grams(Item, _)", "grams(Item, G), add(grams, G)");
     let program = shop.world(KILLED).program("weighing.pl", &weighing);
-    let mut swap = shop.command(KILLED, &["rebuild", "tally", &program, "--swap"]);
+    // It asks the catalog of now, so somebody has to accept its facts.
+    shop.run(KILLED, &["rebuild", "tally", &program]);
+    let mut swap = shop.command(KILLED, &["rebuild", "accept", "tally"]);
     swap.arg("--json");
     let mut swap = Process::start(swap, true);
     shop.sell(RESTORED);
