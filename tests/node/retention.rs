@@ -115,6 +115,9 @@ fn the_log_is_kept_for_an_agent_that_is_behind_also_through_a_restart() {
         let head = ":- use_module(library(synod)).\n:- replicated(heard/1).\n";
         world.program("slow.pl", &format!("{head}on(event(_, _, note(N, _))) :- {body}.\n"))
     };
+    // Nothing is kept for one that has ended by itself.
+    let once = ":- use_module(library(synod)).\non(start) :- halt.\n";
+    node.run_kept(&world.program("once.pl", once), "once", json!({}));
     let options = json!({"letters": "errors", "pause_after": 1});
     node.run_kept(&program("N < 0"), "slow", options);
     retain(&node, "local", "1MiB");

@@ -34,6 +34,8 @@ impl Agents {
         match self.context.agent(name) {
             Some(agent) if agent.space.id() != space.id() => false,
             Some(agent) if agent.status.is_alive() => true,
+            // One that has called halt starts with the node, too.
+            Some(agent) if agent.status.run_state().state == "stopped" => false,
             _ => self.has_autostart(name),
         }
     }

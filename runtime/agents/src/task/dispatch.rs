@@ -25,7 +25,7 @@ const BATCHES_PER_RETRY: u64 = 4;
 const MAX_DEATHS: u32 = 3;
 /// How many commands the cursor of an idle agent may be behind.
 pub(crate) const MAX_CURSOR_LAG: u64 = 8192;
-/// For how long it may be behind events that are not for the agent.
+/// For how long it may be behind, if there may be events after it, for which retention would wait.
 const MAX_CURSOR_AGE: Duration = Duration::from_secs(60);
 
 impl Task {
