@@ -66,11 +66,16 @@ attempt_(Goal, Result) :-
 nested_end(true, N) :-
     host_do(keep(N)).
 nested_end(false, N) :-
-    host_do(rollback(N)),
+    roll_back(N),
     fail.
 nested_end(threw(Ball), N) :-
-    host_do(rollback(N)),
+    roll_back(N),
     throw(Ball).
+
+% A table may have answers from the writes that are undone.
+roll_back(N) :-
+    host_do(rollback(N)),
+    fresh_tables.
 
 % Fails if the goal has to run again.
 top_end(true) :-

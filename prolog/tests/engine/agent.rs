@@ -108,6 +108,12 @@ on(event(_, _, ask)) :- count(N), assertz(reached(N)).
     let goal = "count(A), assertz(edge(2, 3)), transaction(count(B)), \
                 assertz(edge(3, 4)), abolish_all_tables, count(C)";
     assert_eq!(node.query(goal).0, ["A = 1, B = 2, C = 3"]);
+    for end in ["fail", "throw(no)"] {
+        let undone =
+            format!("catch(transaction((assertz(edge(4, 5)), count(_), {end})), no, fail)");
+        let goal = format!("transaction((\\+ {undone}, count(N)))");
+        assert_eq!(node.query(&goal).0, ["N = 3"], "{end}");
+    }
 }
 
 fn a_batch_of_unknown_fate_ends_the_engine() {
