@@ -294,13 +294,11 @@ pub(crate) fn trigger_of(by: &str, at: Position, effect: &Effect) -> (Trigger, O
 
 /// Whether there is an event at a position or after it, or the feed does not go back so far.
 pub(super) fn has_event_from(space: &Space, from: Position) -> bool {
-    let Some(behind) = space.feed().changes_after(from.index.saturating_sub(1), usize::MAX) else {
-        return true;
-    };
-    behind.changes.iter().any(|change| {
+    let has_event = |change: &Change| {
         change.effects.iter().any(|(n, effect)| {
             let at = Position { index: change.index, n: *n };
             matches!(effect, Effect::Emitted { .. }) && at >= from
         })
-    })
+    };
+    space.feed().any_after(from.index.saturating_sub(1), has_event).unwrap_or(true)
 }

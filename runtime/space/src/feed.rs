@@ -153,6 +153,14 @@ impl Feed {
         Some(Changes { changes, to: applied.max(to), more: false })
     }
 
+    /// Whether a change after `index` is a wanted one. `None` if some of them are no longer in the feed.
+    pub fn any_after(&self, index: u64, is_wanted: impl Fn(&Change) -> bool) -> Option<bool> {
+        let buffer = self.read();
+        let start = buffer.changes.partition_point(|published| published.change.index <= index);
+        let mut after = buffer.changes.range(start..);
+        (index >= buffer.base).then(|| after.any(|published| is_wanted(&published.change)))
+    }
+
     /// Whether a reader at `index` should catch up, because the changes after it may leave the feed soon: the feed is
     /// half full, and more than half of it is newer.
     pub fn is_ageing(&self, index: u64) -> bool {
@@ -222,6 +230,8 @@ mod tests {
         assert_eq!(later.changes.len(), 1);
         let none = feed.changes_after(15, usize::MAX).unwrap();
         assert_eq!((none.changes.len(), none.to), (0, 15));
+        let has_eleventh = |index| feed.any_after(index, |change| change.index == 11);
+        assert_eq!([9, 10, 11].map(has_eleventh), [None, Some(true), Some(false)]);
     }
 
     #[test]
