@@ -183,6 +183,18 @@ fn a_removed_node_says_that_the_members_may_not_find_what_it_shares() {
 }
 
 #[test]
+fn a_node_without_a_leader_says_that_it_may_not_know_of_a_removal() {
+    let (a, b) = (Peer::new("a"), Peer::new("b"));
+    a.found_with(&b);
+    b.write("plan", b"plan");
+    wait_for("the log", || b.node.space("team")["leader"] == "a");
+    assert!(!b.file("share plan").stderr.contains("may not know of a removal"));
+    a.node.kill();
+    wait_for("the leader to be missed", || b.node.space("team")["leader"].is_null());
+    b.fails("share plan", 0, "may not know of a removal");
+}
+
+#[test]
 fn a_node_that_a_recovery_has_left_out_serves_the_former_members_no_longer() {
     let [server, lost, other] = ["server", "lost", "other"].map(Peer::new);
     server.found_with(&lost);

@@ -84,7 +84,7 @@ impl File {
                 if let Some(group) = file.audience.strip_prefix("group ") {
                     remark_empty_group(&client, group).await;
                 } else if let Some(space) = file.audience.strip_prefix("space ") {
-                    remark_closed_space(&client, space).await;
+                    remark_on_space(&client, space).await;
                 }
             }
             Self::List => {
@@ -145,11 +145,18 @@ async fn remark_empty_group(client: &Client, group: &str) {
     }
 }
 
-/// Says so if a space takes nothing from this node, as after its removal. Sharing writes nothing there, and so succeeds.
-async fn remark_closed_space(client: &Client, name: &str) {
+/// Says so if a space takes nothing from this node, as after its removal, or if its members may be others than this node
+/// knows. Sharing writes nothing there, and so succeeds.
+async fn remark_on_space(client: &Client, name: &str) {
     let spaces = client.get::<Vec<SpaceInfo>>("/v1/spaces").await.unwrap_or_default();
-    if let Some(why) = spaces.into_iter().find(|it| it.name == name).and_then(|it| it.read_only) {
+    let Some(space) = spaces.into_iter().find(|it| it.name == name) else { return };
+    if let Some(why) = space.read_only {
         say(format_args!("synod: the members of {name} may not find it: {why}"));
+    } else if space.leader.is_none() {
+        say(format_args!(
+            "synod: {name} has no leader here, so this node may not know of a removal: all whom `synod space members` \
+             lists can fetch it"
+        ));
     }
 }
 
