@@ -230,6 +230,24 @@ fn a_subject_that_looks_like_a_call_is_not_taken_for_its_argument() {
 }
 
 #[test]
+fn a_subject_of_another_type_is_named_and_not_reported_as_forgotten() {
+    let world = World::new();
+    let node = world.up_with("a", &keeper("paid/3+subject(1)"));
+    for subject in ["\"bob\"", "'42'", "7"] {
+        node.broadcast(&format!("paid({subject}, x, y)"));
+    }
+    node.wait_query("a", "paid(7, _, _)");
+    for (given, meant) in [("bob", "\"bob\""), ("42", "'42'"), ("\"7\"", "7")] {
+        let refused = world.run(["forget", given]);
+        let named = format!("but {meant} is");
+        assert!(refused.code == 2 && refused.stderr.contains(&named), "{refused:?}");
+        assert!(world.run_ok(["forget", meant]).contains("1 facts of paid/3"));
+    }
+    assert!(world.run_ok(["forget", "nobody"]).contains("0 facts"));
+    node.down();
+}
+
+#[test]
 fn the_number_of_a_fact_is_not_taken_for_the_subject_with_that_number() {
     let world = World::new();
     let node = world.up_with("a", &keeper("paid/3+subject(2)"));

@@ -49,6 +49,7 @@ pub(crate) async fn forget(space: &Space, subject: Term) -> Result<Forgotten, Er
         ));
     }
     let subject = subject_of(subject, space, &subjects).await?;
+    check_type(&subject, space, &subjects).await?;
     let (id, sealed) =
         subjects.subject(&subject).map_err(|e| error("bad_request", e.to_string()))?;
     let traces = Traces::new(&subject, &sealed, &subjects)?;
@@ -120,6 +121,30 @@ async fn subject_of(
         }
     }
     Ok(inner.clone())
+}
+
+/// Refuses a term that is no subject if one of another type with the same characters is: a shell takes quotes away, and
+/// the request would count as done.
+async fn check_type(given: &Term, space: &Space, subjects: &Subjects) -> Result<(), ErrorBody> {
+    let text = match given {
+        Term::Atom(text) | Term::String(text) => text.to_string(),
+        Term::Integer(number) => number.to_string(),
+        _ => return Ok(()),
+    };
+    if is_subject(given, space, subjects).await? {
+        return Ok(());
+    }
+    let number = text.parse().ok().map(Term::Integer);
+    let alike = [Term::atom(&*text), Term::string(&*text)].into_iter().chain(number);
+    for other in alike.filter(|other| other != given) {
+        if is_subject(&other, space, subjects).await? {
+            let text = format!(
+                "nothing was forgotten: {given} is no subject, but {other} is. Name it so, and keep its quotes from the shell"
+            );
+            return Err(error("not_found", text));
+        }
+    }
+    Ok(())
 }
 
 /// Whether a term is a subject in the facts or in the log, or was one until it was forgotten.
