@@ -74,6 +74,7 @@ use definition::{Definition, definition_of};
 pub use draft::{Committed, commit_draft};
 pub use info::resident;
 use log::AgentLog;
+pub use missed::FILE as MISSED_FILE;
 use program::{LoadError, describe};
 pub use rebuild::was_forgotten;
 pub use remote::only_observed;

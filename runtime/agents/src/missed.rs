@@ -1,10 +1,11 @@
 //! The number of commands that retention has removed before an agent handled them. It is kept in the agent's folder, since
-//! the facts lack what came of them after a restart of the node, too.
+//! the facts lack what came of them after a restart or a restore, too.
 
 use std::path::Path;
 use synod_store::folder::replace_file;
 
-const FILE: &str = "missed";
+/// The name of the file in an agent's folder.
+pub const FILE: &str = "missed";
 
 /// Reads the number; 0 if there is none.
 pub(super) fn load(folder: &Path) -> u64 {

@@ -10,6 +10,7 @@ use std::ffi::{OsStr, OsString};
 use std::fs;
 use std::io;
 use std::path::{Component, Path, PathBuf};
+use synod_agents::MISSED_FILE;
 use synod_api::hex::hex;
 use synod_bridge::{Identity, KeyError};
 use synod_store::folder::{self, ACCESS, Folder, FolderError, LOCAL, RESTORING};
@@ -186,6 +187,10 @@ impl RestoreNode<'_> {
         let folder = aside.join(checked(self.archive, &below)?);
         folder::make(&folder)?;
         folder::write_json(&folder.join(name), &value)?;
+        if let Some(count) = self.archive.read(&format!("{below}{MISSED_FILE}"))? {
+            let to = folder.join(MISSED_FILE);
+            folder::replace_file(&to, &count).map_err(|e| RestoreError::Io(to, e))?;
+        }
         Ok(starts)
     }
 }

@@ -6,7 +6,7 @@ use std::fs::{self, File};
 use std::io;
 use std::os::unix::fs::FileExt;
 use std::path::{Component, Path, PathBuf};
-use synod_agents::sources;
+use synod_agents::{MISSED_FILE, sources};
 use synod_api::hex::hex;
 use synod_core::log::Reader;
 use synod_core::log::disk::DiskError;
@@ -179,6 +179,9 @@ impl Source {
                 Some(definition) => {
                     let path = format!("agents/{name}/agent.json");
                     self.files.push(SourceFile::of_bytes(path, definition));
+                    let missed = read_if_there(&folder.join(&name).join(MISSED_FILE))?;
+                    let path = format!("agents/{name}/{MISSED_FILE}");
+                    self.files.extend(missed.map(|count| SourceFile::of_bytes(path, count)));
                     self.agents.push(name);
                 }
                 None => self.remarks.push(format!(
