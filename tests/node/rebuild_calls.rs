@@ -183,3 +183,25 @@ fn facts_by_the_clock_of_now_do_not_replace_those_of_their_time_unasked() {
     assert!(swap.code == 2 && swap.stderr.contains("get_time/1 as it is now"), "{swap:?}");
     node.down();
 }
+
+#[test]
+fn facts_that_a_retired_agent_has_left_are_not_dropped_unasked() {
+    let world = World::new();
+    let program = ":- use_module(library(synod)).\n:- replicated(got/1).\n\
+                   on(event(_, _, add(N))) :- assertz(got(N)).\n";
+    let node = world.up_with("old", program);
+    node.broadcast("add(1)");
+    node.wait_query("old", "got(1)");
+    world.run_ok(["agent", "stop", "old"]);
+    world.run_ok(["run", "--detach", "--agent", "old", &world.program("empty.pl", "")]);
+    let file = world.program("new.pl", program);
+    world.run_ok(["run", "--detach", &file]);
+    node.broadcast("add(2)");
+    node.wait_query("new", "got(2)");
+    let swap = world.run(["rebuild", "new", &file, "--swap"]);
+    assert!(swap.code == 2 && swap.stderr.contains("have written to got/1"), "{swap:?}");
+    world.run_ok(["rebuild", "drop", "new"]);
+    world.run_ok(["rebuild", "new", &file, "--swap", "--from", "beginning"]);
+    assert_eq!(node.query("new", "got(N)"), ["N = 1", "N = 2"]);
+    node.down();
+}

@@ -218,6 +218,12 @@ fn an_agent_that_fell_behind_is_told_of_the_gap_and_who_asks_what_there_is() {
     node.down();
     let node = world.up(&[]);
     node.wait_agent("deaf", |agent| agent["state"] == "running" && agent["missed"] == missed);
+    let (backups, restored) = (world.path().join("backups/"), World::new());
+    world.run_ok(["backup", backups.to_str().unwrap()]);
+    restored.run_ok(["restore", backups.to_str().unwrap()]);
+    let copy = restored.up(&[]);
+    copy.wait_agent("deaf", |agent| agent["state"] == "running" && agent["missed"] == missed);
+    copy.down();
     node.run_agent(&program, "last", json!({}));
 
     let asked = node.ask("GET", "/v1/log?from=2", &Value::Null).unwrap();
@@ -299,4 +305,29 @@ fn a_space_that_keeps_everything_is_never_cut() {
     note(place.node(), 1..=MANY);
     assert_eq!(first(place.node(), SPACE), 1);
     assert_eq!(place.node().space(SPACE)["retain"], "everything");
+}
+
+#[test]
+fn totals_from_a_cut_log_do_not_replace_whole_ones_unasked() {
+    let world = World::new();
+    let program = ":- use_module(library(synod)).\n:- replicated(count/1).\n\
+                   on(event(_, _, tick)) :- ( retract(count(M)) -> N is M+1 ; N = 1 ), assertz(count(N)).\n";
+    let node = world.up_with("ticks", program);
+    node.broadcast("tick");
+    retain(&node, "local", "1MiB");
+    note(&node, 1..=MANY);
+    wait_for("the log to be cut", || first(&node, "local") > 10);
+    // No more is cut while the rebuild runs.
+    retain(&node, "local", "everything");
+    node.broadcast("tick");
+    node.wait_query("ticks", "count(2)");
+    // The feed in memory is lost with the process.
+    node.down();
+    let node = world.up(&[]);
+    let file = world.program("same.pl", program);
+    node.run_agent(&file, "ticks", json!({}));
+    let swap = world.run(["rebuild", "ticks", &file, "--from", "beginning", "--swap"]);
+    assert!(swap.code == 2 && swap.stderr.contains("for lack of the events"), "{swap:?}");
+    assert_eq!(node.query("ticks", "count(N)"), ["N = 2"]);
+    node.down();
 }

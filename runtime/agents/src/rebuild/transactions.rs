@@ -1,4 +1,5 @@
-//! The facts that were written beside an agent's handlers of events. No event leads to them, so a rebuild lacks them.
+//! The facts that were written beside an agent's handlers of events: without an event, or by another agent. A rebuild
+//! repeats neither.
 
 use crate::alias::prefix;
 use crate::context::AgentHandle;
@@ -33,15 +34,16 @@ pub(super) async fn undone(
 pub(super) fn warning_of(rebuild: &AgentHandle, undone: &BTreeMap<String, u64>) -> Option<Problem> {
     let last: Vec<_> = undone.iter().map(|(of, index)| format!("{of} at index {index}")).collect();
     let text = format!(
-        "its facts lack what transactions, or handlers of messages and timers, have written, so write it again after the exchange if \
-         it is due; `synod log show --fact` finds it, the last of {}",
+        "its facts lack what transactions, other agents, or handlers of messages and timers have written, so write it again after \
+         the exchange if it is due, or rebuild `--from beginning` if it came of events before the agent's first; \
+         `synod log show --fact` finds it, the last of {}",
         last.join(", ")
     );
     let file = rebuild.definition.program.display().to_string();
     (!undone.is_empty()).then(|| warning(&file, text))
 }
 
-/// Returns for each predicate the last transaction without an event that its facts come from. Blocks.
+/// Returns for each predicate the last transaction that its facts come from and that a rebuild would not repeat. Blocks.
 fn last_written(past: &Past, agent: &str) -> Result<BTreeMap<Indicator, u64>, PastError> {
     let (place, mut commands) = match past.place_before(At::Index(0)) {
         Err(PastError::Gone { first }) => past.place_before(At::Index(first - 1)),
@@ -52,7 +54,7 @@ fn last_written(past: &Past, agent: &str) -> Result<BTreeMap<Indicator, u64>, Pa
     while let Some((_, command)) = commands.next_command()? {
         index += 1;
         match Command::decode(&command) {
-            Ok(Command::Transact(transaction)) if lacks_event(&transaction) => {
+            Ok(Command::Transact(transaction)) if !is_repeated(&transaction, [agent, &rebuild]) => {
                 let predicates = transaction.ops.iter().filter_map(|op| match op {
                     Op::Assert { fact, .. } => Indicator::of(fact),
                     Op::Retract { predicate, .. } => Some(predicate.clone()),
@@ -78,18 +80,18 @@ fn last_written(past: &Past, agent: &str) -> Result<BTreeMap<Indicator, u64>, Pa
     Ok(written)
 }
 
-/// Whether a rebuild would not repeat a transaction, or a part of it.
-fn lacks_event(transaction: &Transaction) -> bool {
-    if let Origin::Agent { record, .. } = &transaction.origin {
+/// Whether a rebuild would repeat all of a transaction. `own` are the names of the agent and its rebuild.
+fn is_repeated(transaction: &Transaction, own: [&str; 2]) -> bool {
+    if let Origin::Agent { name, record, .. } = &transaction.origin {
         // The event of a letter that was retried is among them.
-        let is_repeated = |trigger: &[u8]| {
+        let comes_again = |trigger: &[u8]| {
             let of = Indicator::of(trigger);
             let of = of.as_ref().map(|of| (&*of.name, of.arity));
             matches!(of, Some(("start" | "engine", 0) | ("event", 3) | ("udp" | "datagram", 4)))
         };
-        return !record.triggers.iter().all(|trigger| is_repeated(trigger));
+        return own.contains(&name.as_str()) && record.triggers.iter().all(|it| comes_again(it));
     }
     // A node that seals or forgets facts retracts without having read anything, which no goal can.
     let retracts = transaction.ops.iter().any(|op| matches!(op, Op::Retract { .. }));
-    !(retracts && transaction.reads.is_empty())
+    retracts && transaction.reads.is_empty()
 }

@@ -45,7 +45,8 @@ pub enum ReplayError {
     Stream(#[from] StreamError),
     /// The export does not begin at index 1.
     #[error(
-        "it begins at index {0}, and the facts before that are not in it: export the whole log"
+        "it begins at index {0}, and the facts before that are not in it: export the whole log, or if retention \
+         has cut that, take the facts elsewhere by `synod backup`"
     )]
     Partial(u64),
     /// The export ends before the requested point.
