@@ -31,6 +31,7 @@ struct Backoff {
     failures: u32,
     until: Instant,
     connected: Option<Instant>,
+    is_suspension: bool,
 }
 
 #[derive(Debug)]
@@ -126,13 +127,23 @@ impl Policy {
 
     /// Does not dial a peer for a while, because the user has disconnected it or it has no common version.
     pub(crate) fn suspend(&mut self, peer: PeerId, now: Instant) {
-        let backoff = Backoff { failures: 0, until: now + DISCONNECTED_BACKOFF, connected: None };
+        let backoff = Backoff {
+            failures: 0,
+            until: now + DISCONNECTED_BACKOFF,
+            connected: None,
+            is_suspension: true,
+        };
         self.backoffs.insert(Target::Peer(peer), backoff);
     }
 
     /// Ends the backoff of a target, so that it is dialed at once.
     pub(crate) fn reset(&mut self, target: &Target) {
         self.backoffs.remove(target);
+    }
+
+    /// Ends the backoffs that come of failures. A suspension stays.
+    pub(crate) fn forget_failures(&mut self) {
+        self.backoffs.retain(|_, backoff| backoff.is_suspension);
     }
 
     /// Removes the backoffs of targets that are no longer in the book.
@@ -154,7 +165,9 @@ impl Policy {
             failures: 0,
             until: now,
             connected: None,
+            is_suspension: false,
         });
+        backoff.is_suspension &= now < backoff.until;
         let full = MIN_BACKOFF.saturating_mul(1 << backoff.failures.min(20)).min(max);
         backoff.failures = backoff.failures.saturating_add(1);
         // A random part between a half and all of it, so that two nodes that dial each other do not stay in step.
@@ -259,6 +272,21 @@ mod tests {
         assert!(policy.due(now + DISCONNECTED_BACKOFF / 2, &book, &none).is_empty());
         policy.reset(&Target::Peer(peer));
         assert_eq!(policy.due(now, &book, &none), [Target::Peer(peer)]);
+    }
+
+    #[test]
+    fn a_new_address_ends_the_backoffs_of_failures_and_no_suspension() {
+        let (mut book, now) = (Book::default(), Instant::now());
+        let (mut policy, none) = (policy(8), BTreeSet::new());
+        let [failed, suspended] = [PeerId::random(), PeerId::random()];
+        book.learn(failed, &at(0));
+        book.learn(suspended, &at(1));
+        policy.failed(Target::Peer(failed), false, now);
+        policy.suspend(suspended, now);
+        policy.disconnected(suspended, false, now);
+        assert!(policy.due(now, &book, &none).is_empty());
+        policy.forget_failures();
+        assert_eq!(policy.due(now, &book, &none), [Target::Peer(failed)]);
     }
 
     #[test]

@@ -3,6 +3,7 @@
 //! A node that dials one of its own addresses sees both ends of the connection, an outbound and an inbound one, at
 //! about the same time. An end without a counterpart belongs to another process.
 
+use crate::address::host;
 use libp2p::Multiaddr;
 use std::time::{Duration, Instant};
 
@@ -17,9 +18,26 @@ pub(crate) enum End {
     Outbound,
     /// This node's own identity dialed it.
     Inbound,
-    /// An inbound connection ended during the handshake. This also happens when a node dials itself and the dialing end
-    /// notices first.
-    Broken,
+    /// An inbound end that proves nothing alone, such as one that broke during the handshake. That also happens when a node
+    /// dials itself and the dialing end notices first.
+    Doubtful,
+}
+
+impl End {
+    /// The end of a connection by which this node's identity has dialed it.
+    ///
+    /// Hosts share private addresses, so a dial to a peer may lead to this node. If another address of that dial wins, its
+    /// outbound end is not reported. A copy on this host still sees its own outbound end.
+    pub(crate) fn inbound<'a>(
+        from: &Multiaddr,
+        mut own: impl Iterator<Item = &'a Multiaddr>,
+    ) -> Self {
+        let from = host(from).filter(|ip| !ip.is_loopback());
+        match from.is_some() && own.any(|own| host(own) == from) {
+            true => Self::Doubtful,
+            false => Self::Inbound,
+        }
+    }
 }
 
 #[derive(Debug, Default)]
@@ -38,12 +56,12 @@ impl SelfDials {
                 Some(if end == End::Outbound { at } else { address })
             }
             None => {
-                // Broken ends are the least conclusive, so they make room for others.
+                // Doubtful ends are the least conclusive, so they make room for others.
                 if self.unmatched.len() >= MAX_UNMATCHED
-                    && let Some(broken) =
-                        self.unmatched.iter().position(|(_, e, _)| *e == End::Broken)
+                    && let Some(doubtful) =
+                        self.unmatched.iter().position(|(_, e, _)| *e == End::Doubtful)
                 {
-                    self.unmatched.remove(broken);
+                    self.unmatched.remove(doubtful);
                 }
                 if self.unmatched.len() < MAX_UNMATCHED {
                     self.unmatched.push((now, end, at));
@@ -57,7 +75,7 @@ impl SelfDials {
     pub(crate) fn take_duplicates(&mut self, now: Instant) -> Vec<Multiaddr> {
         let is_late = |(since, ..): &mut (Instant, End, Multiaddr)| now >= *since + MATCH_TIMEOUT;
         let late = self.unmatched.extract_if(.., is_late);
-        late.filter(|(_, end, _)| *end != End::Broken).map(|(_, _, address)| address).collect()
+        late.filter(|(_, end, _)| *end != End::Doubtful).map(|(_, _, address)| address).collect()
     }
 
     pub(crate) fn due(&self) -> Option<Instant> {
@@ -76,7 +94,7 @@ mod tests {
     #[test]
     fn who_dials_itself_sees_both_ends_in_any_order() {
         let (mut dials, now) = (SelfDials::default(), Instant::now());
-        for inner in [End::Inbound, End::Broken] {
+        for inner in [End::Inbound, End::Doubtful] {
             assert_eq!(dials.record(now, End::Outbound, at(1)), None);
             assert_eq!(dials.record(now, inner, at(50_000)), Some(at(1)));
             assert_eq!(dials.record(now, inner, at(50_001)), None);
@@ -86,7 +104,16 @@ mod tests {
     }
 
     #[test]
-    fn one_end_alone_is_another_process_and_a_broken_one_is_nothing() {
+    fn an_end_from_an_address_of_this_host_proves_nothing() {
+        let address = |text: &str| format!("/ip4/{text}").parse::<Multiaddr>().unwrap();
+        let own = [address("127.0.0.1/tcp/4001"), address("172.17.0.1/tcp/4001")];
+        let ends = ["172.17.0.1/tcp/58112", "172.17.0.2/tcp/58112", "127.0.0.1/tcp/58112"]
+            .map(|from| End::inbound(&address(from), own.iter()));
+        assert_eq!(ends, [End::Doubtful, End::Inbound, End::Inbound]);
+    }
+
+    #[test]
+    fn one_end_alone_is_another_process_and_a_doubtful_one_is_nothing() {
         for end in [End::Inbound, End::Outbound] {
             let (mut dials, now) = (SelfDials::default(), Instant::now());
             dials.record(now, end, at(50_000));
@@ -100,7 +127,7 @@ mod tests {
         }
         let (mut dials, now) = (SelfDials::default(), Instant::now());
         for n in 0..1000 {
-            dials.record(now, End::Broken, at(n));
+            dials.record(now, End::Doubtful, at(n));
         }
         dials.record(now, End::Inbound, at(7));
         assert_eq!(dials.take_duplicates(now + MATCH_TIMEOUT), [at(7)]);

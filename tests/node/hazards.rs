@@ -121,6 +121,36 @@ fn a_host_that_is_reached_is_heard_and_answered_at_its_new_address() {
 }
 
 #[test]
+fn a_host_that_loses_an_address_gives_up_only_the_connections_from_it() {
+    let test = "hazards::a_host_that_loses_an_address_gives_up_only_the_connections_from_it";
+    let Some(mut hosts) = hosts(test, 2) else { return };
+    hosts.add_everywhere(&json!({"capture": "redirect"}));
+    hosts.take(0).down();
+    hosts.start_on(0, "/ip4/0.0.0.0/tcp/4001");
+    hosts.wait_open(0);
+    let (member, private) = (hosts.member(1), hosts.socket(0, "0.0.0.0:5000"));
+    send_until_received(&private, &member, "before");
+    let given_up =
+        || hosts.worlds[0].run_ok(["peer", "log", "--no-follow"]).contains("lost an address");
+    let has = |ip: &str| hosts.node(0).get("/v1/peers/id")["listening"].to_string().contains(ip);
+    let age = || hosts.node(0).get("/v1/peers/connections")[0]["seconds"].as_f64().unwrap();
+
+    hosts.sites.change(0, "addr add 192.168.9.9/24 dev eth");
+    wait_for("another address", || has("192.168.9.9"));
+    hosts.sites.change(0, "addr del 192.168.9.9/24 dev eth");
+    wait_for("its loss", || !has("192.168.9.9"));
+    let then = age();
+    wait_for("the connection to outlast its probe", || age() > then + 5.0);
+    assert!(!given_up());
+
+    hosts.sites.change(0, "addr del 10.78.0.2/24 dev eth");
+    hosts.sites.change(0, "addr add 10.78.0.77/24 dev eth");
+    hosts.sites.change(0, "route add default via 10.78.0.1");
+    send_until_received(&private, &member, "after");
+    assert!(given_up());
+}
+
+#[test]
 fn what_others_take_out_of_the_kernel_is_there_again() {
     let test = "hazards::what_others_take_out_of_the_kernel_is_there_again";
     for capture in ["mirror", "redirect"] {

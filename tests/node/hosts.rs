@@ -61,9 +61,13 @@ pub(crate) fn hosts_on(
 
 impl Hosts {
     pub(crate) fn start(&mut self, n: usize) {
+        self.start_on(n, &self.sites.address(n));
+    }
+
+    pub(crate) fn start_on(&mut self, n: usize, address: &str) {
         let world = &self.worlds[n];
         let mut command = self.sites.inside(n, SYNOD);
-        command.args(["up", "--node", &format!("n{n}"), "--listen", &self.sites.address(n)]);
+        command.args(["up", "--node", &format!("n{n}"), "--listen", address]);
         command.args(["--no-mdns"]).env("SYNOD_DATA", &world.data);
         for peer in (0..self.worlds.len()).filter(|peer| *peer != n) {
             command.args(["--peer", &self.sites.address(peer)]);

@@ -1,23 +1,18 @@
 //! Duplicate identities: two processes with the same key, as when a data folder was copied and both copies run. The
 //! first one stays connected, and the second one is rejected.
 
+use super::probe::{CHECK_INTERVAL, Probe};
 use super::{DISCONNECT_DELAY, Node};
-use crate::conn::{Conn, ConnState, OpenError};
+use crate::conn::{Conn, ConnState};
 use crate::event::Event;
 use crate::frame::{Hello, Kind, Lane};
-use crate::stream::Stream;
 use libp2p::Multiaddr;
 use libp2p::swarm::ConnectionId;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
-use tokio::sync::oneshot::{self, error::TryRecvError};
 
 /// How long the first process may take to answer the probe.
 const PROBE_TIMEOUT: Duration = Duration::from_secs(5);
-/// How often the answer is checked for.
-const CHECK_INTERVAL: Duration = Duration::from_millis(10);
-/// The name of the stream that is opened as a probe.
-const PROBE_STREAM: &str = "alive";
 
 #[derive(Debug, Default)]
 pub(super) struct Duplicates {
@@ -33,20 +28,8 @@ struct Newcomer {
     hello: Hello,
     /// The address of the first process.
     first: Multiaddr,
-    probe: oneshot::Receiver<Result<Stream, OpenError>>,
-    timeout_at: Instant,
-}
-
-impl Newcomer {
-    /// Returns whether the first process is alive, or `None` if that is not known yet.
-    fn is_first_alive(&mut self, now: Instant) -> Option<bool> {
-        match self.probe.try_recv() {
-            // Refusing another stream is an answer, too.
-            Ok(Ok(_) | Err(OpenError::Busy)) => Some(true),
-            Ok(Err(_)) | Err(TryRecvError::Closed) => Some(false),
-            Err(TryRecvError::Empty) => (now >= self.timeout_at).then_some(false),
-        }
-    }
+    /// Of the first process, which counts as dead if none could be sent.
+    probe: Option<Probe>,
 }
 
 impl Duplicates {
@@ -60,15 +43,11 @@ impl Node {
     /// Probes the first of two processes with one identity. Either it has ended, and its connection has yet to break,
     /// or a data folder was copied.
     pub(super) fn probe_first(&mut self, first: &Conn, conn: &Arc<Conn>, hello: &Hello) {
-        let (reply, probe) = oneshot::channel();
-        // If this fails, the reply is dropped, and the first process counts as dead.
-        drop(first.request_stream(PROBE_STREAM.to_owned(), reply));
         self.duplicates.newcomers.push(Newcomer {
             conn: Arc::clone(conn),
             hello: hello.clone(),
             first: first.address.clone(),
-            probe,
-            timeout_at: Instant::now() + PROBE_TIMEOUT,
+            probe: Probe::send(first, PROBE_TIMEOUT),
         });
     }
 
@@ -76,7 +55,7 @@ impl Node {
     pub(super) fn resolve_duplicates(&mut self, now: Instant) {
         for mut newcomer in std::mem::take(&mut self.duplicates.newcomers) {
             let is_connected = self.swarm.behaviour().links.conn(newcomer.conn.id).is_some();
-            match newcomer.is_first_alive(now) {
+            match newcomer.probe.as_mut().map_or(Some(false), |probe| probe.is_alive(now)) {
                 None => self.duplicates.newcomers.push(newcomer),
                 Some(true) if is_connected => self.reject(&newcomer, now),
                 Some(false) if is_connected => self.handle_restart(&newcomer.conn, now),

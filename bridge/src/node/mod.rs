@@ -8,8 +8,10 @@ mod gossip;
 mod gossip_liveness;
 mod guests;
 mod listeners;
+mod probe;
 mod refusals;
 mod relays;
+mod roaming;
 mod swarm_events;
 #[cfg(test)]
 mod tests;
@@ -51,6 +53,7 @@ use libp2p::swarm::{ConnectionId, Swarm};
 use libp2p::{Multiaddr, PeerId};
 use refusals::ReportedRefusals;
 use relays::Relays;
+use roaming::Suspects;
 use std::collections::{BTreeSet, HashMap};
 use std::convert::Infallible;
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -119,6 +122,7 @@ pub(crate) struct Node {
     refusals: ReportedRefusals,
     direct_dials: DirectDials,
     duplicates: Duplicates,
+    suspects: Suspects,
     relays: Relays,
     /// Refused peers and when to disconnect them.
     disconnects: Vec<(Instant, PeerId)>,
@@ -260,6 +264,7 @@ fn prepare(
         refusals: ReportedRefusals::default(),
         direct_dials: DirectDials::default(),
         duplicates: Duplicates::default(),
+        suspects: Suspects::default(),
         relays: Relays::new(seeds.signallers, now)?,
         disconnects: Vec::new(),
         lists_sent: 0,
@@ -375,6 +380,7 @@ impl Node {
             self.follow_guests_at,
             self.direct_dials.due(),
             self.duplicates.due(now),
+            self.suspects.due(now),
             Some(self.send_peers_at),
         ]
         .into_iter()
@@ -389,6 +395,7 @@ impl Node {
             self.report_same_identity(self.id, Some(address));
         }
         self.resolve_duplicates(now);
+        self.resolve_suspects(now);
         self.dial_directly(now);
         self.request_relays(now);
         if self.follow_guests_at.is_some_and(|at| at <= now) {

@@ -80,9 +80,11 @@ impl Node {
                 self.handle_incoming_error(peer_id, send_back_addr, error);
             }
             SwarmEvent::NewListenAddr { listener_id, address } => {
+                self.handle_new_address(&address);
                 self.add_listen_address(listener_id, address);
             }
             SwarmEvent::ExpiredListenAddr { listener_id, address } => {
+                self.handle_lost_address(&address);
                 self.remove_listen_address(listener_id, &address);
             }
             SwarmEvent::ListenerClosed { listener_id, addresses, reason } => {
@@ -404,13 +406,14 @@ impl Node {
     ) {
         match error {
             ListenError::LocalPeerId { .. } => {
-                self.record_self_dial(Instant::now(), End::Inbound, address);
+                let end = End::inbound(&address, self.swarm.listeners());
+                self.record_self_dial(Instant::now(), end, address);
             }
             ListenError::Denied { cause } => self.refuse(peer, Some(address), refusal_of(cause)),
             // This node has closed it.
             ListenError::Aborted => {}
             other => {
-                self.record_self_dial(Instant::now(), End::Broken, address.clone());
+                self.record_self_dial(Instant::now(), End::Doubtful, address.clone());
                 self.refuse(peer, Some(address), Refusal::HandshakeFailed(explain(&other)));
             }
         }
