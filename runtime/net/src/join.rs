@@ -314,13 +314,16 @@ async fn newest_membership(space: &Space) -> Result<(Place, Membership), &'stati
     let until = Instant::now() + ELECTION_TIMEOUT;
     while space.read_index().await.is_none() {
         if Instant::now() >= until {
-            return Err("no quorum of the space can be reached from here: try again");
+            return Err(NO_QUORUM);
         }
         tokio::time::sleep(RETRY_INTERVAL).await;
     }
     space.place_and_members().await.ok_or("the space is being closed here: try again")
 }
 
+/// A node that was removed while it was away does not know that, and has no quorum for good.
+const NO_QUORUM: &str = "no quorum of the space can be reached from here: try again, or, if the node that printed the ticket \
+                         was removed since, ask a member for another (synod space ticket)";
 const BARRED: &str = "it was removed from the space after its ticket was issued: ask for a new one (synod space ticket)";
 /// The reply to an invalid ticket. It is the same for an unknown space, so that it does not reveal which spaces exist.
 const NO_TICKET: &str =
