@@ -323,3 +323,23 @@ fn no_letter_is_dropped_for_another_one_unnoticed() {
     assert_eq!(node.query("c", "third(X)"), node.query("a", "seen(X)"));
     node.down();
 }
+
+#[test]
+fn an_event_whose_call_finds_no_agent_is_a_letter_and_one_whose_call_throws_is_not() {
+    let world = World::new();
+    let head = ":- use_module(library(synod)).\n";
+    let shop = ":- replicated(order/2).\n\
+                on(event(_, _, buy(I))) :- prices::price(I, P), assertz(order(I, P)).";
+    let node = world.up_with("a", &format!("{head}{shop}"));
+    node.broadcast("buy(1)");
+    node.wait_agent("a", |agent| agent["letters"] == 1);
+    let prices = world.program("prices.pl", &format!("{head}price(I, P) :- P is 5*I."));
+    node.run_agent(&prices, "prices", json!({}));
+    node.broadcast("buy(nothing)");
+    node.broadcast("buy(2)");
+    node.wait_query("a", "order(2, 10)");
+    assert_eq!(node.agent("a")["letters"], 1);
+    retry(&node, &json!({"all": true}));
+    node.wait_query("a", "order(1, 5)");
+    node.down();
+}

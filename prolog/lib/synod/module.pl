@@ -64,6 +64,7 @@ standard.
 - Facts, the agent's position in the log and its dead letters survive crashes. Timers, watches and subscriptions end
   with the node and at a restart: set them up in `on(start)`.
 - A trigger is one call of `on/1`: only the first clause that succeeds counts. Put all that is to happen into one.
+  As ever in Prolog, what an earlier clause has written before it failed stays, unless its body is a `transaction/1`.
 - Goals (queries, transactions from outside, calls of other agents, tests) run in engines of their own. They see the clauses
   that directives and `on(engine)` assert, and none that other handlers do. There `on(engine)` has no output and no effects.
 - `on(start)` runs at each start. What must happen only once needs a fact that records that it is done.
@@ -77,7 +78,8 @@ standard.
 
 Waiting events are handled in batches, but each succeeds or fails alone. An event that ends three engines, or exceeds a
 limit even when it is handled alone, becomes a dead letter with its reason, and the agent continues with the next one. So
-does an event whose handler calls other agents and meets conflicts for 5 s.
+does an event whose handler calls other agents and meets conflicts for 5 s, or fails or throws after a call has not found or
+reached its agent or got no answer in time, as during that agent's failover.
 `synod agent letters NAME` lists dead letters, hands them out again exactly once (`--retry`) or drops them (`--drop`).
 
 With `:- agent(letters(errors))`, or `synod run --letters errors`, an event whose handler throws or fails becomes a dead

@@ -27,6 +27,18 @@ pub(super) fn resource(what: &str) -> Ball {
     error(Term::structure("resource_error", [Term::atom(what)]))
 }
 
+/// Returns whether the error of a call is the node's, which has not found or reached the agent or got no answer in time.
+pub(super) fn is_of_lost_call(ball: &Ball) -> bool {
+    let Term::Compound(_, args) = ball else { return false };
+    let [Term::Compound(name, what), Term::Atom(by)] = args.as_slice() else { return false };
+    let what = if let Some(Term::Atom(what)) = what.first() { &**what } else { "" };
+    &**by == "synod"
+        && matches!(
+            (&**name, what),
+            ("existence_error", "agent") | ("resource_error", "call_time") | ("system_error", _)
+        )
+}
+
 /// Returns whether an error is about one of the limits that [`resource`] is called with in this crate.
 pub(super) fn is_limit(ball: &Ball) -> bool {
     const LIMITS: [&str; 6] = [

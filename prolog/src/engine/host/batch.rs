@@ -52,6 +52,8 @@ pub(super) struct Batch {
     started_at: Option<Duration>,
     /// Whether the running handler has passed a limit.
     has_passed_limit: bool,
+    /// Whether a call of the running handler has not reached its agent, or got no answer.
+    pub(super) has_lost_call: bool,
     /// Whether a handler of the list has called another agent.
     pub(super) has_called: bool,
     descriptors: Descriptors,
@@ -152,10 +154,11 @@ impl Host {
     }
 
     /// Whether an error makes a letter of the running handler's trigger. Such a trigger is committed by itself, as one that
-    /// passes a limit.
+    /// passes a limit. The failover of another agent must not cost an event, whatever the program wants for its own errors.
     fn makes_letter(&self) -> bool {
         let trigger = self.batch.items.get(self.batch.first + self.batch.ended);
-        self.loading.letters && trigger.is_some_and(Trigger::makes_letter)
+        (self.loading.letters || self.batch.has_lost_call)
+            && trigger.is_some_and(Trigger::makes_letter)
     }
 
     /// Rolls back the handler that has just ended, except its output, and notes that it has failed.
@@ -303,6 +306,7 @@ impl Host {
     fn start_handler(&mut self) {
         self.batch.mark = Some(self.run.mark(&self.facts));
         self.batch.has_passed_limit = false;
+        self.batch.has_lost_call = false;
         self.facts.watched.begin_handler();
         self.watchdog.start_timer();
     }

@@ -179,6 +179,7 @@ impl Host {
         }
         if let Some(error) = error {
             let error = decoded(&error)?;
+            self.batch.has_lost_call |= crate::engine::errors::is_of_lost_call(&error);
             if terms.is_empty() {
                 return Err(error);
             }
