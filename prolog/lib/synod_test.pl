@@ -108,9 +108,17 @@ names(Names) :-
 tested(N, Why) :-
     findall(Goal, case(_, Goal), Goals),
     nth1(N, Goals, Goal),
+    host(store_changes, Changes),
+    bb_put(synod_test_changes, Changes),
     catch(synod:transaction(synod_test:attempt(Goal)), Ball, true),
     (   nonvar(Ball), Ball = tested(Why0) -> Why = Why0
     ;   synod_engine:ball_chars(Ball, Why)
+    ).
+
+% Ends the engine if the last test has changed dynamic predicates, which no transaction rolls back.
+clean_up :-
+    (   bb_get(synod_test_changes, Before), host(store_changes, After), After \== Before -> halt
+    ;   true
     ).
 
 % What is thrown rolls the transaction back.

@@ -418,3 +418,15 @@ fn a_verdict_does_not_depend_on_a_reader() {
         assert_eq!(status.code(), Some(1), "{args:?}");
     }
 }
+
+#[test]
+fn each_test_has_its_own_answers_from_outside() {
+    let world = World::new();
+    let program = ":- use_module(library(synod)).\n:- replicated(paid/1).\n:- dynamic(gateway/1).\n\
+                   on(event(P, _, pay)) :- once_outside(pay(P), gateway(R)), assertz(paid(R)).\n\
+                   test(accepted) :- given(gateway(ok)), event(pay), expect(paid(ok)).\n\
+                   test(declined) :- given(gateway(no)), event(pay), expect(paid(no)).\n\
+                   test(kept) :- once_outside(k, member(X, [1])), once_outside(k, member(Y, _)), expect(X-Y == 1-1).\n";
+    let ran = world.run(["test", &world.program("pay.pl", program)]);
+    assert!(ran.code == 0 && ran.stdout.contains("3 "), "{ran:?}");
+}

@@ -93,6 +93,11 @@ impl Store {
             _ => Err(unknown("store")),
         }
     }
+
+    /// The number of changes so far.
+    pub(super) fn changes(&self) -> u64 {
+        self.predicates.values().map(|predicate| predicate.time).sum()
+    }
 }
 
 impl Predicate {

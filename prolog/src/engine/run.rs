@@ -4,6 +4,7 @@ use super::errors::{self, Ball};
 use super::facts::Facts;
 use super::link::Link;
 use crate::frame::{Effect, FromEngine, Outcome, Run, ToEngine};
+use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 use synod_core::cbor::Writer;
 use synod_core::command::Op;
@@ -54,6 +55,8 @@ pub(super) struct RunState {
     pub(super) effects: Vec<Effect>,
     /// The effects that a test's handlers have had, such as timers. In a test they are not performed.
     pub(super) recorded: Option<Vec<Term>>,
+    /// The answers of `once_outside/2` in the running test, by their encoded keys. The space would keep them for the next.
+    pub(super) test_answers: BTreeMap<Vec<u8>, Term>,
     /// The bytes of the effects and of the messages about failed handlers.
     bytes: usize,
     marks: Vec<Mark>,
@@ -87,6 +90,7 @@ impl RunState {
             phase: Phase::Loading,
             effects: Vec::new(),
             recorded: None,
+            test_answers: BTreeMap::new(),
             bytes: 0,
             marks: Vec::new(),
             proposal: 0,

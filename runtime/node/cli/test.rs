@@ -106,6 +106,8 @@ impl Test {
                 }
                 Err(error) => return Err(error.into()),
             };
+            // It is an error if this ends the engine.
+            drop(ask(client, "synod_test:clean_up, X = done".to_owned()).await);
             let is_passed = why.is_empty();
             *(if is_passed { &mut passed } else { &mut failed }) += 1;
             if out.is_json() {

@@ -55,8 +55,10 @@ impl Host {
             "commit" => self.commit(Run::Transaction),
             "test" => {
                 self.run.recorded = Some(Vec::new());
+                self.run.test_answers.clear();
                 Ok(Reply::Done)
             }
+            "store_changes" => Ok(Reply::Term(Term::integer(self.store.changes()))),
             "effects" => Ok(Reply::Term(Term::List(self.run.recorded.clone().unwrap_or_default()))),
             "abort" => {
                 self.end_transaction();
@@ -126,6 +128,12 @@ impl Host {
             "exports_of" => self.ask(Ask::Exports { agent: chars(&arg) }).map(Reply::Term),
             "instances" => self.ask(Ask::Instances { agent: chars(&arg) }).map(Reply::Term),
             "fate" => self.ask(Ask::Fate { id: chars(&arg) }).map(Reply::Term),
+            "outside" if self.run.recorded.is_some() => {
+                let known = self.run.test_answers.get(&*encoded(&arg)?).cloned();
+                Ok(Reply::Term(
+                    known.map_or(Term::atom("none"), |it| Term::structure("done", [it])),
+                ))
+            }
             "outside" => self.ask(Ask::Outside { key: encoded(&arg)?.to_vec() }).map(Reply::Term),
             "capability" => self.ask_capability(&arg, None),
             "capability_later" => {
@@ -290,6 +298,10 @@ impl Host {
             ("wants", [name, arity]) => {
                 let indicator = Indicator::new(&chars(name), arity_of(arity)?);
                 self.facts.replica.declare(indicator, Vec::new());
+                Ok(Reply::Done)
+            }
+            ("outside", [key, goal]) if self.run.recorded.is_some() => {
+                self.run.test_answers.insert(encoded(key)?.to_vec(), goal.clone());
                 Ok(Reply::Done)
             }
             ("outside", [key, goal]) => {
