@@ -25,6 +25,7 @@ mod copies;
 mod joining;
 mod last_index;
 mod left;
+mod member;
 mod observers;
 mod opened;
 #[cfg(test)]
@@ -35,12 +36,12 @@ use crate::process::is_ending;
 pub use access::{ACCESS, Access};
 pub use last_index::{last_index_file, read_last_index};
 pub use left::{how_to_read, left_ids};
+pub use member::MemberFile;
 pub use observers::{ObserverFile, PlaceText};
 pub use opened::{is_in_space_names, opened_spaces};
 use rustix::fs::{FlockOperation, Mode};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeMap;
 use std::fmt::Display;
 use std::fs::{self, File, OpenOptions};
 use std::io::{self, Read, Seek, Write};
@@ -124,22 +125,6 @@ struct NodeFile {
 pub const MEMBER: &str = "member.json";
 /// The folder in which folders of spaces are prepared.
 const JOINING: &str = "joining";
-
-/// This node's membership in a space. The contents are secret to the members.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct MemberFile {
-    /// Its Raft id.
-    pub member: u64,
-    /// The nonce of its admission, in hexadecimal.
-    pub nonce: String,
-    /// The space's key, in hexadecimal.
-    pub key: String,
-    /// The number of times that the space was recovered by hand.
-    pub generation: u64,
-    /// The peer ids of the members, by Raft id: first those that it received when it joined, later those in the log.
-    #[serde(default)]
-    pub contacts: BTreeMap<u64, String>,
-}
 
 /// Says that a name for the node is not used, since its data folder has another.
 pub fn name_reminder(root: &Path, given: Option<&str>) -> Option<String> {

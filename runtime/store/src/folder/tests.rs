@@ -1,6 +1,7 @@
 //! Tests of the data folder.
 
 use super::*;
+use std::collections::BTreeMap;
 
 #[test]
 fn a_name_that_no_node_can_have_is_refused() {
