@@ -374,6 +374,12 @@ fn a_voter_that_has_lost_the_end_of_its_log_does_not_elect_one_that_never_had_it
     group.places[victim].kill();
     group.places[leader].kill();
     fs::write(segment(&group.places[victim]), early).unwrap();
+    let world = &group.places[victim].world;
+    let backup = world.path().join("a.synod");
+    for args in [["log", "verify"], ["backup", backup.to_str().unwrap()]] {
+        let ran = world.run(args);
+        assert!(ran.code == 1 && ran.stderr.contains("its log has lost its end"), "{ran:?}");
+    }
     group.places[stale].start();
     let status = group.places[victim].start().get("/v1/status").to_string();
     assert!(status.contains("the log has lost its end"), "{status}");

@@ -24,7 +24,7 @@ use synod_cli::{
     Client, Failure, Global, Out, Progress, Signals, Verb, Verdict, encode, say, units,
 };
 use synod_core::log;
-use synod_space::closed_index;
+use synod_space::{SyncedEnd, closed_index};
 use synod_store::FsDisk;
 use synod_store::folder::{Folder, genesis_id, left_ids, random};
 
@@ -291,6 +291,8 @@ fn of_folder(data: &Path, only: Option<String>, base: Base) -> Result<Producer, 
             source.remarks.push(format!(
                 "the end of the space {name} {LEFT_OUT}: its log ends at entry {last}, and had come to {closed}"
             ));
+        } else if let Some(why) = SyncedEnd::read(&folder).lost_by(&reader) {
+            source.remarks.push(format!("the end of the space {name} {LEFT_OUT}: {why}"));
         }
         source.add_space(data, SpaceEntry::new(&name, id, None), &reader).map_err(failure)?;
         source.add_stored_keys(data, &name).map_err(failure)?;

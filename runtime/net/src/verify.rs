@@ -13,7 +13,7 @@ use synod_core::export::{Forged, Signed, SignedPart};
 use synod_core::log::disk::DiskError;
 use synod_core::log::{self, OpenError, ReadError};
 use synod_core::snapshot;
-use synod_space::closed_index;
+use synod_space::{SyncedEnd, closed_index};
 use synod_store::folder::{FolderError, check_format_of, genesis_id};
 use synod_store::past::{StreamError, batch_of, kb};
 use synod_store::snapshots::Snapshots;
@@ -121,6 +121,14 @@ pub enum VerifyError {
         /// Its index.
         index: u64,
     },
+    /// The log ends before what had been synced.
+    #[error("{}: {why}; start the node, which fetches the space from the other members", folder.display())]
+    EndLost {
+        /// The space's folder.
+        folder: PathBuf,
+        /// How far it had come.
+        why: String,
+    },
     /// A snapshot's index is beyond the end of the log.
     #[error(
         "{} is of index {index}, and the log ends at index {last}: put the log back that it was made of",
@@ -142,7 +150,7 @@ pub fn verify(folder: &Path) -> Result<Verified, VerifyError> {
     let no_space = |why: String| VerifyError::NoSpace(folder.to_path_buf(), why);
     let id = genesis_id(folder).map_err(|e| no_space(e.to_string()))?;
     let name = folder.file_name().map_or_else(String::new, |n| n.to_string_lossy().into_owned());
-    let disk = FsDisk::new(folder);
+    let (disk, synced) = (FsDisk::new(folder), SyncedEnd::read(folder));
     let mut snapshots = BTreeMap::new();
     for (index, path) in snapshot::list(&disk, Path::new("snapshots"))? {
         let meta = snapshot::Reader::open(&disk, &path, Some(id))?.check()?;
@@ -182,6 +190,9 @@ pub fn verify(folder: &Path) -> Result<Verified, VerifyError> {
     if last < closed {
         let (folder, index) = (folder.join("log"), place.index);
         return Err(VerifyError::Short { folder, last, index, closed });
+    }
+    if let Some(why) = synced.lost_by(&reader) {
+        return Err(VerifyError::EndLost { folder: folder.to_path_buf(), why });
     }
     if let Some((&index, (path, _))) = snapshots.range(place.index + 1..).next() {
         return Err(VerifyError::Ahead { file: path.clone(), index, last: place.index });

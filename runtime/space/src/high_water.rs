@@ -8,7 +8,7 @@ use std::fs::{self, File};
 use std::io;
 use std::os::unix::fs::{FileExt, MetadataExt};
 use std::path::{Path, PathBuf};
-use synod_core::log::Log;
+use synod_core::log::{Log, Reader};
 use synod_store::FsDisk;
 use synod_store::files::SYNCED;
 
@@ -18,6 +18,28 @@ pub(crate) type End = (PathBuf, u64);
 /// Returns the end of a log that has no pending records.
 pub(crate) fn end_of(log: &Log<FsDisk>) -> End {
     log.segments().next_back().map(|last| (last.file, last.bytes)).unwrap_or_default()
+}
+
+/// How far a log that is read without its space has to go. Read it before the log, which a running node extends.
+#[derive(Debug)]
+pub struct SyncedEnd(Option<End>);
+
+impl SyncedEnd {
+    /// Reads it from a space's folder.
+    pub fn read(folder: &Path) -> Self {
+        // A segment without bytes may have no file yet.
+        Self(HighWater::read(folder).ok().flatten().filter(|(_, bytes)| *bytes > 0))
+    }
+
+    /// Says how far the log had come, if it ends before that.
+    pub fn lost_by(&self, log: &Reader<FsDisk>) -> Option<String> {
+        let end = log.files().pop().map(|last| (last.file, last.bytes)).unwrap_or_default();
+        let (segment, bytes) = self.0.as_ref().filter(|synced| **synced > end)?;
+        Some(format!(
+            "its log has lost its end: {} had been synced up to byte {bytes}",
+            segment.display()
+        ))
+    }
 }
 
 /// The file of the mark.

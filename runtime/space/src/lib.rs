@@ -49,6 +49,7 @@ use apply_thread::ApplyInput;
 pub use availability::{Reading, Restrictions, Unavailable};
 use bytes::Bytes;
 pub use feed::{Changes, Feed, Published};
+pub use high_water::SyncedEnd;
 pub use history::History;
 pub use links::Answered;
 pub use links::{Done, Lane, Links, NoLinks, Offer};
