@@ -95,3 +95,16 @@ fn no_node_starts_on_what_a_killed_restore_has_left() {
     assert!(ran.code == 2 && ran.stderr.contains("is being restored"), "{ran:?}");
     assert_restores(&world);
 }
+
+#[test]
+fn a_program_that_was_edited_and_not_loaded_gets_a_remark() {
+    let world = World::on_loopback();
+    let node = world.up(&[]);
+    world.run_ok(["run", "--detach", &world.program("idle.pl", "on(start).")]);
+    let backup = |name: &str| world.run(["backup".as_ref(), world.path().join(name).as_os_str()]);
+    assert_eq!(backup("a.synod").stderr, "");
+    world.program("idle.pl", "on(start). half(written");
+    let ran = backup("b.synod");
+    assert!(ran.code == 0 && ran.stderr.contains("not the text that the agent idle"), "{ran:?}");
+    node.down();
+}

@@ -332,7 +332,7 @@ async fn text_of(path: &Path) -> Result<String, LoadError> {
     read.map_err(|_| LoadError::Died("was given up".to_owned()))?
 }
 
-fn hash(text: &str) -> [u8; 32] {
+pub(super) fn hash(text: &str) -> [u8; 32] {
     *blake3::hash(text.as_bytes()).as_bytes()
 }
 

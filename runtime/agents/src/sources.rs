@@ -13,6 +13,11 @@ const MAX_BYTES: usize = 1 << 20;
 /// Directives that load a file.
 const LOADERS: [&str; 4] = ["use_module(", "ensure_loaded(", "consult(", "include("];
 
+/// Returns the hash by which a space knows an agent with this program, if the file can be read. Blocks.
+pub fn hash_of(program: &Path) -> Option<[u8; 32]> {
+    program_text(program).ok().map(|text| super::load::hash(&text))
+}
+
 /// Returns the program and all files that are loaded by path, directly or not. Calls in comments count too. Paths that
 /// the program computes are not found.
 pub fn find(program: &Path) -> BTreeSet<PathBuf> {

@@ -79,12 +79,16 @@ async fn backup(
         Some(name) => vec![host.space(name)?],
         None => host.spaces(),
     };
-    let (mut opened, mut remarks) = (Vec::new(), Vec::new());
+    let (mut opened, mut remarks, mut known) = (Vec::new(), Vec::new(), Vec::new());
     for space in &spaces {
         // So the backup has what other members have acknowledged before it.
         if space.read_index().await.is_none() {
             remarks.push(what_is_missing(space));
         }
+        let programs = space.read_state(|state| {
+            state.agents().iter().map(|(name, it)| (name.clone(), it.program)).collect::<Vec<_>>()
+        });
+        known.extend(programs.await.unwrap_or_default());
         // Before the reader, which then contains all commands up to there, and they are committed.
         let index = space.feed().applied();
         let reader = space.reader().await;
@@ -93,7 +97,8 @@ async fn backup(
     }
     let data = backups.data.clone();
     let begun = spawn_blocking(move || {
-        let (mut source, node) = (Source { remarks, ..Source::default() }, node_name(&data)?);
+        let (mut source, node) =
+            (Source { remarks, known, ..Source::default() }, node_name(&data)?);
         let is_whole = request.space.is_none();
         if is_whole {
             source.add_gone(&data);

@@ -30,6 +30,8 @@ pub struct Source {
     pub files: Vec<SourceFile>,
     /// What could not be read, for the user.
     pub remarks: Vec<String>,
+    /// The agents that the node's open spaces know, each with the hash of its program.
+    pub known: Vec<(String, [u8; 32])>,
 }
 
 /// So many files are opened at once. What is open can be read even if it is removed meanwhile; a log with more segments
@@ -214,7 +216,21 @@ impl Source {
         definition["program"] = name_of(&plain(&program))?.into();
         let definition = serde_json::to_vec_pretty(&definition).ok()?;
         self.files.extend(files);
+        self.check_program(agent, &program);
         Some(definition)
+    }
+
+    /// Remarks on a file that was edited since its agent loaded it: the node keeps no copy of the text that runs.
+    fn check_program(&mut self, agent: &str, program: &Path) {
+        // An agent that runs on each node has the node's name behind its own.
+        let known = self.known.iter().filter(|(name, _)| name.split('@').next() == Some(agent));
+        let hashes: Vec<_> = known.map(|(_, hash)| Some(*hash)).collect();
+        if !hashes.is_empty() && !hashes.contains(&sources::hash_of(program)) {
+            self.remarks.push(format!(
+                "{} is not the text that the agent {agent} has loaded, and a restored node runs the file as it is now",
+                program.display()
+            ));
+        }
     }
 }
 
