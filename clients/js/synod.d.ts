@@ -285,7 +285,7 @@ export declare class Synod {
      */
     status({ signal }?: Stoppable): Promise<Record<string, any>>;
     /**
-     * Publishes a term to the subscribers of a topic on all nodes, at most once.
+     * Publishes a term to the subscribers of a topic on all nodes. It may be lost, and a browser may send it twice.
      *
      * @param {string} topic
      * @param {string} term

@@ -433,7 +433,7 @@ export class Synod {
   }
 
   /**
-   * Publishes a term to the subscribers of a topic on all nodes, at most once.
+   * Publishes a term to the subscribers of a topic on all nodes. It may be lost, and a browser may send it twice.
    *
    * @param {string} topic
    * @param {string} term
@@ -1000,6 +1000,8 @@ class Write {
     } catch (error) {
       const isTurnedAway = this.#wasAway && TURNED_AWAY.has(codeOf(error));
       const isUnknown = isUnsettled(error) || isTurnedAway || (this.#mayBeDone && isOver(error));
+      // The token may have ended between a browser's two sendings.
+      if (error instanceof SynodError && error.code === 'unauthorized') error.once ??= numberOf(this.#once());
       throw signal.aborted || !isUnknown ? error : unknown(this.#once(), error);
     }
   }
@@ -1012,7 +1014,8 @@ class Write {
     try {
       const answer = await this.#send(until, signal);
       if (answer.outcome === 'unknown') throw new SynodError({ code: 'unknown', message: 'there is no result yet' });
-      const isRepeat = this.#mayBeDone && answer.succeeded && answer.answers.length === 0;
+      // Also at the first attempt: a browser sends a request again by itself if its connection closes.
+      const isRepeat = answer.succeeded && answer.answers.length === 0 && (this.#mayBeDone || !this.#wantsNoAnswers);
       return isRepeat ? { ...answer, is_repeat: true } : answer;
     } catch (error) {
       if (signal.aborted || !this.#mayBeDone || isUnsettled(error) || isOver(error)) throw error;
@@ -1021,6 +1024,10 @@ class Write {
       if (done?.outcome !== 'committed') throw error;
       return this.#isGoal ? { answers: [], succeeded: true, more: false, index: done.index, is_repeat: true } : done;
     }
+  }
+
+  get #wantsNoAnswers() {
+    return /** @type {{ limit?: number }} */ (this.#request.body).limit === 0;
   }
 
   get #isGoal() {
@@ -1547,9 +1554,18 @@ function closed() {
  */
 function unknown(number, cause) {
   const id = number && `${number.session}-${number.seq}`;
-  const once = number && { session: number.session, seq: number.seq, proof: number.proof };
+  const once = number && numberOf(number);
   const message = `it is not known whether ${id ?? 'the write'} was done: ${/** @type {Error} */ (cause).message}`;
   return new SynodError({ code: 'unknown', message, id, once }, { cause });
+}
+
+/**
+ * Returns what it takes to send a write again.
+ *
+ * @param {Once} once
+ */
+function numberOf({ session, seq, proof }) {
+  return { session, seq, proof };
 }
 
 /** @param {SynodError} error */

@@ -50,6 +50,35 @@ for (const lost of ['losesAnswer', 'losesRequest']) {
   });
 }
 
+test('a transaction that the browser has sent twice by itself is a repeat', async (t) => {
+  const twice = async (url, init) => {
+    if (String(url).endsWith('/v1/transact')) await (await fetch(url, init)).text();
+    return fetch(url, init);
+  };
+  const synod = client(t, { fetch: twice });
+  const [mine, yours] = [await account(synod, 100), await account(synod)];
+  const bindings = { From: mine.name, To: yours.name };
+  const result = await synod.transact('transfer(From, To, 10)', { agent: 'bank', bindings });
+  assert.deepEqual([result.succeeded, result.is_repeat], [true, true]);
+  assert.equal(await balance(synod, yours), 10);
+});
+
+test('a write whose token ends between two sendings of the browser can be sent again', async (t) => {
+  const turnedAway = async (url, init) => {
+    const answer = await fetch(url, init);
+    if (!String(url).endsWith('/v1/broadcast')) return answer;
+    await answer.text();
+    return fetch(url, { ...init, headers: { ...init.headers, authorization: 'Bearer over' } });
+  };
+  const synod = client(t);
+  const mine = await account(synod);
+  const write = (by, once) => by.broadcast('deposit(Name, 1)', { bindings: mine.bindings, once });
+  const error = await write(client(t, { fetch: turnedAway })).catch((error) => error);
+  assert.equal(error.code, 'unauthorized');
+  await write(synod, error.once);
+  assert.equal(await deposits(synod, mine), 1);
+});
+
 test('a goal that fails changes nothing, and is no error', async (t) => {
   const synod = client(t);
   const [mine, yours] = [await account(synod, 1), await account(synod)];
