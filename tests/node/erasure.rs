@@ -404,7 +404,7 @@ fn whoever_reads_the_recent_past_learns_nothing_of_a_forgotten_subject() {
     let ran = world.run(["rebuild", "registry", &program, "--swap"]);
     assert!(ran.code == 2 && ran.stderr.contains("citizens/2 differ, perhaps"), "{ran:?}");
     let ran = world.run(["rebuild", "accept", "registry"]);
-    assert!(ran.code == 0 && ran.stderr.contains("totals lack these"), "{ran:?}");
+    assert!(ran.code == 0 && ran.stderr.contains("facts lack what came of these"), "{ran:?}");
     assert_eq!(node.query("registry", "person(P, _, _)"), ["P = max"]);
     let export = world.path().join("log.cbor").display().to_string();
     world.run_ok(["log", "export", &export]);

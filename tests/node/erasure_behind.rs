@@ -143,3 +143,56 @@ on(event(_, _, pay(_, To, N))) :- ( retract(balance(To, Old)) -> true ; Old = 0 
     assert_eq!(node.query("bank", "balance(bob, N)"), ["N = 80"]);
     node.down();
 }
+
+/// Returns a program whose sealed events take facts away.
+fn seats(declared: &str) -> String {
+    format!(
+        ":- use_module(library(synod)).\n:- replicated({declared}).\n:- agent(events([booked/2+subject(1)])).\n\
+         on(event(_, _, seat(S))) :- assertz(free(S)).\non(event(_, _, booked(_, S))) :- retract(free(S)).\n"
+    )
+}
+
+#[test]
+fn a_seat_that_a_forgotten_subject_has_booked_does_not_become_free_unasked() {
+    let world = World::new();
+    let node = world.up_with("seats", &seats("free/1"));
+    let swap =
+        |name| world.run(["rebuild", "seats", &world.program(name, &seats("free/1")), "--swap"]);
+    node.broadcast("seat(1)");
+    assert_eq!(swap("second.pl").code, 0);
+    node.broadcast("booked(ann, 1)");
+    node.broadcast("seat(2)");
+    node.wait_query("seats", "free(2)");
+    world.run_ok(["forget", "ann"]);
+    let back = world.run(["rebuild", "back", "seats"]);
+    assert!(
+        back.code == 2 && back.stderr.contains("forgotten since have done to free/1"),
+        "{back:?}"
+    );
+    world.run_ok(["rebuild", "drop", "seats"]);
+    let swapped = swap("third.pl");
+    assert!(swapped.code == 2 && swapped.stderr.contains("free/1 differ, perhaps"), "{swapped:?}");
+    assert_eq!(node.query("seats", "free(S)"), ["S = 2"]);
+    node.down();
+}
+
+#[test]
+fn sealing_is_no_write_that_an_exchange_undoes_and_a_transaction_is_one() {
+    let world = World::new();
+    let node = world.up_with("seats", &seats("free/1"));
+    node.broadcast("seat(1)");
+    node.wait_query("seats", "free(1)");
+    let sealed = seats("free/1+subject(1)");
+    world.program("seats.pl", &sealed);
+    world.run_ok(["agent", "reload", "seats"]);
+    let changed =
+        world.program("changed.pl", &sealed.replace("assertz(free(S))", "assertz(free(s(S)))"));
+    world.run_ok(["rebuild", "seats", &changed, "--swap"]);
+    world.run_ok(["transact", "retract(free(s(1))), assertz(free(s(2)))"]);
+    let back = world.run(["rebuild", "back", "seats"]);
+    assert!(back.code == 2 && back.stderr.contains("have written to free/1"), "{back:?}");
+    assert_eq!(node.query("seats", "free(S)"), ["S = s(2)"]);
+    world.run_ok(["rebuild", "accept", "seats"]);
+    assert_eq!(node.query("seats", "free(S)"), ["S = 1"]);
+    node.down();
+}

@@ -199,7 +199,9 @@ fn the_way_back_has_the_program_and_all_facts_from_before() {
     let back = world.run(["rebuild", "back", "bank"]);
     assert!(back.code == 2 && back.stderr.contains("put that text there again"), "{back:?}");
     world.program("bank.pl", &text);
-    world.run_ok(["rebuild", "back", "bank"]);
+    let back = world.run(["rebuild", "back", "bank"]);
+    assert!(back.code == 2 && back.stderr.contains("was forgotten since"), "{back:?}");
+    world.run_ok(["rebuild", "accept", "bank"]);
     assert_eq!(world.run_ok(["facts", "account/2"]), "account(ann,18).\n");
     node.down();
 }

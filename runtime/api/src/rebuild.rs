@@ -41,7 +41,7 @@ pub struct RebuildInfo {
     /// The subjects that were forgotten, and of which the rebuild has facts that the agent lacks.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub revived: Vec<String>,
-    /// The predicates that lose facts, if a subject was forgotten: these may be totals of its events.
+    /// The predicates that differ, if a subject was forgotten: its events may have changed them.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub recounted: Vec<String>,
     /// The predicates whose facts differ and that were written without an event: an exchange would undo these.

@@ -5,6 +5,7 @@ use crate::{rebuilt, stopping};
 use std::collections::{BTreeSet, HashMap};
 use synod_api::json::text_of;
 use synod_api::{ErrorBody, FactsDifference};
+use synod_core::apply::State;
 use synod_core::kb::Indicator;
 use synod_core::subject::{FORGOTTEN, KeyRing, Opened};
 use synod_core::term::shape;
@@ -23,8 +24,14 @@ pub(super) struct Difference {
     pub(super) predicates: Vec<FactsDifference>,
     /// The subjects of added facts that were forgotten once. Events that were not sealed bring them back.
     pub(super) revived: Vec<String>,
-    /// The predicates that lose facts, if a subject was forgotten: these may be totals of its events, also another subject's.
+    /// The predicates that differ, if a subject was forgotten: its events may have added or removed facts, also another subject's.
     pub(super) recounted: Vec<String>,
+}
+
+/// Returns the index at which a subject was forgotten last, if one was.
+pub(super) fn last_forgotten(state: &State) -> Option<u64> {
+    let facts = state.kb().predicate(&Indicator::new(FORGOTTEN, 1))?.facts_after(None);
+    facts.map(|(_, fact)| fact.id.index).max()
 }
 
 /// Compares the facts of a rebuild with its agent's. Facts in another order are equal.
@@ -35,9 +42,7 @@ pub(super) async fn of(
 ) -> Result<Difference, ErrorBody> {
     let (mut all, mut revived) = (Vec::new(), BTreeSet::new());
     let mut recounted = Vec::new();
-    let look =
-        space.read_state(|state| state.kb().predicate(&Indicator::new(FORGOTTEN, 1)).is_some());
-    let has_forgotten = look.await.ok_or_else(stopping)?;
+    let has_forgotten = space.read_state(last_forgotten).await.ok_or_else(stopping)?.is_some();
     let pairs = pairs(space, agent, shared).await?.into_iter();
     for (known, stored) in pairs.filter(|(known, _)| *known != rebuilt::predicate(agent)) {
         let mut balance = Balance::new();
@@ -70,7 +75,7 @@ pub(super) async fn of(
         }
         let examples = differing.into_iter().map(|(fact, sign)| format!("{sign}{fact}")).collect();
         let predicate = known.to_string();
-        if has_forgotten && removed > 0 {
+        if has_forgotten && removed + added > 0 {
             recounted.push(predicate.clone());
         }
         all.push(FactsDifference { predicate, old, new, removed, added, examples });

@@ -1,5 +1,6 @@
 //! A rebuild takes the place of its agent, and back.
 
+use super::difference::last_forgotten;
 use super::exchange::PREVIOUS_FILE;
 use super::predicates::shared_by;
 use super::warnings::{has_changed, of_forgotten, of_held_back};
@@ -10,7 +11,7 @@ use crate::letters::opened;
 use crate::offline::NO_OUTSIDE;
 use crate::program::warning;
 use crate::request::{Release, TaskRequest};
-use crate::{Agents, StartReason, stopping};
+use crate::{Agents, StartReason, rebuilt, stopping};
 use std::time::Duration;
 use synod_api::{AgentInfo, ErrorBody, Problem, REBUILD_SUFFIX, RunRequest, error};
 use synod_core::apply::Outcome;
@@ -67,6 +68,7 @@ impl Agents {
         };
         self.catch_up(&rebuild).await?;
         self.check_all_sent(&agent, &rebuild, is_fresh).await?;
+        check_all_repeated(&agent, &rebuild).await?;
         self.swap(agent, rebuild).await
     }
 
@@ -210,6 +212,35 @@ async fn check_way_back(space: &Space, name: &str, previous: &Definition) -> Res
         return Err(error("refused", text));
     }
     Ok(())
+}
+
+/// Refuses to go back if the facts from before have not made up for all that has happened since the exchange.
+async fn check_all_repeated(agent: &AgentHandle, rebuild: &AgentHandle) -> Result<(), ErrorBody> {
+    let (space, name) = (&agent.space, &agent.definition.name);
+    let difference = difference::of(space, name, shared_by(&rebuild.definition)).await?;
+    let undone: Vec<_> =
+        transactions::undone(agent, &difference.predicates).await?.into_keys().collect();
+    let of = name.clone();
+    let look =
+        space.read_state(move |state| last_forgotten(state) > rebuilt::stopped_at(state, &of));
+    let why = if !undone.is_empty() {
+        format!(
+            "what transactions, other agents, or handlers of messages and timers have written to {}",
+            undone.join(", ")
+        )
+    } else if !difference.recounted.is_empty() && look.await.ok_or_else(stopping)? {
+        format!(
+            "what the events of a subject that was forgotten since have done to {}",
+            difference.recounted.join(", ")
+        )
+    } else {
+        return Ok(());
+    };
+    let text = format!(
+        "nothing has changed, since the facts from before may lack {why}: see synod rebuild diff {name}. To go back all \
+         the same: synod rebuild accept {name}"
+    );
+    Err(error("refused", text))
 }
 
 /// Has both handle the events up to the same one, so that the new program does nothing again and misses nothing. Returns

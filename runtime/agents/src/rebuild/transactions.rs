@@ -9,6 +9,7 @@ use std::collections::BTreeMap;
 use synod_api::{ErrorBody, FactsDifference, Problem, REBUILD_SUFFIX};
 use synod_core::command::{Command, Op, Origin, Transaction};
 use synod_core::kb::Indicator;
+use synod_core::subject::Subjects;
 use synod_store::past::{At, Past, PastError};
 
 /// Returns the predicates whose facts differ and that transactions have written, each with the index of the last one.
@@ -23,8 +24,8 @@ pub(super) async fn undone(
         return Ok(BTreeMap::new());
     }
     let past = agent.space.past().await.map_err(|e| e.body())?;
-    let name = agent.definition.name.clone();
-    let written = tokio::task::spawn_blocking(move || last_written(&past, &name)).await;
+    let (name, subjects) = (agent.definition.name.clone(), agent.space.subjects().get());
+    let written = tokio::task::spawn_blocking(move || last_written(&past, &name, &subjects)).await;
     let written = written.map_err(|_| stopping())?.map_err(|e| e.body())?;
     let written = written.into_iter().map(|(of, index)| (of.to_string(), index));
     Ok(written.filter(|(of, _)| differing.contains(&of)).collect())
@@ -44,7 +45,11 @@ pub(super) fn warning_of(rebuild: &AgentHandle, undone: &BTreeMap<String, u64>) 
 }
 
 /// Returns for each predicate the last transaction that its facts come from and that a rebuild would not repeat. Blocks.
-fn last_written(past: &Past, agent: &str) -> Result<BTreeMap<Indicator, u64>, PastError> {
+fn last_written(
+    past: &Past,
+    agent: &str,
+    subjects: &Subjects,
+) -> Result<BTreeMap<Indicator, u64>, PastError> {
     let (place, mut commands) = match past.place_before(At::Index(0)) {
         Err(PastError::Gone { first }) => past.place_before(At::Index(first - 1)),
         whole => whole,
@@ -54,7 +59,9 @@ fn last_written(past: &Past, agent: &str) -> Result<BTreeMap<Indicator, u64>, Pa
     while let Some((_, command)) = commands.next_command()? {
         index += 1;
         match Command::decode(&command) {
-            Ok(Command::Transact(transaction)) if !is_repeated(&transaction, [agent, &rebuild]) => {
+            Ok(Command::Transact(transaction))
+                if !is_repeated(&transaction, [agent, &rebuild], subjects) =>
+            {
                 let predicates = transaction.ops.iter().filter_map(|op| match op {
                     Op::Assert { fact, .. } => Indicator::of(fact),
                     Op::Retract { predicate, .. } => Some(predicate.clone()),
@@ -81,7 +88,7 @@ fn last_written(past: &Past, agent: &str) -> Result<BTreeMap<Indicator, u64>, Pa
 }
 
 /// Whether a rebuild would repeat all of a transaction. `own` are the names of the agent and its rebuild.
-fn is_repeated(transaction: &Transaction, own: [&str; 2]) -> bool {
+fn is_repeated(transaction: &Transaction, own: [&str; 2], subjects: &Subjects) -> bool {
     if let Origin::Agent { name, record, .. } = &transaction.origin {
         // The event of a letter that was retried is among them.
         let comes_again = |trigger: &[u8]| {
@@ -91,7 +98,7 @@ fn is_repeated(transaction: &Transaction, own: [&str; 2]) -> bool {
         };
         return own.contains(&name.as_str()) && record.triggers.iter().all(|it| comes_again(it));
     }
-    // A node that seals or forgets facts retracts without having read anything, which no goal can.
+    // A node that seals or forgets facts retracts without having read a fact, which no goal can.
     let retracts = transaction.ops.iter().any(|op| matches!(op, Op::Retract { .. }));
-    retracts && transaction.reads.is_empty()
+    retracts && subjects.has_read_only_keys(transaction)
 }

@@ -82,8 +82,8 @@ pub(super) fn of_forgotten(rebuild: &AgentHandle, difference: &Difference) -> Ve
     }
     if !recounted.is_empty() {
         texts.push(format!(
-            "it passes over sealed events about subjects that were forgotten, so totals lack these, which may be why \
-             facts of {} are removed",
+            "it passes over sealed events about subjects that were forgotten, so its facts lack what came of these, which may be why \
+             facts of {} differ",
             recounted.join(", ")
         ));
     }

@@ -1,7 +1,7 @@
 //! Sealing commands before they are proposed.
 
 use super::ring::KeyId;
-use super::seal::{SealError, Subjects};
+use super::seal::{SealError, Subjects, find_keys};
 use crate::command::{Command, MAX_REASON_BYTES, Op, Origin, Transaction};
 use bytes::Bytes;
 use std::collections::BTreeSet;
@@ -71,6 +71,18 @@ impl Subjects {
         }
         self.read_keys(transaction, &used, applied);
         Ok(is_changed)
+    }
+
+    /// Whether a transaction has read nothing but that the keys of its sealed facts still exist.
+    pub fn has_read_only_keys(&self, transaction: &Transaction) -> bool {
+        let mut used = BTreeSet::new();
+        for op in &transaction.ops {
+            if let Op::Assert { fact, .. } = op {
+                find_keys(fact, &mut used);
+            }
+        }
+        let of_keys: BTreeSet<u64> = used.into_iter().filter_map(|id| self.reads_of(id)).collect();
+        transaction.reads.iter().all(|read| of_keys.contains(read))
     }
 
     /// Has a transaction conflict with whoever destroys one of its keys before it is applied: nobody could read it.
