@@ -6,7 +6,7 @@ use super::context::{AgentHandle, Context};
 use super::definition::{COPY_AFTER, DEFINITION_FILE, Definition};
 use super::engine::{Engine, EngineError};
 use super::errors::resource_error;
-use super::program::{LoadError, Loaded, program_text, with_printed};
+use super::program::{LoadError, Loaded, hash, program_text, with_printed};
 use super::subjects::{sealed_of, subjects_of};
 use crate::frames::problems;
 use std::path::Path;
@@ -330,10 +330,6 @@ async fn text_of(path: &Path) -> Result<String, LoadError> {
     let path = path.to_path_buf();
     let read = tokio::task::spawn_blocking(move || program_text(&path)).await;
     read.map_err(|_| LoadError::Died("was given up".to_owned()))?
-}
-
-pub(super) fn hash(text: &str) -> [u8; 32] {
-    *blake3::hash(text.as_bytes()).as_bytes()
 }
 
 enum LoadFailure {

@@ -106,6 +106,11 @@ impl LoadError {
     }
 }
 
+/// Returns the hash by which a space knows a program's text.
+pub(super) fn hash(text: &str) -> [u8; 32] {
+    *blake3::hash(text.as_bytes()).as_bytes()
+}
+
 /// Reads a program's text.
 pub(super) fn program_text(path: &Path) -> Result<String, LoadError> {
     let failed = |why| LoadError::File { path: path.to_path_buf(), why };
