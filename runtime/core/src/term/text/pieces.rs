@@ -73,11 +73,12 @@ fn number_len(text: &str) -> usize {
         rest.starts_with(|c: char| c.is_ascii_digit()).then(|| len + 1 + word_len(rest))
     };
     let whole = word_len(text);
-    let is_decimal = text[..whole].bytes().all(|byte| byte.is_ascii_digit());
+    // `_` parts groups of digits.
+    let is_digit = |byte: u8| byte.is_ascii_digit() || byte == b'_';
+    let is_decimal = text[..whole].bytes().all(is_digit);
     let len = digits_behind(whole, &['.']).filter(|_| is_decimal).unwrap_or(whole);
     let mantissa = text[..len].strip_suffix(['e', 'E']);
-    let has_exponent =
-        mantissa.is_some_and(|it| it.bytes().all(|b| b.is_ascii_digit() || b == b'.'));
+    let has_exponent = mantissa.is_some_and(|it| it.bytes().all(|b| is_digit(b) || b == b'.'));
     digits_behind(len, &['+', '-']).filter(|_| has_exponent).unwrap_or(len)
 }
 
@@ -140,6 +141,7 @@ mod tests {
         assert_eq!(pieces("×/*)"), ["×", "/", "*", ")"]);
         assert_eq!(pieces("f«/*X*/"), ["f«", "/*X*/"]);
         assert_eq!(pieces("8.0'^'1.0e+0'a'"), ["8.0", "'^'", "1.0e+0", "'a'"]);
+        assert_eq!(pieces("1_000.0'^'1_0.0e+0'a'"), ["1_000.0", "'^'", "1_0.0e+0", "'a'"]);
         assert_eq!(pieces("0xe+0'a,1."), ["0xe", "+", "0'a", ",", "1", "."]);
     }
 
