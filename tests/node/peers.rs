@@ -73,7 +73,8 @@ fn is_busy(node: &Node) -> bool {
     let used = || pids.iter().map(|pid| cpu_ticks(*pid)).sum::<u64>();
     let before = used();
     std::thread::sleep(std::time::Duration::from_millis(200));
-    used() >= before + 10
+    // Idle engines use none, and on a busy machine a working one gets far less than a processor.
+    used() >= before + 3
 }
 
 #[test]
