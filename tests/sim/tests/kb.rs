@@ -5,7 +5,7 @@
 
 use proptest::prelude::*;
 use proptest::sample::Index;
-use synod_core::kb::{End, Fact, Kb, Position};
+use synod_core::kb::{End, Fact, Kb, Pattern, Position};
 use synod_core::term::Term;
 use synod_core::transaction::{Cursor, Found, View};
 use synod_sim::reference::{self, Facts, Goal, Write, indicator, unifies};
@@ -293,5 +293,18 @@ proptest! {
         }
         steps.iter().for_each(|step| run.step(step));
         run.finish();
+    }
+}
+
+proptest! {
+    #![proptest_config(terms::cases(20_000))]
+
+    #[test]
+    fn a_pattern_matches_the_facts_that_its_goal_unifies_with(
+        goal in terms::goal_of("q", 2),
+        fact in terms::fact_of("q", 2),
+    ) {
+        let expected = unifies(&goal, &fact);
+        prop_assert_eq!(Pattern::exact(goal).matches(&fact.encode().unwrap()), expected);
     }
 }

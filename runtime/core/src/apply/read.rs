@@ -170,8 +170,7 @@ fn all_of(indicator: &Term) -> Option<Term> {
 
 impl State {
     /// Returns the facts that match a goal: at most `max_facts`, and at most `max_bytes` except for the first one. The
-    /// first read of a predicate creates its indexes, which are kept. The result may include facts with partial lists
-    /// that do not match.
+    /// first read of a predicate creates its indexes, which are kept.
     ///
     /// # Errors
     /// If more than [`MAX_SCANNED_FACTS`] facts would have to be checked.

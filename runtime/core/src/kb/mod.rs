@@ -15,6 +15,7 @@ pub(crate) mod index;
 pub mod key;
 mod matching;
 mod predicate;
+mod unify;
 
 use crate::term::shape;
 use bytes::Bytes;
