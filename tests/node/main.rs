@@ -81,6 +81,7 @@ mod recover;
 mod rejoin;
 mod released;
 mod reload;
+mod repeated_calls;
 mod replay;
 mod restores;
 mod retention;

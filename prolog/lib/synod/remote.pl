@@ -24,7 +24,8 @@ Agent::Goal :-
 %
 % A handler that runs again calls again, and what Goal has written stays: put a call that writes into once_outside/2.
 % If Goal writes what the handler has read, the handler conflicts with its own call. So one that calls agents and meets
-% conflicts for 5 s is given up, and its event becomes a dead letter.
+% conflicts for 5 s is given up, and its event becomes a dead letter. Other events do not make it call again: it is
+% committed alone. To that end its first call may throw resource_error(batch); that run is undone, whatever it does next.
 %
 % Errors: existence_error(agent, Agent); resource_error(call_time) at the timeout; system_error(Why), which names the
 % node, if the connection breaks; and whatever Goal throws there.

@@ -6,8 +6,9 @@
 //!
 //! The outcome of an event must not depend on its neighbours. So a list ends before a handler that passes a limit which
 //! the list shares, or that hides a change from a watch ([`crate::engine::watched`]). That handler is undone and begins the
-//! next list. If it passes the limit even then, it has failed.
+//! next list. If it passes the limit even then, it has failed. A handler that calls is a list by itself ([`super::callers`]).
 
+use super::callers::{Callers, Turn};
 use super::{Host, Reply};
 use crate::engine::descriptors::{Descriptors, Left};
 use crate::engine::errors::{self, Ball};
@@ -56,6 +57,7 @@ pub(super) struct Batch {
     pub(super) has_lost_call: bool,
     /// Whether a handler of the list has called another agent.
     pub(super) has_called: bool,
+    pub(super) callers: Callers,
     descriptors: Descriptors,
     /// Whether a handler of an event has run in this engine.
     has_run: bool,
@@ -90,6 +92,19 @@ impl Host {
         }
     }
 
+    /// Returns an error if the running handler has to begin a list before it calls. It is undone then, whatever it does next.
+    pub(super) fn check_call(&mut self, is_in_machine: bool) -> Result<(), Ball> {
+        let batch = &mut self.batch;
+        // The calls of a rebuild only read, and a replay makes none.
+        let may_share =
+            self.loading.max_batch.is_some() || self.start.alias.is_some() || batch.is_fixed;
+        let Some(trigger) = batch.items.get(batch.first + batch.ended) else { return Ok(()) };
+        if may_share || self.run.phase != Phase::Handler {
+            return Ok(());
+        }
+        batch.callers.call(is_in_machine.then_some(trigger), batch.ended == 0)
+    }
+
     /// Notes an error that a host call returns to the running handler.
     pub(super) fn note_error(&mut self, ball: &Ball) {
         self.batch.has_passed_limit |= errors::is_limit(ball);
@@ -111,7 +126,9 @@ impl Host {
             || (may_lack && failed.is_some())
             || (failed.is_some() && self.makes_letter());
         self.batch.has_run |= self.run.phase == Phase::Handler;
-        let is_undone = !is_first && (has_passed_limit || self.facts.watched.hides_change());
+        let turn = self.batch.callers.turn();
+        let is_undone = turn == Turn::Next
+            || !is_first && (has_passed_limit || self.facts.watched.hides_change());
         if lacks_descriptors || is_undone {
             self.batch.lacks_descriptors = lacks_descriptors;
             self.undo_handler();
@@ -126,6 +143,9 @@ impl Host {
         }
         if self.outdates_rest() {
             return Ok(self.end_batch());
+        }
+        if turn == Turn::Alone {
+            return Ok(self.cut_list());
         }
         self.start_handler();
         Ok(Reply::Done)
@@ -184,12 +204,17 @@ impl Host {
             }
     }
 
-    /// Ends the list after the handlers that have ended. The other triggers are for the next one.
+    /// Ends a list that was too long, so that the next one is no longer.
     fn end_list(&mut self) -> Reply {
         if self.batch.ended < self.batch.len {
-            self.batch.len = self.batch.ended;
             self.batch.max_len = Some(self.batch.ended.max(1));
         }
+        self.cut_list()
+    }
+
+    /// Ends the list after the handlers that have ended. The other triggers are for the next one.
+    fn cut_list(&mut self) -> Reply {
+        self.batch.len = self.batch.ended;
         Reply::Term(Term::atom("stop"))
     }
 
@@ -228,7 +253,8 @@ impl Host {
         let max = batch.max_len.unwrap_or(MAX_LIST).min(self.loading.max_batch.unwrap_or(MAX_LIST));
         batch.len = left.min(max);
         // `on(engine)` may not write, and `on(start)` must not be undone because of later handlers.
-        let is_alone = |t: &Trigger| matches!(t, Trigger::Engine | Trigger::Start);
+        let is_alone =
+            |t: &Trigger| matches!(t, Trigger::Engine | Trigger::Start) || batch.callers.has(t);
         let list = &batch.items[batch.first..batch.first + batch.len];
         if let Some(at) = list.iter().position(is_alone) {
             batch.len = at.max(1);
@@ -275,6 +301,12 @@ impl Host {
             self.asked.begin(true);
             let handled = evaluator.handle(&trigger, self);
             self.asked.is_noted = false;
+            let turn = self.batch.callers.turn();
+            if turn == Turn::Next {
+                self.undo_handler();
+                self.cut_list();
+                break;
+            }
             if handled.is_err() {
                 self.undo_handler();
                 self.start_handler();
@@ -289,6 +321,10 @@ impl Host {
             self.batch.ended += 1;
             if self.outdates_rest() {
                 self.end_batch();
+                break;
+            }
+            if turn == Turn::Alone {
+                self.cut_list();
                 break;
             }
             self.start_handler();
@@ -307,6 +343,7 @@ impl Host {
         self.batch.mark = Some(self.run.mark(&self.facts));
         self.batch.has_passed_limit = false;
         self.batch.has_lost_call = false;
+        self.batch.callers.begin_handler();
         self.facts.watched.begin_handler();
         self.watchdog.start_timer();
     }

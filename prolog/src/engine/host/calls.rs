@@ -26,6 +26,8 @@ pub(super) struct Asked {
     bytes: usize,
     /// Whether the goal still runs without the machine.
     pub(super) is_noted: bool,
+    /// Whether the goal is one of a group. It is then run again for the conflicts of others, or by another engine.
+    pub(super) is_in_group: bool,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -66,9 +68,9 @@ impl Asked {
         (self.bytes, self.is_noted) = (0, is_noted);
     }
 
-    /// Whether no more can be kept. A goal that asks so much goes on in the machine.
-    pub(super) fn is_full(&self) -> bool {
-        self.bytes >= MAX_KEPT_BYTES
+    /// Whether the answers of another call would be kept. A goal goes on in the machine otherwise.
+    pub(super) fn can_keep(&self) -> bool {
+        self.bytes < MAX_KEPT_BYTES && !self.is_in_group
     }
 
     fn keep(&mut self, question: Question, found: SomeAnswers) {
@@ -98,6 +100,7 @@ impl Host {
         chunk: &Term,
         timeout: &Term,
     ) -> Result<Reply, Ball> {
+        self.check_call(true)?;
         let chunk = u32::try_from(number(chunk)?).unwrap_or(1);
         let shape = Shape::of(goal);
         let (agent, goal) = (chars(agent), encoded(goal)?.to_vec());
@@ -198,6 +201,7 @@ impl Host {
         wanted: &Term,
         timeout: &Term,
     ) -> Result<Reply, Ball> {
+        self.check_call(true)?;
         let calls = match calls {
             Term::List(calls) => calls.as_slice(),
             _ => &[],

@@ -152,9 +152,10 @@ impl World for Host {
     }
 
     fn call(&mut self, agent: &str, goal: &Term) -> Result<Answers, Beyond> {
-        if self.asked.is_full() {
+        if !self.asked.can_keep() {
             return Err(Beyond);
         }
+        self.check_call(false)?;
         let (agent, goal) = (agent.to_owned(), encoded(goal)?.to_vec());
         let question = Question::Call { agent, goal, chunk: 0, timeout_ms: 0 };
         let found = self.ask_agent(question);
@@ -162,7 +163,7 @@ impl World for Host {
     }
 
     fn call_more(&mut self, call: u64) -> Result<Answers, Beyond> {
-        if self.asked.is_full() {
+        if !self.asked.can_keep() {
             return Err(Beyond);
         }
         let found = self.ask_agent(Question::More(call));

@@ -9,7 +9,7 @@ use crate::frame::{FromEngine, GoalKind, GroupGoal, GroupResult, Run};
 use synod_core::term::Term;
 
 impl Host {
-    /// Runs goals as one transaction, and sends what came of each. Those that need the machine are left out.
+    /// Runs goals as one transaction, and sends what came of each. Those that need the machine or call an agent are left out.
     pub(super) fn solve_group(&mut self, goals: &[GroupGoal], at_least: u64) {
         if self.facts.replica.version() < at_least {
             self.pull(at_least);
@@ -18,7 +18,9 @@ impl Host {
         self.run.clear();
         let results = match self.evaluator.take() {
             Some(mut evaluator) => {
+                self.asked.is_in_group = true;
                 let results = self.transact_group(&mut evaluator, goals);
+                self.asked.is_in_group = false;
                 self.evaluator = Some(evaluator);
                 results
             }

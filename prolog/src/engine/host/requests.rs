@@ -134,7 +134,12 @@ impl Host {
                     known.map_or(Term::atom("none"), |it| Term::structure("done", [it])),
                 ))
             }
-            "outside" => self.ask(Ask::Outside { key: encoded(&arg)?.to_vec() }).map(Reply::Term),
+            "outside" => {
+                self.batch.callers.set_outside(true)?;
+                let known = self.ask(Ask::Outside { key: encoded(&arg)?.to_vec() })?;
+                self.batch.callers.set_outside(known == Term::atom("none"))?;
+                Ok(Reply::Term(known))
+            }
             "capability" => self.ask_capability(&arg, None),
             "capability_later" => {
                 self.add_effect(Effect::Capability { goal: encoded(&arg)?.to_vec() })
@@ -247,6 +252,7 @@ impl Host {
             }
             ("udp_request", [scope, term, timeout]) => {
                 let term = encoded_within(term, MAX_UDP_BYTES, "sent_term_bytes")?;
+                self.check_call(true)?;
                 self.next_call += 1;
                 let (call, timeout_ms) = (self.next_call, number(timeout)?);
                 let scope = chars(scope);
@@ -306,6 +312,7 @@ impl Host {
             }
             ("outside", [key, goal]) => {
                 let (key, goal) = (encoded(key)?.to_vec(), encoded(goal)?.to_vec());
+                self.batch.callers.set_outside(false)?;
                 self.ask(Ask::DoneOutside { key, goal }).map(|_| Reply::Done)
             }
             ("capability", [goal, file]) => self.ask_capability(goal, Some(file)),

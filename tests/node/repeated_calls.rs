@@ -1,0 +1,69 @@
+//! Tests that a call which writes is not made again because of what runs beside its caller.
+
+use crate::world::{Node, World};
+use serde_json::json;
+
+const STOCK: &str = "
+:- use_module(library(synod)).
+:- replicated(taken/1).
+take :- transaction(( retract(taken(M)), N is M+1, assertz(taken(N)) )).
+";
+
+/// The handler of `look` conflicts with the calls of its neighbours. `SLOW` stands for what only Scryer can run.
+const SHOP: &str = "
+:- use_module(library(synod)).
+:- replicated([taken/1, sold/1, seen/1, missed/1]).
+on(event(_, _, order(Id))) :- SLOW, stock::take, assertz(sold(Id)).
+on(event(_, _, careful(Id))) :- catch(( stock::take, assertz(sold(Id)) ), _, assertz(missed(Id))).
+on(event(_, _, look(Id))) :- taken(_), assertz(seen(Id)).
+buy(Id) :- stock::take, SLOW, assertz(sold(Id)).
+";
+
+fn shop(world: &World, slow: &str) -> Node {
+    let node = world.up_with("stock", STOCK);
+    node.run_agent(&world.program("shop.pl", &SHOP.replace("SLOW", slow)), "shop", json!({}));
+    node.post("/v1/transact", &json!({"agent": "stock", "goal": "assertz(taken(0))"}));
+    node
+}
+
+const SLOW: [&str; 2] = ["true", "catch(true, _, true)"];
+
+#[test]
+fn the_conflict_of_another_event_repeats_no_call() {
+    for slow in SLOW {
+        let world = World::new();
+        let node = shop(&world, slow);
+        let events = "forall((between(1, 10, I), member(E, [look(I), order(I), look(I), careful(I)])), broadcast(E))";
+        node.post(
+            "/v1/transact",
+            &json!({"agent": "shop", "goal": format!("{events}, broadcast(look(end))")}),
+        );
+        node.wait_query("shop", "seen(end)");
+        assert_eq!(node.query("shop", "taken(N)"), ["N = 20"], "{slow}");
+        let counts = ["sold(_)", "seen(_)", "missed(_)"].map(|goal| node.query("shop", goal).len());
+        assert_eq!(counts, [20, 21, 0], "{slow}");
+        node.down();
+    }
+}
+
+#[test]
+fn transactions_of_many_clients_call_once_each() {
+    for slow in SLOW {
+        let world = World::new();
+        let node = shop(&world, slow);
+        std::thread::scope(|scope| {
+            for client in 0..4 {
+                let node = &node;
+                scope.spawn(move || {
+                    for n in 0..5 {
+                        let goal = format!("buy({client}-{n})");
+                        node.post("/v1/transact", &json!({"agent": "shop", "goal": goal}));
+                    }
+                });
+            }
+        });
+        assert_eq!(node.query("shop", "sold(_)").len(), 20, "{slow}");
+        assert_eq!(node.query("shop", "taken(N)"), ["N = 20"], "{slow}");
+        node.down();
+    }
+}
