@@ -343,3 +343,28 @@ fn an_event_whose_call_finds_no_agent_is_a_letter_and_one_whose_call_throws_is_n
     node.wait_query("a", "order(1, 5)");
     node.down();
 }
+
+#[test]
+fn a_mend_of_a_file_that_the_program_loads_hands_the_letters_out_too() {
+    let world = World::new();
+    let check = |body: &str| {
+        world.program("check.pl", &format!(":- module(check, [check/1]).\ncheck(X) :- {body}."))
+    };
+    check("X > 2");
+    let text = ":- use_module(library(synod)).\n:- use_module(check).\n:- agent(letters(errors)).\n\
+                :- replicated(last/1).\n\
+                on(event(_, _, set(X))) :- check(X), retractall(last(_)), assertz(last(X)).";
+    let file = world.program("a.pl", text);
+    let node = world.up_with("a", text);
+    node.broadcast("set(1)");
+    node.broadcast("set(2)");
+    node.wait_agent("a", |agent| agent["letters"] == 2);
+    check("X > 1");
+    node.post("/v1/agents/a/reload", &json!({}));
+    node.wait_query("a", "last(2)");
+    node.post("/v1/agents/a/stop", &json!({}));
+    check("X > 0");
+    node.run_agent(&file, "a", json!({}));
+    node.wait_query("a", "last(1)");
+    node.down();
+}

@@ -140,7 +140,8 @@ impl Agents {
         task.show_program();
         if !is_standby {
             handle.status.set_running(engine.pid);
-            if was_mended {
+            let has_other_files = task.claimed.letters && task.note_files().await;
+            if was_mended || has_other_files {
                 task.begin_with_letters().await;
             }
         }

@@ -110,14 +110,12 @@ impl Task {
     ) -> Result<(Engine, Reloaded), LoadError> {
         let (engine, loaded) = loaded?;
         let (warnings, is_changed) = (loaded.warnings.clone(), !loaded.is_same_as(&self.claimed));
-        let has_other_files = loaded.files != self.claimed.files;
+        let is_edited = is_changed || loaded.files != self.claimed.files;
         match reason {
             LoadReason::Restart => self.restart_epoch(loaded).await?,
             LoadReason::Renew | LoadReason::Reload if is_changed => {
                 self.begin_epoch(loaded).await?;
                 self.handle.log.set_misordered(false);
-                // Events that killed the old program may be harmless for the new one.
-                self.suspects.iter_mut().for_each(|suspect| suspect.deaths = 0);
                 self.log("info", "the program has changed: it goes on in a new epoch");
                 let (name, epoch) = (&self.definition.name, self.epoch);
                 tracing::info!(
@@ -127,19 +125,24 @@ impl Task {
             // The program's own text is the same, but files that it loads may have changed.
             LoadReason::Renew | LoadReason::Reload => self.accept(loaded),
         }
+        if is_edited {
+            // Events that killed the old program may be harmless for the new one.
+            self.suspects.iter_mut().for_each(|suspect| suspect.deaths = 0);
+        }
         // Also if nobody has asked for the new program, or waits for it any longer. A toplevel's engine has its session.
-        if (is_changed || has_other_files) && !self.definition.options.toplevel {
+        if is_edited && !self.definition.options.toplevel {
             self.handle.drop_warm();
             self.context.live.solve_again(&self.definition.name);
         }
-        if is_changed || reason != LoadReason::Renew {
+        if is_edited || reason != LoadReason::Renew {
             warnings.iter().for_each(|warning| self.log("warning", &describe(warning)));
         }
         self.status().set_warnings(warnings.clone());
         if reason != LoadReason::Renew {
             self.failures = Failures::new(&self.definition.options, self.claimed.letters);
         }
-        if is_changed && self.claimed.letters {
+        if is_edited && self.claimed.letters {
+            self.note_files().await;
             self.begin_with_letters().await;
         }
         let is_new_epoch = is_changed || reason == LoadReason::Restart;
