@@ -78,6 +78,8 @@ const UNSETTLED = new Set([
 ]);
 /** Codes of refusals that come before the node looks at the number of a write: those of a proxy, and of the token. */
 const TURNED_AWAY = new Set(['http', 'unauthorized']);
+/** Codes of an agent that may be starting, which it does after its node. */
+const STARTING = new Set(['not_found', 'stopped']);
 /** Statuses that another attempt would get, too. */
 const FINAL = new Set([400, 401, 403, 405, 410, 413, 421]);
 /** Codes among those that end when the program or the facts change, which a live goal waits for once it has begun. */
@@ -999,7 +1001,7 @@ class Write {
       return await persist(() => this.#attempt(until, signal), until, signal, (error) => this.#isTransient(error));
     } catch (error) {
       const isTurnedAway = this.#wasAway && TURNED_AWAY.has(codeOf(error));
-      const isUnknown = isUnsettled(error) || isTurnedAway || (this.#mayBeDone && isOver(error));
+      const isUnknown = this.#isTransient(error) || isTurnedAway || (this.#mayBeDone && isOver(error));
       // The token may have ended between a browser's two sendings.
       if (error instanceof SynodError && error.code === 'unauthorized') error.once ??= numberOf(this.#once());
       throw signal.aborted || !isUnknown ? error : unknown(this.#once(), error);
@@ -1014,16 +1016,47 @@ class Write {
     try {
       const answer = await this.#send(until, signal);
       if (answer.outcome === 'unknown') throw new SynodError({ code: 'unknown', message: 'there is no result yet' });
+      if (answer.succeeded === false && this.#mayBeDone) return this.#asDone(await this.#abort(signal)) ?? answer;
       // Also at the first attempt: a browser sends a request again by itself if its connection closes.
       const isRepeat = answer.succeeded && answer.answers.length === 0 && (this.#mayBeDone || !this.#wantsNoAnswers);
       return isRepeat ? { ...answer, is_repeat: true } : answer;
     } catch (error) {
       if (signal.aborted || !this.#mayBeDone || isUnsettled(error) || isOver(error)) throw error;
       // The node may have refused it before it looked at its number, as when the agent does not run yet.
-      const done = await this.#outcome(signal);
-      if (done?.outcome !== 'committed') throw error;
-      return this.#isGoal ? { answers: [], succeeded: true, more: false, index: done.index, is_repeat: true } : done;
+      const done = this.#asDone(await (this.#isFinal(error) ? this.#abort(signal) : this.#outcome(signal)));
+      if (!done) throw error;
+      return done;
     }
+  }
+
+  /**
+   * Returns the result of a write that an earlier request has committed.
+   *
+   * @param {Committed | { outcome: 'refused' } | void} done
+   */
+  #asDone(done) {
+    if (done?.outcome !== 'committed') return undefined;
+    return this.#isGoal ? { answers: [], succeeded: true, more: false, index: done.index, is_repeat: true } : done;
+  }
+
+  /**
+   * Whether the caller takes an error for a no, and will not send the write again under its number.
+   *
+   * @param {unknown} error
+   */
+  #isFinal(error) {
+    const code = codeOf(error);
+    return code === 'threw' || (this.#wasAway && !TURNED_AWAY.has(code) && !STARTING.has(code));
+  }
+
+  /**
+   * Returns the outcome, which an earlier request that is still on its way can no longer change.
+   *
+   * @param {AbortSignal} signal
+   */
+  async #abort(signal) {
+    const body = { once: this.#once(), space: await this.#spaceOf() };
+    return inTime((signal) => this.#node.request('POST', '/v1/abort', body, { signal }), signal);
   }
 
   get #wantsNoAnswers() {
@@ -1057,8 +1090,7 @@ class Write {
   /** @param {unknown} error */
   #isTransient(error) {
     if (isUnsettled(error)) this.#mayBeDone = this.#wasAway = true;
-    // An agent starts after its node.
-    return isUnsettled(error) || (this.#wasAway && ['not_found', 'stopped'].includes(codeOf(error)));
+    return isUnsettled(error) || (this.#wasAway && STARTING.has(codeOf(error)));
   }
 }
 

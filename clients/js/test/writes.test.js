@@ -50,6 +50,25 @@ for (const lost of ['losesAnswer', 'losesRequest']) {
   });
 }
 
+for (const [how, goal] of [['fails', 'transfer(From, To, 30)'], ['throws', '(transfer(From, To, 30) -> true ; throw(poor))']]) {
+  test(`a transaction that ${how} when it is sent again is not committed by its first request`, async (t) => {
+    let deliver;
+    const holding = async (address, init) => {
+      if (deliver || !String(address).endsWith('/v1/transact')) return fetch(address, init);
+      deliver = () => fetch(address, { ...init, signal: undefined });
+      throw new TypeError('the connection has closed');
+    };
+    const synod = client(t, { fetch: holding });
+    const [mine, yours] = [await account(client(t)), await account(client(t))];
+    const bindings = { From: mine.name, To: yours.name };
+    const result = await synod.transact(goal, { agent: 'bank', bindings }).catch((error) => error);
+    assert.equal(result.succeeded ?? result.code, how === 'fails' ? false : 'threw');
+    await client(t).transact('retract(account(Name, _)), assertz(account(Name, 100))', { agent: 'bank', bindings: mine.bindings });
+    assert.match(await (await deliver()).text(), /aborted/);
+    assert.equal(await balance(synod, yours), 0);
+  });
+}
+
 test('a transaction that the browser has sent twice by itself is a repeat', async (t) => {
   const twice = async (url, init) => {
     if (String(url).endsWith('/v1/transact')) await (await fetch(url, init)).text();

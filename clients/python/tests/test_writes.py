@@ -48,6 +48,14 @@ class Writes(NodeTest):
                 self.assertEqual(proxy.seen.count("/v1/transact"), 2)
                 self.assertEqual((self.balance(rich), self.balance(poor)), (20, 30))
 
+    def test_a_transaction_that_fails_when_it_is_sent_again_is_aborted(self) -> None:
+        with Proxy() as proxy:
+            rich, poor = self.account(), self.account()
+            client = self.through(proxy)
+            proxy.lose("/v1/transact", "request")
+            self.assertFalse(client.transact("transfer(A, B, 30)", A=rich, B=poor))
+            self.assertEqual(proxy.seen[-2:], ["/v1/transact", "/v1/abort"])
+
     def test_an_unknown_outcome_can_be_asked_for(self) -> None:
         name = self.account()
         with Proxy() as proxy:

@@ -117,6 +117,10 @@ test(once_after_refusals_of_a_proxy, A == 40) :-
 test(turned_away_when_sent_again, throws(error(synod(unknown, _), _))) :-
     customer(Name), via_proxy, synod_number(Number, []), refuse([502, 404, 404]),
     synod_broadcast(deposit(Name, 1), [node(proxy), once(Number)]).
+test(failure_under_a_number_is_final, Outcome = refused(_)) :-
+    customer(From), customer(To), synod_number(Number, []),
+    \+ synod_transaction(transfer(From, To, 101), [once(Number)]),
+    synod_outcome(Number, Outcome).
 test(number, I == J) :-
     customer(Name), synod_number(Number, []),
     synod_broadcast(deposit(Name, 1), [once(Number), index(I)]),

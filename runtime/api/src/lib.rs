@@ -39,7 +39,7 @@ pub use peers::{
 pub use rebuild::{FactsDifference, REBUILD_SUFFIX, RebuildInfo, RebuildOf, RebuildRequest};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
-pub use session::{Once, Proof, SessionOpened, SessionRequest};
+pub use session::{AbortRequest, Once, Proof, SessionOpened, SessionRequest};
 pub use socket::{PathTooLong, SOCKET_NAME, socket_path};
 pub use solved::Solved;
 pub use space::{

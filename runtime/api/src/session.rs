@@ -19,6 +19,17 @@ pub struct Once {
     pub proof: Option<Proof>,
 }
 
+/// A request to keep a write from being committed, unless it is.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct AbortRequest {
+    /// The number of the write.
+    pub once: Once,
+    /// The space.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub space: Option<String>,
+}
+
 /// A request to open a session.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]

@@ -6,8 +6,8 @@ use axum::extract::{FromRequest, Query, Request};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use synod_api::{
-    BroadcastRequest, FactsRequest, ForgetRequest, GoalRequest, LiveRequest, PublishRequest,
-    RunRequest, SessionRequest,
+    AbortRequest, BroadcastRequest, FactsRequest, ForgetRequest, GoalRequest, LiveRequest,
+    PublishRequest, RunRequest, SessionRequest,
 };
 
 /// A request with the field `space`.
@@ -27,6 +27,7 @@ macro_rules! name_spaces {
 }
 
 name_spaces!(
+    AbortRequest,
     BroadcastRequest,
     FactsRequest,
     ForgetRequest,

@@ -17,10 +17,10 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 use std::sync::Arc;
 use synod_api::{
-    AgentInfo, BroadcastRequest, GoalRequest, LetterInfo, LettersRequest, ModuleInfo, ModuleText,
-    ModuleVersionInfo, MoveRequest, Once, Outcome, PlaceRequest, Placed, PredicateInfo, Proof,
-    PublishRequest, Published, Reloaded, RetriedLetter, RunRequest, SessionOpened, SessionRequest,
-    Status, Visitor,
+    AbortRequest, AgentInfo, BroadcastRequest, GoalRequest, LetterInfo, LettersRequest, ModuleInfo,
+    ModuleText, ModuleVersionInfo, MoveRequest, Once, Outcome, PlaceRequest, Placed, PredicateInfo,
+    Proof, PublishRequest, Published, Reloaded, RetriedLetter, RunRequest, SessionOpened,
+    SessionRequest, Status, Visitor,
 };
 use synod_capability::{ApiError, JsonBody, JsonInSpace};
 use synod_core::kb::Indicator;
@@ -36,6 +36,7 @@ pub(super) fn router(node: Node, slots: Slots) -> Router {
         .route("/v1/goals/{name}/more", post(more))
         .route("/v1/changes", get(changes))
         .route("/v1/outcome/{id}", get(outcome))
+        .route("/v1/abort", post(abort))
         .route("/v1/run", post(run))
         .route("/v1/agents", get(agents))
         .route("/v1/agents/place", post(place))
@@ -240,6 +241,15 @@ async fn outcome(
             Err(ApiError::new("not_found", why))
         }
     }
+}
+
+async fn abort(
+    State(node): State<Node>,
+    visitor: Option<Extension<Visitor>>,
+    JsonInSpace(AbortRequest { once, space }): JsonInSpace<AbortRequest>,
+) -> Reply<Outcome> {
+    require_proof(visitor.is_some(), Some(once))?;
+    Ok(Json(node.abort(space.as_deref(), once).await?))
 }
 
 async fn run(

@@ -6,11 +6,13 @@
 
 use super::Node;
 use super::outcome::{applied, committed, stopping_error};
-use synod_api::{ErrorBody, GoalRequest, Once, Proof, SessionOpened, error};
+use synod_agents::{Committed, commit_draft};
+use synod_api::{ErrorBody, GoalRequest, Once, Outcome, Proof, SessionOpened, error};
 use synod_core::apply::Refusal;
 use synod_core::command::{Command, MAX_NAME_BYTES};
 use synod_core::datagrams::SESSION_PREFIX;
-use synod_space::{Reading, Space};
+use synod_core::transaction::Draft;
+use synod_space::{Reading, Space, proposal_error, unknown_outcome};
 use synod_store::folder::random;
 
 impl Node {
@@ -72,6 +74,25 @@ impl Node {
             }
         }
         Err(why)
+    }
+
+    /// Returns the final outcome of a write. One that has none is refused, so that no copy of it commits that is still on its way.
+    pub async fn abort(&self, name: Option<&str>, once: Once) -> Result<Outcome, ErrorBody> {
+        let space = match (name, once.proof) {
+            (None, Some(proof)) => self.space_with(once.session, proof).await?,
+            _ => self.space(name)?,
+        };
+        check(&space, Some(once)).await?;
+        // Members of every release refuse a version that has not come, and keep that under the number.
+        let draft = Draft { version: u64::MAX, reads: Vec::new(), ops: Vec::new() };
+        match commit_draft(&space, &[once], draft).await {
+            Committed::At(index) => Ok(Outcome::Committed { index }),
+            Committed::Refused(why) => {
+                applied(&space, once.session, once.seq).await?.ok_or_else(|| error("refused", why))
+            }
+            Committed::NotProposed(why) => Err(proposal_error(&why)),
+            Committed::Conflict(_) | Committed::Unknown(_) => Err(unknown_outcome()),
+        }
     }
 
     /// Returns the space that has a session, or else the default one.

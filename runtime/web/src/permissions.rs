@@ -54,6 +54,7 @@ const SEND: &[(Role, &[&str])] = &[
         Role::Write,
         &[
             GATEWAY_ENTRY,
+            "/v1/abort",
             "/v1/agents/*/letters/drop",
             "/v1/agents/*/letters/retry",
             "/v1/broadcast",

@@ -24,9 +24,9 @@ const IN_QUERY: &[&str] = &[
     "/v1/spaces/members",
 ];
 /// Requests with `space` in the body.
-const IN_BODY: &[&str] = &["/v1/broadcast", "/v1/facts", "/v1/session"];
+const IN_BODY: &[&str] = &["/v1/abort", "/v1/broadcast", "/v1/facts", "/v1/session"];
 /// What number the writes of a goal, which are those of one agent.
-const NUMBERS: &[&str] = &["/v1/outcome/*", "/v1/session"];
+const NUMBERS: &[&str] = &["/v1/abort", "/v1/outcome/*", "/v1/session"];
 /// Requests with `space` and `agent` in the body.
 const GOALS: &[&str] = &["/v1/live", "/v1/query", "/v1/transact"];
 /// Requests about an agent. The node looks whether it is in the token's space. They tell of facts and events that the agent

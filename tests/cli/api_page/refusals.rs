@@ -69,6 +69,7 @@ pub(super) const REFUSALS: &[Refusal] = &[
     ("POST /v1/broadcast", "", r#"{"term": "a("}"#, "syntax"),
     ("POST /v1/broadcast", "", r#"{"term": "X"}"#, "bad_request"),
     ("POST /v1/broadcast", "", r#"{"term": "a", "once": {"session": 4711, "seq": 1}}"#, "refused"),
+    ("POST /v1/abort", "", r#"{"once": {"session": 4711, "seq": 1}}"#, "refused"),
     ("GET /v1/outcome/{id}", "/v1/outcome/4711-1", "", "not_found"),
     ("GET /v1/outcome/{id}", "/v1/outcome/12", "", "bad_request"),
     ("POST /v1/transact", "", r#"{"goal": "true", "agent": "x"}"#, "not_found"),

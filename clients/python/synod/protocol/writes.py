@@ -46,10 +46,7 @@ class Writer:
     def outcome(self, id: str, space: str | None) -> Steps[int | None]:
         """Returns where a write was committed, or None if it was not."""
         known, proof = self._unknown.get(id, (None, None))
-        return (yield from self._outcome(id, space or known, proof))
-
-    def _outcome(self, id: str, space: str | None, proof: str | None) -> Steps[int | None]:
-        query = {"space": space, "proof": proof}
+        query = {"space": space or known, "proof": proof}
         try:
             answer = yield from self._link.fetch(Request("GET", f"/v1/outcome/{id}", query=query))
         except SynodError as error:
@@ -97,7 +94,8 @@ class Writer:
     ) -> Steps[Any]:
         """Sends a write whose outcome is in doubt.
 
-        It may fail because an earlier attempt has succeeded, which is what counts then.
+        It may fail because an earlier attempt has succeeded, which is what counts then. One that
+        is still on its way is aborted.
         """
         failure = None
         try:
@@ -108,9 +106,10 @@ class Writer:
             if is_passing(error) or _is_over(error):
                 raise
             failure = error
-        index = yield from self._outcome(number.id, space, number.session.proof)
-        if index is not None:
-            return {"outcome": "committed", "answers": [], "succeeded": True, "index": index}
+        abort = Request("POST", "/v1/abort", {"once": number.once, "space": space})
+        final = yield from self._link.fetch(abort, timeout)
+        if final["outcome"] == "committed":
+            return {**final, "answers": [], "succeeded": True}
         if failure is not None:
             raise failure
         return answer

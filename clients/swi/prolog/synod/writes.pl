@@ -147,7 +147,7 @@ write_once(Connection, Path, Body0, Space, Options, Answer) :-
     ( Timeout == infinite -> End = infinite ; End is Now + Timeout ),
     (   option(once(Number), Options)
     ->  text_number(Number, Once),
-        send(sure, Connection, Path, Body, Once, End, 0.02, Answer)
+        send(numbered, Connection, Path, Body, Once, End, 0.02, Answer)
     ;   take(Connection, Space, Session, Last),
         N is Last + 1,
         once_of(Session, N, Bare),
@@ -172,7 +172,7 @@ send(Doubt0, Connection, Path, Body, Once, End, Pause, Answer) :-
     ;   Error = error(synod(Code, Message), Details)
     ->  ( maybe_sent(Code, Details) -> Doubt = in_doubt ; Doubt = Doubt0 ),
         get_time(Now),
-        (   Doubt == sure
+        (   Doubt \== in_doubt
         ->  throw(Error)
         ;   ( is_over(Error) ; is_turned_away(Code) ; End \== infinite, Now + Pause > End )
         ->  number_text(Once, Id),
@@ -203,14 +203,24 @@ attempt(sure, Connection, Path, Body, Once, Answer) :-
     ;   true
     ).
 attempt(in_doubt, Connection, Path, Body, Once, Answer) :-
-    % It may fail because an earlier attempt has succeeded, which is what counts then.
     catch(attempt(sure, Connection, Path, Body, Once, Answer0), Error, true),
+    (   nonvar(Error), ( is_passing(Error) ; is_over(Error) ; Error \= error(synod(_, _), _) )
+    ->  throw(Error)
+    ;   final(Connection, Body, Once, Error, Answer0, Answer)
+    ).
+% The caller may have sent it before, and may send it again unless its goal has said no.
+attempt(numbered, Connection, Path, Body, Once, Answer) :-
+    Thrown = error(synod(threw, _), _),
+    catch(attempt(sure, Connection, Path, Body, Once, Answer0), Thrown, Error = Thrown),
+    final(Connection, Body, Once, Error, Answer0, Answer).
+
+% A write may fail because an earlier attempt has succeeded, which is what counts then. One that is
+% still on its way is aborted.
+final(Connection, Body, Once, Error, Answer0, Answer) :-
     (   var(Error), \+ get_dict(succeeded, Answer0, false)
     ->  Answer = Answer0
-    ;   nonvar(Error), ( is_passing(Error) ; is_over(Error) ; Error \= error(synod(_, _), _) )
-    ->  throw(Error)
-    ;   ( get_dict(space, Body, Space) -> Query = [space=Space] ; Query = [] ),
-        fetch_outcome(Connection, Once, Query, Outcome),
+    ;   ( get_dict(space, Body, Space) -> true ; Space = null ),
+        fetch(Connection, post, '/v1/abort', _{once:Once, space:Space}, Outcome),
         Outcome.outcome == "committed"
     ->  Answer = _{answers:[], succeeded:true, index:Outcome.index}
     ;   nonvar(Error)

@@ -53,8 +53,8 @@ pub enum Refusal {
     /// This limit of the space is reached.
     #[error("the space is full: {0}")]
     Full(&'static str),
-    /// The command cannot be decoded, or is invalid in the current state.
-    #[error("not a command that can be applied here")]
+    /// The command cannot be decoded, or is invalid in the current state. Clients abort a write by such a one.
+    #[error("it was aborted, or is not a command that can be applied here")]
     Malformed,
 }
 
