@@ -205,3 +205,18 @@ fn facts_that_a_retired_agent_has_left_are_not_dropped_unasked() {
     assert_eq!(node.query("new", "got(N)"), ["N = 1", "N = 2"]);
     node.down();
 }
+
+#[test]
+fn a_program_that_has_lost_a_handler_is_not_swapped_in_unseen() {
+    let world = World::new();
+    let new = orders("true");
+    let node =
+        world.up_with("orders", &format!("{new}\non(event(_, _, gift(K))) :- assertz(done(K))."));
+    node.broadcast("buy(1)");
+    node.broadcast("gift(2)");
+    node.wait_query("orders", "done(2)");
+    let swap = world.run(["rebuild", "orders", &world.program("new.pl", &new), "--swap"]);
+    assert!(swap.code == 2 && swap.stderr.contains("has no clause for gift/1"), "{swap:?}");
+    assert_eq!(node.query("orders", "done(K)"), ["K = 1", "K = 2"]);
+    node.down();
+}

@@ -326,8 +326,11 @@ fn totals_from_a_cut_log_do_not_replace_whole_ones_unasked() {
     let node = world.up(&[]);
     let file = world.program("same.pl", program);
     node.run_agent(&file, "ticks", json!({}));
-    let swap = world.run(["rebuild", "ticks", &file, "--from", "beginning", "--swap"]);
-    assert!(swap.code == 2 && swap.stderr.contains("for lack of the events"), "{swap:?}");
+    for from in ["beginning", &first(&node, "local").to_string()] {
+        let swap = world.run(["rebuild", "ticks", &file, "--from", from, "--swap"]);
+        assert!(swap.code == 2 && swap.stderr.contains("for lack of the events"), "{swap:?}");
+        world.run_ok(["rebuild", "drop", "ticks"]);
+    }
     assert_eq!(node.query("ticks", "count(N)"), ["N = 2"]);
     node.down();
 }

@@ -59,6 +59,12 @@ pub struct RebuildInfo {
     /// The shared predicates to which writes were held back, so that later handlers did not read them.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub unwritten: Vec<String>,
+    /// The events, as `name/arity`, that the agent has clauses for and the rebuild has not.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub unhandled: Vec<String>,
+    /// The index at which the log begins, if retention has removed the events before.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub cut_at: Option<u64>,
     /// The index of the first event that was skipped, or is a letter of the rebuild alone, because its handler threw `error(_, _)`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub first_error: Option<u64>,

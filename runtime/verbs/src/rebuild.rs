@@ -4,7 +4,7 @@ use clap::{Args, Subcommand};
 use serde_json::Value;
 use std::path::PathBuf;
 use std::time::Duration;
-use synod_api::{AgentInfo, Problem, RebuildInfo, RebuildRequest, SpaceInfo};
+use synod_api::{AgentInfo, Problem, RebuildInfo, RebuildRequest};
 use synod_cli::{Client, Failure, Global, Out, Progress, Table, Verdict, encode, say, units};
 use tokio::time::sleep;
 
@@ -91,15 +91,12 @@ impl Rebuild {
         let shown = file.display().to_string();
         let program = file.canonicalize().map_err(|e| Failure::error(format!("{shown}: {e}")))?;
         let program = program.to_string_lossy().into_owned();
-        let is_whole_log_meant = self.from.as_deref() == Some("beginning");
         let request = RebuildRequest { program, from: self.from };
         let begun: AgentInfo = client.post(&path(&name), &request).await?;
         super::lines::print_warnings(&begun.warnings);
         let info = caught_up(&client, &path(&name), &name).await?;
         if self.swap {
-            let spaces: Vec<SpaceInfo> = client.get("/v1/spaces").await?;
-            let is_cut = spaces.iter().any(|space| space.name == begun.space && space.first > 1);
-            check_swap(&info, is_whole_log_meant && is_cut)?;
+            check_swap(&info)?;
             return took_place(&client, &format!("{}/accept", path(&name)), &mut out).await;
         }
         let verdict = show(&info, &begun.warnings, &mut out)?;
@@ -133,7 +130,7 @@ async fn caught_up(client: &Client, path: &str, name: &str) -> Result<RebuildInf
 
 /// Returns an error if a rebuild looks wrong, since with `--swap` nobody has seen its facts. Failed handlers are no sign of
 /// that: many refuse an event by failing, and one with a misspelt head is never called.
-fn check_swap(info: &RebuildInfo, lacks_beginning: bool) -> Result<(), Failure> {
+fn check_swap(info: &RebuildInfo) -> Result<(), Failure> {
     let name = &info.agent;
     let emptied = info.predicates.iter().filter(|of| of.old > 0 && of.new == 0);
     let emptied: Vec<&str> = emptied.map(|of| &*of.predicate).collect();
@@ -170,8 +167,15 @@ fn check_swap(info: &RebuildInfo, lacks_beginning: bool) -> Result<(), Failure> 
             "terms would never be sent for {} (to have them sent, mend the agent's own program and reload it)",
             info.unsent.join(", and ")
         )
-    } else if differs && lacks_beginning {
-        "the facts differ, perhaps for lack of the events that retention has removed".to_owned()
+    } else if let Some(index) = info.cut_at.filter(|_| differs) {
+        format!(
+            "the facts differ, perhaps for lack of the events that retention has removed, before index {index}"
+        )
+    } else if differs && !info.unhandled.is_empty() {
+        format!(
+            "the facts differ, and the new program has no clause for {}",
+            info.unhandled.join(", ")
+        )
     } else if differs && !info.read_now.is_empty() {
         format!(
             "the facts differ, perhaps because past events have seen {} as it is now, not as it was then",

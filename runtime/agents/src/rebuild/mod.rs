@@ -137,7 +137,13 @@ impl Agents {
             Some(rebuild) => self.unsent(&agent, rebuild).await?,
             None => Vec::new(),
         };
+        let first = beginning::find(&agent.space, beginning::BEGINNING).await?.index;
         Ok(RebuildInfo {
+            unhandled: rebuild
+                .as_ref()
+                .map(|it| warnings::unhandled(&agent, it))
+                .unwrap_or_default(),
+            cut_at: (first > 1).then_some(first),
             agent: name.to_owned(),
             held_back: rebuild.as_ref().map_or(0, |rebuild| rebuild.status.held_back()),
             rebuild: match &rebuild {

@@ -22,6 +22,7 @@ impl Agents {
         rebuild: &AgentHandle,
     ) -> Result<Vec<Problem>, ErrorBody> {
         let mut texts = of_predicates(agent, rebuild).await?;
+        texts.extend(of_unhandled(agent, rebuild));
         texts.extend(of_failures(rebuild));
         texts.extend(of_dropped_letters(rebuild));
         texts.extend(of_calls(rebuild));
@@ -179,6 +180,19 @@ fn of_calls(rebuild: &AgentHandle) -> Vec<String> {
         format!("it calls {predicate}, which answers otherwise now than at the event's time")
     });
     refused.chain(answered).chain(impure).collect()
+}
+
+/// Returns the events that only the agent has clauses for, if both programs name all of theirs.
+pub(super) fn unhandled(agent: &AgentHandle, rebuild: &AgentHandle) -> Vec<String> {
+    let (old, new) = agent.status.events().zip(rebuild.status.events()).unwrap_or_default();
+    old.into_iter().filter(|event| !new.contains(event)).collect()
+}
+
+fn of_unhandled(agent: &AgentHandle, rebuild: &AgentHandle) -> Option<String> {
+    let events = unhandled(agent, rebuild).join(", ");
+    (!events.is_empty()).then(|| {
+        format!("it has no clause for the events {events}: its facts lack what came of these")
+    })
 }
 
 fn of_failures(rebuild: &AgentHandle) -> Option<String> {
