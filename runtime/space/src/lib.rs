@@ -36,6 +36,7 @@ mod replace_file;
 mod retention;
 mod scrub;
 mod session;
+mod setting;
 mod shared;
 mod subjects;
 #[cfg(test)]

@@ -1,9 +1,7 @@
 //! How much of its history a space keeps on this node: a setting in a text file in the space's folder.
 
 use super::apply_thread::ApplyInput;
-use super::replace_file::replace_file;
-use super::{OpenSpaceError, Space};
-use std::io;
+use super::{OpenSpaceError, Space, setting};
 use synod_core::log::disk::DiskError;
 use synod_core::member::Input;
 use synod_core::retention::Retention;
@@ -13,13 +11,13 @@ use synod_store::files::RETENTION;
 /// Reads the setting.
 pub(super) fn read(disk: &FsDisk) -> Result<Retention, OpenSpaceError> {
     let path = disk.root().join(RETENTION);
-    let why = match std::fs::read_to_string(&path) {
-        Ok(text) => match text.trim().parse() {
+    let why = match setting::read(&path) {
+        Ok(Some(value)) => match value.parse() {
             Ok(retention) => return Ok(retention),
             Err(e) => format!("{e}"),
         },
-        Err(e) if e.kind() == io::ErrorKind::NotFound => return Ok(Retention::Everything),
-        Err(e) => e.to_string(),
+        Ok(None) => return Ok(Retention::Everything),
+        Err(why) => why,
     };
     Err(OpenSpaceError::Retention { path, why })
 }
@@ -38,7 +36,7 @@ impl Space {
     /// Changes how much is kept. What need not be kept any more is removed soon. Blocks.
     pub fn retain(&self, retention: Retention) -> Result<(), DiskError> {
         let shared = &self.inner.shared;
-        replace_file(shared.disk(), RETENTION, format!("{retention}\n").as_bytes())?;
+        setting::write(shared.disk(), RETENTION, retention)?;
         shared.set_retention(retention);
         self.remove_old();
         Ok(())

@@ -1,8 +1,6 @@
 //! How many voters a space gets while this node leads: a setting in a text file in the space's folder.
 
-use super::replace_file::replace_file;
-use super::{OpenSpaceError, Space};
-use std::io;
+use super::{OpenSpaceError, Space, setting};
 use synod_core::group::TARGET_VOTERS;
 use synod_core::log::disk::DiskError;
 use synod_core::order::MAX_VOTERS;
@@ -12,13 +10,13 @@ use synod_store::files::VOTERS;
 /// Reads the setting.
 pub(super) fn read(disk: &FsDisk) -> Result<usize, OpenSpaceError> {
     let path = disk.root().join(VOTERS);
-    let why = match std::fs::read_to_string(&path) {
-        Ok(text) => match text.trim().parse() {
+    let why = match setting::read(&path) {
+        Ok(Some(value)) => match value.parse() {
             Ok(voters @ 1..=MAX_VOTERS) => return Ok(voters),
             _ => format!("this is no number from 1 to {MAX_VOTERS}"),
         },
-        Err(e) if e.kind() == io::ErrorKind::NotFound => return Ok(TARGET_VOTERS),
-        Err(e) => e.to_string(),
+        Ok(None) => return Ok(TARGET_VOTERS),
+        Err(why) => why,
     };
     Err(OpenSpaceError::Voters { path, why })
 }
@@ -32,7 +30,7 @@ impl Space {
     /// Changes that number. Blocks.
     pub fn set_target_voters(&self, voters: usize) -> Result<(), DiskError> {
         let shared = &self.inner.shared;
-        replace_file(shared.disk(), VOTERS, format!("{voters}\n").as_bytes())?;
+        setting::write(shared.disk(), VOTERS, voters)?;
         shared.set_target_voters(voters);
         Ok(())
     }
