@@ -38,6 +38,7 @@ fn a_file_is_found_fetched_served_on_and_removed() {
     fs::create_dir_all(b.path("spaces/bank")).unwrap();
     b.write("spaces/bank/genesis.json", b"{}");
     b.fails("get Report.pdf --out spaces/bank/genesis.json --force", 2, "folder of a space");
+    b.fails("get Report.pdf --out identity.json --force", 2, "data folder of a node");
     fs::set_permissions(b.path("mine"), fs::Permissions::from_mode(0o600)).unwrap();
     assert_eq!(b.json("get Report.pdf --out mine --force")["fetched"], 0);
     assert!(b.read("mine") == bytes);

@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-/// Refuses what a file must not take the place of: a device, a pipe, a folder, or what a space is stored in. The error
+/// Refuses what a file must not take the place of: a device, a pipe, a folder, or a file of a node. The error
 /// says why; the verb adds how to name another path.
 pub fn check_replaceable(path: &Path) -> Result<(), &'static str> {
     let folder = std::path::absolute(path).ok().and_then(|it| it.parent()?.canonicalize().ok());
@@ -17,5 +17,14 @@ pub fn check_replaceable(path: &Path) -> Result<(), &'static str> {
     if folder.ancestors().any(is_space) {
         return Err("this is in the folder of a space, whose files are the node's");
     }
+    let may_be_own = path.extension().is_some_and(|it| it == "json") || path.ends_with("version");
+    if may_be_own && path.exists() && is_data_folder(&folder) {
+        return Err("this is in the data folder of a node, and may be one of its own files");
+    }
     Ok(())
+}
+
+/// Whether a folder is the data folder of a node. It is known by its contents, since there are those of other nodes, and copies.
+pub fn is_data_folder(folder: &Path) -> bool {
+    ["node.json", "version", "spaces"].iter().all(|name| folder.join(name).exists())
 }

@@ -16,7 +16,8 @@ use std::path::{Path, PathBuf};
 use std::time::Instant;
 use synod_cli::table::bytes;
 use synod_cli::{
-    CallError, Client, Failure, Global, Progress, Signals, Verdict, check_replaceable, say, units,
+    CallError, Client, Failure, Global, Progress, Signals, Verdict, check_replaceable,
+    is_data_folder, say, units,
 };
 
 /// The bytes that are copied between two looks at the signals.
@@ -206,6 +207,12 @@ impl Get {
             return Err(failed(
                 &path,
                 format!("{why}: name another with --out, or `-` for stdout"),
+            ));
+        }
+        if is_data_folder(&path) {
+            return Err(failed(
+                &path,
+                "this is the data folder of a node: name another with --out",
             ));
         }
         // Unless --out names that very folder, a / at its end is no way out.

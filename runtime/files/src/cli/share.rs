@@ -11,7 +11,7 @@ use std::os::unix::fs::{OpenOptionsExt, PermissionsExt};
 use std::path::{Path, PathBuf};
 use std::time::SystemTime;
 use synod_cli::client::parse_json;
-use synod_cli::{Client, Failure, Progress, encode, say, units, upload};
+use synod_cli::{Client, Failure, Progress, encode, is_data_folder, say, units, upload};
 
 const SECRET: &str = "it is the data folder of a node, with its secret keys and its logs";
 
@@ -96,12 +96,6 @@ impl Share {
         }
         Ok(parse_json(reply?.into_body()).await?)
     }
-}
-
-/// Whether a folder is the data folder of a node. It is known by its contents, since those of other nodes and copies have
-/// secret keys, too.
-fn is_data_folder(folder: &Path) -> bool {
-    ["node.json", "version", "spaces"].iter().all(|name| folder.join(name).exists())
 }
 
 fn check_outside_data(path: &Path) -> Result<(), Failure> {
