@@ -105,6 +105,9 @@ fn members_reach_each_other_by_their_addresses_through_restarts_and_kills() {
     let key = |n: usize, now: bool| {
         hosts.node(n).post("/v1/networks/office/key", &json!({ "now": now }))["number"].as_u64()
     };
+    let ran =
+        hosts.node(2).ask("POST", "/v1/networks/office/key", &json!({"valid_ms": 0})).unwrap();
+    assert_eq!(ran.1["code"], "bad_request");
     let before = key(2, true);
     wait_for("the next key", || [0, 1, 2].iter().all(|n| key(*n, false) > before));
 

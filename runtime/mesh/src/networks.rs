@@ -25,6 +25,8 @@ use tokio::task::spawn_blocking;
 use tokio::time::{sleep, timeout};
 
 const MAX_NETWORKS: usize = 16;
+/// The shortest time for which a shared key can be asked for.
+const MIN_KEY_TIME: Duration = Duration::from_secs(60);
 /// How often to look whether a closing network is still used.
 const CLOSE_INTERVAL: Duration = Duration::from_millis(2);
 /// How often to look at the host's routes while a network is not open.
@@ -251,8 +253,13 @@ impl Networks {
     /// Describes the key that all members of a network share, and has another one made if that is requested.
     pub(crate) fn key(&self, name: &str, request: &KeyRequest) -> Result<KeyInfo, ErrorBody> {
         let running = self.open_ones(Some(name)).pop().ok_or_else(|| unknown(name))?;
-        if request.now || request.valid_ms.is_some() {
-            running.rotation.want(request.valid_ms.map(Duration::from_millis));
+        let valid = request.valid_ms.map(Duration::from_millis);
+        if valid.is_some_and(|valid| valid < MIN_KEY_TIME) {
+            let text = "a key is valid for a minute at least, since each one is written to the space's log";
+            return Err(error("bad_request", text));
+        }
+        if request.now || valid.is_some() {
+            running.rotation.want(valid);
             running.wanted.notify_one();
         }
         let waits = || error("behind", "the network has no key yet: ask again in a moment");
