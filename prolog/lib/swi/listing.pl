@@ -169,7 +169,7 @@ list_clause(Clause, Sources) :-
     term_variables(Head, Vars),
     with_sums(Body0, Vars, Clause, Body),
     term_variables(Clause, Vars1),
-    (   member(source(Clause1, Names0), Sources), Clause1 =@= Clause ->
+    (   member(source(Clause1, Names0), Sources), Names0 \== [], Clause1 =@= Clause ->
         Clause1 = Clause,
         all_named(Vars1, Names0, Names)
     ;   named(Vars1, Clause, 0, Names)

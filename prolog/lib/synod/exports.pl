@@ -63,6 +63,8 @@ exported_pis(PIs, To, Limits) :-
     (   var(PIs) -> instantiation_error(exported/1)
     ;   PIs == [] -> true
     ;   ( PIs = [A|B] ; PIs = (A, B) ) -> exported_pis(A, To, Limits), exported_pis(B, To, Limits)
+    ;   PIs = Name//Arity0, integer(Arity0) -> Arity is Arity0+2, exported_pis(Name/Arity, To, Limits)
+    ;   PIs \= _/_, PIs \= _:_ -> type_error(predicate_indicator, PIs, exported/1)
     ;   must_be_pi(PIs, Name, Arity),
         host_do(export(Name, Arity, To, Limits))
     ).

@@ -20,6 +20,7 @@ crate::tests! {
     a_file_that_is_loaded_later_meets_the_changed_predicate
     a_counter_takes_no_memory
     a_program_can_list_its_changed_predicates
+    the_second_clause_of_a_line_is_listed_with_its_variables
     a_module_with_library_swi_can_list_its_predicates
     a_rule_with_a_lambda_is_retracted_as_written
 }
@@ -315,6 +316,13 @@ fn a_program_can_list_its_changed_predicates() {
     let listed = ":- dynamic(p/1).\np(1).\np(2).\n\n";
     assert!(node.printed().starts_with(&listed.repeat(2)), "{}", node.printed());
     assert!(!node.printed().contains("store"), "{}", node.printed());
+}
+
+fn the_second_clause_of_a_line_is_listed_with_its_variables() {
+    let program = ":- use_module(library(swi)).\np(X,X). p(X,Y) :- p(Y,X).\n";
+    let mut node = Node::start(program, Options::side());
+    node.query("listing(p/2)");
+    assert_eq!(node.printed(), "p(X, X).\np(A, B) :-\n    p(B, A).\n\n");
 }
 
 fn a_module_with_library_swi_can_list_its_predicates() {

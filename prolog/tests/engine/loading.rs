@@ -375,6 +375,7 @@ fn what_the_loader_stops_at_is_told_by_name() {
             "a declaration names predicates as Name/Arity, such as foo/2",
         ),
         (":- replicated(p).", "error(type_error(predicate_indicator,p),replicated/1)"),
+        (":- exported([q//0, p]).", "error(type_error(predicate_indicator,p),(exported)/1)"),
         (":- replicated(X).", "error(instantiation_error,replicated/1)"),
         (":- replicated(p/1+key(2)).", "error(domain_error(argument_number,2),replicated/1)"),
         (
