@@ -7,7 +7,7 @@ use std::fs::File;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 use synod_api::{AgentInfo, Status};
-use synod_cli::{Client, Failure, Global, Verdict, client, lock};
+use synod_cli::{Client, Failure, Global, Verdict, client, lock, say};
 use synod_verbs::down;
 
 /// How long another toplevel's node may take to start.
@@ -30,12 +30,17 @@ pub(crate) fn with_node(
     drop(starting);
     let ended = toplevel();
     let marked = std::fs::read_to_string(mark(&data)).unwrap_or_default();
-    if !marked.is_empty()
-        && users.as_ref().is_some_and(Toplevels::is_last)
-        && client::block_on(is_idle(&client, &marked)).unwrap_or(false)
-    {
-        client::block_on(down::stop(&client))?;
-        drop(std::fs::remove_file(mark(&data)));
+    if !marked.is_empty() && users.as_ref().is_some_and(Toplevels::is_last) {
+        match client::block_on(running_agents(&client, &marked)).ok().flatten() {
+            Some(0) => {
+                client::block_on(down::stop(&client))?;
+                drop(std::fs::remove_file(mark(&data)));
+            }
+            Some(_) => say(format_args!(
+                "synod: the node that was started for the toplevel goes on, since agents run on it: `synod down` ends it"
+            )),
+            None => {}
+        }
     }
     ended
 }
@@ -92,11 +97,11 @@ async fn process_id(client: &Client) -> Result<String, Failure> {
     Ok(status.pid.to_string())
 }
 
-/// Whether it is this node that runs, and no agent on it, also none of another toplevel.
-async fn is_idle(client: &Client, pid: &str) -> Result<bool, Failure> {
+/// Returns how many agents run, also those of other toplevels, if it is this node that runs.
+async fn running_agents(client: &Client, pid: &str) -> Result<Option<usize>, Failure> {
     if process_id(client).await? != pid {
-        return Ok(false);
+        return Ok(None);
     }
     let agents: Vec<AgentInfo> = client.get("/v1/agents").await?;
-    Ok(agents.iter().all(|agent| matches!(&*agent.state, "stopped" | "failed")))
+    Ok(Some(agents.iter().filter(|agent| !matches!(&*agent.state, "stopped" | "failed")).count()))
 }
