@@ -263,6 +263,13 @@ check_clause((=>)/2, _, File, _, From) :-
     \+ directive(_, _, _, op(_, _, _)),
     host_do(problem(warning, File, From, From, single_sided)),
     fail.
+% Without its `:-`, this would leave all predicates open.
+check_clause(exported/_, Head, File, _, From) :-
+    uses_synod,
+    arg(1, Head, PIs),
+    once(pi_of(PIs, _/_)),
+    host_do(problem(warning, File, From, From, exported_fact)),
+    fail.
 check_clause(PI, Head, File, Kind, From) :-
     (   PI == on/1, Kind == program, arg(1, Head, Event) -> assertz(handler_head(Event))
     ;   true

@@ -1,6 +1,7 @@
 //! Tests of what agents and nodes may call elsewhere.
 
 use crate::group::{Group, SPACE};
+use crate::world::World;
 use crate::world::wait_for;
 use serde_json::json;
 
@@ -52,4 +53,14 @@ fn members_and_agents_call_what_is_exported() {
         listed,
         "PREDICATE  TO       ABOUT\nbook/2     members  The books of the library.\n"
     );
+}
+
+#[test]
+fn exports_without_their_neck_are_warned_of() {
+    let world = World::new();
+    let node = world.up(&[]);
+    let file = world.program("p.pl", ":- use_module(library(synod)).\nexported([p/1]).\np(1).\n");
+    let ran = world.run(["run", "--detach", &file]);
+    assert!(ran.code == 0 && ran.stderr.contains("put `:-` before it"), "{ran:?}");
+    node.down();
 }

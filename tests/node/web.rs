@@ -13,10 +13,11 @@ use std::process::{Command, Stdio};
 const PROGRAM: &str = "
 :- use_module(library(synod)).
 :- replicated(account/2).
-:- exported([account/2, rich/1, grab/1]).
+:- exported([account/2, rich/1, grab/1, grab_whole/1]).
 on(event(_, _, set(Name, Balance))) :- retractall(account(Name, _)), assertz(account(Name, Balance)).
 rich(Name) :- account(Name, B), B > 100.
 grab(Name) :- assertz(account(Name, 1)).
+grab_whole(Name) :- transaction(grab(Name)).
 secret(42).
 ";
 
@@ -203,9 +204,23 @@ fn a_token_lets_its_holder_do_what_its_role_says() {
     let (status, why) = query(&ask, "secret(X)");
     assert!(status == 422 && why.contains("permission_error(call,remote,secret/1)"), "{why}");
     assert!(query(&admin, "secret(X)").1.contains("X = 42"));
-    let (status, why) = query(&ask, "grab(bob)");
+    let (status, why) = query(&ask, "grab_whole(bob)");
     assert!(status == 422 && why.contains("permission_error(modify,read_only,goal)"), "{why}");
-    assert_eq!(query(&write, "grab(bob)").0, 200);
+    assert_eq!(query(&write, "grab_whole(bob)").0, 200);
+    // Nobody but the program decides what is written together.
+    let transact =
+        |goal: &str| door.ask(&write, "POST /v1/transact", &json!({"goal": goal, "agent": "bank"}));
+    assert!(query(&write, "grab(cy)").1.contains("outside_transaction"));
+    for goal in ["grab(cy) ; true", "\\+ grab(cy)", "grab(cy), grab(di)"] {
+        assert!(transact(goal).1.to_string().contains("outside_transaction"), "{goal}");
+    }
+    for goal in ["grab(ed)", "grab_whole(fay) ; true"] {
+        assert_eq!(transact(goal).1["succeeded"], true, "{goal}");
+    }
+    assert_eq!(
+        door.node.query("bank", "account(cy, _) ; account(ed, _) ; account(fay, _)").len(),
+        2
+    );
     let call = json!({"goal": "secret(X)", "agent": "bank"});
     assert_eq!(door.ask(&write, "POST /v1/call", &call).0, 422);
     assert_eq!(door.ask(&admin, "POST /v1/call", &call).0, 200);
@@ -472,7 +487,7 @@ fn clients_of_pengines_call_what_is_exported() {
     assert_eq!(found["data"], json!([{"Name": "ada", "B": 5}]), "{found}");
     for (refused, why) in [
         (goal("account(_, B), secret(X)"), "call, remote, secret/1"),
-        (goal("grab(bob)"), "modify, read_only, goal"),
+        (goal("grab_whole(bob)"), "modify, read_only, goal"),
         (json!({"ask": "true", "src_text": "a.", "format": "json"}), "load, source, src_text"),
     ] {
         let answer = ask(&ask_token, refused);

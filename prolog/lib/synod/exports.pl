@@ -90,12 +90,12 @@ permit(PIs, Goal, Most) :-
     ).
 
 % The predicates that a goal calls, without the control constructs in which it combines them.
-% What is no goal yet is called as by call/1.
+% What is no goal yet is called as by call/1. A negation counts as two goals, as in `( A -> fail ; true )`.
 called(Goal, PIs, PIs1) :-
     (   nonvar(Goal), ( Goal = (A, B) ; Goal = (A ; B) ; Goal = (A -> B) ) ->
         called(A, PIs, PIs0),
         called(B, PIs0, PIs1)
-    ;   nonvar(Goal), Goal = (\+ A) -> called(A, PIs, PIs1)
+    ;   nonvar(Goal), Goal = (\+ A) -> PIs = [fail/0|PIs0], called(A, PIs0, PIs1)
     ;   callable(Goal) ->
         functor(Goal, Name, Arity),
         PIs = [Name/Arity|PIs1]

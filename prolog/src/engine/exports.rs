@@ -136,6 +136,11 @@ impl Exports {
         self.rules.is_empty() && caller.is_visitor()
     }
 
+    /// Whether a caller must not get a part of what an exported predicate writes. Without exports it may write anything.
+    pub(super) fn keeps_whole_for(&self, caller: Option<&Caller>) -> bool {
+        !self.rules.is_empty() && caller.is_some_and(Caller::is_visitor)
+    }
+
     /// Returns the limits within which somebody may call all of these predicates in one goal. Beside exported ones it may
     /// have tests, which have no limits of their own.
     pub(super) fn permit_predicates<'a>(

@@ -32,6 +32,9 @@ pub(super) struct Goals {
     pub(super) gathers: bool,
     /// Whether another agent has called it.
     is_call: bool,
+    is_transaction: bool,
+    /// Whether it is a transaction that combines goals, so that it may commit although one of them has failed.
+    pub(super) combines: bool,
     /// Whether the node wants to know what the goal reads.
     pub(super) tells_reads: bool,
     /// How many answers of the chunk were sent or gathered.
@@ -138,6 +141,8 @@ impl Host {
             self.goals.is_running = true;
             self.goals.chunk = chunk.max(1);
             self.goals.is_call = matches!(kind, GoalKind::Call);
+            self.goals.is_transaction = matches!(kind, GoalKind::Transact);
+            self.goals.combines = false;
             self.goals.gathers = matches!(kind, GoalKind::Call | GoalKind::Terms);
             self.goals.tells_reads = matches!(kind, GoalKind::Live);
             self.goals.sent = 0;
@@ -214,6 +219,7 @@ impl Host {
             };
         }
         let called = indicators(asked);
+        self.goals.combines = self.goals.is_transaction && called.len() > 1;
         let called = called.iter().map(|(name, arity)| (&**name, *arity as usize));
         let limits = self.loading.callers.permit_predicates(caller, called)?;
         self.limit_goal(limits);

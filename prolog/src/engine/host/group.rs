@@ -16,6 +16,7 @@ impl Host {
         }
         self.facts.begin();
         self.run.clear();
+        self.goals.combines = false;
         let results = match self.evaluator.take() {
             Some(mut evaluator) => {
                 self.asked.is_in_group = true;
@@ -74,7 +75,10 @@ impl Host {
         self.goals.caller.clone_from(caller);
         let Some(read) = self.read_plain(text) else { return GroupResult::Alone };
         let permitted = self.permitted(&read.term, &GoalKind::Query);
-        if permitted.is_none_or(|(limits, _)| limits != CallLimits::default()) {
+        let is_guarded = self.loading.callers.keeps_whole_for(caller.as_ref());
+        let is_plain =
+            |(limits, is_exported)| limits == CallLimits::default() && (is_exported || !is_guarded);
+        if !permitted.is_some_and(is_plain) {
             return GroupResult::Alone;
         }
         let values = of_variables(read.variables.iter().map(|(_, n)| *n));

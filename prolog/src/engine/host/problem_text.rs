@@ -134,6 +134,9 @@ pub(super) fn message(what: &Term) -> String {
         Some(("single_sided", 0)) => {
             "rules with => are not supported, and this is a fact of =>/2: write `Head :- Guard, !, Body`".into()
         }
+        Some(("exported_fact", 0)) => {
+            "this is a fact, and keeps nobody from calling any predicate: put `:-` before it".into()
+        }
         Some(("built_in", 1)) => format!("{} is built in, and cannot be defined anew", arg(0)),
         Some(("bad_declaration", 0)) => {
             "a declaration names predicates as Name/Arity, such as foo/2".into()

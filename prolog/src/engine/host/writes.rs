@@ -25,6 +25,9 @@ impl Host {
         if self.facts.is_past() {
             return Err(errors::permission("modify", "past", Term::atom("as_of")));
         }
+        if self.may_leave_part() {
+            return Err(errors::permission("modify", "facts", Term::atom("outside_transaction")));
+        }
         match self.run.phase {
             Phase::Handler | Phase::Transaction => write(&mut self.facts),
             Phase::Loading => Err(errors::permission("modify", "facts", Term::atom("load"))),
@@ -45,6 +48,16 @@ impl Host {
                 }
             },
         }
+    }
+
+    /// Whether a visitor could keep a write although the exported predicate that makes it fails later, or has read old facts.
+    fn may_leave_part(&self) -> bool {
+        let is_loose = match self.run.phase {
+            Phase::Goal => true,
+            Phase::Transaction => self.goals.combines && !self.run.is_nested(),
+            Phase::Handler | Phase::Loading | Phase::Engine => false,
+        };
+        is_loose && self.loading.callers.keeps_whole_for(self.goals.caller.as_ref())
     }
 
     pub(super) fn add_effect(&mut self, effect: Effect) -> Result<Reply, Ball> {
