@@ -339,6 +339,8 @@ fn an_exchange_names_the_letters_that_come_back() {
     node.wait_query("bank", "account(1, 10)");
     world.run_ok(["agent", "letters", "bank", "--retry", "--all"]);
     let swap = world.run(["rebuild", "bank", &world.program("same.pl", &text), "--swap"]);
+    assert!(swap.code == 2 && swap.stderr.contains("letters that the agent has not"), "{swap:?}");
+    let swap = world.run(["rebuild", "accept", "bank"]);
     let named = format!("a retry sends their terms again: close(1) at {early}.0");
     assert!(swap.code == 0 && swap.stderr.contains(&named), "{swap:?}");
     node.down();
@@ -357,7 +359,8 @@ on(event(_, _, order(N))) :- {check}, assertz(seen(N)), broadcast(invoice(N)).\n
     node.broadcast("order(1)");
     node.broadcast("order(10)");
     node.wait_query("shop", "seen(10)");
-    world.run_ok(["rebuild", "shop", &world.program("strict.pl", &program("N > 9")), "--swap"]);
+    world.run_ok(["rebuild", "shop", &world.program("strict.pl", &program("N > 9"))]);
+    world.run_ok(["rebuild", "accept", "shop"]);
     let late = node.broadcast("order(2)");
     node.wait_agent("shop", |agent| agent["letters"] == 2);
     let back = world.run(["rebuild", "back", "shop"]);

@@ -220,3 +220,33 @@ fn a_program_that_has_lost_a_handler_is_not_swapped_in_unseen() {
     assert_eq!(node.query("orders", "done(K)"), ["K = 1", "K = 2"]);
     node.down();
 }
+
+#[test]
+fn what_a_rebuild_cannot_do_again_is_not_swapped_in_unseen() {
+    let head = ":- use_module(library(synod)).\n:- replicated([done/1, got/1]).\n\
+                on(event(_, _, gift(K))) :- assertz(done(K)).\n";
+    let paying = |call: &str| {
+        format!("on(event(_, _, buy(K))) :- catch(({call}, assertz(done(K))), _, true).")
+    };
+    let paid = paying("once_outside(pay(K), true)");
+    let plain = "on(event(_, _, buy(K))) :- assertz(done(K)).";
+    let watching = "on(start) :- watch(got/1).\non(event(_, _, buy(K))) :- assertz(got(K)).\n\
+                    on(changed(assertz(got(K)))) :- assertz(done(K)).";
+    for (old, new, why) in [
+        (&*paid, &*paying("once_outside(charge(K), true)"), "once_outside/2 had no answer"),
+        (&paid, &paying("once_outside(pay(K), K = _)"), "once_outside/2 had no answer"),
+        (plain, "on(event(_, _, buy(K))) :- broadcast(gift(K)).", "broadcast to itself: gift/1"),
+        (watching, watching, "it watches got/1"),
+    ] {
+        let world = World::new();
+        let node = world.up_with("orders", &format!("{head}{old}"));
+        node.broadcast("gift(1)");
+        node.broadcast("buy(2)");
+        node.wait_query("orders", "done(2)");
+        let new = world.program("new.pl", &format!("{head}{new}"));
+        let swap = world.run(["rebuild", "orders", &new, "--swap"]);
+        assert!(swap.code == 2 && swap.stderr.contains(why), "{swap:?}");
+        assert!(world.run(["rebuild", "accept", "orders"]).stderr.contains(why));
+        node.down();
+    }
+}

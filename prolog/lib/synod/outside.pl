@@ -32,7 +32,8 @@ once_outside(Key, Goal) :-
     host(outside(Key), Known),
     (   Known = done(Answer) ->
         (   Plain = Answer -> true
-        ;   domain_error(answer_of(Answer), Plain, once_outside/2)
+        ;   host_do(other_outside),
+            domain_error(answer_of(Answer), Plain, once_outside/2)
         )
     ;   call(Goal) ->
         host_do(outside(Key, Plain))

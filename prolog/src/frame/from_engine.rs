@@ -434,6 +434,8 @@ wire_enum! {
             /// The encoded goal, with its answer.
             goal: Vec<u8>,
         },
+        /// To note that the answer which is kept for such a goal is that of another one: `true`.
+        11 => OtherOutside,
         /// The keys of subjects, to read the facts in a base: a string in base64url of the bytes of a
         /// `synod_core::subject::KeyRing`. It lacks those of forgotten subjects.
         9 => SubjectKeys {

@@ -42,12 +42,19 @@ pub(super) async fn answer(
                 }
                 Ask::Outside { key } => {
                     let known = outside::known(context, space, agent, &key).await;
+                    if known.is_err() {
+                        outside::note_unanswered(context, agent);
+                    }
                     match (known, &engine.for_rebuild) {
                         // Without an answer from before, the other system would be called next.
                         (Ok(Term::Atom(_)), Some(rebuild)) => Err(rebuild.refuse(agent)),
                         (Ok(Term::Atom(_)), None) if engine.is_read_only => Err(read_only_error()),
                         (known, _) => known,
                     }
+                }
+                Ask::OtherOutside => {
+                    outside::note_unanswered(context, agent);
+                    Ok(Term::atom("true"))
                 }
                 Ask::DoneOutside { key, goal } => {
                     outside::keep(context, space, agent, &key, &goal).await
@@ -132,6 +139,7 @@ async fn resolve(context: &Context, space: &Space, ask: Ask) -> Result<Term, Ter
         Ask::Exports { .. }
         | Ask::Instances { .. }
         | Ask::Outside { .. }
+        | Ask::OtherOutside
         | Ask::DoneOutside { .. }
         | Ask::Capability { .. } => Ok(Term::EMPTY),
         Ask::Module { name } => Err(existence_error("module", Term::atom(name))),

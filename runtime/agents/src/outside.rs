@@ -65,6 +65,14 @@ pub(super) async fn known(
     }
 }
 
+/// Notes that a rebuild has got no answer of `once_outside/2`. Its handler may catch the error, and write something else than the agent has.
+pub(super) fn note_unanswered(context: &Context, agent: &str) {
+    if let Some(rebuild) = context.agent(agent).filter(|it| it.definition.options.rebuild.is_some())
+    {
+        rebuild.status.doubts().lacks_answers = true;
+    }
+}
+
 /// Keeps the answer of an agent's goal.
 pub(super) async fn keep(
     context: &Context,

@@ -1,7 +1,7 @@
 //! The calls of a rebuild may only read: the agent has made them before. A write is refused and not discarded, since the
 //! answers of later calls would lack it. The rebuild's status notes that, since a program may catch the error.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use synod_api::REBUILD_SUFFIX;
 use synod_core::kb::Position;
@@ -26,6 +26,14 @@ pub(super) struct Doubts {
     pub(super) skipped: Option<Position>,
     /// The number of letters that were dropped for newer ones.
     pub(super) dropped_letters: u64,
+    /// Whether `once_outside/2` has lacked the answer of its goal.
+    pub(super) lacks_answers: bool,
+    /// The predicates that it has asked to watch. It is told of no change.
+    pub(super) watched: BTreeSet<String>,
+    /// For each kind of event, how many more it would have broadcast than it has got from its agent.
+    pub(super) broadcast: BTreeMap<String, i64>,
+    /// Whether it was loaded anew with another text.
+    pub(super) is_edited: bool,
 }
 
 /// The rebuild that has called a goal, itself or through others. The default stands for one of another node.

@@ -59,12 +59,9 @@ pub struct RebuildInfo {
     /// The shared predicates to which writes were held back, so that later handlers did not read them.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub unwritten: Vec<String>,
-    /// The events, as `name/arity`, that the agent has clauses for and the rebuild has not.
+    /// If facts differ: what else than the program may be the cause, in words.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub unhandled: Vec<String>,
-    /// The index at which the log begins, if retention has removed the events before.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub cut_at: Option<u64>,
+    pub doubts: Vec<String>,
     /// The index of the first event that was skipped, or is a letter of the rebuild alone, because its handler threw `error(_, _)`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub first_error: Option<u64>,
@@ -89,4 +86,11 @@ pub struct FactsDifference {
     /// Some of these: `-FACT` or `+FACT`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub examples: Vec<String>,
+}
+
+impl FactsDifference {
+    /// Whether one of the two has facts that the other lacks.
+    pub fn differs(&self) -> bool {
+        self.removed + self.added > 0
+    }
 }

@@ -4,7 +4,7 @@ use clap::{Args, Subcommand};
 use serde_json::Value;
 use std::path::PathBuf;
 use std::time::Duration;
-use synod_api::{AgentInfo, Problem, RebuildInfo, RebuildRequest};
+use synod_api::{AgentInfo, FactsDifference, Problem, RebuildInfo, RebuildRequest};
 use synod_cli::{Client, Failure, Global, Out, Progress, Table, Verdict, encode, say, units};
 use tokio::time::sleep;
 
@@ -30,7 +30,7 @@ pub(crate) struct Rebuild {
     /// Begin with the events from an index or a time on, or from the log's `beginning` [default: where the agent began, if the log is whole]
     #[arg(long, env = "SYNOD_FROM", value_name = "PLACE", hide_env = true)]
     from: Option<String>,
-    /// Take the agent's place as soon as it has caught up, unless that empties a predicate, undoes transactions, brings back a forgotten subject or may miss events, or it has thrown errors or read facts of now, or its calls, shared writes or terms for letters were not carried out
+    /// Take the agent's place as soon as it has caught up, unless that would lose facts or terms, or the facts may differ for another reason than the program
     #[arg(long, env = "SYNOD_SWAP", hide_env = true, value_parser = units::switch())]
     swap: bool,
 }
@@ -134,7 +134,7 @@ fn check_swap(info: &RebuildInfo) -> Result<(), Failure> {
     let name = &info.agent;
     let emptied = info.predicates.iter().filter(|of| of.old > 0 && of.new == 0);
     let emptied: Vec<&str> = emptied.map(|of| &*of.predicate).collect();
-    let differs = info.predicates.iter().any(|of| of.removed + of.added > 0);
+    let differs = info.predicates.iter().any(FactsDifference::differs);
     let why = if !info.refused_calls.is_empty() {
         format!(
             "calls of {} were refused (a rebuild's may only read; others belong into once_outside/2)",
@@ -167,15 +167,6 @@ fn check_swap(info: &RebuildInfo) -> Result<(), Failure> {
             "terms would never be sent for {} (to have them sent, mend the agent's own program and reload it)",
             info.unsent.join(", and ")
         )
-    } else if let Some(index) = info.cut_at.filter(|_| differs) {
-        format!(
-            "the facts differ, perhaps for lack of the events that retention has removed, before index {index}"
-        )
-    } else if differs && !info.unhandled.is_empty() {
-        format!(
-            "the facts differ, and the new program has no clause for {}",
-            info.unhandled.join(", ")
-        )
     } else if differs && !info.read_now.is_empty() {
         format!(
             "the facts differ, perhaps because past events have seen {} as it is now, not as it was then",
@@ -187,6 +178,8 @@ fn check_swap(info: &RebuildInfo) -> Result<(), Failure> {
         )
     } else if let Some(index) = info.first_error.filter(|_| differs) {
         format!("the facts differ, and handlers have thrown errors, first at index {index}")
+    } else if let Some(doubt) = info.doubts.first() {
+        format!("the facts differ, perhaps because {doubt}")
     } else {
         return Ok(());
     };

@@ -78,6 +78,7 @@ impl Host {
                 let since = UNIX_EPOCH.elapsed().unwrap_or_default();
                 Ok(Reply::Term(Term::integer(since.as_micros())))
             }
+            "other_outside" => self.ask(Ask::OtherOutside).map(|_| Reply::Done),
             "members" => self.ask(Ask::Members).map(Reply::Term),
             "self" => Ok(Reply::Term(Term::atom(self.agent()))),
             "node" => Ok(Reply::Term(Term::atom(self.start.node.as_str()))),

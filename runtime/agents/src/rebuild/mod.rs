@@ -7,6 +7,7 @@
 //! What was there before is then the rebuild's, so the same exchange leads back.
 
 mod difference;
+mod doubts;
 mod exchange;
 mod history;
 mod letters;
@@ -137,13 +138,11 @@ impl Agents {
             Some(rebuild) => self.unsent(&agent, rebuild).await?,
             None => Vec::new(),
         };
-        let first = beginning::find(&agent.space, beginning::BEGINNING).await?.index;
+        let causes = match &rebuild {
+            Some(rebuild) => self.doubts(&agent, rebuild, &predicates).await?,
+            None => Vec::new(),
+        };
         Ok(RebuildInfo {
-            unhandled: rebuild
-                .as_ref()
-                .map(|it| warnings::unhandled(&agent, it))
-                .unwrap_or_default(),
-            cut_at: (first > 1).then_some(first),
             agent: name.to_owned(),
             held_back: rebuild.as_ref().map_or(0, |rebuild| rebuild.status.held_back()),
             rebuild: match &rebuild {
@@ -151,6 +150,7 @@ impl Agents {
                     let mut info = self.info(rebuild).await;
                     info.warnings.extend(self.warn_of_exchange(&agent, rebuild).await?);
                     info.warnings.extend(forgotten.into_iter().flatten());
+                    info.warnings.extend(warnings::of_doubts(rebuild, &causes));
                     info.warnings.extend(transactions::warning_of(rebuild, &undone));
                     if let Some(why) = self.why_overtaken(&agent.space, name).await? {
                         info.warnings.push(warning(&info.program, why));
@@ -159,6 +159,7 @@ impl Agents {
                 }
                 None => None,
             },
+            doubts: causes,
             predicates,
             revived,
             recounted,

@@ -3,8 +3,8 @@
 use super::difference::last_forgotten;
 use super::exchange::PREVIOUS_FILE;
 use super::predicates::shared_by;
-use super::warnings::{has_changed, of_forgotten, of_held_back};
-use super::{difference, not_rebuilt, transactions};
+use super::warnings::{has_changed, of_doubts, of_forgotten, of_held_back};
+use super::{difference, doubts, not_rebuilt, transactions};
 use crate::context::AgentHandle;
 use crate::definition::Definition;
 use crate::letters::opened;
@@ -13,7 +13,9 @@ use crate::program::warning;
 use crate::request::{Release, TaskRequest};
 use crate::{Agents, StartReason, rebuilt, stopping};
 use std::time::Duration;
-use synod_api::{AgentInfo, ErrorBody, Problem, REBUILD_SUFFIX, RunRequest, error};
+use synod_api::{
+    AgentInfo, ErrorBody, FactsDifference, Problem, REBUILD_SUFFIX, RunRequest, error,
+};
 use synod_core::apply::Outcome;
 use synod_core::command::{Command, Origin, Record, Transaction};
 use synod_core::kb::Position;
@@ -114,10 +116,12 @@ impl Agents {
         let undone = transactions::undone(&agent, &difference.predicates).await?;
         let lost = transactions::warning_of(&rebuild, &undone);
         let held_back = of_held_back(&rebuild, &difference);
+        let doubts =
+            of_doubts(&rebuild, &self.doubts(&agent, &rebuild, &difference.predicates).await?);
         let agents = self.clone();
         let swapped = tokio::spawn(async move { agents.stop_and_swap(&agent, &rebuild).await });
         let mut info = swapped.await.map_err(|_| stopping())??;
-        info.warnings.extend(forgotten.into_iter().chain(lost).chain(held_back));
+        info.warnings.extend(forgotten.into_iter().chain(lost).chain(held_back).chain(doubts));
         Ok(info)
     }
 
@@ -233,6 +237,11 @@ async fn check_all_repeated(agent: &AgentHandle, rebuild: &AgentHandle) -> Resul
             "what the events of a subject that was forgotten since have done to {}",
             difference.recounted.join(", ")
         )
+    } else if let Some(doubt) = doubts::of_handlers(rebuild)
+        .first()
+        .filter(|_| difference.predicates.iter().any(FactsDifference::differs))
+    {
+        format!("what has happened since, as {doubt}")
     } else {
         return Ok(());
     };

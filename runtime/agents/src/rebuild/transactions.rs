@@ -18,7 +18,7 @@ pub(super) async fn undone(
     agent: &AgentHandle,
     predicates: &[FactsDifference],
 ) -> Result<BTreeMap<String, u64>, ErrorBody> {
-    let differing = predicates.iter().filter(|of| of.removed + of.added > 0);
+    let differing = predicates.iter().filter(|of| of.differs());
     let differing: Vec<&String> = differing.map(|of| &of.predicate).collect();
     if differing.is_empty() {
         return Ok(BTreeMap::new());

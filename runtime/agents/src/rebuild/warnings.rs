@@ -22,7 +22,6 @@ impl Agents {
         rebuild: &AgentHandle,
     ) -> Result<Vec<Problem>, ErrorBody> {
         let mut texts = of_predicates(agent, rebuild).await?;
-        texts.extend(of_unhandled(agent, rebuild));
         texts.extend(of_failures(rebuild));
         texts.extend(of_dropped_letters(rebuild));
         texts.extend(of_calls(rebuild));
@@ -90,6 +89,12 @@ pub(super) fn of_forgotten(rebuild: &AgentHandle, difference: &Difference) -> Ve
     }
     let file = rebuild.definition.program.display().to_string();
     texts.into_iter().map(|text| warning(&file, text)).collect()
+}
+
+/// Names what else than the program may have made the facts differ.
+pub(super) fn of_doubts(rebuild: &AgentHandle, doubts: &[String]) -> Option<Problem> {
+    let text = format!("its facts differ, perhaps because {}", doubts.join("; or because "));
+    (!doubts.is_empty()).then(|| warning(&rebuild.definition.program.display().to_string(), text))
 }
 
 /// Says that terms were held back, if there are more facts: these may stand for commands that were never sent.
@@ -180,19 +185,6 @@ fn of_calls(rebuild: &AgentHandle) -> Vec<String> {
         format!("it calls {predicate}, which answers otherwise now than at the event's time")
     });
     refused.chain(answered).chain(impure).collect()
-}
-
-/// Returns the events that only the agent has clauses for, if both programs name all of theirs.
-pub(super) fn unhandled(agent: &AgentHandle, rebuild: &AgentHandle) -> Vec<String> {
-    let (old, new) = agent.status.events().zip(rebuild.status.events()).unwrap_or_default();
-    old.into_iter().filter(|event| !new.contains(event)).collect()
-}
-
-fn of_unhandled(agent: &AgentHandle, rebuild: &AgentHandle) -> Option<String> {
-    let events = unhandled(agent, rebuild).join(", ");
-    (!events.is_empty()).then(|| {
-        format!("it has no clause for the events {events}: its facts lack what came of these")
-    })
 }
 
 fn of_failures(rebuild: &AgentHandle) -> Option<String> {

@@ -264,6 +264,10 @@ impl Task {
         self.status().add_skipped(skipped);
         self.status().add_handled(u64::from(*done), failed.len() as u64);
         errors.iter().for_each(|line| self.log("error", line));
+        let handled = *first as usize..(*first + *done) as usize;
+        self.note_own_events(
+            self.batch.as_ref().and_then(|it| it.items.get(handled)).unwrap_or_default(),
+        );
     }
 
     /// Proposes a command until it is decided, however long there is no quorum: the same bytes take effect once.

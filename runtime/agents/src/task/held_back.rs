@@ -3,11 +3,12 @@
 use super::Task;
 use crate::alias::prefix;
 use crate::record::sent_term;
+use crate::triggers::Item;
 use synod_api::json::text_of;
 use synod_core::command::Op;
 use synod_core::kb::Indicator;
 use synod_core::transaction::Draft;
-use synod_prolog::frame::Effect;
+use synod_prolog::frame::{Effect, Trigger};
 
 /// The terms that are named in the log. The others are only counted.
 const MAX_NAMED: u64 = 1000;
@@ -26,6 +27,10 @@ impl Task {
                 format!("timer({})", text_of(term))
             }
             // Watches and subscriptions are set up again when the program takes the agent's place.
+            (Effect::Watch { name, arity, .. }, _) => {
+                self.status().doubts().watched.insert(Indicator::new(name, *arity).to_string());
+                return None;
+            }
             _ => return None,
         };
         self.held_back(&what);
@@ -52,11 +57,34 @@ impl Task {
             let what = match op {
                 Op::Assert { fact, .. } => format!("assertz({})", text_of(&fact)),
                 Op::Retract { predicate, .. } => format!("retract of {predicate}"),
-                Op::Emit { event } => format!("broadcast({})", text_of(&event)),
+                Op::Emit { event } => {
+                    self.count_broadcast(&event, 1);
+                    format!("broadcast({})", text_of(&event))
+                }
             };
             self.held_back(&what);
         }
         Draft { ops: own, ..draft }
+    }
+
+    /// Notes the events that a rebuild has got from its agent, in place of those that it holds back.
+    pub(super) fn note_own_events(&self, handled: &[Item]) {
+        let Some(of) = &self.definition.options.rebuild else { return };
+        for item in handled {
+            if let Trigger::Event { from, term, .. } = &item.trigger
+                && *from == of.agent
+            {
+                self.count_broadcast(term, -1);
+            }
+        }
+    }
+
+    /// Counts an event, if the program has a clause for it.
+    fn count_broadcast(&self, event: &[u8], count: i64) {
+        let Some(kind) = Indicator::of(event).map(|of| of.to_string()) else { return };
+        if self.claimed.events.as_ref().is_none_or(|handled| handled.contains(&kind)) {
+            *self.status().doubts().broadcast.entry(kind).or_default() += count;
+        }
     }
 
     fn held_back(&self, what: &str) {

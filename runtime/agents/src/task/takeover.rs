@@ -126,6 +126,7 @@ impl Task {
             LoadReason::Renew | LoadReason::Reload => self.accept(loaded),
         }
         if is_edited {
+            self.status().doubts().is_edited = true;
             // Events that killed the old program may be harmless for the new one.
             self.suspects.iter_mut().for_each(|suspect| suspect.deaths = 0);
         }

@@ -1,0 +1,62 @@
+//! Why the facts of a rebuild may differ from the agent's for another reason than its program.
+
+use super::letters::only_in;
+use crate::Agents;
+use crate::beginning::{self, BEGINNING};
+use crate::context::AgentHandle;
+use crate::offline::NO_OUTSIDE;
+use synod_api::{ErrorBody, FactsDifference};
+
+impl Agents {
+    /// Returns the reasons, each of which follows "perhaps because". There are none if no facts differ.
+    pub(super) async fn doubts(
+        &self,
+        agent: &AgentHandle,
+        rebuild: &AgentHandle,
+        predicates: &[FactsDifference],
+    ) -> Result<Vec<String>, ErrorBody> {
+        if !predicates.iter().any(FactsDifference::differs) {
+            return Ok(Vec::new());
+        }
+        let first = beginning::find(&agent.space, BEGINNING).await?.index;
+        let old = self.letters(&agent.definition.name).await?;
+        let new = self.letters(&rebuild.definition.name).await?;
+        let has_letters = only_in(&new, &old).any(|it| !it.reason.contains(NO_OUTSIDE));
+        let of_history = [
+            (first > 1).then(|| format!("retention has removed the events before index {first}")),
+            listed("it has no clause for", unhandled(agent, rebuild)),
+            has_letters.then(|| "it has letters that the agent has not".to_owned()),
+        ];
+        Ok(of_history.into_iter().flatten().chain(of_handlers(rebuild)).collect())
+    }
+}
+
+/// Returns the reasons that lie in what its handlers have met.
+pub(super) fn of_handlers(rebuild: &AgentHandle) -> Vec<String> {
+    let doubts = rebuild.status.doubts();
+    let unsent =
+        doubts.broadcast.iter().filter(|(_, more)| **more > 0).map(|(kind, _)| kind.clone());
+    let reasons = [
+        doubts
+            .lacks_answers
+            .then(|| "once_outside/2 had no answer for some of its goals, and threw".to_owned()),
+        listed("it has not got all events that it would have broadcast to itself:", unsent),
+        listed(
+            "on(changed) is not called in a rebuild, and it watches",
+            doubts.watched.iter().cloned(),
+        ),
+        doubts.is_edited.then(|| "it was loaded anew with another text on its way".to_owned()),
+    ];
+    reasons.into_iter().flatten().collect()
+}
+
+/// Returns the events that only the agent has clauses for, if both programs name all of theirs.
+fn unhandled(agent: &AgentHandle, rebuild: &AgentHandle) -> impl Iterator<Item = String> {
+    let (old, new) = agent.status.events().zip(rebuild.status.events()).unwrap_or_default();
+    old.into_iter().filter(move |event| !new.contains(event))
+}
+
+fn listed(what: &str, names: impl Iterator<Item = String>) -> Option<String> {
+    let names: Vec<String> = names.collect();
+    (!names.is_empty()).then(|| format!("{what} {}", names.join(", ")))
+}
