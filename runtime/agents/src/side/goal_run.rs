@@ -38,8 +38,8 @@ pub(super) struct GoalRun<'a> {
     committed: Option<u64>,
     /// Why the space has refused its transaction.
     refused: Option<String>,
-    /// Whether the outcome of its transaction is unknown.
-    is_unknown: bool,
+    /// The id of its transaction, if the outcome is unknown.
+    unknown: Option<String>,
 }
 
 /// Whether a frame is to change something that is no fact.
@@ -80,7 +80,7 @@ impl<'a> GoalRun<'a> {
             is_repeatable,
             committed: None,
             refused: None,
-            is_unknown: false,
+            unknown: None,
         }
     }
 
@@ -104,6 +104,12 @@ impl<'a> GoalRun<'a> {
             EngineError::Behind => "could not follow the space, which changes too fast".to_owned(),
         };
         let text = format!("the goal's engine {why}");
+        // Waiting for the outcome may have taken its time.
+        if let Some(id) = self.unknown.clone() {
+            let text =
+                format!("a write of the goal was not confirmed, and may yet be committed; {text}");
+            return ErrorBody { id: Some(id), ..error("unknown", text) };
+        }
         self.lost_answer(&text).unwrap_or_else(|| error("engine", text))
     }
 
@@ -136,7 +142,7 @@ impl<'a> GoalRun<'a> {
 
     /// Whether the outcome of its transaction is unknown.
     pub(super) fn is_unknown(&self) -> bool {
-        self.is_unknown
+        self.unknown.is_some()
     }
 
     /// Solves the goal in an engine. Returns whether the engine can solve another one.
@@ -343,7 +349,7 @@ impl<'a> GoalRun<'a> {
                 }
                 Committed::NotProposed(why) => refused(&why.to_string()),
                 Committed::Unknown(id) => {
-                    (self.is_repeatable, self.is_unknown) = (false, true);
+                    (self.is_repeatable, self.unknown) = (false, Some(id.clone()));
                     frame::Outcome::Unknown { id }
                 }
             },
