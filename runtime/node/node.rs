@@ -67,6 +67,9 @@ use synod_udp_shim::network::monitor::Monitor;
 use tokio::sync::{Mutex, Notify, OnceCell, Semaphore, mpsc};
 use tokio::task::spawn_blocking;
 
+/// How long a node that ends may take to verify and replace its snapshots.
+const SECURE_TIMEOUT: Duration = Duration::from_secs(5);
+
 /// A running node. Cheap to clone.
 #[derive(Clone)]
 pub struct Node(Arc<Inner>);
@@ -449,6 +452,13 @@ impl Node {
         }
         self.0.agents.shut_down().await;
         let spaces: Vec<Space> = self.spaces().into_values().collect();
+        let secured = async {
+            for space in &spaces {
+                space.secure_state().await;
+            }
+        };
+        // A disk that hangs must not keep the node from ending.
+        drop(tokio::time::timeout(SECURE_TIMEOUT, secured).await);
         let closed = spawn_blocking(move || spaces.iter().for_each(Space::close));
         drop(closed.await);
         if let Some(net) = self.0.net.get() {

@@ -283,6 +283,15 @@ fn a_space_without_its_files_is_closed_and_can_be_joined_again() {
         place.down();
         fs::write(&path, whole).unwrap();
     }
+    // It can still be read, and names another space.
+    let genesis = space(place).join("genesis.json");
+    let whole = fs::read_to_string(&genesis).unwrap();
+    let id = whole.split('"').find(|part| part.len() == 64).unwrap();
+    fs::write(&genesis, whole.replace(id, &"0".repeat(64))).unwrap();
+    place.start();
+    assert!(place.world.run(["status", "--ready"]).stderr.contains("genesis.json: it is damaged"));
+    place.down();
+    fs::write(&genesis, whole).unwrap();
     fs::remove_file(space(place).join("member.json")).unwrap();
     place.start();
     place.world.run_ok(["space", "leave", SPACE]);

@@ -328,9 +328,33 @@ fn totals_from_a_cut_log_do_not_replace_whole_ones_unasked() {
     node.run_agent(&file, "ticks", json!({}));
     for from in ["beginning", &first(&node, "local").to_string()] {
         let swap = world.run(["rebuild", "ticks", &file, "--from", from, "--swap"]);
-        assert!(swap.code == 2 && swap.stderr.contains("for lack of the events"), "{swap:?}");
+        assert!(
+            swap.code == 2 && swap.stderr.contains("retention has removed the events"),
+            "{swap:?}"
+        );
         world.run_ok(["rebuild", "drop", "ticks"]);
     }
     assert_eq!(node.query("ticks", "count(N)"), ["N = 2"]);
+    node.down();
+}
+
+#[test]
+fn a_node_that_ends_replaces_the_damaged_snapshots_of_a_cut_log() {
+    let world = World::new();
+    let node = world.up(&[]);
+    retain(&node, "local", "1MiB");
+    note(&node, 1..=MANY);
+    wait_for("the log to be cut", || first(&node, "local") > 10);
+    retain(&node, "local", "everything");
+    let index = node.broadcast("last");
+    for file in std::fs::read_dir(world.data.join("spaces/local/snapshots")).unwrap() {
+        let path = file.unwrap().path();
+        // One that was being written has another name by now.
+        let Ok(file) = std::fs::File::options().write(true).open(path) else { continue };
+        std::os::unix::fs::FileExt::write_all_at(&file, b"damage", 100).unwrap();
+    }
+    node.down();
+    let node = world.up(&[]);
+    assert!(node.broadcast("again") > index);
     node.down();
 }

@@ -72,6 +72,7 @@ impl Node {
                 continue;
             }
             let net = self.net().await.map_err(|e| StartError::Net(e.message))?;
+            let genesis = folder.join("genesis.json");
             let open = match self.space_options(&name, id, folder, &member, &net) {
                 Ok(open) => open,
                 Err(e) => {
@@ -96,6 +97,10 @@ impl Node {
                 Ok(space) => self.add_space(space, &member, &net).map_err(failed)?,
                 Err(why) if why.is_data_loss() && is_shared => {
                     self.rejoin_closed(&name, id, member, why).await;
+                }
+                Err(why) if why.is_of_other_space() => {
+                    let why = format!("it is damaged, or not that of this log ({why})");
+                    self.close_unreadable(&name, None, &FolderError::Damaged(genesis, why));
                 }
                 Err(why) => return Err(StartError::Space { name, why }),
             }

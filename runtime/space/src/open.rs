@@ -30,6 +30,7 @@ use synod_core::log::{self, Limits, Log, OpenError, ReadError};
 use synod_core::member::{Applier, ReplicaId, Resumed, Sequencer, Start, resume};
 use synod_core::order::{self, Config, Members, Recovered, StartError};
 use synod_core::retention::Retention;
+use synod_core::snapshot::SnapshotError as FileError;
 use synod_store::files::{BEGUN, RESTORED, SHORTENED, SYNCED};
 use synod_store::fs_disk::FsDisk;
 use synod_store::snapshots::{Loaded, SnapshotError, Snapshots};
@@ -193,6 +194,15 @@ pub enum OpenSpaceError {
 }
 
 impl OpenSpaceError {
+    /// Whether the log or a snapshot names another space than the genesis beside it.
+    pub fn is_of_other_space(&self) -> bool {
+        matches!(
+            self,
+            Self::Log(OpenError::OtherSpace { .. })
+                | Self::Snapshot(SnapshotError::File(FileError::OtherSpace { .. }))
+        )
+    }
+
     /// Whether acknowledged entries are lost, so that this node must not vote under its Raft id again.
     pub fn is_data_loss(&self) -> bool {
         match self {

@@ -67,6 +67,16 @@ impl Scrubber {
 }
 
 impl Space {
+    /// Replaces the newest snapshot if it is damaged and the log does not reach back without it. To be called before the state
+    /// in memory is given up.
+    pub async fn secure_state(&self) {
+        if self.inner.shared.first_index() > 1
+            && let Err(why) = self.verify_snapshot().await
+        {
+            tracing::error!("the damaged snapshot of {} was not replaced: {why}", self.name());
+        }
+    }
+
     /// Waits until the newest snapshot is intact, if there is one. Fails if a damaged one cannot be replaced.
     pub(super) async fn verify_snapshot(&self) -> Result<(), String> {
         let snapshots = &self.inner.snapshots;
