@@ -185,7 +185,7 @@ impl Mirror {
             "set sources {{ type {address} . inet_service; {rest}; }}\n\
              set speakers {{ type inet_service; {rest}; }}\n\
              set segment {{ type ifname;{segment} }}\n\
-             set at_segment {{ type {address} . inet_service; {rest}; }}\n"
+             set at_segment {{ type {address} . inet_service . inet_service; {rest}; }}\n"
         )
     }
 
@@ -253,7 +253,7 @@ fn notrack_chain(rules: &str) -> String {
 fn mirror_chain(ip: &str, others: &str, to: &str, lo: &str) -> String {
     let marks = own_marks();
     let (is_copy, copy, stays) = (Stage::Copy.test(), Stage::Copy.set(), Stage::Local.set());
-    let sender = format!("{ip} daddr . udp sport");
+    let sender = format!("{ip} daddr . udp dport . udp sport");
     format!(
         "chain mirrored {{ type filter hook output priority {MIRRORED}; policy accept;\n\
          {marks} accept\n\
@@ -344,7 +344,7 @@ mod tests {
              set sources { type ipv4_addr . inet_service; flags dynamic,timeout; timeout 3600s; size 65535; }\n\
              set speakers { type inet_service; flags dynamic,timeout; timeout 3600s; size 65535; }\n\
              set segment { type ifname; elements = { \"eth0\" }; }\n\
-             set at_segment { type ipv4_addr . inet_service; flags dynamic,timeout; timeout 3600s; size 65535; }\n\
+             set at_segment { type ipv4_addr . inet_service . inet_service; flags dynamic,timeout; timeout 3600s; size 65535; }\n\
              chain unmarked { type filter hook output priority -300; policy accept;\n\
              meta mark 5462348 udp sport 4003 udp sport set udp dport \
              udp dport set ip dscp map { 0 : 1044, 1 : 20005, 2 : 20006 } ip dscp set 0 \
@@ -374,12 +374,12 @@ mod tests {
              ip saddr 127.64.0.0/10 ip saddr != 127.70.1.2 accept\n\
              ip ttl 0 accept\n\
              ip daddr { 230.5.5.0-230.5.5.255, 239.0.0.2 } udp dport { 1044, 20005-20006 } \
-             oifname @segment udp dport { 1900, 3702, 5353, 5355 } update @at_segment { ip daddr . udp sport }\n\
+             oifname @segment udp dport { 1900, 3702, 5353, 5355 } update @at_segment { ip daddr . udp dport . udp sport }\n\
              ip daddr { 230.5.5.0-230.5.5.255, 239.0.0.2 } udp dport { 1044, 20005-20006 } \
              oifname @segment udp dport != { 1900, 3702, 5353, 5355 } \
-             update @at_segment { ip daddr . udp sport timeout 2s }\n\
+             update @at_segment { ip daddr . udp dport . udp sport timeout 2s }\n\
              ip daddr { 230.5.5.0-230.5.5.255, 239.0.0.2 } udp dport { 1044, 20005-20006 } \
-             oifname != @segment ip daddr . udp sport @at_segment \
+             oifname != @segment ip daddr . udp dport . udp sport @at_segment \
              meta mark set meta mark and 0xffff or 0x53590000 accept\n\
              ip daddr { 230.5.5.0-230.5.5.255, 239.0.0.2 } udp dport { 1044, 20005-20006 } \
              add @speakers { udp sport } meta mark set meta mark and 0xffff or 0x535a0000 dup to 127.0.0.1 device \"lo\" \
@@ -401,7 +401,7 @@ mod tests {
              set sources { type ipv6_addr . inet_service; flags dynamic,timeout; timeout 3600s; size 65535; }\n\
              set speakers { type inet_service; flags dynamic,timeout; timeout 3600s; size 65535; }\n\
              set segment { type ifname; elements = { \"eth0\" }; }\n\
-             set at_segment { type ipv6_addr . inet_service; flags dynamic,timeout; timeout 3600s; size 65535; }\n\
+             set at_segment { type ipv6_addr . inet_service . inet_service; flags dynamic,timeout; timeout 3600s; size 65535; }\n\
              chain unmarked { type filter hook output priority -300; policy accept;\n\
              meta mark 5462348 udp sport 4004 udp sport set udp dport \
              udp dport set ip6 dscp map { 0 : 1044, 1 : 20005, 2 : 20006 } ip6 dscp set 0 \
@@ -426,12 +426,12 @@ mod tests {
              oifname \"syn-*\" accept\n\
              ip6 hoplimit 0 accept\n\
              ip6 daddr { ff02::fb } udp dport { 1044, 20005-20006 } \
-             oifname @segment udp dport { 1900, 3702, 5353, 5355 } update @at_segment { ip6 daddr . udp sport }\n\
+             oifname @segment udp dport { 1900, 3702, 5353, 5355 } update @at_segment { ip6 daddr . udp dport . udp sport }\n\
              ip6 daddr { ff02::fb } udp dport { 1044, 20005-20006 } \
              oifname @segment udp dport != { 1900, 3702, 5353, 5355 } \
-             update @at_segment { ip6 daddr . udp sport timeout 2s }\n\
+             update @at_segment { ip6 daddr . udp dport . udp sport timeout 2s }\n\
              ip6 daddr { ff02::fb } udp dport { 1044, 20005-20006 } \
-             oifname != @segment ip6 daddr . udp sport @at_segment \
+             oifname != @segment ip6 daddr . udp dport . udp sport @at_segment \
              meta mark set meta mark and 0xffff or 0x53590000 accept\n\
              ip6 daddr { ff02::fb } udp dport { 1044, 20005-20006 } add @speakers { udp sport } \
              meta mark set meta mark and 0xffff or 0x535a0000 dup to ::1 device \"lo\" \
