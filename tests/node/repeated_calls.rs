@@ -67,3 +67,11 @@ fn transactions_of_many_clients_call_once_each() {
         node.down();
     }
 }
+
+#[test]
+fn the_predicate_of_another_agent_is_a_closure() {
+    let world = World::new();
+    let node = shop(&world, "true");
+    assert_eq!(node.query("shop", "maplist(stock::taken, [N])"), ["N = 0"]);
+    node.down();
+}

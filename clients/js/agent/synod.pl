@@ -9,6 +9,7 @@
             every/2,            % +Seconds, +Term
             cancel/1,           % +Term
             (::)/2,             % +Agent, ?Goal
+            (::)/3, (::)/4, (::)/5,
             remote/3,           % +Agent, ?Goal, +Options
             self/1,             % -Agent
             agent/1, exported/1, exported/2, send/2, transaction/2, linearizable/1, as_of/2,
@@ -331,6 +332,15 @@ add_effect(Effect) :-
 self(Name) :- nb_getval(synod_self, Name).
 
 Agent::Goal :- remote(Agent, Goal, []).
+'::'(Agent, Closure, A) :- remote_closure(Agent, Closure, [A]).
+'::'(Agent, Closure, A, B) :- remote_closure(Agent, Closure, [A,B]).
+'::'(Agent, Closure, A, B, C) :- remote_closure(Agent, Closure, [A,B,C]).
+
+remote_closure(Agent, Closure, More) :-
+    Closure =.. Parts0,
+    append(Parts0, More, Parts),
+    Goal =.. Parts,
+    remote(Agent, Goal, []).
 
 remote(Agent, Goal, Options) :-
     must_be(callable, Goal),

@@ -15,8 +15,10 @@ main :-
 - A program's own definition of a predicate wins, except for format/2 and format/3.
 - Strings are lists of characters. Text that stands in the program or comes from a predicate for
   strings is written as text, and a list of characters such as `[a,b]` as a list; the empty string
-  is `[]`. Facts and events do not keep the two apart: from them, `[a,b]` is text. So it is in a clause
-  that also has `"ab"`, and in the heads of a file that has.
+  is `[]`. `[a,b]` is text in a clause that also has `"ab"`, and in the heads of a file that has.
+- **Facts and events do not keep the two apart.** From them, `[a,b]` and `"ab"` are both text, or both a list if a clause
+  anywhere in the program has `[a,b]` and none has `"ab"`. That decides how they are written, and what `string/1` says. Where
+  it matters, store text as an atom, and write a list of single letters item by item.
 - The standard order of terms has numbers by their values: for the predicates of this library,
   and in the static predicates of a program that imports it.
 - Text in a grammar rule matches codes, too, but only in a file that imports this library, or has

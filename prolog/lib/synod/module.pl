@@ -163,6 +163,7 @@ Files are read as UTF-8, or as UTF-16 if that is what they are. One in ISO 8859-
     unsubscribe/1,          % +Topic
     send/2,                 % +Agent, +Term
     (::)/2,                 % +Agent, ?Goal
+    (::)/3, (::)/4, (::)/5, % +Agent, +Closure, ?Argument...
     remote/3,               % +Agent, ?Goal, +Options
     remote_all/3,           % +Agents, ?Goal, -Answers
     remote_all/4,           % +Agents, ?Goal, -Answers, +Options

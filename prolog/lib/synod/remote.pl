@@ -2,7 +2,8 @@
 
 %% +Agent :: ?Goal is nondet.
 %
-% Solves Goal in another agent, as `remote(Agent, Goal, [])`.
+% Solves Goal in another agent, as `remote(Agent, Goal, [])`. `Agent::Closure` takes up to three more arguments, as in
+% `maplist(bert::stock, [apple, pear], Ns)`.
 %
 % ```
 % ?- bert::stock(apple, N).
@@ -10,6 +11,14 @@
 % ;  N = 4.
 % ```
 Agent::Goal :-
+    remote(Agent, Goal, []).
+
+'::'(Agent, Closure, A) :- remote_closure(Agent, Closure, [A]).
+'::'(Agent, Closure, A, B) :- remote_closure(Agent, Closure, [A,B]).
+'::'(Agent, Closure, A, B, C) :- remote_closure(Agent, Closure, [A,B,C]).
+
+remote_closure(Agent, Closure, Arguments) :-
+    with_arguments(Closure, Arguments, Goal),
     remote(Agent, Goal, []).
 
 %% remote(+Agent, ?Goal, +Options) is nondet.
