@@ -82,7 +82,6 @@ use request::{LoadReason, Release, TaskRequest};
 pub use retention::{agents_behind, overtaken_warnings};
 use std::path::PathBuf;
 use std::sync::Arc;
-use synod_api::clock::unix_micros;
 use synod_api::{AgentInfo, ErrorBody, LogLine, Reloaded, RunRequest, error};
 use synod_prolog::Template;
 use synod_space::Space;
@@ -91,7 +90,7 @@ use synod_udp_shim::Join;
 use synod_udp_shim::network::monitor::Monitor;
 use task::HALTED;
 pub use term_goal::TermGoal;
-use tokio::sync::{OwnedSemaphorePermit, broadcast, mpsc, oneshot};
+use tokio::sync::{OwnedSemaphorePermit, mpsc, oneshot};
 use tokio::task::spawn_blocking;
 
 /// Capacity of the queue of requests to an agent's task.
@@ -357,7 +356,7 @@ impl Agents {
         follow: bool,
     ) -> Result<mpsc::Receiver<LogLine>, ErrorBody> {
         let agent = self.agent(name)?;
-        let (lines, mut later) = agent.log.tail(tail);
+        let mut lines = agent.log.read(tail, follow);
         let (sender, receiver) = mpsc::channel(MAX_QUEUED_EVENTS);
         let subjects = Arc::clone(agent.space.subjects());
         let opened = move |line: LogLine| {
@@ -368,29 +367,13 @@ impl Agents {
         // The handle would keep the log open for ever.
         drop(agent);
         tokio::spawn(async move {
-            for line in lines {
-                if sender.send(opened(line)).await.is_err() {
-                    return;
-                }
-            }
-            if !follow {
-                return;
-            }
             loop {
                 let line = tokio::select! {
-                    line = later.recv() => line,
+                    line = lines.next() => line,
                     () = sender.closed() => return,
                 };
-                let line = match line {
-                    Ok(line) => opened(line),
-                    Err(broadcast::error::RecvError::Lagged(missed)) => LogLine {
-                        time: unix_micros(),
-                        level: "warning".to_owned(),
-                        text: format!("{missed} lines were missed: the log came too fast"),
-                    },
-                    Err(broadcast::error::RecvError::Closed) => return,
-                };
-                if sender.send(line).await.is_err() {
+                let Some(line) = line else { return };
+                if sender.send(opened(line)).await.is_err() {
                     return;
                 }
             }

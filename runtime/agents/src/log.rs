@@ -1,7 +1,10 @@
 //! An agent's log: output and log lines of its program, and what happened to its engines. The last lines are in
 //! memory, more in a file.
 
-use std::collections::VecDeque;
+mod lines;
+
+pub(crate) use lines::Reader;
+use lines::{KEPT_LINES, Lines};
 use std::fs::{File, OpenOptions};
 use std::io::{Read, Seek, SeekFrom, Write};
 use std::path::{Path, PathBuf};
@@ -10,18 +13,14 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use synod_api::LogLine;
 use synod_api::clock::unix_micros;
 use synod_prolog::frame;
-use tokio::sync::broadcast;
+use tokio::sync::watch;
 
-/// Lines that are kept in memory.
-pub(super) const KEPT_LINES: usize = 4096;
 /// Bytes of one line, at most. A longer one is split.
 pub(super) const MAX_LINE_BYTES: usize = 8192;
 /// Bytes of the file, after which it is renamed to `log.1` and a new one begun.
 pub(super) const MAX_FILE_BYTES: u64 = 8 << 20;
 /// Bytes at the end of the file that are read for its last lines.
 const TAIL_BYTES: u64 = 1 << 20;
-/// Lines that a reader may be behind before it misses some.
-const MAX_READER_LAG: usize = 1024;
 
 /// The levels of lines.
 const LEVELS: [&str; 6] = ["output", "stderr", "debug", "info", "warning", "error"];
@@ -37,9 +36,7 @@ pub(crate) struct AgentLog {
 }
 
 struct Inner {
-    /// Sends new lines to readers; `None` once the agent has ended.
-    readers: Option<broadcast::Sender<LogLine>>,
-    kept: VecDeque<LogLine>,
+    kept: watch::Sender<Lines>,
     /// Output whose line is not complete.
     partial: Vec<u8>,
     path: PathBuf,
@@ -62,11 +59,10 @@ impl AgentLog {
             drop(file.write_all(b"\n"));
         }
         let written = file.as_ref().and_then(|f| f.metadata().ok()).map_or(0, |m| m.len());
-        let readers = Some(broadcast::Sender::new(MAX_READER_LAG));
+        let kept = watch::Sender::new(Lines::of(kept));
         let partial = Vec::new();
         Self {
             inner: Mutex::new(Inner {
-                readers,
                 kept,
                 partial,
                 path,
@@ -106,13 +102,14 @@ impl AgentLog {
     /// Adds output of the program. An incomplete line waits for its end.
     pub(super) fn output(&self, bytes: &[u8]) {
         let mut inner = self.lock();
-        inner.partial.extend_from_slice(bytes);
-        while let Some(end) = line_end(&inner.partial) {
-            let rest = inner.partial.split_off(end.next);
-            let mut line = std::mem::replace(&mut inner.partial, rest);
-            line.truncate(end.len);
-            self.add(&mut inner, "output", &String::from_utf8_lossy(&line));
+        let mut all = std::mem::take(&mut inner.partial);
+        all.extend_from_slice(bytes);
+        let mut rest = all.as_slice();
+        while let Some(end) = line_end(rest) {
+            self.add(&mut inner, "output", &String::from_utf8_lossy(&rest[..end.len]));
+            rest = &rest[end.next..];
         }
+        inner.partial = rest.to_vec();
     }
 
     /// Adds an incomplete line, since the engine that printed it has ended.
@@ -126,18 +123,12 @@ impl AgentLog {
 
     /// Ends the streams of all readers, since the agent has ended.
     pub(super) fn close(&self) {
-        self.lock().readers = None;
+        self.lock().kept.send_modify(Lines::close);
     }
 
-    /// Returns the last `max` lines, and a receiver of those that are added later.
-    pub(super) fn tail(&self, max: usize) -> (Vec<LogLine>, broadcast::Receiver<LogLine>) {
-        let inner = self.lock();
-        let skip = inner.kept.len().saturating_sub(max);
-        let later = match &inner.readers {
-            Some(readers) => readers.subscribe(),
-            None => broadcast::Sender::new(1).subscribe(),
-        };
-        (inner.kept.iter().skip(skip).cloned().collect(), later)
+    /// Returns a reader of the last `max` lines and, with `follows`, of those that are added later.
+    pub(super) fn read(&self, max: usize, follows: bool) -> Reader {
+        Reader::new(self.lock().kept.subscribe(), max, follows)
     }
 
     fn add(&self, inner: &mut Inner, level: &str, text: &str) {
@@ -148,14 +139,7 @@ impl AgentLog {
         };
         let line = LogLine { time: unix_micros(), level: level.to_owned(), text };
         inner.write(&line);
-        inner.kept.push_back(line.clone());
-        if inner.kept.len() > KEPT_LINES {
-            inner.kept.pop_front();
-        }
-        if let Some(readers) = &inner.readers {
-            // There may be no readers.
-            drop(readers.send(line));
-        }
+        inner.kept.send_modify(|lines| lines.add(line));
     }
 
     fn lock(&self) -> MutexGuard<'_, Inner> {
@@ -186,15 +170,15 @@ struct LineEnd {
 }
 
 fn line_end(bytes: &[u8]) -> Option<LineEnd> {
-    match bytes.iter().position(|&b| b == b'\n') {
-        Some(len) if len <= MAX_LINE_BYTES => Some(LineEnd { len, next: len + 1 }),
-        _ => (bytes.len() > MAX_LINE_BYTES)
+    match bytes.iter().take(MAX_LINE_BYTES + 1).position(|&b| b == b'\n') {
+        Some(len) => Some(LineEnd { len, next: len + 1 }),
+        None => (bytes.len() > MAX_LINE_BYTES)
             .then_some(LineEnd { len: MAX_LINE_BYTES, next: MAX_LINE_BYTES }),
     }
 }
 
 /// Returns the last lines of a log, including those of the renamed file, and whether the last one is incomplete.
-fn last_lines(path: &Path) -> (VecDeque<LogLine>, bool) {
+fn last_lines(path: &Path) -> (Vec<LogLine>, bool) {
     let mut bytes = Vec::new();
     for path in [rotated(path), path.to_owned()] {
         // A missing file has no lines.
@@ -247,6 +231,28 @@ pub(crate) fn level_name(level: frame::Level) -> &'static str {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use futures_util::FutureExt;
+
+    fn next(reader: &mut Reader) -> Option<String> {
+        tokio::task::unconstrained(reader.next()).now_or_never().unwrap().map(|line| line.text)
+    }
+
+    fn tail(log: &AgentLog, max: usize) -> Vec<String> {
+        let mut reader = log.read(max, false);
+        std::iter::from_fn(|| next(&mut reader)).collect()
+    }
+
+    #[test]
+    fn a_burst_is_read_whole_by_who_follows_and_by_who_comes_just_after_it() {
+        let folder = tempfile::tempdir().unwrap();
+        let log = AgentLog::open(folder.path());
+        let mut follower = log.read(0, true);
+        let lines: Vec<String> = (0..20_000).map(|n| n.to_string()).collect();
+        log.output((lines.join("\n") + "\n").as_bytes());
+        log.close();
+        assert_eq!(std::iter::from_fn(|| next(&mut follower)).collect::<Vec<_>>(), lines);
+        assert_eq!(tail(&log, usize::MAX), lines);
+    }
 
     #[test]
     fn lines_are_whole_whatever_the_pieces() {
@@ -255,7 +261,7 @@ mod tests {
         for piece in ["hel", "lo\nwor", "ld\n", "no end"] {
             log.output(piece.as_bytes());
         }
-        let texts = |log: &AgentLog| log.tail(9).0.into_iter().map(|l| l.text).collect::<Vec<_>>();
+        let texts = |log: &AgentLog| tail(log, 9);
         assert_eq!(texts(&log), ["hello", "world"]);
         log.end_line();
         assert_eq!(texts(&log), ["hello", "world", "no end"]);
@@ -263,38 +269,32 @@ mod tests {
         assert_eq!(file.lines().count(), 3);
     }
 
-    #[tokio::test]
-    async fn followers_see_the_end() {
+    #[test]
+    fn followers_see_the_end() {
         let folder = tempfile::tempdir().unwrap();
         let log = AgentLog::open(folder.path());
-        let (_, mut later) = log.tail(9);
+        let before = log.read(9, true);
         log.line("info", "last");
         log.close();
-        assert_eq!(later.recv().await.unwrap().text, "last");
-        assert!(later.recv().await.is_err());
-        let (kept, mut later) = log.tail(9);
-        assert_eq!(kept.len(), 1);
-        assert!(later.recv().await.is_err());
+        for mut reader in [before, log.read(9, true)] {
+            assert_eq!([next(&mut reader), next(&mut reader)], [Some("last".to_owned()), None]);
+        }
     }
 
     #[test]
     fn the_last_lines_outlive_the_process_and_a_file_that_is_full() {
         let folder = tempfile::tempdir().unwrap();
         let log = AgentLog::open(folder.path());
-        let texts = |log: &AgentLog| log.tail(3).0.into_iter().map(|l| l.text).collect::<Vec<_>>();
-        let (_, mut later) = log.tail(1);
+        let texts = |log: &AgentLog| tail(log, 3);
+        let mut later = log.read(1, true);
         let long = "x".repeat(MAX_LINE_BYTES);
         let lines = MAX_FILE_BYTES as usize / MAX_LINE_BYTES + 2;
         for n in 0..lines {
             log.line("info", &long);
-            assert_eq!(
-                later.try_recv().unwrap().text.len(),
-                MAX_LINE_BYTES,
-                "line {n} is followed"
-            );
+            assert_eq!(next(&mut later).unwrap().len(), MAX_LINE_BYTES, "line {n} is followed");
         }
         log.line("warning", "the last");
-        assert_eq!(later.try_recv().unwrap().text, "the last");
+        assert_eq!(next(&mut later).unwrap(), "the last");
         let size = |name: &str| folder.path().join(name).metadata().unwrap().len();
         assert!(size("log.1") >= MAX_FILE_BYTES && size("log") < MAX_FILE_BYTES);
         drop(log);
@@ -304,7 +304,7 @@ mod tests {
         let log = AgentLog::open(folder.path());
         log.output(b"and on\n");
         assert_eq!(texts(&log), ["the last", "torn", "and on"]);
-        assert!(log.tail(usize::MAX).0.len() > 100, "those of the file before are there too");
+        assert!(tail(&log, usize::MAX).len() > 100, "those of the file before are there too");
         assert_eq!(texts(&AgentLog::open(folder.path())), ["the last", "torn", "and on"]);
     }
 
@@ -313,6 +313,6 @@ mod tests {
         let folder = tempfile::tempdir().unwrap();
         let log = AgentLog::open(folder.path());
         log.output(&vec![b'x'; 2 * MAX_LINE_BYTES + 1]);
-        assert_eq!(log.tail(9).0.len(), 2);
+        assert_eq!(tail(&log, 9).len(), 2);
     }
 }

@@ -21,8 +21,8 @@ use synod_verbs::{SpaceArg, down, lines};
 use tokio::sync::{mpsc, oneshot};
 use tracing::level_filters::LevelFilter;
 
-/// Lines that a program may have printed before its log is followed.
-const MAX_EARLIER_LINES: usize = 10_000;
+/// All lines that a program has printed before its log is followed.
+const MAX_EARLIER_LINES: usize = usize::MAX;
 /// The error code if the claim of an agent was not committed.
 const NOT_CLAIMED: &str = "not_claimed";
 /// The error code if the space has no quorum.

@@ -322,7 +322,8 @@ async fn logs(
     lines: InQuery<LogsQuery>,
 ) -> Result<Response, ApiError> {
     let (Path(name), Query(LogsQuery { tail, follow })) = (name?, lines?);
-    let lines = node.logs(&name, tail.min(MAX_TAIL), follow).await?;
+    // An answer that ends may be held in memory.
+    let lines = node.logs(&name, if follow { tail } else { tail.min(MAX_TAIL) }, follow).await?;
     let response = lines_response(&headers, lines).await?;
     Ok(if follow { mark_listening(response) } else { response })
 }
