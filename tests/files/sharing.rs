@@ -38,7 +38,7 @@ fn a_file_is_found_fetched_served_on_and_removed() {
     fs::create_dir_all(b.path("spaces/bank")).unwrap();
     b.write("spaces/bank/genesis.json", b"{}");
     b.fails("get Report.pdf --out spaces/bank/genesis.json --force", 2, "folder of a space");
-    b.fails("get Report.pdf --out identity.json --force", 2, "data folder of a node");
+    b.fails("get Report.pdf --out data/identity.json --force", 2, "data folder of a node");
     fs::set_permissions(b.path("mine"), fs::Permissions::from_mode(0o600)).unwrap();
     assert_eq!(b.json("get Report.pdf --out mine --force")["fetched"], 0);
     assert!(b.read("mine") == bytes);
@@ -219,6 +219,36 @@ fn a_node_that_a_recovery_has_left_out_serves_the_former_members_no_longer() {
     let members = || other.node.get("/v1/spaces/members?space=team");
     wait_for("it to be told", || members()["gone_on"] == 1);
     assert_ne!(lost.file("get after").code, 0);
+}
+
+#[test]
+fn a_node_without_a_leader_learns_of_a_removal_from_another_member() {
+    let [server, awake, asleep, lost] = ["server", "awake", "asleep", "lost"].map(Peer::new);
+    server.found_with(&awake);
+    server.world.run_ok(["space", "voters", "team", "1"]);
+    let ticket = server.world.run_ok(["space", "ticket", "team"]);
+    for peer in [&asleep, &lost] {
+        peer.world.run_ok(["space", "join", ticket.trim()]);
+    }
+    asleep.share("plan", b"plan", "--space team");
+    lost.connect(&asleep.address());
+    wait_for("the file to be offered", || lost.file("search plan").code == 0);
+    let [asleep, lost] = [asleep, lost].map(|peer| {
+        peer.node.down();
+        peer.world
+    });
+    server.node.post("/v1/spaces/members/remove?space=team", &json!({"member": "lost"}));
+    let members = |peer: &Peer| {
+        peer.node.get("/v1/spaces/members?space=team")["members"].as_array().unwrap().len()
+    };
+    wait_for("the removal to be known", || members(&awake) == 3);
+    server.node.down();
+    let [asleep, lost] = [asleep, lost].map(|world| Peer::start(world, &[]));
+    asleep.connect(&awake.address());
+    lost.connect(&asleep.address());
+    wait_for("the file to be offered to a member", || awake.file("search plan").code == 0);
+    wait_for("it to be kept from the other", || lost.file("search plan").code == 1);
+    assert_eq!(members(&asleep), 4, "its log has not told it");
 }
 
 #[test]

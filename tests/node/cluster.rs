@@ -236,3 +236,21 @@ fn all_start_again_at_once() {
     }
     group.wait_agree();
 }
+
+#[test]
+fn a_leader_that_was_paused_does_not_deny_a_write_without_a_remark() {
+    let group = Group::of_three_with("notes", NOTED);
+    let paused = &group.places[group.leader()];
+    let others: Vec<_> = group.places.iter().filter(|it| !std::ptr::eq(*it, paused)).collect();
+    let goal = json!({"goal": "noted(late)", "agent": "notes"});
+    assert_eq!(paused.node().post("/v1/query", &goal)["stale_ms"], Value::Null);
+    crate::world::kill(paused.node().pid(), Signal::STOP);
+    wait_for("another leader", || others[0].try_broadcast("note(late)").0 == 200);
+    // The time is the condition: that is how old an answer without a remark may be.
+    std::thread::sleep(std::time::Duration::from_secs(2));
+    others.iter().for_each(|other| crate::world::kill(other.node().pid(), Signal::STOP));
+    crate::world::kill(paused.node().pid(), Signal::CONT);
+    let answer = paused.node().post("/v1/query", &goal);
+    others.iter().for_each(|other| crate::world::kill(other.node().pid(), Signal::CONT));
+    assert!(answer["stale_ms"].as_u64() >= Some(2000), "{answer}");
+}

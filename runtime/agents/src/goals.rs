@@ -8,7 +8,6 @@ use super::{Agents, MAX_QUEUED_EVENTS, SolveKind};
 use crate::frames::answer_of;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::time::Duration;
 use synod_api::{ErrorBody, GoalEvent, GoalRequest, Scope, Visitor, error};
 use synod_net::Rights;
 use synod_prolog::frame::{Caller, GoalKind, GoalText};
@@ -25,7 +24,7 @@ impl Agents {
     ) -> Result<mpsc::Receiver<GoalEvent>, ErrorBody> {
         let (name, space) = (request.agent.as_deref(), request.space.as_deref());
         match self.agent_for_goal(name, space, scope_of(request.visitor.as_ref())) {
-            Ok(agent) => self.solve_locally(&agent, kind, request),
+            Ok(agent) => self.solve_locally(&agent, kind, request).await,
             Err(unknown) => self.solve_remotely(kind, request, unknown).await,
         }
     }
@@ -35,7 +34,7 @@ impl Agents {
         let name = request.agent.clone().unwrap_or_default();
         let here = self.context.running_agent(&name);
         if let Some(agent) = here.filter(|agent| is_in(agent, request.space.as_deref())) {
-            return self.solve_locally(&agent, SolveKind::Query, request);
+            return self.solve_locally(&agent, SolveKind::Query, request).await;
         }
         let unknown = error("not_found", format!("no agent {name} runs on any node that is known"));
         self.solve_remotely(SolveKind::Query, request, unknown).await
@@ -65,13 +64,16 @@ impl Agents {
         Ok(forward(events, None, kind, Some((step, resume)), is_behind))
     }
 
-    fn solve_locally(
+    async fn solve_locally(
         &self,
         agent: &AgentHandle,
         kind: SolveKind,
         request: GoalRequest,
     ) -> Result<mpsc::Receiver<GoalEvent>, ErrorBody> {
         let (step, goal) = self.prepare(kind, request)?;
+        if kind == SolveKind::Query {
+            agent.space.confirm_state().await;
+        }
         let is_behind = Arc::default();
         let goal = Goal { step, agent_behind: Some(Arc::clone(&is_behind)), ..goal };
         let events = agent.solve(&self.context, goal)?;
@@ -260,9 +262,8 @@ fn goal_events(
         SideEvent::More => GoalEvent::More,
         SideEvent::End { answers, succeeded, more, index, stale_ms } => {
             events.extend(answers.into_iter().map(|answer| GoalEvent::Answer(answer_of(answer))));
-            let stale = space.and_then(Space::leaderless_for).filter(|_| kind == SolveKind::Query);
-            let millis = |stale: Duration| u64::try_from(stale.as_millis()).unwrap_or(u64::MAX);
-            let stale_ms = stale.map(millis).or(stale_ms);
+            let stale_ms =
+                space.filter(|_| kind == SolveKind::Query).and_then(Space::stale_ms).or(stale_ms);
             GoalEvent::End { succeeded, more, index, stale_ms, agent_behind }
         }
         SideEvent::Threw { text, .. } => GoalEvent::Error(error("threw", text)),

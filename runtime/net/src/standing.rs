@@ -5,6 +5,7 @@
 
 use super::Net;
 use crate::framing::{receive_json, send_json};
+use futures_util::future::join_all;
 use serde::{Deserialize, Serialize};
 use std::io;
 use std::time::Duration;
@@ -20,7 +21,7 @@ pub(super) const STREAM: &str = "synod/standing/1";
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// What a node says to a peer of its own log of a space.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Standing {
     /// Its generation.
     pub generation: u64,
@@ -33,6 +34,9 @@ pub struct Standing {
     /// The term and the index of its last entry, if the peer is a member and the space could be recovered on this node.
     /// Of two logs, the one with the greater pair has all that is committed in the other.
     pub log_end: Option<(u64, u64)>,
+    /// The Raft ids of removed members, if the peer is a member.
+    #[serde(default)]
+    pub removed: Vec<u64>,
 }
 
 #[derive(Debug, Serialize, Deserialize)]
@@ -60,6 +64,10 @@ impl Net {
             has_removed: membership.removed_peer(&peer).map(|(id, _)| id),
             recovered_at: self.recovered_at(space),
             log_end: log_end.map(|end| (end.term, end.index)),
+            removed: membership
+                .removed_ids()
+                .filter(|_| membership.of_peer(&peer).is_some())
+                .collect(),
         }
     }
 
@@ -77,6 +85,28 @@ impl Net {
             receive_json(&mut stream).await
         };
         tokio::time::timeout(ANSWER_TIMEOUT, asked).await?
+    }
+
+    /// Asks the connected members who was removed, while no leader tells this node.
+    pub async fn learn_of_removals(&self, space: &Space) {
+        if space.leaderless_for().is_none() || space.observer_status().is_some() {
+            return space.settle_removals().await;
+        }
+        let membership = space.membership();
+        let connected =
+            membership.members().values().filter(|it| self.reaches(&it.peer, &space.id()));
+        let peers = connected
+            .filter_map(|it| PeerId::from_bytes(&it.peer).ok())
+            .filter(|peer| *peer != self.me);
+        let own = membership.of_peer(&self.me.to_bytes()).map(|(id, _)| id);
+        let ask = async |peer| {
+            let Ok(Some(theirs)) = self.standing_of(space, peer).await else { return };
+            // After a recovery, each side has removed the other.
+            if theirs.generation == space.generation() {
+                space.hear_of_removals(theirs.removed.into_iter().filter(|id| Some(*id) != own));
+            }
+        };
+        join_all(peers.map(ask)).await;
     }
 
     fn recovered_at(&self, space: &Space) -> Option<u64> {

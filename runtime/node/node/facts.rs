@@ -92,8 +92,7 @@ fn max_facts(request: &FactsRequest) -> usize {
 }
 
 fn stale_ms(space: &Space, request: &FactsRequest) -> Option<u64> {
-    let stale = space.leaderless_for().filter(|_| request.local)?;
-    Some(u64::try_from(stale.as_millis()).unwrap_or(u64::MAX))
+    space.stale_ms().filter(|_| request.local)
 }
 
 fn reply(found: apply::Facts, stale_ms: Option<u64>) -> Facts {
@@ -104,7 +103,9 @@ fn reply(found: apply::Facts, stale_ms: Option<u64>) -> Facts {
 
 /// Waits until the state is recent enough for a read.
 async fn reach(space: &Space, min_index: u64, is_local: bool) -> Result<(), ErrorBody> {
-    if !is_local && space.read_index().await.is_none() {
+    if is_local {
+        space.confirm_state().await;
+    } else if space.read_index().await.is_none() {
         let text = "no leader has answered in time, so that others may have written what this node has not \
                     seen: `synod space members` shows who is connected; with local (--local) it answers \
                     from what it has";

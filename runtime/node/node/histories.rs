@@ -125,13 +125,13 @@ impl Node {
     }
 }
 
-/// Looks for another history of a space while it is open.
+/// Looks for another history of a space while it is open, and for removals that this node has missed.
 pub(super) async fn watch_histories(node: Weak<Inner>, space: Space) {
     loop {
         tokio::time::sleep(CHECK_INTERVAL).await;
         let Some(node) = node.upgrade().map(Node) else { return };
         let Some(net) = node.0.net.get().filter(|_| node.has_opened(&space)) else { return };
-        node.compare_histories(&space, net).await;
+        tokio::join!(node.compare_histories(&space, net), net.learn_of_removals(&space));
     }
 }
 
@@ -141,7 +141,13 @@ mod tests {
 
     fn standing(generation: u64, member: u64, has_removed: Option<u64>) -> Standing {
         let recovered_at = (generation > 0).then_some(20);
-        Standing { generation, member: Some(member), has_removed, recovered_at, log_end: None }
+        Standing {
+            generation,
+            member: Some(member),
+            has_removed,
+            recovered_at,
+            ..Standing::default()
+        }
     }
 
     #[test]

@@ -15,6 +15,8 @@ mod change_stream;
 mod clock;
 mod fatal;
 mod feed;
+mod freshness;
+mod hearsay;
 mod high_water;
 mod history;
 mod info;
@@ -117,6 +119,8 @@ struct Inner {
     snapshots: Arc<Snapshots>,
     scrubber: Arc<Scrubber>,
     node_session: NodeSession,
+    freshness: freshness::Freshness,
+    hearsay: hearsay::Hearsay,
     /// Set if this node is an observer.
     observer: Option<Arc<ObserverShared>>,
     /// Log positions at which the chain is known, for serving observers.
@@ -224,7 +228,8 @@ impl Space {
 
     /// Whether a peer may have what is for members.
     pub fn admits(&self, peer: &[u8]) -> bool {
-        !self.is_left_behind() && self.membership().of_peer(peer).is_some()
+        let is_member = |(id, _)| !self.inner.hearsay.has_removed(id);
+        !self.is_left_behind() && self.membership().of_peer(peer).is_some_and(is_member)
     }
 
     /// How often the space was recovered by hand.

@@ -464,6 +464,8 @@ impl OpenSpace {
             subjects,
             shared,
             snapshots,
+            freshness: super::freshness::Freshness::new(),
+            hearsay: Default::default(),
             node_session: NodeSession::new(self.node.clone(), self.seed),
             observer: None,
             places: Default::default(),

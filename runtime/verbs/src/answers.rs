@@ -98,7 +98,7 @@ pub fn print_event(out: &mut Out, goal: &str, event: GoalEvent) -> Result<Option
             if let Some(stale) = stale_ms {
                 let seconds = stale as f64 / 1000.0;
                 say(format_args!(
-                    "synod: the node has followed no leader for {seconds:.1} s (`synod status` says why): this is \
+                    "synod: the node has followed no leader for {seconds:.1} s, or lags behind it (`synod status --ready` says why): this is \
                      what it knows, up to index {index}"
                 ));
             }

@@ -101,6 +101,9 @@ impl Agents {
             Err(body) => return stream.send(&refusal(body)).await,
         };
         let is_query = matches!(goal.kind, GoalKind::Query);
+        if is_query {
+            agent.space.confirm_state().await;
+        }
         let step = goal.step.clone();
         let new_remarks = remarks_of(&goal);
         let mut events = match agent.solve(&self.context, goal) {
@@ -130,8 +133,7 @@ impl Agents {
             };
             let Some(mut event) = event else { return Ok(()) };
             if let SideEvent::End { stale_ms, .. } = &mut event {
-                let stale = agent.space.leaderless_for().filter(|_| is_query);
-                *stale_ms = stale.map(|stale| u64::try_from(stale.as_millis()).unwrap_or(u64::MAX));
+                *stale_ms = agent.space.stale_ms().filter(|_| is_query);
             }
             let mut messages = wire::encode(&event, stream.is_lasting);
             if let Some(large) = messages.iter().position(|message| message.len() > MAX_BYTES) {

@@ -150,6 +150,11 @@ impl Membership {
         Some(self.removed.get(&id).map_or(self.forgotten, |removed| removed.at))
     }
 
+    /// The ids of the removed members that are remembered.
+    pub fn removed_ids(&self) -> impl Iterator<Item = u64> {
+        self.removed.keys().copied()
+    }
+
     /// The index at which a member was last removed; 0 if none was.
     pub fn last_removal(&self) -> u64 {
         self.removed.values().map(|removed| removed.at).fold(self.forgotten, u64::max)

@@ -179,7 +179,7 @@ impl Running {
             }
             if claim.peer == self.me {
                 view.own = Some(claim);
-            } else if is_member {
+            } else if is_member && space.admits(&peer) {
                 claim.node.clone_from(&member.node);
                 view.members.push(claim);
             }
