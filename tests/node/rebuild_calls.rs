@@ -250,3 +250,35 @@ fn what_a_rebuild_cannot_do_again_is_not_swapped_in_unseen() {
         node.down();
     }
 }
+
+#[test]
+fn the_way_back_needs_the_modules_from_before() {
+    let world = World::new();
+    let fee =
+        |fee: u32| world.program("fee.pl", &format!(":- module(fee, [fee/1]).\nfee({fee}).\n"));
+    fee(1);
+    let text = format!(":- use_module(fee).\n{}", orders("fee(F), K = _-F"));
+    let node = world.up_with("orders", &text);
+    fee(2);
+    let swap = world.run(["rebuild", "orders", &world.program("new.pl", &text), "--swap"]);
+    let why = "fee.pl no longer has the program from before";
+    assert!(swap.code == 0 && swap.stderr.contains(why), "{swap:?}");
+    let back = world.run(["rebuild", "back", "orders"]);
+    assert!(back.code == 2 && back.stderr.contains(why), "{back:?}");
+    fee(1);
+    world.run_ok(["rebuild", "back", "orders"]);
+    node.down();
+}
+
+#[test]
+fn a_rebuild_that_leaves_out_the_first_events_is_not_swapped_in_unseen() {
+    let world = World::new();
+    let node = world.up_with("orders", &orders("true"));
+    node.broadcast("buy(1)");
+    let second = node.broadcast("buy(2)").to_string();
+    node.wait_query("orders", "done(2)");
+    let same = world.program("same.pl", &orders("true"));
+    let swap = world.run(["rebuild", "orders", &same, "--from", &second, "--swap"]);
+    assert!(swap.code == 2 && swap.stderr.contains("later than the agent did"), "{swap:?}");
+    node.down();
+}

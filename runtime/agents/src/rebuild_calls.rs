@@ -32,6 +32,8 @@ pub(super) struct Doubts {
     pub(super) watched: BTreeSet<String>,
     /// For each kind of event, how many more it would have broadcast than it has got from its agent.
     pub(super) broadcast: BTreeMap<String, i64>,
+    /// The index at which it was told to begin.
+    pub(super) begins_at: Option<u64>,
     /// Whether it was loaded anew with another text.
     pub(super) is_edited: bool,
 }

@@ -1,5 +1,6 @@
 //! Why the facts of a rebuild may differ from the agent's for another reason than its program.
 
+use super::history;
 use super::letters::only_in;
 use crate::Agents;
 use crate::beginning::{self, BEGINNING};
@@ -22,7 +23,17 @@ impl Agents {
         let old = self.letters(&agent.definition.name).await?;
         let new = self.letters(&rebuild.definition.name).await?;
         let has_letters = only_in(&new, &old).any(|it| !it.reason.contains(NO_OUTSIDE));
+        let begins_at = rebuild.status.doubts().begins_at.filter(|index| first == 1 && *index > 1);
+        let begins_late = match begins_at {
+            Some(index) => history::start_of(&agent.space, &agent.definition.name)
+                .await?
+                .is_some_and(|it| it < index),
+            None => false,
+        };
         let of_history = [
+            begins_at
+                .filter(|_| begins_late)
+                .map(|index| format!("it begins at index {index}, later than the agent did")),
             (first > 1).then(|| format!("retention has removed the events before index {first}")),
             listed("it has no clause for", unhandled(agent, rebuild)),
             has_letters.then(|| "it has letters that the agent has not".to_owned()),

@@ -1,6 +1,7 @@
 //! The exchange of an agent and its rebuild. The space exchanges their facts, and this node which program each has. A file
 //! says that both are to happen, so that a node that ends between them finishes the exchange when it starts.
 
+use super::loaded_files::LoadedFiles;
 use super::predicates::{pairs, shared_by};
 use crate::context::AgentHandle;
 use crate::definition::Definition;
@@ -22,6 +23,8 @@ use tokio::time::sleep;
 
 /// The file in a rebuild's folder with the definition of the agent from before.
 pub(super) const PREVIOUS_FILE: &str = "previous.json";
+/// The file beside it with the files that its program had loaded.
+pub(super) const PREVIOUS_FILES: &str = "previous-files.json";
 /// The file in a rebuild's folder with an exchange that has begun.
 const BEGUN_FILE: &str = "exchange.json";
 const RETRY_INTERVAL: Duration = Duration::from_millis(200);
@@ -31,6 +34,8 @@ const RETRY_INTERVAL: Duration = Duration::from_millis(200);
 struct Begun {
     agent: (Definition, u64),
     rebuild: (Definition, u64),
+    #[serde(default)]
+    files: LoadedFiles,
 }
 
 /// Whether a rebuild's folder has the definition of an agent from before.
@@ -66,7 +71,11 @@ impl Agents {
             return Err(error("busy", "others write the facts of the rebuild: try again"));
         }
         let with = |handle: &AgentHandle, epoch| (Definition::clone(&handle.definition), epoch);
-        let begun = Begun { agent: with(agent, old), rebuild: with(rebuild, new) };
+        let begun = Begun {
+            agent: with(agent, old),
+            rebuild: with(rebuild, new),
+            files: LoadedFiles::of(agent),
+        };
         save(&self.begun_file(&agent.definition.name), &begun)?;
         self.finish_exchange(space, &agent.definition.name).await
     }
@@ -102,6 +111,7 @@ impl Agents {
         let begun: Begun = serde_json::from_slice(&begun).map_err(damaged)?;
         let decided = self.decide(space, &begun).await?;
         if decided.is_ok() {
+            save(&file.with_file_name(PREVIOUS_FILES), &begun.files)?;
             self.exchange_programs(&begun.agent.0, &begun.rebuild.0)?;
         }
         std::fs::remove_file(&file)

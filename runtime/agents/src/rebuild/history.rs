@@ -17,12 +17,17 @@ pub(super) async fn beginning_of(space: &Space, agent: &str) -> Result<String, E
         );
         return Err(error("refused", text));
     }
-    let (past, agent) = (space.past().await.map_err(|e| e.body())?, agent.to_owned());
-    let found = tokio::task::spawn_blocking(move || first_index(&past, &agent)).await;
-    Ok(found.map_err(|_| stopping())?.map_err(|e| e.body())?.unwrap_or(first).to_string())
+    Ok(start_of(space, agent).await?.unwrap_or(first).to_string())
 }
 
-/// Returns the first index whose events the agent's present facts come from. Blocks.
+/// Returns the first index whose events the agent's present facts come from. The log has to be whole.
+pub(super) async fn start_of(space: &Space, agent: &str) -> Result<Option<u64>, ErrorBody> {
+    let (past, agent) = (space.past().await.map_err(|e| e.body())?, agent.to_owned());
+    let found = tokio::task::spawn_blocking(move || first_index(&past, &agent)).await;
+    found.map_err(|_| stopping())?.map_err(|e| e.body())
+}
+
+/// Blocks.
 fn first_index(past: &Past, agent: &str) -> Result<Option<u64>, PastError> {
     let (place, mut commands) = past.place_before(At::Index(0))?;
     let rebuild = format!("{agent}{REBUILD_SUFFIX}");

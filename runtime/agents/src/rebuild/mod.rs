@@ -11,6 +11,7 @@ mod doubts;
 mod exchange;
 mod history;
 mod letters;
+mod loaded_files;
 mod nodes;
 mod predicates;
 mod sealing;

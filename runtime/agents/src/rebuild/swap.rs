@@ -1,7 +1,8 @@
 //! A rebuild takes the place of its agent, and back.
 
 use super::difference::last_forgotten;
-use super::exchange::PREVIOUS_FILE;
+use super::exchange::{PREVIOUS_FILE, PREVIOUS_FILES};
+use super::loaded_files::LoadedFiles;
 use super::predicates::shared_by;
 use super::warnings::{has_changed, of_doubts, of_forgotten, of_held_back};
 use super::{difference, doubts, not_rebuilt, transactions};
@@ -61,7 +62,9 @@ impl Agents {
             None => {
                 let previous: Definition = serde_json::from_slice(&previous)
                     .map_err(|e| error("damaged", format!("{PREVIOUS_FILE}: {e}")))?;
-                check_way_back(&agent.space, name, &previous).await?;
+                let files = std::fs::read(folder.join(PREVIOUS_FILES)).unwrap_or_default();
+                let files = serde_json::from_slice(&files).unwrap_or_default();
+                check_way_back(&agent.space, name, &previous, files).await?;
                 let run = self.run_request(&previous);
                 let run = RunRequest { keep: true, ..run };
                 self.start_for(agent.space.clone(), run, StartReason::Requested).await?;
@@ -192,7 +195,12 @@ impl Agents {
 }
 
 /// Returns an error unless the program from before is still there, and so are the events that it has not handled.
-async fn check_way_back(space: &Space, name: &str, previous: &Definition) -> Result<(), ErrorBody> {
+async fn check_way_back(
+    space: &Space,
+    name: &str,
+    previous: &Definition,
+    files: LoadedFiles,
+) -> Result<(), ErrorBody> {
     let (rebuild, file) = (previous.name.clone(), previous.program.display().to_string());
     let look =
         space.read_state(move |state| state.agents().get(&rebuild).map(|it| it.cursor.index));
@@ -209,7 +217,8 @@ async fn check_way_back(space: &Space, name: &str, previous: &Definition) -> Res
         }
         Err(e) => return Err(e.body()),
     }
-    if has_changed(space, &previous.name, &previous.program).await? {
+    let changed = has_changed(space, &previous.name, &previous.program).await?.then_some(file);
+    if let Some(file) = changed.or(files.first_changed().await) {
         let text = format!(
             "{file} no longer has the program from before, and the node keeps no copy: put that text there again"
         );

@@ -2,6 +2,7 @@
 
 use super::difference::Difference;
 use super::letters::{MAX_NAMED, names, only_in};
+use super::loaded_files::LoadedFiles;
 use super::predicates::{declared, pairs, shared_by};
 use super::unsent;
 use crate::context::AgentHandle;
@@ -207,10 +208,12 @@ fn of_dropped_letters(rebuild: &AgentHandle) -> Option<String> {
 async fn of_programs(agent: &AgentHandle, rebuild: &AgentHandle) -> Result<Vec<String>, ErrorBody> {
     let (old, new) = (&agent.definition, &rebuild.definition);
     let mut texts = Vec::new();
-    if has_changed(&agent.space, &old.name, &old.program).await? {
+    let changed = has_changed(&agent.space, &old.name, &old.program)
+        .await?
+        .then(|| old.program.display().to_string());
+    if let Some(file) = changed.or(LoadedFiles::of(agent).first_changed().await) {
         texts.push(format!(
-            "{} no longer has the program from before: `synod rebuild back {}` needs that text there",
-            old.program.display(),
+            "{file} no longer has the program from before: `synod rebuild back {}` needs that text there",
             old.name
         ));
     }
@@ -219,6 +222,10 @@ async fn of_programs(agent: &AgentHandle, rebuild: &AgentHandle) -> Result<Vec<S
             "it has changed since the rebuild loaded it: the facts are those of the text before"
                 .to_owned(),
         );
+    } else if let Some(file) = LoadedFiles::of(rebuild).first_changed().await {
+        texts.push(format!(
+            "{file} has changed since the rebuild loaded it: the facts are those of the text before"
+        ));
     }
     Ok(texts)
 }

@@ -99,6 +99,7 @@ impl Agents {
             Some(to) if !is_standby => {
                 beginning::rewind(space, &agent, epoch, (cursor, to)).await?;
                 handle.status.begin_catch_up(to.index);
+                handle.status.doubts().begins_at = Some(to.index);
                 (to, 1)
             }
             _ => (cursor, 0),
