@@ -196,3 +196,19 @@ fn sealing_is_no_write_that_an_exchange_undoes_and_a_transaction_is_one() {
     assert_eq!(node.query("seats", "free(S)"), ["S = 1"]);
     node.down();
 }
+
+#[test]
+fn a_letter_whose_reason_has_the_subject_is_named() {
+    let world = World::new();
+    let ship = ":- agent(letters(errors)).\non(event(_, _, ship(_))) :- person(P, N), throw(no_address(P, N)).";
+    let node = world.up_with("registry", &format!("{REGISTRY}{ship}"));
+    node.broadcast("registered(erika, mustermann)");
+    let index = node.broadcast("ship(1)");
+    node.wait_agent("registry", |agent| agent["letters"] == 1);
+    let ran = world.run(["forget", "erika"]);
+    assert!(
+        format!("{}{}", ran.stdout, ran.stderr).contains(&format!("--drop {index}.0")),
+        "{ran:?}"
+    );
+    node.down();
+}

@@ -27,7 +27,9 @@ impl Letters {
                     || subject.is_named_in(&letter.event, &subjects.declared)
                 {
                     found.about.entry(name.clone()).or_default().push(*position);
-                } else if subject.is_in(content(&letter.event)) {
+                } else if subject.is_in(content(&letter.event))
+                    || subject.is_in_reason(&letter.reason)
+                {
                     found.others.entry(name.clone()).or_default().push(position.to_string());
                 }
             }

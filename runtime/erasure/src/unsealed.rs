@@ -31,6 +31,21 @@ impl Plain {
         })
     }
 
+    /// Whether a text that was written of a term has it, and not as a part of a longer name.
+    fn is_written_in(&self, text: &str) -> bool {
+        let written = self.term.to_string();
+        let is_name = |c: char| c.is_alphanumeric() || c == '_';
+        text.match_indices(&written).any(|(at, _)| {
+            !text[..at].ends_with(is_name) && !text[at + written.len()..].starts_with(is_name)
+        })
+    }
+
+    /// Whether what the handler of a letter has thrown has it. A sealed reason has no space.
+    pub(crate) fn is_in_reason(&self, reason: &str) -> bool {
+        let thrown = reason.split_once(": ");
+        thrown.is_some_and(|(_, thrown)| self.is_written_in(thrown))
+    }
+
     fn has_part(&self, term: &[u8], is_wanted: impl Fn(&Term) -> bool) -> bool {
         let term = self.may_be_in(term).then(|| Term::decode(term).ok()).flatten();
         let mut pending: Vec<&Term> = term.iter().collect();
