@@ -16,7 +16,7 @@ use super::timers::Timers;
 use crate::claim::claim;
 use crate::engine::Engine;
 use crate::live::WatchedGoals;
-use crate::program::{LoadError, Loaded, describe};
+use crate::program::{LoadError, Loaded, describe, warning};
 use crate::request::{LoadReason, LoadReply};
 use crate::triggers::{Scan, Watches};
 use std::sync::Arc;
@@ -109,7 +109,12 @@ impl Task {
         reason: LoadReason,
     ) -> Result<(Engine, Reloaded), LoadError> {
         let (engine, loaded) = loaded?;
-        let (warnings, is_changed) = (loaded.warnings.clone(), !loaded.is_same_as(&self.claimed));
+        let (mut warnings, is_changed) =
+            (loaded.warnings.clone(), !loaded.is_same_as(&self.claimed));
+        if loaded.exports.is_empty() && !self.claimed.exports.is_empty() {
+            let text = "it no longer has exported/1: members and the holders of tokens may call all of its predicates now";
+            warnings.push(warning(&self.definition.program.display().to_string(), text.to_owned()));
+        }
         let is_edited = is_changed || loaded.files != self.claimed.files;
         match reason {
             LoadReason::Restart => self.restart_epoch(loaded).await?,
@@ -175,6 +180,7 @@ impl Task {
         (self.start_deaths, self.has_progressed) = (0, true);
         self.requeue_retry();
         self.reset();
+        self.handle.mailbox.remove(|it| matches!(it, Trigger::Message { .. }));
         Ok(())
     }
 
