@@ -101,6 +101,7 @@ directive(replicated(PIs), _) :- declared(PIs).
 directive(meta_predicate(Specs), _) :- specified(Specs).
 directive(Goal, P) :-
     callable(Goal),
+    Goal \= [_|_],
     functor(Goal, Name, Arity),
     \+ synod_directives:declaration(Name, Arity),
     goals(Goal, P).

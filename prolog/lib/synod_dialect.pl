@@ -11,6 +11,7 @@ Those that the engine would refuse have library(swi) imported. Those that it sol
 :- dynamic(char_test/4).        % File, From, To, Kind: char_type/2 with a type that is SWI-Prolog's (swi), or differs there (case)
 :- dynamic(needs_swi/2).        % File, PI: a goal is an error without library(swi), for this predicate or function
 :- dynamic(writes_text/4).      % File, From, To, Text: a goal writes it as a term
+:- dynamic(formats_term/3).     % File, From, To: a goal has ~w in its format
 
 %% note_dialect(+Goal, +Place) is nondet.
 %
@@ -20,6 +21,7 @@ note_dialect(Goal, P) :-
     (   note_division(Goal, P)
     ;   note_char_test(Goal, P)
     ;   only_swi(Goal, PI), \+ needs_swi(File, PI), assertz(needs_swi(File, PI))
+    ;   format_call(Goal, Format, _), is_text(Format), has_directive(Format, w), assertz(formats_term(File, From, To))
     ;   written(Goal, Text), is_text(Text), assertz(writes_text(File, From, To, Text))
     ).
 
@@ -92,7 +94,7 @@ written(write(_, Term), Term).
 written(Goal, Term) :-
     format_call(Goal, Format, Arguments),
     is_text(Format),
-    \+ has_text_directive(Format),
+    \+ has_directive(Format, s),
     '$skip_max_list'(_, _, Arguments, Tail), Tail == [],
     member(Term, Arguments).
 
@@ -101,9 +103,9 @@ is_text(Term) :-
     '$skip_max_list'(_, _, Term, Tail), Tail == [],
     \+ ( member(Char, Term), \+ ( atom(Char), atom_length(Char, 1) ) ).
 
-has_text_directive([A, B|Chars]) :-
-    (   A == (~), B == s -> true
-    ;   has_text_directive([B|Chars])
+has_directive([A, B|Chars], Letter) :-
+    (   A == (~), B == Letter -> true
+    ;   has_directive([B|Chars], Letter)
     ).
 
 note_char_test(char_type(_, Type), p(File, From, To, [], _)) :-

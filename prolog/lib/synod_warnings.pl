@@ -99,6 +99,9 @@ surprise(_, File, From, To, writes_text) :-
     host(char_lists(File), Lists),
     synod_dialect:writes_text(File, From, To, Text),
     \+ member(Text, Lists).
+surprise(_, File, From, To, empty_part) :-
+    synod_dialect:formats_term(File, From, To),
+    once(synod_calls:called(From, To, File, [], split_string, 4, _)).
 surprise(_, File, From, To, maps_case) :-
     synod_dialect:char_test(File, From, To, case),
     synod_imports:lacks_char_type(File),

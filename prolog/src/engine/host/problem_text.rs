@@ -61,6 +61,9 @@ pub(super) fn message(what: &Term) -> String {
              `:- use_module(library(swi)).`"
                 .to_owned()
         }
+        Some(("empty_part", 0)) => {
+            "the empty string is the empty list, so ~w writes an empty part of split_string/4 as []: use ~s for these parts".to_owned()
+        }
         Some(("table_modes", 0)) => {
             "tables have no modes such as min: declare `:- table NAME/ARITY.`, with a bound that keeps its answers \
              finite, and choose among them by aggregate_all/3"
