@@ -147,7 +147,11 @@ fn has_settled(interface: &str, addresses: &str) -> bool {
         (name == interface).then_some(flags)
     });
     let flags: Vec<u32> = flags.collect();
-    !flags.is_empty() && flags.iter().all(|flags| flags & TENTATIVE == 0)
+    // One that was set by hand is there before the interface is ready.
+    let is_link_local = |line: &str| {
+        line.starts_with("fe80") && line.split_whitespace().next_back() == Some(interface)
+    };
+    addresses.lines().any(is_link_local) && flags.iter().all(|flags| flags & TENTATIVE == 0)
 }
 
 /// The chain that counts arrived packets, with a rule for each source and port.
