@@ -129,8 +129,11 @@ pub(crate) fn saved_addresses(root: &Path, asked: &[String]) -> Option<Vec<Strin
         file.listen =
             asked.iter().map(|it| saved.remove(it).unwrap_or_else(|| it.clone())).collect();
     }
+    // As `/ip4/HOST/tcp/PORT`.
+    let socket = |address: &str| address.split('/').take(5).collect::<String>();
+    let is_asked_for = |saved: &str| asked.iter().any(|other| socket(other) == socket(saved));
     for (saved, asked) in file.listen.iter_mut().zip(asked) {
-        if saved != asked && !is_free(saved) {
+        if saved != asked && (!is_free(saved) || is_asked_for(saved)) {
             tracing::warn!("{saved} is not free, so this node takes another port there");
             saved.clone_from(asked);
         }
