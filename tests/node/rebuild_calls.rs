@@ -282,3 +282,18 @@ fn a_rebuild_that_leaves_out_the_first_events_is_not_swapped_in_unseen() {
     assert!(swap.code == 2 && swap.stderr.contains("later than the agent did"), "{swap:?}");
     node.down();
 }
+
+#[test]
+fn an_exchange_leaves_the_answers_of_all_agents() {
+    let world = World::new();
+    let paying = orders("once_outside(K, true)");
+    let cleaning = format!("{paying}\n:- replicated(once_outside/3).");
+    let node = world.up_with("orders", &cleaning);
+    node.run_agent(&world.program("mail.pl", &paying.replace("done", "sent")), "mail", json!({}));
+    node.broadcast("buy(1)");
+    node.wait_query("orders", "done(1), once_outside(1, mail, _)");
+    let swap = world.run(["rebuild", "orders", &world.program("same.pl", &cleaning), "--swap"]);
+    assert!(swap.code == 0 && !swap.stderr.contains("once_outside"), "{swap:?}");
+    assert_eq!(node.query("orders", "once_outside(1, _, _)").len(), 2);
+    node.down();
+}

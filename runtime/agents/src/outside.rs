@@ -9,7 +9,7 @@ use std::fmt::Display;
 use std::time::Duration;
 use synod_core::apply::{Goal, State};
 use synod_core::command::Op;
-use synod_core::kb::End;
+use synod_core::kb::{End, Indicator};
 use synod_core::term::Term;
 use synod_core::transaction::Draft;
 use synod_space::Space;
@@ -27,6 +27,11 @@ const KEEP_TIMEOUT: Duration = Duration::from_secs(600);
 /// that dies does not.
 const PATIENCE: Duration = Duration::from_secs(5);
 const RETRY_INTERVAL: Duration = Duration::from_millis(200);
+
+/// The predicate of the answers. It belongs to no agent, so a rebuild neither writes nor exchanges it.
+pub(super) fn predicate() -> Indicator {
+    Indicator::new(FUNCTOR, 3)
+}
 
 /// Returns `done(Goal)` if the answer of an agent's goal is known, or `none`, after which the goal may be solved.
 pub(super) async fn known(

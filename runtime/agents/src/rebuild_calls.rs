@@ -30,8 +30,9 @@ pub(super) struct Doubts {
     pub(super) lacks_answers: bool,
     /// The predicates that it has asked to watch. It is told of no change.
     pub(super) watched: BTreeSet<String>,
-    /// For each kind of event, how many more it would have broadcast than it has got from its agent.
-    pub(super) broadcast: BTreeMap<String, i64>,
+    /// How many events of each kind it would have broadcast, and how many it has got from its agent.
+    pub(super) broadcast: BTreeMap<String, u64>,
+    pub(super) received: BTreeMap<String, u64>,
     /// The index at which it was told to begin.
     pub(super) begins_at: Option<u64>,
     /// Whether it was loaded anew with another text.

@@ -6,7 +6,12 @@ use crate::Agents;
 use crate::beginning::{self, BEGINNING};
 use crate::context::AgentHandle;
 use crate::offline::NO_OUTSIDE;
+use std::time::Duration;
 use synod_api::{ErrorBody, FactsDifference};
+use tokio::time::timeout;
+
+/// How long the agent may take to come as far as its rebuild.
+const LEVEL_TIMEOUT: Duration = Duration::from_secs(2);
 
 impl Agents {
     /// Returns the reasons, each of which follows "perhaps because". There are none if no facts differ.
@@ -38,15 +43,15 @@ impl Agents {
             listed("it has no clause for", unhandled(agent, rebuild)),
             has_letters.then(|| "it has letters that the agent has not".to_owned()),
         ];
-        Ok(of_history.into_iter().flatten().chain(of_handlers(rebuild)).collect())
+        let of_handlers = of_handlers(agent, rebuild).await;
+        Ok(of_history.into_iter().flatten().chain(of_handlers).collect())
     }
 }
 
 /// Returns the reasons that lie in what its handlers have met.
-pub(super) fn of_handlers(rebuild: &AgentHandle) -> Vec<String> {
+pub(super) async fn of_handlers(agent: &AgentHandle, rebuild: &AgentHandle) -> Vec<String> {
+    let unsent = not_received(agent, rebuild).await.into_iter();
     let doubts = rebuild.status.doubts();
-    let unsent =
-        doubts.broadcast.iter().filter(|(_, more)| **more > 0).map(|(kind, _)| kind.clone());
     let reasons = [
         doubts
             .lacks_answers
@@ -59,6 +64,26 @@ pub(super) fn of_handlers(rebuild: &AgentHandle) -> Vec<String> {
         doubts.is_edited.then(|| "it was loaded anew with another text on its way".to_owned()),
     ];
     reasons.into_iter().flatten().collect()
+}
+
+/// Returns the kinds of events of which a rebuild has held back more than its agent has broadcast.
+async fn not_received(agent: &AgentHandle, rebuild: &AgentHandle) -> Vec<String> {
+    let broadcast = rebuild.status.doubts().broadcast.clone();
+    let lacking = || -> Vec<String> {
+        let received = &rebuild.status.doubts().received;
+        let lacking = broadcast.iter().filter(|(kind, count)| received.get(*kind) < Some(count));
+        lacking.map(|(kind, _)| kind.clone()).collect()
+    };
+    if !lacking().is_empty() {
+        // It may be ahead of the agent, which is about to broadcast them.
+        let level = async {
+            for one in [agent, rebuild] {
+                one.status.wait_until_handled(agent.space.feed().applied()).await;
+            }
+        };
+        drop(timeout(LEVEL_TIMEOUT, level).await);
+    }
+    lacking()
 }
 
 /// Returns the events that only the agent has clauses for, if both programs name all of theirs.

@@ -2,7 +2,7 @@
 
 use crate::alias::prefix;
 use crate::definition::Definition;
-use crate::stopping;
+use crate::{outside, stopping};
 use std::collections::BTreeSet;
 use synod_api::{ErrorBody, REBUILD_SUFFIX};
 use synod_core::apply::State;
@@ -18,12 +18,14 @@ pub(super) fn declared<'a>(state: &'a State, agent: &str) -> BTreeSet<&'a Indica
     all.map(|declared| &declared.predicate).collect()
 }
 
-/// Returns the predicates that other agents of a space declare, as `name/arity`.
+/// Returns the predicates that other agents of a space declare, and that of the answers which all of them keep, as `name/arity`.
 pub(super) async fn shared(space: &Space, agent: &str) -> Result<Vec<String>, ErrorBody> {
     let (own, rebuild) = (agent.to_owned(), format!("{agent}{REBUILD_SUFFIX}"));
     let look = space.read_state(move |state| {
         let others = state.agents().keys().filter(|name| **name != own && **name != rebuild);
-        let all: BTreeSet<&Indicator> = others.flat_map(|name| declared(state, name)).collect();
+        let answers = outside::predicate();
+        let all: BTreeSet<&Indicator> =
+            others.flat_map(|name| declared(state, name)).chain([&answers]).collect();
         all.into_iter().map(Indicator::to_string).collect()
     });
     look.await.ok_or_else(stopping)
@@ -38,7 +40,7 @@ pub(super) async fn declared_among(
     let rebuild = format!("{agent}{REBUILD_SUFFIX}");
     let look = space.read_state(move |state| {
         let own: Vec<String> = declared(state, &rebuild).iter().map(|of| of.to_string()).collect();
-        shared.retain(|of| own.contains(of));
+        shared.retain(|of| own.contains(of) && *of != outside::predicate().to_string());
         shared
     });
     look.await.ok_or_else(stopping)

@@ -246,7 +246,8 @@ async fn check_all_repeated(agent: &AgentHandle, rebuild: &AgentHandle) -> Resul
             "what the events of a subject that was forgotten since have done to {}",
             difference.recounted.join(", ")
         )
-    } else if let Some(doubt) = doubts::of_handlers(rebuild)
+    } else if let Some(doubt) = doubts::of_handlers(agent, rebuild)
+        .await
         .first()
         .filter(|_| difference.predicates.iter().any(FactsDifference::differs))
     {

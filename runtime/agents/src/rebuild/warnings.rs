@@ -9,7 +9,7 @@ use crate::context::AgentHandle;
 use crate::load::hash_of;
 use crate::offline::NO_OUTSIDE;
 use crate::program::warning;
-use crate::{Agents, stopping};
+use crate::{Agents, outside, stopping};
 use std::path::Path;
 use synod_api::{ErrorBody, Problem};
 use synod_core::kb::Indicator;
@@ -137,7 +137,8 @@ async fn of_predicates(
             others.filter(|other| declared(state, other).contains(predicate)).map(String::as_str).collect()
         };
         let mut texts = Vec::new();
-        for predicate in new.iter().filter(|of| shared.contains(&of.to_string())) {
+        let is_shared = |of: &&&Indicator| shared.contains(&of.to_string()) && ***of != outside::predicate();
+        for predicate in new.iter().filter(is_shared) {
             let others = others_with(predicate);
             let why = match others.is_empty() {
                 true => "another agent declared it when the rebuild began".to_owned(),

@@ -4,6 +4,7 @@ use super::Task;
 use crate::alias::prefix;
 use crate::record::sent_term;
 use crate::triggers::Item;
+use std::collections::BTreeMap;
 use synod_api::json::text_of;
 use synod_core::command::Op;
 use synod_core::kb::Indicator;
@@ -53,12 +54,14 @@ impl Task {
                 Op::Retract { predicate, .. } => Some(predicate.clone()),
                 Op::Emit { .. } => None,
             };
+            // The agent has removed the answers that were due.
+            let shared = shared.filter(|of| *of != crate::outside::predicate());
             self.status().doubts().unwritten.extend(shared.map(|of| of.to_string()));
             let what = match op {
                 Op::Assert { fact, .. } => format!("assertz({})", text_of(&fact)),
                 Op::Retract { predicate, .. } => format!("retract of {predicate}"),
                 Op::Emit { event } => {
-                    self.count_broadcast(&event, 1);
+                    self.count_event(&event, &mut self.status().doubts().broadcast);
                     format!("broadcast({})", text_of(&event))
                 }
             };
@@ -74,16 +77,16 @@ impl Task {
             if let Trigger::Event { from, term, .. } = &item.trigger
                 && *from == of.agent
             {
-                self.count_broadcast(term, -1);
+                self.count_event(term, &mut self.status().doubts().received);
             }
         }
     }
 
     /// Counts an event, if the program has a clause for it.
-    fn count_broadcast(&self, event: &[u8], count: i64) {
+    fn count_event(&self, event: &[u8], counts: &mut BTreeMap<String, u64>) {
         let Some(kind) = Indicator::of(event).map(|of| of.to_string()) else { return };
         if self.claimed.events.as_ref().is_none_or(|handled| handled.contains(&kind)) {
-            *self.status().doubts().broadcast.entry(kind).or_default() += count;
+            *counts.entry(kind).or_default() += 1;
         }
     }
 
