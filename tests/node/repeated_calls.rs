@@ -1,6 +1,7 @@
-//! Tests that a call which writes is not made again because of what runs beside its caller.
+//! Tests that a call is made once, whatever runs beside its caller or becomes of the node that it goes to.
 
-use crate::world::{Node, World};
+use crate::group::{Group, Place};
+use crate::world::{Node, World, wait_for};
 use serde_json::json;
 
 const STOCK: &str = "
@@ -74,4 +75,18 @@ fn the_predicate_of_another_agent_is_a_closure() {
     let node = shop(&world, "true");
     assert_eq!(node.query("shop", "maplist(stock::taken, [N])"), ["N = 0"]);
     node.down();
+}
+
+#[test]
+fn a_call_waits_for_the_standby_of_an_agent_whose_node_is_gone() {
+    let mut group = Group::of_three_with("stock", &format!("{STOCK}price(5)."));
+    let holder = group.holder("stock");
+    let other = (holder + 1) % 3;
+    assert_eq!(group.places[other].run("shop", ":- use_module(library(synod)).").0, 200);
+    let ask = |place: &Place| place.node().query("shop", "stock::price(P)");
+    assert_eq!(ask(&group.places[other]), ["P = 5"]);
+    group.places[holder].kill();
+    let connected = || group.places[other].node().get("/v1/status")["net"]["connected"].clone();
+    wait_for("the connection to end", || connected() == 1);
+    assert_eq!(ask(&group.places[other]), ["P = 5"]);
 }

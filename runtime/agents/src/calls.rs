@@ -12,12 +12,17 @@ use std::time::Duration;
 use synod_api::REBUILD_SUFFIX;
 use synod_core::apply::MemberRole;
 use synod_core::term::Term;
+use synod_net::{Place, Record, Rights};
 use synod_prolog::frame::{Caller, ToEngine};
 use synod_space::Space;
 use tokio::sync::Notify;
+use tokio::time::{Instant, sleep};
 
 /// How long a call to another agent waits for answers by default.
 pub(super) const CALL_TIMEOUT: Duration = Duration::from_secs(10);
+/// How long a call waits for a standby to take over, and how often it looks. It is less than the time limit of a handler.
+const TAKEOVER_TIMEOUT: Duration = Duration::from_secs(5);
+const TAKEOVER_INTERVAL: Duration = Duration::from_millis(50);
 /// Calls to other agents that one engine may have open, at most.
 pub(super) const MAX_CALLS: usize = 64;
 
@@ -56,6 +61,7 @@ pub(super) async fn open_call(
     // Else the program has said how many answers it wants at a time.
     let may_run_ahead = goal.chunk == 0;
     let name = callee.clone();
+    wait_for_takeover(context, &callee, &goal.rights, timeout.min(TAKEOVER_TIMEOUT)).await;
     if let Some(callee) = context.running_agent_for(&callee, &goal.rights) {
         let step = Arc::new(context.steps.unnamed());
         let role = own_role(&callee.space, &context.node);
@@ -78,6 +84,28 @@ pub(super) async fn open_call(
     let remote = RemoteGoal { agent: callee, space: None, goal };
     let events = remote::solve(context, net, locations, remote, Arc::clone(&resume));
     Ok(OpenCall::new(events, timeout, Resume::Elsewhere(resume), name, may_run_ahead))
+}
+
+/// Waits while no connected node runs an agent, and one stands by for it. The caller's event would become a letter, and so would
+/// each one behind it.
+async fn wait_for_takeover(context: &Context, agent: &str, rights: &Rights, patience: Duration) {
+    let Some(net) = context.net() else { return };
+    let is_connected = |place: &Place| net.is_connected(&place.peer.to_bytes());
+    let stands_by = |record: &Record| record.agents.iter().any(|it| it.name == agent && !it.runs);
+    let end = Instant::now() + patience;
+    while context.running_agent(agent).is_none() && Instant::now() < end {
+        let found = context.locate(agent, None, rights).await;
+        if found.is_some_and(|(_, locations)| locations.iter().any(|it| is_connected(&it.place))) {
+            return;
+        }
+        let is_here =
+            context.agent(agent).is_some_and(|it| it.status.run_state().state == "standby");
+        if !is_here && !net.nodes_where(stands_by).iter().any(is_connected) {
+            return;
+        }
+        context.locations.forget(agent);
+        sleep(TAKEOVER_INTERVAL).await;
+    }
 }
 
 /// Returns the rebuild that an engine belongs to, or solves a goal for.

@@ -35,7 +35,13 @@ impl Agents {
             (run_state.pid.and_then(resident), agent.definition.options.max_memory);
         let queue_bytes = agent.mailbox.bytes() as u64;
         let behind = (lag >= near::LAG).then(|| format!("behind: {lag} commands"));
+        let dropped = agent.status.doubts().dropped_letters;
         let near = [
+            (dropped > 0).then(|| {
+                format!(
+                    "{dropped} letters were dropped for newer ones: its log has their positions"
+                )
+            }),
             near::limit("memory", memory.unwrap_or(0), max_memory),
             near::limit("queue", queue_bytes, MAILBOX_BYTES as u64),
             near::limit("letters", letters, MAX_LETTERS as u64),
