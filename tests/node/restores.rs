@@ -108,3 +108,37 @@ fn a_program_that_was_edited_and_not_loaded_gets_a_remark() {
     assert!(ran.code == 0 && ran.stderr.contains("not the text that the agent idle"), "{ran:?}");
     node.down();
 }
+
+#[test]
+fn the_backup_of_an_old_copy_replaces_no_newer_one_whether_the_node_runs_or_not() {
+    let world = World::on_loopback();
+    let [old, running, stopped] =
+        ["old", "running.synod", "stopped.synod"].map(|it| world.path().join(it));
+    let back_up = |to: &std::path::Path| world.run(["backup".as_ref(), to.as_os_str()]);
+    let node = world.up(&[]);
+    node.broadcast("early");
+    node.down();
+    assert!(
+        std::process::Command::new("cp")
+            .arg("-a")
+            .args([&world.data, &old])
+            .status()
+            .unwrap()
+            .success()
+    );
+    let node = world.up(&[]);
+    (0..10).for_each(|n| _ = node.broadcast(&format!("late({n})")));
+    assert_eq!(back_up(&running).code, 0);
+    node.down();
+    assert_eq!(back_up(&stopped).code, 0);
+    fs::remove_dir_all(&world.data).unwrap();
+    fs::rename(&old, &world.data).unwrap();
+    let assert_refused = |to| {
+        let ran = back_up(to);
+        assert!(ran.code == 1 && ran.stderr.contains("only up to entry"), "{ran:?}");
+    };
+    assert_refused(&running);
+    let node = world.up(&[]);
+    assert_refused(&stopped);
+    node.down();
+}

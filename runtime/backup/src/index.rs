@@ -43,6 +43,9 @@ pub struct SpaceEntry {
     /// node did not run: then all of them belong to the backup.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub index: Option<u64>,
+    /// The last entry of its log, by which backups of one node are compared if it did not run for one of them.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub entry: Option<u64>,
 }
 
 /// A file in a backup.
@@ -91,7 +94,7 @@ impl Index {
     /// the node has left, which it is meant to lack.
     pub fn lacks(&self, earlier: &Self, left: &[String]) -> Option<String> {
         let mut used = earlier.spaces.iter().filter(|space| space.index != Some(0));
-        used.find_map(|SpaceEntry { name, id, index }| {
+        used.find_map(|SpaceEntry { name, id, index, entry }| {
             let Some(same) = self.spaces.iter().find(|space| space.id == *id) else {
                 let has_name = self.spaces.iter().any(|space| space.name == *name);
                 let has = if has_name { "another of that name" } else { "not" };
@@ -106,8 +109,14 @@ impl Index {
                 (Some(then), Some(now)) => (now < *then)
                     .then(|| format!("{name} at index {then}, and this one only at index {now}")),
                 // A node that does not run names no index, and may be far behind another.
-                _ => (self.node != earlier.node).then(|| {
-                    format!("{name} from the node {}, which may have more of it", earlier.node)
+                _ if self.node != earlier.node => Some(format!(
+                    "{name} from the node {}, which may have more of it",
+                    earlier.node
+                )),
+                _ => entry.zip(same.entry).filter(|(then, now)| now < then).map(|(then, now)| {
+                    format!(
+                        "{name} up to entry {then} of its log, and this one only up to entry {now}"
+                    )
                 }),
             }
         })

@@ -123,7 +123,7 @@ impl Source {
                 self.files.push(SourceFile::of_bytes(setting, content));
             }
         }
-        self.spaces.push(entry);
+        self.spaces.push(SpaceEntry { entry: Some(reader.last_index()), ..entry });
         Ok(())
     }
 
@@ -343,6 +343,6 @@ impl SourceFile {
 impl SpaceEntry {
     /// Describes a space.
     pub fn new(name: &str, id: [u8; 32], index: Option<u64>) -> Self {
-        Self { name: name.to_owned(), id: hex(&id), index }
+        Self { name: name.to_owned(), id: hex(&id), index, entry: None }
     }
 }

@@ -60,6 +60,11 @@ impl<D: Disk> Reader<D> {
         self.first
     }
 
+    /// The index of the last entry.
+    pub fn last_index(&self) -> u64 {
+        self.last
+    }
+
     /// The files of the log, and how much of each was safe. That part never changes.
     pub fn files(&self) -> Vec<SegmentInfo> {
         let mut files: Vec<SegmentInfo> =
