@@ -11,6 +11,7 @@ use std::sync::Arc;
 use std::time::Duration;
 use synod_agents::{Committed, commit_draft};
 use synod_api::{ErrorBody, error};
+use synod_bridge::PeerId;
 use synod_core::command::Op;
 use synod_core::kb::End;
 use synod_core::transaction::Draft;
@@ -58,6 +59,18 @@ pub(crate) async fn claim(
             all.into_iter().partition(|it| it.claim.peer == net.me());
         let (others, gone): (Vec<_>, Vec<_>) = others.into_iter().partition(is_member);
         let others: Vec<Claim> = others.into_iter().map(|it| it.claim).collect();
+        let node_of =
+            |peer: PeerId| membership.of_peer(&peer.to_bytes()).map(|(_, member)| &member.node);
+        let is_namesake =
+            |node: &&String| node_of(net.me()).is_some_and(|own| own.eq_ignore_ascii_case(node));
+        let namesake = others.iter().filter_map(|it| node_of(it.peer)).find(is_namesake);
+        if let Some(node) = namesake.filter(|_| own.is_empty()) {
+            let text = format!(
+                "{node} takes part, and has this node's name in DNS, which ignores case: start this one on a new data folder, with \
+                 another --node"
+            );
+            return Err(error("address", text));
+        }
         let own_address = own.first().map(|own| own.claim.address);
         let kept = own_address.and_then(|address| match address.address {
             IpAddr::V4(ip) => Some((ip, Some(address.bits))),
