@@ -2,12 +2,15 @@
 
 use super::{Node, stopping_error};
 use std::sync::Arc;
+use std::time::Duration;
 use synod_api::{ErrorBody, FactInfo, Facts, FactsRequest, error, json};
 use synod_core::apply::{self, Goal, ReadError, State};
 use synod_core::term::Term;
 use synod_space::{Reading, Space};
-use tokio::sync::mpsc::{self, Receiver};
+use tokio::sync::Semaphore;
+use tokio::sync::mpsc::{self, Receiver, Sender};
 use tokio::task::spawn_blocking;
+use tokio::time::timeout;
 
 /// Maximum, and default, number of facts in a reply.
 const MAX_FACTS: usize = 10_000;
@@ -17,6 +20,8 @@ const MAX_BYTES: usize = 4 << 20;
 pub(super) const MAX_READERS: usize = 8;
 /// Maximum number of concurrent reads of all facts, each of which keeps a reference to every one.
 pub(super) const MAX_STREAMS: usize = 8;
+/// How long such a read waits for a client that takes nothing, if no other can begin. Its last part then says that there is more.
+const STALL_TIMEOUT: Duration = Duration::from_secs(60);
 /// More facts are formatted in a blocking task.
 const MAX_INLINE: usize = 64;
 
@@ -49,12 +54,14 @@ impl Node {
         let (mut selection, space) = self.read_facts(&request, pattern, State::select).await?;
         let (max, stale_ms) = (max_facts(&request).max(1), stale_ms(&space, &request));
         let (subjects, (sender, parts)) = (Arc::clone(space.subjects()), mpsc::channel(1));
+        let (runtime, streams) =
+            (tokio::runtime::Handle::current(), Arc::clone(&self.0.fact_streams));
         spawn_blocking(move || {
             let _permit = permit;
             loop {
                 let part = reply(selection.take(subjects.get(), max, MAX_BYTES), stale_ms);
                 let is_last = !part.more;
-                if sender.blocking_send(part).is_err() || is_last {
+                if !runtime.block_on(deliver(&sender, part, &streams)) || is_last {
                     return;
                 }
             }
@@ -83,6 +90,17 @@ impl Node {
             read(state, goal)
         });
         Ok((read.await.ok_or_else(stopping_error)?, space))
+    }
+}
+
+/// Passes a part on. Returns false if the client is gone, or keeps others out.
+async fn deliver(sender: &Sender<Facts>, part: Facts, streams: &Semaphore) -> bool {
+    loop {
+        match timeout(STALL_TIMEOUT, sender.reserve()).await {
+            Ok(room) => return room.map(|room| room.send(part)).is_ok(),
+            Err(_) if streams.available_permits() == 0 => return false,
+            Err(_) => {}
+        }
     }
 }
 
