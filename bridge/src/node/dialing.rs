@@ -138,6 +138,10 @@ impl Node {
             }
             None => match addresses.into_iter().next() {
                 Some(address) => DialOpts::unknown_peer_id().address(address).build(),
+                None if self.is_private => {
+                    return self
+                        .fail_dial(dial, "no such host, or QUIC, which a private network lacks");
+                }
                 None => return self.fail_dial(dial, "no such host"),
             },
         };

@@ -39,7 +39,7 @@ pub use join::{Joined, follow, join};
 pub use listen::{listening, remembered_listen};
 use listen::{save_addresses, save_flags, saved_addresses};
 use listeners::Listeners;
-pub use listeners::has_kept_listeners;
+pub use listeners::{check_address, has_kept_listeners};
 use observing::ObservedSpaces;
 pub use reach::Place;
 pub use rejoin::{Lost, rejoin};

@@ -129,9 +129,7 @@ pub(crate) fn saved_addresses(root: &Path, asked: &[String]) -> Option<Vec<Strin
         file.listen =
             asked.iter().map(|it| saved.remove(it).unwrap_or_else(|| it.clone())).collect();
     }
-    // As `/ip4/HOST/tcp/PORT`.
-    let socket = |address: &str| address.split('/').take(5).collect::<String>();
-    let is_asked_for = |saved: &str| asked.iter().any(|other| socket(other) == socket(saved));
+    let is_asked_for = |saved: &str| asked.iter().any(|other| have_one_port(saved, other));
     for (saved, asked) in file.listen.iter_mut().zip(asked) {
         if saved != asked && (!is_free(saved) || is_asked_for(saved)) {
             tracing::warn!("{saved} is not free, so this node takes another port there");
@@ -144,6 +142,12 @@ pub(crate) fn saved_addresses(root: &Path, asked: &[String]) -> Option<Vec<Strin
         file.listen.extend(asked.iter().filter(is_udp).cloned());
     }
     Some(file.listen)
+}
+
+/// Whether two addresses `/ip4/HOST/tcp/PORT…` name the same port. The hosts do not count, since either may be a wildcard.
+fn have_one_port(one: &str, other: &str) -> bool {
+    let port = |address| str::split(address, '/').skip(3).take(2);
+    port(one).eq(port(other)) && port(one).last() != Some("0")
 }
 
 /// Returns the listen addresses once each listener has one. On a host without an address that is never: then none.
@@ -258,6 +262,15 @@ mod tests {
         let taken = format!("/ip4/127.0.0.1/udp/{}/quic-v1", other.local_addr().unwrap().port());
         save_ports(folder.path(), &asked, vec![LOOPBACK.to_owned(), taken]);
         assert_eq!(saved_addresses(folder.path(), &asked).unwrap(), [LOOPBACK, &asked[1]]);
+    }
+
+    #[test]
+    fn a_saved_port_gives_way_to_one_that_is_asked_for() {
+        let folder = tempfile::tempdir().unwrap();
+        let port = TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().port();
+        let asked = ["/ip4/0.0.0.0/tcp/0".to_owned(), format!("/ip4/127.0.0.1/tcp/{port}/ws")];
+        save_ports(folder.path(), &asked[..1], vec![format!("/ip4/0.0.0.0/tcp/{port}")]);
+        assert_eq!(saved_addresses(folder.path(), &asked).unwrap(), asked);
     }
 
     #[test]

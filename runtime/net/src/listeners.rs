@@ -46,6 +46,11 @@ pub fn has_kept_listeners(root: &Path) -> bool {
     !read(&root.join(KEPT_FILE)).is_ok_and(|kept| kept.is_empty())
 }
 
+/// Refuses a text that is no address.
+pub fn check_address(text: &str) -> Result<(), ErrorBody> {
+    read_address(text).map(drop)
+}
+
 fn read(file: &Path) -> Result<Vec<Kept>, String> {
     match std::fs::read(file) {
         Ok(bytes) => {

@@ -57,6 +57,8 @@ async fn listen(
     State(node): State<Node>,
     JsonBody(request): JsonBody<AddressRequest>,
 ) -> Reply<ListenerInfo> {
+    // Joining the network opens its ports.
+    synod_net::check_address(&request.address)?;
     Ok(Json(node.net().await?.listen(&request.address).await?))
 }
 
@@ -64,6 +66,7 @@ async fn stop_listening(
     State(node): State<Node>,
     JsonBody(request): JsonBody<AddressRequest>,
 ) -> Reply<Value> {
+    synod_net::check_address(&request.address)?;
     node.net().await?.stop_listening(&request.address).await?;
     Ok(Json(json!({})))
 }
