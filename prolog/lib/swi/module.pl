@@ -17,8 +17,9 @@ main :-
   strings is written as text, and a list of characters such as `[a,b]` as a list; the empty string
   is `[]`. `[a,b]` is text in a clause that also has `"ab"`, and in the heads of a file that has.
 - **Facts and events do not keep the two apart.** From them, `[a,b]` and `"ab"` are both text, or both a list if a clause
-  anywhere in the program has `[a,b]` and none has `"ab"`. That decides how they are written, and what `string/1` says. Where
-  it matters, store text as an atom, and write a list of single letters item by item.
+  anywhere in the program has `[a,b]` and none has `"ab"`. That decides how they are written, and what `string/1` and
+  `is_list/1` say: **`is_list/1` fails for `[a,b]` of an event**. Where it matters, store text as an atom, test for a list by
+  `( L == [] ; L = [_|_] )`, and write one of single letters item by item. `atomic/1` fails for all text, and `compound/1` succeeds.
 - The standard order of terms has numbers by their values: for the predicates of this library,
   and in the static predicates of a program that imports it.
 - Text in a grammar rule matches codes, too, but only in a file that imports this library, or has

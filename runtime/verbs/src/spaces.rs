@@ -140,8 +140,8 @@ impl Space {
                 let members: Members = client.post("/v1/spaces/join", &join).await?;
                 if !observe && members.members.len() == 2 {
                     say(format_args!(
-                        "synod: this node gets a vote, unless `synod space voters {} 1` on the first keeps it there, as suits one \
-                         that is often away. Two voters both have to be there to write; of three, any one may fail",
+                        "synod: two voters both have to be there to write; of three, any one may fail. If this node is often away, \
+                         `synod space voters {} 1` on the first keeps it from voting; `synod space members` shows who does",
                         members.space
                     ));
                 }
