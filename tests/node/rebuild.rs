@@ -338,11 +338,15 @@ fn an_exchange_names_the_letters_that_come_back() {
     node.broadcast("deposit(1, 10)");
     node.wait_query("bank", "account(1, 10)");
     world.run_ok(["agent", "letters", "bank", "--retry", "--all"]);
-    let swap = world.run(["rebuild", "bank", &world.program("same.pl", &text), "--swap"]);
+    let same = world.program("same.pl", &format!("{text}% another text"));
+    let swap = world.run(["rebuild", "bank", &same, "--swap"]);
     assert!(swap.code == 2 && swap.stderr.contains("letters that the agent has not"), "{swap:?}");
     let swap = world.run(["rebuild", "accept", "bank"]);
     let named = format!("a retry sends their terms again: close(1) at {early}.0");
     assert!(swap.code == 0 && swap.stderr.contains(&named), "{swap:?}");
+    node.broadcast("deposit(2, 10)");
+    node.wait_query("bank", "account(2, 10)");
+    assert_eq!(node.agent("bank")["letters"], 1, "an exchange is no mend, which would retry it");
     node.down();
 }
 

@@ -9,7 +9,7 @@ pub(super) mod dispatch;
 mod effects;
 mod failures;
 mod held_back;
-mod last_files;
+pub(crate) mod last_files;
 mod letter_room;
 mod modules;
 mod reclaim;

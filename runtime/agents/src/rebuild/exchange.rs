@@ -7,6 +7,7 @@ use crate::context::AgentHandle;
 use crate::definition::Definition;
 use crate::draft::commit_draft;
 use crate::rebuilt::Rebuilt;
+use crate::task::last_files;
 use crate::{Agents, stopping};
 use serde::{Deserialize, Serialize};
 use std::path::{Path, PathBuf};
@@ -166,6 +167,9 @@ impl Agents {
         };
         let previous = Definition { program: agent.program.clone(), options, ..rebuild.clone() };
         save(&self.context.folder_of(&rebuild.name).join(PREVIOUS_FILE), &previous)?;
+        for name in [&agent.name, &rebuild.name] {
+            last_files::forget(&self.context.folder_of(name));
+        }
         if self.has_autostart(&agent.name) {
             let definition = Definition { program: rebuild.program.clone(), ..agent.clone() };
             self.enable_autostart(&definition).map_err(|why| error("disk", why))?;

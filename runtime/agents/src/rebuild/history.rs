@@ -27,7 +27,7 @@ pub(super) async fn start_of(space: &Space, agent: &str) -> Result<Option<u64>, 
     found.map_err(|_| stopping())?.map_err(|e| e.body())
 }
 
-/// Blocks.
+/// Finds that index in the log. Blocks.
 fn first_index(past: &Past, agent: &str) -> Result<Option<u64>, PastError> {
     let (place, mut commands) = past.place_before(At::Index(0))?;
     let rebuild = format!("{agent}{REBUILD_SUFFIX}");

@@ -2,12 +2,19 @@
 //! a mend may be in a file that it loads.
 
 use super::Task;
+use std::path::Path;
 use std::sync::Arc;
 use synod_store::folder::replace_file;
 use tokio::task::spawn_blocking;
 
 /// In the agent's folder.
 const FILE: &str = "last-files";
+
+/// Forgets the files of an agent that gets its rebuild's program, which has made the letters itself.
+pub(crate) fn forget(folder: &Path) {
+    // There may be none.
+    drop(std::fs::remove_file(folder.join(FILE)));
+}
 
 impl Task {
     /// Notes the files of the program. Returns whether others were noted before.
