@@ -346,7 +346,7 @@ fn one_that_takes_all_stand_ins_takes_its_own_share() {
     check_goes_on(&hosts, &private, &member, "before");
     // Each has at most its share, and together they would use all stand-ins.
     let attackers: Vec<Attacker> = (0..6).map(|_| Attacker::new(&hosts)).collect();
-    let mut kept = Vec::new();
+    let mut streams = Vec::new();
     for attacker in &attackers {
         let mut stream = attacker.greet();
         let sources = (0..1500_u16).map(|n| SocketAddr::from((attacker.address, 10_000 + n)));
@@ -356,12 +356,15 @@ fn one_that_takes_all_stand_ins_takes_its_own_share() {
             let head = attacker.head(1, 500 * n as u64);
             assert!(attacker.write(&mut stream, &counted(&frame(&head, some))));
         }
-        kept.push(stream);
+        streams.push(stream);
     }
-    wait_for("all of it", || {
-        let received = hosts.tunnel(1)["received"]["datagrams"].as_u64().unwrap();
-        received + drops(&hosts, "stand_ins_full") >= 6 * 1500
-    });
+    // A frame is counted before it is delivered. The stream ends at an invalid one, when all before that are delivered.
+    for (attacker, stream) in attackers.iter().zip(&mut streams) {
+        attacker.write(stream, &counted(b"no frame"));
+        assert!(attacker.is_ended(stream));
+    }
+    let received = hosts.tunnel(1)["received"]["datagrams"].as_u64().unwrap();
+    assert!(received + drops(&hosts, "stand_ins_full") >= 6 * 1500, "{received}");
     // The stand-ins of one frame may give way to the sources of the next, but not to those of the same.
     assert!(drops(&hosts, "stand_ins_full") >= 6 * 3 * (500 - MAX_STAND_INS_PER_PEER as u64));
     let stand_ins = hosts.tunnel(1)["stand_ins"].as_u64().unwrap();
