@@ -16,6 +16,8 @@ const SHOP: &str = "
 :- replicated([taken/1, sold/1, seen/1, missed/1]).
 on(event(_, _, order(Id))) :- SLOW, stock::take, assertz(sold(Id)).
 on(event(_, _, careful(Id))) :- catch(( stock::take, assertz(sold(Id)) ), _, assertz(missed(Id))).
+on(event(_, _, failing(Id))) :- \\+ once_outside(Id, false), stock::take, assertz(sold(Id)).
+on(event(_, _, throwing(Id))) :- catch(once_outside(Id, throw(no)), no, true), stock::take, assertz(sold(Id)).
 on(event(_, _, look(Id))) :- taken(_), assertz(seen(Id)).
 buy(Id) :- stock::take, SLOW, assertz(sold(Id)).
 ";
@@ -31,18 +33,25 @@ const SLOW: [&str; 2] = ["true", "catch(true, _, true)"];
 
 #[test]
 fn the_conflict_of_another_event_repeats_no_call() {
-    for slow in SLOW {
+    let kinds = [
+        (SLOW[0], "order", "careful"),
+        (SLOW[1], "order", "careful"),
+        (SLOW[0], "failing", "throwing"),
+    ];
+    for (slow, one, other) in kinds {
         let world = World::new();
         let node = shop(&world, slow);
-        let events = "forall((between(1, 10, I), member(E, [look(I), order(I), look(I), careful(I)])), broadcast(E))";
+        let events = format!(
+            "forall((between(1, 10, I), member(E, [look(I), {one}(I), look(I), {other}(I)])), broadcast(E))"
+        );
         node.post(
             "/v1/transact",
             &json!({"agent": "shop", "goal": format!("{events}, broadcast(look(end))")}),
         );
         node.wait_query("shop", "seen(end)");
-        assert_eq!(node.query("shop", "taken(N)"), ["N = 20"], "{slow}");
+        assert_eq!(node.query("shop", "taken(N)"), ["N = 20"], "{slow}, {one}");
         let counts = ["sold(_)", "seen(_)", "missed(_)"].map(|goal| node.query("shop", goal).len());
-        assert_eq!(counts, [20, 21, 0], "{slow}");
+        assert_eq!(counts, [20, 21, 0], "{slow}, {one}");
         node.down();
     }
 }

@@ -35,8 +35,10 @@ once_outside(Key, Goal) :-
         ;   host_do(other_outside),
             domain_error(answer_of(Answer), Plain, once_outside/2)
         )
-    ;   call(Goal) ->
+    ;   catch(Goal, Error, ( host_do(failed_outside), throw(Error) )) ->
         host_do(outside(Key, Plain))
+    ;   host_do(failed_outside),
+        false
     ).
 
 unqualified(Goal, Plain) :-

@@ -25,8 +25,8 @@ pub(super) enum Turn {
 #[derive(Debug, Default)]
 pub(super) struct Callers {
     turn: Turn,
-    /// Whether the running handler is within `once_outside/2`, whose goal is not repeated and must not be interrupted.
-    is_outside: bool,
+    /// Within how many goals of `once_outside/2` the running handler is. They are not repeated and must not be interrupted.
+    outside: usize,
     /// The kinds of triggers whose handlers have called in the machine. They begin a list from then on: the machine is stopped by
     /// an exception, and what a handler has done to its clauses or to files by then stays.
     kinds: BTreeSet<Option<Indicator>>,
@@ -34,7 +34,7 @@ pub(super) struct Callers {
 
 impl Callers {
     pub(super) fn begin_handler(&mut self) {
-        (self.turn, self.is_outside) = (Turn::Shared, false);
+        (self.turn, self.outside) = (Turn::Shared, 0);
     }
 
     pub(super) fn turn(&self) -> Turn {
@@ -48,7 +48,7 @@ impl Callers {
 
     /// Notes that the running handler is about to call, and its trigger if the machine runs it.
     pub(super) fn call(&mut self, trigger: Option<&Trigger>, is_first: bool) -> Result<(), Ball> {
-        if self.is_outside {
+        if self.outside > 0 {
             return Ok(());
         }
         if self.kinds.len() < MAX_KINDS {
@@ -58,12 +58,18 @@ impl Callers {
         self.check_turn()
     }
 
-    /// Notes that the goal of `once_outside/2` begins or has ended.
-    pub(super) fn set_outside(&mut self, is_outside: bool) -> Result<(), Ball> {
-        self.check_turn().map(|()| self.is_outside = is_outside)
+    /// Notes that a goal of `once_outside/2` begins.
+    pub(super) fn enter_outside(&mut self) {
+        self.outside += 1;
     }
 
-    fn check_turn(&self) -> Result<(), Ball> {
+    /// Notes that such a goal has succeeded, failed or thrown.
+    pub(super) fn leave_outside(&mut self) {
+        self.outside = self.outside.saturating_sub(1);
+    }
+
+    /// Fails if the handler has to begin the next list, and so goes on only because it has caught the error that says so.
+    pub(super) fn check_turn(&self) -> Result<(), Ball> {
         if self.turn == Turn::Next { Err(errors::resource("batch")) } else { Ok(()) }
     }
 }

@@ -182,12 +182,12 @@ impl Host {
         let goal = Term::decode(goal).map_err(|e| errors::system(format!("the goal: {e}")))?;
         // Whoever imports something asks whether it is there.
         if matches!(&goal, Term::Compound(name, args) if &**name == "$exports" && args.len() == 1) {
-            let exports = Term::structure("$exports", [self.loading.callers.indicators()]);
+            let exports = Term::structure("$exports", [self.loading.access.indicators()]);
             self.answered_term(false, &Term::structure("answer", [exports, Term::EMPTY]))?;
             return Ok(None);
         }
         let (limits, is_exported) = match &self.goals.caller {
-            Some(caller) => self.loading.callers.permit(caller, &goal)?,
+            Some(caller) => self.loading.access.permit(caller, &goal)?,
             None => (CallLimits::default(), false),
         };
         self.limit_goal(limits);
@@ -210,10 +210,10 @@ impl Host {
     pub(super) fn permit_goal(&mut self, asked: &Term) -> Result<Reply, Ball> {
         let unlimited = Reply::Term(Term::Integer(0));
         let Some(caller) = &self.goals.caller else { return Ok(unlimited) };
-        if self.loading.callers.judges_whole_goal(caller) {
+        if self.loading.access.judges_whole_goal(caller) {
             return match asked {
                 Term::Compound(name, goal) if &**name == "whole" && goal.len() == 1 => {
-                    self.loading.callers.permit(caller, &goal[0]).map(|_| unlimited)
+                    self.loading.access.permit(caller, &goal[0]).map(|_| unlimited)
                 }
                 _ => Ok(Reply::Term(Term::atom("whole"))),
             };
@@ -221,7 +221,7 @@ impl Host {
         let called = indicators(asked);
         self.goals.combines = self.goals.is_transaction && called.len() > 1;
         let called = called.iter().map(|(name, arity)| (&**name, *arity as usize));
-        let limits = self.loading.callers.permit_predicates(caller, called)?;
+        let limits = self.loading.access.permit_predicates(caller, called)?;
         self.limit_goal(limits);
         Ok(Reply::Term(Term::integer(limits.inferences)))
     }
@@ -334,10 +334,10 @@ impl Host {
         if !matches!(kind, GoalKind::Query | GoalKind::Terms | GoalKind::Live) {
             return None;
         }
-        let callers = &self.loading.callers;
+        let access = &self.loading.access;
         match &self.goals.caller {
-            Some(caller) => callers.permit(caller, goal).ok(),
-            None => Some((CallLimits::default(), callers.has(goal))),
+            Some(caller) => access.permit(caller, goal).ok(),
+            None => Some((CallLimits::default(), access.has(goal))),
         }
     }
 

@@ -75,7 +75,7 @@ impl Host {
         self.goals.caller.clone_from(caller);
         let Some(read) = self.read_plain(text) else { return GroupResult::Alone };
         let permitted = self.permitted(&read.term, &GoalKind::Query);
-        let is_guarded = self.loading.callers.keeps_whole_for(caller.as_ref());
+        let is_guarded = self.loading.access.keeps_whole_for(caller.as_ref());
         let is_plain =
             |(limits, is_exported)| limits == CallLimits::default() && (is_exported || !is_guarded);
         if !permitted.is_some_and(is_plain) {

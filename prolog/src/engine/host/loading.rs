@@ -37,7 +37,7 @@ pub(super) struct Loading {
     pub(super) datagrams: bool,
     /// The predicates that can be called from elsewhere, if there is such a restriction.
     pub(super) exports: Vec<Export>,
-    pub(super) callers: Exports,
+    pub(super) access: Exports,
     /// The events that the program has clauses for, if these are all.
     pub(super) events: Option<Vec<String>>,
     /// The predicates that its text asserts or retracts, each as `name/arity`.

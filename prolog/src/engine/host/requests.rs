@@ -79,6 +79,10 @@ impl Host {
                 Ok(Reply::Term(Term::integer(since.as_micros())))
             }
             "other_outside" => self.ask(Ask::OtherOutside).map(|_| Reply::Done),
+            "failed_outside" => {
+                self.batch.callers.leave_outside();
+                Ok(Reply::Done)
+            }
             "members" => self.ask(Ask::Members).map(Reply::Term),
             "self" => Ok(Reply::Term(Term::atom(self.agent()))),
             "node" => Ok(Reply::Term(Term::atom(self.start.node.as_str()))),
@@ -136,9 +140,11 @@ impl Host {
                 ))
             }
             "outside" => {
-                self.batch.callers.set_outside(true)?;
+                self.batch.callers.check_turn()?;
                 let known = self.ask(Ask::Outside { key: encoded(&arg)?.to_vec() })?;
-                self.batch.callers.set_outside(known == Term::atom("none"))?;
+                if known == Term::atom("none") {
+                    self.batch.callers.enter_outside();
+                }
                 Ok(Reply::Term(known))
             }
             "capability" => self.ask_capability(&arg, None),
@@ -202,8 +208,8 @@ impl Host {
             "written" => self.loading.written = indicator_texts(arg),
             "impure" => self.loading.impure = indicator_texts(arg),
             "names" => self.loading.names = indicators(arg),
-            "own_rules" => self.loading.callers.own.rules.extend(indicators(arg)),
-            "own_facts" => self.loading.callers.own.facts.extend(indicators(arg)),
+            "own_rules" => self.loading.access.own.rules.extend(indicators(arg)),
+            "own_facts" => self.loading.access.own.facts.extend(indicators(arg)),
             "operators" => self.loading.set_operators(arg),
             _ => return Err(unknown(name)),
         }
@@ -218,7 +224,7 @@ impl Host {
                 self.write(|facts| facts.add(end, &fact))
             }
             ("export", [name, arity, to, limits]) => {
-                self.loading.callers.add(chars(name), arity_of(arity)?, to, limits);
+                self.loading.access.add(chars(name), arity_of(arity)?, to, limits);
                 let predicate = format!("{}/{}", chars(name), arity_of(arity)?);
                 let to = match to {
                     Term::List(to) => to.iter().map(Term::to_string).collect(),
@@ -313,7 +319,7 @@ impl Host {
             }
             ("outside", [key, goal]) => {
                 let (key, goal) = (encoded(key)?.to_vec(), encoded(goal)?.to_vec());
-                self.batch.callers.set_outside(false)?;
+                self.batch.callers.leave_outside();
                 self.ask(Ask::DoneOutside { key, goal }).map(|_| Reply::Done)
             }
             ("capability", [goal, file]) => self.ask_capability(goal, Some(file)),

@@ -57,7 +57,7 @@ impl Host {
             Phase::Transaction => self.goals.combines && !self.run.is_nested(),
             Phase::Handler | Phase::Loading | Phase::Engine => false,
         };
-        is_loose && self.loading.callers.keeps_whole_for(self.goals.caller.as_ref())
+        is_loose && self.loading.access.keeps_whole_for(self.goals.caller.as_ref())
     }
 
     pub(super) fn add_effect(&mut self, effect: Effect) -> Result<Reply, Ball> {
