@@ -11,7 +11,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use synod_api::{ErrorBody, GoalEvent, GoalRequest, Scope, Visitor, error};
 use synod_net::Rights;
 use synod_prolog::frame::{Caller, GoalKind, GoalText};
-use synod_space::Space;
+use synod_space::{LocalRead, Space};
 use tokio::sync::{Notify, mpsc};
 
 impl Agents {
@@ -61,7 +61,7 @@ impl Agents {
         let goal = Goal { agent_behind: Some(Arc::clone(&is_behind)), ..goal };
         let remote = RemoteGoal { agent, space: request_space, goal };
         let events = remote::solve(&self.context, net, locations, remote, Arc::clone(&resume));
-        Ok(forward(events, None, kind, Some((step, resume)), is_behind))
+        Ok(forward(events, None, Some((step, resume)), is_behind))
     }
 
     async fn solve_locally(
@@ -71,13 +71,14 @@ impl Agents {
         request: GoalRequest,
     ) -> Result<mpsc::Receiver<GoalEvent>, ErrorBody> {
         let (step, goal) = self.prepare(kind, request)?;
-        if kind == SolveKind::Query {
-            agent.space.confirm_state().await;
-        }
+        let read = match kind {
+            SolveKind::Query => Some(agent.space.begin_local_read().await),
+            SolveKind::Transact => None,
+        };
         let is_behind = Arc::default();
         let goal = Goal { step, agent_behind: Some(Arc::clone(&is_behind)), ..goal };
         let events = agent.solve(&self.context, goal)?;
-        Ok(forward(events, Some(agent.space.clone()), kind, None, is_behind))
+        Ok(forward(events, read, None, is_behind))
     }
 
     pub(super) fn prepare(
@@ -207,8 +208,7 @@ type Resume = (Option<Arc<Step>>, Arc<Notify>);
 /// Forwards the events of a goal to a client.
 fn forward(
     mut events: mpsc::Receiver<SideEvent>,
-    space: Option<Space>,
-    kind: SolveKind,
+    read: Option<LocalRead>,
     remote: Option<Resume>,
     is_behind: Arc<AtomicBool>,
 ) -> mpsc::Receiver<GoalEvent> {
@@ -233,8 +233,7 @@ fn forward(
                 resume.notify_one();
                 continue;
             }
-            for event in goal_events(event, space.as_ref(), kind, is_behind.load(Ordering::Relaxed))
-            {
+            for event in goal_events(event, read.as_ref(), is_behind.load(Ordering::Relaxed)) {
                 if sender.send(event).await.is_err() {
                     return;
                 }
@@ -244,12 +243,7 @@ fn forward(
     receiver
 }
 
-fn goal_events(
-    event: SideEvent,
-    space: Option<&Space>,
-    kind: SolveKind,
-    agent_behind: bool,
-) -> Vec<GoalEvent> {
+fn goal_events(event: SideEvent, read: Option<&LocalRead>, agent_behind: bool) -> Vec<GoalEvent> {
     let mut events = Vec::new();
     let last = match event {
         SideEvent::Answers(answers) => {
@@ -262,8 +256,7 @@ fn goal_events(
         SideEvent::More => GoalEvent::More,
         SideEvent::End { answers, succeeded, more, index, stale_ms } => {
             events.extend(answers.into_iter().map(|answer| GoalEvent::Answer(answer_of(answer))));
-            let stale_ms =
-                space.filter(|_| kind == SolveKind::Query).and_then(Space::stale_ms).or(stale_ms);
+            let stale_ms = read.and_then(LocalRead::stale_ms).or(stale_ms);
             GoalEvent::End { succeeded, more, index, stale_ms, agent_behind }
         }
         SideEvent::Threw { text, .. } => GoalEvent::Error(error("threw", text)),

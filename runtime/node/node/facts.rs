@@ -6,7 +6,7 @@ use std::time::Duration;
 use synod_api::{ErrorBody, FactInfo, Facts, FactsRequest, error, json};
 use synod_core::apply::{self, Goal, ReadError, State};
 use synod_core::term::Term;
-use synod_space::{Reading, Space};
+use synod_space::{LocalRead, Reading, Space};
 use tokio::sync::Semaphore;
 use tokio::sync::mpsc::{self, Receiver, Sender};
 use tokio::task::spawn_blocking;
@@ -30,12 +30,11 @@ impl Node {
     pub async fn facts(&self, request: FactsRequest, pattern: Term) -> Result<Facts, ErrorBody> {
         let max = max_facts(&request);
         let read = move |state: &mut State, goal| state.read(&goal, max, MAX_BYTES);
-        let (found, space) = self.read_facts(&request, pattern, read).await?;
+        let (found, _, stale_ms) = self.read_facts(&request, pattern, read).await?;
         let found = found.map_err(|e| match e {
             ReadError::Scan(_) => error("too_large", e.to_string()),
             e => error("bad_request", e.to_string()),
         })?;
-        let stale_ms = stale_ms(&space, &request);
         match found.facts.len() {
             0..=MAX_INLINE => Ok(reply(found, stale_ms)),
             _ => spawn_blocking(move || reply(found, stale_ms)).await.map_err(|_| stopping_error()),
@@ -51,8 +50,9 @@ impl Node {
         let permit = Arc::clone(&self.0.fact_streams).try_acquire_owned().map_err(|_| {
             error("busy", format!("{MAX_STREAMS} clients are reading all facts: try again later"))
         })?;
-        let (mut selection, space) = self.read_facts(&request, pattern, State::select).await?;
-        let (max, stale_ms) = (max_facts(&request).max(1), stale_ms(&space, &request));
+        let (mut selection, space, stale_ms) =
+            self.read_facts(&request, pattern, State::select).await?;
+        let max = max_facts(&request).max(1);
         let (subjects, (sender, parts)) = (Arc::clone(space.subjects()), mpsc::channel(1));
         let (runtime, streams) =
             (tokio::runtime::Handle::current(), Arc::clone(&self.0.fact_streams));
@@ -75,12 +75,12 @@ impl Node {
         request: &FactsRequest,
         pattern: Term,
         read: impl FnOnce(&mut State, Goal) -> T + Send + 'static,
-    ) -> Result<(T, Space), ErrorBody> {
+    ) -> Result<(T, Space, Option<u64>), ErrorBody> {
         let space = self.space(request.space.as_deref())?;
         let goal = Goal::new(pattern).map_err(|e| error("bad_request", e.to_string()))?;
         let reading = if request.local { Reading::Own } else { Reading::Newest };
         space.check_reads(reading).map_err(|why| why.body())?;
-        reach(&space, request.min_index, request.local).await?;
+        let local = reach(&space, request.min_index, request.local).await?;
         space.subjects().check_readable([goal.predicate()]).map_err(|why| why.body())?;
         let _permit = self.0.fact_readers.acquire().await.map_err(|_| stopping_error())?;
         let subjects = Arc::clone(space.subjects());
@@ -89,7 +89,8 @@ impl Node {
             let goal = if subjects.is_used() { goal.opened_by(&subjects.get()) } else { goal };
             read(state, goal)
         });
-        Ok((read.await.ok_or_else(stopping_error)?, space))
+        let found = read.await.ok_or_else(stopping_error)?;
+        Ok((found, space, local.and_then(|read| read.stale_ms())))
     }
 }
 
@@ -109,10 +110,6 @@ fn max_facts(request: &FactsRequest) -> usize {
     wanted.unwrap_or(MAX_FACTS).min(MAX_FACTS)
 }
 
-fn stale_ms(space: &Space, request: &FactsRequest) -> Option<u64> {
-    space.stale_ms().filter(|_| request.local)
-}
-
 fn reply(found: apply::Facts, stale_ms: Option<u64>) -> Facts {
     let apply::Facts { facts, more, is_known, similar, index } = found;
     let facts = facts.iter().map(|fact| info(fact)).collect();
@@ -120,10 +117,13 @@ fn reply(found: apply::Facts, stale_ms: Option<u64>) -> Facts {
 }
 
 /// Waits until the state is recent enough for a read.
-async fn reach(space: &Space, min_index: u64, is_local: bool) -> Result<(), ErrorBody> {
-    if is_local {
-        space.confirm_state().await;
-    } else if space.read_index().await.is_none() {
+async fn reach(
+    space: &Space,
+    min_index: u64,
+    is_local: bool,
+) -> Result<Option<LocalRead>, ErrorBody> {
+    let local = if is_local { Some(space.begin_local_read().await) } else { None };
+    if !is_local && space.read_index().await.is_none() {
         let text = "no leader has answered in time, so that others may have written what this node has not \
                     seen: `synod space members` shows who is connected; with local (--local) it answers \
                     from what it has";
@@ -140,7 +140,7 @@ async fn reach(space: &Space, min_index: u64, is_local: bool) -> Result<(), Erro
         }
         return Err(error("behind", text));
     }
-    Ok(())
+    Ok(local)
 }
 
 fn info(fact: &[u8]) -> FactInfo {

@@ -28,9 +28,30 @@ impl Freshness {
     }
 }
 
+/// A read of this node's own state that has begun.
+#[derive(Clone)]
+pub struct LocalRead {
+    space: Space,
+    at_start: Option<Duration>,
+}
+
+impl LocalRead {
+    /// For how many milliseconds others may have written what the read lacks, if that is more than a moment. A node that
+    /// has caught up meanwhile has still read its old state.
+    pub fn stale_ms(&self) -> Option<u64> {
+        let stale = self.at_start.max(self.space.stale_for())?;
+        Some(u64::try_from(stale.as_millis()).unwrap_or(u64::MAX))
+    }
+}
+
 impl Space {
-    /// To be awaited before a read that [`Space::stale_ms`] is to tell of.
-    pub async fn confirm_state(&self) {
+    /// To be awaited before a read of this node's own state.
+    pub async fn begin_local_read(&self) -> LocalRead {
+        self.confirm_state().await;
+        LocalRead { space: self.clone(), at_start: self.stale_for() }
+    }
+
+    async fn confirm_state(&self) {
         let is_due = {
             let Confirmed { at, missed, is_new } = *self.inner.freshness.lock();
             missed.map_or(is_new || at.elapsed() >= FRESH_FOR, |at| at.elapsed() >= FRESH_FOR)
@@ -50,10 +71,8 @@ impl Space {
         }
     }
 
-    /// For how many milliseconds others may have written what this node lacks, if that is more than a moment.
-    pub fn stale_ms(&self) -> Option<u64> {
+    fn stale_for(&self) -> Option<Duration> {
         let Confirmed { at, missed, .. } = *self.inner.freshness.lock();
-        let stale = self.leaderless_for().max(missed.map(|_| at.elapsed()))?;
-        Some(u64::try_from(stale.as_millis()).unwrap_or(u64::MAX))
+        self.leaderless_for().max(missed.map(|_| at.elapsed()))
     }
 }

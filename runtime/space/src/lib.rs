@@ -52,6 +52,7 @@ use apply_thread::ApplyInput;
 pub use availability::{Reading, Restrictions, Unavailable};
 use bytes::Bytes;
 pub use feed::{Changes, Feed, Published};
+pub use freshness::LocalRead;
 pub use high_water::SyncedEnd;
 pub use history::History;
 pub use links::Answered;

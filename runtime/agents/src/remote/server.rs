@@ -101,9 +101,7 @@ impl Agents {
             Err(body) => return stream.send(&refusal(body)).await,
         };
         let is_query = matches!(goal.kind, GoalKind::Query);
-        if is_query {
-            agent.space.confirm_state().await;
-        }
+        let read = if is_query { Some(agent.space.begin_local_read().await) } else { None };
         let step = goal.step.clone();
         let new_remarks = remarks_of(&goal);
         let mut events = match agent.solve(&self.context, goal) {
@@ -133,7 +131,7 @@ impl Agents {
             };
             let Some(mut event) = event else { return Ok(()) };
             if let SideEvent::End { stale_ms, .. } = &mut event {
-                *stale_ms = agent.space.stale_ms().filter(|_| is_query);
+                *stale_ms = read.as_ref().and_then(|read| read.stale_ms());
             }
             let mut messages = wire::encode(&event, stream.is_lasting);
             if let Some(large) = messages.iter().position(|message| message.len() > MAX_BYTES) {
