@@ -1,7 +1,7 @@
 //! Tests of retention: a member that needs compacted entries gets a snapshot, an agent that has not handled them gets
 //! `gap/2`, and requests for them fail with the range that is left.
 
-use crate::group::{Group, Place, SPACE};
+use crate::group::{Group, Place, SPACE, ticket};
 use crate::world::{Node, World, wait_for};
 use serde_json::{Value, json};
 
@@ -33,6 +33,33 @@ fn first(node: &Node, name: &str) -> u64 {
 fn retain(node: &Node, name: &str, what: &str) {
     let kept = node.post(&format!("/v1/spaces/{name}/retain"), &json!({ "retain": what }));
     assert_eq!(kept, json!({ "space": name, "retain": what }));
+}
+
+#[test]
+fn a_new_member_that_takes_over_an_idle_agent_has_missed_nothing() {
+    let mut group = Group::of_three_with("last", LAST);
+    group.places.iter().for_each(|place| retain(place.node(), SPACE, "1MiB"));
+    note(group.places[0].node(), 1..=MANY);
+    for place in &group.places {
+        place.node().wait_query("last", &format!("last({MANY})"));
+        wait_for("the log to be cut", || first(place.node(), SPACE) > 1);
+    }
+    let mut new = Place::new("delta");
+    new.start();
+    assert_eq!(new.join(&ticket(&group.places[0], json!({}))).0, 200);
+    assert_eq!(new.run("last", LAST).0, 200);
+    let begins = first(new.node(), SPACE);
+    let agent = || group.places[group.holder("last")].node().agent("last");
+    wait_for("the cursor", || {
+        let cursor = agent()["cursor"].as_str().unwrap().to_owned();
+        cursor.split_once('.').unwrap().0.parse::<u64>().unwrap() >= begins
+    });
+    for place in &mut group.places {
+        place.world.run_ok(["agent", "stop", "last"]);
+    }
+    new.node().broadcast("note(0, \"\")");
+    new.node().wait_query("last", "last(0)");
+    assert!(new.node().query("last", "lost(_, _)").is_empty());
 }
 
 #[test]

@@ -33,6 +33,11 @@ impl Space {
         self.inner.shared.first_index() <= index || self.feed().base() < index
     }
 
+    /// Whether the log here has lost its beginning.
+    pub fn is_log_cut(&self) -> bool {
+        self.inner.shared.first_index() > 1
+    }
+
     /// Changes how much is kept. What need not be kept any more is removed soon. Blocks.
     pub fn retain(&self, retention: Retention) -> Result<(), DiskError> {
         let shared = &self.inner.shared;

@@ -164,11 +164,14 @@ impl Task {
         if !self.is_started || to <= self.cursor {
             return;
         }
+        // Without a quorum the commit would keep the agent from its timers and messages.
+        let has_leader = || self.space.leader().leader.is_some();
+        // A new member's log begins at a snapshot. To its standby, an older cursor would look like a gap.
+        let has_new_members = self.space.is_log_cut()
+            && (self.cursor.index..to.index).contains(&self.space.membership().changed_at());
         let is_due = match is_old {
-            // Without a quorum the commit would keep the agent from its timers and messages.
-            true => {
-                self.space.leader().leader.is_some() && has_event_from(&self.space, self.cursor)
-            }
+            _ if has_new_members && has_leader() => true,
+            true => has_leader() && has_event_from(&self.space, self.cursor),
             false => {
                 self.cursor_due.get_or_insert(now + MAX_CURSOR_AGE);
                 to.index - self.cursor.index >= MAX_CURSOR_LAG
