@@ -302,6 +302,18 @@ fn agents_come_with_their_programs_and_those_that_reach_outside_wait() {
 }
 
 #[test]
+fn the_backup_of_a_member_that_is_cut_off_is_kept_and_is_no_success() {
+    let mut group = Group::of_three();
+    group.places[1..].iter_mut().for_each(Place::kill);
+    let world = &group.places[0].world;
+    let backup = world.path().join("alpha.synod");
+    let ran = world.run(["backup", text(&backup)]);
+    assert_eq!(ran.code, 1, "{ran:?}");
+    assert!(format!("{}{}", ran.stdout, ran.stderr).contains("shared has no leader"), "{ran:?}");
+    restore(&backup);
+}
+
+#[test]
 fn a_drill_of_three_nodes_runs_beside_the_cluster_that_it_came_from() {
     let group = Group::of_three_with(
         "a",

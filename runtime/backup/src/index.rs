@@ -83,8 +83,15 @@ pub struct Base {
 
 /// What a remark says if the backup lacks something that the node has, or should have.
 pub const LEFT_OUT: &str = "is left out";
+/// What a remark says if other members may have more of a space.
+pub const NO_LEADER: &str = "has no leader at the moment";
 
 impl Index {
+    /// Whether a leader has confirmed each space, as far as the node ran.
+    pub fn is_confirmed(&self) -> bool {
+        !self.remarks.iter().any(|remark| remark.contains(NO_LEADER))
+    }
+
     /// Whether nothing was left out.
     pub fn is_whole(&self) -> bool {
         !self.remarks.iter().any(|remark| remark.contains(LEFT_OUT))

@@ -2,7 +2,7 @@
 
 use super::archive::Archive;
 use super::backups::{Backups, MAX_BACKUPS};
-use super::index::{Base, LEFT_OUT, SpaceEntry};
+use super::index::{Base, LEFT_OUT, NO_LEADER, SpaceEntry};
 use super::producer::{Label, Producer};
 use super::source::{Source, SourceError, node_name};
 use super::space::{Founder, RestoreSpace, RestoreSpaceError};
@@ -146,7 +146,7 @@ fn what_is_missing(space: &Space) -> String {
             why @ (Unavailable::Removed(_) | Unavailable::Superseded(_) | Unavailable::Restored(_)),
         ) => format!("what the members of {name} write {LEFT_OUT}, so back up one of them: {why}"),
         _ => format!(
-            "{name} has no leader at the moment: what other nodes have of it and this one has not is missing"
+            "{name} {NO_LEADER}: what other nodes have of it and this one has not is missing"
         ),
     }
 }

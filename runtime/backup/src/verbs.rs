@@ -216,7 +216,11 @@ async fn back_up(
     // Which spaces a node elsewhere has left is not known here.
     let left = global.data().map(|data| left_ids(&data)).unwrap_or_default();
     match target.finish(&left) {
-        Ok(volume) => print(&volume, &mut global.out()).map(|()| Verdict::Yes),
+        Ok(volume) => {
+            print(&volume, &mut global.out())?;
+            // It is kept as the best that there is, but a schedule must notice that it falls behind.
+            Ok(if volume.index.is_confirmed() { Verdict::Yes } else { Verdict::No })
+        }
         Err(
             ref
             e @ (TargetError::Incomplete(ref path) | TargetError::Behind { aside: ref path, .. }),
