@@ -7,8 +7,8 @@ use scryer_prolog::{LeafAnswer, MachineBuilder, OutputStreamConfig, StreamConfig
 use std::io::{Read, Write};
 
 /// Synod's libraries, each after those that it uses, since `use_module(library(N))` finds a module that was loaded
-/// under that name. `synod` is last, because it hooks into the loader.
-const LIBRARIES: [(&str, &str); 30] = [
+/// under that name. The last two hook into the loader.
+const LIBRARIES: [(&str, &str); 31] = [
     ("synod_terms", include_str!("../../lib/synod_terms.pl")),
     ("synod_host", include_str!("../../lib/synod_host.pl")),
     ("synod_copies", include_str!("../../lib/synod_copies.pl")),
@@ -40,6 +40,7 @@ const LIBRARIES: [(&str, &str); 30] = [
     ("synod_rules", include_str!("../../lib/synod_rules.pl")),
     ("synod_dynamic", include_str!("../../lib/synod_dynamic.pl")),
     ("synod", SYNOD),
+    ("synod_loader", include_str!("../../lib/synod_loader.pl")),
 ];
 
 /// The length of the host call's key. Atoms of up to 6 bytes need no entry in the machine's atom table.

@@ -63,8 +63,11 @@ fn in_words(clause: &str, at: usize, what: &Fault) -> String {
                 "{what}: write ; between alternatives, or put `:- use_module(library(dcgs)).` before it"
             )
         }
+        Fault::Unexpected { .. } if clause[at..].starts_with("=>") => {
+            format!("{what}: rules with => are not supported, so write `Head :- Guard, !, Body`")
+        }
         Fault::Unexpected { .. }
-            if ["=@=", "\\=@=", "=>"].iter().any(|op| clause[at..].starts_with(op)) =>
+            if ["=@=", "\\=@="].iter().any(|op| clause[at..].starts_with(op)) =>
         {
             format!("{what}: `:- use_module(library(swi)).` declares this operator")
         }

@@ -19,6 +19,7 @@ mod dynamic;
 mod errors;
 mod evaluator;
 mod facts;
+mod groups;
 mod loading;
 mod node;
 mod oracle;
@@ -69,6 +70,7 @@ fn main() -> ExitCode {
         errors::TESTS,
         evaluator::TESTS,
         facts::TESTS,
+        groups::TESTS,
         loading::TESTS,
         oracle::TESTS,
         queries::TESTS,
