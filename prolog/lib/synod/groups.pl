@@ -6,7 +6,7 @@
 % reach the program that the group is for, or `''`. The node stays a member, through restarts, until it parts.
 %
 % From then on `on(group(Name, Change))` is called with joined(Node, Address) for each other member that there is or that
-% comes, and with left(Node, Address) for each that goes. That ends with the node, so join in `on(start)`.
+% comes, and with left(Node, Address) for each that goes. That ends when timers do, so join in `on(start)`.
 %
 % ```
 % on(start) :- group_join(chat, 'tcp://10.1.2.3:4000').
@@ -24,7 +24,7 @@ group_join(Name, Address) :-
 
 %% group_part(+Name) is det.
 %
-% Ends the node's membership of a group, after the commit, and with it the triggers of all its agents.
+% Ends the node's membership of a group, after the commit, and with it further triggers of all its agents.
 %
 % ```
 % on(start) :- group_join(chat, '').

@@ -129,7 +129,7 @@ unwatch(PI) :-
     (   nonvar(PI), PI = live(Goal) ->
         must_be_bound(Goal, unwatch/1),
         host_do(unwatch_goal(Goal))
-    ;   must_be_replicated(PI, Name, Arity),
+    ;   must_be_pi(PI, Name, Arity),
         host_do(unwatch(Name, Arity))
     ).
 

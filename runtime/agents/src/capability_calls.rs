@@ -24,15 +24,19 @@ impl Agents {
         drop(self.context.capabilities.set(capabilities));
     }
 
-    /// Has `on/1` of an agent called with a term, at most once. Returns false if the agent has ended.
-    pub fn trigger(&self, agent: &str, term: &Term) -> bool {
-        let Some(agent) = self.context.agent(agent).filter(|it| it.status.is_alive()) else {
-            return false;
-        };
-        if let Ok(term) = term.encode() {
-            agent.mailbox.put(Trigger::Capability { term });
+    /// Returns a function that has `on/1` of an agent called with a term, at most once. It returns false when the agent
+    /// has ended, stood by or begun anew since.
+    pub fn triggers(&self, agent: &str) -> impl Fn(&Term) -> bool + Send + Sync + use<> {
+        let (context, name) = (Arc::downgrade(&self.context), agent.to_owned());
+        let asked = self.context.agent(agent).map(|it| (it.mailbox.restarts(), it.mailbox));
+        move |term| {
+            let agent = context.upgrade().and_then(|context| context.agent(&name));
+            let (Some(agent), Some((restarts, mailbox))) = (agent, &asked) else { return false };
+            let put = |term| mailbox.put_asked(*restarts, Trigger::Capability { term });
+            agent.status.is_alive()
+                && Arc::ptr_eq(&agent.mailbox, mailbox)
+                && term.encode().ok().is_none_or(put)
         }
-        true
     }
 }
 

@@ -20,12 +20,15 @@ pub(crate) struct Mailbox {
     queue: Mutex<Queue>,
     dropped: AtomicU64,
     arrived: Notify,
+    has_room: Notify,
 }
 
 #[derive(Debug, Default)]
 struct Queue {
     triggers: VecDeque<Trigger>,
     tally: Tally,
+    /// How often the agent has begun anew.
+    restarts: u64,
 }
 
 /// What is known of the waiting triggers without a look at each.
@@ -60,7 +63,49 @@ impl Tally {
 impl Mailbox {
     /// Adds a trigger. Returns false if there is no room: then it is dropped.
     pub(super) fn put(&self, trigger: Trigger) -> bool {
-        let mut queue = self.lock();
+        self.put_into(self.lock(), trigger)
+    }
+
+    /// Adds a trigger as soon as it leaves half of the room to those that cannot wait.
+    pub(super) async fn put_when_room(&self, trigger: Trigger) {
+        loop {
+            let has_room = self.has_room.notified();
+            {
+                let queue = self.lock();
+                if queue.triggers.is_empty()
+                    || queue.tally.bytes + size(&trigger) <= MAILBOX_BYTES / 2
+                {
+                    self.put_into(queue, trigger);
+                    return;
+                }
+            }
+            has_room.await;
+        }
+    }
+
+    /// Adds a trigger that the agent has asked for after so many restarts. Returns false if it has begun anew since.
+    pub(super) fn put_asked(&self, restarts: u64, trigger: Trigger) -> bool {
+        let queue = self.lock();
+        let is_current = queue.restarts == restarts;
+        if is_current {
+            self.put_into(queue, trigger);
+        }
+        is_current
+    }
+
+    pub(super) fn restarts(&self) -> u64 {
+        self.lock().restarts
+    }
+
+    /// Ends the triggers that the agent has asked for: it stands by, or begins anew.
+    pub(super) fn restart(&self) {
+        self.lock().restarts += 1;
+        self.remove(|it| {
+            matches!(it, Trigger::Timer { .. } | Trigger::Live { .. } | Trigger::Capability { .. })
+        });
+    }
+
+    fn put_into(&self, mut queue: MutexGuard<'_, Queue>, trigger: Trigger) -> bool {
         if queue.tally.bytes + size(&trigger) > MAILBOX_BYTES {
             self.dropped.fetch_add(1, Ordering::Relaxed);
             return false;
@@ -102,9 +147,10 @@ impl Mailbox {
     /// Removes the triggers that are no longer to be handled.
     pub(super) fn remove(&self, is_it: impl Fn(&Trigger) -> bool) {
         let mut queue = self.lock();
-        let Queue { triggers, tally } = &mut *queue;
+        let Queue { triggers, tally, .. } = &mut *queue;
         triggers.iter().filter(|trigger| is_it(trigger)).for_each(|it| tally.subtract(it));
         triggers.retain(|trigger| !is_it(trigger));
+        self.has_room.notify_waiters();
     }
 
     /// Removes and returns the oldest triggers, `max` at most.
@@ -114,6 +160,7 @@ impl Mailbox {
         let len = queue.triggers.iter().take(max).take_while(|next| room.takes(next)).count();
         let taken: Vec<_> = queue.triggers.drain(..len).collect();
         taken.iter().for_each(|trigger| queue.tally.subtract(trigger));
+        self.has_room.notify_waiters();
         taken
     }
 
@@ -189,6 +236,30 @@ mod tests {
         assert_eq!(mailbox.dropped(), 1);
         assert_eq!(mailbox.take(9).len(), 1);
         assert!(mailbox.put(timer(0)), "room is given back");
+    }
+
+    #[test]
+    fn a_trigger_that_can_wait_is_not_dropped_and_leaves_room() {
+        let mailbox = Mailbox::default();
+        mailbox.put(timer(MAILBOX_BYTES / 2));
+        let mut waiting = std::pin::pin!(mailbox.put_when_room(timer(1)));
+        let mut context = std::task::Context::from_waker(std::task::Waker::noop());
+        assert!(waiting.as_mut().poll(&mut context).is_pending());
+        assert!(mailbox.put(timer(2)));
+        assert_eq!(mailbox.take(9).len(), 2);
+        assert!(waiting.as_mut().poll(&mut context).is_ready());
+        assert_eq!((mailbox.take(9), mailbox.dropped()), (vec![timer(1)], 0));
+    }
+
+    #[test]
+    fn what_was_asked_for_before_a_restart_does_not_come_after_it() {
+        let (mailbox, trigger) = (Mailbox::default(), || Trigger::Capability { term: vec![1] });
+        let before = mailbox.restarts();
+        assert!(mailbox.put_asked(before, trigger()));
+        mailbox.restart();
+        assert!(!mailbox.put_asked(before, trigger()));
+        assert!(mailbox.is_empty());
+        assert!(mailbox.put_asked(mailbox.restarts(), trigger()));
     }
 
     #[test]

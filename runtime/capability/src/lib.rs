@@ -151,12 +151,15 @@ pub trait Host: Send + Sync {
         prepare: PrepareSpace,
     ) -> BoxFuture<'static, Result<Members, ErrorBody>>;
 
-    /// Has `on/1` of an agent called with a term, at most once. Returns false if the agent has ended.
-    fn trigger(&self, agent: &str, term: &Term) -> bool;
+    /// Returns the way to the handlers of an agent that runs.
+    fn triggers(&self, agent: &str) -> Result<Triggers, ErrorBody>;
 
     /// Has an agent solve a goal. It waits after each `chunk` of answers.
     fn solve(&self, request: GoalRequest, chunk: u32) -> BoxFuture<'static, SolveResult>;
 }
+
+/// Has `on/1` of an agent called with a term, at most once. Returns false when the agent has ended, stood by or begun anew.
+pub type Triggers = Box<dyn Fn(&Term) -> bool + Send + Sync>;
 
 /// Writes a space's log, and this node's membership in it, to an empty folder. Blocks.
 pub type PrepareSpace = Box<dyn FnOnce(&Path, SoleMember) -> Result<(), ErrorBody> + Send>;

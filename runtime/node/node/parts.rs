@@ -7,7 +7,7 @@ use std::path::Path;
 use std::sync::{Arc, Weak};
 use synod_agents::{Capabilities, Solving, TermGoal};
 use synod_api::{ErrorBody, GoalRequest, Members, MonitorInfo, Solved, error};
-use synod_capability::{Call, Host, Part, PrepareSpace, SolveResult, SolvedGoal};
+use synod_capability::{Call, Host, Part, PrepareSpace, SolveResult, SolvedGoal, Triggers};
 use synod_core::term::Term;
 use synod_net::Net;
 use synod_space::Space;
@@ -104,8 +104,8 @@ impl Host for Handle {
         Box::pin(async move { node?.add_prepared_space(&name, prepare).await })
     }
 
-    fn trigger(&self, agent: &str, term: &Term) -> bool {
-        self.node().is_ok_and(|node| node.0.agents.trigger(agent, term))
+    fn triggers(&self, agent: &str) -> Result<Triggers, ErrorBody> {
+        Ok(Box::new(self.node()?.0.agents.triggers(agent)))
     }
 
     fn solve(&self, request: GoalRequest, chunk: u32) -> BoxFuture<'static, SolveResult> {

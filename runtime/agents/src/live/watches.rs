@@ -60,7 +60,7 @@ impl WatchedGoals {
                 {
                     if let Some(answer) = solved_goal(&found) {
                         let goal = watched.clone();
-                        mailbox.put(Trigger::Live { goal, is_added, answer });
+                        mailbox.put_when_room(Trigger::Live { goal, is_added, answer }).await;
                     }
                 }
             }

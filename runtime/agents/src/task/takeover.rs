@@ -193,7 +193,7 @@ impl Task {
         self.watched_goals = WatchedGoals::default();
         self.timers = Timers::default();
         self.handle.unsubscribe_all();
-        self.handle.mailbox.remove(|it| matches!(it, Trigger::Timer { .. } | Trigger::Live { .. }));
+        self.handle.mailbox.restart();
     }
 
     /// Begins a new epoch with a loaded program.
