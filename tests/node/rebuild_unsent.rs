@@ -83,3 +83,19 @@ fn a_paused_agent_is_rebuilt_and_taken_back() {
         node.down();
     }
 }
+
+#[test]
+fn the_same_facts_in_another_order_are_named() {
+    let world = World::new();
+    let text = program(100, "true");
+    let node = world.up_with("orders", &text);
+    order(&node, 0..2, 1);
+    node.wait_query("orders", "sent(1)");
+    for (text, is_named) in [(text.clone(), false), (text.replace("assertz", "asserta"), true)] {
+        world.run_ok(["rebuild", "orders", &world.program("new.pl", &text)]);
+        let diff = world.run(["rebuild", "diff", "orders"]);
+        assert_eq!(diff.stderr.contains("sent/1, in another order"), is_named, "{diff:?}");
+        world.run_ok(["rebuild", "drop", "orders"]);
+    }
+    node.down();
+}

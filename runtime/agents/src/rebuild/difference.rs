@@ -26,6 +26,8 @@ pub(super) struct Difference {
     pub(super) revived: Vec<String>,
     /// The predicates that differ, if a subject was forgotten: its events may have added or removed facts, also another subject's.
     pub(super) recounted: Vec<String>,
+    /// The predicates with the same facts in another order.
+    pub(super) reordered: Vec<String>,
 }
 
 /// Returns the index at which a subject was forgotten last, if one was.
@@ -34,20 +36,20 @@ pub(super) fn last_forgotten(state: &State) -> Option<u64> {
     facts.map(|(_, fact)| fact.id.index).max()
 }
 
-/// Compares the facts of a rebuild with its agent's. Facts in another order are equal.
+/// Compares the facts of a rebuild with its agent's.
 pub(super) async fn of(
     space: &Space,
     agent: &str,
     shared: Vec<String>,
 ) -> Result<Difference, ErrorBody> {
     let (mut all, mut revived) = (Vec::new(), BTreeSet::new());
-    let mut recounted = Vec::new();
+    let (mut recounted, mut reordered) = (Vec::new(), Vec::new());
     let has_forgotten = space.read_state(last_forgotten).await.ok_or_else(stopping)?.is_some();
     let pairs = pairs(space, agent, shared).await?.into_iter();
     for (known, stored) in pairs.filter(|(known, _)| *known != rebuilt::predicate(agent)) {
         let mut balance = Balance::new();
-        let old = add(space, &known, -1, &mut balance).await?;
-        let new = add(space, &stored, 1, &mut balance).await?;
+        let (old, old_order) = add(space, &known, -1, &mut balance).await?;
+        let (new, new_order) = add(space, &stored, 1, &mut balance).await?;
         let subjects = space.subjects().get();
         let named = subjects.declared.arguments(&stored).unwrap_or_default();
         // In the order of their text, so that the same facts are always shown alike.
@@ -78,9 +80,12 @@ pub(super) async fn of(
         if has_forgotten && removed + added > 0 {
             recounted.push(predicate.clone());
         }
+        if removed + added == 0 && old_order != new_order {
+            reordered.push(predicate.clone());
+        }
         all.push(FactsDifference { predicate, old, new, removed, added, examples });
     }
-    Ok(Difference { predicates: all, revived: revived.into_iter().collect(), recounted })
+    Ok(Difference { predicates: all, revived: revived.into_iter().collect(), recounted, reordered })
 }
 
 /// Whether a subject no longer has its first key, which is the one that a ring without keys names.
@@ -88,13 +93,14 @@ pub fn was_forgotten(keys: &KeyRing, subject: &[u8]) -> bool {
     keys.id_of(subject) != keys.only([]).id_of(subject)
 }
 
+/// Adds the facts of a predicate to the balance. Returns their number, and a hash of them in their order.
 async fn add(
     space: &Space,
     predicate: &Indicator,
     sign: i64,
     balance: &mut Balance,
-) -> Result<u64, ErrorBody> {
-    let (mut after, mut count) = (None, 0);
+) -> Result<(u64, blake3::Hash), ErrorBody> {
+    let (mut after, mut count, mut order) = (None, 0, blake3::Hasher::new());
     loop {
         let predicate = predicate.clone();
         let look = space.read_state(move |state| {
@@ -103,7 +109,7 @@ async fn add(
             facts.take(PAGE).map(|(order, fact)| (order, fact.bytes.clone())).collect::<Vec<_>>()
         });
         let page = look.await.ok_or_else(stopping)?;
-        let Some((last, _)) = page.last() else { return Ok(count) };
+        let Some((last, _)) = page.last() else { return Ok((count, order.finalize())) };
         after = Some(*last);
         count += page.len() as u64;
         for (_, fact) in page {
@@ -113,6 +119,7 @@ async fn add(
             }
             let mut hash = [0; 16];
             hash.copy_from_slice(&hasher.finalize().as_bytes()[..16]);
+            order.update(&hash);
             balance.entry(hash).or_insert_with(|| (0, fact.to_vec())).0 += sign;
         }
     }

@@ -120,8 +120,8 @@ impl Agents {
         };
         let mut read_now = predicates::declared_among(&agent.space, name, shared.clone()).await?;
         let difference = difference::of(&agent.space, name, shared).await?;
-        let forgotten = rebuild.as_ref().map(|it| warnings::of_forgotten(it, &difference));
-        let Difference { predicates, revived, recounted } = difference;
+        let remarks = rebuild.as_ref().map(|it| warnings::of_difference(it, &difference));
+        let Difference { predicates, revived, recounted, .. } = difference;
         if rebuild.is_none() && predicates.iter().all(|predicate| predicate.new == 0) {
             return Err(not_rebuilt(name));
         }
@@ -150,7 +150,7 @@ impl Agents {
                 Some(rebuild) => {
                     let mut info = self.info(rebuild).await;
                     info.warnings.extend(self.warn_of_exchange(&agent, rebuild).await?);
-                    info.warnings.extend(forgotten.into_iter().flatten());
+                    info.warnings.extend(remarks.into_iter().flatten());
                     info.warnings.extend(warnings::of_doubts(rebuild, &causes));
                     info.warnings.extend(transactions::warning_of(rebuild, &undone));
                     if let Some(why) = self.why_overtaken(&agent.space, name).await? {

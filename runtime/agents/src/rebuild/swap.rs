@@ -4,7 +4,7 @@ use super::difference::last_forgotten;
 use super::exchange::{PREVIOUS_FILE, PREVIOUS_FILES};
 use super::loaded_files::LoadedFiles;
 use super::predicates::shared_by;
-use super::warnings::{has_changed, of_doubts, of_forgotten, of_held_back};
+use super::warnings::{has_changed, of_difference, of_doubts, of_held_back};
 use super::{difference, doubts, not_rebuilt, transactions};
 use crate::context::AgentHandle;
 use crate::definition::Definition;
@@ -115,7 +115,7 @@ impl Agents {
         // This reads all facts, so it is done while both still run.
         let shared = shared_by(&rebuild.definition);
         let difference = difference::of(&agent.space, &agent.definition.name, shared).await?;
-        let forgotten = of_forgotten(&rebuild, &difference);
+        let remarks = of_difference(&rebuild, &difference);
         let undone = transactions::undone(&agent, &difference.predicates).await?;
         let lost = transactions::warning_of(&rebuild, &undone);
         let held_back = of_held_back(&rebuild, &difference);
@@ -124,7 +124,7 @@ impl Agents {
         let agents = self.clone();
         let swapped = tokio::spawn(async move { agents.stop_and_swap(&agent, &rebuild).await });
         let mut info = swapped.await.map_err(|_| stopping())??;
-        info.warnings.extend(forgotten.into_iter().chain(lost).chain(held_back).chain(doubts));
+        info.warnings.extend(remarks.into_iter().chain(lost).chain(held_back).chain(doubts));
         Ok(info)
     }
 

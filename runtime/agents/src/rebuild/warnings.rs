@@ -67,9 +67,9 @@ impl Agents {
     }
 }
 
-/// Names the forgotten subjects that a rebuild brings back, and the predicates that may lack their events.
-pub(super) fn of_forgotten(rebuild: &AgentHandle, difference: &Difference) -> Vec<Problem> {
-    let Difference { revived, recounted, .. } = difference;
+/// Names the forgotten subjects that a rebuild brings back, the predicates that may lack their events, and those in another order.
+pub(super) fn of_difference(rebuild: &AgentHandle, difference: &Difference) -> Vec<Problem> {
+    let Difference { revived, recounted, reordered, .. } = difference;
     let mut texts = Vec::new();
     if !revived.is_empty() {
         let more =
@@ -87,6 +87,9 @@ pub(super) fn of_forgotten(rebuild: &AgentHandle, difference: &Difference) -> Ve
              facts of {} differ",
             recounted.join(", ")
         ));
+    }
+    if !reordered.is_empty() {
+        texts.push(format!("it has the same facts of {}, in another order", reordered.join(", ")));
     }
     let file = rebuild.definition.program.display().to_string();
     texts.into_iter().map(|text| warning(&file, text)).collect()
