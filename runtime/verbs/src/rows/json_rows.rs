@@ -4,7 +4,9 @@ use super::cell::{Cell, number};
 use super::columns::{Maker, Target};
 use super::row::Row;
 use super::template::is_number;
-use serde_json::{Map, Value};
+use serde_json::Value;
+use serde_json::value::RawValue;
+use std::collections::BTreeMap;
 use synod_core::term::Term;
 
 /// Integers up to this size are exact in whatever wrote the JSON: 2^53.
@@ -24,29 +26,30 @@ pub(super) fn rows<'a>(text: &'a str, target: Target<'a>) -> impl Iterator<Item 
 }
 
 fn cells(line: &str, target: Target<'_>) -> Result<Vec<Cell>, String> {
-    let object: Map<String, Value> = serde_json::from_str(line).map_err(|e| {
+    let object: BTreeMap<String, &RawValue> = serde_json::from_str(line).map_err(|e| {
         let why = e.to_string();
         // There is one line only.
         format!("no JSON object: {}", why.replace("at line 1 column", "at column"))
     })?;
-    let (names, mut values): (Vec<String>, Vec<Value>) = object.into_iter().unzip();
+    let (names, values): (Vec<String>, Vec<&RawValue>) = object.into_iter().unzip();
     let Some(places) = target.places(names.iter().map(String::as_str)) else {
         let wanted = target.names().join(", ");
         return Err(format!("it has not each of {wanted} once, but: {}", names.join(", ")));
     };
-    places.into_iter().map(|place| cell(std::mem::take(&mut values[place]))).collect()
+    places.into_iter().map(|place| cell(values[place].get())).collect()
 }
 
-fn cell(value: Value) -> Result<Cell, String> {
-    match value {
+fn cell(json: &str) -> Result<Cell, String> {
+    match serde_json::from_str(json).map_err(|e| e.to_string())? {
         // Other programs write numbers as text, too.
         Value::String(text) if number(&text).is_some() => Ok(Cell::Doubtful(text)),
         Value::String(text) => Ok(Cell::Text(text)),
         Value::Null => Ok(Cell::Text(String::new())),
         Value::Number(n) => {
-            let text = n.to_string();
-            let term = number(&text).ok_or_else(|| format!("{text} is no number of Prolog"))?;
-            Ok(Cell::Number(exact(term)?, text))
+            let term =
+                number(&n.to_string()).ok_or_else(|| format!("{n} is no number of Prolog"))?;
+            // With the digits as they were written, for a column of text.
+            Ok(Cell::Number(exact(term)?, json.to_owned()))
         }
         value => term(value).map(|term| match is_number(&term) {
             true => Cell::Number(term.clone(), term.to_string()),

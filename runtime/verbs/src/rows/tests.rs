@@ -33,6 +33,17 @@ fn a_table_without_a_template_is_not_taken_for_terms() {
 }
 
 #[test]
+fn a_number_of_json_keeps_its_digits_or_is_refused() {
+    let line = |n: &str, of| read(format!("{{\"N\": {n} }}").as_bytes(), Some(of));
+    assert_eq!(line("10.10", "p(N:string)").unwrap(), ["p(\"10.10\")"]);
+    assert_eq!(line("1e3", "p(N)").unwrap(), ["p(1000.0)"]);
+    let long = "1234567890.123456789";
+    assert_eq!(line(long, "p(N:atom)").unwrap(), [format!("p('{long}')")]);
+    assert!(line(long, "p(N)").unwrap_err().contains("too many digits"));
+    assert_eq!(line(long, "p(N:number)").unwrap(), ["p(1234567890.1234567)"]);
+}
+
+#[test]
 fn tables_read_alike_however_they_are_saved() {
     let clean = "Name,Amount\nalice,100\nBob B.,-2.5\n";
     let utf16 = |text: &str, swap: bool| -> Vec<u8> {
