@@ -52,6 +52,22 @@ test('floats reach the node and come back as they are', async (t) => {
   assert.deepEqual((await query(page, 'seen(price, X)')).map(({ X }) => X), prices);
 });
 
+test('text is what it is on a node if the program says so, and otherwise a change is told of', async (t) => {
+  const node = await startNode(t);
+  await node.agent('bank', BANK);
+  const handlers = `
+on(event(_, _, pick(L))) :- forall(member(X, L), assertz(seen(pick, X))).
+on(event(_, _, say(T))) :- ( T == "" -> assertz(seen(empty, yes)) ; assertz(seen(said, T)) ).`;
+  const page = await openAgent(t, node, 'chars.pl', `:- set_prolog_flag(double_quotes, chars).\n${PROGRAM}${handlers}`);
+  await page.evaluate(`agent.run('broadcast(pick([a,c])), broadcast(say(A)), broadcast(say(B))', { A: '', B: 'hi' })`);
+  await answered(page, 'seen(said, "hi"), seen(empty, yes), findall(X, seen(pick, X), [a,c])');
+  assert.deepEqual(await query(page, 'seen(said, T)'), [{ T: 'hi' }]);
+  assert.deepEqual(await query(page, 'bank::(_L = [a,c]), member(X, _L)'), [{ X: 'a' }, { X: 'c' }]);
+  const other = await openAgent(t, node, 'strings.pl', PROGRAM, /comes back as/);
+  await other.evaluate(`agent.run('broadcast(fine("ac", [aa,c], [])), broadcast(other([a,c]))')`);
+  assert.match((await problem(other, /comes back as/)).text, /^other\(\[a,c\]\) comes back as other\("ac"\)/);
+});
+
 test('what a page cannot do says so, and has changed nothing', async (t) => {
   const node = await startNode(t);
   const page = await openAgent(t, node, 'cannot.pl', PROGRAM, /has changed nothing/);

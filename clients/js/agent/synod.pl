@@ -39,6 +39,8 @@ returned to the Worker, which keeps them together with the agent's position befo
     foreign/1,          % Head: a dynamic predicate of the module user that is not the program's
     fact/2,             % Name, Arity: a predicate whose clauses are facts of the space
     known/1,            % the least index that reads have to see
+    text_is_chars/0,    % the program has set double_quotes to chars
+    warned_of_text/0,
     problem/5.          % Severity, File, Line, Column, Text
 
 known(0).
@@ -78,7 +80,7 @@ own(Head) :- dynamic_head(Head), \+ foreign(Head).
 indicator(Head, PI) :- functor(Head, Name, Arity), format(atom(PI), '~q', [Name/Arity]).
 
 restore([Key, Text]) :-
-    term_string(Clause, Text),
+    term_string(Clause, Text, [double_quotes(string)]),
     assertz(user:Clause, Ref),
     assertz(key(Ref, Key)),
     nb_getval(synod_last_key, Last),
@@ -132,7 +134,7 @@ user:message_hook(Term, Severity, Lines) :-
 %   the node can be reached. Text is that of [Index, Triggers], with the index of the space.
 
 handle(Text, Count, Effects) :-
-    term_string([Index, Triggers], Text),
+    term_string([Index, Triggers], Text, [double_quotes(string)]),
     retractall(known(_)), assertz(known(Index)),
     handle_each(Triggers, 0, Count, Lists),
     append(Lists, Effects).
@@ -165,9 +167,9 @@ step(Trigger, Effects) :-
     ;   Effects = []
     ).
 
-trigger(["event", Index, N, By, Text], event(Index-N, From, Term)) :- atom_string(From, By), read_text(Text, Term).
+trigger(["event", Index, N, By, Text], event(Index-N, From, Term)) :- atom_string(From, By), received(Text, Term).
 trigger(["message", Name, By, Text], message(Topic, From, Term)) :-
-    atom_string(Topic, Name), atom_string(From, By), read_text(Text, Term).
+    atom_string(Topic, Name), atom_string(From, By), received(Text, Term).
 trigger(["timer", Text], timer(Term)) :- read_text(Text, Term).
 trigger(["gap", From, To], gap(From, To)).
 trigger(["start"], start).
@@ -239,7 +241,7 @@ error_text(Error, Text) :- message_to_string(Error, Text).
 %   Text is that of [Goal, Bindings].
 
 solve(Text, Result) :-
-    term_string([GoalText, Bindings], Text),
+    term_string([GoalText, Bindings], Text, [double_quotes(string)]),
     catch(( goal(GoalText, Bindings, Goal, Names),
             snapshot(( findall(Values, ( user:Goal, answer(Names, Values) ), Answers), without_effects )),
             Result = [answers, Answers] ),
@@ -254,8 +256,9 @@ without_effects :-
     ).
 
 goal(Text, Bindings, Goal, Names) :-
-    term_string(Goal, Text, [module(user), variable_names(All)]),
+    term_string(Read, Text, [module(user), variable_names(All)]),
     bind(Bindings, All),
+    programs_text(Read, Goal),
     exclude(is_bound(Bindings), All, Names).
 
 bind([], _).
@@ -271,7 +274,55 @@ is_bound(Bindings, Name=_) :-
     ( member([Key, _], Bindings), atom_string(Name, Key) -> true ; sub_atom(Name, 0, _, _, '_') ).
 
 answer([], []).
-answer([Name=Value|Names], [[Name, Value]|Values]) :- answer(Names, Values).
+answer([Name=Value|Names], [[Name, Shown]|Values]) :- pages_text(Value, Shown), answer(Names, Values).
+
+                /*******************************
+                *             TEXT             *
+                *******************************/
+
+% On nodes, text is a list of characters. A program that says so has the same terms here; others have strings.
+:- multifile system:term_expansion/2.
+
+system:term_expansion((:- set_prolog_flag(double_quotes, chars)), _) :-
+    prolog_load_context(module, user),
+    assertz(synod:text_is_chars),
+    fail.
+
+received(Text, Term) :- read_text(Text, Read), programs_text(Read, Term).
+
+programs_text(Term0, Term) :- ( text_is_chars -> with_chars(Term0, Term) ; Term = Term0 ).
+
+pages_text(Term0, Term) :- ( text_is_chars -> with_strings(Term0, Term) ; Term = Term0 ).
+
+with_chars(Term0, Term) :-
+    (   string(Term0) -> string_chars(Term0, Term)
+    ;   with_arguments(with_chars, Term0, Term)
+    ).
+
+with_strings(Term0, Term) :-
+    (   Term0 \== [], is_of_type(chars, Term0) -> string_chars(Term, Term0)
+    ;   is_list(Term0) -> maplist(with_strings, Term0, Term)
+    ;   with_arguments(with_strings, Term0, Term)
+    ).
+
+with_arguments(Convert, Term0, Term) :-
+    (   compound(Term0)
+    ->  compound_name_arguments(Term0, Name, Args0),
+        maplist(Convert, Args0, Args),
+        compound_name_arguments(Term, Name, Args)
+    ;   Term = Term0
+    ).
+
+% Says once that a term does not come back as it is sent.
+check_text(Term) :-
+    (   \+ text_is_chars, \+ warned_of_text,
+        with_chars(Term, Sent), with_strings(Sent, Back), Back \== Term
+    ->  format(string(Text), "~q comes back as ~q, since a node has no other text than lists of characters: \c
+                              `:- set_prolog_flag(double_quotes, chars).` makes them text here, too", [Term, Back]),
+        add_effect([problem, warning, '', 0, 0, Text]),
+        assertz(warned_of_text)
+    ;   true
+    ).
 
                 /*******************************
                 *      WHAT PROGRAMS CALL      *
@@ -302,11 +353,12 @@ read_fact(Pattern) :-
     ;   true
     ),
     member(Fact, Answer.facts),
-    read_text(Fact.text, Term),
+    received(Fact.text, Term),
     fact_matches(Term, Pattern).
 
-broadcast(Term) :- ground_text(Term, Text), add_effect([broadcast, Text]).
-publish(Topic, Term) :- must_be(atom, Topic), ground_text(Term, Text), add_effect([publish, Topic, Text]).
+broadcast(Term) :- ground_text(Term, Text), add_effect([broadcast, Text]), check_text(Term).
+publish(Topic, Term) :-
+    must_be(atom, Topic), ground_text(Term, Text), add_effect([publish, Topic, Text]), check_text(Term).
 subscribe(Topic) :- must_be(atom, Topic), add_effect([subscribe, Topic]).
 unsubscribe(Topic) :- must_be(atom, Topic), add_effect([unsubscribe, Topic]).
 after(Seconds, Term) :- must_be(nonneg_number, Seconds), ground_text(Term, Text), add_effect([after, Seconds, Text]).
@@ -348,7 +400,9 @@ remote(Agent, Goal, Options) :-
     term_text(Goal, Text, Names),
     known(Index),
     answers(_{agent:Agent, goal:Text, min_index:Index}, 0, Limit, Answer),
-    bind_answer(Answer, Names).
+    findall(Name=_, member(Name=_, Names), Found),
+    bind_answer(Answer, Found),
+    programs_text(Found, Names).
 
 % The next answers are found anew, on the same facts.
 answers(Body, Seen, Limit, Answer) :-
