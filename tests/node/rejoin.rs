@@ -356,19 +356,23 @@ fn a_voter_that_has_lost_the_end_of_its_log_between_two_records_joins_anew() {
 #[test]
 fn a_voter_that_cannot_tell_how_far_its_log_was_synced_joins_anew() {
     let mut group = with_events(Group::of_three(), 0, 5);
-    let victim = group.follower();
-    let before = id(&group.places[victim]).unwrap();
-    group.places[victim].kill();
-    fs::write(group.places[victim].world.data.join("spaces").join(SPACE).join("synced"), "")
-        .unwrap();
-    group.places[victim].start();
-    wait_rejoined(&group.places[victim], before);
-    group.wait_whole();
+    for is_gone in [false, true] {
+        let victim = group.follower();
+        let before = id(&group.places[victim]).unwrap();
+        group.places[victim].kill();
+        let mark = group.places[victim].world.data.join("spaces").join(SPACE).join("synced");
+        if is_gone { fs::remove_file(mark) } else { fs::write(mark, "") }.unwrap();
+        group.places[victim].start();
+        wait_rejoined(&group.places[victim], before);
+        group.wait_whole();
+    }
 }
 
 /// Leaves it to the other members to notice that the log is too short.
 fn lose_high_water(place: &Place) {
-    fs::remove_file(place.world.data.join("spaces").join(SPACE).join("synced")).unwrap();
+    for name in ["synced", "has-synced"] {
+        fs::remove_file(place.world.data.join("spaces").join(SPACE).join(name)).unwrap();
+    }
 }
 
 #[test]

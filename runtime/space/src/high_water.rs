@@ -10,7 +10,7 @@ use std::os::unix::fs::{FileExt, MetadataExt};
 use std::path::{Path, PathBuf};
 use synod_core::log::{Log, Reader};
 use synod_store::FsDisk;
-use synod_store::files::SYNCED;
+use synod_store::files::{HAS_SYNCED, SYNCED};
 
 /// A segment's name and a length of it. The ends of a log only ever ascend.
 pub(crate) type End = (PathBuf, u64);
@@ -49,7 +49,7 @@ pub(crate) struct HighWater {
     inode: u64,
 }
 
-/// The file of the mark is there, and has none.
+/// The file of the mark has none, or is gone.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) struct Damaged;
 
@@ -63,6 +63,10 @@ impl HighWater {
         mark.raise(end)?;
         mark.file.sync_data()?;
         fs::rename(new, path)?;
+        if !folder.join(HAS_SYNCED).exists() {
+            File::open(folder)?.sync_all()?;
+            File::create(folder.join(HAS_SYNCED))?;
+        }
         Ok(mark)
     }
 
@@ -74,7 +78,9 @@ impl HighWater {
     /// Returns the mark of a space's folder, if it has one of its own.
     pub(crate) fn read(folder: &Path) -> Result<Option<End>, Damaged> {
         let path = folder.join(SYNCED);
-        let Ok(own) = fs::metadata(&path) else { return Ok(None) };
+        let Ok(own) = fs::metadata(&path) else {
+            return if folder.join(HAS_SYNCED).exists() { Err(Damaged) } else { Ok(None) };
+        };
         let line = fs::read_to_string(&path).map_err(|_| Damaged)?;
         let words: Vec<&str> = line.split_whitespace().collect();
         let [segment, bytes, inode] = words[..] else { return Err(Damaged) };
@@ -105,5 +111,7 @@ mod tests {
             fs::write(folder.path().join(SYNCED), damaged).unwrap();
             assert_eq!(HighWater::read(folder.path()), Err(Damaged));
         }
+        fs::remove_file(folder.path().join(SYNCED)).unwrap();
+        assert_eq!(HighWater::read(folder.path()), Err(Damaged));
     }
 }

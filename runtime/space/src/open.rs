@@ -31,7 +31,7 @@ use synod_core::member::{Applier, ReplicaId, Resumed, Sequencer, Start, resume};
 use synod_core::order::{self, Config, Members, Recovered, StartError};
 use synod_core::retention::Retention;
 use synod_core::snapshot::SnapshotError as FileError;
-use synod_store::files::{BEGUN, RESTORED, SHORTENED, SYNCED};
+use synod_store::files::{BEGUN, HAS_SYNCED, RESTORED, SHORTENED, SYNCED};
 use synod_store::fs_disk::FsDisk;
 use synod_store::snapshots::{Loaded, SnapshotError, Snapshots};
 
@@ -127,7 +127,7 @@ pub enum OpenSpaceError {
     },
     /// The log ends below its high-water mark.
     #[error(
-        "the log has lost its end: {} had been synced up to byte {bytes}; put the log back, or remove {} to go on without \
+        "the log has lost its end: {} had been synced up to byte {bytes}; put the log back, or remove {} and {HAS_SYNCED} to go on without \
          what was acknowledged there",
         segment.display(), mark.display()
     )]
@@ -141,7 +141,8 @@ pub enum OpenSpaceError {
     },
     /// The high-water mark cannot be read.
     #[error(
-        "{} is damaged, so nothing tells whether the log has lost its end; remove that file to go on with the log as it is",
+        "{} is damaged or gone, so nothing tells whether the log has lost its end; remove that file and {HAS_SYNCED} beside it \
+         to go on with the log as it is",
         .0.display()
     )]
     EndUnknown(PathBuf),

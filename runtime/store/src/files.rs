@@ -6,6 +6,8 @@ pub const BEGUN: &str = "begun";
 pub const SHORTENED: &str = "shortened";
 /// How far the log has been synced, if the space has had other members.
 pub const SYNCED: &str = "synced";
+/// Exists once there is a [`SYNCED`], whose loss is then told from a folder that never had one.
+pub const HAS_SYNCED: &str = "has-synced";
 /// Exists if this folder is a copy, and another node is the member.
 pub const RESTORED: &str = "restored.json";
 /// Exists if a recovery has left another history of the space on another node.
