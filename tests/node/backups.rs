@@ -362,6 +362,25 @@ fn a_drill_of_three_nodes_runs_beside_the_cluster_that_it_came_from() {
 }
 
 #[test]
+fn a_disk_that_has_become_read_only_is_backed_up() {
+    with_mounts("backups::a_disk_that_has_become_read_only_is_backed_up", || {
+        let world = on_disk_of("512m");
+        let node = keeper(&world);
+        node.broadcast("keep(1)");
+        wait_for("its fact", || kept(&world).contains(&1));
+        node.down();
+        let mut remount = std::process::Command::new("mount");
+        remount.args(["-o", "remount,ro"]).arg(&world.data);
+        wait_for("the node's files to be closed", || remount.output().unwrap().status.success());
+        let backup = world.path().join("a.synod");
+        world.run_ok(["backup", text(&backup)]);
+        let restored = restore(&backup);
+        let _node = restored.up(&[]);
+        assert_eq!(kept(&restored), [1].into());
+    });
+}
+
+#[test]
 fn a_full_disk_is_said_and_leaves_earlier_backups_and_no_half_a_node() {
     let test = "backups::a_full_disk_is_said_and_leaves_earlier_backups_and_no_half_a_node";
     with_mounts(test, || {

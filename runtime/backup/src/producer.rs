@@ -64,8 +64,8 @@ impl Producer {
     }
 
     /// Holds the lock of the data folder until the end.
-    pub fn holding(mut self, folder: Folder) -> Self {
-        self.held = Some(folder);
+    pub fn holding(mut self, folder: Option<Folder>) -> Self {
+        self.held = folder;
         self
     }
 

@@ -26,7 +26,7 @@ use synod_cli::{
 use synod_core::log;
 use synod_space::{SyncedEnd, closed_index};
 use synod_store::FsDisk;
-use synod_store::folder::{Folder, genesis_id, left_ids, random};
+use synod_store::folder::{Folder, FolderError, check_format_of, genesis_id, left_ids, random};
 
 pub(super) const BACKUP: Verb = Verb {
     path: &["backup"],
@@ -274,7 +274,11 @@ async fn interruptible<T: Send + 'static>(
 
 /// Begins a backup of a node that does not run, which cannot start meanwhile.
 fn of_folder(data: &Path, only: Option<String>, base: Base) -> Result<Producer, Failure> {
-    let held = Folder::open(data, None).map_err(failure)?;
+    let held = match Folder::open(data, None) {
+        // A disk that the kernel has given up is when a backup is needed most, and no node starts on it.
+        Err(FolderError::Io(_, e)) if e.kind() == std::io::ErrorKind::ReadOnlyFilesystem => None,
+        held => Some(held.map_err(failure)?),
+    };
     let mut source = Source::default();
     let spaces = std::fs::read_dir(data.join("spaces")).into_iter().flatten().flatten();
     let mut names: Vec<_> =
@@ -286,6 +290,7 @@ fn of_folder(data: &Path, only: Option<String>, base: Base) -> Result<Producer, 
     }
     for name in names {
         let folder = data.join("spaces").join(&name);
+        check_format_of(&folder).map_err(failure)?;
         let id = genesis_id(&folder).map_err(failure)?;
         let disk = FsDisk::new(&folder);
         let (found, _, reader) = log::inspect(&disk, Path::new("log"), Some(id))
@@ -306,7 +311,7 @@ fn of_folder(data: &Path, only: Option<String>, base: Base) -> Result<Producer, 
         source.add_agents(data).map_err(failure)?;
         source.add_access(data).map_err(failure)?;
     }
-    let (id, node) = (random().map_err(failure)?, held.name.clone());
+    let (id, node) = (random().map_err(failure)?, name_in(data)?);
     let label = Label { id, made: rfc3339::now(), node, only };
     Ok(Producer::new(source, label, base).holding(held))
 }
