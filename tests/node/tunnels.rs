@@ -250,9 +250,14 @@ fn a_host_that_leaves_and_comes_back_is_heard_again_as_the_same() {
 #[test]
 fn hosts_of_one_segment_hear_each_datagram_once() {
     let test = "tunnels::hosts_of_one_segment_hear_each_datagram_once";
-    for captures in [["join"; 2], ["redirect"; 2], ["mirror"; 2], ["mirror", "join"]] {
+    let alike = [["join"; 2], ["redirect"; 2], ["mirror"; 2], ["mirror", "join"]];
+    let alike = alike.map(|captures| (captures, [json!([GROUP]), json!([GROUP])]));
+    // Beacons go to the lowest group.
+    let unlike = (["join"; 2], [json!([GROUP, "239.0.0.1"]), json!([GROUP])]);
+    for (captures, groups) in alike.into_iter().chain([unlike]) {
         let Some(hosts) = hosts_on(test, 2, Sites::lan) else { return };
-        let add = |n: usize| drop(hosts.add(n, json!({ "capture": captures[n] })));
+        let add =
+            |n: usize| drop(hosts.add(n, json!({ "capture": captures[n], "groups": groups[n] })));
         [0, 1].into_iter().for_each(add);
         [0, 1].into_iter().for_each(|n| hosts.wait_open(n));
         let members = [hosts.member(0), hosts.member(1)];

@@ -18,6 +18,8 @@ use tokio::time::{Instant, MissedTickBehavior, interval};
 
 /// The maximum number of beacons that are verified in one interval, since each verification takes time.
 const MAX_VERIFIED: u32 = 512;
+/// The maximum number of the peers' groups to which a beacon is sent.
+const MAX_GROUPS: usize = 16;
 
 /// Sends and receives beacons until the tunnel is closed.
 pub(super) async fn exchange(shared: Arc<Shared>, socket: BeaconSocket, net: Weak<Net>, boot: u64) {
@@ -51,6 +53,10 @@ async fn send(
         let Some(mut bytes) = beacon.signed_part() else { return };
         let signature = net.sign(&bytes);
         bytes.extend_from_slice(&signature);
+        // A peer with other groups listens elsewhere. The beacon that follows tells of errors.
+        for group in shared.beacon_groups(&net).into_iter().take(MAX_GROUPS) {
+            drop(socket.say_also_to(group, &bytes));
+        }
         match socket.say(&bytes) {
             Ok(()) if socket.hears() => shared.expect_beacon(),
             Ok(()) => {}

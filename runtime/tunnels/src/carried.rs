@@ -1,6 +1,7 @@
 //! What a tunnel carries, as an item in the list of a node's tunnels in the directory: `/NAME GROUPS PORTS`. That is no
 //! valid name of a tunnel, so nodes that do not know such items ignore them. No I/O.
 
+use std::net::Ipv4Addr;
 use synod_net::MAX_NAME_BYTES;
 use synod_udp_shim::tunnel::Groups;
 
@@ -33,6 +34,12 @@ impl Carried {
         let is_plain = |c: char| c.is_ascii_hexdigit() || ".:,-".contains(c);
         let is_valid = groups.chars().chain(ports.chars()).all(is_plain);
         is_valid.then(|| Self { groups: groups.to_owned(), ports: ports.to_owned() })
+    }
+
+    /// The lowest group of IPv4, at which the node listens for beacons.
+    pub(super) fn beacon_group(&self) -> Option<Ipv4Addr> {
+        let groups = self.groups.split([',', '-']).filter_map(|group| group.parse().ok());
+        groups.filter(Ipv4Addr::is_multicast).min()
     }
 
     /// Says how a peer's tunnel differs from this one, if it does.

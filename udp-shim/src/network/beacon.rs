@@ -52,6 +52,14 @@ impl BeaconSocket {
         self.sender.send_to(beacon, self.to).map(drop)
     }
 
+    /// Sends a beacon to a group, unless [`Self::say`] sends it there.
+    pub fn say_also_to(&self, group: Ipv4Addr, beacon: &[u8]) -> io::Result<()> {
+        if group == self.group() {
+            return Ok(());
+        }
+        self.sender.send_to(beacon, (group, BEACON_PORT)).map(drop)
+    }
+
     /// Receives the next beacon and returns its length. If there is none, the error is
     /// [`WouldBlock`](io::ErrorKind::WouldBlock).
     pub fn try_recv(&self, buffer: &mut [u8; MAX_DATAGRAM_BYTES]) -> io::Result<usize> {

@@ -5,6 +5,8 @@ use crate::carried::Carried;
 use crate::detours;
 use crate::link::Link;
 use crate::transport::IPV6;
+use std::collections::BTreeSet;
+use std::net::Ipv4Addr;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 use synod_bridge::PeerId;
@@ -97,6 +99,14 @@ impl Shared {
             here.difference(&place.node, &there)
         };
         self.named_peers(&net).into_iter().filter_map(difference).collect()
+    }
+
+    /// The groups at which the peers listen for beacons.
+    pub(crate) fn beacon_groups(&self, net: &Net) -> BTreeSet<Ipv4Addr> {
+        let group = |place: Place| {
+            Carried::find(&net.record_of(place.peer)?.tunnels, &self.name)?.beacon_group()
+        };
+        self.named_peers(net).into_iter().filter_map(group).collect()
     }
 
     /// Says which peers are connected by another network than that of the applications.
