@@ -19,6 +19,7 @@ on(event(_, _, careful(Id))) :- catch(( stock::take, assertz(sold(Id)) ), _, ass
 on(event(_, _, failing(Id))) :- \\+ once_outside(Id, false), stock::take, assertz(sold(Id)).
 on(event(_, _, throwing(Id))) :- catch(once_outside(Id, throw(no)), no, true), stock::take, assertz(sold(Id)).
 on(event(_, _, look(Id))) :- taken(_), assertz(seen(Id)).
+count(N) :- stock::taken(N).
 buy(Id) :- stock::take, SLOW, assertz(sold(Id)).
 ";
 
@@ -76,6 +77,18 @@ fn transactions_of_many_clients_call_once_each() {
         assert_eq!(node.query("shop", "taken(N)"), ["N = 20"], "{slow}");
         node.down();
     }
+}
+
+#[test]
+fn a_goal_does_not_get_the_answers_that_an_earlier_one_has_called_for() {
+    let world = World::new();
+    let node = shop(&world, "true");
+    for n in 0..4 {
+        assert_eq!(node.query("shop", "count(N)"), [format!("N = {n}")]);
+        node.post("/v1/transact", &json!({"agent": "stock", "goal": "take"}));
+        assert_eq!(node.query("shop", "stock::taken(N)"), [format!("N = {}", n + 1)]);
+    }
+    node.down();
 }
 
 #[test]

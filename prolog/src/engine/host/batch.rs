@@ -309,7 +309,9 @@ impl Host {
             }
             if handled.is_err() {
                 self.undo_handler();
+                let asked = std::mem::take(&mut self.asked);
                 self.start_handler();
+                self.asked = asked;
                 break;
             }
             let hides_change = self.batch.ended > 0 && self.facts.watched.hides_change();
@@ -344,6 +346,7 @@ impl Host {
         self.batch.has_passed_limit = false;
         self.batch.has_lost_call = false;
         self.batch.callers.begin_handler();
+        self.asked.begin(false);
         self.facts.watched.begin_handler();
         self.watchdog.start_timer();
     }
