@@ -179,13 +179,36 @@ fn what_cannot_be_kept_up_to_date_is_refused_and_what_fails_later_is_told() {
 fn answers_follow_the_agents_that_a_goal_calls() {
     let world = World::new();
     let node = node(&world);
-    let shop = world.program("shop.pl", ":- use_module(library(synod)).\n");
-    world.run_ok(["run", "--detach", &shop]);
-    let query = ["query", "--live", "--agent", "shop", "bank::account(ada, B)"];
-    let mut balance = Process::start(world.command(query), true);
-    assert_eq!(balance.line(), "B = 5.");
+    let shop = ":- use_module(library(synod)).\nbalance(B) :- bank::account(ada, B).\n";
+    world.run_ok(["run", "--detach", &world.program("shop.pl", shop)]);
+    // The second is solved without the machine.
+    let goals = ["bank::account(ada, B)", "balance(B)"];
+    let start =
+        |goal| Process::start(world.command(["query", "--live", "--agent", "shop", goal]), true);
+    check_all_follow(&node, goals.map(start).into());
+}
+
+#[test]
+fn what_is_read_in_or_before_a_transaction_is_followed() {
+    let world = World::new();
+    let node = node(&world);
+    let goals = [
+        "transaction(account(ada, B))",
+        "transaction(account(ada, B), [fresh])",
+        "account(ada, B), transaction(true)",
+        "account(ada, B), linearizable(\\+ other(_))",
+        "account(ada, B), as_of(1, true)",
+    ];
+    check_all_follow(&node, goals.map(|goal| live(&world, goal)).into());
+}
+
+/// Checks that live goals tell of Ada's balance and its change.
+fn check_all_follow(node: &Node, mut balances: Vec<Process>) {
+    balances.iter_mut().for_each(|balance| assert_eq!(balance.line(), "B = 5."));
     node.broadcast("set(ada, 6)");
-    assert_eq!([balance.line(), balance.line()], ["- B = 5.", "+ B = 6."]);
+    for balance in &mut balances {
+        assert_eq!([balance.line(), balance.line()], ["- B = 5.", "+ B = 6."]);
+    }
 }
 
 #[test]

@@ -1,6 +1,7 @@
 //! The program's calls and writes of facts: a view over the replica, and the enumerations that calls have begun.
 
 use super::copies::{Copies, KeyRead, MAX_KEY_BYTES, MAX_KEY_FACTS, key_goal, most_general};
+use super::earlier_reads::EarlierReads;
 use super::errors::{self, Ball};
 use super::exit;
 use super::replica::Replica;
@@ -63,6 +64,8 @@ pub(super) struct Facts {
     retracted: BTreeMap<Indicator, BTreeSet<i64>>,
     /// Replaces the replica and the view while `as_of/2` runs.
     past: Option<Box<(Kb, View)>>,
+    /// What a live goal has read by earlier views, as in a transaction. `None` for other goals.
+    pub(super) earlier_reads: Option<EarlierReads>,
 }
 
 #[derive(Debug)]
@@ -93,6 +96,7 @@ impl Facts {
             is_behind: false,
             retracted,
             past: None,
+            earlier_reads: None,
         }
     }
 
@@ -100,11 +104,17 @@ impl Facts {
     pub(super) fn begin(&mut self) {
         self.enumerations.clear();
         self.retracted.clear();
+        let is_live = self.earlier_reads.take().is_some();
         self.renew_view();
+        self.earlier_reads = is_live.then(EarlierReads::default);
     }
 
     /// Starts a new view at the replica's version. Enumerations continue with what they have found.
     pub(super) fn renew_view(&mut self) {
+        if let Some(mut earlier) = self.earlier_reads.take() {
+            earlier.add(self.view.version(), self.readings());
+            self.earlier_reads = Some(earlier);
+        }
         self.view = View::new(self.replica.version());
         self.copies.reset_own_writes();
         drop(self.copies.take_dropped());
@@ -347,6 +357,7 @@ impl Facts {
 
     /// Switches to the facts of an older version.
     pub(super) fn enter_past(&mut self, (kb, version): (Kb, u64)) {
+        self.note_copies();
         self.copies.drop_all();
         self.past = Some(Box::new((kb, View::new(version))));
     }

@@ -23,6 +23,7 @@ mod copies;
 mod descriptors;
 mod diagnostics;
 mod dynamic;
+mod earlier_reads;
 mod errors;
 mod evaluator;
 pub mod exit;

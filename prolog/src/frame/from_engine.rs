@@ -204,6 +204,8 @@ wire_struct! {
         pub answers: Vec<Answer>,
         /// What it has read of each predicate.
         pub reads: Vec<Reading>,
+        /// Whether it has called another agent.
+        pub has_called: bool,
     }
 }
 

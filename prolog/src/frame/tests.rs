@@ -201,6 +201,7 @@ fn samples() -> (Vec<ToEngine>, Vec<FromEngine>) {
                 Some(Solved {
                     answers: vec![],
                     reads: vec![Reading { name: "a".into(), arity: 2, keys: vec![7] }],
+                    has_called: true,
                 }),
             ],
             at: 7,

@@ -225,11 +225,13 @@ impl Host {
         let mut answers = self.link.take_gathered();
         answers.extend(last);
         let output = self.output.drain();
-        let (id, at) = (self.goals.id, self.facts.replica.version());
+        let (id, mut at) = (self.goals.id, self.facts.replica.version());
         // The watchdog sends what waits, and a child has none.
         let may_wait = matches!(end, End::Running) && !self.goals.is_child;
-        if self.goals.tells_reads && !matches!(end, End::Running | End::More) {
-            let reads = self.facts.readings();
+        let is_last = !matches!(end, End::Running | End::More);
+        if let Some(earlier) = self.facts.earlier_reads.take_if(|_| is_last) {
+            let reads;
+            (reads, at) = earlier.finish(at, self.facts.readings());
             self.link.send_soon(&FromEngine::Reads { id, reads });
         }
         let frame = FromEngine::Answers { id, answers, end, output, at };

@@ -35,8 +35,6 @@ pub(super) struct Goals {
     is_transaction: bool,
     /// Whether it is a transaction that combines goals, so that it may commit although one of them has failed.
     pub(super) combines: bool,
-    /// Whether the node wants to know what the goal reads.
-    pub(super) tells_reads: bool,
     /// How many answers of the chunk were sent or gathered.
     pub(super) sent: u32,
     /// How many answers the machine is to leave out, since they were sent without it.
@@ -115,6 +113,7 @@ impl Host {
         }
         self.run.phase = Phase::Goal;
         loop {
+            self.facts.earlier_reads = None;
             self.watchdog.stop_timer();
             self.watchdog.limit_time(0);
             self.watchdog.limit_memory(0);
@@ -144,13 +143,14 @@ impl Host {
             self.goals.is_transaction = matches!(kind, GoalKind::Transact);
             self.goals.combines = false;
             self.goals.gathers = matches!(kind, GoalKind::Call | GoalKind::Terms);
-            self.goals.tells_reads = matches!(kind, GoalKind::Live);
+            self.facts.earlier_reads = matches!(kind, GoalKind::Live).then(Default::default);
             self.goals.sent = 0;
             self.goals.repeated = 0;
             self.goals.left = None;
             self.goals.end = None;
             self.goals.variables = None;
             self.goals.problems.clear();
+            self.asked.begin(false);
             self.run.clear();
             if self.facts.replica.version() < at_least {
                 self.pull(at_least);

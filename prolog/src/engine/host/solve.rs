@@ -51,11 +51,16 @@ impl Host {
         self.watchdog.start_timer();
         self.facts.begin();
         self.asked.begin(true);
+        let last_call = self.next_call;
         let answers = self.all_answers(evaluator, &goal, &values, left);
         self.asked.is_noted = false;
         let answers = answers?;
         evaluator.end(self);
-        Some(Solved { answers, reads: self.facts.readings() })
+        Some(Solved {
+            answers,
+            reads: self.facts.readings(),
+            has_called: self.next_call != last_call,
+        })
     }
 
     /// Returns a goal and `v(…)` with its variables, and notes what these stand for.

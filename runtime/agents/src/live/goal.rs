@@ -65,7 +65,7 @@ impl LiveGoal {
             let applied = goals.space.feed().applied();
             let reads = Arc::new(Reads::default());
             let solved = match !has_failed && alone_until <= started {
-                true => self.solve_together(&context).await,
+                true => self.solve_together(&context, &reads).await,
                 false => None,
             };
             let Solution { answers, readings, index } = match solved {
@@ -141,12 +141,13 @@ impl LiveGoal {
     }
 
     /// Solves the goal with others that wait. Returns `None` if it has to be solved alone.
-    async fn solve_together(&self, context: &Arc<Context>) -> Option<Solution> {
+    async fn solve_together(&self, context: &Arc<Context>, reads: &Reads) -> Option<Solution> {
         let agent = self.agent(context)?;
         agent.space.check_reads(synod_space::Reading::Own).ok()?;
         let (solved, index) =
             together::solve(&agent, context, self.to_solve(), self.rights()).await?;
         agent.side_engines.live_solved.fetch_add(1, Ordering::Relaxed);
+        reads.has_asked_others.store(solved.has_called, Ordering::Relaxed);
         let answers = solved.answers.into_iter().map(found).collect();
         let readings = solved.reads.iter().map(reading).collect();
         Some(Solution { answers: Ok(answers), readings: Some(readings), index })

@@ -1,0 +1,35 @@
+//! What a live goal has read before its view was renewed, as happens at each transaction and at `linearizable/1`.
+
+use crate::frame::Reading;
+use std::collections::{BTreeMap, BTreeSet};
+
+#[derive(Debug, Default)]
+pub(super) struct EarlierReads {
+    /// The keys by predicate; `None` if all of it was read.
+    keys: BTreeMap<(String, u32), Option<BTreeSet<u64>>>,
+    /// The version of the first read. Changes after it may concern the goal.
+    version: Option<u64>,
+}
+
+impl EarlierReads {
+    pub(super) fn add(&mut self, version: u64, readings: Vec<Reading>) {
+        for Reading { name, arity, keys } in readings {
+            self.version.get_or_insert(version);
+            match self.keys.entry((name, arity)).or_insert_with(|| Some(BTreeSet::new())) {
+                Some(known) if !keys.is_empty() => known.extend(keys),
+                all => *all = None,
+            }
+        }
+    }
+
+    /// Returns all that was read, given the reads of the last view, and the oldest version that was.
+    pub(super) fn finish(mut self, version: u64, last: Vec<Reading>) -> (Vec<Reading>, u64) {
+        self.add(version, last);
+        let reading = |((name, arity), keys): (_, Option<BTreeSet<u64>>)| Reading {
+            name,
+            arity,
+            keys: keys.into_iter().flatten().collect(),
+        };
+        (self.keys.into_iter().map(reading).collect(), self.version.unwrap_or(version))
+    }
+}
