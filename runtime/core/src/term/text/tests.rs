@@ -117,6 +117,16 @@ fn what_is_no_term_is_refused_with_its_place() {
     }
 }
 
+#[test]
+fn an_atom_is_quoted_unless_other_systems_read_it_as_a_word() {
+    for name in ["l’eau", "m²", "a€", "ok👍", "col·legi", "東京。", "ⓐ"] {
+        assert_eq!(Term::atom(name).to_string(), format!("'{name}'"));
+    }
+    for name in ["été", "東京", "чат_2", "हिन्दी"] {
+        assert_eq!(Term::atom(name).to_string(), name);
+    }
+}
+
 /// Pieces of text that are difficult in combination.
 const PIECES: &[&str] = &[
     "a", "(", ")", "[", "]", "{", "}", ",", "|", "-", "+", ":-", "=", "1", "1.5", "X", "_", "'.'(",

@@ -7,6 +7,7 @@ use super::operators::{self, ARGUMENT, TERM};
 use super::quote::{put_big, put_float, put_integer, put_quoted, put_variable};
 use num_bigint::Sign;
 use std::fmt;
+use unicode_ident::{is_xid_continue, is_xid_start};
 
 /// The form in which a term is written.
 #[derive(Clone, Copy, Debug)]
@@ -241,10 +242,16 @@ fn is_bare(name: &str) -> bool {
         _ if name.starts_with("/*") => false,
         _ if name.bytes().all(is_symbol) => !name.is_empty(),
         _ => {
-            name.starts_with(|c: char| c.is_alphabetic() && !c.is_uppercase())
-                && name.chars().all(is_alphanumeric)
+            name.starts_with(|c: char| c.is_alphabetic() && !c.is_uppercase() && is_xid_start(c))
+                && name.chars().all(continues_word)
         }
     }
+}
+
+/// Whether other systems take a character for a part of a word, too. Scryer takes nearly all, such as `€` and `’`.
+fn continues_word(c: char) -> bool {
+    // SWI-Prolog has a table of its own for Latin-1, and Unicode has added the others lately.
+    is_xid_continue(c) && !matches!(c, '·' | '\u{200c}' | '\u{200d}' | '・' | '･')
 }
 
 fn is_parenthesised(term: &Term, limit: u16, place: Place) -> bool {
