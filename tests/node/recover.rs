@@ -1,6 +1,7 @@
 //! Tests of recovery: a space that has lost most of its voters continues only when a person says so.
 
 use crate::group::{Group, Place, SPACE, ticket};
+use crate::rejoin::{damage, id, with_events};
 use crate::world::{json_lines, wait_for};
 use serde_json::{Value, json};
 
@@ -46,7 +47,7 @@ fn a_space_is_not_recovered_on_a_log_that_would_not_open_again() {
     let place = &group.places[0];
     wait_for("it to notice", || place.members()["leader"].is_null());
     // The node has not met the damage.
-    crate::rejoin::damage(place);
+    damage(place);
     wait_for("the others to be gone", || recover(place, WORDS).1["code"] != "quorum");
     assert_eq!(place.members()["generation"], 0);
     let (status, answer) = recover(place, WORDS);
@@ -327,4 +328,34 @@ fn a_node_whose_cut_log_has_no_intact_snapshot_is_not_recovered() {
     }
     let (status, answer) = recover(place, WORDS);
     assert!(status == 409 && answer.to_string().contains("no intact snapshot"), "{answer}");
+}
+
+#[test]
+fn damaged_logs_are_repaired_from_a_member_that_is_behind_and_nothing_is_lost() {
+    let mut group = with_events(Group::of_three(), 0, 60);
+    group.places[2].kill();
+    wait_for("a leader", || group.places[0].try_broadcast("next").0 == 200);
+    let late = group.places[0].node().broadcast("late");
+    let before = id(&group.places[0]);
+    group.places[..2].iter_mut().for_each(Place::kill);
+    let whole = group.places[2].world.data.join("spaces").join(SPACE);
+    let repair = ["log", "repair", SPACE, whole.to_str().unwrap()];
+    let ran = group.places[0].world.run(repair);
+    assert!(ran.code == 2 && ran.stderr.contains("no record of the log is damaged"), "{ran:?}");
+    for place in &group.places[..2] {
+        damage(place);
+        assert_eq!(place.world.run(["log", "verify"]).code, 1);
+        place.world.run_ok(repair);
+        place.world.run_ok(["log", "verify"]);
+    }
+    for n in [2, 0] {
+        group.places[n].start();
+    }
+    wait_for("a quorum", || group.places[2].try_broadcast("next").0 == 200);
+    let from = late.to_string();
+    let shown = group.places[2].world.run_ok(["log", "show", "--from", &from, "--to", &from]);
+    assert!(shown.contains("late"), "{shown}");
+    assert_eq!(id(&group.places[0]), before);
+    group.places[1].start();
+    group.wait_whole();
 }

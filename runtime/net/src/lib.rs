@@ -20,6 +20,7 @@ pub mod peers;
 mod reach;
 mod reconnect;
 mod rejoin;
+pub mod repair;
 mod rights;
 mod routes;
 mod service;

@@ -146,17 +146,26 @@ pub enum VerifyError {
 
 /// Verifies the space in `folder`.
 pub fn verify(folder: &Path) -> Result<Verified, VerifyError> {
+    verify_log(folder, Path::new("log"), &SyncedEnd::read(folder))
+}
+
+/// Verifies the space in `folder` with the log in its folder `dir`.
+pub(crate) fn verify_log(
+    folder: &Path,
+    dir: &Path,
+    synced: &SyncedEnd,
+) -> Result<Verified, VerifyError> {
     check_format_of(folder).map_err(VerifyError::Format)?;
     let no_space = |why: String| VerifyError::NoSpace(folder.to_path_buf(), why);
     let id = genesis_id(folder).map_err(|e| no_space(e.to_string()))?;
     let name = folder.file_name().map_or_else(String::new, |n| n.to_string_lossy().into_owned());
-    let (disk, synced) = (FsDisk::new(folder), SyncedEnd::read(folder));
+    let disk = FsDisk::new(folder);
     let mut snapshots = BTreeMap::new();
     for (index, path) in snapshot::list(&disk, Path::new("snapshots"))? {
         let meta = snapshot::Reader::open(&disk, &path, Some(id))?.check()?;
         snapshots.insert(index, (path, meta.chain));
     }
-    let (recovered, _, reader) = log::inspect(&disk, Path::new("log"), Some(id))?;
+    let (recovered, _, reader) = log::inspect(&disk, dir, Some(id))?;
     let (at, mut place) = beginning(folder, &disk, id, recovered.first_index)?;
     let (mut entries, mut last, mut proven) = (0, recovered.last.index, Vec::new());
     proven.extend(snapshots.contains_key(&place.index).then_some(place.index));

@@ -319,8 +319,9 @@ impl LostSpace {
         let Self { name, why, .. } = self;
         let why = format!(
             "{why}. Its members are asked to let this node in anew, again and again until a quorum of them can be \
-             reached; {result}. If most voters have lost their logs, run `synod space recover {name}` on a member that \
-             has its own. `synod space leave {name}` puts it aside"
+             reached; {result}. If most voters' logs are damaged, `synod log repair` mends them without loss; if they are \
+             gone, run `synod space recover {name}` on a member that has its own. After a recovery, `synod space leave {name}` \
+             and join by a new ticket"
         );
         Closed { id: Some(self.id), why, is_rejoining: true }
     }

@@ -21,7 +21,7 @@ pub(crate) fn end_of(log: &Log<FsDisk>) -> End {
 }
 
 /// How far a log that is read without its space has to go. Read it before the log, which a running node extends.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub struct SyncedEnd(Option<End>);
 
 impl SyncedEnd {
@@ -31,10 +31,15 @@ impl SyncedEnd {
         Self(HighWater::read(folder).ok().flatten().filter(|(_, bytes)| *bytes > 0))
     }
 
+    /// Whether the log had come further than to a length of a segment.
+    pub fn is_after(&self, end: &(PathBuf, u64)) -> bool {
+        self.0.as_ref().is_some_and(|synced| synced > end)
+    }
+
     /// Says how far the log had come, if it ends before that.
     pub fn lost_by(&self, log: &Reader<FsDisk>) -> Option<String> {
         let end = log.files().pop().map(|last| (last.file, last.bytes)).unwrap_or_default();
-        let (segment, bytes) = self.0.as_ref().filter(|synced| **synced > end)?;
+        let (segment, bytes) = self.0.as_ref().filter(|_| self.is_after(&end))?;
         Some(format!(
             "its log has lost its end: {} had been synced up to byte {bytes}",
             segment.display()

@@ -426,6 +426,13 @@ fn lock(root: &Path) -> Result<File, FolderError> {
     Ok(file)
 }
 
+/// Swaps two folders in one step, so that a crash leaves both.
+pub fn exchange(one: &Path, other: &Path) -> Result<(), FolderError> {
+    use rustix::fs::{CWD, RenameFlags, renameat_with};
+    renameat_with(CWD, one, CWD, other, RenameFlags::EXCHANGE)
+        .map_err(|e| FolderError::Io(other.to_path_buf(), e.into()))
+}
+
 /// Checks the format of the data folder of a space, whose folder is `DATA/spaces/NAME`. Folders in other places have no
 /// version.
 pub fn check_format_of(space: &Path) -> Result<(), FolderError> {

@@ -83,6 +83,7 @@ pub const EXAMPLES: Examples = &[
     ("log export", &["synod log export bank.cbor", "synod log export --events bank.csv"]),
     ("log import", &["synod log import bank.cbor"]),
     ("diff", &["synod diff yesterday now", "synod diff 09:30 now 'account(_, _)'"]),
+    ("log repair", &["synod log repair bank /mnt/gamma/spaces/bank"]),
     ("log verify", &["synod log verify"]),
     ("example", &["synod example", "synod example bank"]),
     ("new", &["synod new chat"]),

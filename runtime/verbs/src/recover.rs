@@ -28,12 +28,14 @@ impl Recover {
     }
 }
 
+const REPAIR: &str = "If the others only have damaged logs, `synod log repair` there loses nothing";
+
 /// Shows what is lost, and asks for a confirmation on the terminal.
 async fn ask(name: &str, client: &Client) -> Result<String, Failure> {
     let words = recovery_words(name);
     if !stdin().is_terminal() || !stderr().is_terminal() {
         let why = format!(
-            "{name} is not recovered unless somebody understands what is lost: add --understood \"{words}\""
+            "{name} is not recovered unless somebody understands what is lost: add --understood \"{words}\". {REPAIR}"
         );
         return Err(Failure::error(why));
     }
@@ -43,7 +45,7 @@ async fn ask(name: &str, client: &Client) -> Result<String, Failure> {
     let others: Vec<_> = others.map(|member| member.node.as_str()).collect();
     say(format_args!(
         "{name} goes on with this node alone, from index {} on. {} will be members no longer, and what they \
-         have acknowledged and this node has not is lost.",
+         have acknowledged and this node has not is lost. {REPAIR}.",
         members.index,
         if others.is_empty() { "No others".to_owned() } else { others.join(", ") },
     ));

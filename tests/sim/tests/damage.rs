@@ -454,3 +454,57 @@ fn the_largest_numbers_are_numbers() {
     assert!(!log.install(end).unwrap());
     assert!(log.append(&[entry(u64::MAX, 1, 1)], None).is_err());
 }
+
+/// Returns a log of several segments in which a new leader has replaced entries, with only its first `batches`.
+fn with_replaced_entries(batches: u64) -> SimDisk {
+    let disk = SimDisk::new(0);
+    let mut log = create(&disk, Limits { segment_bytes: 400, ..LIMITS });
+    for n in 1..=batches {
+        // Each third batch has a new term, and begins with the last entry of the one before.
+        let (term, first) = (1 + n / 3, log.last().index + u64::from(n % 3 != 0));
+        let state = HardState { term, vote: 1 + term % 2, commit: first - 1 };
+        log.append(&[entry(term, first, 30), entry(term, first + 1, 30)], Some(state)).unwrap();
+        log.sync().unwrap();
+    }
+    log.close().unwrap();
+    disk
+}
+
+/// Repairs a log with another. Returns the entries and the hard state of the result.
+fn repaired(disk: &SimDisk, other: &SimDisk) -> Result<(Vec<Entry>, HardState), log::RepairError> {
+    let (_, _, other) = log::inspect(other, Path::new(LOG), None).unwrap();
+    log::repair(disk, (Path::new(LOG), Path::new("new")), SPACE, &other)?;
+    let (log, recovered) = Log::open(disk.clone(), Path::new("new"), SPACE, LIMITS).unwrap();
+    Ok((read(&log), recovered.hard_state))
+}
+
+#[test]
+fn a_repair_gives_the_log_as_it_was_or_is_refused() {
+    let (disk, behind) = (with_replaced_entries(12), with_replaced_entries(7));
+    let (log, recovered) = open(&disk.copy()).unwrap();
+    let whole = Ok((read(&log), recovered.hard_state));
+    assert_eq!(repaired(&disk.copy(), &behind), Err(log::RepairError::Whole));
+    let (segments, mut count) = (log.segments().count() as u64, 0);
+    for number in 1..=segments {
+        let bytes = disk.contents(file(number)).unwrap();
+        for at in 0..bytes.len() {
+            let (damaged, mut bytes) = (disk.copy(), bytes.clone());
+            bytes[at] ^= 0x10;
+            damaged.put(file(number), &bytes);
+            match repaired(&damaged, &behind) {
+                Err(e) if number == 1 && at > 150 => panic!("byte {at}: {e}"),
+                Err(_) => {}
+                found => {
+                    assert_eq!(found, whole, "segment {number}, byte {at}");
+                    count += 1;
+                }
+            }
+        }
+    }
+    assert!(segments > 2 && count > 500, "{count} repairs in {segments} segments");
+    let without = disk.copy();
+    without.remove(&file(2)).unwrap();
+    assert_eq!(repaired(&without.copy(), &disk), whole);
+    let found = repaired(&without, &with_replaced_entries(2));
+    assert!(matches!(found, Err(log::RepairError::Lacking { .. })), "{found:?}");
+}

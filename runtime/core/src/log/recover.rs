@@ -352,7 +352,7 @@ impl State {
 }
 
 /// Whether a valid record after `bad` proves that the part at `bad` was safe.
-fn proven<F: File>(scan: &mut Scan<F>, bad: u64) -> Result<bool, DiskError> {
+pub(super) fn proven<F: File>(scan: &mut Scan<F>, bad: u64) -> Result<bool, DiskError> {
     let mut candidates = 0;
     while scan.fill(1)? {
         // Enough for `peek_batch`, unless the file ends.

@@ -1,10 +1,11 @@
-//! `synod log show|tail|export|import|verify`. The log is read from the node if it runs, otherwise from the data
+//! `synod log show|tail|export|import|verify|repair`. The log is read from the node if it runs, otherwise from the data
 //! folder.
 
 mod entries;
 mod events;
 mod export;
 mod import;
+mod repair;
 mod show;
 mod source;
 mod tail;
@@ -15,7 +16,7 @@ use clap::Subcommand;
 pub use source::{Source, chunks, past, path};
 use synod_cli::{Failure, Global, Verdict};
 
-/// Show, follow, export, import and verify a space's log
+/// Show, follow, export, import, verify and repair a space's log
 #[derive(Debug, Subcommand)]
 pub(crate) enum Log {
     Show(show::Show),
@@ -23,6 +24,7 @@ pub(crate) enum Log {
     Export(export::Export),
     Import(import::Import),
     Verify(verify::Verify),
+    Repair(repair::Repair),
 }
 
 impl Log {
@@ -33,6 +35,7 @@ impl Log {
             Self::Export(export) => export.run(global).await,
             Self::Import(import) => import.run(global).await,
             Self::Verify(verify) => verify.run(global),
+            Self::Repair(repair) => repair.run(global),
         }
     }
 }

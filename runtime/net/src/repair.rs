@@ -1,0 +1,78 @@
+//! Repair of a space's damaged log with the log of another member, without a running node.
+
+use crate::verify::{VerifyError, verify_log};
+use std::path::{Path, PathBuf};
+use std::{fs, io};
+use synod_core::log::{self, OpenError, Repaired};
+use synod_space::SyncedEnd;
+use synod_store::FsDisk;
+use synod_store::files::{HAS_SYNCED, SYNCED};
+use synod_store::folder::{Folder, FolderError, check_format_of, exchange, sync};
+
+/// The folder in a space's that has the new log until that is verified, and the damaged one afterwards.
+const BESIDE: &str = "log.replaced";
+
+/// Why a log was not repaired. It is as it was.
+#[derive(Debug, thiserror::Error)]
+pub enum RepairError {
+    /// A folder cannot be used.
+    #[error(transparent)]
+    Folder(#[from] FolderError),
+    /// The other member's log cannot be opened.
+    #[error("{}: {}; name the folder of the space on a member whose log is whole", .0.display(), .1)]
+    Other(PathBuf, OpenError),
+    /// The logs do not make a whole one.
+    #[error(transparent)]
+    Log(#[from] log::RepairError),
+    /// The end of the log is gone.
+    #[error("the log has lost its end, and no other log tells how far it had come")]
+    EndLost,
+    /// The new log is not valid.
+    #[error("the log would not be whole: {0}")]
+    Invalid(#[from] VerifyError),
+    /// The folder for the new log exists.
+    #[error("{} is left of an earlier repair: remove it", .0.display())]
+    Exists(PathBuf),
+}
+
+/// Repairs the log of a space with that in `other`, the folder of the space on another member. Returns where the damaged
+/// log is kept.
+pub fn repair(
+    data: &Folder,
+    space: &str,
+    other: &Path,
+) -> Result<(Repaired, PathBuf), RepairError> {
+    let (folder, id) = data.existing_space(space)?;
+    check_format_of(other)?;
+    let (_, _, reader) = log::inspect(&FsDisk::new(other), Path::new("log"), Some(id))
+        .map_err(|e| RepairError::Other(other.to_owned(), e))?;
+    let beside = folder.join(BESIDE);
+    if beside.exists() {
+        return Err(RepairError::Exists(beside));
+    }
+    let write = || {
+        let dirs = (Path::new("log"), Path::new(BESIDE));
+        let repaired = log::repair(&FsDisk::new(&folder), dirs, id, &reader)?;
+        if SyncedEnd::read(&folder).is_after(&repaired.end) {
+            return Err(RepairError::EndLost);
+        }
+        verify_log(&folder, Path::new(BESIDE), &SyncedEnd::default())?;
+        // The mark names a place in the damaged log.
+        remove(&folder.join(HAS_SYNCED))?;
+        remove(&folder.join(SYNCED))?;
+        sync(&folder)?;
+        exchange(&beside, &folder.join("log"))?;
+        Ok(repaired)
+    };
+    // What cannot be removed is named at the next attempt.
+    let repaired = write().inspect_err(|_| drop(fs::remove_dir_all(&beside)))?;
+    sync(&folder)?;
+    Ok((repaired, beside))
+}
+
+fn remove(file: &Path) -> Result<(), FolderError> {
+    match fs::remove_file(file) {
+        Err(e) if e.kind() != io::ErrorKind::NotFound => Err(FolderError::Io(file.to_owned(), e)),
+        _ => Ok(()),
+    }
+}
