@@ -7,7 +7,7 @@ const FOLLOWER: &str = r#"
 :- use_module(library(synod)).
 :- replicated(there/2).
 on(start) :- group_join(chat, "tcp://program:1").
-on(group(chat, joined(Node, Address))) :- assertz(there(Node, Address)).
+on(group(chat, joined(Node, Address))) :- assertz(there(Node, Address)), group_join(chat, "tcp://program:1").
 on(group(chat, left(Node, Address))) :- retract(there(Node, Address)).
 on(event(_, _, enough)) :- group_part(chat).
 on(event(_, _, regret)) :- group_join(never, ''), fail.

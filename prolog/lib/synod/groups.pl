@@ -24,7 +24,7 @@ group_join(Name, Address) :-
 
 %% group_part(+Name) is det.
 %
-% Ends the node's membership of a group, after the commit, and with it further triggers of all its agents.
+% Ends the node's membership of a group, after the commit, and the triggers of all its agents, except those that wait already.
 %
 % ```
 % on(start) :- group_join(chat, '').

@@ -24,19 +24,18 @@ impl Agents {
         drop(self.context.capabilities.set(capabilities));
     }
 
-    /// Returns a function that has `on/1` of an agent called with a term, at most once. It returns false when the agent
-    /// has ended, stood by or begun anew since.
-    pub fn triggers(&self, agent: &str) -> impl Fn(&Term) -> bool + Send + Sync + use<> {
-        let (context, name) = (Arc::downgrade(&self.context), agent.to_owned());
-        let asked = self.context.agent(agent).map(|it| (it.mailbox.restarts(), it.mailbox));
-        move |term| {
-            let agent = context.upgrade().and_then(|context| context.agent(&name));
-            let (Some(agent), Some((restarts, mailbox))) = (agent, &asked) else { return false };
-            let put = |term| mailbox.put_asked(*restarts, Trigger::Capability { term });
-            agent.status.is_alive()
-                && Arc::ptr_eq(&agent.mailbox, mailbox)
-                && term.encode().ok().is_none_or(put)
-        }
+    /// Returns the number of an agent's run, which lasts until it ends, stands by or begins anew.
+    pub fn run_of(&self, agent: &str) -> Option<u64> {
+        Some(self.context.agent(agent)?.mailbox.run())
+    }
+
+    /// Has `on/1` of an agent called with a term, at most once. Returns false if that run of the agent is over.
+    pub fn trigger(&self, agent: &str, run: u64, term: &Term) -> bool {
+        let Some(agent) = self.context.agent(agent).filter(|it| it.status.is_alive()) else {
+            return false;
+        };
+        let put = |term| agent.mailbox.put_asked(run, Trigger::Capability { term });
+        term.encode().ok().is_none_or(put)
     }
 }
 

@@ -27,8 +27,18 @@ pub(crate) struct Mailbox {
 struct Queue {
     triggers: VecDeque<Trigger>,
     tally: Tally,
-    /// How often the agent has begun anew.
-    restarts: u64,
+    run: Run,
+}
+
+/// Tells the time from one start of an agent to its next from all others, also from those of other agents.
+#[derive(Debug)]
+struct Run(u64);
+
+impl Default for Run {
+    fn default() -> Self {
+        static NEXT: AtomicU64 = AtomicU64::new(0);
+        Self(NEXT.fetch_add(1, Ordering::Relaxed))
+    }
 }
 
 /// What is known of the waiting triggers without a look at each.
@@ -83,23 +93,23 @@ impl Mailbox {
         }
     }
 
-    /// Adds a trigger that the agent has asked for after so many restarts. Returns false if it has begun anew since.
-    pub(super) fn put_asked(&self, restarts: u64, trigger: Trigger) -> bool {
+    /// Adds a trigger that the agent has asked for in a run. Returns false if it has begun anew since.
+    pub(super) fn put_asked(&self, run: u64, trigger: Trigger) -> bool {
         let queue = self.lock();
-        let is_current = queue.restarts == restarts;
+        let is_current = queue.run.0 == run;
         if is_current {
             self.put_into(queue, trigger);
         }
         is_current
     }
 
-    pub(super) fn restarts(&self) -> u64 {
-        self.lock().restarts
+    pub(super) fn run(&self) -> u64 {
+        self.lock().run.0
     }
 
     /// Ends the triggers that the agent has asked for: it stands by, or begins anew.
     pub(super) fn restart(&self) {
-        self.lock().restarts += 1;
+        self.lock().run = Run::default();
         self.remove(|it| {
             matches!(it, Trigger::Timer { .. } | Trigger::Live { .. } | Trigger::Capability { .. })
         });
@@ -254,12 +264,12 @@ mod tests {
     #[test]
     fn what_was_asked_for_before_a_restart_does_not_come_after_it() {
         let (mailbox, trigger) = (Mailbox::default(), || Trigger::Capability { term: vec![1] });
-        let before = mailbox.restarts();
+        let before = mailbox.run();
         assert!(mailbox.put_asked(before, trigger()));
         mailbox.restart();
         assert!(!mailbox.put_asked(before, trigger()));
         assert!(mailbox.is_empty());
-        assert!(mailbox.put_asked(mailbox.restarts(), trigger()));
+        assert!(mailbox.put_asked(mailbox.run(), trigger()));
     }
 
     #[test]

@@ -151,15 +151,15 @@ pub trait Host: Send + Sync {
         prepare: PrepareSpace,
     ) -> BoxFuture<'static, Result<Members, ErrorBody>>;
 
-    /// Returns the way to the handlers of an agent that runs.
-    fn triggers(&self, agent: &str) -> Result<Triggers, ErrorBody>;
+    /// Returns the number of an agent's run, which lasts until it ends, stands by or begins anew.
+    fn run_of(&self, agent: &str) -> Option<u64>;
+
+    /// Has `on/1` of an agent called with a term, at most once. Returns false if that run of the agent is over.
+    fn trigger(&self, agent: &str, run: u64, term: &Term) -> bool;
 
     /// Has an agent solve a goal. It waits after each `chunk` of answers.
     fn solve(&self, request: GoalRequest, chunk: u32) -> BoxFuture<'static, SolveResult>;
 }
-
-/// Has `on/1` of an agent called with a term, at most once. Returns false when the agent has ended, stood by or begun anew.
-pub type Triggers = Box<dyn Fn(&Term) -> bool + Send + Sync>;
 
 /// Writes a space's log, and this node's membership in it, to an empty folder. Blocks.
 pub type PrepareSpace = Box<dyn FnOnce(&Path, SoleMember) -> Result<(), ErrorBody> + Send>;

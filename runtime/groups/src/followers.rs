@@ -4,24 +4,37 @@ use std::collections::BTreeMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use tokio::task::AbortHandle;
 
-/// The tasks that tell agents of groups, by group and agent.
+/// Tasks by group and agent, each with the run of the agent that it is for.
+type Tasks = BTreeMap<(String, String), (u64, AbortHandle)>;
+
+/// The tasks that tell agents of groups.
 #[derive(Debug, Default)]
-pub(crate) struct Followers(Mutex<BTreeMap<(String, String), AbortHandle>>);
+pub(crate) struct Followers(Mutex<Tasks>);
 
 impl Followers {
-    pub(crate) fn add(&self, group: String, agent: String, task: AbortHandle) {
-        let mut all = self.lock();
-        all.retain(|_, task| !task.is_finished());
-        if let Some(earlier) = all.insert((group, agent), task) {
+    /// Starts a task, unless this run of the agent has one: it would be told of all members again.
+    pub(crate) fn add(
+        &self,
+        group: String,
+        agent: String,
+        run: u64,
+        task: impl Future<Output = ()> + Send + 'static,
+    ) {
+        let (mut all, key) = (self.lock(), (group, agent));
+        all.retain(|_, (_, task)| !task.is_finished());
+        if all.get(&key).is_none_or(|(of, _)| *of != run)
+            && let Some((_, earlier)) = all.insert(key, (run, tokio::spawn(task).abort_handle()))
+        {
             earlier.abort();
         }
     }
 
     pub(crate) fn end(&self, group: &str) {
-        self.lock().extract_if(.., |(of, _), _| of == group).for_each(|(_, task)| task.abort());
+        let mut all = self.lock();
+        all.extract_if(.., |(of, _), _| of == group).for_each(|(_, (_, task))| task.abort());
     }
 
-    fn lock(&self) -> MutexGuard<'_, BTreeMap<(String, String), AbortHandle>> {
+    fn lock(&self) -> MutexGuard<'_, Tasks> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

@@ -5,7 +5,7 @@ use crate::table::Member;
 use crate::watcher::{Change, Watcher};
 use std::sync::Arc;
 use synod_api::{ErrorBody, error};
-use synod_capability::{Call, Host, Triggers, text_of};
+use synod_capability::{Call, Host, text_of};
 use synod_core::term::Term;
 
 pub(crate) const PREDICATES: &[&str] = &["group_join", "group_part", "group_members"];
@@ -24,10 +24,11 @@ pub(crate) async fn solve(
     match (name, args.as_slice()) {
         ("group_join", &[group, address]) => {
             groups.join(group, address).await.map_err(in_goal)?;
-            let watcher = Watcher::new(Arc::clone(&groups), group.to_owned());
-            let task =
-                tokio::spawn(tell(watcher, Arc::clone(&groups), host.triggers(&call.agent)?));
-            groups.followers.add(group.to_owned(), call.agent.clone(), task.abort_handle());
+            if let Some(run) = host.run_of(&call.agent) {
+                let watcher = Watcher::new(Arc::clone(&groups), group.to_owned());
+                let task = tell(watcher, Arc::clone(&groups), host, (call.agent.clone(), run));
+                groups.followers.add(group.to_owned(), call.agent.clone(), run, task);
+            }
         }
         ("group_part", &[group]) => match groups.part(group).await {
             Err(why) if why.code != "not_found" => return Err(in_goal(why)),
@@ -46,7 +47,12 @@ pub(crate) async fn solve(
 }
 
 /// Tells an agent of the other members of a group, for as long as it runs.
-async fn tell(mut watcher: Watcher, groups: Arc<Groups>, triggers: Triggers) {
+async fn tell(
+    mut watcher: Watcher,
+    groups: Arc<Groups>,
+    host: Arc<dyn Host>,
+    (agent, run): (String, u64),
+) {
     while let Some(changes) = watcher.next().await {
         for change in changes {
             let (name, member) = match change {
@@ -55,7 +61,7 @@ async fn tell(mut watcher: Watcher, groups: Arc<Groups>, triggers: Triggers) {
             };
             let trigger =
                 Term::structure("group", [Term::atom(&*member.group), term_of(name, &member)]);
-            if groups.me() != Some(member.peer) && !triggers(&trigger) {
+            if groups.me() != Some(member.peer) && !host.trigger(&agent, run, &trigger) {
                 return;
             }
         }

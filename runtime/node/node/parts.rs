@@ -7,7 +7,7 @@ use std::path::Path;
 use std::sync::{Arc, Weak};
 use synod_agents::{Capabilities, Solving, TermGoal};
 use synod_api::{ErrorBody, GoalRequest, Members, MonitorInfo, Solved, error};
-use synod_capability::{Call, Host, Part, PrepareSpace, SolveResult, SolvedGoal, Triggers};
+use synod_capability::{Call, Host, Part, PrepareSpace, SolveResult, SolvedGoal};
 use synod_core::term::Term;
 use synod_net::Net;
 use synod_space::Space;
@@ -104,8 +104,12 @@ impl Host for Handle {
         Box::pin(async move { node?.add_prepared_space(&name, prepare).await })
     }
 
-    fn triggers(&self, agent: &str) -> Result<Triggers, ErrorBody> {
-        Ok(Box::new(self.node()?.0.agents.triggers(agent)))
+    fn run_of(&self, agent: &str) -> Option<u64> {
+        self.node().ok()?.0.agents.run_of(agent)
+    }
+
+    fn trigger(&self, agent: &str, run: u64, term: &Term) -> bool {
+        self.node().is_ok_and(|node| node.0.agents.trigger(agent, run, term))
     }
 
     fn solve(&self, request: GoalRequest, chunk: u32) -> BoxFuture<'static, SolveResult> {
