@@ -99,3 +99,19 @@ fn the_same_facts_in_another_order_are_named() {
     }
     node.down();
 }
+
+#[test]
+fn a_second_agent_with_the_same_program_is_a_warning() {
+    let world = World::new();
+    let text = program(100, "true");
+    let node = world.up_with("orders", &text);
+    for (name, text, is_named) in [("copy", text, true), ("other", program(10, "true"), false)] {
+        let ran = world.run(["run", "--detach", &world.program(&format!("{name}.pl"), &text)]);
+        assert_eq!(
+            (ran.code, ran.stderr.contains("orders has the same program")),
+            (0, is_named),
+            "{ran:?}"
+        );
+    }
+    node.down();
+}

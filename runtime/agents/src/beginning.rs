@@ -1,12 +1,13 @@
 //! Where in the log a new agent begins.
 
 use super::context::Context;
+use super::definition::Definition;
 use super::program::{LoadError, Loaded, warning};
 use synod_api::clock::unix_micros;
-use synod_api::{ErrorBody, Problem, RunRequest, error};
+use synod_api::{ErrorBody, Problem, REBUILD_SUFFIX, RunRequest, error};
 use synod_core::apply::Outcome;
 use synod_core::command::{Command, Origin, Record, Rewind, Transaction};
-use synod_core::kb::Position;
+use synod_core::kb::{Indicator, Position};
 use synod_net::HISTORY_SINCE;
 use synod_space::{Ended, Space};
 use synod_store::past::{At, PastError};
@@ -61,8 +62,7 @@ pub(super) async fn check_own_facts(
     agent: &str,
     loaded: &Loaded,
 ) -> Result<(), LoadError> {
-    let mut written: Vec<_> = loaded.declared.iter().map(|it| it.predicate.clone()).collect();
-    written.retain(|of| loaded.written.contains(&format!("{}/{}", of.name, of.arity)));
+    let mut written = written_facts(loaded);
     let instances = format!("{agent}@");
     let look = space.read_state(move |state| {
         written.retain(|of| state.kb().predicate(of).is_some_and(|facts| !facts.is_empty()));
@@ -77,6 +77,36 @@ pub(super) async fn check_own_facts(
         "it writes {predicate}, which has facts and which {other} declares, so past events could count twice: give \
          the predicate another name, or make its facts anew by `synod rebuild {other} FILE`"
     )))
+}
+
+/// Returns a warning if a new agent has the program of another one that runs, and so writes all that one does again.
+pub(super) async fn warning_of_twin(
+    space: &Space,
+    definition: &Definition,
+    loaded: &Loaded,
+) -> Option<Problem> {
+    let predicate = written_facts(loaded).into_iter().next()?;
+    let (own, program) = (definition.name.clone(), loaded.program);
+    let look = space.read_state(move |state| {
+        let is_own = |name: &str| name.split('@').next() == Some(&own);
+        let is_new =
+            !own.ends_with(REBUILD_SUFFIX) && !state.agents().keys().any(|name| is_own(name));
+        let mut others = state.agents().iter().filter(|(name, _)| !name.ends_with(REBUILD_SUFFIX));
+        let twin = others.find(|(_, other)| other.program == program && other.holder.is_some());
+        twin.filter(|_| is_new).map(|(name, _)| name.clone())
+    });
+    let other = look.await??;
+    let text = format!(
+        "the agent {other} has the same program: both handle each event, and write {predicate}. If this one is to \
+         replace it, stop both, and run it with --agent {other}"
+    );
+    Some(warning(&definition.program.display().to_string(), text))
+}
+
+/// The replicated predicates that a program writes.
+fn written_facts(loaded: &Loaded) -> Vec<Indicator> {
+    let declared = loaded.declared.iter().map(|it| it.predicate.clone());
+    declared.filter(|of| loaded.written.contains(&format!("{}/{}", of.name, of.arity))).collect()
 }
 
 /// Returns the members of a space that run an earlier release, which would refuse commands of this version of the

@@ -38,6 +38,7 @@ impl Agents {
         name: &str,
         which: &LettersRequest,
     ) -> Result<Vec<RetriedLetter>, ErrorBody> {
+        self.wait_for_start(name).await?;
         let agent = self.agent(name)?;
         let (_, letters) = self.letters_of(&agent).await?;
         let chosen = choose(name, letters, which)?;

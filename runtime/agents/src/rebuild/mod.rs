@@ -209,7 +209,7 @@ impl Agents {
     }
 
     /// Waits while an agent or its rebuild is being started, as both are with their node.
-    async fn wait_for_start(&self, name: &str) -> Result<(), ErrorBody> {
+    pub(crate) async fn wait_for_start(&self, name: &str) -> Result<(), ErrorBody> {
         let (rebuild, end) = (format!("{name}{REBUILD_SUFFIX}"), Instant::now() + START_TIMEOUT);
         while let Some(late) = [name, &rebuild].into_iter().find(|name| self.is_starting(name)) {
             if self.context.is_stopping() {

@@ -61,6 +61,7 @@ impl Agents {
         let is_autostart = self.has_autostart(&definition.name);
         let mut refused: Option<(u64, LoadError)> = None;
         let was_mended = loaded.letters && has_other_program(space, &agent, loaded.program).await;
+        let twin = beginning::warning_of_twin(space, definition, &loaded).await;
         let (epoch, cursor, is_standby) = loop {
             let epoch = match self.holder_for(space, &agent, &loaded, wish).await? {
                 Holder::Node { node, .. } => {
@@ -94,7 +95,7 @@ impl Agents {
         if !is_standby || is_requested {
             shared_program.set(loaded.program).await;
         }
-        let warnings = loaded.warnings.clone();
+        let warnings = loaded.warnings.iter().cloned().chain(twin).collect();
         let (cursor, seq) = match begins_at {
             Some(to) if !is_standby => {
                 beginning::rewind(space, &agent, epoch, (cursor, to)).await?;
