@@ -306,9 +306,22 @@ fn is_single_host(group: IpAddr) -> bool {
     matches!(group, IpAddr::V6(ip) if ip.octets()[1] & 0xf <= 1)
 }
 
-/// Parses one group, or a range such as `230.5.5.0/24`.
+/// Parses one group, or a range such as `230.5.5.0/24` or `230.5.5.1-230.5.5.9`.
 pub fn groups_of(text: &str) -> Result<Vec<IpAddr>, GroupsError> {
     let wrong = || GroupsError::Range(text.into());
+    if text.contains('-') {
+        let GroupRange { first, last } = text.parse().map_err(|_| wrong())?;
+        if first.is_ipv6() != last.is_ipv6() || first > last {
+            return Err(wrong());
+        }
+        let all = std::iter::successors(Some(first), |group| next_address(*group));
+        let all: Vec<_> = all.take_while(|group| *group <= last).take(MAX_GROUPS + 1).collect();
+        return if all.len() > MAX_GROUPS {
+            Err(GroupsError::TooWide(text.into()))
+        } else {
+            Ok(all)
+        };
+    }
     let (first, bits) =
         text.split_once('/').map_or((text, None), |(first, bits)| (first, Some(bits)));
     let first: IpAddr = first.parse().map_err(|_| wrong())?;
@@ -394,6 +407,8 @@ mod tests {
         assert_eq!(of("239.0.0.2"), Ok(vec![IpAddr::from([239, 0, 0, 2])]));
         let uftp = of("230.5.5.0/24").unwrap();
         assert_eq!((uftp.len(), uftp[255]), (256, IpAddr::from([230, 5, 5, 255])));
+        assert_eq!(of("230.5.5.0-230.5.5.255").as_ref(), Ok(&uftp));
+        assert!(of("230.5.5.9-230.5.5.0").is_err() && of("230.0.0.0-231.0.0.0").is_err());
         assert_eq!(of("230.5.5.9/24"), Ok(uftp));
         assert!(of("224.0.0.0/4").unwrap_err().starts_with("224.0.0.0/4 has too many groups"));
         let ipv6 = of("ff05::5/120").unwrap();
