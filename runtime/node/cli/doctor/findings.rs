@@ -329,7 +329,7 @@ pub(super) fn peer(peer: &KnownPeer, reached: Result<(), String>) -> Finding {
             let state = if peer.wanted { BAD } else { WARN };
             let id = peer.peer.as_deref().or(address).unwrap_or_default();
             let how = mend(format!(
-                "is it running, and may this machine connect to it? synod peer rm {id} forgets it"
+                "is it running, and may this machine connect to it? If it is gone for good: synod peer rm {id}"
             ));
             Finding::new(&what, state, format!("not reachable: {}", briefly(why)), how)
         }

@@ -196,6 +196,8 @@ impl LineArgs {
         progress.clear();
         match out.is_json() {
             true => out.json(&json!({"events": events, "index": index}))?,
+            // The space does not tell whether the first of them were committed by this command or by the earlier one.
+            false if is_behind => out.line(format_args!("all lines are committed, each once"))?,
             false => out.line(format_args!("{events} events committed, up to index {index}"))?,
         }
         if let Some(warning) = doubtful(&client, &info.name, &first.to_string(), &[]).await {

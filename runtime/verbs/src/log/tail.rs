@@ -5,7 +5,7 @@ use super::show::print;
 use super::source::{FilterArgs, path};
 use clap::Args;
 use synod_api::LogEntry;
-use synod_cli::{Events, Failure, Global, Signals, Verdict};
+use synod_cli::{Events, Failure, Global, Signals, Verdict, say};
 use synod_store::past::Span;
 
 /// Print commands as they come, until Ctrl-C
@@ -29,6 +29,15 @@ impl Tail {
         let span = Span { from: self.from, ..Span::default() };
         let filter = self.filter.filter();
         let space = self.space.for_agent(&client, filter.agent.as_deref()).await?;
+        if let Some(from) = self.from {
+            let last = space.find(&client).await?.index;
+            if from > last + 1 {
+                say(format_args!(
+                    "synod: the log ends at index {last} here, so nothing comes before it has reached {from}; after a restore, \
+                     later indexes are those of other commands"
+                ));
+            }
+        }
         let path = path(&space, &span, &filter, true);
         let mut out = global.out();
         let follow = async {
