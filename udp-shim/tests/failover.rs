@@ -5,11 +5,8 @@ mod common;
 #[path = "../../tests/support/mod.rs"]
 mod support;
 
-use common::TIMEOUT;
 use common::host::{CABLE, GROUP, NIC, bound, ip, next_batch, spec};
-use rustix::event::{PollFd, PollFlags, poll};
 use std::net::{Ipv4Addr, UdpSocket};
-use std::time::{Duration, Instant};
 use synod_udp_shim::network::{Capture, Mode, Network, NetworkSpec};
 use synod_udp_shim::tunnel::Groups;
 
@@ -40,13 +37,18 @@ fn send(socket: &UdpSocket, by: Ipv4Addr, port: u16, bytes: &[u8]) {
 }
 
 #[test]
-fn who_changes_to_another_card_is_heard_again() {
-    after_sending("who_changes_to_another_card_is_heard_again", 20_005, |_, capture, socket| {
-        let (started, interval) = (Instant::now(), Duration::from_millis(100).try_into().unwrap());
-        while poll(&mut [PollFd::new(capture, PollFlags::IN)], Some(&interval)).unwrap() == 0 {
-            assert!(started.elapsed() < TIMEOUT, "nothing is captured");
-            send(socket, OTHER, 20_005, b"after");
-        }
+fn the_same_port_is_heard_on_every_card() {
+    after_sending("the_same_port_is_heard_on_every_card", 20_005, |_, capture, socket| {
+        send(socket, OTHER, 20_005, b"other");
+        assert_eq!(next_batch(capture)[0].0, b"other");
+    });
+}
+
+#[test]
+fn a_program_for_discovery_is_heard_on_one_card() {
+    after_sending("a_program_for_discovery_is_heard_on_one_card", 5353, |_, capture, socket| {
+        send(socket, OTHER, 5353, b"other");
+        send(socket, NIC, 5353, b"after");
         assert_eq!(next_batch(capture)[0].0, b"after");
     });
 }

@@ -9,10 +9,10 @@
 //!   interface's MTU.
 //! - What carries Synod's marks was delivered for other hosts. It is not copied, and does not leave the host either.
 //!   The same holds for what stand-ins of other nodes send, which goes by `lo`.
-//! - Some programs, such as those that use mDNS, send to a group by every interface, and name the address of that
-//!   interface in the datagram. Who uses the interface that the tunnel delivers on is therefore not copied elsewhere, as
-//!   hosts on one segment hear one of these datagrams only. Who does not use it is copied, whatever interface that is.
-//!   So is who has stopped using it, as after a failover.
+//! - Programs for discovery, such as those that use mDNS, send to a group by every interface, and name the address of that
+//!   interface in the datagram. One that uses the interface that the tunnel delivers on is therefore not copied elsewhere, as
+//!   hosts on one segment hear one of these datagrams only. At other ports all is copied: rules cannot tell one program
+//!   on two interfaces from two programs with the same port.
 //! - What leaves by the device of a private network is for its members alone, and is left as it is.
 //! - What has a time-to-live of 0 stays on this host by itself, and is not copied.
 //! - Unicast replies of applications here to other hosts' sources are captured too, if no network carries them: because
@@ -81,11 +81,8 @@ const MAX_RANGE: usize = 256;
 /// What counts of a larger range: not the ports of the system's services, nor those that the kernel assigns.
 const REGISTERED: (u16, u16) = (1024, 32_767);
 
-/// The ports of SSDP, WS-Discovery, mDNS and LLMNR. Their programs are silent for long, and answer on single interfaces,
-/// without having left the others.
+/// The ports of SSDP, WS-Discovery, mDNS and LLMNR.
 const DISCOVERY: &str = "{ 1900, 3702, 5353, 5355 }";
-/// After how long any other sender counts as having left the interface that the tunnel delivers on.
-const LEFT_AFTER: &str = "2s";
 
 /// Interfaces of one chain; the kernel allows 256.
 const MAX_DEVICES: usize = 128;
@@ -261,7 +258,6 @@ fn mirror_chain(ip: &str, others: &str, to: &str, lo: &str) -> String {
          oifname \"{DEVICE_PREFIX}*\" accept\n\
          {others}\
          {to} oifname @segment udp dport {DISCOVERY} update @at_segment {{ {sender} }}\n\
-         {to} oifname @segment udp dport != {DISCOVERY} update @at_segment {{ {sender} timeout {LEFT_AFTER} }}\n\
          {to} oifname != @segment {sender} @at_segment {stays} accept\n\
          {to} add @speakers {{ udp sport }} {copy} dup to {lo} device \"lo\" \
          {stays}\n}}\n"
@@ -376,9 +372,6 @@ mod tests {
              ip daddr { 230.5.5.0-230.5.5.255, 239.0.0.2 } udp dport { 1044, 20005-20006 } \
              oifname @segment udp dport { 1900, 3702, 5353, 5355 } update @at_segment { ip daddr . udp dport . udp sport }\n\
              ip daddr { 230.5.5.0-230.5.5.255, 239.0.0.2 } udp dport { 1044, 20005-20006 } \
-             oifname @segment udp dport != { 1900, 3702, 5353, 5355 } \
-             update @at_segment { ip daddr . udp dport . udp sport timeout 2s }\n\
-             ip daddr { 230.5.5.0-230.5.5.255, 239.0.0.2 } udp dport { 1044, 20005-20006 } \
              oifname != @segment ip daddr . udp dport . udp sport @at_segment \
              meta mark set meta mark and 0xffff or 0x53590000 accept\n\
              ip daddr { 230.5.5.0-230.5.5.255, 239.0.0.2 } udp dport { 1044, 20005-20006 } \
@@ -427,9 +420,6 @@ mod tests {
              ip6 hoplimit 0 accept\n\
              ip6 daddr { ff02::fb } udp dport { 1044, 20005-20006 } \
              oifname @segment udp dport { 1900, 3702, 5353, 5355 } update @at_segment { ip6 daddr . udp dport . udp sport }\n\
-             ip6 daddr { ff02::fb } udp dport { 1044, 20005-20006 } \
-             oifname @segment udp dport != { 1900, 3702, 5353, 5355 } \
-             update @at_segment { ip6 daddr . udp dport . udp sport timeout 2s }\n\
              ip6 daddr { ff02::fb } udp dport { 1044, 20005-20006 } \
              oifname != @segment ip6 daddr . udp dport . udp sport @at_segment \
              meta mark set meta mark and 0xffff or 0x53590000 accept\n\
