@@ -276,9 +276,11 @@ impl Node {
         }
         if let Some(peer) = peer.filter(|it| !self.swarm.is_connected(it) && !self.is_dialing(*it))
         {
-            // That one address has failed says nothing of the others.
-            let has_others = |(other, dial): &mut (PeerId, Dial)| {
-                was_single && *other == peer && matches!(dial, Dial::Peer(..))
+            // That some addresses have failed says nothing of others, such as the one that a user has given.
+            let has_others = |(other, dial): &mut (PeerId, Dial)| match dial {
+                Dial::Peer(..) => was_single && *other == peer,
+                Dial::Address(..) => *other == peer,
+                Dial::Target(_) => false,
             };
             for (_, dial) in self.waiting.extract_if(.., has_others).collect::<Vec<_>>() {
                 self.retry(peer, dial);
