@@ -2,10 +2,13 @@
 
 mod broken;
 mod ending;
+mod socket;
+mod steps;
 
 use crate::support::{installed, skip};
 use crate::world::{Node, TIMEOUT, World, wait_for};
 use serde_json::{Value, json};
+use socket::Socket;
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::TcpStream;
 use std::process::{Command, Stdio};
@@ -497,62 +500,6 @@ fn clients_of_pengines_call_what_is_exported() {
     assert_eq!(ask(&admin, goal("secret(X)"))["data"], json!([{"X": 42}]));
     let read = door.token(&["--role", "read"]);
     assert_eq!(door.ask(&read, "POST /pengine/create", &goal("account(X, B)")).0, 403);
-}
-
-/// A client's end of a WebSocket (RFC 6455), for short messages.
-struct Socket(BufReader<TcpStream>);
-
-impl Socket {
-    fn open(door: &Door, token: &str) -> Self {
-        let mut socket = TcpStream::connect(&door.at).unwrap();
-        socket.set_read_timeout(Some(TIMEOUT)).unwrap();
-        let head = format!(
-            "GET /v1/live HTTP/1.1\r\nHost: {}\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n\
-             Sec-WebSocket-Version: 13\r\nSec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==\r\n\
-             Sec-WebSocket-Protocol: synod, synod-token.{token}\r\n\r\n",
-            door.at
-        );
-        socket.write_all(head.as_bytes()).unwrap();
-        let mut socket = BufReader::new(socket);
-        let mut line = String::new();
-        socket.read_line(&mut line).unwrap();
-        assert!(line.starts_with("HTTP/1.1 101"), "{line}");
-        while line != "\r\n" {
-            line.clear();
-            socket.read_line(&mut line).unwrap();
-        }
-        Self(socket)
-    }
-
-    fn send(&mut self, message: &Value) {
-        let text = message.to_string().into_bytes();
-        assert!(text.len() < 126, "a longer one has another head");
-        // The mask changes nothing.
-        let mut frame = vec![0x81, 0x80 | text.len() as u8, 0, 0, 0, 0];
-        frame.extend(text);
-        self.0.get_mut().write_all(&frame).unwrap();
-    }
-
-    /// Returns the next message that is no ping.
-    fn next(&mut self) -> Value {
-        loop {
-            let mut head = [0; 2];
-            self.0.read_exact(&mut head).unwrap();
-            let len = match head[1] {
-                126 => {
-                    let mut len = [0; 2];
-                    self.0.read_exact(&mut len).unwrap();
-                    usize::from(u16::from_be_bytes(len))
-                }
-                len => usize::from(len),
-            };
-            let mut text = vec![0; len];
-            self.0.read_exact(&mut text).unwrap();
-            if head[0] == 0x81 {
-                return serde_json::from_slice(&text).unwrap();
-            }
-        }
-    }
 }
 
 #[test]

@@ -29,6 +29,8 @@ const IN_BODY: &[&str] = &["/v1/abort", "/v1/broadcast", "/v1/facts", "/v1/sessi
 const NUMBERS: &[&str] = &["/v1/abort", "/v1/outcome/*", "/v1/session"];
 /// Requests with `space` and `agent` in the body.
 const GOALS: &[&str] = &["/v1/live", "/v1/query", "/v1/transact"];
+/// The request for a further answer of a goal with a `step`.
+const MORE: &str = "/v1/goals/*/more";
 /// Requests about an agent. The node looks whether it is in the token's space. They tell of facts and events that the agent
 /// does not export, so they are not for a token that is kept to it.
 const OF_AGENT: &[&str] = &[
@@ -69,6 +71,12 @@ pub(crate) async fn confine(request: Request, token: &Token) -> Result<Request, 
             }
             Ok(Request::from_parts(parts, body))
         }
+        Method::POST if matches(MORE, &path) => {
+            let (mut parts, body) = request.into_parts();
+            let own = path.replacen("/goals/", &format!("/goals/{}", own_step(token, "")), 1);
+            parts.uri = own.parse().map_err(|_| error("bad_request", "the address is none"))?;
+            Ok(Request::from_parts(parts, body))
+        }
         Method::POST if is_goal || is_free && is_one_of(IN_BODY) => {
             let (mut parts, body) = request.into_parts();
             let asked = JsonBody::from_request(Request::new(body), &()).await;
@@ -91,6 +99,9 @@ pub(crate) async fn confine(request: Request, token: &Token) -> Result<Request, 
                     }
                 }
             }
+            if let Some(Value::String(step)) = asked.get_mut("step") {
+                *step = own_step(token, step);
+            }
             parts.headers.remove(header::CONTENT_LENGTH);
             Ok(Request::from_parts(parts, Body::from(Value::Object(asked).to_string())))
         }
@@ -110,6 +121,11 @@ pub(crate) async fn confine(request: Request, token: &Token) -> Result<Request, 
             Err(ApiError::new("forbidden", text))
         }
     }
+}
+
+/// Returns the node's name for a goal of the token, which can so go on with no other's.
+fn own_step(token: &Token, name: &str) -> String {
+    format!("{}-{name}", token.id)
 }
 
 /// Returns an address whose query names this space.

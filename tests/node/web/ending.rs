@@ -6,7 +6,7 @@ use std::io::{BufRead, BufReader, Read, Write};
 use std::net::TcpStream;
 
 /// Sends the head of a request with these further lines.
-fn begin(door: &Door, token: &str, request: &str, lines: &str) -> BufReader<TcpStream> {
+pub(super) fn begin(door: &Door, token: &str, request: &str, lines: &str) -> BufReader<TcpStream> {
     let mut stream = TcpStream::connect(&door.at).unwrap();
     stream.set_read_timeout(Some(TIMEOUT)).unwrap();
     let head = format!(
@@ -17,13 +17,13 @@ fn begin(door: &Door, token: &str, request: &str, lines: &str) -> BufReader<TcpS
     BufReader::new(stream)
 }
 
-fn expect_status(stream: &mut impl BufRead, status: u16) {
+pub(super) fn expect_status(stream: &mut impl BufRead, status: u16) {
     let mut line = String::new();
     stream.read_line(&mut line).unwrap();
     assert!(line.starts_with(&format!("HTTP/1.1 {status}")), "{line}");
 }
 
-fn rest(mut stream: impl Read) -> String {
+pub(super) fn rest(mut stream: impl Read) -> String {
     let mut bytes = Vec::new();
     stream.read_to_end(&mut bytes).unwrap();
     String::from_utf8_lossy(&bytes).into_owned()

@@ -1,0 +1,63 @@
+//! A client of the API's WebSocket.
+
+use super::Door;
+use crate::world::TIMEOUT;
+use serde_json::Value;
+use std::io::{BufRead, BufReader, Read, Write};
+use std::net::TcpStream;
+
+/// A client's end of a WebSocket (RFC 6455), for short messages.
+pub(super) struct Socket(pub(super) BufReader<TcpStream>);
+
+impl Socket {
+    pub(super) fn open(door: &Door, token: &str) -> Self {
+        let mut socket = TcpStream::connect(&door.at).unwrap();
+        socket.set_read_timeout(Some(TIMEOUT)).unwrap();
+        let head = format!(
+            "GET /v1/live HTTP/1.1\r\nHost: {}\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n\
+             Sec-WebSocket-Version: 13\r\nSec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==\r\n\
+             Sec-WebSocket-Protocol: synod, synod-token.{token}\r\n\r\n",
+            door.at
+        );
+        socket.write_all(head.as_bytes()).unwrap();
+        let mut socket = BufReader::new(socket);
+        let mut line = String::new();
+        socket.read_line(&mut line).unwrap();
+        assert!(line.starts_with("HTTP/1.1 101"), "{line}");
+        while line != "\r\n" {
+            line.clear();
+            socket.read_line(&mut line).unwrap();
+        }
+        Self(socket)
+    }
+
+    pub(super) fn send(&mut self, message: &Value) {
+        let text = message.to_string().into_bytes();
+        assert!(text.len() < 126, "a longer one has another head");
+        // The mask changes nothing.
+        let mut frame = vec![0x81, 0x80 | text.len() as u8, 0, 0, 0, 0];
+        frame.extend(text);
+        self.0.get_mut().write_all(&frame).unwrap();
+    }
+
+    /// Returns the next message that is no ping.
+    pub(super) fn next(&mut self) -> Value {
+        loop {
+            let mut head = [0; 2];
+            self.0.read_exact(&mut head).unwrap();
+            let len = match head[1] {
+                126 => {
+                    let mut len = [0; 2];
+                    self.0.read_exact(&mut len).unwrap();
+                    usize::from(u16::from_be_bytes(len))
+                }
+                len => usize::from(len),
+            };
+            let mut text = vec![0; len];
+            self.0.read_exact(&mut text).unwrap();
+            if head[0] == 0x81 {
+                return serde_json::from_slice(&text).unwrap();
+            }
+        }
+    }
+}
