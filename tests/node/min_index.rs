@@ -28,9 +28,19 @@ fn a_goal_waits_for_an_agent_that_works_or_starts_and_tells_of_one_that_is_pause
     node.wait_agent("a", |agent| agent["state"] == "paused");
     assert_eq!(ask(&node, "done(1)", last), json!([true, null]));
     assert_eq!(ask(&node, "done(0)", node.broadcast("work(0)")), json!([false, true]));
+    assert_eq!(ask(&node, "done(0)", 0), json!([false, true]));
     world.run_ok(["broadcast", "work(0)"]);
     let asked = world.run(["query", "done(1)"]);
     assert!(asked.code == 0 && asked.stderr.contains("has not handled"), "{asked:?}");
+    node.down();
+}
+
+#[test]
+fn a_transaction_of_the_command_line_follows_the_events_of_other_clients() {
+    let world = World::new();
+    let node = world.up_with("a", PROGRAM);
+    node.broadcast("work(2)");
+    world.run_ok(["transact", "retract(done(2))"]);
     node.down();
 }
 

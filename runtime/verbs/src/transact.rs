@@ -75,7 +75,8 @@ impl Transact {
             agent: self.agent,
             space: space.space.clone(),
             limit: None,
-            min_index: last_index.get(),
+            // It follows the handlers of events that were broadcast on other nodes, too.
+            min_index: last_index.get().max(info.index),
             as_of: None,
             once: Some(once),
             step: None,

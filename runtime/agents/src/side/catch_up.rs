@@ -22,6 +22,9 @@ pub(super) async fn wait(
     index: u64,
 ) -> (AgentHandle, bool) {
     let (mut agent, since) = (agent.clone(), Instant::now());
+    // An agent that does not go on is behind the events of others, too, and that costs no waiting.
+    let is_paused = agent.status.run_state().state == "paused";
+    let index = if is_paused { index.max(agent.space.feed().applied()) } else { index };
     if index > 0 && agent.status.is_running() {
         drop(timeout(SHORT_TIMEOUT, agent.status.wait_until_handled(index)).await);
     }
