@@ -3,7 +3,7 @@
 use crate::verify::{VerifyError, verify_log};
 use std::path::{Path, PathBuf};
 use std::{fs, io};
-use synod_core::log::{self, OpenError, Repaired};
+use synod_core::log::{self, OpenError};
 use synod_space::SyncedEnd;
 use synod_store::FsDisk;
 use synod_store::files::{HAS_SYNCED, SYNCED};
@@ -11,6 +11,17 @@ use synod_store::folder::{Folder, FolderError, check_format_of, exchange, sync};
 
 /// The folder in a space's that has the new log until that is verified, and the damaged one afterwards.
 const BESIDE: &str = "log.replaced";
+
+/// What a repair has done.
+#[derive(Debug)]
+pub struct Repaired {
+    /// The number of damaged parts.
+    pub parts: u64,
+    /// The index of the log's last command.
+    pub index: u64,
+    /// Where the damaged log is kept.
+    pub kept: PathBuf,
+}
 
 /// Why a log was not repaired. It is as it was.
 #[derive(Debug, thiserror::Error)]
@@ -35,13 +46,8 @@ pub enum RepairError {
     Exists(PathBuf),
 }
 
-/// Repairs the log of a space with that in `other`, the folder of the space on another member. Returns where the damaged
-/// log is kept.
-pub fn repair(
-    data: &Folder,
-    space: &str,
-    other: &Path,
-) -> Result<(Repaired, PathBuf), RepairError> {
+/// Repairs the log of a space with that in `other`, the folder of the space on another member.
+pub fn repair(data: &Folder, space: &str, other: &Path) -> Result<Repaired, RepairError> {
     let (folder, id) = data.existing_space(space)?;
     check_format_of(other)?;
     let (_, _, reader) = log::inspect(&FsDisk::new(other), Path::new("log"), Some(id))
@@ -56,18 +62,18 @@ pub fn repair(
         if SyncedEnd::read(&folder).is_after(&repaired.end) {
             return Err(RepairError::EndLost);
         }
-        verify_log(&folder, Path::new(BESIDE), &SyncedEnd::default())?;
+        let verified = verify_log(&folder, Path::new(BESIDE), &SyncedEnd::default())?;
         // The mark names a place in the damaged log.
         remove(&folder.join(HAS_SYNCED))?;
         remove(&folder.join(SYNCED))?;
         sync(&folder)?;
         exchange(&beside, &folder.join("log"))?;
-        Ok(repaired)
+        Ok(Repaired { parts: repaired.parts, index: verified.commands, kept: beside.clone() })
     };
     // What cannot be removed is named at the next attempt.
     let repaired = write().inspect_err(|_| drop(fs::remove_dir_all(&beside)))?;
     sync(&folder)?;
-    Ok((repaired, beside))
+    Ok(repaired)
 }
 
 fn remove(file: &Path) -> Result<(), FolderError> {

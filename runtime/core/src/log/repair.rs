@@ -23,8 +23,6 @@ const SYNC_BYTES: usize = 4 << 20;
 pub struct Repaired {
     /// The number of damaged parts.
     pub parts: u64,
-    /// The index of the last entry.
-    pub last: u64,
     /// The name of the last segment of the damaged log, and up to which byte it was copied.
     pub end: (PathBuf, u64),
 }
@@ -110,9 +108,8 @@ pub fn repair<D: Disk>(
     if copy.lacks_entries || copy.state.is_none() {
         return Err(copy.unmatched.unwrap_or(RepairError::AtEnd));
     }
-    let repaired = Repaired { parts: copy.parts, last: copy.log.last().index, end };
     copy.log.close()?;
-    Ok(repaired)
+    Ok(Repaired { parts: copy.parts, end })
 }
 
 /// Reads a segment's header; `None` if it is damaged.

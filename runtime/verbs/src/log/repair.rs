@@ -4,7 +4,7 @@ use clap::Args;
 use serde_json::json;
 use std::path::PathBuf;
 use synod_cli::{Failure, Global, Verdict};
-use synod_net::repair::repair;
+use synod_net::repair::{Repaired, repair};
 use synod_store::folder::Folder;
 
 /// Mend the damaged records of a space's log from the log of another member
@@ -27,12 +27,13 @@ impl Repair {
             return Err(failure(format!("{} has no such space", data.display())));
         }
         let data = Folder::open(&data, None).map_err(|e| failure(e.to_string()))?;
-        let (repaired, kept) = repair(&data, &name, &other).map_err(|e| failure(e.to_string()))?;
-        let (mut out, parts, last) = (global.out(), repaired.parts, repaired.last);
+        let Repaired { parts, index, kept } =
+            repair(&data, &name, &other).map_err(|e| failure(e.to_string()))?;
+        let mut out = global.out();
         match out.is_json() {
-            true => out.json(&json!({"space": name, "parts": parts, "entries": last, "kept": kept.to_string_lossy()}))?,
+            true => out.json(&json!({"space": name, "parts": parts, "index": index, "kept": kept.to_string_lossy()}))?,
             false => out.line(format_args!(
-                "{name}: whole up to entry {last}; damaged parts: {parts}. Start the node, then remove {}",
+                "{name}: whole up to index {index}; damaged parts: {parts}. Start the node, then remove {}",
                 kept.display()
             ))?,
         }
