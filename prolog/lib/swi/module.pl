@@ -24,7 +24,8 @@ main :-
   and in the static predicates of a program that imports it.
 - Text in a grammar rule matches codes, too, but only in a file that imports this library, or has
   it imported by itself, as one that uses `library(dcg/basics)` does.
-- setarg/3 works for a term that the clause has made before, as by duplicate_term/2.
+- setarg/3 works only for a term that the same clause has made by duplicate_term/2 or functor/3. There is no nb_setarg/3.
+- There are no dicts, rules with `=>`, plunit, clause references, dates, heaps or red-black trees, and no negative zero.
 - Built-in predicates such as write/1, and arithmetic such as `X is 4/2`, do as in SWI-Prolog, too.
   The engine does not let a library replace them, so goal expansion does, in modules that import
   this library; the goals of a clause that is asserted remain the engine's.

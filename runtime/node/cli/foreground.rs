@@ -84,7 +84,7 @@ pub(crate) struct NodeArgs {
         hide_env = true
     )]
     peer: Vec<String>,
-    /// Connect only with nodes that have the key in this file (synod peer key); over TCP only; remembered
+    /// Connect only with nodes that have the key in this file (synod peer key); not over QUIC; remembered
     #[arg(long, env = "SYNOD_PRIVATE", value_name = "KEYFILE", hide_env = true)]
     private: Option<PathBuf>,
     /// Accept only the peer of this id; may be repeated; remembered

@@ -140,8 +140,8 @@ impl Space {
                 let members: Members = client.post("/v1/spaces/join", &join).await?;
                 if !observe && members.members.len() == 2 {
                     say(format_args!(
-                        "synod: two voters both have to be there to write; of three, any one may fail. This node becomes a voter, unless \
-                         `synod space voters {} 1` is set on the first, as is right if it is often away",
+                        "synod: if this node is often away, keep it from voting, unless that is done: `synod space voters {} 1` on the \
+                         first. Two voters both have to be there to write; of three, any one may fail",
                         members.space
                     ));
                 }
