@@ -2,6 +2,7 @@
 
 mod broken;
 mod ending;
+mod names;
 mod socket;
 mod steps;
 

@@ -160,7 +160,7 @@ impl Agents {
         let folder = self.make_folder(&name)?;
         let captures = self.groups_of(&definition.options.multicast).await?;
         let (requests, receiver) = mpsc::channel(MAX_TASK_REQUESTS);
-        let log = AgentLog::open(&folder);
+        let log = AgentLog::open_in(&folder, &space);
         let handle =
             AgentHandle::new(&self.context, Arc::clone(&definition), space.clone(), log, requests);
         let before = self.context.agent(&name);

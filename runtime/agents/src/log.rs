@@ -12,7 +12,10 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use synod_api::LogLine;
 use synod_api::clock::unix_micros;
+use synod_api::hex::hex;
 use synod_prolog::frame;
+use synod_space::Space;
+use synod_store::folder::replace_file;
 use tokio::sync::watch;
 
 /// Bytes of one line, at most. A longer one is split.
@@ -21,6 +24,9 @@ pub(super) const MAX_LINE_BYTES: usize = 8192;
 pub(super) const MAX_FILE_BYTES: u64 = 8 << 20;
 /// Bytes at the end of the file that are read for its last lines.
 const TAIL_BYTES: u64 = 1 << 20;
+
+/// The file beside the log with the id of the space that its lines are from.
+const SPACE_FILE: &str = "log-space";
 
 /// The levels of lines.
 const LEVELS: [&str; 6] = ["output", "stderr", "debug", "info", "warning", "error"];
@@ -49,6 +55,21 @@ struct Inner {
 }
 
 impl AgentLog {
+    /// Opens the log for a run in a space. Lines from another space are put aside: who may read this one's may not see those.
+    pub(super) fn open_in(folder: &Path, space: &Space) -> Self {
+        let (file, id) = (folder.join(SPACE_FILE), hex(&space.id()));
+        let known = std::fs::read_to_string(&file).ok();
+        if known.as_ref() != Some(&id) {
+            if known.is_some() {
+                // There may be none.
+                drop(std::fs::rename(folder.join("log"), folder.join("log.1")));
+            }
+            // Without room on the disk, the log is in memory only.
+            drop(replace_file(&file, id.as_bytes()));
+        }
+        Self::open(folder)
+    }
+
     /// Opens `folder/log` and reads its last lines. If the file cannot be written, lines are in memory only.
     pub(super) fn open(folder: &Path) -> Self {
         let path = folder.join("log");

@@ -1,7 +1,7 @@
 //! Pages of the node's user: the files of a folder (`--web-files`), and what the pages import from the node. They need no
 //! token, and bring their own.
 
-use super::tokens::Token;
+use super::guard::Holder;
 use axum::Router;
 use axum::extract::{Path, State};
 use axum::http::HeaderValue;
@@ -87,7 +87,7 @@ async fn module(Path(name): Path<String>) -> Result<Response, ApiError> {
 
 async fn file(folder: Arc<PathBuf>, name: &str, parts: Parts) -> Result<Response, ApiError> {
     // The guard has checked the role of a token, and lets requests without one pass.
-    let has_token = parts.extensions.get::<Arc<Token>>().is_some();
+    let has_token = parts.extensions.get::<Holder>().is_some();
     let hidden: &[&str] = if has_token { &[PEERS, IDENTITY] } else { &[PEERS] };
     let files = Files { folders: std::slice::from_ref(&folder), hidden };
     let mut response = files.get(name, &parts).await?;

@@ -23,7 +23,6 @@ use synod_capability::ApiError;
 use synod_capability::site::{Door, Expiry, secret_of, secret_of_cookie};
 
 /// What requests are judged by.
-#[derive(Debug)]
 pub(crate) struct Gate {
     pub(crate) door: Door,
     pub(crate) tokens: Arc<Tokens>,
@@ -93,17 +92,31 @@ async fn admit(gate: &Gate, request: Request) -> Result<(Request, Arc<Token>, Ex
         error(&why.code, format!("{}: `synod web token --role {role}` makes one", why.message))
     })?;
     let token = gate.tokens.find(&secret).ok_or_else(invalid_token)?;
-    let mut request = permit(request, &token).await?;
+    let mut request = permit(request, &token, &gate.tokens).await?;
     let token = Arc::new(token);
     let (tokens, held) = (Arc::clone(&gate.tokens), Arc::clone(&token));
     let expiry = Expiry::new(move || Box::pin(tokens.wait_for_end(Arc::clone(&held))));
     request.extensions_mut().insert(expiry.clone());
-    request.extensions_mut().insert(Arc::clone(&token));
+    request
+        .extensions_mut()
+        .insert(Holder { token: Arc::clone(&token), tokens: Arc::clone(&gate.tokens) });
     Ok((request, token, expiry))
 }
 
+/// Who has sent a request, for the further ones of its socket.
+#[derive(Clone)]
+pub(crate) struct Holder {
+    pub(crate) token: Arc<Token>,
+    pub(crate) tokens: Arc<Tokens>,
+}
+
 /// Checks a request by a token, and notes who asks.
-pub(crate) async fn permit(request: Request, token: &Token) -> Result<Request, ApiError> {
+pub(crate) async fn permit(
+    request: Request,
+    token: &Token,
+    tokens: &Tokens,
+) -> Result<Request, ApiError> {
+    tokens.check_space(token)?;
     let (method, path) = (request.method(), request.uri().path());
     let role = needed(method, path);
     if token.role < role {

@@ -57,7 +57,8 @@ impl Part for Web {
         }
     }
 
-    fn routes(self: Arc<Self>, _: Arc<dyn Host>) -> Router {
+    fn routes(self: Arc<Self>, host: Arc<dyn Host>) -> Router {
+        self.tokens.set_host(host);
         routes::router(Arc::clone(&self.tokens), Arc::clone(&self.url))
     }
 

@@ -7,9 +7,8 @@
 //! -> {"id": 1, "end": true}                                ends a request
 //! ```
 
-use super::guard::permit;
+use super::guard::{Holder, permit};
 use super::lists;
-use super::tokens::Token;
 use axum::Router;
 use axum::body::Body;
 use axum::extract::ws::{Message, WebSocket, WebSocketUpgrade};
@@ -22,7 +21,6 @@ use serde::Deserialize;
 use serde_json::Value;
 use std::collections::HashMap;
 use std::fmt::Write as _;
-use std::sync::Arc;
 use std::time::Duration;
 use synod_api::{ErrorBody, error};
 use synod_capability::site::Expiry;
@@ -81,7 +79,7 @@ struct Numbered {
 pub(crate) async fn open(
     State(api): State<Router>,
     Extension(expiry): Extension<Expiry>,
-    Extension(token): Extension<Arc<Token>>,
+    Extension(holder): Extension<Holder>,
     upgrade: WebSocketUpgrade,
 ) -> Response {
     let upgrade = upgrade.protocols(["synod"]).max_message_size(MAX_BODY_BYTES);
@@ -89,13 +87,13 @@ pub(crate) async fn open(
     let ended = expiry.wait();
     upgrade.on_upgrade(async move |socket| {
         tokio::select! {
-            () = serve(socket, api, token) => {}
+            () = serve(socket, api, holder) => {}
             () = ended => {}
         }
     })
 }
 
-async fn serve(mut socket: WebSocket, api: Router, token: Arc<Token>) {
+async fn serve(mut socket: WebSocket, api: Router, holder: Holder) {
     let (sender, mut answers) = channel::<String>(MAX_WAITING);
     let mut requests = Requests::default();
     let mut ping = interval(PING_INTERVAL);
@@ -107,7 +105,7 @@ async fn serve(mut socket: WebSocket, api: Router, token: Arc<Token>) {
             asked = socket.recv() => match asked {
                 Some(Ok(Message::Text(asked))) => {
                     requests.0.retain(|_, request| !request.is_finished());
-                    match begin(&asked, &api, &token, &sender, &mut requests.0) {
+                    match begin(&asked, &api, &holder, &sender, &mut requests.0) {
                         Ok(()) => continue,
                         Err(refusal) => Message::text(refusal),
                     }
@@ -126,7 +124,7 @@ async fn serve(mut socket: WebSocket, api: Router, token: Arc<Token>) {
 fn begin(
     asked: &str,
     api: &Router,
-    token: &Arc<Token>,
+    holder: &Holder,
     sender: &Sender<String>,
     requests: &mut HashMap<u64, AbortHandle>,
 ) -> Result<(), String> {
@@ -148,9 +146,9 @@ fn begin(
         return Err(refused(id, text));
     }
     let request = request_of(asked).map_err(|why| refused(id, why))?;
-    let (api, token, sender) = (api.clone(), Arc::clone(token), sender.clone());
+    let (api, Holder { token, tokens }, sender) = (api.clone(), holder.clone(), sender.clone());
     let task = tokio::spawn(async move {
-        let response = match permit(request, &token).await {
+        let response = match permit(request, &token, &tokens).await {
             Ok(request) => {
                 let run = async |request| api.oneshot(request).await.into_response();
                 lists::answer(&token, request, run).await

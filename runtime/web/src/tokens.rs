@@ -5,10 +5,12 @@ use data_encoding::BASE64URL_NOPAD;
 use serde::{Deserialize, Serialize};
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 use std::time::Duration;
 use synod_api::clock::unix_micros;
+use synod_api::hex::hex;
 use synod_api::{ErrorBody, error};
+use synod_capability::Host;
 use synod_store::folder::{random_key, write_json};
 use tokio::sync::watch;
 use tokio::time::timeout;
@@ -33,6 +35,9 @@ pub(crate) struct Token {
     /// The only space that it is for.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) space: Option<String>,
+    /// The id of that space, once there is one. Its name may become that of another.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    space_id: Option<String>,
     /// The only agent that it is for.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) agent: Option<String>,
@@ -63,9 +68,9 @@ pub(crate) struct TokenRequest {
 }
 
 /// The tokens of a node.
-#[derive(Debug)]
 pub(crate) struct Tokens {
     file: PathBuf,
+    host: OnceLock<Arc<dyn Host>>,
     /// None until they are needed.
     all: Mutex<Option<Vec<Token>>>,
     /// Notified when one is revoked.
@@ -76,8 +81,48 @@ impl Tokens {
     pub(crate) fn of(data: &Path) -> Self {
         Self {
             file: data.join("web-tokens.json"),
+            host: OnceLock::new(),
             all: Mutex::default(),
             changed: watch::Sender::default(),
+        }
+    }
+
+    /// Sets the node whose spaces the tokens name.
+    pub(crate) fn set_host(&self, host: Arc<dyn Host>) {
+        // A node starts once.
+        drop(self.host.set(host));
+    }
+
+    fn id_of(&self, space: Option<&str>) -> Option<String> {
+        Some(hex(&self.host.get()?.space(space?).ok()?.id()))
+    }
+
+    /// Refuses a token whose space has been replaced by another of its name. One that was made before its space is bound to
+    /// that now, which blocks briefly.
+    pub(crate) fn check_space(&self, token: &Token) -> Result<(), ErrorBody> {
+        let Some(now) = self.id_of(token.space.as_deref()) else { return Ok(()) };
+        let is_it = |it: &Token| it.hash == token.hash;
+        let mut known = token.space_id.clone();
+        if known.is_none() {
+            known = self
+                .lock()?
+                .iter()
+                .flatten()
+                .find(|it| is_it(it))
+                .and_then(|it| it.space_id.clone());
+        }
+        match known {
+            Some(known) if known == now => Ok(()),
+            Some(_) => {
+                let text = "the token is for an earlier space of that name: make a new one with `synod web token`";
+                Err(error("unauthorized", text))
+            }
+            None => self.change(|all| {
+                all.iter_mut()
+                    .filter(|it| is_it(it))
+                    .for_each(|it| it.space_id = Some(now.clone()));
+                Ok(())
+            }),
         }
     }
 
@@ -88,7 +133,9 @@ impl Tokens {
         let hash = hash_of(&secret);
         let TokenRequest { role, space, agent, valid_ms } = request;
         let until = valid_ms.map(|valid| unix_micros().saturating_add(valid.saturating_mul(1000)));
-        let token = Token { id: hash[..ID_DIGITS].to_owned(), hash, role, space, agent, until };
+        let space_id = self.id_of(space.as_deref());
+        let token =
+            Token { id: hash[..ID_DIGITS].to_owned(), hash, role, space, space_id, agent, until };
         self.change(|all| {
             all.retain(is_valid);
             if all.len() >= MAX_TOKENS {
@@ -126,7 +173,8 @@ impl Tokens {
     }
 
     fn has(&self, token: &Token) -> bool {
-        is_valid(token) && self.lock().is_ok_and(|all| all.iter().flatten().any(|it| it == token))
+        is_valid(token)
+            && self.lock().is_ok_and(|all| all.iter().flatten().any(|it| it.hash == token.hash))
     }
 
     /// Returns all that are valid.

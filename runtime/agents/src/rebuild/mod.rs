@@ -99,7 +99,7 @@ impl Agents {
         let definition = definition_of(space, run)?;
         let folder = self.make_folder(&definition.name)?;
         let (requests, _) = mpsc::channel(1);
-        let (log, definition) = (AgentLog::open(&folder), Arc::new(definition));
+        let (log, definition) = (AgentLog::open_in(&folder, space), Arc::new(definition));
         let handle =
             AgentHandle::new(&self.context, Arc::clone(&definition), space.clone(), log, requests);
         let role = Role::Side { agent: definition.name.clone(), lasting: false };
