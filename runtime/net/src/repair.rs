@@ -30,7 +30,7 @@ pub enum RepairError {
     #[error(transparent)]
     Folder(#[from] FolderError),
     /// The other member's log cannot be opened.
-    #[error("{}: {}; name the folder of the space on a member whose log is whole", .0.display(), .1)]
+    #[error("{}: {}; name the folder of the space on another member", .0.display(), .1)]
     Other(PathBuf, OpenError),
     /// The logs do not make a whole one.
     #[error(transparent)]
@@ -50,7 +50,7 @@ pub enum RepairError {
 pub fn repair(data: &Folder, space: &str, other: &Path) -> Result<Repaired, RepairError> {
     let (folder, id) = data.existing_space(space)?;
     check_format_of(other)?;
-    let (_, _, reader) = log::inspect(&FsDisk::new(other), Path::new("log"), Some(id))
+    let reader = log::valid_part(&FsDisk::new(other), Path::new("log"), id)
         .map_err(|e| RepairError::Other(other.to_owned(), e))?;
     let beside = folder.join(BESIDE);
     if beside.exists() {

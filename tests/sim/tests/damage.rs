@@ -472,7 +472,7 @@ fn with_replaced_entries(batches: u64) -> SimDisk {
 
 /// Repairs a log with another. Returns the entries and the hard state of the result.
 fn repaired(disk: &SimDisk, other: &SimDisk) -> Result<(Vec<Entry>, HardState), log::RepairError> {
-    let (_, _, other) = log::inspect(other, Path::new(LOG), None).unwrap();
+    let other = log::valid_part(other, Path::new(LOG), SPACE).unwrap();
     log::repair(disk, (Path::new(LOG), Path::new("new")), SPACE, &other)?;
     let (log, recovered) = Log::open(disk.clone(), Path::new("new"), SPACE, LIMITS).unwrap();
     Ok((read(&log), recovered.hard_state))
@@ -504,7 +504,10 @@ fn a_repair_gives_the_log_as_it_was_or_is_refused() {
     assert!(segments > 2 && count > 500, "{count} repairs in {segments} segments");
     let without = disk.copy();
     without.remove(&file(2)).unwrap();
-    assert_eq!(repaired(&without.copy(), &disk), whole);
+    let (damaged_later, mut bytes) = (disk.copy(), disk.contents(file(segments - 1)).unwrap());
+    *bytes.last_mut().unwrap() ^= 0x10;
+    damaged_later.put(file(segments - 1), &bytes);
+    assert_eq!(repaired(&without.copy(), &damaged_later), whole);
     let found = repaired(&without, &with_replaced_entries(2));
     assert!(matches!(found, Err(log::RepairError::Lacking { .. })), "{found:?}");
 }

@@ -32,7 +32,7 @@ pub use self::index::SegmentInfo;
 pub use self::read::{Entries, ReadError, Reader};
 pub use self::record::{Flaw, SELF_DESCRIBED, VERSION};
 pub use self::recover::{Cut, Damage, OpenError, Recovered};
-pub use self::repair::{RepairError, Repaired, repair};
+pub use self::repair::{RepairError, Repaired, repair, valid_part};
 pub use self::write::Log;
 
 use self::disk::Disk;

@@ -130,8 +130,26 @@ pub(super) fn recover<D: Disk>(
     dir: &Path,
     space: Option<SpaceId>,
 ) -> Result<Found, OpenError> {
+    walk_through(disk, &mut Walk::new(dir, space))
+}
+
+/// Returns the entries of a log that precede its first damage.
+pub(super) fn before_damage<D: Disk>(
+    disk: &D,
+    dir: &Path,
+    space: SpaceId,
+) -> Result<Index, OpenError> {
+    let mut walk = Walk::new(dir, Some(space));
+    match (walk_through(disk, &mut walk), walk.state) {
+        (Ok(found), _) => Ok(found.index),
+        (Err(OpenError::Damaged(_) | OpenError::Missing(_)), Some(state)) => Ok(state.index),
+        (Err(e), _) => Err(e),
+    }
+}
+
+fn walk_through<D: Disk>(disk: &D, walk: &mut Walk<'_>) -> Result<Found, OpenError> {
+    let dir = walk.dir;
     let (numbers, ignored) = segments(disk, dir)?;
-    let mut walk = Walk { dir, space, state: None, batch: 0, clean: false };
     let mut cut = None;
     let mut without_header = None;
     for (nth, &number) in numbers.iter().enumerate() {
@@ -162,7 +180,7 @@ pub(super) fn recover<D: Disk>(
         }
         cut = Some(Cut { file, offset, bytes: end - offset, what });
     }
-    let Some(State { space, index, hard_state }) = walk.state else {
+    let Some(State { space, index, hard_state }) = walk.state.take() else {
         return Err(OpenError::Empty(dir.to_path_buf()));
     };
     if hard_state.commit > index.last.index {
@@ -237,7 +255,11 @@ struct Walk<'a> {
     clean: bool,
 }
 
-impl Walk<'_> {
+impl<'a> Walk<'a> {
+    fn new(dir: &'a Path, space: Option<SpaceId>) -> Self {
+        Self { dir, space, state: None, batch: 0, clean: false }
+    }
+
     /// Reads a segment up to its end or its first flaw.
     fn segment<F: File>(
         &mut self,

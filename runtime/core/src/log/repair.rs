@@ -7,7 +7,7 @@
 use super::disk::{Disk, DiskError, File};
 use super::index::Segment;
 use super::record::{self, Header, HeaderFlaw, MAX_HEADER, MAX_RECORD, Record};
-use super::recover::{proven, segments};
+use super::recover::{before_damage, proven, segments};
 use super::scan::{Scan, Step};
 use super::{
     AppendError, Entry, HardState, Limits, Log, OpenError, Position, ReadError, Reader, SpaceId,
@@ -61,6 +61,13 @@ pub enum RepairError {
     /// The new log cannot be written.
     #[error(transparent)]
     Sync(#[from] SyncError),
+}
+
+/// Returns a reader of another member's log, up to its own first damage.
+pub fn valid_part<D: Disk>(disk: &D, dir: &Path, space: SpaceId) -> Result<Reader<D>, OpenError> {
+    let index = before_damage(disk, dir, space)?;
+    let end = index.segments.last().map_or(0, |segment| segment.bytes);
+    Ok(Reader::new(disk, dir, &index, end))
 }
 
 /// Writes the log in `dir` to the new folder `to`, with entries of `other` for its damaged parts. Changes nothing else.

@@ -11,7 +11,7 @@ use synod_store::folder::Folder;
 #[derive(Debug, Args)]
 #[command(after_help = "\
 For a space in which too few voters have a whole log for one to join anew. Stop this node first. The other log may be \
-behind: it only has to reach past the damage. Nothing that this node has acknowledged is lost, and it keeps its vote.")]
+behind or damaged: it only has to be whole until past the damage. Nothing that this node has acknowledged is lost, and it keeps its vote.")]
 pub(crate) struct Repair {
     /// The space
     name: String,
