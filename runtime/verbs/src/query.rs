@@ -14,7 +14,7 @@ use synod_store::past::At;
 #[derive(Debug, Args)]
 #[command(after_help = "Prints X = 1. for each answer, true. if nothing is bound, and exits 0; \
                         prints false. and exits 1 if there is none. With --as-of, a time means the \
-                        last command not after it; before the first there are no facts. What a goal writes is kept, \
+                        last command not after it; before the first there are no facts. What a goal writes to replicated predicates is kept, \
                         each write for itself: synod transact makes them one. With --live, a goal may write nothing.")]
 pub(crate) struct Query {
     /// The goal, as at Prolog's toplevel
