@@ -202,6 +202,20 @@ fn what_is_read_in_or_before_a_transaction_is_followed() {
     check_all_follow(&node, goals.map(|goal| live(&world, goal)).into());
 }
 
+#[test]
+fn endless_goals_hold_up_no_other() {
+    let world = World::new();
+    let node = world.up(&[]);
+    let program = format!(":- use_module(library(time)).{PROGRAM}endless(_) :- sleep(600).");
+    node.run_agent(&world.program("bank.pl", &program), "bank", json!({"max_time_ms": 600_000}));
+    node.broadcast("set(ada, 5)");
+    node.wait_query("bank", "account(ada, 5)");
+    let count = std::thread::available_parallelism().unwrap().get().min(15) + 1;
+    let _endless: Vec<_> = (0..count).map(|n| live(&world, &format!("endless({n})"))).collect();
+    node.wait_agent("bank", |agent| agent["live_solved"].as_u64() >= Some(count as u64));
+    check_all_follow(&node, vec![live(&world, "transaction(account(ada, B))")]);
+}
+
 /// Checks that live goals tell of Ada's balance and its change.
 fn check_all_follow(node: &Node, mut balances: Vec<Process>) {
     balances.iter_mut().for_each(|balance| assert_eq!(balance.line(), "B = 5."));

@@ -71,9 +71,11 @@ impl LiveGoal {
             let Solution { answers, readings, index } = match solved {
                 Some(solution) => solution,
                 None => {
-                    let _permit = goals.permits.acquire().await;
                     alone_until = Instant::now() + ALONE_TIME;
-                    self.solve(&context, &goals, &reads).await
+                    tokio::select! {
+                        solution = goals.turns.take(self.solve(&context, &goals, &reads)) => solution,
+                        () = self.solved.closed() => if goals.forget(&self) { return } else { continue },
+                    }
                 }
             };
             has_failed = answers.is_err();

@@ -3,3 +3,4 @@
 pub(super) mod answers;
 pub(super) mod goal;
 pub(super) mod readers;
+mod turns;

@@ -2,6 +2,7 @@
 
 use super::answers::Subscription;
 use super::goal::{LiveGoal, Name};
+use super::turns::Turns;
 use crate::versions;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
@@ -10,7 +11,6 @@ use synod_api::{ErrorBody, error};
 use synod_core::readers::Readers;
 use synod_core::transaction::Reading;
 use synod_space::Space;
-use tokio::sync::Semaphore;
 
 /// The maximum number of different live goals of a space.
 const MAX_GOALS: usize = 4096;
@@ -24,8 +24,7 @@ pub(crate) struct Live(Mutex<BTreeMap<[u8; 32], Weak<SpaceGoals>>>);
 /// The live goals of a space.
 pub(crate) struct SpaceGoals {
     pub(crate) space: Space,
-    /// Permits to solve goals, so that engines are left for others.
-    pub(crate) permits: Semaphore,
+    pub(crate) turns: Turns,
     goals: Mutex<Goals>,
 }
 
@@ -80,7 +79,7 @@ impl Live {
         let goals = Goals { at: space.feed().applied(), ..Goals::default() };
         let goals = Arc::new(SpaceGoals {
             space: space.clone(),
-            permits: Semaphore::new(processors),
+            turns: Turns::new(processors),
             goals: Mutex::new(goals),
         });
         all.retain(|_, goals| goals.strong_count() > 0);
