@@ -61,10 +61,12 @@ impl AgentLog {
         let known = std::fs::read_to_string(&file).ok();
         if known.as_ref() != Some(&id) {
             if known.is_some() {
-                // There may be none.
-                drop(std::fs::rename(folder.join("log"), folder.join("log.1")));
+                for name in ["log", "log.1"] {
+                    // There may be none.
+                    drop(std::fs::rename(folder.join(name), folder.join(format!("{name}.other"))));
+                }
             }
-            // Without room on the disk, the log is in memory only.
+            // An agent starts on a full disk, too.
             drop(replace_file(&file, id.as_bytes()));
         }
         Self::open(folder)

@@ -108,7 +108,7 @@ fn remains(forgotten: &Forgotten) -> Vec<String> {
             forgotten.sealed_since
         ));
     }
-    let logs = "the logs of agents keep what was not sealed: `rm -f agents/*/log agents/*/log.1` in the data folder of each \
+    let logs = "the logs of agents keep what was not sealed: `rm -f agents/*/log agents/*/log.*` in the data folder of each \
                 node removes them, while it is down";
     lines.push(logs.to_owned());
     lines.push("backups that were made before can still be read: remove them in time".to_owned());

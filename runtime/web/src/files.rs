@@ -1,7 +1,7 @@
 //! Pages of the node's user: the files of a folder (`--web-files`), and what the pages import from the node. They need no
 //! token, and bring their own.
 
-use super::guard::Holder;
+use super::tokens::Holder;
 use axum::Router;
 use axum::extract::{Path, State};
 use axum::http::HeaderValue;

@@ -5,7 +5,7 @@ use super::lists;
 use super::permissions::{GATEWAY, is_open, needed};
 use super::role::Role;
 use super::scope::confine;
-use super::tokens::{Token, Tokens};
+use super::tokens::{Holder, Token, Tokens};
 use axum::body::Body;
 use axum::extract::{Request, State};
 use axum::http::header::{
@@ -101,13 +101,6 @@ async fn admit(gate: &Gate, request: Request) -> Result<(Request, Arc<Token>, Ex
         .extensions_mut()
         .insert(Holder { token: Arc::clone(&token), tokens: Arc::clone(&gate.tokens) });
     Ok((request, token, expiry))
-}
-
-/// Who has sent a request, for the further ones of its socket.
-#[derive(Clone)]
-pub(crate) struct Holder {
-    pub(crate) token: Arc<Token>,
-    pub(crate) tokens: Arc<Tokens>,
 }
 
 /// Checks a request by a token, and notes who asks.

@@ -7,8 +7,9 @@
 //! -> {"id": 1, "end": true}                                ends a request
 //! ```
 
-use super::guard::{Holder, permit};
+use super::guard::permit;
 use super::lists;
+use super::tokens::Holder;
 use axum::Router;
 use axum::body::Body;
 use axum::extract::ws::{Message, WebSocket, WebSocketUpgrade};

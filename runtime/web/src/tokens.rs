@@ -53,6 +53,13 @@ impl Token {
     }
 }
 
+/// Who has sent a request, for the further ones of its socket.
+#[derive(Clone)]
+pub(crate) struct Holder {
+    pub(crate) token: Arc<Token>,
+    pub(crate) tokens: Arc<Tokens>,
+}
+
 /// A request for a token.
 #[derive(Debug, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]

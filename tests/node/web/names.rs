@@ -42,7 +42,7 @@ fn the_log_of_an_agent_has_nothing_of_its_namesake_in_another_space() {
         });
         door.world.run_ok(["agent", "stop", "main"]);
     }
-    let (_, log) = door.ask(&token, "GET /v1/agents/main/logs", &Value::Null);
+    let (_, log) = door.ask(&token, "GET /v1/agents/main/logs?tail=99", &Value::Null);
     assert!(
         log.to_string().contains("of_public") && !log.to_string().contains("of_local"),
         "{log}"
