@@ -53,8 +53,8 @@ fn a_mirrored_tunnel_delivers_on_the_card_from_the_source_itself() {
 }
 
 #[test]
-fn who_sends_by_every_card_is_heard_from_that_of_the_tunnel() {
-    let test = "mirrored::who_sends_by_every_card_is_heard_from_that_of_the_tunnel";
+fn what_is_sent_by_any_card_is_heard_once() {
+    let test = "mirrored::what_is_sent_by_any_card_is_heard_once";
     let Some(hosts) = hosts(test, 2) else { return };
     hosts.add_everywhere(&json!({"capture": "mirror"}));
     let (member, everywhere, elsewhere) =
@@ -71,9 +71,12 @@ fn who_sends_by_every_card_is_heard_from_that_of_the_tunnel() {
     send(&everywhere, &segment, "at the segment again");
     // They come from different addresses, so in any order.
     let mut heard: Vec<_> =
-        (0..3).map(|_| String::from_utf8(receive(&member).0).unwrap()).collect();
+        (0..4).map(|_| String::from_utf8(receive(&member).0).unwrap()).collect();
     heard.sort();
-    assert_eq!(heard, ["at the segment", "at the segment again", "elsewhere alone"]);
+    assert_eq!(
+        heard,
+        ["at the segment", "at the segment again", "elsewhere alone", "elsewhere as well"]
+    );
     assert!(is_silent(&member));
 }
 

@@ -504,9 +504,11 @@ fn a_repair_gives_the_log_as_it_was_or_is_refused() {
     assert!(segments > 2 && count > 500, "{count} repairs in {segments} segments");
     let without = disk.copy();
     without.remove(&file(2)).unwrap();
-    let (damaged_later, mut bytes) = (disk.copy(), disk.contents(file(segments - 1)).unwrap());
-    *bytes.last_mut().unwrap() ^= 0x10;
-    damaged_later.put(file(segments - 1), &bytes);
+    let (damaged_later, mut bytes) = (disk.copy(), disk.contents(file(segments)).unwrap());
+    let at = bytes.len() * 2 / 3;
+    bytes[at] ^= 0x10;
+    damaged_later.put(file(segments), &bytes);
+    assert!(matches!(open(&damaged_later.copy()), Err(OpenError::Damaged(_))));
     assert_eq!(repaired(&without.copy(), &damaged_later), whole);
     let found = repaired(&without, &with_replaced_entries(2));
     assert!(matches!(found, Err(log::RepairError::Lacking { .. })), "{found:?}");
