@@ -112,7 +112,8 @@ pub fn escape_len(text: &str) -> usize {
     let (digits, radix) = text[1..].strip_prefix('x').map_or((&text[1..], 8), |hex| (hex, 16));
     let behind = digits.trim_start_matches(|c: char| c.is_digit(radix));
     match text[1..].chars().next() {
-        Some('x' | '0'..='7') if behind.starts_with('\\') => text.len() - behind.len() + 1,
+        // SWI-Prolog needs no closing backslash.
+        Some('x' | '0'..='7') => text.len() - behind.len() + usize::from(behind.starts_with('\\')),
         Some(next) => 1 + next.len_utf8(),
         None => 1,
     }
@@ -142,6 +143,7 @@ mod tests {
         assert_eq!(pieces("f«/*X*/"), ["f«", "/*X*/"]);
         assert_eq!(pieces("8.0'^'1.0e+0'a'"), ["8.0", "'^'", "1.0e+0", "'a'"]);
         assert_eq!(pieces("1_000.0'^'1_0.0e+0'a'"), ["1_000.0", "'^'", "1_0.0e+0", "'a'"]);
+        assert_eq!(pieces("0'\\10'*'"), ["0'\\10", "'*'"]);
         assert_eq!(pieces("0xe+0'a,1."), ["0xe", "+", "0'a", ",", "1", "."]);
     }
 
