@@ -7,7 +7,7 @@ use synod_core::log::{self, OpenError};
 use synod_space::SyncedEnd;
 use synod_store::FsDisk;
 use synod_store::files::{HAS_SYNCED, SYNCED};
-use synod_store::folder::{Folder, FolderError, check_format_of, exchange, sync};
+use synod_store::folder::{Folder, FolderError, check_format_of, exchange, replace_file, sync};
 
 /// The folder in a space's that has the new log until that is verified, and the damaged one afterwards.
 const BESIDE: &str = "log.replaced";
@@ -64,10 +64,7 @@ pub fn repair(data: &Folder, space: &str, other: &Path) -> Result<Repaired, Repa
         }
         let verified = verify_log(&folder, Path::new(BESIDE), &SyncedEnd::default())?;
         // The mark names a place in the damaged log.
-        remove(&folder.join(HAS_SYNCED))?;
-        remove(&folder.join(SYNCED))?;
-        sync(&folder)?;
-        exchange(&beside, &folder.join("log"))?;
+        without_mark(&folder, || exchange(&beside, &folder.join("log")))?;
         Ok(Repaired { parts: repaired.parts, index: verified.commands, kept: beside.clone() })
     };
     // What cannot be removed is named at the next attempt.
@@ -76,9 +73,43 @@ pub fn repair(data: &Folder, space: &str, other: &Path) -> Result<Repaired, Repa
     Ok(repaired)
 }
 
+/// Removes the mark of what was synced, and does a step. If that fails, the mark is put back.
+fn without_mark(
+    folder: &Path,
+    step: impl FnOnce() -> Result<(), FolderError>,
+) -> Result<(), FolderError> {
+    let files = [HAS_SYNCED, SYNCED].map(|name| folder.join(name));
+    let contents = files.each_ref().map(|file| fs::read(file).ok());
+    let removed = files.iter().try_for_each(|file| remove(file)).and_then(|()| sync(folder));
+    removed.and_then(|()| step()).inspect_err(|_| {
+        for (file, bytes) in files.iter().zip(contents).rev() {
+            // The first error is the one to tell.
+            drop(bytes.map(|bytes| replace_file(file, &bytes)));
+        }
+    })
+}
+
 fn remove(file: &Path) -> Result<(), FolderError> {
     match fs::remove_file(file) {
         Err(e) if e.kind() != io::ErrorKind::NotFound => Err(FolderError::Io(file.to_owned(), e)),
         _ => Ok(()),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_mark_stays_if_the_logs_cannot_be_exchanged() {
+        let folder = tempfile::tempdir().unwrap();
+        let file = |name| folder.path().join(name);
+        let marks = || [HAS_SYNCED, SYNCED].map(|name| fs::read_to_string(file(name)).ok());
+        fs::write(file(HAS_SYNCED), "").unwrap();
+        fs::write(file(SYNCED), "place").unwrap();
+        without_mark(folder.path(), || exchange(&file("none"), &file("log"))).unwrap_err();
+        assert_eq!(marks(), [Some(String::new()), Some("place".to_owned())]);
+        without_mark(folder.path(), || Ok(())).unwrap();
+        assert_eq!(marks(), [None, None]);
     }
 }
