@@ -1,4 +1,4 @@
-/** Numbers that the machine's index of clauses does not find.
+/** Numbers that the machine's index of clauses does not find, and those that it computes wrongly.
 
 The machine keeps integers from 2^55 on, and rationals, in boxes. Its index compares the address of a box, so a call with
 one misses its clauses. What is computed from a boxed integer is boxed, too, however small it is, and floor/1 unboxes it.
@@ -130,8 +130,71 @@ narrows(_ /\ _).
 narrows(xor(_, _)).
 narrows(gcd(_, _)).
 
+%%%% Wrong results. The machine rounds the float 2^55 to -2^55, and shifts the sign out of a small integer.
+
+is_faulty(_ >> Bits) :- \+ ( integer(Bits), Bits < 64 ).
+is_faulty(floor(E)) :- \+ ( nonvar(E), narrows(E) ).
+is_faulty(ceiling(_)).
+is_faulty(round(_)).
+is_faulty(truncate(_)).
+is_faulty(float_integer_part(_)).
+is_faulty(float_fractional_part(_)).
+
+%% exact(+Function, -Value) is det.
+%
+% As is/2, for a function of numbers.
+exact(A >> B, X) :-
+    !,
+    X0 is floor(A >> B),
+    ( X0 =:= 0, A < 0 -> X = -1 ; X = X0 ).
+exact(Function, X) :-
+    arg(1, Function, A),
+    float(A),
+    abs(A) =:= 36028797018963968.0,
+    of_whole(Function, X0),
+    !,
+    X is X0.
+exact(Function, X) :-
+    X is Function.
+
+% For a float that is a whole and even number.
+of_whole(floor(A), floor(A/2)*2).
+of_whole(ceiling(A), floor(A/2)*2).
+of_whole(round(A), floor(A/2)*2).
+of_whole(truncate(A), floor(A/2)*2).
+of_whole(float_integer_part(A), A).
+of_whole(float_fractional_part(_), 0.0).
+
+% without_fault(+Expression0, +Room, -Expression, -Goal): Goal computes the first such function, which Expression lacks.
+without_fault(E0, Room0, E, Goal) :-
+    compound(E0),
+    Room0 > 0,
+    E0 \= [_|_],
+    E0 =.. [Name|Es0],
+    (   is_faulty(E0) ->
+        values(Es0, Values, synod_numbers:exact(Function, E), Goal),
+        Function =.. [Name|Values]
+    ;   Room is Room0-1,
+        one_without_fault(Es0, Room, Es, Goal),
+        E =.. [Name|Es]
+    ).
+
+one_without_fault([E0|Es0], Room, [E|Es], Goal) :-
+    (   without_fault(E0, Room, E, Goal) -> Es = Es0
+    ;   E = E0, one_without_fault(Es0, Room, Es, Goal)
+    ).
+
+values([], [], Last, Last).
+values([E|Es], [Value|Values], Last, (Value is E, Goal)) :-
+    values(Es, Values, Last, Goal).
+
 %%%% This comes last: from here on it receives every term and goal that is loaded.
 
+user:goal_expansion((X is E0), (Goal, X is E)) :-
+    synod_numbers:without_fault(E0, 8, E, Goal),
+    synod_terms:is_acyclic(E0),
+    \+ synod_numbers:is_left_to_library(X, E0),
+    \+ synod_terms:is_in_dynamic_rule.
 user:goal_expansion((X is E), (Value is +(E), synod_numbers:unbox(Value, X))) :-
     synod_numbers:has_table,
     synod_numbers:may_be_boxed(E),

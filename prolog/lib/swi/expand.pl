@@ -82,7 +82,7 @@ eval(E, X) :-
         all_eval(Es, Xs),
         E1 =.. [Name|Xs],
         (   is_function(E1) -> function(E1, X)
-        ;   X is E1
+        ;   synod_numbers:exact(E1, X)
         )
     ).
 
@@ -96,7 +96,7 @@ function(A**B, X) :-
     (   integer(A), integer(B), B >= 0 -> X is A^B
     ;   X is A**B
     ).
-function(integer(A), X) :- X is round(A).
+function(integer(A), X) :- synod_numbers:exact(round(A), X).
 function(random(A), X) :- '$random_integer'(0, A, X).
 function(random_float, X) :- random(X).
 function(cputime, X) :- '$cpu_now'(X).

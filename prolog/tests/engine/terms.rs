@@ -6,6 +6,7 @@ crate::tests! {
     lists_that_begin_with_characters_are_terms_like_others
     large_and_cyclic_terms_are_ordered
     dynamic_rules_keep_their_goals
+    rounding_and_shifting_keep_the_sign
     clauses_are_found_by_large_integers_and_by_what_is_computed_from_them
 }
 
@@ -117,5 +118,31 @@ kept(1798349104000000001, X) :- X is 7 mod 2.
         ("clause(kept(1798349104000000001, _), _ is 7 mod X)", "X = 2"),
     ] {
         assert_eq!(node.query(goal).0, [answer], "{goal}");
+    }
+}
+
+fn rounding_and_shifting_keep_the_sign() {
+    let values = [
+        ("floor(2.0**55)", "36028797018963968"),
+        ("1 + round(2.0**55)", "36028797018963969"),
+        ("truncate(2.0**55) - ceiling(-(2.0**55))", "72057594037927936"),
+        ("floor(-(2.0**55))", "-36028797018963968"),
+        ("float_fractional_part(2.0**55)", "0.0"),
+        ("sign(float_integer_part(2.0**55))", "1.0"),
+        ("round(2.5) * floor(truncate(-1.5) * 1.5)", "-6"),
+        ("-1 >> 64", "-1"),
+        ("(-5 >> (60+10)) + (5 >> 70)", "-1"),
+        ("-(2^70) >> 64", "-64"),
+        ("1 >> (1-3)", "4"),
+    ];
+    let clause = |(n, (text, _)): (usize, &(&str, &str))| format!("v({n}, X) :- X is {text}.\n");
+    let clauses: String = values.iter().enumerate().map(clause).collect();
+    for head in ["", ":- use_module(library(swi)).\n"] {
+        let mut node = Node::start(&format!("{head}{clauses}"), Options::side());
+        for (n, (text, value)) in values.iter().enumerate() {
+            for goal in [format!("v({n}, X)"), format!("X is {text}")] {
+                assert_eq!(node.query(&goal).0, [format!("X = {value}")], "{head}{goal}: {text}");
+            }
+        }
     }
 }
