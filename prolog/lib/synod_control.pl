@@ -6,7 +6,8 @@
   another module's predicate.
 - It cannot compile a goal with two modules, which `m:sort(A, B)` has once it is expanded.
 
-Only files are rewritten in which the check pass has seen such a construct.
+Only files are rewritten in which the check pass has seen such a construct. The cut is also mended in goals that are
+built at run time.
 */
 
 :- module(synod_control, [in_module/3, standard_control/3]).
@@ -180,3 +181,6 @@ user:term_expansion((:- initialization(Goal0)), (:- initialization(Goal))) :-
     synod_control:standard_body(Goal0, Goal).
 user:goal_expansion(Module:Goal0, Goal) :-
     synod_control:with_one_module(Module, Goal0, Goal).
+user:goal_expansion((Condition -> Then), (call(Condition) -> Then)) :-
+    synod_calls:has_cut(Condition),
+    \+ synod_terms:is_in_dynamic_rule.

@@ -293,10 +293,16 @@ runnable(Body, Cut, Goal) :-
     ;   Body == ! -> Goal = Cut
     ;   Body = (A0, B0) -> Goal = (A, B), runnable(A0, Cut, A), runnable(B0, Cut, B)
     ;   Body = (A0 ; B0) -> Goal = (A ; B), runnable(A0, Cut, A), runnable(B0, Cut, B)
-    ;   Body = (A0 -> B0) -> Goal = (A -> B), runnable(A0, !, A), runnable(B0, Cut, B)
+    ;   Body = (A0 -> B0) -> Goal = (A -> B), condition(A0, A), runnable(B0, Cut, B)
     ;   Body = (\+ A0) -> Goal = (\+ A), runnable(A0, !, A)
     ;   Body = clause(Head, B) -> Goal = synod_dynamic:look(user, Head, B)
     ;   Goal = Body
+    ).
+
+% The machine would let a cut in it cut the whole clause.
+condition(Body, Goal) :-
+    (   synod_calls:has_cut(Body) -> Goal = ('$get_b_value'(Cut), Goal1), runnable(Body, '$set_cp'(Cut), Goal1)
+    ;   runnable(Body, !, Goal)
     ).
 
 change(Module, Head, Request) :-

@@ -127,8 +127,7 @@ replaces: retract such a rule by its head, as in `retract((p(_) :- _))`. A progr
 Without `library(swi)` in the program, sorting puts all floats before all integers, as the standard says; the agent's log
 and `synod status` warn when that is against their values. The condition of `:- if` is decided before the program is loaded, by built-in
 predicates, `current_predicate/1` and `exists_source/1`.
-Grammar rules, and goals and rules that are built at run time, have no `*->`; in these goals and rules a cut in the
-condition of an if-then-else also cuts its else branch, so use `once/1` there.
+Grammar rules, and goals and rules that are built at run time, have no `*->`.
 
 Files are read as UTF-8, or as UTF-16 if that is what they are. One in ISO 8859-1 says so in its first clause:
 `:- encoding(iso_latin_1).`

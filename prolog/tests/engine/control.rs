@@ -6,6 +6,7 @@ use synod_prolog::frame::FromEngine;
 
 crate::tests! {
     control_constructs_answer_as_in_other_systems
+    a_cut_in_a_condition_is_local_in_what_is_built_at_run_time
     a_soft_cut_leaves_no_choice_point_of_its_own
     a_query_calls_the_arguments_of_meta_predicates_in_the_programs_module
     not_may_be_an_operator
@@ -58,6 +59,26 @@ fn control_constructs_answer_as_in_other_systems() {
             }
             let typed = format!("findall(X, ( {goal} ), L)");
             assert_eq!(node.query(&typed).0, [format!("L = {values}")], "{head}{typed}");
+        }
+    }
+}
+
+fn a_cut_in_a_condition_is_local_in_what_is_built_at_run_time() {
+    let goals = &GOALS[..4];
+    let data = |(n, (goal, _)): (usize, &(&str, &str))| format!("goal({n}, X, ( {goal} )).\n");
+    let data: String = goals.iter().enumerate().map(data).collect();
+    let rules = "
+:- dynamic(rule/2).
+called(N, L) :- goal(N, X, G), findall(X, G, L).
+asserted(N, L) :- goal(N, X, G), assertz(( rule(N, X) :- G )), clause(rule(N, _), G), findall(Y, rule(N, Y), L).
+";
+    for head in ["", ":- use_module(library(synod)).\n"] {
+        let mut node = Node::start(&format!("{head}{FACTS}{data}{rules}"), Options::side());
+        for (n, (goal, values)) in goals.iter().enumerate() {
+            for how in ["called", "asserted"] {
+                let answers = node.query(&format!("{how}({n}, L)")).0;
+                assert_eq!(answers, [format!("L = {values}")], "{head}{how}: {goal}");
+            }
         }
     }
 }
