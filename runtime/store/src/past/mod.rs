@@ -28,7 +28,7 @@ use crate::snapshots::Snapshots;
 use crate::{FsDisk, SnapshotError};
 use bytes::Bytes;
 use opener::Opener;
-pub use opener::subjects_of;
+pub use opener::{FORGOTTEN, subjects_of};
 use std::io;
 use std::ops::Range;
 use std::path::Path;

@@ -8,7 +8,7 @@ use synod_core::subject::{Opened, Subjects};
 use synod_core::term::Term;
 
 /// What stands for a term about a subject whose key is destroyed.
-const FORGOTTEN: &str = "forgotten";
+pub const FORGOTTEN: &str = "forgotten";
 
 /// The subjects of a space, if this node has their keys.
 #[derive(Clone, Debug, Default)]

@@ -138,6 +138,10 @@ impl LineArgs {
     ) -> Result<Verdict, Failure> {
         let rows = Rows::read(read(file)?, self.template, self.format);
         let rows = rows.map_err(|e| wrong_lines(file, vec![e]))?;
+        if let titles @ 1.. = rows.titles() {
+            let file = file.display();
+            say(format_args!("synod: {file}: lines above the header are no events: {titles}"));
+        }
         let mut out = global.out();
         if self.dry_run {
             check(file, &rows)?;

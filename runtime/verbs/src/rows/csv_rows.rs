@@ -71,6 +71,23 @@ impl Layout {
         }
     }
 
+    /// Returns the text up to the end of the header.
+    pub(super) fn head<'t>(&self, text: &'t str) -> &'t str {
+        let next = records(text, self.separator).nth(self.above).and_then(Result::ok);
+        let end = next.and_then(|row| usize::try_from(row.position()?.byte()).ok());
+        end.and_then(|end| text.get(..end)).unwrap_or(text)
+    }
+
+    /// Whether a row has the header's names in its places, as where files were joined. One cell alone may be data.
+    fn is_header(&self, row: &StringRecord, header: &StringRecord) -> bool {
+        let cells = |row: &'_ StringRecord| -> Vec<String> {
+            let cells = row.iter().take(self.width);
+            cells.map(|cell| cell.trim_matches(['\u{feff}', '"', ' ']).to_owned()).collect()
+        };
+        let last = |row: &'_ StringRecord| row.get(self.width - 1).map(str::len);
+        self.width > 1 && last(row) == last(header) && cells(row) == cells(header)
+    }
+
     /// Returns the events of all rows below the header.
     pub(super) fn rows<'a>(
         &'a self,
@@ -78,7 +95,9 @@ impl Layout {
         target: Target<'a>,
     ) -> impl Iterator<Item = Row> + 'a {
         let mut maker = Maker::new(target);
-        records(text, self.separator).skip(self.above).filter_map(move |record| {
+        let mut rows = records(text, self.separator);
+        let header = rows.nth(self.above - 1).and_then(Result::ok).unwrap_or_default();
+        rows.filter_map(move |record| {
             let record = match record {
                 Ok(record) => record,
                 Err(e) => return Some((line_of(text, e.position()), Err(e.to_string()))),
@@ -90,6 +109,9 @@ impl Layout {
             };
             if record.iter().all(|cell| cell.trim().is_empty()) {
                 return None;
+            }
+            if self.is_header(&record, &header) {
+                return Some((line, Err("this is the header again: remove it".to_owned())));
             }
             let event =
                 self.cells(&record, &quotes, target).and_then(|cells| maker.event(line, cells));

@@ -4,9 +4,10 @@ use super::cell::{Cell, number};
 use super::columns::{Maker, Target};
 use super::row::Row;
 use super::template::is_number;
+use serde::de::{Deserialize, Deserializer, MapAccess, Visitor};
 use serde_json::Value;
 use serde_json::value::RawValue;
-use std::collections::BTreeMap;
+use std::fmt;
 use synod_core::term::Term;
 
 /// Integers up to this size are exact in whatever wrote the JSON: 2^53.
@@ -25,8 +26,32 @@ pub(super) fn rows<'a>(text: &'a str, target: Target<'a>) -> impl Iterator<Item 
     })
 }
 
+/// The members of an object. A map would keep only the last of those that have one name.
+struct Members<'a>(Vec<(String, &'a RawValue)>);
+
+impl<'a> Deserialize<'a> for Members<'a> {
+    fn deserialize<D: Deserializer<'a>>(deserializer: D) -> Result<Self, D::Error> {
+        deserializer.deserialize_map(Self(Vec::new()))
+    }
+}
+
+impl<'a> Visitor<'a> for Members<'a> {
+    type Value = Self;
+
+    fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("a map")
+    }
+
+    fn visit_map<A: MapAccess<'a>>(mut self, mut map: A) -> Result<Self, A::Error> {
+        while let Some(member) = map.next_entry()? {
+            self.0.push(member);
+        }
+        Ok(self)
+    }
+}
+
 fn cells(line: &str, target: Target<'_>) -> Result<Vec<Cell>, String> {
-    let object: BTreeMap<String, &RawValue> = serde_json::from_str(line).map_err(|e| {
+    let Members(object) = serde_json::from_str(line).map_err(|e| {
         let why = e.to_string();
         // There is one line only.
         format!("no JSON object: {}", why.replace("at line 1 column", "at column"))

@@ -4,8 +4,9 @@ use super::columns::Target;
 use super::csv_rows::Layout;
 use super::decode::decode;
 use super::row::Row;
-use super::{Format, Template, cell, json_rows};
+use super::{Format, TERM, Template, cell, json_rows};
 use synod_core::term::Term;
+use synod_store::past::FORGOTTEN;
 
 /// What is wrong in a line.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -52,12 +53,21 @@ impl Rows {
             }
             Some(Format::Csv) => Form::Csv(Layout::find(&text, target).map_err(wrong)?),
             None => match Layout::find(&text, target) {
+                Ok(layout) if template.is_none() && has_events(layout.head(&text)) => Form::Terms,
                 Ok(layout) => Form::Csv(layout),
                 Err(_) if template.is_none() => Form::Terms,
                 Err(why) => return Err(wrong(why)),
             },
         };
         Ok(Self { text, template, form })
+    }
+
+    /// Returns the number of lines that are passed over as the titles of a table, empty ones aside.
+    pub(crate) fn titles(&self) -> usize {
+        let Form::Csv(layout) = &self.form else { return 0 };
+        let is_title =
+            |line: &&str| line.contains(char::is_alphanumeric) && !line.starts_with("sep=");
+        layout.head(&self.text).lines().filter(is_title).count().saturating_sub(1)
     }
 
     /// Returns all events in order, each with its line.
@@ -68,7 +78,8 @@ impl Rows {
             Form::Json => Box::new(json_rows::rows(&self.text, target)),
             Form::Terms => Box::new(terms(&self.text)),
         };
-        Box::new(rows.map(|(line, event)| match event.and_then(checked) {
+        let is_export = self.template.is_none() && !matches!(self.form, Form::Terms);
+        Box::new(rows.map(move |(line, event)| match event.and_then(|it| checked(it, is_export)) {
             Ok(event) => Ok((line, event)),
             Err(why) => Err(ReadError { line, why }),
         }))
@@ -76,11 +87,31 @@ impl Rows {
 }
 
 /// Refuses a term that is no event.
-fn checked(event: Term) -> Result<Term, String> {
+fn checked(event: Term, is_export: bool) -> Result<Term, String> {
     match event {
+        event if is_export && event.predicate() == Some((FORGOTTEN, 0)) => Err(format!(
+            "`{FORGOTTEN}` stands for an event about a forgotten subject: leave out such rows"
+        )),
         Term::Var(_) => Err("an event is a term, not a variable".to_owned()),
         event => event.encode().map(|_| event).map_err(|e| e.to_string()),
     }
+}
+
+/// Whether lines that would be the titles and the header of a table are those of a file of terms, in which the word
+/// `term` stands.
+fn has_events(head: &str) -> bool {
+    head.lines().map(str::trim).filter(|line| !line.eq_ignore_ascii_case(TERM)).any(|line| {
+        let is_name = |name: &str| {
+            name.starts_with(char::is_lowercase)
+                && name.chars().all(|c| c.is_alphanumeric() || c == '_')
+        };
+        // The first also holds for an event with an error of syntax.
+        line.split_once('(').is_some_and(|(name, _)| is_name(name))
+            || line.starts_with('%')
+            || term_of(line).is_ok_and(|term| term.predicate().is_some() || line.starts_with('['))
+                && !line.starts_with("sep=")
+                && !line.starts_with('"')
+    })
 }
 
 /// Whether a line is neither empty nor a comment, which begins with `%`.

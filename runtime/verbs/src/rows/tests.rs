@@ -33,6 +33,46 @@ fn a_table_without_a_template_is_not_taken_for_terms() {
 }
 
 #[test]
+fn the_word_term_in_a_file_of_terms_makes_no_header() {
+    for (text, count) in [
+        ("opened(1).\nopened(2).\npolicy(2,term,200).\npolicy(3,life,300).\n", 4),
+        ("policy(1, term, 100).\npolicy(3, life, 300).\n", 2),
+        ("search(1,\"Term\",2)\nsearch(2,b,3)\n", 2),
+        ("opened(1)\nterm\nopened(3)\n", 3),
+        ("stop\nterm\ngo\n", 3),
+        ("[a,term,b]\n[c,d,e]\n", 2),
+        ("% id, term, sum\npolicy(3,life,300).\n", 1),
+    ] {
+        let events = read(text.as_bytes(), None).unwrap();
+        let lines = text.lines().filter(|line| has_term(line)).map(|it| term(it).to_string());
+        assert_eq!((events.len(), events), (count, lines.collect()), "{text}");
+    }
+    assert!(read(b"policy(2,term,200.\npolicy(3,life,300).\n", None).is_err());
+    for head in ["term", "Term", "\"term\"", "Events of May\nterm", "sep=,\nterm"] {
+        assert_eq!(read(format!("{head}\nf(a)\n").as_bytes(), None).unwrap(), ["f(a)"], "{head}");
+    }
+    assert_eq!(read(b"index,term\n1,f(a)\n", None).unwrap(), ["f(a)"]);
+}
+
+#[test]
+fn titles_are_counted() {
+    let titles =
+        |text: &str| Rows::read(text.into(), Some(template("d(A, B)")), None).unwrap().titles();
+    assert_eq!(titles("A,B\n1,2\n"), 0);
+    assert_eq!(titles("sep=;\n;\nA;B\n1;2\n"), 0);
+    assert_eq!(titles("May\n1,\nA,B\n1,2\n"), 2);
+}
+
+#[test]
+fn the_row_of_a_forgotten_subject_is_no_event() {
+    for text in ["index,term\n1,forgotten\n", "{\"term\":\"a\"}\n{\"term\":\"forgotten\"}"] {
+        let why = read(text.as_bytes(), None).unwrap_err();
+        assert!(why.starts_with("line 2: `forgotten` stands for"), "{why}");
+    }
+    assert_eq!(read(b"forgotten\n", None).unwrap(), ["forgotten"]);
+}
+
+#[test]
 fn a_number_of_json_keeps_its_digits_or_is_refused() {
     let line = |n: &str, of| read(format!("{{\"N\": {n} }}").as_bytes(), Some(of));
     assert_eq!(line("10.10", "p(N:string)").unwrap(), ["p(\"10.10\")"]);
@@ -117,6 +157,11 @@ fn what_cannot_be_read_for_sure_is_named_with_its_line() {
         ("name,NAME,Amount\na,b,1\n", "line 1: no header"),
         ("Name,Amount,Amount\na,1,2\n", "line 1: no header names each of these columns once"),
         ("May,\na,1\nName,Amount\nb,2\n", "line 2 is above the header, and looks like data"),
+        ("Name,Amount\na,b\n\u{feff}Name,Amount\nc,d\n", "line 3: this is the header again"),
+        (
+            "{\"Name\":\"a\",\"Amount\":1,\"Amount\":2}",
+            "line 1: it has not each of Name, Amount once",
+        ),
         ("", "line 1: the file is empty"),
         ("{\"Name\":\"a\"}", "line 1: it has not each of Name, Amount once, but: Name"),
         ("{\"Name\":\"a\",\"Amount\":1}\n{\"Name\"", "line 2: no JSON object: EOF"),
