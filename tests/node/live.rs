@@ -216,6 +216,19 @@ fn endless_goals_hold_up_no_other() {
     check_all_follow(&node, vec![live(&world, "transaction(account(ada, B))")]);
 }
 
+#[test]
+fn a_long_search_without_an_answer_holds_up_no_other_goal() {
+    let world = World::new();
+    let node = world.up(&[]);
+    let program = format!("{PROGRAM}search :- between(1, 1000000000000, N), N < 0.");
+    node.run_agent(&world.program("bank.pl", &program), "bank", json!({"max_time_ms": 600_000}));
+    node.broadcast("set(ada, 5)");
+    node.wait_query("bank", "account(ada, 5)");
+    let _search = live(&world, "search");
+    node.wait_agent("bank", |agent| agent["live_solved"].as_u64() >= Some(1));
+    check_all_follow(&node, vec![live(&world, "account(ada, B)")]);
+}
+
 /// Checks that live goals tell of Ada's balance and its change.
 fn check_all_follow(node: &Node, mut balances: Vec<Process>) {
     balances.iter_mut().for_each(|balance| assert_eq!(balance.line(), "B = 5."));

@@ -188,7 +188,7 @@ impl Evaluator {
 
     fn note<T>(&mut self, result: Result<T, Beyond>) -> Result<T, Beyond> {
         if result.is_err() {
-            if self.run.steps > FEW_STEPS {
+            if self.run.steps > FEW_STEPS && !self.run.is_spent() {
                 self.left.insert(self.subject);
             }
             // The machine needs the memory.
@@ -251,9 +251,9 @@ impl Evaluator {
         self.run.is_open()
     }
 
-    /// Returns how many instructions the goal has taken.
-    pub(super) fn steps(&self) -> u64 {
-        self.run.steps
+    /// Gives up each goal from now on that takes more instructions than these.
+    pub(super) fn limit(&mut self, max_steps: Option<u64>) {
+        self.run.max_steps = max_steps;
     }
 
     /// Returns the answer.

@@ -81,6 +81,8 @@ pub(super) struct Run {
     pub(super) store: Store,
     /// How many instructions were run.
     pub(super) steps: u64,
+    /// How many a goal may take.
+    pub(super) max_steps: Option<u64>,
     instruction: usize,
     /// Where the variables of the running clause begin.
     variables: u32,
@@ -155,6 +157,11 @@ impl Run {
         !self.choices.is_empty()
     }
 
+    /// Whether the goal has taken more instructions than it may.
+    pub(super) fn is_spent(&self) -> bool {
+        self.max_steps.is_some_and(|max| self.steps > max)
+    }
+
     /// Runs until there is a solution. Returns false if there is none.
     pub(super) fn solve(
         &mut self,
@@ -165,6 +172,9 @@ impl Run {
             let instruction = &program.code[self.instruction];
             self.instruction += 1;
             self.steps += 1;
+            if self.is_spent() {
+                return Err(Beyond);
+            }
             let goes_on = match instruction {
                 Instruction::Proceed => {
                     if self.next == NONE {

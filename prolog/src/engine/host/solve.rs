@@ -23,8 +23,10 @@ impl Host {
         let mut left = MAX_BYTES;
         let results = match self.evaluator.take() {
             Some(mut evaluator) => {
+                evaluator.limit(Some(MAX_STEPS));
                 let solve = |goal| self.solve_one(&mut evaluator, goal, &mut left);
                 let results = goals.iter().map(solve).collect();
+                evaluator.limit(None);
                 self.evaluator = Some(evaluator);
                 results
             }
@@ -97,11 +99,8 @@ impl Host {
             let size = answer.text.len() + answer.term.as_ref().map_or(0, Vec::len);
             *left = left.checked_sub(size)?;
             answers.push(answer);
-            if evaluator.steps() > MAX_STEPS {
-                return None;
-            }
             is_found = evaluator.again(self).ok()?;
         }
-        (evaluator.steps() <= MAX_STEPS).then_some(answers)
+        Some(answers)
     }
 }
