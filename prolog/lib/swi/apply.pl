@@ -218,8 +218,8 @@ heads([[H|T]|Ls], [H|Hs], [T|Ts]) :-
 
 aggregated(count, Xs, N) :- length(Xs, N).
 aggregated(sum, Xs, Sum) :- sum_list(Xs, Sum).
-aggregated(max, [X|Xs], Max) :- Max0 is X, max_list(Xs, Max0, Max).
-aggregated(min, [X|Xs], Min) :- Min0 is X, min_list(Xs, Min0, Min).
+aggregated(max, [X|Xs], Max) :- evaluated(X, Max0), max_list(Xs, Max0, Max).
+aggregated(min, [X|Xs], Min) :- evaluated(X, Min0), min_list(Xs, Min0, Min).
 aggregated(max_witness, [E-W|Ps], max(Max, Witness)) :- best(Ps, E, W, >, Max, Witness).
 aggregated(min_witness, [E-W|Ps], min(Min, Witness)) :- best(Ps, E, W, <, Min, Witness).
 aggregated(bag, Xs, Xs).
@@ -227,10 +227,10 @@ aggregated(set, Xs, Set) :- synod_terms:sorted(Xs, Set, value).
 aggregated(compound(Name, Kinds), Xs, Result) :- aggregates(Kinds, Xs, Rs), Result =.. [Name|Rs].
 
 best([], E, W, _, X, W) :-
-    X is E.
+    evaluated(E, X).
 best([E1-W1|Ps], E, W, Order, Best, Witness) :-
-    X1 is E1,
-    X is E,
+    evaluated(E1, X1),
+    evaluated(E, X),
     (   compared_(Order, X1, X) -> best(Ps, X1, W1, Order, Best, Witness)
     ;   best(Ps, X, W, Order, Best, Witness)
     ).

@@ -131,21 +131,26 @@ sum_list(Xs, Sum) :- sum_list(Xs, 0, Sum).
 
 sum_list([], Sum, Sum).
 sum_list([X|Xs], Sum0, Sum) :-
-    Sum1 is Sum0+X,
+    evaluated(X, Value),
+    Sum1 is Sum0+Value,
     sum_list(Xs, Sum1, Sum).
 
 max_list([X|Xs], Max) :- max_list(Xs, X, Max).
 
 max_list([], Max, Max).
 max_list([X|Xs], Max0, Max) :-
-    Max1 is max(Max0, X),
+    evaluated(Max0, A),
+    evaluated(X, B),
+    Max1 is max(A, B),
     max_list(Xs, Max1, Max).
 
 min_list([X|Xs], Min) :- min_list(Xs, X, Min).
 
 min_list([], Min, Min).
 min_list([X|Xs], Min0, Min) :-
-    Min1 is min(Min0, X),
+    evaluated(Min0, A),
+    evaluated(X, B),
+    Min1 is min(A, B),
     min_list(Xs, Min1, Min).
 
 %% max_member(-Max, +List) is semidet.
