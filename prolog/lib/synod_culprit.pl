@@ -16,7 +16,9 @@ culprit(File, Formal, From) :-
     catch(synod_culprit:first_clause(File, synod_culprit:fails_with(Formal), From), _, fail).
 
 fails_with(Formal, (_ :- Body)) :-
-    catch((assertz((synod_culprit:probe :- Body)), fail), error(Formal, _), true).
+    % An earlier clause may have another error, which only goal expansion has kept from the loader.
+    catch((assertz((synod_culprit:probe :- Body)), fail), error(Found, _), true),
+    Found = Formal.
 
 %% defining(+File, +PI, -From) is semidet.
 %

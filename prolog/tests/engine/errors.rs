@@ -65,6 +65,11 @@ fn errors_name_their_clause_and_their_cause() {
             (3, 1),
             "bar/1 is no arithmetic function",
         ),
+        (
+            ":- use_module(library(swi)).\nb(X) :- X is cot(1).\nb(X) :- X is bar(2).\nb(1).\nc.",
+            (4, 1),
+            "bar/1 is no arithmetic function",
+        ),
         ("b :- c, .", (2, 9), "a term is missing before the full stop"),
         (
             "b(2),\nc.",
