@@ -555,8 +555,9 @@ variables(Term, Vars) :-
     ;   Vars = []
     ).
 
+% '$VAR'(0) stays a term: who reads the text again would take A for a variable.
 term_chars(Term, Names, Chars) :-
-    '$write_term_to_chars'(Chars, Term, false, true, true, Names, 0, true).
+    '$write_term_to_chars'(Chars, Term, false, false, true, Names, 0, true).
 
 ball_chars(Ball, Chars) :-
     variables(Ball, Vars),

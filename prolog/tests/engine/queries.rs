@@ -52,6 +52,7 @@ p(1). p(2).
         ("p(X), X > 5", &[], End::False),
         ("( X = 1 ; X = 2 ; false )", &["X = 1", "X = 2"], End::False),
         ("X = Y", &["X = Y"], End::Done),
+        ("X = f(Y), Y = '$VAR'(0)", &["X = f('$VAR'(0)), Y = '$VAR'(0)"], End::Done),
         ("X = f(A, B, A)", &["X = f(A,B,A)"], End::Done),
         (
             "X = \"a string\", Y = 'An atom', Z = []",
