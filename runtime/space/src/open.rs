@@ -127,8 +127,8 @@ pub enum OpenSpaceError {
     },
     /// The log ends below its high-water mark.
     #[error(
-        "the log has lost its end: {} had been synced up to byte {bytes}; put the log back, or remove {} and {HAS_SYNCED} to go on without \
-         what was acknowledged there",
+        "the log has lost its end: {} had been synced up to byte {bytes}. Only if no other voter comes back with it, remove {} \
+         and {HAS_SYNCED}: the whole space may then lose acknowledged writes",
         segment.display(), mark.display()
     )]
     EndLost {
@@ -141,8 +141,8 @@ pub enum OpenSpaceError {
     },
     /// The high-water mark cannot be read.
     #[error(
-        "{} is damaged or gone, so nothing tells whether the log has lost its end; remove that file and {HAS_SYNCED} beside it \
-         to go on with the log as it is",
+        "{} is damaged or gone, so nothing tells whether the log has lost its end. Only if no other voter comes back, remove that \
+         file and {HAS_SYNCED} beside it: if the end is lost, the whole space may then lose acknowledged writes",
         .0.display()
     )]
     EndUnknown(PathBuf),
