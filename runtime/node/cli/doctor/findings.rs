@@ -138,7 +138,15 @@ pub(super) fn free(free: Result<u64, String>, min_free: Option<u64>) -> Finding 
     let what = "free space";
     let kept = min_free.unwrap_or(DEFAULT_MIN_FREE).max(NO_SPACE);
     let low = kept.saturating_add(kept.saturating_mul(3).min(ENOUGH_ROOM));
-    let how = mend("make room: below the node's --min-free writes are refused");
+    let how = mend(match min_free {
+        Some(_) => {
+            format!("make room: below the node's --min-free, {}, writes are refused", bytes(kept))
+        }
+        None => format!(
+            "make room: below {} writes are refused, unless the node has a lower --min-free",
+            bytes(kept)
+        ),
+    });
     match free {
         Err(why) => Finding::new(what, BAD, why, how),
         Ok(free) if free < kept => Finding::new(what, BAD, bytes(free), how),

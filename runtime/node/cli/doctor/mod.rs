@@ -58,7 +58,10 @@ impl Doctor {
         let is_up = client.is_up().await?;
         if data.is_dir() {
             report(&mut out, disk(&data))?;
-            let min_free = if is_up { min_free(&client).await? } else { None };
+            let min_free = match is_up {
+                true => min_free(&client).await?,
+                false => std::env::var("SYNOD_MIN_FREE").ok().and_then(|it| units::bytes(&it).ok()),
+            };
             report(&mut out, free(&data, min_free))?;
         }
         report(&mut out, open_files())?;
