@@ -49,7 +49,12 @@ impl Networks {
         let known = config.guests.iter().position(|guest| guest.name == request.guest);
         if request.remove {
             let at = known.ok_or_else(|| {
-                error("not_found", format!("{name} has no guest {} by this node", request.guest))
+                let text = format!(
+                    "{name} has no guest {} by this node: remove it on the node that has exported it, or remove that \
+                     node from the space",
+                    request.guest
+                );
+                error("not_found", text)
             })?;
             let gone = config.guests.remove(at);
             lock(&running.guests).clone_from(&config.guests);

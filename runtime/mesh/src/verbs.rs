@@ -220,6 +220,9 @@ fn added(network: &NetworkInfo, out: &mut Out) -> Result<Verdict, Failure> {
     } else {
         let NetworkInfo { name, address, device, .. } = network;
         out.line(format_args!("this host is {address} in {name}, by the device {device}"))?;
+        if !network.routes.is_empty() {
+            out.line(format_args!("it shares {}", network.routes.join(", ")))?;
+        }
     }
     remarks(network);
     Ok(Verdict::Yes)
