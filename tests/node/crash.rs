@@ -173,6 +173,34 @@ fn a_node_killed_a_hundred_times_keeps_what_it_acknowledged() {
 }
 
 #[test]
+fn a_transaction_sent_twice_at_once_has_no_answer_but_the_committed_one() {
+    let program = "
+:- use_module(library(synod)).
+:- use_module(library(time)).
+:- use_module(library(random)).
+:- replicated(ticket/2).
+take(Who, N) :- random_integer(0, 1000000000, N), assertz(ticket(Who, N)).
+slowly(Who, N) :- sleep(0.02), take(Who, N).
+";
+    let world = World::new();
+    let node = world.up_with("shop", program);
+    let session = node.post("/v1/session", &json!({"label": "test"}))["session"].clone();
+    for (seq, name) in (1..=20).zip(["take", "slowly"].into_iter().cycle()) {
+        let once = json!({"session": session, "seq": seq, "acked": seq - 1});
+        let goal = json!({"goal": format!("{name}({seq}, N)"), "once": once});
+        let send = || ask(&world.data, "POST", "/v1/transact", &goal).unwrap().1;
+        let replies = thread::scope(|scope| {
+            [scope.spawn(send), scope.spawn(send)].map(|sent| sent.join().unwrap())
+        });
+        assert!(replies.iter().all(|reply| reply["succeeded"] == true), "{replies:?}");
+        let answers = replies.iter().flat_map(|reply| reply["answers"].as_array().unwrap());
+        let told: Vec<&str> = answers.map(|answer| answer["text"].as_str().unwrap()).collect();
+        assert_eq!(told, node.query("shop", &format!("ticket({seq}, N)")), "{replies:?}");
+    }
+    node.down();
+}
+
+#[test]
 fn a_transaction_sent_again_after_a_crash_happens_once() {
     let world = World::new();
     let node = world.up(&[]);

@@ -22,19 +22,29 @@ pub enum Committed {
 
 /// Commits a draft under the numbers of its clients, or one of the node's own session. Several numbers differ.
 pub async fn commit_draft(space: &Space, numbers: &[Once], draft: Draft) -> Committed {
+    commit_or_find(space, numbers, draft).await.unwrap_or_else(Committed::At)
+}
+
+/// As [`commit_draft`]. Fails with the index of an earlier draft that has the clients' numbers, and may have written
+/// something else.
+pub(crate) async fn commit_or_find(
+    space: &Space,
+    numbers: &[Once],
+    draft: Draft,
+) -> Result<Committed, u64> {
     let number = match numbers.first() {
         Some(once) => Ok((*once, None)),
         None => space.node_session().next(space).await.map(|own| (own.once, Some(own))),
     };
     let (Once { session, seq, acked, .. }, own) = match number {
         Ok(number) => number,
-        Err(Some(Ended::NotProposed(why))) => return Committed::NotProposed(why),
+        Err(Some(Ended::NotProposed(why))) => return Ok(Committed::NotProposed(why)),
         Err(Some(Ended::Applied(Outcome::Refused(_, why)))) => {
-            return Committed::Refused(why.to_string());
+            return Ok(Committed::Refused(why.to_string()));
         }
-        Err(Some(Ended::Applied(_))) => return Committed::NotProposed(NotProposed::Stopping),
+        Err(Some(Ended::Applied(_))) => return Ok(Committed::NotProposed(NotProposed::Stopping)),
         // Whether there is a session is unknown, but nothing was written in it.
-        Err(None) => return Committed::NotProposed(NotProposed::NoQuorum),
+        Err(None) => return Ok(Committed::NotProposed(NotProposed::NoQuorum)),
     };
     let Draft { version, reads, ops } = draft;
     let origin = match numbers {
@@ -49,10 +59,17 @@ pub async fn commit_draft(space: &Space, numbers: &[Once], draft: Draft) -> Comm
     };
     let command = Command::Transact(Transaction { origin, version, reads, ops });
     if let Err(e) = command.check_terms() {
-        return Committed::Refused(format!("a term is not in canonical form: {e}"));
+        return Ok(Committed::Refused(format!("a term is not in canonical form: {e}")));
     }
-    match space.commit(&command).await {
-        Some(Ended::Applied(Outcome::Committed(index))) => Committed::At(index),
+    let (at, ended) = space.commit_with_index(command.encode()).await.unzip();
+    Ok(match ended {
+        Some(Ended::Applied(Outcome::Committed(index))) => {
+            // The node gives each of its own numbers to one draft.
+            if own.is_none() && at != Some(Some(index)) {
+                return Err(index);
+            }
+            Committed::At(index)
+        }
         Some(Ended::Applied(Outcome::Refused(_, Refusal::Conflict(keys)))) => {
             Committed::Conflict(keys)
         }
@@ -67,5 +84,5 @@ pub async fn commit_draft(space: &Space, numbers: &[Once], draft: Draft) -> Comm
             }
             Committed::Unknown(format!("{session}-{seq}"))
         }
-    }
+    })
 }

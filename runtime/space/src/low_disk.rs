@@ -25,7 +25,7 @@ impl Space {
             Err(why) => Err(NotProposed::from(why)),
         };
         match proposed {
-            Ok(()) => ended.await.ok(),
+            Ok(()) => ended.await.ok().map(|(_, ended)| ended),
             Err(why) => Some(Ended::NotProposed(why)),
         }
     }

@@ -15,8 +15,8 @@ pub const MAX_PROPOSAL_BYTES: usize = 64 << 20;
 /// Where to send the result of a proposal.
 #[derive(Debug)]
 pub enum Reply {
-    /// A channel for one result. It is dropped if the outcome is unknown.
-    Once(oneshot::Sender<Ended>),
+    /// A channel for one result, with the command's index if it is in the log. It is dropped if the outcome is unknown.
+    Once(oneshot::Sender<(Option<u64>, Ended)>),
     /// A stream of results, and the client's number for this one. `None` means that the outcome is unknown.
     Stream(mpsc::UnboundedSender<(u64, Option<Ended>)>, u64),
 }
@@ -49,11 +49,16 @@ impl Pending {
         self.reply = None;
     }
 
+    /// Sends the result of a command that is not in the log.
+    pub(super) fn end(self, ended: Ended) {
+        self.end_at(None, ended);
+    }
+
     /// Sends the result.
-    pub(super) fn end(mut self, ended: Ended) {
+    pub(super) fn end_at(mut self, index: Option<u64>, ended: Ended) {
         // A receiver that is gone can ask for the outcome by the number of the command.
         match self.reply.take() {
-            Some(Reply::Once(sender)) => drop(sender.send(ended)),
+            Some(Reply::Once(sender)) => drop(sender.send((index, ended))),
             Some(Reply::Stream(sender, number)) => drop(sender.send((number, Some(ended)))),
             None => {}
         }

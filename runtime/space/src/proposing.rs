@@ -54,16 +54,22 @@ impl Space {
 
     /// As [`Space::commit`], for an encoded command, which the caller may have to send again.
     pub async fn commit_encoded(&self, command: Bytes) -> Option<Ended> {
+        self.commit_with_index(command).await.map(|(_, ended)| ended)
+    }
+
+    /// As [`Space::commit_encoded`], with the command's own index. That of its outcome is an earlier one if another
+    /// command has used its number.
+    pub async fn commit_with_index(&self, command: Bytes) -> Option<(Option<u64>, Ended)> {
         let (begun, (sender, ended)) = (Instant::now(), oneshot::channel());
         match self.propose(command, Reply::Once(sender)) {
             Ok(()) => {
                 let ended = ended.await.ok();
-                if let Some(Ended::Applied(_)) = ended {
+                if let Some((_, Ended::Applied(_))) = ended {
                     self.inner.latency.add(begun.elapsed());
                 }
                 ended
             }
-            Err(why) => Some(Ended::NotProposed(why)),
+            Err(why) => Some((None, Ended::NotProposed(why))),
         }
     }
 }

@@ -1,9 +1,9 @@
 //! Runs one goal in a side engine.
 
-use super::outcome::confirmed;
+use super::outcome::{confirmed, ended_before};
 use crate::ask;
 use crate::context::{AgentHandle, Context};
-use crate::draft::{Committed, commit_draft};
+use crate::draft::{Committed, commit_or_find};
 use crate::engine::{Engine, EngineError};
 use crate::errors::resource_error;
 use crate::frames::{halted, past_error, problems, read_only_error};
@@ -14,6 +14,7 @@ use bytes::Bytes;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 use synod_api::{ErrorBody, Once, error};
+use synod_core::apply::Outcome;
 use synod_core::term::Term;
 use synod_core::transaction::Draft;
 use synod_prolog::Death;
@@ -36,6 +37,8 @@ pub(super) struct GoalRun<'a> {
     is_repeatable: bool,
     /// The index at which its transaction was committed.
     committed: Option<u64>,
+    /// The index at which another run of it was committed, under the same number.
+    earlier: Option<u64>,
     /// Why the space has refused its transaction.
     refused: Option<String>,
     /// The id of its transaction, if the outcome is unknown.
@@ -79,6 +82,7 @@ impl<'a> GoalRun<'a> {
             events,
             is_repeatable,
             committed: None,
+            earlier: None,
             refused: None,
             unknown: None,
         }
@@ -257,9 +261,10 @@ impl<'a> GoalRun<'a> {
                         End::Error { text, term } => {
                             let lost = self.lost_answer(&format!("the goal threw {text}"));
                             let refused = self.refused.take().map(|why| error("refused", why));
-                            match lost.or(refused) {
-                                Some(why) => SideEvent::Failed(why),
-                                None => SideEvent::Threw { text, term },
+                            match (self.earlier, lost.or(refused)) {
+                                (Some(index), _) => ended_before(Outcome::Committed(index)),
+                                (None, Some(why)) => SideEvent::Failed(why),
+                                (None, None) => SideEvent::Threw { text, term },
                             }
                         }
                         End::Halted { status } => {
@@ -332,23 +337,29 @@ impl<'a> GoalRun<'a> {
                 refused("the node that asks is no member of the space any more")
             }
             Err(_) => refused("a draft cannot be read"),
-            Ok(draft) => match commit_draft(space, numbers, draft).await {
-                Committed::At(index) => {
+            Ok(draft) => match commit_or_find(space, numbers, draft).await {
+                // The answers and effects of this run are not those of the committed one.
+                Err(index) => {
+                    let why = "it was committed before";
+                    (self.earlier, self.refused) = (Some(index), Some(why.to_owned()));
+                    refused(why)
+                }
+                Ok(Committed::At(index)) => {
                     self.is_repeatable = false;
                     self.committed = matches!(self.goal.kind, GoalKind::Transact).then_some(index);
                     self.perform(effects).await;
                     frame::Outcome::Committed { index }
                 }
-                Committed::Conflict(keys) => {
+                Ok(Committed::Conflict(keys)) => {
                     frame::Outcome::Conflict { keys: keys.iter().map(u64::to_string).collect() }
                 }
-                Committed::Refused(why) => {
+                Ok(Committed::Refused(why)) => {
                     let is_transaction = matches!(self.goal.kind, GoalKind::Transact);
                     self.refused = is_transaction.then(|| why.clone());
                     refused(&why)
                 }
-                Committed::NotProposed(why) => refused(&why.to_string()),
-                Committed::Unknown(id) => {
+                Ok(Committed::NotProposed(why)) => refused(&why.to_string()),
+                Ok(Committed::Unknown(id)) => {
                     (self.is_repeatable, self.unknown) = (false, Some(id.clone()));
                     frame::Outcome::Unknown { id }
                 }

@@ -107,11 +107,16 @@ impl ApplierDriver for ApplyDriver {
         self.feed.push_applied(state.index(), applied, |change| self.subjects.publish(change));
     }
 
-    fn end(&mut self, first: u64, count: u32, outcome: impl FnMut(usize) -> Option<Outcome>) {
+    fn end(
+        &mut self,
+        first: u64,
+        count: u32,
+        outcome: impl FnMut(usize) -> Option<(u64, Outcome)>,
+    ) {
         let mut outcome = outcome;
         self.shared.proposals().end(first, count, |place, pending| {
-            if let Some(outcome) = outcome(place) {
-                pending.end(Ended::Applied(outcome));
+            if let Some((index, outcome)) = outcome(place) {
+                pending.end_at(Some(index), Ended::Applied(outcome));
             }
         });
     }

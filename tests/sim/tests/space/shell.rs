@@ -360,10 +360,15 @@ impl ApplierDriver for Shell {
         self.effects.push(Effect::Applied { first, commands, state });
     }
 
-    fn end(&mut self, first: u64, count: u32, mut outcome: impl FnMut(usize) -> Option<Outcome>) {
+    fn end(
+        &mut self,
+        first: u64,
+        count: u32,
+        mut outcome: impl FnMut(usize) -> Option<(u64, Outcome)>,
+    ) {
         let effects = &mut self.effects;
         self.own.end(first, count, |place, request| {
-            let completion = outcome(place).map(Completion::Applied);
+            let completion = outcome(place).map(|(_, outcome)| Completion::Applied(outcome));
             effects.extend(completion.map(|completion| Effect::Completed(request, completion)));
         });
     }

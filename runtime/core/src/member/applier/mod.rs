@@ -35,8 +35,8 @@ pub trait ApplierDriver {
     /// Called after a batch was applied and its membership was published, with the result of each command and the new
     /// state.
     fn batch_applied(&mut self, batch: &Batch, applied: &mut [Applied], state: &State);
-    /// Ends the pending proposals of this node in a range. `outcome` returns the outcome for each place in it.
-    fn end(&mut self, first: u64, count: u32, outcome: impl FnMut(usize) -> Option<Outcome>);
+    /// Ends the pending proposals of this node in a range. `outcome` returns the index and the outcome for each place in it.
+    fn end(&mut self, first: u64, count: u32, outcome: impl FnMut(usize) -> Option<(u64, Outcome)>);
     /// Publishes a new membership.
     fn set_membership(&mut self, membership: &Membership);
     /// Publishes the last entry that was applied, and the index of the space.
@@ -375,7 +375,7 @@ impl Applier {
         let is_own = |tag: &&Tag| (tag.member, tag.boot) == (self.me.member, self.me.boot);
         for tag in batch.tags.iter().filter(is_own) {
             let outcome = |place: usize| {
-                applied.get(tag.place as usize + place).map(|applied| applied.outcome.clone())
+                applied.get(tag.place as usize + place).map(|it| (it.index, it.outcome.clone()))
             };
             driver.end(tag.first, tag.count, outcome);
         }
