@@ -359,3 +359,23 @@ fn damaged_logs_are_repaired_from_a_member_that_is_behind_and_nothing_is_lost() 
     group.places[1].start();
     group.wait_whole();
 }
+
+#[test]
+fn a_voter_that_is_repaired_while_it_asks_to_join_anew_keeps_its_vote() {
+    let mut group = with_events(Group::of_three(), 0, 60);
+    let before = id(&group.places[0]);
+    group.places.iter_mut().for_each(Place::kill);
+    group.places[..2].iter().for_each(|place| drop(damage(place)));
+    // Its log is read while it runs, and nothing is written to it without a quorum.
+    let whole = group.places[2].world.data.join("spaces").join(SPACE);
+    for n in [2, 1, 0] {
+        group.places[n].start();
+    }
+    wait_for("its request", || warnings(&group.places[0]).contains("no quorum"));
+    group.places[0].down();
+    group.places[0].world.run_ok(["log", "repair", SPACE, whole.to_str().unwrap()]);
+    group.places[0].start();
+    wait_for("the other one to join anew", || group.places[1].try_broadcast("next").0 == 200);
+    group.wait_whole();
+    assert_eq!(id(&group.places[0]), before);
+}

@@ -23,6 +23,7 @@ use synod_core::group::Place;
 use synod_core::group::observer::{Anchor, observers_key};
 use synod_space::{Ended, Space};
 use synod_store::folder::PlaceText;
+use tokio::io::AsyncReadExt;
 use tokio::time::timeout;
 
 /// The stream's protocol, for members.
@@ -258,7 +259,13 @@ async fn connect(bridge: &Bridge, peer: PeerId, ticket: &Ticket) -> Result<(), S
 /// Answers a node that wants to join.
 pub(super) async fn serve(net: &Net, peer: PeerId, mut stream: Stream) -> io::Result<()> {
     let request: JoinRequest = receive_json(&mut stream).await?;
-    let reply = match admit(net, peer, &request).await {
+    let admitted = tokio::select! {
+        biased;
+        // A node that has gone may come back with its log, and must not lose its vote then.
+        _ = stream.read_u8() => return Ok(()),
+        admitted = admit(net, peer, &request) => admitted,
+    };
+    let reply = match admitted {
         Ok(welcome) => Reply::Welcome(welcome),
         Err(why) => {
             tracing::warn!("{peer} ({}) was not admitted: {why}", request.node);
@@ -373,6 +380,10 @@ async fn readmit(
     let (peer, membership) = (Bytes::from(peer.to_bytes()), space.membership());
     if membership.joined(&peer, &nonce).is_none() {
         membership.of_peer(&peer).filter(|(_, m)| m.node == node).ok_or(no_member)?;
+        // A proposal would wait for a quorum, and could not be taken back if the node's repaired log makes one.
+        newest_membership(&space)
+            .await
+            .map_err(|_| "no quorum of the other voters can be reached")?;
         let (node, after) = (node.to_owned(), space.feed().applied());
         let admit = Admit { peer: peer.clone(), node, nonce, ticket: None, after };
         commit(&space, admit).await?;

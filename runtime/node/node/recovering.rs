@@ -4,7 +4,7 @@ use super::opening::JOIN_TIMEOUT;
 use super::{Inner, Node};
 use futures_util::future::join_all;
 use std::sync::Weak;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 use synod_api::{ErrorBody, Members, error, recovery_words};
 use synod_bridge::PeerId;
 use synod_core::apply::{Member, MemberRole};
@@ -16,6 +16,21 @@ use tokio::task::spawn_blocking;
 
 /// The interval at which is checked whether a recovered space has a leader.
 const POLL_INTERVAL: Duration = Duration::from_millis(5);
+
+/// How long most voters may take to elect a leader.
+const MAX_ELECTION: Duration = Duration::from_secs(15);
+
+/// Whether a leader confirms a read, now or within some time.
+async fn has_leader(space: &Space, patience: Duration) -> bool {
+    let until = Instant::now() + patience;
+    while space.leader().leader.is_none() || space.read_index().await.is_none() {
+        if Instant::now() >= until {
+            return false;
+        }
+        tokio::time::sleep(POLL_INTERVAL).await;
+    }
+    true
+}
 
 impl Node {
     /// Makes this node the only member of a space, after most of its voters are lost for good.
@@ -119,9 +134,10 @@ impl Node {
         let names = |of: &[(&u64, &Member)]| {
             of.iter().map(|(_, member)| member.node.as_str()).collect::<Vec<_>>().join(", ")
         };
-        let is_quorum = there.len() > gone.len();
-        // A leader may have been lost a moment ago, so it has to answer.
-        if is_quorum || space.leader().leader.is_some() && space.read_index().await.is_some() {
+        // A leader may have been lost a moment ago, so it has to answer. And while the voters change, most of them are not
+        // enough.
+        let patience = if there.len() > gone.len() { MAX_ELECTION } else { Duration::ZERO };
+        if has_leader(space, patience).await {
             let text = format!(
                 "a quorum of {name} can be reached ({} of {}: {}), and nothing is lost: it goes on by \
                  itself; `synod space remove` drops members that will not come back",
