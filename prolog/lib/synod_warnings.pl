@@ -119,6 +119,12 @@ surprise(_, File, From, To, repeats_names(Name/Arity)) :-
     \+ synod_check:seen(_, Name/Arity),
     \+ synod_calls:known(Name, Arity),
     synod_calls:called(From, To, File, [], Name, Arity, _).
+surprise(_, File, From, To, takes_text(Name/Arity)) :-
+    synod_imports:has_swi(File),
+    member(Name/Arity, [is_list/1, string/1]),
+    synod_calls:called(From, To, File, [], Name, Arity, _),
+    \+ synod_check:seen(_, Name/Arity),
+    once(( synod:replicated_pi(_, _) ; synod_calls:handles(_, _, _, event(_, _, _)) )).
 surprise(_, File, From, To, uncorrected(Name/Arity)) :-
     (   synod_calls:dynamic_rule(File, From),
         synod_calls:called(From, To, File, [], Name, Arity, _)

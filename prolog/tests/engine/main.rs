@@ -28,6 +28,7 @@ mod sandbox;
 mod speed;
 #[path = "../../../tests/support/mod.rs"]
 mod support;
+mod surprises;
 mod tables;
 mod template;
 mod terms;
@@ -76,6 +77,7 @@ fn main() -> ExitCode {
         queries::TESTS,
         sandbox::TESTS,
         speed::TESTS,
+        surprises::TESTS,
         tables::TESTS,
         template::TESTS,
         terms::TESTS,

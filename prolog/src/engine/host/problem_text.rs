@@ -74,6 +74,11 @@ pub(super) fn message(what: &Term) -> String {
              table another predicate that calls it",
             arg(0)
         ),
+        Some(("takes_text", 1)) => format!(
+            "{} can take [a,b] of an event or a fact for the text \"ab\": where items may be \
+             single letters, test for a list by (L == [] ; L = [_|_])",
+            arg(0)
+        ),
         Some(("repeats_names", 1)) => format!(
             "{} counts anew in each engine, also after a restart: for a name that is kept in facts, take the event's \
              position, or count in a replicated fact",

@@ -1,0 +1,132 @@
+//! Warnings about programs that do something else here than in the Prolog system that they were written for.
+
+use super::loading::warnings;
+use super::node::{Node, Options};
+
+crate::tests! {
+    an_import_that_changes_arithmetic_is_a_warning
+    other_results_than_in_swi_prolog_are_warnings
+    sorting_in_a_dynamic_rule_is_a_warning
+    types_of_characters_are_those_of_swi_prolog_or_a_warning
+    reading_the_terminal_is_a_warning
+    an_order_against_the_values_is_a_warning
+    codes_for_a_grammar_with_text_are_a_warning
+    generated_names_beside_facts_are_a_warning
+    a_test_for_a_list_beside_events_is_a_warning
+}
+
+fn an_import_that_changes_arithmetic_is_a_warning() {
+    let program = "
+same(N, X) :- X is N/2.0 + float(N)/2 + round(N/2).
+half(N, X) :- X is 1 + N/2.
+words(S) :- split_string(\"a b\", \" \", \"\", S).
+";
+    let found = warnings(program);
+    let [(3, 1, text)] = found.as_slice() else { panic!("{found:?}") };
+    let wanted = "the call of split_string/4 imports library(swi), with which 4 / 2 is an integer";
+    assert!(text.starts_with(wanted), "{text}");
+    assert_eq!(warnings(&format!(":- use_module(library(swi)).{program}")), []);
+}
+
+fn other_results_than_in_swi_prolog_are_warnings() {
+    for (clause, warning) in [
+        ("p(N, X) :- X is N/2.", "A // B is always an integer"),
+        ("p(N, X) :- X is N**2.", "A ^ B is always an integer"),
+        (r#"p :- write("Hello")."#, "as a list of characters"),
+        (
+            r#":- use_module(library(synod)). p :- format("~w~n", ["Ann"])."#,
+            "as a list of characters",
+        ),
+    ] {
+        let found = warnings(clause);
+        assert!(matches!(&*found, [(1, _, text)] if text.contains(warning)), "{clause}: {found:?}");
+        for library in ["swi", "format"] {
+            assert_eq!(warnings(&format!(":- use_module(library({library})).\n{clause}")), []);
+        }
+    }
+    let meant =
+        r#"p(N, X) :- X is float(N)/2, write([a,b]), write([a,N]), format("~s ~w", ["Ann", N])."#;
+    assert_eq!(warnings(meant), []);
+}
+
+fn sorting_in_a_dynamic_rule_is_a_warning() {
+    let rule = "p(L, S) :- sort(L, S).\n";
+    let found = warnings(&format!(":- dynamic p/2.\n{rule}"));
+    assert!(matches!(&*found, [(2, _, text)] if text.contains("sort/2 misjudges")), "{found:?}");
+    assert_eq!(warnings(rule), []);
+    for text in
+        [":- dynamic p/2.\np(A, B) :- A @< B.", "q.\nr :- assertz((p(A, B) :- sort(A, B)))."]
+    {
+        let found = warnings(text);
+        assert!(matches!(&*found, [(2, _, text)] if text.contains("misjudges")), "{found:?}");
+    }
+}
+
+fn types_of_characters_are_those_of_swi_prolog_or_a_warning() {
+    let (space, upper) = ("s(C) :- char_type(C, space).\n", "u(C) :- char_type(C, upper(_)).\n");
+    let both = format!("{space}{upper}");
+    let mut node = Node::start(&both, Options::side());
+    assert_eq!(node.query("s(' '), u('A'), \\+ u(a), \\+ u('1')").0, ["true"]);
+    assert_eq!(warnings(&both), []);
+    let found = warnings(upper);
+    assert!(matches!(&*found, [(1, _, text)] if text.contains("every character")), "{found:?}");
+    assert_eq!(warnings(&format!(":- use_module(library(charsio)).\n{upper}")), []);
+    // A predicate of the program says nothing of its dialect.
+    let own = format!("char_type(32, space).\n{space}half(X) :- X is 4/2.\n");
+    assert_eq!(Node::start(&own, Options::side()).query("s(C), half(X)").0, ["C = 32, X = 2.0"]);
+}
+
+fn reading_the_terminal_is_a_warning() {
+    let found = warnings("ask(A) :- read(A).\n");
+    assert!(matches!(&*found, [(1, _, text)] if text.starts_with("read/1 finds")), "{found:?}");
+    assert_eq!(warnings("ask(S, A) :- set_input(S), read(A).\n"), []);
+}
+
+fn an_order_against_the_values_is_a_warning() {
+    let warning = "9.5 is ordered before 2,";
+    for (goal, count) in [
+        ("sort([2, 9.5], _)", 1),
+        ("keysort([2-a, 9.5-b], _)", 1),
+        ("setof(P-I, member(I-P, [tea-2, cake-9.5]), _)", 1),
+        ("2 @> 9.5, 9.5 @< 2", 1),
+        ("sort([2, 1.5, 2.0], _), sort([1-9.5, 2-2], _), msort([2, 9.5], _)", 0),
+    ] {
+        let mut node = Node::start("q.\n", Options::side());
+        assert_eq!(node.query(&format!("\\+ \\+ ({goal})")).0.len(), 1, "{goal}");
+        let log = node.stderr();
+        assert_eq!(log.matches(" is ordered before ").count(), count, "{goal}: {log}");
+        assert_eq!(log.matches(warning).count(), count, "{goal}: {log}");
+    }
+}
+
+fn codes_for_a_grammar_with_text_are_a_warning() {
+    let program = "hi --> \"hi\".\np(A) :- atom_codes(A, Cs), phrase(hi, Cs).\n";
+    let found = warnings(program);
+    assert!(matches!(&*found, [(2, _, text)] if text.contains("matches no codes")), "{found:?}");
+    for before in [
+        ":- use_module(library(swi)).",
+        ":- use_module(library(dcg/basics)).",
+        "q :- writeln(hi).",
+        "q :- format(\"~w\", hi).",
+        ":- set_prolog_flag(double_quotes, codes).",
+    ] {
+        assert_eq!(warnings(&format!("{before}\n{program}")), [], "{before}");
+    }
+}
+
+fn generated_names_beside_facts_are_a_warning() {
+    let rule = "id(Id) :- gensym(t, Id).\n";
+    let found = warnings(&format!(":- use_module(library(synod)).\n:- replicated(t/1).\n{rule}"));
+    assert!(matches!(&*found, [(3, _, text)] if text.starts_with("gensym/2 counts")), "{found:?}");
+    assert_eq!(warnings(rule), []);
+}
+
+fn a_test_for_a_list_beside_events_is_a_warning() {
+    let program = |head| format!(":- use_module(library(swi)).\n{head} :- is_list(L).\n");
+    let found = warnings(&program("on(event(_, _, path(L)))"));
+    assert!(
+        matches!(&*found, [(2, _, text)] if text.starts_with("is_list/1 can take")),
+        "{found:?}"
+    );
+    assert_eq!(warnings(&program("path(L)")), []);
+}
