@@ -261,10 +261,33 @@ fn an_agent_whose_program_is_wrong_pauses_and_loses_nothing() {
 }
 
 #[test]
+fn a_mend_that_matches_no_letter_loses_none() {
+    let world = World::new();
+    let node = world.up(&[]);
+    node.run_kept(&world.program("a.pl", &keeping("true")), "a", json!({ "pause_after": 3 }));
+    for x in 1..=5 {
+        node.broadcast(&format!("n({x})"));
+        // What is for other agents does not end a row of failures.
+        node.broadcast("other");
+    }
+    assert_eq!(node.wait_agent("a", |agent| agent["state"] == "paused")["letters"], 3);
+    world.program("a.pl", &keeping("fail").replace("_, n(X)", "_, n(X, _)"));
+    let reloaded = world.run(["agent", "reload", "a"]);
+    assert!(reloaded.stderr.contains("no longer has a clause for n/1"), "{reloaded:?}");
+    let agent = node.wait_agent("a", |agent| agent["failed"] == 6 && agent["state"] == "paused");
+    assert_eq!(agent["letters"], 3);
+    world.program("a.pl", &keeping("fail"));
+    world.run_ok(["agent", "reload", "a"]);
+    node.wait_query("a", "seen(5)");
+    assert_eq!(numbers(&node), [1, 2, 3, 4, 5]);
+    node.down();
+}
+
+#[test]
 fn timers_that_fail_pause_an_agent_that_keeps_no_letters() {
     let world = World::new();
     let node = world.up(&[]);
-    let text = ":- use_module(library(synod)).\non(start) :- every(0.01, tick).\non(timer(tick)) :- throw(no).\n";
+    let text = ":- use_module(library(synod)).\non(start) :- every(0.01, tick), every(0.005, other).\non(timer(tick)) :- throw(no).\n";
     node.run_kept(&world.program("a.pl", text), "a", json!({ "pause_after": 3 }));
     let agent = node.wait_agent("a", |agent| agent["state"] == "paused");
     assert!(agent["why"].as_str().unwrap().contains("in a row"), "{agent}");

@@ -83,7 +83,7 @@ reached its agent or got no answer in time, as during that agent's failover.
 `synod agent letters NAME` lists dead letters, hands them out again exactly once (`--retry`) or drops them (`--drop`).
 
 With `:- agent(letters(errors))`, or `synod run --letters errors`, an event whose handler throws or fails becomes a dead
-letter, too; one that matches the head of no clause is for other agents, and is passed over. Such an agent pauses after 100 events in a row that did not succeed (`synod run --pause-after N`, for any
+letter, too; one that matches the head of no clause is for other agents, and is passed over, but a letter stays then. Such an agent pauses after 100 events in a row that did not succeed (`synod run --pause-after N`, for any
 agent), and when it has no room for another letter (1,024 letters, or 4 MiB), unless N is 0.
 `synod status` then shows it as `paused`, and `synod status --ready` says no. Mend the program or a file that it loads, then `synod agent
 reload NAME`: the agent handles its letters first, in their order, and goes on where it was. A restart of its node

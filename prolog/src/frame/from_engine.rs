@@ -316,6 +316,8 @@ wire_enum! {
             done: u32,
             /// The handlers that have failed or thrown. They have written nothing.
             failed: Vec<Failed>,
+            /// The items for which the program has no clause, ascending.
+            skipped: Vec<u32>,
         },
         /// A transaction outside of handlers.
         1 => Transaction,

@@ -44,7 +44,7 @@ use synod_core::cbor::{self, Reader, Writer};
 use wire::Wire;
 
 /// The version of the protocol, which [`Start`] carries.
-pub const VERSION: u64 = 21;
+pub const VERSION: u64 = 22;
 
 /// The most bytes of a frame, without its length. A term or a reply with changes has about 1 MiB at most. The rest is
 /// for transactions with many writes.

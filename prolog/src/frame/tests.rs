@@ -122,6 +122,7 @@ fn samples() -> (Vec<ToEngine>, Vec<FromEngine>) {
         first: 0,
         done: 9,
         failed: vec![Failed { item: 3, text: "failed".into(), is_letter: true }],
+        skipped: vec![4],
     };
     let from_engine = vec![
         FromEngine::Loaded {

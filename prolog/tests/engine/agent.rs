@@ -46,7 +46,7 @@ fn a_handler_is_a_transaction() {
     node.events(&["show(alice)"]);
     assert_eq!(node.facts("account", 2), ["account(alice,5)"]);
     assert_eq!(node.printed(), "bert-alice-5\n");
-    let run = Run::Batch { batch: 3, first: 0, done: 1, failed: vec![] };
+    let run = Run::Batch { batch: 3, first: 0, done: 1, failed: vec![], skipped: vec![] };
     assert_eq!(node.proposals[2].0, run);
 }
 

@@ -12,6 +12,7 @@ use super::callers::{Callers, Turn};
 use super::{Host, Reply};
 use crate::engine::descriptors::{Descriptors, Left};
 use crate::engine::errors::{self, Ball};
+use crate::engine::evaluator::Handled;
 use crate::engine::run::{CONFLICT_TIMEOUT, Mark, Phase, Proposed, conflict, unexpected};
 use crate::engine::{diagnostics, exit, trigger};
 use crate::frame::{Effect, Failed, FromEngine, Run, ToEngine, Trigger};
@@ -29,6 +30,9 @@ const MAX_MESSAGE_BYTES: usize = 64 << 10;
 const UNHANDLED_GAP: &str = "these commands went with retention before the agent had handled them, and the \
                       program has no clause for on(gap(From, To))";
 
+/// The message about a letter for which the program has no clause. It may be the only copy of its event.
+const UNHANDLED_LETTER: &str = "no clause of on/1 matches it: mend the program, or drop the letter";
+
 /// The message about a handler that may conflict with the writes of its own calls.
 const CONFLICTING_CALLS: &str = "it calls another agent, and what it has read changes each time before it commits. \
      Does the called predicate write what the handler reads? It was called at each run: once_outside/2 calls it once";
@@ -45,6 +49,7 @@ pub(super) struct Batch {
     /// How many handlers of the list have ended.
     ended: usize,
     failed: Vec<Failed>,
+    skipped: Vec<u32>,
     /// The state before the running handler.
     mark: Option<Mark>,
     /// The most handlers in a list, after conflicts.
@@ -218,11 +223,25 @@ impl Host {
         Reply::Term(Term::atom("stop"))
     }
 
-    /// Ends a handler for which `on/1` has no clause. Only a gap is then an error.
+    /// Ends a handler for which `on/1` has no clause. Only a gap or a letter is then an error.
     pub(super) fn handler_skipped(&mut self) -> Result<Reply, Ball> {
         let at = self.batch.first + self.batch.ended;
-        let is_gap = matches!(self.batch.items.get(at), Some(Trigger::Gap { .. }));
-        self.handler_ended(is_gap.then(|| UNHANDLED_GAP.to_owned()))
+        let failed = match self.batch.items.get(at) {
+            Some(Trigger::Gap { .. }) => Some(UNHANDLED_GAP),
+            // A replay hands out timers and messages in the form of letters.
+            Some(Trigger::Recorded { .. }) if !self.batch.is_fixed => Some(UNHANDLED_LETTER),
+            _ => None,
+        };
+        let reply = self.handler_ended(failed.map(str::to_owned));
+        if failed.is_none() && self.batch.first + self.batch.ended > at {
+            self.note_skipped();
+        }
+        reply
+    }
+
+    /// Notes that the handler that has just ended had no clause.
+    fn note_skipped(&mut self) {
+        self.batch.skipped.extend(u32::try_from(self.batch.first + self.batch.ended - 1));
     }
 
     fn fetch_batch(&mut self) {
@@ -321,6 +340,9 @@ impl Host {
                 break;
             }
             self.batch.ended += 1;
+            if handled == Ok(Handled::Skipped) {
+                self.note_skipped();
+            }
             if self.outdates_rest() {
                 self.end_batch();
                 break;
@@ -363,6 +385,7 @@ impl Host {
             first: u32::try_from(batch.first).unwrap_or(u32::MAX),
             done: ended,
             failed: std::mem::take(&mut batch.failed),
+            skipped: std::mem::take(&mut batch.skipped),
         };
         let list = &batch.items[batch.first..batch.first + batch.len];
         let has_position = list.iter().any(Trigger::has_position);
@@ -427,7 +450,13 @@ impl Host {
         self.run.clear();
         let item = u32::try_from(self.batch.first).unwrap_or(u32::MAX);
         let failed = vec![Failed { item, text, is_letter: true }];
-        let run = Run::Batch { batch: self.batch.number, first: item, done: 1, failed };
+        let run = Run::Batch {
+            batch: self.batch.number,
+            first: item,
+            done: 1,
+            failed,
+            skipped: Vec::new(),
+        };
         match self.run.propose(&mut self.facts, &mut self.link, run) {
             Proposed::Committed => self.advance(),
             // Without reads and writes there is no conflict: only the agent's cursor can be refused.

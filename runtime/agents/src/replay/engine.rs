@@ -419,7 +419,8 @@ mod tests {
     fn what_is_sent_to_a_multicast_group_is_compared() {
         let mut handled = Handled { would: NewRun::default(), watches: Vec::new(), is_over: false };
         let (scope, term) = ("g".to_owned(), Term::atom("a").encode().unwrap());
-        let run = Run::Batch { batch: 1, first: 0, done: 1, failed: Vec::new() };
+        let run =
+            Run::Batch { batch: 1, first: 0, done: 1, failed: Vec::new(), skipped: Vec::new() };
         handled.add_run(&run, vec![Effect::UdpSend { scope, term }]);
         assert_eq!(handled.would.sent.first().unwrap().to_string(), "udp_send(g,a)");
     }

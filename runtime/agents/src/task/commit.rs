@@ -220,7 +220,7 @@ impl Task {
 
     /// Marks the items of a run as handled.
     pub(super) fn mark_handled(&mut self, run: &Run) {
-        let Run::Batch { batch, first, done, failed } = run else { return };
+        let Run::Batch { batch, first, done, failed, skipped: unmatched } = run else { return };
         let Some(current) = self.batch.as_mut().filter(|current| current.number == *batch) else {
             return;
         };
@@ -234,7 +234,7 @@ impl Task {
             (self.has_progressed, self.is_used) = (true, true);
         }
         self.is_started |= is_start;
-        self.failures.note(&current.items, *done, *first, failed);
+        self.failures.note(&current.items, *done, *first, failed, unmatched);
         let errors: Vec<String> = failed
             .iter()
             .map(|failure| {

@@ -32,9 +32,17 @@ impl Failures {
         self.keeps_all_letters
     }
 
-    /// Notes the handlers of the items `first..first + done`.
-    pub(super) fn note(&mut self, items: &[Item], done: u32, first: u32, failed: &[Failed]) {
-        for (n, item) in (0..).zip(items).skip(first as usize).take(done as usize) {
+    /// Notes the handlers of the items `first..first + done`. Those without a clause show nothing.
+    pub(super) fn note(
+        &mut self,
+        items: &[Item],
+        done: u32,
+        first: u32,
+        failed: &[Failed],
+        skipped: &[u32],
+    ) {
+        let handled = (0..).zip(items).skip(first as usize).take(done as usize);
+        for (n, item) in handled.filter(|(n, _)| skipped.binary_search(n).is_err()) {
             let has_failed = failed.iter().any(|failure| failure.item == n);
             let count = |row: &mut u64| *row = if has_failed { *row + 1 } else { 0 };
             count(&mut self.in_a_row);
@@ -69,7 +77,7 @@ mod tests {
                 _ => Item::unpositioned(Trigger::Timer { term: Vec::new() }),
             };
             let failed = Failed { item: 0, text: String::new(), is_letter: false };
-            failures.note(&[item], 1, 0, kind.is_uppercase().then_some(failed).as_slice());
+            failures.note(&[item], 1, 0, kind.is_uppercase().then_some(failed).as_slice(), &[]);
         }
         failures.pause_reason().is_some()
     }
@@ -93,13 +101,13 @@ mod tests {
         let options = AgentOptions { pause_after: Some(3), ..AgentOptions::default() };
         let mut failures = Failures::new(&options, false);
         let items = vec![Item::unpositioned(Trigger::Timer { term: Vec::new() }); 8];
-        failures.note(&items, 4, 0, &failed(&[0, 1, 3]));
+        failures.note(&items, 4, 0, &failed(&[0, 1, 3]), &[]);
         assert_eq!(failures.pause_reason(), None);
-        failures.note(&items, 1, 4, &failed(&[4]));
+        failures.note(&items, 1, 4, &failed(&[4]), &[]);
         assert_eq!(failures.pause_reason(), None);
-        failures.note(&items, 2, 5, &failed(&[5, 6]));
+        failures.note(&items, 2, 5, &failed(&[5, 6]), &[]);
         assert!(failures.pause_reason().is_some_and(|why| why.contains("4 events")));
-        failures.note(&items, 1, 7, &[]);
+        failures.note(&items, 1, 7, &[], &[]);
         assert_eq!(failures.pause_reason(), None, "one has succeeded");
     }
 

@@ -115,6 +115,20 @@ impl Task {
             let text = "it no longer has exported/1: members and the holders of tokens may call all of its predicates now";
             warnings.push(warning(&self.definition.program.display().to_string(), text.to_owned()));
         }
+        let (before, now) = self.claimed.events.as_ref().zip(loaded.events.as_ref()).unzip();
+        let lost: Vec<&str> = before
+            .into_iter()
+            .flatten()
+            .filter(|event| now.is_some_and(|now| !now.contains(event)))
+            .map(String::as_str)
+            .collect();
+        if !lost.is_empty() {
+            let text = format!(
+                "it no longer has a clause for {}: such events are passed over now",
+                lost.join(", ")
+            );
+            warnings.push(warning(&self.definition.program.display().to_string(), text));
+        }
         let is_edited = is_changed || loaded.files != self.claimed.files;
         match reason {
             LoadReason::Restart => self.restart_epoch(loaded).await?,
