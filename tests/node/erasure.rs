@@ -9,7 +9,7 @@ use std::io::{BufRead, BufReader, Write};
 use std::os::unix::net::UnixStream;
 use std::path::{Path, PathBuf};
 
-const REGISTRY: &str = "
+pub(crate) const REGISTRY: &str = "
 :- use_module(library(synod)).
 :- agent([letters(errors), events([registered/3+subject(1), moved/2+subject(1), called/1+subject(1)])]).
 :- replicated([person/3+subject(1), citizens/2]).
@@ -102,26 +102,6 @@ fn a_subject_is_known_until_it_is_forgotten_and_stands_in_no_file() {
     node.broadcast("registered(erika, 'Erika Musterfrau', bonn)");
     assert_eq!(node.wait_query("registry", "person(erika, N, _)"), ["N = 'Erika Musterfrau'"]);
     node.down();
-}
-
-#[test]
-fn a_replay_of_the_default_space_has_the_keys_of_that_space() {
-    let world = World::on_loopback();
-    let node = world.up(&[]);
-    world.run_ok(["space", "create", "town"]);
-    let program = world.program("registry.pl", REGISTRY);
-    world.run_ok(["run", "--detach", &program]);
-    node.broadcast("registered(max, 'Max', berlin)");
-    node.wait_query("registry", "person(max, _, _)");
-    let is_read = || {
-        assert_eq!(world.run_ok(["replay"]), "citizens(berlin,1).\nperson(max,'Max',berlin).\n");
-        assert_eq!(world.run_ok(["replay", "-q", "person(max, Name, _)"]), "Name = 'Max'.\n");
-        let runs = world.run_ok(["replay", "--agent", &program, "--all"]);
-        assert!(runs.contains("assertz(person(max,'Max',berlin))"), "{runs}");
-    };
-    is_read();
-    node.down();
-    is_read();
 }
 
 #[test]

@@ -27,6 +27,8 @@ mod disk;
 mod erasure;
 #[cfg(feature = "erasure")]
 mod erasure_behind;
+#[cfg(feature = "erasure")]
+mod erasure_keys;
 mod examples;
 mod exports;
 mod full_disk;

@@ -77,7 +77,7 @@ fn a_backup_has_the_keys_of_subjects_or_replaces_none() {
     fs::write(&keys, &damaged).unwrap();
     assert_refused("subjects.keys is damaged");
     fs::remove_file(&keys).unwrap();
-    assert_refused("has the keys of the subjects of local");
+    assert_refused("subjects.keys is gone");
     let node = world.up(&[]);
     assert_refused("this node does not have them");
     node.down();

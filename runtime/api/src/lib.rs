@@ -409,6 +409,9 @@ pub struct SpaceInfo {
     pub free_bytes: u64,
     /// The free space below which writes are refused, in bytes.
     pub min_free_bytes: u64,
+    /// Whether it has subjects, and this node not their keys.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub lacks_keys: bool,
     /// The commands applied per second, averaged over the last five seconds.
     pub commands_per_s: f64,
     /// The number of proposals in progress.

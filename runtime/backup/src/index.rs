@@ -108,7 +108,6 @@ impl Index {
                 let lacks = format!("the space {name}, and this one has {has}");
                 return (!left.contains(id)).then_some(lacks);
             };
-            // A node that does not run cannot tell that the file is missing.
             if earlier.has_keys(name) && !self.has_keys(&same.name) {
                 return Some(format!("the keys of the subjects of {name}, and this one has not"));
             }

@@ -14,6 +14,7 @@ use synod_core::snapshot::{self, SnapshotError};
 use synod_core::subject::Subjects;
 use synod_space::Space;
 use synod_store::folder::{ACCESS, opened_spaces};
+use synod_store::past::Past;
 use synod_store::{FsDisk, files};
 
 /// The folder of an agent's definition that contains its program in a backup.
@@ -141,7 +142,13 @@ impl Source {
     /// Adds the keys of a space whose node does not run, if it has any.
     pub fn add_stored_keys(&mut self, data: &Path, space: &str) -> Result<(), SourceError> {
         let path = keys_path(space);
-        let Some(content) = read_if_there(&data.join(&path))? else { return Ok(()) };
+        let Some(content) = read_if_there(&data.join(&path))? else {
+            if Past::of_folder(&data.join("spaces").join(space)).is_ok_and(|past| past.lacks_keys())
+            {
+                self.note_no_keys(space, &format!("{path} is gone"));
+            }
+            return Ok(());
+        };
         match Subjects::decode(&content) {
             Ok(_) => self.files.push(SourceFile::of_bytes(path, content)),
             Err(e) => self.note_no_keys(space, &format!("{path} is damaged ({e})")),

@@ -70,6 +70,7 @@ impl Space {
             retain: shared.retention().to_string(),
             free_bytes,
             min_free_bytes,
+            lacks_keys: self.subjects().lacks_keys(),
             commands_per_s: self.inner.meter.rate(Instant::now(), index),
             proposals,
             max_proposals,

@@ -38,7 +38,9 @@ fn moment(text: &str) -> Result<String, String> {
 impl Diff {
     pub(crate) async fn run(self, global: &Global) -> Result<Verdict, Failure> {
         let (mut out, mut verdict) = (global.out(), Verdict::No);
-        match Source::find(global, &self.space).await? {
+        let source = Source::find(global, &self.space).await?;
+        source.warn_of_keys(&self.space).await?;
+        match source {
             Source::Node(client) => {
                 let parts = [
                     Some(format!("from={}&to={}", encode(&self.from), encode(&self.to))),

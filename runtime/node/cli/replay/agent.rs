@@ -198,7 +198,7 @@ impl Replay {
         })?;
         progress.clear();
         if let Some(replay) = &replay {
-            self.warn_of_sealed(replay.kb());
+            self.warn_of_sealed(replay.kb(), program.subjects.as_deref());
         }
         Ok(replay.map(|replay| replay.told()).unwrap_or_default())
     }

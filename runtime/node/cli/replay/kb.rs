@@ -20,8 +20,8 @@ use synod_verbs::log::{Source, chunks, past, path};
 impl Replay {
     pub(super) async fn kb(self, global: &Global) -> Result<Verdict, Failure> {
         let state = self.state(global).await?;
-        self.warn_of_sealed(state.kb());
         let (subjects, mut out) = (self.subjects(global).await?, global.out());
+        self.warn_of_sealed(state.kb(), subjects.as_deref());
         let Some(goal) = &self.query else {
             return print_facts(&state, subjects.as_deref(), self.limit, &mut out);
         };

@@ -8,7 +8,7 @@ use std::path::PathBuf;
 use synod::past::At;
 use synod_cli::{Failure, Global, Verdict, say, units};
 use synod_core::kb::Kb;
-use synod_core::subject::Declared;
+use synod_core::subject::{Declared, Subjects};
 use synod_verbs::SpaceArg;
 
 /// The facts as they were at any index or time, and a goal's answers on them
@@ -83,11 +83,17 @@ impl Replay {
         }
     }
 
-    fn warn_of_sealed(&self, kb: &Kb) {
-        if self.file.is_some() && !Declared::of(kb).is_empty() {
+    fn warn_of_sealed(&self, kb: &Kb, subjects: Option<&Subjects>) {
+        if subjects.is_none_or(|subjects| subjects.keys.is_missing())
+            && !Declared::of(kb).is_empty()
+        {
+            let (why, how) = match self.file {
+                Some(_) => ("an export has no keys", "replay the space itself, without a file"),
+                None => ("the keys are not here", "ask another member, or put subjects.keys back"),
+            };
             say(format_args!(
-                "synod: an export has no keys, so what this space seals about subjects matches no goal, and handlers that \
-                 meet it differ: replay the space itself, without a file"
+                "synod: {why}, so what this space seals about subjects matches no goal, and handlers that meet it \
+                 differ: {how}"
             ));
         }
     }

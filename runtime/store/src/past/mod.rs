@@ -39,6 +39,7 @@ use synod_core::apply::{Chain, State};
 use synod_core::command::Batch;
 use synod_core::log::{self, Entries, OpenError, ReadError, Reader};
 use synod_core::order::{self, EntryKind};
+use synod_core::subject::Declared;
 
 /// A point in a space's history. It includes all commands up to an index or a time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -164,6 +165,13 @@ impl Past {
 
     fn opener(&self) -> Opener {
         Opener::of_folder(self.snapshots.root())
+    }
+
+    /// Whether the space has subjects, and its folder not their keys. Without that file, this reads the whole state.
+    pub fn lacks_keys(&self) -> bool {
+        let has_subjects = |state: State| !Declared::of(state.kb()).is_empty();
+        subjects_of(self.snapshots.root()).is_none_or(|subjects| subjects.keys.is_missing())
+            && self.state_at(At::Time(u64::MAX)).is_ok_and(has_subjects)
     }
 
     /// The space's name on this node.

@@ -121,6 +121,9 @@ impl Source {
     ) -> Result<Self, Failure> {
         let source = source::Source::find(global, space).await?;
         let name = source.name(space).await?;
+        if let Some(why) = source.lack_of_keys(space).await? {
+            return Err(Failure::error(why));
+        }
         source.warn_of_cut(space, &span, "events").await?;
         let entries = Entries::open(source, space, span, filter).await?;
         Ok(Self { space: name, entries, rows: VecDeque::new() })

@@ -44,6 +44,7 @@ impl Show {
         let client = global.client()?;
         let space = self.space.for_agent(&client, filter.agent.as_deref()).await?;
         let source = Source::find(global, &space).await?;
+        source.warn_of_keys(&space).await?;
         if !self.quiet {
             source.warn_of_cut(&space, &span, "commands").await?;
         }

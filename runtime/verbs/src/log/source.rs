@@ -9,6 +9,7 @@ use std::io::{self, Read};
 use std::path::{Path, PathBuf};
 use synod_api::{Status, default_space};
 use synod_cli::{CallError, Client, Failure, Global, encode, say};
+use synod_store::files::SUBJECT_KEYS;
 use synod_store::past::{At, Filter, Past, PastError, Span, filter};
 use tokio::sync::mpsc;
 
@@ -75,6 +76,28 @@ impl Source {
                  `synod space retain`)"
             ));
         }
+        Ok(())
+    }
+
+    /// Returns what to say if the space's keys are not here, so that nothing sealed can be found.
+    pub async fn lack_of_keys(&self, space: &SpaceArg) -> Result<Option<String>, Failure> {
+        let lacks_keys = match self {
+            Self::Node(client) => space.find(client).await?.lacks_keys,
+            Self::Folder(folder) => past(folder)?.lacks_keys(),
+        };
+        if !lacks_keys {
+            return Ok(None);
+        }
+        Ok(Some(format!(
+            "the keys of the space {} are not here, so what it says of subjects cannot be read and matches nothing: \
+             ask another member, or put {SUBJECT_KEYS} back",
+            self.name(space).await?
+        )))
+    }
+
+    /// Says so if the space's keys are not here.
+    pub async fn warn_of_keys(&self, space: &SpaceArg) -> Result<(), Failure> {
+        self.lack_of_keys(space).await?.inspect(|why| say(format_args!("synod: {why}")));
         Ok(())
     }
 
