@@ -45,7 +45,7 @@ pub(crate) struct NodeArgs {
           value_parser = units::busy_poll, hide_env = true)]
     busy_poll: Duration,
     /// Listen for other nodes here: /ip4/0.0.0.0/tcp/4001, or for browsers: /ip4/0.0.0.0/tcp/4002/ws; may be
-    /// repeated; remembered [default: any free port, and the same again]
+    /// repeated; remembered for when the node needs the network [default: any free port, and the same again]
     #[arg(
         long,
         env = "SYNOD_LISTEN",
