@@ -223,9 +223,9 @@ all_without_lists([X|Xs], Own, [Y|Ys], Lists0, Lists) :-
     without_lists(X, Own, Y, Lists0, Lists1),
     all_without_lists(Xs, Own, Ys, Lists1, Lists).
 
-% Goals that show only the members.
-hides_list(member(_, _)).
-hides_list(memberchk(_, _)).
+% Goals that show only the members, which are characters.
+hides_list(member(Item, List)) :- \+ compound(Item), compound(List), is_text(List).
+hides_list(memberchk(Item, List)) :- hides_list(member(Item, List)).
 
 %%%% Text from streams and files.
 

@@ -19,6 +19,7 @@ crate::tests! {
     numbers_are_ordered_by_value_only_with_library_swi
     a_consulted_file_with_facts_is_an_error
     a_goal_gets_its_imports
+    a_list_of_letters_stays_one_as_a_member
     a_goal_with_a_list_of_letters_is_solved
     a_list_of_letters_stays_one_beside_the_same_text
     a_programs_own_predicates_win
@@ -313,6 +314,15 @@ fn a_consulted_file_with_facts_is_an_error() {
     let end = node.transact("consult(items)").1;
     assert!(error_of(&end).contains("item/1),consult/1); facts do not come"), "{end:?}");
     assert_eq!(node.query("consult(rules), rule(X)").0, ["X = 1"]);
+}
+
+fn a_list_of_letters_stays_one_as_a_member() {
+    let program = ":- use_module(library(swi)).
+n(N) :- aggregate_all(count, ( member(R, [[e,f], [g,h], k]), is_list(R) ), N).
+shown(A) :- memberchk(_-R, [east-[e,f]]), format(atom(A), '~w', [R]).
+";
+    let mut node = Node::start(program, Options::side());
+    assert_eq!(node.query("n(N), shown(A)").0, ["N = 2, A = '[e,f]'"]);
 }
 
 fn a_goal_gets_its_imports() {
