@@ -53,3 +53,18 @@ fn without_the_keys_the_past_does_not_pass_for_empty() {
     is_said();
     node.down();
 }
+
+#[test]
+fn an_envelope_that_stays_readable_is_named_and_shown() {
+    let world = World::new();
+    let node = world.up_with("registry", REGISTRY);
+    let index = node.broadcast("envelope(mail(e1), registered(erika, 'Erika', bonn))").to_string();
+    node.broadcast("registered(erika, 'Erika', bonn)");
+    let ran = world.run(["forget", "erika"]);
+    let named: Vec<_> =
+        ran.stderr.lines().filter(|line| line.contains("about it inside")).collect();
+    assert!(matches!(*named, [line] if line.contains("1 events envelope/2")), "{ran:?}");
+    let shown = world.run_ok(["log", "show", "--from", &index, "--to", &index]);
+    assert!(shown.contains("envelope(mail(e1),forgotten)"), "{shown}");
+    node.down();
+}

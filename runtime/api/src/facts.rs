@@ -84,6 +84,9 @@ pub struct Forgotten {
     /// Where the log that this node keeps has the subject in clear text.
     #[serde(default)]
     pub unsealed: Vec<Unsealed>,
+    /// Events that are not declared and have a sealed one about the subject inside. The rest of them stays readable.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub envelopes: Vec<Unsealed>,
     /// The positions of letters that stay, by agent: they contain the subject, but in no argument that is declared as one.
     #[serde(default)]
     pub other_letters: std::collections::BTreeMap<String, Vec<String>>,

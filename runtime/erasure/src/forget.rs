@@ -67,6 +67,11 @@ pub(crate) async fn forget(space: &Space, subject: Term) -> Result<Forgotten, Er
     let found = found.ok_or_else(stopping)?;
     let letters = found.drop_from(space).await?;
     let unsealed = search_log(space, plain.clone()).await?;
+    let mut envelopes =
+        search_log(space, Plain { term: sealed, bytes: traces.sealed.clone() }).await?;
+    let is_declared =
+        |functor: &str| subjects.declared.all().any(|(of, _)| of.to_string() == functor);
+    envelopes.retain(|found| found.kind == "event" && !is_declared(&found.functor));
     let described =
         space.read_state(move |state| (sealed_since(state), traces.others(state, &plain))).await;
     let (sealed_since, others) = described.ok_or_else(stopping)?;
@@ -78,6 +83,7 @@ pub(crate) async fn forget(space: &Space, subject: Term) -> Result<Forgotten, Er
         sealed_since,
         others,
         unsealed,
+        envelopes,
         other_letters: found.others,
         behind,
     })
@@ -89,7 +95,7 @@ async fn is_first(space: &Space, index: u64) -> bool {
     matches!(spawn_blocking(move || is_blank_before(&past, index)).await, Ok(Ok(true)))
 }
 
-/// Returns where the log has a subject in clear text.
+/// Returns where the log has a subject as it is given.
 async fn search_log(space: &Space, subject: Plain) -> Result<Vec<Unsealed>, ErrorBody> {
     let past = space.past().await.map_err(|e| e.body())?;
     let found = spawn_blocking(move || subject.search(&past)).await.map_err(|_| stopping())?;

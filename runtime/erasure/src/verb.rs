@@ -101,6 +101,12 @@ fn remains(forgotten: &Forgotten) -> Vec<String> {
                     them; events are sealed only after `:- agent(events([NAME/ARITY+subject(N)]))`";
         lines.push(text.to_owned());
     }
+    for Unsealed { functor, count, first, .. } in &forgotten.envelopes {
+        lines.push(format!(
+            "{count} events {functor}, from index {first} on, had an event about it inside: what stands around that was \
+             not sealed, and stays in the log"
+        ));
+    }
     if forgotten.sealed_since > 1 {
         lines.push(format!(
             "what was written before index {}, or is not declared, was not sealed: `synod space retain` removes it with the \

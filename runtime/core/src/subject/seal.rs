@@ -188,6 +188,20 @@ impl Subjects {
         }
     }
 
+    /// Returns what can still be read of a term about a forgotten subject, with `gap` in the place of each part that cannot.
+    pub fn remains(&self, term: &Bytes, gap: &Term) -> Option<Bytes> {
+        let mut term = Term::decode(term).ok()?;
+        let is_gone = |arg: &Term| sealed_text(arg).is_some() && self.is_lost(arg);
+        let Ok(()) = rewrite(&mut term, &mut |term| {
+            if matches!(term, Term::Compound(_, args) if args.iter().any(is_gone)) {
+                *term = gap.clone();
+            }
+            Ok::<_, Infallible>(())
+        });
+        let rest = Bytes::from(term.encode().ok()?);
+        self.open(&rest).of(&rest)
+    }
+
     fn open_rest(&self, event: &[u8]) -> Option<Bytes> {
         let mut term = Term::decode(event).ok().filter(|term| !self.is_lost(term))?;
         let Ok(()) = rewrite(&mut term, &mut |term| {

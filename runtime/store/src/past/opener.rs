@@ -36,9 +36,10 @@ impl Opener {
         self.0.as_ref().map_or(Opened::Same, |subjects| subjects.open_event(term)).of(term)
     }
 
-    /// Returns a term as text.
+    /// Returns a term as text. What stands around a forgotten part is shown, since it is still in the log.
     pub(super) fn shown(&self, term: &Bytes) -> String {
-        self.open(term).map_or_else(|| FORGOTTEN.to_owned(), |term| shown(&term))
+        let remains = || self.0.as_ref()?.remains(term, &Term::atom(FORGOTTEN));
+        self.open(term).or_else(remains).map_or_else(|| FORGOTTEN.to_owned(), |term| shown(&term))
     }
 
     /// Returns the reason in a letter as it was written.
