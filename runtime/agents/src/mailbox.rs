@@ -9,6 +9,8 @@ use tokio::sync::Notify;
 
 /// Bytes of triggers that may wait, with the overhead of each.
 pub(crate) const MAILBOX_BYTES: usize = 8 << 20;
+/// Further bytes for timers, so that what others send does not cost an agent its own deadlines.
+const TIMER_BYTES: usize = 8 << 20;
 /// The most bytes of a batch, unless its first trigger alone has more.
 const MAX_BATCH_BYTES: usize = 16 << 20;
 /// Bytes that a trigger counts besides its content.
@@ -73,7 +75,7 @@ impl Tally {
 impl Mailbox {
     /// Adds a trigger. Returns false if there is no room: then it is dropped.
     pub(super) fn put(&self, trigger: Trigger) -> bool {
-        self.put_into(self.lock(), trigger)
+        self.put_into(self.lock(), trigger, MAILBOX_BYTES)
     }
 
     /// Adds a trigger as soon as it leaves half of the room to those that cannot wait.
@@ -85,7 +87,7 @@ impl Mailbox {
                 if queue.triggers.is_empty()
                     || queue.tally.bytes + size(&trigger) <= MAILBOX_BYTES / 2
                 {
-                    self.put_into(queue, trigger);
+                    self.put_into(queue, trigger, MAILBOX_BYTES);
                     return;
                 }
             }
@@ -98,7 +100,7 @@ impl Mailbox {
         let queue = self.lock();
         let is_current = queue.run.0 == run;
         if is_current {
-            self.put_into(queue, trigger);
+            self.put_into(queue, trigger, MAILBOX_BYTES);
         }
         is_current
     }
@@ -115,8 +117,8 @@ impl Mailbox {
         });
     }
 
-    fn put_into(&self, mut queue: MutexGuard<'_, Queue>, trigger: Trigger) -> bool {
-        if queue.tally.bytes + size(&trigger) > MAILBOX_BYTES {
+    fn put_into(&self, mut queue: MutexGuard<'_, Queue>, trigger: Trigger, room: usize) -> bool {
+        if queue.tally.bytes + size(&trigger) > room {
             self.dropped.fetch_add(1, Ordering::Relaxed);
             return false;
         }
@@ -139,7 +141,8 @@ impl Mailbox {
     /// Adds a timer's trigger, unless the same one still waits: so a slow handler is not flooded.
     pub(super) fn put_timer(&self, term: &[u8]) {
         if !self.has_timer(term) {
-            self.put(Trigger::Timer { term: term.to_vec() });
+            let timer = Trigger::Timer { term: term.to_vec() };
+            self.put_into(self.lock(), timer, MAILBOX_BYTES + TIMER_BYTES);
         }
     }
 
@@ -307,5 +310,14 @@ mod tests {
         mailbox.put_timer(b"a");
         assert_eq!(mailbox.take(9).len(), 1);
         assert!(mailbox.lock().tally.timers.is_empty());
+    }
+
+    #[test]
+    fn a_timer_has_room_beside_a_flood() {
+        let mailbox = Mailbox::default();
+        let sent = |bytes| Trigger::Sent { from: String::new(), term: vec![0; bytes] };
+        assert!(mailbox.put(sent(MAILBOX_BYTES - TRIGGER_OVERHEAD)) && !mailbox.put(sent(0)));
+        mailbox.put_timer(b"a");
+        assert!(mailbox.has_timer(b"a"));
     }
 }
