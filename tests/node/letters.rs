@@ -284,6 +284,23 @@ fn a_mend_that_matches_no_letter_loses_none() {
 }
 
 #[test]
+fn a_query_after_a_mend_waits_for_the_letters() {
+    let world = World::new();
+    let node = world.up_with("a", &keeping("true"));
+    for x in 1..=20 {
+        world.run_ok(["broadcast", &format!("n({x})")]);
+    }
+    node.wait_agent("a", |agent| agent["letters"] == 20);
+    world.program(
+        "a.pl",
+        &(":- use_module(library(time)).\n".to_owned() + &keeping("sleep(0.02), fail")),
+    );
+    world.run_ok(["agent", "reload", "a"]);
+    assert_eq!(world.run_ok(["query", "seen(X)"]).lines().count(), 20);
+    node.down();
+}
+
+#[test]
 fn timers_that_fail_pause_an_agent_that_keeps_no_letters() {
     let world = World::new();
     let node = world.up(&[]);

@@ -1,7 +1,7 @@
 //! An agent's status: its state and counters. Its task updates them.
 
 use super::rebuild_calls::Doubts;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 use std::time::Instant;
 use synod_api::{CatchingUp, ExportInfo, Problem};
@@ -48,6 +48,8 @@ pub(crate) struct Status {
     pub(super) doubts: Arc<Mutex<Doubts>>,
     /// The last index for which a goal has waited in vain.
     overdue_index: AtomicU64,
+    /// Whether the program was mended, and has its letters to handle before anything else.
+    begins_with_letters: AtomicBool,
 }
 
 /// The part of a status that changes as a whole.
@@ -220,6 +222,14 @@ impl Status {
 
     pub(super) fn doubts(&self) -> MutexGuard<'_, Doubts> {
         self.doubts.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    pub(super) fn set_begins_with_letters(&self, is_so: bool) {
+        self.begins_with_letters.store(is_so, Ordering::Relaxed);
+    }
+
+    pub(super) fn begins_with_letters(&self) -> bool {
+        self.begins_with_letters.load(Ordering::Relaxed)
     }
 
     pub(super) fn set_overdue_index(&self, index: u64) {

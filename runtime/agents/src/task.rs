@@ -88,8 +88,6 @@ struct Task {
     retries: VecDeque<Retry>,
     /// The letter that the engine has now, as the only item of its batch.
     retrying: Option<Retry>,
-    /// Whether the program was mended, and has its letters to handle before anything else.
-    begins_with_letters: bool,
     failures: Failures,
     /// An engine that loads the program while another one runs.
     next_engine: Option<NextEngine>,
@@ -269,7 +267,7 @@ impl Task {
     async fn wait_for_mend(&mut self, why: &str) -> Option<Engine> {
         self.drop_renewal();
         self.put_back();
-        self.begins_with_letters = false;
+        self.status().set_begins_with_letters(false);
         self.drop_retries("the agent has paused");
         let name = &self.definition.name;
         let text =

@@ -29,7 +29,9 @@ pub(super) async fn wait(
         drop(timeout(SHORT_TIMEOUT, agent.status.wait_until_handled(index)).await);
     }
     loop {
-        if !is_behind(&agent, context, index).await {
+        let has_letters =
+            index > 0 && agent.status.is_running() && agent.status.begins_with_letters();
+        if !has_letters && !is_behind(&agent, context, index).await {
             return (agent, false);
         }
         if since.elapsed() >= TIMEOUT {

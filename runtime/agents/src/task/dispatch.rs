@@ -40,11 +40,11 @@ impl Task {
         if !self.is_started {
             return Some(vec![Item::unpositioned(Trigger::Start)]);
         }
-        if self.begins_with_letters {
+        if self.status().begins_with_letters() {
             if let Some(letter) = self.next_retry().await {
                 return Some(vec![letter]);
             }
-            self.begins_with_letters = false;
+            self.status().set_begins_with_letters(false);
         }
         if let Some(suspect) = self.suspects.pop_front() {
             return Some(vec![suspect]);

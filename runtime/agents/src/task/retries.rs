@@ -55,7 +55,7 @@ impl Task {
         };
         self.drop_retries("the program has changed: all letters are handled again");
         self.queue_retries(letters.into_iter().map(retry).collect());
-        self.begins_with_letters = true;
+        self.status().set_begins_with_letters(true);
     }
 
     /// Gives up all retries that wait.

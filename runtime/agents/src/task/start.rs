@@ -112,7 +112,6 @@ impl Agents {
             handle: handle.clone(),
             requests,
             failures: Failures::new(&definition.options, loaded.letters),
-            begins_with_letters: false,
             watches: Watches::default(),
             watched_goals: Default::default(),
             cursor_due: None,
