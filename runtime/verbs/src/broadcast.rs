@@ -88,7 +88,9 @@ async fn doubtful(client: &Client, space: &str, term: &str, bound: &[String]) ->
     if let Some((name, _)) =
         read.variables.iter().find(|(name, _)| !name.starts_with('_') && !bound.contains(name))
     {
-        return Some(format!("{name} is a variable: a name or a text is \"{name}\""));
+        return Some(format!(
+            "{name} is a variable: a name or a text is \"{name}\"; the event was sent as it is"
+        ));
     }
     let event = read.term;
     let (name, arity) = event.predicate()?;
