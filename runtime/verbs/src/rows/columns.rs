@@ -1,8 +1,8 @@
 //! Which cell of a row belongs to which column of a template, and what types the cells have.
 
 use super::TERM;
-use super::cell::Cell;
-use super::template::{Kind, Template};
+use super::cell::{Cell, parse_term};
+use super::template::{Kind, Template, is_number};
 use synod_core::term::Term;
 
 /// What a row is made into.
@@ -25,11 +25,32 @@ impl<'a> Target<'a> {
         }
     }
 
+    /// Returns for each column without a type its value in `whole`, the text of an exported row's event. Cells have no types.
+    pub(super) fn exported(self, whole: Option<&str>) -> Vec<Option<Term>> {
+        let Self::Template(template) = self else { return Vec::new() };
+        let event = whole.and_then(|text| parse_term(text).ok());
+        let values = event.as_ref().and_then(|event| template.values(event)).unwrap_or_default();
+        let columns = template.columns().iter().zip(values);
+        columns.map(|(column, value)| (column.kind == Kind::Auto).then(|| value.clone())).collect()
+    }
+
     /// Returns where each column is in a header: `None` if one is not there, or is there twice.
     pub(super) fn places<'h>(self, header: impl Iterator<Item = &'h str>) -> Option<Vec<usize>> {
         let header: Vec<&str> = header.map(str::trim).collect();
         self.names().into_iter().map(|name| place(name, &header)).collect()
     }
+}
+
+/// Gives a cell that was edited since its export the type of the value that it had.
+pub(super) fn like(cell: Cell, exported: &Term) -> Result<Cell, String> {
+    let kind = match exported {
+        Term::Atom(_) => Kind::Atom,
+        Term::String(_) => Kind::String,
+        empty if *empty == Term::EMPTY && !matches!(cell, Cell::Other(_)) => Kind::String,
+        number if is_number(number) => Kind::Number,
+        _ => Kind::Term,
+    };
+    cell.value(kind).map(Cell::Other)
 }
 
 /// Returns where a name is in a header, whose names may differ in case, and in what is no letter and no digit.

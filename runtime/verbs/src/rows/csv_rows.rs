@@ -1,10 +1,10 @@
 //! Rows of CSV as people and spreadsheets save it.
 
-use super::Template;
-use super::cell::{Cell, cell, has_thousands, quoted};
-use super::columns::{Maker, Target};
+use super::cell::{Cell, cell, has_thousands, quoted, text_of, unguarded};
+use super::columns::{Maker, Target, like};
 use super::row::Row;
 use super::template::Kind;
+use super::{TERM, Template};
 use csv::{ReaderBuilder, StringRecord};
 
 /// The separators that programs use, in the order in which they are tried.
@@ -22,6 +22,8 @@ pub(super) struct Layout {
     width: usize,
     /// The cell of each column.
     places: Vec<usize>,
+    /// The cell with the whole event, as exports have it.
+    whole: Option<usize>,
 }
 
 impl Layout {
@@ -36,7 +38,8 @@ impl Layout {
                     let names: Vec<&str> = row.iter().map(str::trim).collect();
                     let width = names.iter().rposition(|name| !name.is_empty());
                     let width = width.map_or(0, |last| last + 1);
-                    return Self { separator, above, width, places }.checked(text);
+                    let whole = names.iter().position(|name| *name == TERM);
+                    return Self { separator, above, width, places, whole }.checked(text);
                 }
             }
         }
@@ -135,6 +138,7 @@ impl Layout {
                 }
             ));
         }
+        let exported = target.exported(self.whole.and_then(|at| record.get(at)).map(unguarded));
         let read = self.places.iter().enumerate().map(|(column, place)| {
             let text = record.get(*place).ok_or("the row has fewer cells than the header")?;
             let cell = match quotes.get(*place).copied().flatten() {
@@ -142,6 +146,13 @@ impl Layout {
                 Some(behind) => quoted(text.strip_suffix(behind).unwrap_or(text)),
                 None => cell(text),
             };
+            if let Some(Some(value)) = exported.get(column) {
+                return if text_of(value) == text {
+                    Ok(Cell::Other(value.clone()))
+                } else {
+                    like(cell, value)
+                };
+            }
             let is_doubtful = self.separator == b';' && has_thousands(text);
             if is_doubtful && matches!(cell, Cell::Number(..)) && is_auto(target, column) {
                 return Ok(Cell::Doubtful(text.trim().to_owned()));

@@ -1,13 +1,15 @@
 //! Rows of JSON lines.
 
+use super::TERM;
 use super::cell::{Cell, number};
-use super::columns::{Maker, Target};
+use super::columns::{Maker, Target, like};
 use super::row::Row;
 use super::template::is_number;
 use serde::de::{Deserialize, Deserializer, MapAccess, Visitor};
 use serde_json::Value;
 use serde_json::value::RawValue;
 use std::fmt;
+use synod_api::json;
 use synod_core::term::Term;
 
 /// Integers up to this size are exact in whatever wrote the JSON: 2^53.
@@ -61,7 +63,19 @@ fn cells(line: &str, target: Target<'_>) -> Result<Vec<Cell>, String> {
         let wanted = target.names().join(", ");
         return Err(format!("it has not each of {wanted} once, but: {}", names.join(", ")));
     };
-    places.into_iter().map(|place| cell(values[place].get())).collect()
+    let value_at = |place: usize| serde_json::from_str::<Value>(values[place].get()).ok();
+    let whole = names.iter().position(|name| name == TERM).and_then(value_at);
+    let exported = target.exported(whole.as_ref().and_then(Value::as_str));
+    let read = |(column, place): (usize, usize)| match exported.get(column) {
+        Some(Some(value))
+            if value_at(place) == serde_json::from_str(&json::of(value).to_string()).ok() =>
+        {
+            Ok(Cell::Other(value.clone()))
+        }
+        Some(Some(value)) => like(cell(values[place].get())?, value),
+        _ => cell(values[place].get()),
+    };
+    places.into_iter().enumerate().map(read).collect()
 }
 
 fn cell(json: &str) -> Result<Cell, String> {

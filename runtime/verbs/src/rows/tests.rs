@@ -288,6 +288,18 @@ fn formulas_stay_text_and_numbers_stay_numbers() {
     assert_eq!(back[2], events[2].to_string());
 }
 
+#[test]
+fn a_cell_that_was_edited_after_its_export_keeps_its_type() {
+    let (of, event) = (Some("c(Zip, Who, Sum)"), term("c('10115', \"erika\", 77)"));
+    let csv = written(Format::Csv, of, std::slice::from_ref(&event))
+        .replace(",10115,erika,77", ",20095,max,2.5");
+    let json = written(Format::Jsonl, of, &[event]).replace(":\"10115", ":\"20095");
+    let json = json.replace(":\"erika", ":\"max").replace(":77", ":2.5");
+    for file in [csv, json] {
+        assert_eq!(read(file.as_bytes(), of).unwrap(), ["c('20095',\"max\",2.5)"], "{file}");
+    }
+}
+
 /// Terms with text that some reader or writer of tables may misread.
 fn terms() -> impl Strategy<Value = Term> {
     let text = prop_oneof![
@@ -322,6 +334,16 @@ proptest! {
             let back: Vec<Term> = rows.events().map(|row| row.unwrap().1).collect();
             prop_assert_eq!(&back, &events, "{:?}", text);
             prop_assert_eq!(read(text.as_bytes(), None).unwrap(), expected.clone());
+        }
+    }
+
+    #[test]
+    fn what_is_exported_by_a_template_is_read_again_by_it(pairs in proptest::collection::vec((terms(), terms()), 1..4)) {
+        let events: Vec<Term> = pairs.into_iter().map(|(a, b)| Term::structure("p", [a, b])).collect();
+        let expected: Vec<String> = events.iter().map(Term::to_string).collect();
+        for format in [Format::Csv, Format::Jsonl] {
+            let file = written(format, Some("p(A, B)"), &events);
+            prop_assert_eq!(read(file.as_bytes(), Some("p(A, B)")), Ok(expected.clone()), "{:?}", file);
         }
     }
 
