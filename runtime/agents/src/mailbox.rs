@@ -7,10 +7,9 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use synod_prolog::frame::Trigger;
 use tokio::sync::Notify;
 
-/// Bytes of triggers that may wait, with the overhead of each.
+/// Bytes of triggers that may wait, with the overhead of each. Timers have as many of their own, so that what others send
+/// does not cost an agent its deadlines.
 pub(crate) const MAILBOX_BYTES: usize = 8 << 20;
-/// Further bytes for timers, so that what others send does not cost an agent its own deadlines.
-const TIMER_BYTES: usize = 8 << 20;
 /// The most bytes of a batch, unless its first trigger alone has more.
 const MAX_BATCH_BYTES: usize = 16 << 20;
 /// Bytes that a trigger counts besides its content.
@@ -47,20 +46,29 @@ impl Default for Run {
 #[derive(Debug, Default)]
 struct Tally {
     bytes: usize,
+    timer_bytes: usize,
     /// How often each timer's term waits: more than once only if it was put back.
     timers: HashMap<Vec<u8>, usize>,
 }
 
 impl Tally {
+    /// The bytes of the triggers with which this one shares its room.
+    fn bytes_like(&mut self, trigger: &Trigger) -> &mut usize {
+        match trigger {
+            Trigger::Timer { .. } => &mut self.timer_bytes,
+            _ => &mut self.bytes,
+        }
+    }
+
     fn add(&mut self, trigger: &Trigger) {
-        self.bytes += size(trigger);
+        *self.bytes_like(trigger) += size(trigger);
         if let Trigger::Timer { term } = trigger {
             *self.timers.entry(term.clone()).or_default() += 1;
         }
     }
 
     fn subtract(&mut self, trigger: &Trigger) {
-        self.bytes -= size(trigger);
+        *self.bytes_like(trigger) -= size(trigger);
         if let Trigger::Timer { term } = trigger
             && let Some(count) = self.timers.get_mut(term)
         {
@@ -75,7 +83,7 @@ impl Tally {
 impl Mailbox {
     /// Adds a trigger. Returns false if there is no room: then it is dropped.
     pub(super) fn put(&self, trigger: Trigger) -> bool {
-        self.put_into(self.lock(), trigger, MAILBOX_BYTES)
+        self.put_into(self.lock(), trigger)
     }
 
     /// Adds a trigger as soon as it leaves half of the room to those that cannot wait.
@@ -83,11 +91,10 @@ impl Mailbox {
         loop {
             let has_room = self.has_room.notified();
             {
-                let queue = self.lock();
-                if queue.triggers.is_empty()
-                    || queue.tally.bytes + size(&trigger) <= MAILBOX_BYTES / 2
-                {
-                    self.put_into(queue, trigger, MAILBOX_BYTES);
+                let mut queue = self.lock();
+                let used = *queue.tally.bytes_like(&trigger);
+                if used == 0 || used + size(&trigger) <= MAILBOX_BYTES / 2 {
+                    self.put_into(queue, trigger);
                     return;
                 }
             }
@@ -100,7 +107,7 @@ impl Mailbox {
         let queue = self.lock();
         let is_current = queue.run.0 == run;
         if is_current {
-            self.put_into(queue, trigger, MAILBOX_BYTES);
+            self.put_into(queue, trigger);
         }
         is_current
     }
@@ -117,8 +124,8 @@ impl Mailbox {
         });
     }
 
-    fn put_into(&self, mut queue: MutexGuard<'_, Queue>, trigger: Trigger, room: usize) -> bool {
-        if queue.tally.bytes + size(&trigger) > room {
+    fn put_into(&self, mut queue: MutexGuard<'_, Queue>, trigger: Trigger) -> bool {
+        if *queue.tally.bytes_like(&trigger) + size(&trigger) > MAILBOX_BYTES {
             self.dropped.fetch_add(1, Ordering::Relaxed);
             return false;
         }
@@ -141,8 +148,7 @@ impl Mailbox {
     /// Adds a timer's trigger, unless the same one still waits: so a slow handler is not flooded.
     pub(super) fn put_timer(&self, term: &[u8]) {
         if !self.has_timer(term) {
-            let timer = Trigger::Timer { term: term.to_vec() };
-            self.put_into(self.lock(), timer, MAILBOX_BYTES + TIMER_BYTES);
+            self.put(Trigger::Timer { term: term.to_vec() });
         }
     }
 
@@ -187,7 +193,8 @@ impl Mailbox {
     }
 
     pub(super) fn bytes(&self) -> usize {
-        self.lock().tally.bytes
+        let tally = &self.lock().tally;
+        tally.bytes.max(tally.timer_bytes)
     }
 
     pub(super) fn dropped(&self) -> u64 {
@@ -319,5 +326,7 @@ mod tests {
         assert!(mailbox.put(sent(MAILBOX_BYTES - TRIGGER_OVERHEAD)) && !mailbox.put(sent(0)));
         mailbox.put_timer(b"a");
         assert!(mailbox.has_timer(b"a"));
+        mailbox.take(1);
+        assert!(mailbox.put(sent(MAILBOX_BYTES - TRIGGER_OVERHEAD)), "and takes none of theirs");
     }
 }
