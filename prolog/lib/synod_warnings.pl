@@ -125,6 +125,15 @@ surprise(_, File, From, To, takes_text(Name/Arity)) :-
     synod_calls:called(From, To, File, [], Name, Arity, _),
     \+ synod_check:seen(_, Name/Arity),
     once(( synod:replicated_pi(_, _) ; synod_calls:handles(_, _, _, event(_, _, _)) )).
+surprise(_, File, From, To, splits_text(Name/Arity)) :-
+    synod_imports:has_swi(File),
+    member(Name/Arity, [atomic/1, compound/1]),
+    synod_calls:called(From, To, File, [], Name, Arity, _).
+surprise(_, File, From, From, list_and_text(Text)) :-
+    synod_check:checked(File),
+    once(synod_imports:has_swi(File)),
+    host(clause_lists(File), [End-Text|_]),
+    From is End-1.
 surprise(_, File, From, To, uncorrected(Name/Arity)) :-
     (   synod_calls:dynamic_rule(File, From),
         synod_calls:called(From, To, File, [], Name, Arity, _)

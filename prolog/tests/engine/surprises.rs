@@ -4,6 +4,7 @@ use super::loading::warnings;
 use super::node::{Node, Options};
 
 crate::tests! {
+    where_a_string_is_told_from_a_list_there_is_a_warning
     an_import_that_changes_arithmetic_is_a_warning
     other_results_than_in_swi_prolog_are_warnings
     sorting_in_a_dynamic_rule_is_a_warning
@@ -129,4 +130,15 @@ fn a_test_for_a_list_beside_events_is_a_warning() {
         "{found:?}"
     );
     assert_eq!(warnings(&program("path(L)")), []);
+}
+
+fn where_a_string_is_told_from_a_list_there_is_a_warning() {
+    for (clauses, expected) in [
+        ("leaf(T) :- atomic(T).", "atomic/1 takes a string"),
+        ("grade([c]).\nname(\"c\").", "this clause has \"c\" as a list"),
+    ] {
+        let found = warnings(&format!(":- use_module(library(swi)).\n{clauses}\n"));
+        assert!(matches!(&*found, [(2, _, text)] if text.starts_with(expected)), "{found:?}");
+        assert_eq!(warnings(clauses), []);
+    }
 }

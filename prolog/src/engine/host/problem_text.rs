@@ -79,6 +79,15 @@ pub(super) fn message(what: &Term) -> String {
              single letters, test for a list by (L == [] ; L = [_|_])",
             arg(0)
         ),
+        Some(("splits_text", 1)) => format!(
+            "{} takes a string for a compound term, since it is a list here: where there may be strings, test for string/1 first",
+            arg(0)
+        ),
+        Some(("list_and_text", 1)) => format!(
+            "this clause has {} as a list, and the file also has it as a string: they are one term here, and in heads it \
+             counts as text",
+            arg(0)
+        ),
         Some(("repeats_names", 1)) => format!(
             "{} counts anew in each engine, also after a restart: for a name that is kept in facts, take the event's \
              position, or count in a replicated fact",
