@@ -23,6 +23,14 @@ pub fn ip(address: &Multiaddr) -> Option<IpAddr> {
     })
 }
 
+/// Whether an address names more than one host before its relay's circuit. Synod would judge the first, and a transport use
+/// the last.
+pub(crate) fn has_two_hosts(address: &Multiaddr) -> bool {
+    use Protocol::{Dns, Dns4, Dns6, Ip4, Ip6, P2pCircuit};
+    let direct = address.iter().take_while(|part| *part != P2pCircuit);
+    direct.filter(|part| matches!(part, Ip4(_) | Ip6(_) | Dns(_) | Dns4(_) | Dns6(_))).count() > 1
+}
+
 /// Whether an address, or that of its relay, is of use on this host only.
 pub fn is_loopback(address: &Multiaddr) -> bool {
     ip(address).is_some_and(|ip| ip.is_loopback())

@@ -1,6 +1,7 @@
 //! The address book: known peers, their addresses, and how often dialing those succeeded. Pure: times are arguments, in
 //! seconds since 1970 because they are stored.
 
+use crate::address::has_two_hosts;
 use libp2p::multiaddr::Protocol;
 use libp2p::{Multiaddr, PeerId};
 use serde::{Deserialize, Serialize};
@@ -257,7 +258,7 @@ pub(crate) fn is_dialable(address: &Multiaddr) -> bool {
             _ => {}
         }
     }
-    has_port && address.len() <= MAX_ADDRESS_BYTES
+    has_port && !has_two_hosts(address) && address.len() <= MAX_ADDRESS_BYTES
 }
 
 #[cfg(test)]
@@ -342,7 +343,13 @@ mod tests {
     #[test]
     fn what_nobody_could_dial_is_refused() {
         let mut book = Book::default();
-        for text in ["/ip4/0.0.0.0/tcp/1", "/ip4/1.2.3.4/tcp/0", "/ip4/1.2.3.4", "/p2p-circuit"] {
+        for text in [
+            "/ip4/0.0.0.0/tcp/1",
+            "/ip4/1.2.3.4/tcp/0",
+            "/ip4/1.2.3.4",
+            "/p2p-circuit",
+            "/ip4/1.2.3.4/ip4/127.0.0.1/tcp/1",
+        ] {
             assert!(matches!(book.add(&text.parse().unwrap()), Err(AddError::NotDialable(_))));
         }
         let (peer, other) = (PeerId::random(), PeerId::random());

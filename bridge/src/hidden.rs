@@ -1,7 +1,7 @@
 //! Hides addresses of this host from the swarm, so that no behaviour tells peers of them. Connections to them are still
 //! accepted, and an address that is listened on by name is never hidden.
 
-use crate::address::host;
+use crate::address::{has_two_hosts, host};
 use crate::overlays::{Loop, Overlays};
 use libp2p::Multiaddr;
 use libp2p::core::transport::{DialOpts, ListenerId, Transport, TransportError, TransportEvent};
@@ -11,7 +11,8 @@ use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll, ready};
 
-/// A transport that does not report some addresses of its listeners, and refuses the dials that [`Overlays`] does.
+/// A transport that does not report some addresses of its listeners, and refuses the dials that [`Overlays`] does, and
+/// addresses with two hosts.
 pub(crate) struct Hiding<T> {
     inner: T,
     overlays: Arc<Overlays>,
@@ -52,6 +53,9 @@ impl<T: Transport<Error = io::Error> + Unpin> Transport for Hiding<T> {
     type Dial = T::Dial;
 
     fn listen_on(&mut self, id: ListenerId, at: Multiaddr) -> Result<(), TransportError<T::Error>> {
+        if has_two_hosts(&at) {
+            return Err(TransportError::MultiaddrNotSupported(at));
+        }
         let is_wildcard = host(&at).is_some_and(|ip| ip.is_unspecified());
         self.inner.listen_on(id, at)?;
         if is_wildcard {
@@ -65,6 +69,9 @@ impl<T: Transport<Error = io::Error> + Unpin> Transport for Hiding<T> {
     }
 
     fn dial(&mut self, to: Multiaddr, opts: DialOpts) -> Result<T::Dial, TransportError<T::Error>> {
+        if has_two_hosts(&to) {
+            return Err(TransportError::MultiaddrNotSupported(to));
+        }
         if self.overlays.refuses_dial(&to) {
             return Err(TransportError::Other(io::Error::other(Loop)));
         }
