@@ -113,6 +113,10 @@ impl Layout {
             if record.iter().all(|cell| cell.trim().is_empty()) {
                 return None;
             }
+            if record.len() < self.width && is_unended(text, &record) {
+                let why = "the last row has fewer cells than the header, and no line break: is the file cut off?";
+                return Some((line, Err(why.to_owned())));
+            }
             if self.is_header(&record, &header) {
                 return Some((line, Err("this is the header again: remove it".to_owned())));
             }
@@ -161,6 +165,13 @@ impl Layout {
         });
         read.collect()
     }
+}
+
+/// Whether a record reaches to the end of the text.
+fn is_unended(text: &str, record: &StringRecord) -> bool {
+    let start = record.position().and_then(|position| usize::try_from(position.byte()).ok());
+    let rest = start.and_then(|start| text.get(start..));
+    rest.is_some_and(|rest| !rest.trim_start_matches(['\r', '\n']).contains(['\r', '\n']))
 }
 
 fn is_auto(target: Target<'_>, column: usize) -> bool {

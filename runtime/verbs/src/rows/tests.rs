@@ -162,6 +162,7 @@ fn what_cannot_be_read_for_sure_is_named_with_its_line() {
             "{\"Name\":\"a\",\"Amount\":1,\"Amount\":2}",
             "line 1: it has not each of Name, Amount once",
         ),
+        ("Name,Amount,Note\na,1\nb,10", "line 3: the last row has fewer cells"),
         ("", "line 1: the file is empty"),
         ("{\"Name\":\"a\"}", "line 1: it has not each of Name, Amount once, but: Name"),
         ("{\"Name\":\"a\",\"Amount\":1}\n{\"Name\"", "line 2: no JSON object: EOF"),
