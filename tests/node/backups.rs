@@ -198,6 +198,8 @@ fn what_is_damaged_cut_or_foreign_is_refused_and_leaves_nothing() {
     // Neither a data folder nor a file of somebody else's is overwritten.
     let ran = world.run(["restore", text(&backup)]);
     assert!(ran.code == 2 && ran.stderr.contains("has data already"), "{ran:?}");
+    let ran = world.run(["log", "export", text(&backup)]);
+    assert!(ran.code == 2 && ran.stderr.contains("this is a backup"), "{ran:?}");
     let letter = world.path().join("letter");
     std::fs::write(&letter, "dear aunt").unwrap();
     let ran = world.run(["backup", text(&letter)]);

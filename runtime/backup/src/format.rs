@@ -15,7 +15,7 @@ pub const HEADER_BYTES: u64 = (TAG.len() + HEAD + 32 + TAIL) as u64;
 
 /// The tag that marks a file as CBOR (RFC 8949, 3.4.6).
 const TAG: [u8; 3] = [0xd9, 0xd9, 0xf7];
-const MAGIC: &[u8; 12] = b"synod-backup";
+const MAGIC: &[u8; 12] = synod_cli::BACKUP_MAGIC;
 /// The length of an item before its content: the heads of the array, the kind and the content.
 pub const HEAD: usize = 1 + 1 + 5;
 /// The length of an item after its content: the checksum.

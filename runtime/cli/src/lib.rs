@@ -28,7 +28,7 @@ pub use failure::{Failure, format_problem};
 pub use global::{Global, Verdict};
 pub use out::Out;
 pub use progress::{Progress, bar};
-pub use replacing::{check_replaceable, is_data_folder};
+pub use replacing::{BACKUP_MAGIC, check_replaceable, is_backup, is_data_folder};
 pub use signals::Signals;
 pub use stderr::{eprint, say};
 pub use table::Table;

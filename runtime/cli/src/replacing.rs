@@ -1,6 +1,10 @@
 //! What the files that verbs write may take the place of.
 
+use std::io::Read;
 use std::path::Path;
+
+/// What a backup has in its header.
+pub const BACKUP_MAGIC: &[u8; 12] = b"synod-backup";
 
 /// Refuses what a file must not take the place of: a device, a pipe, a folder, or a file of a node. The error
 /// says why; the verb adds how to name another path.
@@ -22,6 +26,14 @@ pub fn check_replaceable(path: &Path) -> Result<(), &'static str> {
         return Err("this is in the data folder of a node, and may be one of its own files");
     }
     Ok(())
+}
+
+/// Whether an ordinary file begins as a backup does.
+pub fn is_backup(path: &Path) -> bool {
+    let mut head = [0; 32];
+    std::fs::File::open(path).and_then(|mut file| file.read_exact(&mut head)).is_ok()
+        && head.contains(&0)
+        && head.windows(BACKUP_MAGIC.len()).any(|part| part == BACKUP_MAGIC)
 }
 
 /// Whether a folder is the data folder of a node. It is known by its contents, since there are those of other nodes, and copies.

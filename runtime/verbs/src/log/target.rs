@@ -3,7 +3,7 @@
 use std::fs::File;
 use std::io::{self, Stdout};
 use std::path::{Path, PathBuf};
-use synod_cli::{Failure, check_replaceable};
+use synod_cli::{Failure, check_replaceable, is_backup};
 use synod_store::past::spool::Spool;
 
 /// The output: stdout, or a temporary file that is renamed when it is complete. Writing happens in a separate thread,
@@ -27,7 +27,8 @@ impl Target {
         let sink = if path == Path::new("-") {
             Sink::Stdout(Spool::start(io::stdout())?)
         } else {
-            check_replaceable(path).map_err(|why| {
+            let spares_backup = |()| if is_backup(path) { Err("this is a backup") } else { Ok(()) };
+            check_replaceable(path).and_then(spares_backup).map_err(|why| {
                 Failure::error(format!(
                     "{}: {why}: name another, or `-` for stdout",
                     path.display()
