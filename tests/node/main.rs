@@ -13,6 +13,7 @@ mod calls;
 mod chaos;
 #[cfg(feature = "web")]
 mod clients;
+mod clocks;
 mod cluster;
 #[cfg(feature = "web")]
 mod console;

@@ -409,6 +409,9 @@ pub struct SpaceInfo {
     pub free_bytes: u64,
     /// The free space below which writes are refused, in bytes.
     pub min_free_bytes: u64,
+    /// By how many seconds the time of its log is ahead of this node's clock, if that is much.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub ahead_s: Option<u64>,
     /// Whether it has subjects, and this node not their keys.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub lacks_keys: bool,

@@ -22,6 +22,14 @@ pub fn disk(free: u64, kept_free: u64) -> Option<String> {
     is_near.then(text)
 }
 
+/// The warning for a log whose time is ahead of the clock.
+pub fn time(ahead_s: u64) -> String {
+    format!(
+        "the time of the log is {ahead_s} s ahead of this clock. If the clock is right, a leader's was wrong: commands \
+         have that time until it has come, so name them by index, and retain them by size"
+    )
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

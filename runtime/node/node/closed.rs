@@ -110,6 +110,7 @@ impl Closed {
             retain: "-".to_owned(),
             free_bytes,
             min_free_bytes,
+            ahead_s: None,
             lacks_keys: false,
             commands_per_s: 0.0,
             proposals: 0,

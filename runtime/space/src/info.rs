@@ -3,6 +3,7 @@
 use super::{Leader, MAX_PROPOSAL_BYTES, MAX_PROPOSALS, Space, Unavailable};
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
+use synod_api::clock::unix_micros;
 use synod_api::hex::hex;
 use synod_api::{ObservedInfo, SpaceInfo, near};
 use synod_core::apply::{MAX_AGENTS, MAX_MODULES, State};
@@ -11,15 +12,19 @@ use synod_core::kb::MAX_PREDICATES;
 /// How long a write may take before it is warned of.
 const SLOW_WRITE: Duration = Duration::from_secs(5);
 
+/// By how many seconds the log's time may be ahead of this node's clock before it is warned of.
+const MAX_AHEAD_S: u64 = 60;
+
 impl Space {
     /// The space's part of `synod status`.
     pub async fn info(&self) -> Option<SpaceInfo> {
         let read_sizes = |state: &State| {
             let sizes =
                 [state.kb().predicates().len(), state.agents().len(), state.modules().len()];
-            (state.index(), state.kb().len() as u64, sizes.map(|size| size as u64))
+            (state.index(), state.time(), state.kb().len() as u64, sizes.map(|size| size as u64))
         };
-        let (index, facts, [predicates, agents, modules]) = self.read_state(read_sizes).await?;
+        let (index, time, facts, [predicates, agents, modules]) =
+            self.read_state(read_sizes).await?;
         let shared = &self.inner.shared;
         let Leader { role, term, .. } = shared.leader();
         let (proposals, proposal_bytes) = shared.pending.get();
@@ -29,7 +34,10 @@ impl Space {
         let refusal = self.check_writes().err();
         let is_full = matches!(refusal, Some(Unavailable::DiskFull(_)));
         let damage = self.inner.snapshots.damage();
+        let ahead_s =
+            Some(time.saturating_sub(unix_micros()) / 1_000_000).filter(|s| *s >= MAX_AHEAD_S);
         let near = [
+            ahead_s.map(near::time),
             near::disk(free_bytes, min_free_bytes).filter(|_| !is_full),
             near::limit("proposals", proposals, max_proposals),
             near::limit("bytes of proposals", proposal_bytes, max_proposal_bytes),
@@ -70,6 +78,7 @@ impl Space {
             retain: shared.retention().to_string(),
             free_bytes,
             min_free_bytes,
+            ahead_s,
             lacks_keys: self.subjects().lacks_keys(),
             commands_per_s: self.inner.meter.rate(Instant::now(), index),
             proposals,

@@ -53,7 +53,10 @@ impl SpaceArg {
     pub async fn index_at(&self, client: &Client, at: At) -> Result<u64, Failure> {
         let at = match at {
             At::Index(index) => index.to_string(),
-            At::Time(time) => encode(&rfc3339::format(time)),
+            At::Time(time) => {
+                self.warn_of_time(client).await?;
+                encode(&rfc3339::format(time))
+            }
         };
         let path = match self.as_query().as_str() {
             "" => format!("/v1/log/place?at={at}"),
@@ -61,6 +64,14 @@ impl SpaceArg {
         };
         let LogPlace { index, .. } = client.get(&path).await?;
         Ok(index)
+    }
+
+    /// Says so if times do not lead to the commands that were made then.
+    pub(crate) async fn warn_of_time(&self, client: &Client) -> Result<(), Failure> {
+        if let Some(ahead_s) = self.find(client).await?.ahead_s {
+            synod_cli::say(format_args!("synod: {}", synod_api::near::time(ahead_s)));
+        }
+        Ok(())
     }
 
     fn select(&self, spaces: Vec<SpaceInfo>) -> Result<SpaceInfo, Failure> {

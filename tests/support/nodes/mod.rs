@@ -2,7 +2,7 @@
 //!
 //! A test binary that includes it also needs `support` and `world`.
 
-mod clock;
+pub(crate) mod clock;
 mod nemesis;
 mod net;
 

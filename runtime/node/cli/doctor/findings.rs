@@ -244,7 +244,9 @@ pub(super) fn no_network() -> Finding {
 /// none.
 pub(super) fn clock(now: u64, last: u64) -> Finding {
     let behind = last.saturating_sub(now) / 1000;
-    let how = mend("set the clock, and keep it set: timedatectl set-ntp true");
+    let how = mend(
+        "set the clock, unless it is right and that of a leader was wrong: timedatectl set-ntp true",
+    );
     match i64::try_from(behind).unwrap_or(i64::MAX) {
         behind if behind >= CLOCK_WRONG => {
             let found = format!("it is {} s behind the last entry of a log", behind / 1000);

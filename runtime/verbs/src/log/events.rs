@@ -124,7 +124,7 @@ impl Source {
         if let Some(why) = source.lack_of_keys(space).await? {
             return Err(Failure::error(why));
         }
-        source.warn_of_cut(space, &span, "events").await?;
+        source.warn_of_span(space, &span, "events").await?;
         let entries = Entries::open(source, space, span, filter).await?;
         Ok(Self { space: name, entries, rows: VecDeque::new() })
     }

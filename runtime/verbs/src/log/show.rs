@@ -46,7 +46,7 @@ impl Show {
         let source = Source::find(global, &space).await?;
         source.warn_of_keys(&space).await?;
         if !self.quiet {
-            source.warn_of_cut(&space, &span, "commands").await?;
+            source.warn_of_span(&space, &span, "commands").await?;
         }
         let mut entries = Entries::open(source, &space, span, filter).await?;
         while let Some(entry) = entries.next().await? {

@@ -59,13 +59,16 @@ impl Source {
         }
     }
 
-    /// Says so if a span from the beginning lacks what retention has removed. `what` is what the reader looks for.
-    pub(super) async fn warn_of_cut(
+    /// Says so if a span from the beginning lacks what retention has removed, or if its times mislead. `what` is what the reader looks for.
+    pub(super) async fn warn_of_span(
         &self,
         space: &SpaceArg,
         span: &Span,
         what: &str,
     ) -> Result<(), Failure> {
+        if let (Self::Node(client), Some(_)) = (self, span.since.or(span.until)) {
+            space.warn_of_time(client).await?;
+        }
         if span.from.is_none()
             && span.since.is_none()
             && let Some(first) = self.cut_at(space).await?
