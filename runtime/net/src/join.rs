@@ -261,8 +261,8 @@ pub(super) async fn serve(net: &Net, peer: PeerId, mut stream: Stream) -> io::Re
     let request: JoinRequest = receive_json(&mut stream).await?;
     let admitted = tokio::select! {
         biased;
-        // A node that has gone may come back with its log, and must not lose its vote then.
-        _ = stream.read_u8() => return Ok(()),
+        // A member that has gone may come back with its log, and must not lose its vote then.
+        _ = stream.read_u8(), if request.proof.is_some() => return Ok(()),
         admitted = admit(net, peer, &request) => admitted,
     };
     let reply = match admitted {
