@@ -54,7 +54,6 @@ is_function(_/_).
 is_function(_**_).
 is_function([_]).
 is_function(integer(_)).
-is_function(trunc(_)).
 is_function(random(_)).
 is_function(random_float).
 is_function(cputime).
@@ -98,7 +97,6 @@ function(A**B, X) :-
     ;   X is A**B
     ).
 function(integer(A), X) :- synod_numbers:exact(round(A), X).
-function(trunc(A), X) :- synod_numbers:exact(truncate(A), X).
 function(random(A), X) :- '$random_integer'(0, A, X).
 function(random_float, X) :- random(X).
 function(cputime, X) :- '$cpu_now'(X).
