@@ -1,8 +1,10 @@
 //! What a clock that was wrong leaves in a log.
 
+use crate::nodes::Cluster;
 use crate::nodes::clock::Clocks;
 use crate::support::skip;
-use crate::world::{Node, World};
+use crate::world::{Node, World, wait_for};
+use serde_json::{Value, json};
 
 #[test]
 fn a_log_whose_time_is_ahead_is_warned_of_where_times_are_asked_for() {
@@ -26,4 +28,33 @@ fn a_log_whose_time_is_ahead_is_warned_of_where_times_are_asked_for() {
     }
     assert!(!world.run(["log", "show"]).stderr.contains("ahead"));
     node.down();
+}
+
+#[test]
+fn a_leader_whose_clock_is_ahead_takes_the_time_of_the_other_voters() {
+    // The clock of its last node is a day ahead.
+    let cluster = match Cluster::new("clocks", 3) {
+        Ok(cluster) => cluster,
+        Err(why) => return skip("clocks", &why),
+    };
+    cluster.share();
+    wait_for("the records of both others", || {
+        cluster.ask_ok(2, "/v1/peers/directory", &Value::Null).as_array().unwrap().len() == 2
+    });
+    cluster.ask_ok(0, "/v1/spaces/members/transfer", &json!({"member": "n2"}));
+    cluster.ask_ok(2, "/v1/broadcast", &json!({"term": "late"}));
+    let space = |n| {
+        let status = cluster.ask_ok(n, "/v1/status", &Value::Null);
+        status["spaces"]
+            .as_array()
+            .unwrap()
+            .iter()
+            .find(|it| it["name"] == "clocks")
+            .unwrap()
+            .clone()
+    };
+    assert_eq!(space(2)["role"], "leader");
+    let index = cluster.index(2);
+    wait_for("the event", || cluster.index(0) >= index);
+    assert_eq!(space(0)["ahead_s"], Value::Null);
 }

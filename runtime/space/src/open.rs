@@ -8,7 +8,7 @@ use super::links::Links;
 use super::mailbox::{Receiver, mailbox};
 use super::observing::{ObserverShared, ObserverThread};
 use super::order_thread::{LogWriter, closed_index};
-use super::order_thread::{OrderDriver, OrderInput, OrderThread};
+use super::order_thread::{OrderDriver, OrderInput, OrderThread, WallClock};
 use super::polling::Polling;
 use super::scrub::Scrubber;
 use super::session::NodeSession;
@@ -353,6 +353,7 @@ impl OpenSpace {
             sequencer: Sequencer::new(start, through, clock::now())?,
             driver: OrderDriver {
                 space: self.id,
+                name: inner.name.clone(),
                 inputs,
                 to_self: inner.order.clone(),
                 writer,
@@ -366,6 +367,7 @@ impl OpenSpace {
                 polling: Polling::new(self.busy_poll),
                 committed: Vec::new(),
                 sent_to_apply: 0,
+                wall_clock: WallClock::default(),
             },
         };
         inner.spawn("order", move || order_thread.run())?;

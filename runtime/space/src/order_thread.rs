@@ -5,6 +5,7 @@
 
 mod driver;
 mod log_writer;
+mod wall_clock;
 
 use super::apply_thread::ApplyInput;
 use super::clock;
@@ -23,6 +24,7 @@ use synod_core::member::{Input, Sequencer, SequencerDriver, Step};
 use synod_core::order::Position;
 use synod_store::FsDisk;
 use tokio::sync::oneshot;
+pub(super) use wall_clock::WallClock;
 
 /// The maximum number of inputs that are handled together.
 const MAX_INPUTS: usize = 4096;

@@ -6,10 +6,12 @@
 //! thread; in the simulator, a seed decides on the order of events.
 
 mod applier;
+mod clock;
 mod resume;
 mod sequencer;
 
 pub use applier::{Applier, ApplierDriver, ApplierEvent, ApplierInput, MarkSchedule, ReplicaId};
+pub use clock::VotersClock;
 pub use resume::{Resumed, resume};
 pub use sequencer::{Delivery, Event, Input, Sequencer, SequencerDriver, Start, Step};
 

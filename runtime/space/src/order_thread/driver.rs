@@ -1,7 +1,7 @@
 //! The I/O of the sequencer.
 
 use super::log_writer::LogWriter;
-use super::{OrderInput, ResultSender};
+use super::{OrderInput, ResultSender, WallClock};
 use crate::apply_thread::{ApplyInput, Replica, try_apply};
 use crate::availability::Unavailable;
 use crate::clock;
@@ -17,7 +17,6 @@ use bytes::Bytes;
 use std::path::Path;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
-use synod_api::clock::unix_micros;
 use synod_core::apply::Membership;
 use synod_core::group::{ProposalError, Proposals};
 use synod_core::log::{Log, ReadError, Reader};
@@ -32,6 +31,8 @@ use tokio::sync::oneshot;
 
 pub(crate) struct OrderDriver {
     pub(crate) space: [u8; 32],
+    /// The space's name on this node.
+    pub(crate) name: String,
     pub(crate) inputs: Receiver<OrderInput>,
     pub(crate) to_self: Sender<OrderInput>,
     pub(crate) writer: LogWriter,
@@ -43,6 +44,7 @@ pub(crate) struct OrderDriver {
     pub(crate) shared: Arc<Shared>,
     pub(crate) links: Arc<dyn Links>,
     pub(crate) polling: Polling,
+    pub(crate) wall_clock: WallClock,
     /// Inputs of the applier that are not sent yet.
     pub(crate) committed: Vec<ApplierInput>,
     /// The last entry that was sent to the apply thread.
@@ -50,6 +52,21 @@ pub(crate) struct OrderDriver {
 }
 
 impl OrderDriver {
+    /// Leaves the elections of a shared space in the node's log, for those who ask afterwards what has happened.
+    fn log_leader(&self, term: u64, leader: Option<u64>) {
+        let (membership, name) = (self.shared.membership(), &self.name);
+        if membership.members().len() < 2 || self.shared.leader().leader == leader {
+            return;
+        }
+        match leader.map(|id| membership.members().get(&id).ok_or(id)) {
+            Some(Ok(member)) => {
+                tracing::info!("space {name}: {} leads in term {term}", member.node)
+            }
+            Some(Err(id)) => tracing::info!("space {name}: member {id} leads in term {term}"),
+            None => tracing::info!("space {name}: no leader is known in term {term}"),
+        }
+    }
+
     /// Records that the log has lost entries that this node had acknowledged.
     fn record_log_loss(&self, proof: &str) {
         let why = format!(
@@ -76,7 +93,7 @@ impl SequencerDriver for OrderDriver {
     }
 
     fn wall_clock(&self) -> u64 {
-        unix_micros()
+        self.wall_clock.now(&self.shared, &*self.links)
     }
 
     fn membership(&self) -> Arc<Membership> {
@@ -249,6 +266,8 @@ impl SequencerDriver for OrderDriver {
                     Role::Follower => "follower",
                     Role::Leader => "leader",
                 };
+                self.wall_clock = WallClock::default();
+                self.log_leader(term, leader);
                 self.shared.set_leader(Leader { role, term, leader });
             }
             Event::Removed(at) => {
