@@ -334,6 +334,21 @@ fn a_connection_by_another_network_than_that_of_the_applications_is_named() {
 }
 
 #[test]
+fn a_source_is_itself_whichever_address_of_its_card_the_nodes_are_connected_at() {
+    let test =
+        "mirrored::a_source_is_itself_whichever_address_of_its_card_the_nodes_are_connected_at";
+    let Some((hosts, member, _)) = two_hosts(test) else { return };
+    hosts.sites.change(0, "addr add 10.78.0.50/24 dev eth");
+    let listen = ["peer", "listen", "/ip4/10.78.0.50/tcp/4002"];
+    assert!(output_of(hosts.sites.inside(0, SYNOD), &listen, &hosts.worlds[0].data).0);
+    let sender = hosts.socket(0, "10.78.0.50:0");
+    wait_for("the source's own address", || {
+        sender.send_to(b"second", TO).unwrap();
+        receive(&member).1 == sender.local_addr().unwrap()
+    });
+}
+
+#[test]
 fn adding_a_tunnel_says_what_its_capture_keeps_from_applications() {
     let test = "mirrored::adding_a_tunnel_says_what_its_capture_keeps_from_applications";
     let Some(hosts) = hosts(test, 1) else { return };

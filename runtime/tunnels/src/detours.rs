@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 use std::net::{IpAddr, Ipv4Addr, UdpSocket};
-use synod_bridge::{Multiaddr, host};
+use synod_bridge::{Multiaddr, PeerId, host};
 use synod_net::{Net, Place};
 
 /// Any port will do to look up a route.
@@ -16,11 +16,9 @@ pub(super) fn find(net: &Net, place: &Place, sources: &BTreeSet<Ipv4Addr>) -> Op
     if connected.iter().any(|to| own_address(*to).is_some()) {
         return None;
     }
-    let record = net.record_of(place.peer)?;
-    let (better, source) = record.addresses.iter().find_map(|text| {
-        let IpAddr::V4(to) = host(&text.parse::<Multiaddr>().ok()?)? else { return None };
+    let (better, source) = listed_addresses(net, place.peer).into_iter().find_map(|to| {
         // Many hosts share an address, such as that of Docker's bridge.
-        let from = own_address(to).filter(|from| *from != to && !from.is_loopback())?;
+        let from = own_address(to).filter(|from| *from != to)?;
         Some((to, from))
     })?;
     let node = &place.node;
@@ -31,8 +29,18 @@ pub(super) fn find(net: &Net, place: &Place, sources: &BTreeSet<Ipv4Addr>) -> Op
     ))
 }
 
+/// The IPv4 addresses in a peer's record, without those of loopback, in order.
+pub(super) fn listed_addresses(net: &Net, peer: PeerId) -> Vec<Ipv4Addr> {
+    let Some(record) = net.record_of(peer) else { return Vec::new() };
+    let address = |text: &String| match host(&text.parse::<Multiaddr>().ok()?)? {
+        IpAddr::V4(ip) if !ip.is_loopback() => Some(ip),
+        IpAddr::V4(_) | IpAddr::V6(_) => None,
+    };
+    record.addresses.iter().filter_map(address).collect::<BTreeSet<_>>().into_iter().collect()
+}
+
 /// The address that this host would send from. Connecting a socket of UDP sends nothing.
-fn source_for(to: Ipv4Addr) -> Option<Ipv4Addr> {
+pub(super) fn source_for(to: Ipv4Addr) -> Option<Ipv4Addr> {
     let socket = UdpSocket::bind((Ipv4Addr::UNSPECIFIED, 0)).ok()?;
     socket.connect((to, DISCARD_PORT)).ok()?;
     match socket.local_addr().ok()?.ip() {

@@ -1,6 +1,8 @@
 //! Whether applications can reply to a peer's host directly: by unrequested UDP datagrams to any port, through all
 //! firewalls. This is probed at intervals.
 
+use crate::detours::source_for;
+use futures_util::future::join_all;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::io;
@@ -23,6 +25,8 @@ const PROBE_DATAGRAMS: usize = 5;
 const DATAGRAM_INTERVAL: Duration = Duration::from_millis(50);
 /// After so many streams without an answer, a peer is taken for one without this protocol.
 const UNANSWERED_PROBES: usize = 3;
+/// The most addresses of a host that are probed.
+const MAX_ADDRESSES: usize = 4;
 /// How long the probed node waits for a datagram.
 const RECEIVE_TIMEOUT: Duration = Duration::from_secs(1);
 
@@ -37,41 +41,72 @@ struct Target {
 #[derive(Debug, Default)]
 pub(super) struct Reachability(Mutex<BTreeMap<PeerId, Probe>>);
 
-#[derive(Clone, Copy, Debug)]
+#[derive(Debug)]
 struct Probe {
     /// The last result; none until the first probe has ended.
     is_reachable: Option<bool>,
     started: Instant,
+    /// The addresses that the peer's record had at the start.
+    listed: Vec<Ipv4Addr>,
+    /// Those at which a datagram has arrived.
+    proven: Vec<Ipv4Addr>,
 }
 
 impl Reachability {
-    /// Whether the last probe has reached a peer's host. Starts another probe if that one is too old.
-    pub(super) fn is_reachable(
+    /// Whether the last probe has reached a peer's host, and at which of the addresses in its record, `listed`. Starts
+    /// another probe if that one is too old.
+    pub(super) fn check(
         self: &Arc<Self>,
         net: &Arc<Net>,
         peer: PeerId,
         host: Ipv4Addr,
-    ) -> bool {
+        listed: Vec<Ipv4Addr>,
+    ) -> (bool, Vec<Ipv4Addr>) {
         let mut probes = self.lock();
-        let last = probes.get(&peer).copied();
+        let last = probes.get(&peer);
         let is_reachable = last.and_then(|probe| probe.is_reachable);
-        if last.is_some_and(|probe| probe.started.elapsed() < PROBE_INTERVAL) {
-            return is_reachable == Some(true);
+        let mut proven = last.map(|probe| probe.proven.clone()).unwrap_or_default();
+        proven.retain(|address| listed.contains(address));
+        let is_current = |probe: &Probe| match probe.started.elapsed() {
+            age if probe.listed == listed => age < PROBE_INTERVAL,
+            age => age < RECEIVE_TIMEOUT,
+        };
+        if !last.is_some_and(is_current) {
+            // This also removes peers that have left.
+            probes.retain(|_, probe| probe.started.elapsed() < 2 * PROBE_INTERVAL);
+            let (started, proven) = (Instant::now(), proven.clone());
+            probes.insert(peer, Probe { is_reachable, started, listed: listed.clone(), proven });
+            tokio::spawn(Arc::clone(self).renew(Arc::clone(net), peer, host, listed));
         }
-        // This also removes peers that have left.
-        probes.retain(|_, probe| probe.started.elapsed() < 2 * PROBE_INTERVAL);
-        probes.insert(peer, Probe { is_reachable, started: Instant::now() });
-        let (probes, net) = (Arc::clone(self), Arc::clone(net));
-        tokio::spawn(async move {
-            let result = verdict(|| probe(&net, peer, host)).await;
-            let mut probes = probes.lock();
-            match (result, probes.get_mut(&peer)) {
-                (Ok(is_reachable), Some(probe)) => probe.is_reachable = Some(is_reachable),
-                // The next call starts another probe.
-                _ => drop(probes.remove(&peer)),
-            }
-        });
-        is_reachable == Some(true)
+        (is_reachable == Some(true), proven)
+    }
+
+    async fn renew(
+        self: Arc<Self>,
+        net: Arc<Net>,
+        peer: PeerId,
+        host: Ipv4Addr,
+        listed: Vec<Ipv4Addr>,
+    ) {
+        let Ok(is_reachable) = verdict(|| probe(&net, peer, host)).await else {
+            // The next check starts another probe.
+            return drop(self.lock().remove(&peer));
+        };
+        self.lock().entry(peer).and_modify(|probe| probe.is_reachable = Some(is_reachable));
+        // A connection may use any address of a card, while applications send from its first. What has another route
+        // here would not pass the check of its reverse path.
+        let card = source_for(host);
+        let on_card = listed.into_iter().filter(|address| source_for(*address) == card);
+        let (net, mut proven) = (&net, Vec::new());
+        if is_reachable {
+            let probes = on_card.take(MAX_ADDRESSES).map(|address| async move {
+                let has_arrived =
+                    address == host || probe(net, peer, address).await.unwrap_or(false);
+                has_arrived.then_some(address)
+            });
+            proven.extend(join_all(probes).await.into_iter().flatten());
+        }
+        self.lock().entry(peer).and_modify(|probe| probe.proven = proven);
     }
 
     /// The result of the last probe of a peer's host, if there is one.

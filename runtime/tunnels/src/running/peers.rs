@@ -48,10 +48,13 @@ impl Shared {
         let (Some(net), Ok(own)) = (self.net.upgrade(), LocalAddresses::now()) else { return };
         for peer in peers {
             let mut addresses = net.host_addresses(peer);
-            addresses.retain(|address| !own.contains((*address).into()));
-            let is_reachable = addresses
-                .first()
-                .is_some_and(|host| self.reachability.is_reachable(&net, peer, *host));
+            let mut listed = detours::listed_addresses(&net, peer);
+            for addresses in [&mut addresses, &mut listed] {
+                addresses.retain(|address| !own.contains((*address).into()));
+            }
+            let check = |host: &Ipv4Addr| self.reachability.check(&net, peer, *host, listed);
+            let (is_reachable, proven) = addresses.first().map(check).unwrap_or_default();
+            addresses.extend(proven);
             tunnel.reaches(&peer.to_bytes(), addresses, is_reachable);
         }
     }
