@@ -14,17 +14,20 @@ Exits 0 if all is whole, 1 if something is damaged, which it names by its index 
 is whole if nothing in it was changed, moved, left out or cut off; how far voters have signed it, and who, \
 is shown too: without signatures, its writer could have invented it.")]
 pub(crate) struct Verify {
-    /// A space's folder or an export [default: all spaces of the data folder]
+    /// A space's name or folder, or an export [default: all spaces of the data folder]
     path: Option<PathBuf>,
 }
 
 impl Verify {
     pub(super) fn run(self, global: &Global) -> Result<Verdict, Failure> {
         let mut out = global.out().for_verdict();
-        if let Some(path) = self.path.as_ref().filter(|path| !path.is_dir()) {
+        let of_space = |name: &PathBuf| Some(global.data().ok()?.join("spaces").join(name));
+        let named = self.path.as_ref().filter(|path| !path.exists()).and_then(of_space);
+        let path = named.filter(|folder| folder.is_dir()).or(self.path);
+        if let Some(path) = path.as_ref().filter(|path| !path.is_dir()) {
             return export(path, &mut out);
         }
-        let folders = match self.path {
+        let folders = match path {
             Some(path) => vec![path],
             None => spaces(&global.data()?)?,
         };
