@@ -145,6 +145,18 @@ fn a_node_that_is_cut_off_says_so_and_is_right_again_afterwards() {
     signal(Signal::STOP);
     // Once the leader has noticed, a write is refused. Before that its outcome would be unknown.
     wait_for("it to notice", || one.members()["leader"].is_null());
+    let reached = || {
+        let members = one.members();
+        members["members"]
+            .as_array()
+            .unwrap()
+            .iter()
+            .filter(|it| it["is_connected"] == true)
+            .count()
+    };
+    wait_for("the others to count as away", || reached() == 1);
+    let connections = one.node().ask("GET", "/v1/peers/connections", &Value::Null).unwrap().1;
+    assert_ne!(connections, json!([]), "their connections last longer");
     let (status, answer) = one.try_broadcast("note(lost)");
     assert_eq!((status, &answer["code"]), (503, &json!("no_quorum")), "{answer}");
     assert!(answer["message"].as_str().unwrap().contains("quorum"), "{answer}");

@@ -98,6 +98,13 @@ impl Net {
             && self.directory().get(peer, at).is_none_or(|known| !known.record.lacks(space))
     }
 
+    /// Whether a peer's records still arrive. Its connection outlasts a cut by many seconds.
+    pub fn is_heard(&self, peer: &[u8]) -> bool {
+        let at = self.started.elapsed();
+        let is_recent = |heard| at.saturating_sub(heard) < 3 * directory::PUBLISH_INTERVAL;
+        self.directory().get(peer, at).is_some_and(|known| is_recent(known.at))
+    }
+
     /// The nodes whose records match.
     pub fn nodes_where(&self, matches: impl Fn(&Record) -> bool) -> Vec<Place> {
         let at = self.started.elapsed();

@@ -1,6 +1,6 @@
 //! The network side of a node: peers, gossip, calls, readiness.
 
-use super::silence::absent_members;
+use super::silence::{absent_members, is_reachable};
 use super::{Inner, LOCAL, Node, copies};
 use std::sync::Arc;
 use std::time::Duration;
@@ -187,7 +187,7 @@ impl Node {
             .collect();
         let absent = absent_members(space);
         let is_there = |id: &u64, peer: &[u8]| {
-            peer == me || net.reaches(peer, &space.id()) && !absent.contains(id)
+            peer == me || is_reachable(net, space, peer) && !absent.contains(id)
         };
         let reachable = voters.iter().filter(|(id, member)| is_there(id, &member.peer)).count();
         let leader = leader.and_then(|id| membership.members().get(&id)).map(|m| m.node.clone());

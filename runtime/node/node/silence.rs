@@ -1,8 +1,9 @@
 //! Members that do not follow their leader. A connection says nothing of that: it outlasts a full or hung disk. Only the
-//! leader knows of any.
+//! leader knows of any, and a node without a leader of those that it does not hear at all.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
+use synod_net::Net;
 use synod_space::{MemberProgress, Space};
 
 /// A member counts as away after this time without a message.
@@ -23,6 +24,12 @@ pub(super) fn stalled_members(space: &Space) -> BTreeSet<u64> {
 /// Returns the ids of the members that cannot help to commit a write.
 pub(super) fn absent_members(space: &Space) -> BTreeSet<u64> {
     &silent_members(space) | &stalled_members(space)
+}
+
+/// Whether a voter can be reached, as far as a node can tell that does not lead.
+pub(super) fn is_reachable(net: &Net, space: &Space, peer: &[u8]) -> bool {
+    let is_adrift = space.leaderless_for().is_some_and(|time| time >= MAX_SILENCE);
+    net.reaches(peer, &space.id()) && (!is_adrift || net.is_heard(peer))
 }
 
 fn members_with(space: &Space, is_so: impl Fn(&MemberProgress) -> bool) -> BTreeSet<u64> {

@@ -426,7 +426,7 @@ impl Node {
             let reached = reached.get(&id).filter(|_| Some(id) != me);
             // The record of a node that has just joined does not name the space yet.
             let is_there = match member.part {
-                MemberRole::Voter => net.reaches(&member.peer, &space.id()),
+                MemberRole::Voter => silence::is_reachable(&net, &space, &member.peer),
                 _ => net.is_connected(&member.peer),
             };
             MemberInfo {
