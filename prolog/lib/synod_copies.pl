@@ -18,14 +18,15 @@ these updates.
 :- use_module(library(synod_host)).
 
 % accessor(+Head, -Clause): the clause of a replicated predicate in the module that declares it. The index of a copy
-% finds no boxed numbers (see synod_numbers).
+% finds no boxed numbers (see synod_numbers). The division shows that floor/1 gets no float, for which it would be
+% expanded into a call that takes three times as long as the look-up.
 accessor(Head, Clause) :-
     functor(Head, _, Arity),
     (   Arity =:= 0 -> Clause = (Head :- synod:fact(Head))
     ;   Head =.. [Name,First|Others],
         Unboxed =.. [Name,Key|Others],
         Clause = (Head :-
-            (   integer(First), abs(First) < 0x7fffffffffffff -> Key is floor(First), synod_copy:Unboxed
+            (   integer(First), abs(First) < 0x7fffffffffffff -> Key is floor(First // 1), synod_copy:Unboxed
             ;   integer(First) -> synod:fact(Head)
             ;   nonvar(First) -> synod_copy:Head
             ;   synod:fact(Head)
