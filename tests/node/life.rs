@@ -235,3 +235,21 @@ fn engines_and_nodes_start_from_a_snapshot() {
     assert_eq!(node.get("/v1/status")["spaces"][0]["facts"], 101);
     node.down();
 }
+
+#[test]
+fn a_client_with_the_name_of_an_agent_is_one_of_the_others() {
+    let world = World::new();
+    let program = ":- use_module(library(synod)).
+:- replicated([f/1, seen/1]).
+on(start) :- watch(f/1, [others]).
+on(event(_, _, own)) :- assertz(f(own)).
+on(changed(assertz(f(X)))) :- assertz(seen(X)).
+";
+    // The command line labels its sessions so.
+    let node = world.up_with("cli", program);
+    node.broadcast("own");
+    node.wait_query("cli", "f(own)");
+    world.run_ok(["transact", "assertz(f(other))"]);
+    node.wait_query("cli", "seen(other)");
+    assert_eq!(node.query("cli", "seen(X)"), ["X = other"]);
+}

@@ -251,7 +251,7 @@ impl Scan {
 
     fn read_change(&mut self, change: &Change, filter: Filter<'_>) {
         let Filter { watches, datagrams } = filter;
-        let is_own = change.by == self.agent;
+        let is_own = change.is_by(&self.agent);
         for (n, effect) in &change.effects {
             let at = Position { index: change.index, n: *n };
             let is_selected = match effect {

@@ -12,6 +12,8 @@ pub struct Change {
     pub index: u64,
     /// The origin: the name of an agent, or the label of a session.
     pub by: String,
+    /// Whether `by` names an agent. A session can have any label. Engines are not told.
+    pub is_by_agent: bool,
     /// The effects, each with the number of its operation in the command.
     pub effects: Vec<(u32, Effect)>,
 }
@@ -114,7 +116,12 @@ impl Change {
                 },
             ));
         }
-        Ok(Self { index, by, effects })
+        Ok(Self { index, by, is_by_agent: false, effects })
+    }
+
+    /// Whether a handler of this agent has made the change.
+    pub fn is_by(&self, agent: &str) -> bool {
+        self.is_by_agent && self.by == agent
     }
 
     /// The predicate of each written fact. A predicate may occur several times.

@@ -215,7 +215,7 @@ mod tests {
 
     fn change(index: u64, bytes: usize) -> Published {
         let event = Effect::Emitted { event: Bytes::from(vec![0; bytes]) };
-        Change { index, by: String::new(), effects: vec![(0, event)] }.into()
+        Change { index, by: String::new(), is_by_agent: false, effects: vec![(0, event)] }.into()
     }
 
     #[test]

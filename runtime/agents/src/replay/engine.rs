@@ -326,7 +326,8 @@ impl Engine {
         let last = frames.len() - 1;
         for (n, effects) in frames.into_iter().enumerate() {
             let mut w = Writer::new();
-            Change { index: version.max(1), by: String::new(), effects }.write(&mut w);
+            Change { index: version.max(1), by: String::new(), is_by_agent: false, effects }
+                .write(&mut w);
             let (more, to) = (n < last, if n < last { 0 } else { version });
             let changes = Changes { to, more, sequence: w.into_vec() };
             self.send(&ToEngine::Changes { changes })?;

@@ -338,7 +338,7 @@ impl Replay {
             Effect::Emitted { .. } => true,
             Effect::Asserted { predicate, .. } | Effect::Retracted { predicate, .. } => {
                 let others = self.watches.get(predicate);
-                others.is_some_and(|&others| !(others && change.by == self.agent))
+                others.is_some_and(|&others| !(others && change.is_by(&self.agent)))
             }
         };
         is_selected.then(|| trigger_of(&change.by, at, effect).0)

@@ -346,7 +346,8 @@ impl State {
         for (n, op) in (0..).zip(&transaction.ops) {
             effects.extend(self.write(n, op).map(|effect| (n, effect)));
         }
-        let change = Change { index: self.index, by: by.unwrap_or_default(), effects };
+        let is_by_agent = matches!(transaction.origin, Origin::Agent { .. });
+        let change = Change { index: self.index, by: by.unwrap_or_default(), is_by_agent, effects };
         (Outcome::Committed(self.index), (!transaction.ops.is_empty()).then_some(change))
     }
 

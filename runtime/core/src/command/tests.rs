@@ -206,7 +206,7 @@ fn change() -> impl Strategy<Value = Change> {
         1 => encoded().prop_map(|event| Effect::Emitted { event }),
     ];
     (any::<u64>(), label(), vec((any::<u32>(), effect), 1..5))
-        .prop_map(|(index, by, effects)| Change { index, by, effects })
+        .prop_map(|(index, by, effects)| Change { index, by, is_by_agent: false, effects })
 }
 
 fn outcome() -> impl Strategy<Value = Outcome> {
