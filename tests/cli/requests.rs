@@ -94,6 +94,7 @@ fn a_post_may_name_its_space_in_the_query() {
         let found = ["for_news", "for_shop"].into_iter().filter(|term| log.stdout.contains(term));
         assert_eq!(found.collect::<Vec<_>>(), events, "{space}");
     }
+    assert_eq!(post("/v1/broadcast?spce=news", json!({ "term": "a" })).0, 400);
     let both = post("/v1/broadcast?space=news", json!({ "term": "a", "space": "shop" }));
     refused(&both, 400, "bad_request", "names the space news");
     for (path, body) in [

@@ -3,12 +3,12 @@
 use super::body::JsonBody;
 use super::error::ApiError;
 use axum::extract::{FromRequest, Query, Request};
-use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use synod_api::{
     AbortRequest, BroadcastRequest, FactsRequest, ForgetRequest, GoalRequest, LiveRequest,
     PublishRequest, RunRequest, SessionRequest,
 };
+use synod_core::similar::similar;
 
 /// A request with the field `space`.
 pub trait NamesSpace: DeserializeOwned {
@@ -44,18 +44,25 @@ pub struct JsonInSpace<T>(
     pub T,
 );
 
-#[derive(Deserialize)]
-struct Named {
-    space: Option<String>,
+/// The space that a query names. Other keys are ignored, unless they look like a misspelt `space`.
+fn space_in(query: Vec<(String, String)>) -> Result<Option<String>, ApiError> {
+    let known = [("space".to_owned(), 0)];
+    let mut named =
+        query.into_iter().filter(|(key, _)| key == "space" || !similar(key, 0, &known).is_empty());
+    match (named.next(), named.next()) {
+        (None, _) => Ok(None),
+        (Some((key, space)), None) if key == "space" => Ok(Some(space)),
+        (Some(_), _) => Err(ApiError::new("bad_request", "name the space once, by ?space=NAME")),
+    }
 }
 
 impl<S: Sync, T: NamesSpace> FromRequest<S> for JsonInSpace<T> {
     type Rejection = ApiError;
 
     async fn from_request(request: Request, state: &S) -> Result<Self, ApiError> {
-        let named = Query::<Named>::try_from_uri(request.uri());
+        let named = Query::try_from_uri(request.uri());
         let JsonBody(mut value) = JsonBody::<T>::from_request(request, state).await?;
-        if let Some(in_query) = named?.0.space {
+        if let Some(in_query) = space_in(named?.0)? {
             let in_body = value.space_mut().get_or_insert_with(|| in_query.clone());
             if *in_body != in_query {
                 let why = format!(
