@@ -301,6 +301,27 @@ fn a_query_after_a_mend_waits_for_the_letters() {
 }
 
 #[test]
+fn a_restart_after_a_mend_goes_on_with_the_letters() {
+    let world = World::new();
+    let node = world.up(&[]);
+    node.run_kept(&world.program("a.pl", &keeping("true")), "a", json!({}));
+    for x in 1..=20 {
+        node.broadcast(&format!("n({x})"));
+    }
+    node.wait_agent("a", |agent| agent["letters"] == 20);
+    let slow = ":- use_module(library(time)).\n".to_owned() + &keeping("sleep(0.1), fail");
+    world.program("a.pl", &slow);
+    world.run_ok(["agent", "reload", "a"]);
+    node.broadcast("n(21)");
+    node.kill();
+    let node = world.up(&[]);
+    node.wait_query("a", "seen(21)");
+    let all: Vec<_> = (1..=21).map(|x| format!("X = {x}")).collect();
+    assert_eq!(node.query("a", "seen(X)"), all);
+    node.down();
+}
+
+#[test]
 fn timers_that_fail_pause_an_agent_that_keeps_no_letters() {
     let world = World::new();
     let node = world.up(&[]);

@@ -86,7 +86,8 @@ With `:- agent(letters(errors))`, or `synod run --letters errors`, an event whos
 letter, too; one that matches the head of no clause is for other agents, and is passed over, but a letter stays then. Such an agent pauses after 100 events in a row that did not succeed (`synod run --pause-after N`, for any
 agent), and when it has no room for another letter (1,024 letters, or 4 MiB), unless N is 0.
 `synod status` then shows it as `paused`, and `synod status --ready` says no. Mend the program or a file that it loads, then `synod agent
-reload NAME`: the agent handles its letters first, in their order, and goes on where it was. A restart of its node
+reload NAME`: the agent handles its letters first, in their order, and goes on where it was. If its node ends
+meanwhile, it begins with them again there; a standby that takes over does not. A restart of its node
 and a failover end the pause, too, and the count begins anew. **A letter is handled after the events that have overtaken
 it.** Where the last event is to win, keep its position in the fact and compare, or [rebuild](history.md) the agent.
 

@@ -44,6 +44,7 @@ impl Task {
             if let Some(letter) = self.next_retry().await {
                 return Some(vec![letter]);
             }
+            self.note_files().await;
             self.status().set_begins_with_letters(false);
         }
         if let Some(suspect) = self.suspects.pop_front() {

@@ -40,8 +40,9 @@ impl Task {
             .read_state(move |state| state.agents().get(&agent).map(|known| known.letters.clone()));
         let letters = opened(&self.space, look.await.flatten().unwrap_or_default());
         if letters.is_empty() {
-            return;
+            return self.note_files().await;
         }
+        self.note_letters_due().await;
         self.log(
             "info",
             &format!("the program has changed: it handles its {} letters first", letters.len()),

@@ -141,9 +141,10 @@ impl Agents {
         task.show_program();
         if !is_standby {
             handle.status.set_running(engine.pid);
-            let has_other_files = task.claimed.letters && task.note_files().await;
-            if was_mended || has_other_files {
+            if was_mended || task.claimed.letters && task.has_other_files().await {
                 task.begin_with_letters().await;
+            } else if task.claimed.letters {
+                task.note_files().await;
             }
         }
         // Done before the task can be stopped, which undoes it.

@@ -162,7 +162,6 @@ impl Task {
             self.failures = Failures::new(&self.definition.options, self.claimed.letters);
         }
         if is_edited && self.claimed.letters {
-            self.note_files().await;
             self.begin_with_letters().await;
         }
         let is_new_epoch = is_changed || reason == LoadReason::Restart;
