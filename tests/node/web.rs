@@ -215,10 +215,10 @@ fn a_token_lets_its_holder_do_what_its_role_says() {
     let transact =
         |goal: &str| door.ask(&write, "POST /v1/transact", &json!({"goal": goal, "agent": "bank"}));
     assert!(query(&write, "grab(cy)").1.contains("outside_transaction"));
-    for goal in ["grab(cy) ; true", "\\+ grab(cy)", "grab(cy), grab(di)"] {
-        assert!(transact(goal).1.to_string().contains("outside_transaction"), "{goal}");
+    for goal in ["grab(cy) ; true", "\\+ grab(cy)", "grab_whole(cy), 1 = 2"] {
+        assert!(transact(goal).1.to_string().contains("combined_goals"), "{goal}");
     }
-    for goal in ["grab(ed)", "grab_whole(fay) ; true"] {
+    for goal in ["grab(ed)", "grab_whole(fay)"] {
         assert_eq!(transact(goal).1["succeeded"], true, "{goal}");
     }
     assert_eq!(

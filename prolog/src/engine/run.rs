@@ -162,11 +162,6 @@ impl RunState {
         self.marks.len()
     }
 
-    /// Whether a nested transaction runs.
-    pub(super) fn is_nested(&self) -> bool {
-        !self.marks.is_empty()
-    }
-
     /// Ends a nested transaction, and keeps what it did.
     pub(super) fn keep_nested(&mut self, number: usize) {
         self.marks.truncate(number.saturating_sub(1));

@@ -25,8 +25,8 @@ impl Host {
         if self.facts.is_past() {
             return Err(errors::permission("modify", "past", Term::atom("as_of")));
         }
-        if self.may_leave_part() {
-            return Err(errors::permission("modify", "facts", Term::atom("outside_transaction")));
+        if let Some(why) = self.visitor_refusal() {
+            return Err(errors::permission("modify", "facts", Term::atom(why)));
         }
         match self.run.phase {
             Phase::Handler | Phase::Transaction => write(&mut self.facts),
@@ -50,14 +50,15 @@ impl Host {
         }
     }
 
-    /// Whether a visitor could keep a write although the exported predicate that makes it fails later, or has read old facts.
-    fn may_leave_part(&self) -> bool {
-        let is_loose = match self.run.phase {
-            Phase::Goal => true,
-            Phase::Transaction => self.goals.combines && !self.run.is_nested(),
-            Phase::Handler | Phase::Loading | Phase::Engine => false,
+    /// Why a visitor must not write here: it could keep a write although the exported predicate fails later, or has read old
+    /// facts; or it could undo one by a further goal, after it has seen the result.
+    fn visitor_refusal(&self) -> Option<&'static str> {
+        let why = match self.run.phase {
+            Phase::Goal => "outside_transaction",
+            Phase::Transaction if self.goals.combines => "combined_goals",
+            Phase::Transaction | Phase::Handler | Phase::Loading | Phase::Engine => return None,
         };
-        is_loose && self.loading.access.keeps_whole_for(self.goals.caller.as_ref())
+        self.loading.access.keeps_whole_for(self.goals.caller.as_ref()).then_some(why)
     }
 
     pub(super) fn add_effect(&mut self, effect: Effect) -> Result<Reply, Ball> {
