@@ -18,8 +18,6 @@ expansion of the program may match are ignored, too.
 :- dynamic(handles_engine/0).   % a file has a rule for on(engine)
 :- dynamic(added/6).            % File, From, To, Name, Arity, Via: a goal asserts a clause of it
 :- dynamic(has_text/1).         % File: a grammar rule has characters as terminals
-:- dynamic(dynamic_rule/2).     % File, From: a rule of a dynamic predicate begins there
-:- dynamic(in_added_rule/4).    % File, From, To, PI: a goal asserts a rule that calls it
 :- dynamic(known/2).            % Name, Arity: declared in the text, or clauses are asserted
 :- dynamic(spec/3).             % Name, Arity, Spec: declared by meta_predicate/1
 :- dynamic(module_of/2).        % File, Module
@@ -72,11 +70,6 @@ note((Head :- Body), P) :-
     !,
     expansion_head(Head),
     (   \+ Head \= on(engine) -> assertz(handles_engine)
-    ;   true
-    ),
-    (   callable(Head), functor(Head, Name, Arity), known(Name, Arity), synod_clauses:is_dynamic(Name, Arity) ->
-        P = p(File, From, _, _, _),
-        assertz(dynamic_rule(File, From))
     ;   true
     ),
     goals(Body, P).
@@ -171,11 +164,7 @@ note_added(Goal, p(File, From, To, _, Via)) :-
     arg(1, Goal, Clause),
     head_of(Clause, Head),
     functor(Head, Name, Arity),
-    assertz(added(File, From, To, Name, Arity, [Adder/1|Via])),
-    Clause = (_ :- Body),
-    calls_of(Body, PIs),
-    member(PI, PIs),
-    assertz(in_added_rule(File, From, To, PI)).
+    assertz(added(File, From, To, Name, Arity, [Adder/1|Via])).
 
 note_cleared(retractall(Head), p(File, _, _, [], _)) :-
     callable(Head),

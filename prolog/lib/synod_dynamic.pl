@@ -280,30 +280,58 @@ add_rule(End, Module, Row, Head, Body) :-
     (   '$head_is_dynamic'(Module, '$store'(_, _, _)) -> true
     ;   native(z, Module, '$store'(0, none, none), true)
     ),
-    runnable(Body, '$set_cp'(Cut), Goal),
+    runnable(Body, Module, '$set_cp'(Cut), Goal),
     catch(synod_dynamic:native(z, Module, '$store'(Row, Head, Cut), Goal), error(Error, _), true),
     (   var(Error) -> true
     ;   ( Error = type_error(callable, _) -> Formal = type_error(callable, Body) ; Formal = Error ),
         refuse(End, Formal)
     ).
 
-% Goal is Body with Cut in the place of its cuts. A rule that is asserted has not been through goal expansion.
-runnable(Body, Cut, Goal) :-
+% Goal is Body with Cut in the place of its cuts. A dynamic rule has not been through all goal expansions, since clause/2
+% returns it as it was written.
+runnable(Body, M, Cut, Goal) :-
     (   var(Body) -> Goal = Body
     ;   Body == ! -> Goal = Cut
-    ;   Body = (A0, B0) -> Goal = (A, B), runnable(A0, Cut, A), runnable(B0, Cut, B)
-    ;   Body = (A0 ; B0) -> Goal = (A ; B), runnable(A0, Cut, A), runnable(B0, Cut, B)
-    ;   Body = (A0 -> B0) -> Goal = (A -> B), condition(A0, A), runnable(B0, Cut, B)
-    ;   Body = (\+ A0) -> Goal = (\+ A), runnable(A0, !, A)
+    ;   Body = (A0, B0) -> Goal = (A, B), runnable(A0, M, Cut, A), runnable(B0, M, Cut, B)
+    ;   Body = (A0 ; B0) -> Goal = (A ; B), runnable(A0, M, Cut, A), runnable(B0, M, Cut, B)
+    ;   Body = (A0 -> B0) -> Goal = (A -> B), condition(A0, M, A), runnable(B0, M, Cut, B)
+    ;   Body = (\+ A0) -> Goal = (\+ A), runnable(A0, M, !, A)
     ;   Body = clause(Head, B) -> Goal = synod_dynamic:look(user, Head, B)
+    ;   corrected(M, Body, Corrected) -> Goal = Corrected
     ;   Goal = Body
     ).
 
 % The machine would let a cut in it cut the whole clause.
-condition(Body, Goal) :-
-    (   synod_calls:has_cut(Body) -> Goal = ('$get_b_value'(Cut), Goal1), runnable(Body, '$set_cp'(Cut), Goal1)
-    ;   runnable(Body, !, Goal)
+condition(Body, M, Goal) :-
+    (   synod_calls:has_cut(Body) -> Goal = ('$get_b_value'(Cut), Goal1), runnable(Body, M, '$set_cp'(Cut), Goal1)
+    ;   runnable(Body, M, !, Goal)
     ).
+
+corrected(Module, Goal0, Goal) :-
+    synod_terms:expansion(Goal0, Goal1),
+    runnable(Goal1, Module, !, Goal).
+corrected(Module, Goal0, swi:Goal) :-
+    '$predicate_defined'(Module, '$swi', 0),
+    '$module_call'(swi, asserted_goal(Goal0, Goal)).
+% call/1 expands a conjunction, but not a single goal that the loader has looked up.
+corrected(Module, Goal0, Goal) :-
+    compound(Goal0),
+    functor(Goal0, Name, Arity),
+    '$meta_predicate_property'(Module, Name, Arity, meta_predicate(Spec)),
+    Spec =.. [_|Kinds],
+    Goal0 =.. [_|Arguments0],
+    corrected_arguments(Kinds, Module, Arguments0, Arguments, IsChanged),
+    IsChanged == true,
+    Goal =.. [Name|Arguments].
+
+corrected_arguments([], _, [], [], _).
+corrected_arguments([Kind|Kinds], Module, [A0|As0], [A|As], IsChanged) :-
+    (   Kind == 0, synod_rules:closure(Module, A0, A1), callable(A1), corrected(Module, A1, A2) ->
+        IsChanged = true,
+        ( A2 = _:_ -> A = A2 ; A = Module:A2 )
+    ;   A = A0
+    ),
+    corrected_arguments(Kinds, Module, As0, As, IsChanged).
 
 change(Module, Head, Request) :-
     host_do(store(Request), Word),
@@ -398,7 +426,7 @@ copy(Module, Head, Goal) :-
     renamed(Head, Name, Goal).
 
 copy_clause(Module, Head0, Body0) :-
-    runnable(Body0, !, Body),
+    runnable(Body0, Module, !, Body),
     (   synod_numbers:has_large_key(Head0) ->
         synod_numbers:key_in_body(Head0, Head, Goal),
         native(z, Module, Head, (Goal, Body))

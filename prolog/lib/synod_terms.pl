@@ -4,7 +4,7 @@ The machine stores the characters with which a list begins as one string, also i
 do not look behind such a string, its compare/3 swaps the terms when it meets one, its sort/2 refuses `[a, f(x)]`, and its
 acyclic_term/1 damages the heap. The loader does not let anybody redefine them, so goal expansion puts these in their place:
 in programs, and in the libraries that are loaded later, such as dif and assoc. Dynamic rules keep their goals, since
-programs read them with clause/2.
+programs read them with clause/2; synod_dynamic runs a corrected copy.
 
 The standard puts all floats before all integers. In a program with library(swi), and for the predicates of that library,
 numbers are ordered by value, as they are there.
@@ -400,9 +400,14 @@ expansion(keysort(List, Sorted), synod_terms:keysorted(List, Sorted)).
 expansion(bagof(Template, Goal, Bag), Expanded) :- solutions_expansion(bag, Template, Goal, Bag, Expanded).
 expansion(setof(Template, Goal, Set), Expanded) :- solutions_expansion(set, Template, Goal, Set, Expanded).
 
+% A dynamic rule stays as it is, and the store runs it with the expansion.
 replaced(Goal, Expanded) :-
-    \+ is_in_dynamic_rule,
-    expansion(Goal, Expanded).
+    (   \+ is_in_dynamic_rule -> expansion(Goal, Expanded)
+    ;   bb_get(synod_rule, dynamic(Name, Arity)),
+        functor(Head, Name, Arity),
+        synod_dynamic:move_later(Head),
+        fail
+    ).
 
 is_in_dynamic_rule :-
     bb_get(synod_rule, Rule),
@@ -410,12 +415,14 @@ is_in_dynamic_rule :-
 
 keeps_goals(asserted).
 % It may have been the last one of a file that is loaded by now.
-keeps_goals((dynamic)) :-
+keeps_goals(dynamic(_, _)) :-
     prolog_load_context(stream, _).
 
 % note_term(+Term): the goals that are expanded next are those of Term.
 note_term(Term) :-
-    (   nonvar(Term), Term = (Head :- _), callable(Head), is_dynamic(Head) -> bb_put(synod_rule, (dynamic))
+    (   nonvar(Term), Term = (Head :- _), callable(Head), is_dynamic(Head) ->
+        functor(Head, Name, Arity),
+        bb_put(synod_rule, dynamic(Name, Arity))
     ;   bb_put(synod_rule, static)
     ).
 

@@ -134,14 +134,6 @@ surprise(_, File, From, From, list_and_text(Text)) :-
     once(synod_imports:has_swi(File)),
     host(clause_lists(File), [End-Text|_]),
     From is End-1.
-surprise(_, File, From, To, uncorrected(Name/Arity)) :-
-    (   synod_calls:dynamic_rule(File, From),
-        synod_calls:called(From, To, File, [], Name, Arity, _)
-    ;   synod_calls:in_added_rule(File, From, To, Name/Arity)
-    ),
-    member(Name/Arity, [
-        (@<)/2, (@=<)/2, (@>)/2, (@>=)/2, bagof/3, compare/3, ground/1, keysort/2, setof/3, sort/2, term_variables/2
-    ]).
 surprise(_, File, From, To, no_input(Name/Arity)) :-
     member(Name/Arity, [read/1, read_term/2, get_char/1, get_code/1, get_single_char/1]),
     synod_calls:called(From, To, File, [], Name, Arity, _),

@@ -231,6 +231,16 @@ stand_in(number_codes(X, Cs), number_codes_(X, Cs)).
 stand_in(atom_concat(A, B, C), atom_concat_(A, B, C)).
 stand_in(sub_atom(X, B, L, A, S), sub_atom_(X, B, L, A, S)).
 
+% asserted_goal(+Goal0, -Goal): what the store of dynamic rules runs in the place of Goal0.
+asserted_goal(X is E, is_(X, E)) :-
+    ( ( number(X) ; var(E) ) -> true ; with_function(E) ).
+asserted_goal(Goal, compared(Order, A, B)) :-
+    Goal =.. [Order,A,B],
+    memberchk(Order, [=:=, =\=, <, >, =<, >=]),
+    ( with_function(A) -> true ; with_function(B) ).
+asserted_goal(Goal0, Goal) :-
+    stand_in(Goal0, Goal).
+
 assertz_(Clause) :-
     note_asserted(Clause),
     in_user(Clause, Clause1),

@@ -21,14 +21,14 @@ main :-
   `is_list/1` say: **`is_list/1` fails for `[a,b]` of an event**. Where it matters, store text as an atom, test for a list by
   `( L == [] ; L = [_|_] )`, and write one of single letters item by item. `atomic/1` fails for all text, and `compound/1` succeeds.
 - The standard order of terms has numbers by their values: for the predicates of this library,
-  and in the static predicates of a program that imports it.
+  and in the predicates of a program that imports it.
 - Text in a grammar rule matches codes, too, but only in a file that imports this library, or has
   it imported by itself, as one that uses `library(dcg/basics)` does.
 - setarg/3 works only for a term that the same clause has made by duplicate_term/2 or functor/3. There is no nb_setarg/3.
 - There are no dicts, rules with `=>`, plunit, clause references, dates, heaps or red-black trees, and no negative zero.
 - Built-in predicates such as write/1, and arithmetic such as `X is 4/2`, do as in SWI-Prolog, too.
   The engine does not let a library replace them, so goal expansion does, in modules that import
-  this library; the goals of a clause that is asserted remain the engine's.
+  this library.
 */
 
 :- module(swi, [

@@ -7,7 +7,7 @@ crate::tests! {
     where_a_string_is_told_from_a_list_there_is_a_warning
     an_import_that_changes_arithmetic_is_a_warning
     other_results_than_in_swi_prolog_are_warnings
-    sorting_in_a_dynamic_rule_is_a_warning
+    dynamic_rules_sort_and_divide_as_static_ones
     types_of_characters_are_those_of_swi_prolog_or_a_warning
     reading_the_terminal_is_a_warning
     an_order_against_the_values_is_a_warning
@@ -50,17 +50,20 @@ fn other_results_than_in_swi_prolog_are_warnings() {
     assert_eq!(warnings(meant), []);
 }
 
-fn sorting_in_a_dynamic_rule_is_a_warning() {
-    let rule = "p(L, S) :- sort(L, S).\n";
-    let found = warnings(&format!(":- dynamic p/2.\n{rule}"));
-    assert!(matches!(&*found, [(2, _, text)] if text.contains("sort/2 misjudges")), "{found:?}");
-    assert_eq!(warnings(rule), []);
-    for text in
-        [":- dynamic p/2.\np(A, B) :- A @< B.", "q.\nr :- assertz((p(A, B) :- sort(A, B)))."]
-    {
-        let found = warnings(text);
-        assert!(matches!(&*found, [(2, _, text)] if text.contains("misjudges")), "{found:?}");
-    }
+fn dynamic_rules_sort_and_divide_as_static_ones() {
+    let program = "
+:- use_module(library(swi)).
+:- dynamic cheapest/1, early/2, half/1, set/1.
+price(a, 2). price(b, 2.5). price(c, 1).
+cheapest(I) :- setof(P-J, price(J, P), [_-I|_]).
+early(A, B) :- findall(x, A @< B, [x]).
+learn :- assertz((half(X) :- X is 4/2)), assertz((set(L) :- setof(P, J^price(J, P), L))).
+";
+    assert_eq!(warnings(program), []);
+    let mut node = Node::start(program, Options::side());
+    assert_eq!(node.query("cheapest(I), early(1, 2.5)").0, ["I = c"]);
+    assert_eq!(node.query("learn, half(X), set(L)").0, ["X = 2, L = [1,2,2.5]"]);
+    assert_eq!(node.query("clause(cheapest(_), setof(_, price(_, _), _))").0, ["true"]);
 }
 
 fn types_of_characters_are_those_of_swi_prolog_or_a_warning() {

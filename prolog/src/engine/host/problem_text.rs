@@ -93,11 +93,6 @@ pub(super) fn message(what: &Term) -> String {
              position, or count in a replicated fact",
             arg(0)
         ),
-        Some(("uncorrected", 1)) => format!(
-            "in a rule of a dynamic predicate, {} misjudges strings and lists such as [a, X], and all floats come before \
-             all integers: call it in a static predicate",
-            arg(0)
-        ),
         Some(("maps_case", 0)) => {
             "char_type/2 with upper(_) or lower(_) is true of every character, and gives it in that case: \
              `:- use_module(library(swi)).` makes it a test, and library(charsio) says that it is meant"
