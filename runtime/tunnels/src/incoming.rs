@@ -27,6 +27,11 @@ impl Tunnels {
         let first = read(&mut stream, &mut bytes);
         timeout(FIRST_FRAME_TIMEOUT, first).await.map_err(|_| io::ErrorKind::TimedOut)??;
         let first = read_frame(&bytes).map_err(io::Error::other)?;
+        // What the peer has queued during a restart follows at once, and would end with the stream.
+        drop(
+            timeout(FIRST_FRAME_TIMEOUT, self.is_resumed.subscribe().wait_for(|is_so| *is_so))
+                .await,
+        );
         if self.find(first.head.tunnel).is_some_and(|shared| !shared.allows(peer)) {
             drop(timeout(EXCLUDED_TIMEOUT, exclude(&mut stream)).await);
             return Err(io::Error::other(NOT_ALLOWED));

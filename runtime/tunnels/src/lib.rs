@@ -87,6 +87,8 @@ pub(crate) struct Tunnels {
     reachability: Arc<Reachability>,
     /// Notified when a peer's tunnels have changed.
     peers_changed: Arc<Notify>,
+    /// Whether the kept tunnels have been opened. The node is in the network before.
+    is_resumed: tokio::sync::watch::Sender<bool>,
 }
 
 struct Running {
@@ -145,6 +147,7 @@ impl Tunnels {
             changing: tokio::sync::Mutex::default(),
             reachability: Arc::default(),
             peers_changed: Arc::default(),
+            is_resumed: tokio::sync::watch::Sender::new(false),
         }
     }
 
@@ -301,15 +304,18 @@ impl Tunnels {
     /// For this node's record in the directory: [`IPV6`] if a tunnel carries it, the names of the open tunnels, and what
     /// these carry.
     fn record_items(&self) -> Vec<String> {
-        let running = self.lock();
-        let open = running.iter().filter(|(_, running)| running.open.is_ok());
-        let has_ipv6 =
-            |(_, running): &(_, &Running)| running.request.groups.iter().any(IpAddr::is_ipv6);
-        let marker = open.clone().any(|one| has_ipv6(&one)).then(|| IPV6.to_owned());
-        let names = open.clone().map(|(name, _)| name.clone());
-        let mut items: Vec<String> = marker.into_iter().chain(names).collect();
-        let carried = open
-            .filter_map(|(name, running)| Carried::of(&check(&running.request).ok()?).item(name));
+        // A peer drops what it has queued for a node whose record lacks the tunnel.
+        let requests: Vec<TunnelRequest> = if *self.is_resumed.borrow() {
+            let running = self.lock();
+            running.values().filter(|it| it.open.is_ok()).map(|it| it.request.clone()).collect()
+        } else {
+            self.read().map(|file| file.tunnels).unwrap_or_default()
+        };
+        let has_ipv6 = requests.iter().flat_map(|request| &request.groups).any(IpAddr::is_ipv6);
+        let names = requests.iter().map(|request| request.name.clone());
+        let mut items: Vec<String> =
+            has_ipv6.then(|| IPV6.to_owned()).into_iter().chain(names).collect();
+        let carried = requests.iter().filter_map(|it| Carried::of(&check(it).ok()?).item(&it.name));
         items.extend(carried.take(MAX_ITEMS.saturating_sub(items.len())));
         items
     }

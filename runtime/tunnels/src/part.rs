@@ -30,6 +30,7 @@ impl Part for Tunnels {
             {
                 self.open_configured(&net, &host).await;
             }
+            self.is_resumed.send_replace(true);
         })
     }
 
