@@ -117,6 +117,8 @@ fn remains(forgotten: &Forgotten) -> Vec<String> {
     let logs = "the logs of agents keep what was not sealed: `rm -f agents/*/log agents/*/log.*` in the data folder of each \
                 node removes them, while it is down";
     lines.push(logs.to_owned());
-    lines.push("backups that were made before can still be read: remove them in time".to_owned());
+    let backups = "backups that were made before can still be read: remove them in time, after a `synod backup --full`, \
+                   since others build on them";
+    lines.push(backups.to_owned());
     lines
 }

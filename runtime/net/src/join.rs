@@ -374,12 +374,15 @@ async fn readmit(
 ) -> Result<Welcome, String> {
     let no_member = "the space is not open there either, or this node is no member of it any more and has to leave it \
                      (synod space leave) before it joins by a new ticket";
+    let no_leader = "the space is open there, and has no leader";
     let space = net.routes.space_of(peer, &token).filter(|space| space.id() == id);
     let space = space.ok_or(no_member)?;
     let (_, key) = net.routes.find(&id).ok_or(no_member)?;
     let (peer, membership) = (Bytes::from(peer.to_bytes()), space.membership());
     if membership.joined(&peer, &nonce).is_none() {
-        membership.of_peer(&peer).filter(|(_, m)| m.node == node).ok_or(no_member)?;
+        // Without a leader, a node that has restarted may not have applied the admission yet.
+        let unknown = if space.leaderless_for().is_some() { no_leader } else { no_member };
+        membership.of_peer(&peer).filter(|(_, m)| m.node == node).ok_or(unknown)?;
         // A proposal would wait for a quorum, and could not be taken back if the node's repaired log makes one.
         newest_membership(&space)
             .await
