@@ -160,6 +160,21 @@ on(event(_, _, ready)) :- assertz(side(4)).
 }
 
 #[test]
+fn halt_keeps_what_earlier_handlers_of_its_batch_have_done() {
+    let world = World::new();
+    let program = ":- use_module(library(synod)).
+:- replicated(n/1).
+on(start) :- broadcast(add(1)), broadcast(add(2)), broadcast(stop).
+on(event(_, _, add(N))) :- assertz(n(N)), write(N), nl.
+on(event(_, _, stop)) :- findall(N, n(N), Ns), write(Ns), nl, halt.
+";
+    assert_eq!(world.run_ok(["run", &world.program("a.pl", program)]), "1\n2\n[1,2]\n");
+    let node = world.up(&[]);
+    assert_eq!(world.run_ok(["facts", "n(_)"]).lines().count(), 2);
+    node.down();
+}
+
+#[test]
 fn halt_stops_the_agent_and_leaves_nothing() {
     let world = World::new();
     let program = r#"
@@ -212,6 +227,24 @@ on(timer(T)) :- assertz(rung(T)).
     let node = world.up_with("a", program);
     node.wait_query("a", "rung(d)");
     assert_eq!(node.query("a", "rung(X)"), ["X = d"]);
+    node.down();
+}
+
+#[test]
+fn a_fresh_engine_does_not_take_an_emptied_file_for_the_program() {
+    let world = World::new();
+    let program = ":- use_module(library(synod)).
+:- replicated(said/1).
+on(event(_, _, stop)) :- halt(1).
+on(event(_, _, say(X))) :- assertz(said(X)).
+";
+    let node = world.up_with("a", program);
+    world.program("a.pl", "");
+    node.broadcast("stop");
+    node.broadcast("say(1)");
+    node.wait_agent("a", |agent| agent["why"].as_str().is_some_and(|why| why.contains("a.pl")));
+    world.program("a.pl", program);
+    node.wait_query("a", "said(1)");
     node.down();
 }
 

@@ -118,7 +118,8 @@ taken as in SWI-Prolog, too: `:- dynamic p/1.`, `:- Goal.`, `?- Goal.`, `:- [fil
 in grammar rules, and built-in operators as operands (`Op == +`); one that the program declares needs parentheses there.
 Directives that are goals run when the program has been loaded; a warning says so if one changes clauses below it.
 `halt/0` while a program is loaded ends it as a script. So does `initialization(main, main)`, with an error if `main`
-fails.
+fails. In a handler it stops the agent after the earlier handlers. What that handler has written is not committed, so its event
+stops the agent again at its next start, until the program is changed.
 
 These differ: files cannot load each other in a circle, and `|` in a grammar rule needs an import of `library(dcgs)`.
 A module does not see the predicates of `user`: it calls `user:Goal`, or declares arguments by `meta_predicate/1`.

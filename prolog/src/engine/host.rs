@@ -237,9 +237,13 @@ impl Host {
             // The agent passes such a handler over, and goes on.
             return Err(errors::permission("halt", "engine", Term::atom("goal")));
         }
+        if status == 0 {
+            self.check_halt()?;
+        }
         let output = self.output.drain();
         if !self.goals.halted(&mut self.link, status, &output) {
-            if self.run.phase == Phase::Loading && !output.is_empty() {
+            let is_shown = self.run.phase == Phase::Loading || status == 0 && !self.batch.is_fixed;
+            if is_shown && !output.is_empty() {
                 let effects = vec![Effect::Output { bytes: program_output(&output) }];
                 self.link.send(&FromEngine::Effects { run: Run::Transaction, effects });
             }

@@ -299,6 +299,10 @@ impl Context {
 async fn saved_text(path: &Path, known: Option<[u8; 32]>) -> Result<String, LoadError> {
     loop {
         let text = text_of(path).await?;
+        // On a slow disk, a file is empty for long while it is saved. Such a program would pass over all events.
+        if text.is_empty() && known.is_some_and(|known| known != hash(&text)) {
+            return Err(LoadError::Changing(path.to_owned()));
+        }
         let modified = tokio::fs::metadata(path).await.and_then(|file| file.modified());
         // A time in the future says nothing.
         let age = modified.ok().and_then(|modified| modified.elapsed().ok()).unwrap_or(SAVE_TIME);

@@ -42,7 +42,7 @@ const CONFLICTING_CALLS: &str = "it calls another agent, and what it has read ch
 pub(super) struct Batch {
     number: u64,
     items: Vec<Trigger>,
-    is_fixed: bool,
+    pub(super) is_fixed: bool,
     /// The first item of the running list, and the list's length.
     first: usize,
     len: usize,
@@ -108,6 +108,15 @@ impl Host {
             return Ok(());
         }
         batch.callers.call(is_in_machine.then_some(trigger), batch.ended == 0)
+    }
+
+    /// Returns an error if the running handler has to begin a list before it halts, so that those before it are committed.
+    pub(super) fn check_halt(&mut self) -> Result<(), Ball> {
+        if self.run.phase != Phase::Handler || self.batch.ended == 0 {
+            return Ok(());
+        }
+        self.batch.has_passed_limit = true;
+        Err(errors::permission("halt", "engine", Term::atom("batch")))
     }
 
     /// Notes an error that a host call returns to the running handler.
