@@ -20,6 +20,8 @@ const TRIGGER_OVERHEAD: usize = 96;
 pub(crate) struct Mailbox {
     queue: Mutex<Queue>,
     dropped: AtomicU64,
+    /// How many had been dropped when that was last told.
+    told: AtomicU64,
     arrived: Notify,
     has_room: Notify,
 }
@@ -201,6 +203,13 @@ impl Mailbox {
         self.dropped.load(Ordering::Relaxed)
     }
 
+    /// Returns the number of dropped triggers if it has grown tenfold since it was last returned, or from none.
+    pub(super) fn dropped_to_tell(&self) -> Option<u64> {
+        let dropped = self.dropped();
+        let is_news = dropped > self.told.load(Ordering::Relaxed).saturating_mul(10);
+        is_news.then(|| self.told.store(dropped, Ordering::Relaxed)).map(|()| dropped)
+    }
+
     fn lock(&self) -> MutexGuard<'_, Queue> {
         self.queue.lock().unwrap_or_else(PoisonError::into_inner)
     }
@@ -254,6 +263,7 @@ mod tests {
         assert!(mailbox.put(timer(MAILBOX_BYTES - TRIGGER_OVERHEAD)));
         assert!(!mailbox.put(timer(0)));
         assert_eq!(mailbox.dropped(), 1);
+        assert_eq!((mailbox.dropped_to_tell(), mailbox.dropped_to_tell()), (Some(1), None));
         assert_eq!(mailbox.take(9).len(), 1);
         assert!(mailbox.put(timer(0)), "room is given back");
     }

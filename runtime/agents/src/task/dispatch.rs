@@ -34,6 +34,10 @@ impl Task {
         if self.scan.is_outdated(&self.space) {
             self.read_again();
         }
+        if let Some(count) = self.handle.mailbox.dropped_to_tell() {
+            let text = "timers, messages or datagrams have been dropped, since too many waited";
+            self.log("warning", &format!("{count} {text}"));
+        }
         if std::mem::take(is_new) && !self.skips_engine {
             return Some(vec![Item::unpositioned(Trigger::Engine)]);
         }
