@@ -224,6 +224,8 @@ fn a_subject_of_another_type_is_named_and_not_reported_as_forgotten() {
         assert!(world.run_ok(["forget", meant]).contains("1 facts of paid/3"));
     }
     assert!(world.run_ok(["forget", "nobody"]).contains("0 facts"));
+    let whole = world.run(["forget", "paid(ann, x, y)"]);
+    assert!(whole.code == 2 && whole.stderr.contains("a whole fact"), "{whole:?}");
     node.down();
 }
 

@@ -112,11 +112,15 @@ async fn subject_of(
     subjects: &Arc<Subjects>,
 ) -> Result<Term, ErrorBody> {
     let Term::Compound(name, args) = &given else { return Ok(given) };
-    let [inner] = args.as_slice() else { return Ok(given) };
     let named: Vec<_> = subjects.declared.all().filter(|(of, _)| *of.name == **name).collect();
     if named.is_empty() || is_subject(&given, space, subjects).await? {
         return Ok(given);
     }
+    let [inner] = args.as_slice() else {
+        let text = "nothing was forgotten: that is a whole fact or event. Name the subject alone, as it stands in the \
+                    argument that `+subject(N)` declares";
+        return Err(error("bad_request", text));
+    };
     for (of, _) in named.into_iter().filter(|(_, arguments)| !arguments.contains(&1)) {
         if is_first_argument(inner, of, space, subjects).await? {
             let text = format!(

@@ -39,7 +39,7 @@ impl Forget {
             Err(error) => return Err(error.into()),
         };
         let facts: u64 = forgotten.facts.values().sum();
-        if facts == 0 {
+        if facts == 0 && forgotten.letters == 0 {
             say(format_args!(
                 "synod: no fact named it: a subject is the argument that `+subject(N)` declares, written as it is there; \
                  the atom ann is not the text \"ann\""
