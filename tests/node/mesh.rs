@@ -338,6 +338,8 @@ fn an_address_or_a_range_that_cannot_be_had_is_refused_before_anything_is_set() 
     // The hosts' own network is 10.78.0.0/24.
     let (code, why) = refused(0, office("10.78.0.9/24"));
     assert!(code == "address" && why.contains("overlaps with 10.78.0.0/24"), "{why}");
+    // The default route leads to the other one.
+    assert!(refused(0, office("10.78.1.9/24")).1.contains("overlaps with 10.78.1.2"));
     assert_eq!(refused(0, office("8.8.8.8")).0, "address");
     assert_eq!(refused(0, office("x")).0, "address");
     assert_eq!(refused(0, json!({"name": "Of fice", "space": "home"})).0, "name");

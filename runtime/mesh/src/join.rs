@@ -79,7 +79,13 @@ pub(crate) async fn claim(
         let routed = routed().map_err(|e| error("net", format!("this host's routes: {e}")))?;
         // The network's own device leads to its range, also after others have withdrawn this node's claim.
         let own_range = config.address().ok().or(own_address).map(network);
-        let routed: Vec<Prefix> = routed.into_iter().filter(|it| Some(*it) != own_range).collect();
+        let mut routed: Vec<Prefix> =
+            routed.into_iter().filter(|it| Some(*it) != own_range).collect();
+        // Peers behind the default route would be cut off.
+        let connections = net.bridge().map(|bridge| bridge.connections()).unwrap_or_default();
+        let peers = connections.iter().filter_map(|it| it.host()).filter(IpAddr::is_ipv4);
+        let peers = peers.filter(|ip| own_range.is_none_or(|range| !range.contains(*ip)));
+        routed.extend(peers.map(|address| Prefix { address, bits: 32 }));
         let address = choose(&others, wanted.or(kept), &routed, random);
         let address = address.map_err(|e| error("address", e.to_string()))?;
         if let Some(guest) =
