@@ -241,7 +241,7 @@ open_session(Connection, Space, Session) :-
     Connection = connection(_, _, Options),
     option(label(Label), Options, swipl),
     ( var(Space) -> Body = _{label:Label} ; Body = _{label:Label, space:Space} ),
-    fetch(Connection, post, '/v1/session', Body, Answer),
+    prepare(Connection, post, '/v1/session', Body, Answer),
     Session = session(Answer.session, Answer.proof).
 
 % A session's numbers count in its space, so a write names the space that the node would choose.
@@ -269,5 +269,10 @@ agent_space(Connection, Options, Space) :-
     ).
 
 readable(Connection, Path, Answer) :-
-    catch(fetch(Connection, get, Path, null, Answer), error(synod(forbidden, _), _),
+    catch(prepare(Connection, get, Path, null, Answer), error(synod(forbidden, _), _),
           Answer = forbidden).
+
+% A request before a write. Whatever becomes of it, the write has not been sent.
+prepare(Connection, Method, Path, Body, Answer) :-
+    catch(fetch(Connection, Method, Path, Body, Answer), error(synod(disconnected, Message), Details),
+          ( put_dict(sent, Details, false, Unsent), throw(error(synod(disconnected, Message), Unsent)) )).
