@@ -50,6 +50,10 @@ impl Drop for Joining<'_> {
     }
 }
 
+/// What to do about a space without a leader, whose recovery this node may not have heard of.
+const IF_RECOVERED: &str = "if the space was recovered without this node, `synod peer connect` an address of the survivor, \
+                            then leave the space, and join it by a new ticket";
+
 impl Node {
     /// Opens all spaces but `local`.
     pub(super) async fn open_memberships(&self) -> Result<(), StartError> {
@@ -269,8 +273,11 @@ impl Node {
             }
             known.check_requests().map_err(|why| why.body())?;
             // Joining twice is no error, so that `synod run --join` can be repeated.
-            let known = known.name().to_owned();
-            return self.members(Some(&known)).await;
+            let mut members = self.members(Some(known.name())).await?;
+            if members.leader.is_none() {
+                members.remarks.push(format!("this node is a member already; {IF_RECOVERED}"));
+            }
+            return Ok(members);
         }
         self.check_not_closed(ticket.space)?;
         self.check_name_is_free_or_gone(&name)?;
@@ -362,7 +369,11 @@ impl Node {
                 self.transfer_leadership(&space, me, &net).await?;
             }
             if others {
-                space.ask(LeaderRequest::Remove(me)).await.map_err(|why| error("refused", why))?;
+                let refused = |why| match space.leaderless_for() {
+                    Some(_) => error("refused", format!("{why}; {IF_RECOVERED}")),
+                    None => error("refused", why),
+                };
+                space.ask(LeaderRequest::Remove(me)).await.map_err(refused)?;
             }
         }
         self.stop_agents_of(name).await?;
