@@ -31,6 +31,7 @@ restores the operators for the loader. It changes nothing else, except that it l
 :- dynamic(seen/2).             % File, PI: it has clauses in the file
 :- dynamic(apart/2).            % File, PI: declared discontiguous
 :- dynamic(handler_head/1).     % Event: on(Event) is the head of a clause of the program
+:- dynamic(used_handler/2).     % File, From: the first clause of on/1 in a file that the program uses
 :- dynamic(replicates/1).       % PI
 :- dynamic(exports/3).          % File, From, PI: declared by exported/1
 :- dynamic(has/2).              % File, Library: the file has clauses or directives that need it
@@ -272,6 +273,7 @@ check_clause(exported/_, Head, File, _, From) :-
     fail.
 check_clause(PI, Head, File, Kind, From) :-
     (   PI == on/1, Kind == program, arg(1, Head, Event) -> assertz(handler_head(Event))
+    ;   PI == on/1, \+ seen(File, PI) -> assertz(used_handler(File, From))
     ;   true
     ),
     bb_get(synod_previous, Previous),

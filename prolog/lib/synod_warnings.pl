@@ -134,6 +134,13 @@ surprise(_, File, From, From, list_and_text(Text)) :-
     once(synod_imports:has_swi(File)),
     host(clause_lists(File), [End-Text|_]),
     From is End-1.
+% A module that keeps on/1 to itself may be called by the program's. Tests use the program as any other file.
+surprise(_, File, From, From, used_handler) :-
+    synod_check:used_handler(File, From),
+    (   synod_check:directive(File, _, _, module(_, Exports)) -> \+ \+ member(on/1, Exports)
+    ;   true
+    ),
+    \+ ( synod_check:checked(Other), synod_imports:is_tests_file(Other) ).
 surprise(_, File, From, To, no_input(Name/Arity)) :-
     member(Name/Arity, [read/1, read_term/2, get_char/1, get_code/1, get_single_char/1]),
     synod_calls:called(From, To, File, [], Name, Arity, _),

@@ -64,6 +64,7 @@ standard.
 - Facts, the agent's position in the log and its dead letters survive crashes. Timers, watches and subscriptions end
   with the node and at a restart: set them up in `on(start)`.
 - A trigger is one call of `on/1`: only the first clause that succeeds counts. Put all that is to happen into one.
+  The clauses stand in the program's own file, or in one of `include/1`; those of a file that it loads get a warning.
   As ever in Prolog, what an earlier clause has written before it failed stays, unless its body is a `transaction/1`.
 - Goals (queries, transactions from outside, calls of other agents, tests) run in engines of their own. They see the clauses
   that directives and `on(engine)` assert, and none that other handlers do. There `on(engine)` has no output and no effects.

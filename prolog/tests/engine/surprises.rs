@@ -2,6 +2,7 @@
 
 use super::loading::warnings;
 use super::node::{Node, Options};
+use synod_prolog::frame::FromEngine;
 
 crate::tests! {
     where_a_string_is_told_from_a_list_there_is_a_warning
@@ -10,6 +11,7 @@ crate::tests! {
     dynamic_rules_sort_and_divide_as_static_ones
     types_of_characters_are_those_of_swi_prolog_or_a_warning
     reading_the_terminal_is_a_warning
+    handlers_in_a_file_that_is_loaded_are_warned_of
     an_order_against_the_values_is_a_warning
     codes_for_a_grammar_with_text_are_a_warning
     generated_names_beside_facts_are_a_warning
@@ -143,5 +145,22 @@ fn where_a_string_is_told_from_a_list_there_is_a_warning() {
         let found = warnings(&format!(":- use_module(library(swi)).\n{clauses}\n"));
         assert!(matches!(&*found, [(2, _, text)] if text.starts_with(expected)), "{found:?}");
         assert_eq!(warnings(clauses), []);
+    }
+}
+
+fn handlers_in_a_file_that_is_loaded_are_warned_of() {
+    for (directive, first, is_warned) in [
+        ("[other]", "", true),
+        ("use_module(other)", ":- module(other, [on/1]).", true),
+        ("use_module(other)", ":- module(other, []).", false),
+        ("include(other)", "", false),
+    ] {
+        let program = format!(":- use_module(library(synod)).\n:- {directive}.\n");
+        let other = format!("{first}\non(event(_, _, a)).\non(event(_, _, b)).\n");
+        let options = Options { files: vec![("other.pl", other.into())], ..Options::agent() };
+        let mut node = Node::launch(&program, options);
+        let FromEngine::Loaded { warnings, .. } = node.next_frame() else { panic!("not loaded") };
+        let found = warnings.iter().map(|it| (it.line, it.text.contains("include(FILE)")));
+        assert!(found.eq(is_warned.then_some((2, true))), "{directive} {first}: {warnings:?}");
     }
 }

@@ -146,6 +146,11 @@ pub(super) fn message(what: &Term) -> String {
         Some(("single_sided", 0)) => {
             "rules with => are not supported, and this is a fact of =>/2: write `Head :- Guard, !, Body`".into()
         }
+        Some(("used_handler", 0)) => {
+            "events are not handed to clauses of on/1 in this file, and are passed over: handlers stand in the program's \
+             own file, or in one that it takes by `:- include(FILE).`"
+                .into()
+        }
         Some(("exported_fact", 0)) => {
             "this is a fact, and keeps nobody from calling any predicate: put `:-` before it".into()
         }
