@@ -579,3 +579,22 @@ fn a_program_is_not_swapped_in_over_its_errors() {
     assert_eq!(swap("throw(too_small)").code, 0);
     node.down();
 }
+
+#[test]
+fn a_diff_while_events_arrive_shows_no_state_that_never_was() {
+    let world = World::new();
+    let node = world.up_with("bank", &bank(0));
+    node.broadcast("deposit(1, 1)");
+    world.run_ok(["rebuild", "bank", &world.program("same.pl", &bank(0))]);
+    node.wait_query("bank.rebuild", "account(1, 1)");
+    std::thread::scope(|scope| {
+        let writer = scope.spawn(|| (0..300).for_each(|_| _ = node.broadcast("deposit(1, 1)")));
+        while !writer.is_finished() {
+            let info = node.get("/v1/agents/bank/rebuild");
+            let of = &info["predicates"][0];
+            assert_eq!((&of["old"], &of["new"]), (&json!(1), &json!(1)), "{info}");
+            assert!(of["added"] == 0 || info.to_string().contains("a few events more"), "{info}");
+        }
+    });
+    node.down();
+}

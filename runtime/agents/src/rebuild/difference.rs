@@ -1,18 +1,19 @@
 //! How the facts of a rebuild differ from those of its agent.
 
+use super::moment::{self, Moment};
 use super::predicates::pairs;
 use crate::{rebuilt, stopping};
+use bytes::Bytes;
 use std::collections::{BTreeSet, HashMap};
 use synod_api::json::text_of;
-use synod_api::{ErrorBody, FactsDifference};
+use synod_api::{ErrorBody, FactsDifference, REBUILD_SUFFIX};
 use synod_core::apply::State;
 use synod_core::kb::Indicator;
 use synod_core::subject::{FORGOTTEN, KeyRing, Opened};
 use synod_core::term::shape;
 use synod_space::Space;
+use tokio::task::spawn_blocking;
 
-/// Facts that are read at a time, while nothing is applied.
-const PAGE: usize = 8192;
 /// Examples for each predicate, at most.
 const MAX_EXAMPLES: usize = 10;
 
@@ -28,6 +29,8 @@ pub(super) struct Difference {
     pub(super) recounted: Vec<String>,
     /// The predicates with the same facts in another order.
     pub(super) reordered: Vec<String>,
+    /// Whether the facts differ while one of the two was a few events ahead.
+    pub(super) is_apart: bool,
 }
 
 /// Returns the index at which a subject was forgotten last, if one was.
@@ -42,14 +45,29 @@ pub(super) async fn of(
     agent: &str,
     shared: Vec<String>,
 ) -> Result<Difference, ErrorBody> {
-    let (mut all, mut revived) = (Vec::new(), BTreeSet::new());
-    let (mut recounted, mut reordered) = (Vec::new(), Vec::new());
     let has_forgotten = space.read_state(last_forgotten).await.ok_or_else(stopping)?.is_some();
     let pairs = pairs(space, agent, shared).await?.into_iter();
-    for (known, stored) in pairs.filter(|(known, _)| *known != rebuilt::predicate(agent)) {
+    let pairs = pairs.filter(|(known, _)| *known != rebuilt::predicate(agent));
+    let pairs: Vec<[Indicator; 2]> = pairs.map(Into::into).collect();
+    let names = [agent.to_owned(), format!("{agent}{REBUILD_SUFFIX}")];
+    let (moment, space) = (moment::read(space, names, pairs.clone()).await?, space.clone());
+    spawn_blocking(move || compare(&space, pairs, moment, has_forgotten))
+        .await
+        .map_err(|_| stopping())
+}
+
+fn compare(
+    space: &Space,
+    pairs: Vec<[Indicator; 2]>,
+    moment: Moment,
+    has_forgotten: bool,
+) -> Difference {
+    let (mut all, mut revived) = (Vec::new(), BTreeSet::new());
+    let (mut recounted, mut reordered) = (Vec::new(), Vec::new());
+    for ([known, stored], [old, new]) in pairs.into_iter().zip(moment.facts) {
         let mut balance = Balance::new();
-        let (old, old_order) = add(space, &known, -1, &mut balance).await?;
-        let (new, new_order) = add(space, &stored, 1, &mut balance).await?;
+        let (old, old_order) = add(&old, -1, &mut balance);
+        let (new, new_order) = add(&new, 1, &mut balance);
         let subjects = space.subjects().get();
         let named = subjects.declared.arguments(&stored).unwrap_or_default();
         // In the order of their text, so that the same facts are always shown alike.
@@ -85,7 +103,14 @@ pub(super) async fn of(
         }
         all.push(FactsDifference { predicate, old, new, removed, added, examples });
     }
-    Ok(Difference { predicates: all, revived: revived.into_iter().collect(), recounted, reordered })
+    let is_apart = moment.is_apart && all.iter().any(FactsDifference::differs);
+    Difference {
+        predicates: all,
+        revived: revived.into_iter().collect(),
+        recounted,
+        reordered,
+        is_apart,
+    }
 }
 
 /// Whether a subject no longer has its first key, which is the one that a ring without keys names.
@@ -94,33 +119,17 @@ pub fn was_forgotten(keys: &KeyRing, subject: &[u8]) -> bool {
 }
 
 /// Adds the facts of a predicate to the balance. Returns their number, and a hash of them in their order.
-async fn add(
-    space: &Space,
-    predicate: &Indicator,
-    sign: i64,
-    balance: &mut Balance,
-) -> Result<(u64, blake3::Hash), ErrorBody> {
-    let (mut after, mut count, mut order) = (None, 0, blake3::Hasher::new());
-    loop {
-        let predicate = predicate.clone();
-        let look = space.read_state(move |state| {
-            let known = state.kb().predicate(&predicate);
-            let facts = known.into_iter().flat_map(|known| known.facts_after(after));
-            facts.take(PAGE).map(|(order, fact)| (order, fact.bytes.clone())).collect::<Vec<_>>()
-        });
-        let page = look.await.ok_or_else(stopping)?;
-        let Some((last, _)) = page.last() else { return Ok((count, order.finalize())) };
-        after = Some(*last);
-        count += page.len() as u64;
-        for (_, fact) in page {
-            let mut hasher = blake3::Hasher::new();
-            for argument in shape::arguments(&fact) {
-                hasher.update(argument);
-            }
-            let mut hash = [0; 16];
-            hash.copy_from_slice(&hasher.finalize().as_bytes()[..16]);
-            order.update(&hash);
-            balance.entry(hash).or_insert_with(|| (0, fact.to_vec())).0 += sign;
+fn add(facts: &[Bytes], sign: i64, balance: &mut Balance) -> (u64, blake3::Hash) {
+    let mut order = blake3::Hasher::new();
+    for fact in facts {
+        let mut hasher = blake3::Hasher::new();
+        for argument in shape::arguments(fact) {
+            hasher.update(argument);
         }
+        let mut hash = [0; 16];
+        hash.copy_from_slice(&hasher.finalize().as_bytes()[..16]);
+        order.update(&hash);
+        balance.entry(hash).or_insert_with(|| (0, fact.to_vec())).0 += sign;
     }
+    (facts.len() as u64, order.finalize())
 }

@@ -12,6 +12,7 @@ mod exchange;
 mod history;
 mod letters;
 mod loaded_files;
+mod moment;
 mod nodes;
 mod predicates;
 mod sealing;

@@ -88,6 +88,12 @@ pub(super) fn of_difference(rebuild: &AgentHandle, difference: &Difference) -> V
             recounted.join(", ")
         ));
     }
+    if difference.is_apart {
+        texts.push(
+            "one of the two has handled a few events more, which may be why their facts differ"
+                .to_owned(),
+        );
+    }
     if !reordered.is_empty() {
         texts.push(format!("it has the same facts of {}, in another order", reordered.join(", ")));
     }
