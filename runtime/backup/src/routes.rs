@@ -19,7 +19,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use synod_api::clock::unix_micros;
 use synod_api::{ErrorBody, Members, error, rfc3339};
-use synod_capability::{ApiError, Host, JsonBody, SoleMember};
+use synod_capability::{ApiError, Host, JsonBody, JsonInSpace, SoleMember};
 use synod_space::{Reading, Space, Unavailable};
 use synod_store::folder::{LOCAL, random};
 use tokio::sync::mpsc;
@@ -40,6 +40,12 @@ pub(crate) struct BackupRequest {
     /// What an earlier backup has.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) base: Option<Base>,
+}
+
+impl synod_capability::NamesSpace for BackupRequest {
+    fn space_mut(&mut self) -> &mut Option<String> {
+        &mut self.space
+    }
 }
 
 /// A request to create a space from a backup.
@@ -69,7 +75,7 @@ pub(super) fn router(backups: Arc<Backups>, host: Arc<dyn Host>) -> Router {
 
 async fn backup(
     State((backups, host)): State<Node>,
-    JsonBody(request): JsonBody<BackupRequest>,
+    JsonInSpace(request): JsonInSpace<BackupRequest>,
 ) -> Result<Response, ApiError> {
     let slot = Arc::clone(&backups.slots).try_acquire_owned().map_err(|_| {
         let why = format!("{MAX_BACKUPS} backups are under way: try again when one is done");

@@ -8,7 +8,6 @@ use synod_api::{
     AbortRequest, BroadcastRequest, FactsRequest, ForgetRequest, GoalRequest, LiveRequest,
     PublishRequest, RunRequest, SessionRequest,
 };
-use synod_core::similar::similar;
 
 /// A request with the field `space`.
 pub trait NamesSpace: DeserializeOwned {
@@ -46,14 +45,18 @@ pub struct JsonInSpace<T>(
 
 /// The space that a query names. Other keys are ignored, unless they look like a misspelt `space`.
 fn space_in(query: Vec<(String, String)>) -> Result<Option<String>, ApiError> {
-    let known = [("space".to_owned(), 0)];
-    let mut named =
-        query.into_iter().filter(|(key, _)| key == "space" || !similar(key, 0, &known).is_empty());
-    match (named.next(), named.next()) {
-        (None, _) => Ok(None),
-        (Some((key, space)), None) if key == "space" => Ok(Some(space)),
-        (Some(_), _) => Err(ApiError::new("bad_request", "name the space once, by ?space=NAME")),
+    let is_like = |key: &str| {
+        let key = key.to_lowercase();
+        key.starts_with("space") || key.len() >= 4 && key.chars().all(|it| "space".contains(it))
+    };
+    let mut space = None;
+    for (key, value) in query.into_iter().filter(|(key, _)| is_like(key)) {
+        if key != "space" || space.replace(value).is_some() {
+            let why = format!("the query has {key}: name the space once, by ?space=NAME");
+            return Err(ApiError::new("bad_request", why));
+        }
     }
+    Ok(space)
 }
 
 impl<S: Sync, T: NamesSpace> FromRequest<S> for JsonInSpace<T> {

@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use std::sync::{Arc, OnceLock};
 use synod_api::rfc3339;
-use synod_capability::{ApiError, JsonBody, blocking};
+use synod_capability::{ApiError, JsonInSpace, blocking};
 
 /// What is told of a token.
 #[derive(Debug, Serialize, Deserialize)]
@@ -51,7 +51,7 @@ async fn list(State(tokens): State<Arc<Tokens>>) -> Result<Json<Vec<TokenInfo>>,
 
 async fn make(
     State(tokens): State<Arc<Tokens>>,
-    JsonBody(request): JsonBody<TokenRequest>,
+    JsonInSpace(request): JsonInSpace<TokenRequest>,
 ) -> Result<Json<TokenInfo>, ApiError> {
     let TokenRequest { role, space, agent, .. } = &request;
     if *role == Role::Admin && (space.is_some() || agent.is_some()) {

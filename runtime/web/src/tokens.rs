@@ -74,6 +74,12 @@ pub(crate) struct TokenRequest {
     pub(crate) valid_ms: Option<u64>,
 }
 
+impl synod_capability::NamesSpace for TokenRequest {
+    fn space_mut(&mut self) -> &mut Option<String> {
+        &mut self.space
+    }
+}
+
 /// The tokens of a node.
 pub(crate) struct Tokens {
     file: PathBuf,
