@@ -42,8 +42,10 @@ pub async fn rejoin(
     let mut failures = Vec::new();
     let peers = lost.contacts.values().filter_map(|peer| PeerId::from_bytes(peer).ok());
     for peer in peers.filter(|peer| *peer != net.me) {
-        if !connect(bridge, peer).await {
-            failures.push(format!("{peer} cannot be reached"));
+        let is_connected = connect(bridge, peer).await;
+        let name = net.node_of(peer).unwrap_or_else(|| peer.to_string());
+        if !is_connected {
+            failures.push(format!("{name} cannot be reached"));
             continue;
         }
         let token = group::token(&lost.key, lost.generation, &net.me.to_bytes(), &peer.to_bytes());
@@ -56,9 +58,9 @@ pub async fn rejoin(
         };
         match timeout(REPLY_TIMEOUT, send_request(bridge, peer, &request, STREAM)).await {
             Ok(Ok(Reply::Welcome(welcome))) => return joined(welcome).map_err(|e| e.to_string()),
-            Ok(Ok(Reply::Rejected { why })) => failures.push(format!("{peer} says: {why}")),
-            Ok(Err(e)) => failures.push(format!("{peer}: {e}")),
-            Err(_) => failures.push(format!("{peer} is silent")),
+            Ok(Ok(Reply::Rejected { why })) => failures.push(format!("{name} says: {why}")),
+            Ok(Err(e)) => failures.push(format!("{name}: {e}")),
+            Err(_) => failures.push(format!("{name} is silent")),
         }
     }
     if failures.is_empty() {

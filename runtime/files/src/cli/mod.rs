@@ -152,7 +152,7 @@ async fn remark_on_space(client: &Client, name: &str) {
     let Some(space) = spaces.into_iter().find(|it| it.name == name) else { return };
     if let Some(why) = space.read_only {
         say(format_args!("synod: the members of {name} may not find it: {why}"));
-    } else if space.leader.is_none() {
+    } else if space.leader.is_none() && space.role != "leader" {
         say(format_args!(
             "synod: {name} has no leader here, so this node may not know of a removal: all whom `synod space members` \
              lists can fetch it"
