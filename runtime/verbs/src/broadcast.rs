@@ -97,7 +97,8 @@ async fn doubtful(client: &Client, space: &str, term: &str, bound: &[String]) ->
     let arity = u32::try_from(arity).ok()?;
     let agents: Vec<AgentInfo> = client.get("/v1/agents").await.ok()?;
     let mut handled = Vec::new();
-    let is_alive = |agent: &&AgentInfo| matches!(&*agent.state, "running" | "standby");
+    let is_alive =
+        |agent: &&AgentInfo| matches!(&*agent.state, "running" | "standby" | "paused" | "waiting");
     for agent in agents.iter().filter(|agent| agent.space == space).filter(is_alive) {
         handled.extend(agent.events.as_ref()?.iter().filter_map(|event| {
             let (name, arity) = event.rsplit_once('/')?;
