@@ -25,8 +25,6 @@ const PROBE_DATAGRAMS: usize = 5;
 const DATAGRAM_INTERVAL: Duration = Duration::from_millis(50);
 /// After so many streams without an answer, a peer is taken for one without this protocol.
 const UNANSWERED_PROBES: usize = 3;
-/// The most addresses of a host that are probed.
-const MAX_ADDRESSES: usize = 4;
 /// How long the probed node waits for a datagram.
 const RECEIVE_TIMEOUT: Duration = Duration::from_secs(1);
 
@@ -99,7 +97,7 @@ impl Reachability {
         let on_card = listed.into_iter().filter(|address| source_for(*address) == card);
         let (net, mut proven) = (&net, Vec::new());
         if is_reachable {
-            let probes = on_card.take(MAX_ADDRESSES).map(|address| async move {
+            let probes = on_card.map(|address| async move {
                 let has_arrived =
                     address == host || probe(net, peer, address).await.unwrap_or(false);
                 has_arrived.then_some(address)
