@@ -94,7 +94,9 @@ fn a_post_may_name_its_space_in_the_query() {
         let found = ["for_news", "for_shop"].into_iter().filter(|term| log.stdout.contains(term));
         assert_eq!(found.collect::<Vec<_>>(), events, "{space}");
     }
-    for (key, status) in [("spce", 400), ("spaceName", 400), ("trace", 200)] {
+    for (key, status) in
+        [("spce", 400), ("spave", 400), ("spaceName", 400), ("trace", 200), ("pass", 200)]
+    {
         assert_eq!(post(&format!("/v1/facts?{key}=news"), json!({ "pattern": "a(_)" })).0, status);
     }
     let both = post("/v1/broadcast?space=news", json!({ "term": "a", "space": "shop" }));

@@ -19,7 +19,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use synod_api::clock::unix_micros;
 use synod_api::{ErrorBody, Members, error, rfc3339};
-use synod_capability::{ApiError, Host, JsonBody, JsonInSpace, SoleMember};
+use synod_capability::{ApiError, Host, JsonInSpace, SoleMember};
 use synod_space::{Reading, Space, Unavailable};
 use synod_store::folder::{LOCAL, random};
 use tokio::sync::mpsc;
@@ -62,6 +62,12 @@ pub(crate) struct RestoreRequest {
     /// Whether to leave out what the log has before its newest snapshot.
     #[serde(default)]
     pub(crate) recent: bool,
+}
+
+impl synod_capability::NamesSpace for RestoreRequest {
+    fn space_mut(&mut self) -> &mut Option<String> {
+        &mut self.space
+    }
 }
 
 type Node = (Arc<Backups>, Arc<dyn Host>);
@@ -159,7 +165,7 @@ fn what_is_missing(space: &Space) -> String {
 
 async fn restore(
     State((_, host)): State<Node>,
-    JsonBody(request): JsonBody<RestoreRequest>,
+    JsonInSpace(request): JsonInSpace<RestoreRequest>,
 ) -> Result<Json<Members>, ApiError> {
     let RestoreRequest { name, from, space, recent } = request;
     if !from.is_absolute() {

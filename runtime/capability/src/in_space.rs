@@ -8,6 +8,7 @@ use synod_api::{
     AbortRequest, BroadcastRequest, FactsRequest, ForgetRequest, GoalRequest, LiveRequest,
     PublishRequest, RunRequest, SessionRequest,
 };
+use synod_core::similar::similar;
 
 /// A request with the field `space`.
 pub trait NamesSpace: DeserializeOwned {
@@ -37,6 +38,12 @@ name_spaces!(
     SessionRequest
 );
 
+impl NamesSpace for synod_api::PlaceRequest {
+    fn space_mut(&mut self) -> &mut Option<String> {
+        &mut self.run.space
+    }
+}
+
 /// Extracts a `T` as [`JsonBody`] does. Other routes take `?space=`, and here it must not lead to the default space.
 pub struct JsonInSpace<T>(
     /// The value.
@@ -45,9 +52,10 @@ pub struct JsonInSpace<T>(
 
 /// The space that a query names. Other keys are ignored, unless they look like a misspelt `space`.
 fn space_in(query: Vec<(String, String)>) -> Result<Option<String>, ApiError> {
+    let known = [("space".to_owned(), 0)];
     let is_like = |key: &str| {
         let key = key.to_lowercase();
-        key.starts_with("space") || key.len() >= 4 && key.chars().all(|it| "space".contains(it))
+        key.starts_with("space") || key.starts_with("sp") && !similar(&key, 0, &known).is_empty()
     };
     let mut space = None;
     for (key, value) in query.into_iter().filter(|(key, _)| is_like(key)) {

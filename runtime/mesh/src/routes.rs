@@ -11,7 +11,7 @@ use axum::routing::{get, post};
 use axum::{Json, Router};
 use serde_json::{Value, json};
 use std::sync::Arc;
-use synod_capability::{ApiError, Host, JsonBody};
+use synod_capability::{ApiError, Host, JsonBody, JsonInSpace};
 
 type Answer<T> = Result<Json<T>, ApiError>;
 type Node = (Arc<Networks>, Arc<dyn Host>);
@@ -34,7 +34,7 @@ async fn list(State((networks, _)): State<Node>) -> Json<Vec<NetworkInfo>> {
 
 async fn add(
     State((networks, host)): State<Node>,
-    JsonBody(request): JsonBody<NetworkRequest>,
+    JsonInSpace(request): JsonInSpace<NetworkRequest>,
 ) -> Answer<NetworkInfo> {
     let net = host.net().await?;
     Ok(Json(networks.add(&net, &host, request).await?))

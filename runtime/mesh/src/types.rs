@@ -23,6 +23,12 @@ pub struct NetworkRequest {
     pub accept: bool,
 }
 
+impl synod_capability::NamesSpace for NetworkRequest {
+    fn space_mut(&mut self) -> &mut Option<String> {
+        &mut self.space
+    }
+}
+
 /// What to change about a network.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]

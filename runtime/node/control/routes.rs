@@ -330,7 +330,7 @@ async fn logs(
 
 async fn place(
     State(node): State<Node>,
-    JsonBody(request): JsonBody<PlaceRequest>,
+    JsonInSpace(request): JsonInSpace<PlaceRequest>,
 ) -> Reply<Placed> {
     Ok(Json(node.place_agent(request).await?))
 }
