@@ -42,7 +42,6 @@ fn alone_it_is_the_node_until_ctrl_c() {
     // The log was closed in order.
     assert!(world.run_ok(["log", "verify"]).contains("whole"));
     assert!(world.run_ok(["log", "verify", "local"]).contains("whole"));
-    assert!(world.run_ok(["log", "verify", "--space", "local"]).contains("whole"));
     let mut run = Process::start(world.command(["run", &program]), false);
     assert_eq!(run.line(), "open");
     assert_eq!(world.run_ok(["query", "stock(tea, X)"]), "X = 7.\n");

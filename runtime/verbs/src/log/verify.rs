@@ -16,9 +16,6 @@ is shown too: without signatures, its writer could have invented it.")]
 pub(crate) struct Verify {
     /// A space's name or folder, or an export [default: all spaces of the data folder]
     path: Option<PathBuf>,
-    /// Only this space of the data folder
-    #[arg(long, value_name = "NAME", conflicts_with = "path")]
-    space: Option<PathBuf>,
 }
 
 impl Verify {
@@ -26,9 +23,7 @@ impl Verify {
         let mut out = global.out().for_verdict();
         let of_space = |name: &PathBuf| Some(global.data().ok()?.join("spaces").join(name));
         let named = self.path.as_ref().filter(|path| !path.exists()).and_then(of_space);
-        let named =
-            self.space.as_ref().and_then(of_space).or(named.filter(|folder| folder.is_dir()));
-        let path = named.or(self.path);
+        let path = named.filter(|folder| folder.is_dir()).or(self.path);
         if let Some(path) = path.as_ref().filter(|path| !path.is_dir()) {
             return export(path, &mut out);
         }
