@@ -141,7 +141,7 @@ impl Node {
         config.net.settle_access(&folder).map_err(|e| StartError::Net(e.to_string()))?;
         match config.copied {
             Some(Copied::Restored) => folder.be_restored(config.name.as_deref(), IDENTITY_FILE)?,
-            Some(Copied::Original) => folder.unmark_copy()?,
+            Some(Copied::Original) => folder.be_original()?,
             None => {}
         }
         if let Some(reminder) = name_reminder(folder.root(), config.name.as_deref()) {

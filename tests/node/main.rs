@@ -48,6 +48,7 @@ mod hosts;
 mod ipv6;
 mod kept;
 mod letters;
+mod levels;
 mod life;
 mod live;
 mod members;

@@ -31,6 +31,12 @@ pub(crate) fn copy(from: &Path, to: &Path) {
     assert!(copied.unwrap().success());
 }
 
+/// Puts a copy of a data folder back as a snapshot of a disk does, which nothing tells from the original.
+pub(crate) fn roll_back(kept: &Path, data: &Path) {
+    copy(kept, data);
+    synod_store::folder::mark_original(&data.join("spaces").join(SPACE)).unwrap();
+}
+
 /// Returns a node's Raft id, or `None` while it is rejoining.
 pub(crate) fn id(place: &Place) -> Option<u64> {
     let path = format!("/v1/spaces/members?space={SPACE}");
@@ -425,7 +431,7 @@ fn a_voter_with_another_history_than_its_leader_joins_anew() {
     group.places[0].down();
     group.places[1].down();
     fs::remove_dir_all(&data).unwrap();
-    copy(&kept, &data);
+    roll_back(&kept, &data);
     // Twice, so that the terms differ.
     for _ in 0..2 {
         group.places[0].start();

@@ -1,7 +1,9 @@
 //! Tests of voters that are started from old copies of their folders, and so begin a second history.
 
 use crate::group::{Group, Place, SPACE, ticket};
-use crate::rejoin::{copy, id, reasons, wait_rejoined, wait_votes_anew, with_events, write};
+use crate::rejoin::{
+    copy, id, reasons, roll_back, wait_rejoined, wait_votes_anew, with_events, write,
+};
 use crate::world::wait_for;
 use serde_json::json;
 use std::fs;
@@ -25,7 +27,7 @@ fn another_history_in_the_same_term_is_found_at_once(others: usize) {
     write(&group.places[1], 20);
     group.places[..2].iter_mut().for_each(Place::kill);
     fs::remove_dir_all(&data).unwrap();
-    copy(&kept, &data);
+    roll_back(&kept, &data);
     while start_with(&mut group, 2) < term {
         [0, 2].into_iter().for_each(|n| group.places[n].kill());
     }
@@ -35,7 +37,53 @@ fn another_history_in_the_same_term_is_found_at_once(others: usize) {
     group.wait_whole();
     let why = reasons(&group.places[1]);
     assert!(why[0].starts_with("entry "), "not only at a checkpoint: {why:?}");
-    assert!(group.places[1].world.run_ok(["status"]).contains("data loss: "));
+    let warns = |place: &Place| place.world.run_ok(["status"]).contains("data loss: ");
+    wait_for("an alarm on every member", || group.running().all(warns));
+    fs::remove_dir_all(group.places[1].world.data.join("left")).unwrap();
+    wait_for("its end", || !group.running().any(warns));
+}
+
+#[test]
+fn a_copy_elects_nobody_until_the_voter_with_the_writes_is_back() {
+    let mut group = with_events(Group::of_three(), 0, 5);
+    group.places[1].down();
+    let data = group.places[1].world.data.clone();
+    let kept = data.with_extension("copy");
+    copy(&data, &kept);
+    group.places[1].start();
+    group.places[2].down();
+    wait_for("a quorum", || group.places[0].try_broadcast("event(paid)").0 == 200);
+    group.places[..2].iter_mut().for_each(Place::kill);
+    fs::remove_dir_all(&data).unwrap();
+    copy(&kept, &data);
+    // A restart does not make it an original.
+    group.places[1].start();
+    group.places[1].down();
+    group.places[1].start();
+    group.places[2].start();
+    assert_eq!(group.places[2].try_broadcast("event(later)").0, 503);
+    let withholds = |place: &Place| place.world.run_ok(["status"]).contains("withholds its vote");
+    assert!(withholds(&group.places[1]));
+    group.places[0].start();
+    group.wait_whole();
+    let log = || group.places[2].world.run_ok(["log", "show", "--space", SPACE]);
+    wait_for("the write", || log().contains("event(paid)"));
+    wait_for("its vote", || !withholds(&group.places[1]));
+}
+
+#[test]
+fn voters_that_were_all_moved_elect_a_leader() {
+    let mut group = with_events(Group::of_three(), 0, 5);
+    for place in &mut group.places {
+        place.down();
+        let (data, old) = (&place.world.data, place.world.data.with_extension("old"));
+        fs::rename(data, &old).unwrap();
+        copy(&old, data);
+    }
+    for place in &mut group.places {
+        place.start();
+    }
+    wait_for("a quorum", || group.places[0].try_broadcast("event(moved)").0 == 200);
 }
 
 #[test]
@@ -105,7 +153,7 @@ fn if_most_voters_have_another_history_than_the_leader_all_stop_and_either_can_b
     };
     let first = (0..4).map(|_| write_with(1, "event(first)")).max().unwrap();
     fs::remove_dir_all(&data).unwrap();
-    copy(&kept, &data);
+    roll_back(&kept, &data);
     assert!(write_with(2, "event(second)") < first);
     // Of the first two, only the one with the higher term can be elected.
     group.places[1].start();

@@ -1,7 +1,7 @@
 //! All capabilities together: a shop on six hosts that sells all the while, and whose counts have to agree at the end.
 //!
 //! One node begins with a data folder that the release before has written. If `SYNOD_BEFORE` names that release's
-//! binary, the node runs it until its upgrade.
+//! binary, that node and the founder run it until they are started again.
 
 use crate::console::has_browser;
 use crate::hosts::sites::Sites;
@@ -100,7 +100,9 @@ impl Shop {
         shop.hosts.sites.cable(SIXTH, false);
         unpack_released_folder(shop.world(UPGRADED));
         let before = std::env::var("SYNOD_BEFORE").unwrap_or_else(|_| SYNOD.to_owned());
-        (KILLED..UPGRADED).for_each(|n| shop.start(n, SYNOD));
+        // A space that this build founds admits no older one.
+        shop.start(KILLED, &before);
+        (ROUTER..UPGRADED).for_each(|n| shop.start(n, SYNOD));
         shop.start(UPGRADED, &before);
         shop.hosts.node(KILLED).post("/v1/spaces", &json!({"name": "shop"}));
         (ROUTER..=UPGRADED).for_each(|n| shop.join(n, KILLED));

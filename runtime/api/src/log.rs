@@ -15,7 +15,7 @@ pub struct LogEntry {
     /// The same time, in microseconds since 1970.
     pub micros: u64,
     /// `transaction`, `session`, `claim`, `letter`, `release`, `drop_letters`, `module`, `admit`, `ticket`,
-    /// `revoke_tickets`, `members`, `recover`, `checkpoint`, `rewind`, `exchange` or `malformed`.
+    /// `revoke_tickets`, `members`, `recover`, `checkpoint`, `rewind`, `exchange`, `level`, `correct_time` or `malformed`.
     pub kind: String,
     /// The agent, session, module or node that it is from or about.
     pub by: String,

@@ -20,6 +20,9 @@ pub struct Members {
     pub index: u64,
     /// The number of times that the space was recovered by hand.
     pub generation: u64,
+    /// The feature level; 0 from a node that knows of none.
+    #[serde(default)]
+    pub level: u32,
     /// The last recovery.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub recovered: Option<Recovered>,

@@ -15,7 +15,7 @@ pub enum ArchiveError {
     #[error("{} is no backup: name a file or a folder that `synod backup` has written", .0.display())]
     Foreign(PathBuf),
     /// The format has another version.
-    #[error("{} is a backup of format {}, and this Synod reads format {VERSION}: use a newer Synod", .0.display(), .1)]
+    #[error("{} is a backup of format {}, and this Synod reads formats up to {VERSION}: use a newer Synod", .0.display(), .1)]
     Version(PathBuf, u32),
     /// The file has no valid end.
     #[error(

@@ -3,7 +3,7 @@
 use std::ops::Range;
 
 /// The version of the format; no other can be read.
-pub const VERSION: u32 = 1;
+pub const VERSION: u32 = synod_core::level::Level::SUPPORTED.format_version(1);
 /// The maximum length of a piece, in bytes.
 pub const PIECE: usize = 1 << 20;
 /// The maximum length of an index, in bytes.
@@ -153,7 +153,7 @@ pub fn read_header(bytes: &[u8]) -> Result<BackupId, HeaderFlaw> {
     if !is_sealed(bytes.get(..HEADER_BYTES as usize).unwrap_or_default(), &id, 0) {
         return Err(HeaderFlaw::Damaged);
     }
-    if version == VERSION { Ok(id) } else { Err(HeaderFlaw::Version(version)) }
+    if (1..=VERSION).contains(&version) { Ok(id) } else { Err(HeaderFlaw::Version(version)) }
 }
 
 /// Returns where the content of an item is. `None` if the item is damaged, or none of this kind that begins at `offset`

@@ -16,6 +16,7 @@ use std::path::{Path, PathBuf};
 use synod_api::hex::{fixed, hex};
 use synod_core::apply::{Restore, RestoreError, State};
 use synod_core::command::{Admit, Batch, Checkpoint, Command, Configure, IssueTicket, Recover};
+use synod_core::level::TooNew;
 use synod_core::log::disk::{Disk, DiskError};
 use synod_core::log::{self, AppendError, HardState, Limits, Log, OpenError, Position};
 use synod_core::log::{ReadError, SyncError};
@@ -61,6 +62,9 @@ pub enum RestoreSpaceError {
     /// A snapshot in the backup is not understood.
     #[error("{}: {}", .0.display(), .1)]
     State(PathBuf, RestoreError),
+    /// The space has a level that is not supported.
+    #[error(transparent)]
+    TooNew(#[from] TooNew),
     /// The new space cannot be written.
     #[error(transparent)]
     Folder(#[from] FolderError),
@@ -83,6 +87,7 @@ impl RestoreSpaceError {
     pub fn is_damage(&self) -> bool {
         match self {
             Self::Archive(e) => e.is_damage(),
+            Self::TooNew(_) | Self::State(_, RestoreError::TooNew(_)) => false,
             Self::Open(_)
             | Self::Read(_)
             | Self::Incomplete(..)
@@ -175,6 +180,7 @@ impl RestoreSpace<'_> {
                 write_file(&path, &content, mode).map_err(|e| FolderError::Io(path, e))?;
             }
         }
+        folder::require_level(to, restoring.state.level())?;
         let member = restoring.take_over(&self)?;
         if let Some(member) = member {
             folder::write_json(&to.join(folder::MEMBER), &member)?;
@@ -260,6 +266,7 @@ impl Restoring {
         }
         // All replicas ignore an entry without a valid batch.
         if let Ok(batch) = Batch::decode(&Entry::batch(kind_of, &data)) {
+            batch.check_supported()?;
             for command in &batch.commands {
                 self.state.apply(batch.time, command);
             }

@@ -9,6 +9,7 @@ pub mod datagrams;
 pub mod export;
 pub mod group;
 pub mod kb;
+pub mod level;
 pub mod log;
 pub mod member;
 pub mod module_text;

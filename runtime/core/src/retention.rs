@@ -100,6 +100,8 @@ impl Retention {
         let Self::Age(age) = self else { return false };
         let part = micros(age / SNAPSHOTS_PER_RETENTION);
         match last {
+            // The log's time was corrected.
+            Some(last) if newest < last => true,
             // Two snapshots are always kept, so an old state needs a second one before the log can be cut.
             Some(last) => newest > last && now.saturating_sub(last) >= part,
             None => newest > 0 && now.saturating_sub(newest) >= part,

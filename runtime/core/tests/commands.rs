@@ -181,6 +181,8 @@ fn commands() -> Vec<(&'static str, Command)> {
                 predicates: vec![(Indicator::new("p", 2), Indicator::new("rebuild:p", 2))],
             }),
         ),
+        ("raise", Command::Raise { level: synod_core::level::Level::SECOND, last_id: 3 }),
+        ("correct-time", Command::CorrectTime),
     ]
 }
 

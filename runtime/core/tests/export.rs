@@ -19,8 +19,9 @@ use synod_core::export::{
 use synod_core::kb::End;
 use synod_core::term::Term;
 
-const GOLDEN: &str = include_str!("golden/export-v3.txt");
+const GOLDEN: &str = include_str!("golden/export-v4.txt");
 const GOLDEN_V2: &str = include_str!("golden/export-v2.txt");
+const GOLDEN_V3: &str = include_str!("golden/export-v3.txt");
 const SPACE: [u8; 32] = [0x5a; 32];
 const START: u64 = 1_700_000_000_000_000;
 
@@ -103,13 +104,13 @@ fn the_bytes_are_what_they_have_always_been() {
         ends.iter().map(|&to| format!("{}\n", hex(&bytes[std::mem::replace(&mut from, to)..to])));
     let lines: String = lines.collect();
     assert!(lines == GOLDEN, "the golden file would have to be (with another version):\n{lines}");
-    assert_eq!(VERSION, 3);
+    assert_eq!(VERSION, 4);
 }
 
 #[test]
 fn golden_bytes_are_read_as_what_was_written() {
     let byte = |line: &str, n| u8::from_str_radix(&line[2 * n..2 * n + 2], 16).unwrap();
-    for (golden, count, says) in [(GOLDEN_V2, 3, false), (GOLDEN, 4, true)] {
+    for (golden, count, says) in [(GOLDEN_V2, 3, false), (GOLDEN_V3, 4, true), (GOLDEN, 4, true)] {
         let lines = golden.lines().flat_map(|line| (0..line.len() / 2).map(move |n| byte(line, n)));
         let envelopes = read(&lines.collect::<Vec<u8>>()).unwrap();
         let mut chain = Chain::of_space(SPACE);
@@ -173,7 +174,7 @@ fn python_reads_it() {
         return;
     }
     assert!(output.status.success(), "{stderr}");
-    let mut wanted = format!("header synod-export 3 {0} local 1 {0}\n", hex(&SPACE));
+    let mut wanted = format!("header synod-export 4 {0} local 1 {0}\n", hex(&SPACE));
     let envelopes = read(&bytes).unwrap();
     for Envelope { index, time, command, check, void, .. } in &envelopes {
         let void = match void {
@@ -287,14 +288,14 @@ fn what_is_no_export_or_of_another_version_is_refused_by_name() {
         assert_eq!(read(bytes), Err(ExportError::NotAnExport), "{bytes:?}");
     }
     let (bytes, _) = export_of(&commands(2));
-    let place = bytes.iter().position(|byte| *byte == 3).unwrap();
+    let place = bytes.iter().position(|byte| *byte == 4).unwrap();
     let mut other = bytes.clone();
-    other[place] = 4;
-    assert_eq!(read(&other), Err(ExportError::OtherVersion(4)));
-    assert!(said(&other).contains("version 4, and this Synod reads versions 2 to 3"));
+    other[place] = 5;
+    assert_eq!(read(&other), Err(ExportError::OtherVersion(5)));
+    assert!(said(&other).contains("version 5, and this Synod reads versions 2 to 4"));
     // A later version may have a longer header.
     other[3] = 0x87;
-    assert_eq!(read(&other), Err(ExportError::OtherVersion(4)));
+    assert_eq!(read(&other), Err(ExportError::OtherVersion(5)));
 }
 
 #[test]

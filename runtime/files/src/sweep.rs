@@ -77,7 +77,10 @@ async fn sweep(files: &Files, host: &dyn Host) -> Result<(), ErrorBody> {
     for (id, blobs) in blobs {
         let since = unix_time().as_secs();
         let found = match host.spaces().into_iter().find(|space| space.id() == id.0) {
-            Some(space) => survey(space, &blobs, since).await,
+            Some(space) => match space.sure_time() {
+                Some(micros) => survey(space, &blobs, micros / 1_000_000).await,
+                None => None,
+            },
             None => {
                 let is_left = files.in_store(move |store| Ok(is_left(&store.data, id))).await?;
                 let (now, retention) = (Unnamed { since, index: 0 }, Retention::Age(MIN_AGE));

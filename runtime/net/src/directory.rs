@@ -227,13 +227,6 @@ impl Directory {
         self.nodes.get(peer).filter(|known| is_live(known, at))
     }
 
-    /// What a peer's clock shows, by its record and the time since. This node's own clock may have been set meanwhile.
-    pub(crate) fn clock_of(&self, peer: &[u8], at: Duration) -> Option<u64> {
-        let known = self.get(peer, at)?;
-        let since = u64::try_from(at.saturating_sub(known.at).as_micros()).ok()?;
-        known.record.time.checked_add(since)
-    }
-
     /// The nodes that observe a space, each with its last applied index.
     pub(crate) fn observers<'a>(
         &'a self,

@@ -14,13 +14,13 @@ use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::time::{Duration, Instant};
-use synod_api::clock::unix_micros;
 use synod_api::hex::{fixed, hex, unhex};
 use synod_bridge::{Bridge, PeerId, Stream};
-use synod_core::apply::{MemberRole, Membership, Outcome};
+use synod_core::apply::{MemberRole, Membership, Outcome, Refusal};
 use synod_core::command::{Admit, Command, MAX_NAME_BYTES};
 use synod_core::group::Place;
 use synod_core::group::observer::{Anchor, observers_key};
+use synod_core::level::Level;
 use synod_space::{Ended, Space};
 use synod_store::folder::PlaceText;
 use tokio::io::AsyncReadExt;
@@ -44,6 +44,9 @@ pub(super) struct JoinRequest {
     pub(super) secret: String,
     pub(super) node: String,
     pub(super) nonce: String,
+    /// The highest feature level that the sender supports. Releases up to 0.2 do not say.
+    #[serde(default)]
+    pub(super) level: Option<u32>,
     /// Takes the place of the secret if the sender is a member that has lost its log.
     #[serde(rename = "again", default, skip_serializing_if = "Option::is_none")]
     pub(super) proof: Option<MemberProof>,
@@ -175,6 +178,7 @@ async fn request<W: DeserializeOwned>(
         secret: hex(&ticket.secret),
         node: node.to_owned(),
         nonce: hex(&nonce),
+        level: Some(Level::SUPPORTED.0),
         proof: None,
     };
     let until = Instant::now() + REQUEST_TIMEOUT;
@@ -303,10 +307,11 @@ async fn admit_observer(
     let Some((space, key)) = net.routes.find(&id) else { return Err(NO_TICKET.to_owned()) };
     let (place, membership) = newest_membership(&space).await?;
     let ticket = membership.tickets().get(&ticket);
-    let ticket = ticket.filter(|ticket| ticket.until >= unix_micros());
+    let ticket = ticket.filter(|ticket| ticket.until >= space.time());
     if is_barred(&membership, &peer.to_bytes(), ticket.ok_or(NO_TICKET)?) {
         return Err(BARRED.to_owned());
     }
+    check_level(&space, request.level)?;
     let voters = membership.members().values().filter(|member| member.part == MemberRole::Voter);
     Ok(ObserverWelcome {
         generation: membership.generation(),
@@ -345,7 +350,7 @@ async fn admit(net: &Net, peer: PeerId, request: &JoinRequest) -> Result<Welcome
     }
     if let Some(proof) = &request.proof {
         let token = fixed(&proof.token).ok_or_else(malformed)?;
-        return readmit(net, peer, (id, token), (&request.node, nonce)).await;
+        return readmit(net, peer, (id, token), (&request.node, nonce), request.level).await;
     }
     let secret: [u8; 16] = fixed(&request.secret).ok_or_else(malformed)?;
     let Some((space, key)) = net.routes.find(&id) else { return Err(NO_TICKET.to_owned()) };
@@ -355,13 +360,14 @@ async fn admit(net: &Net, peer: PeerId, request: &JoinRequest) -> Result<Welcome
         // The request is repeated, since the reply was lost. The ticket may have been valid once only.
         return welcome(&space, key, &peer, &nonce);
     }
-    let open = membership.tickets().get(&ticket).ok_or(NO_TICKET)?;
+    let open = membership.tickets().get(&ticket).filter(|it| it.until >= space.time());
+    let open = open.ok_or(NO_TICKET)?;
     if is_barred(&newest_membership(&space).await?.1, &peer, open) {
         return Err(BARRED.to_owned());
     }
     let (node, after) = (request.node.clone(), space.feed().applied());
     let admit = Admit { peer: peer.clone(), node, nonce, ticket: Some(ticket), after };
-    commit(&space, admit).await?;
+    commit(&space, admit, request.level).await?;
     welcome(&space, key, &peer, &nonce)
 }
 
@@ -371,6 +377,7 @@ async fn readmit(
     peer: PeerId,
     (id, token): ([u8; 32], [u8; 16]),
     (node, nonce): (&str, [u8; 16]),
+    level: Option<u32>,
 ) -> Result<Welcome, String> {
     let no_member = "the space is not open there either, or this node is no member of it any more and has to leave it \
                      (synod space leave) before it joins by a new ticket";
@@ -389,17 +396,32 @@ async fn readmit(
             .map_err(|_| "no quorum of the other voters can be reached")?;
         let (node, after) = (node.to_owned(), space.feed().applied());
         let admit = Admit { peer: peer.clone(), node, nonce, ticket: None, after };
-        commit(&space, admit).await?;
+        commit(&space, admit, level).await?;
     }
     welcome(&space, key, &peer, &nonce)
 }
 
-async fn commit(space: &Space, admit: Admit) -> Result<(), String> {
-    match space.commit(&Command::Admit(admit)).await {
-        Some(Ended::Applied(Outcome::Committed(_))) => Ok(()),
-        Some(Ended::Applied(Outcome::Refused(_, why))) => Err(why.to_string()),
-        Some(Ended::NotProposed(why)) => Err(why.to_string()),
-        None => Err("the space has not answered in time: try again".to_owned()),
+fn check_level(space: &Space, supported: Option<u32>) -> Result<(), String> {
+    let (level, supported) = (space.level(), supported.map_or(Level::FIRST, Level));
+    if supported < level {
+        return Err(format!(
+            "the space has feature level {level}, and the node supports {supported}: upgrade its Synod"
+        ));
+    }
+    Ok(())
+}
+
+async fn commit(space: &Space, mut admit: Admit, supported: Option<u32>) -> Result<(), String> {
+    loop {
+        check_level(space, supported)?;
+        match space.commit(&Command::Admit(admit.clone())).await {
+            Some(Ended::Applied(Outcome::Committed(_))) => return Ok(()),
+            // The level has risen meanwhile.
+            Some(Ended::Applied(Outcome::Refused(at, Refusal::TooOld))) => admit.after = at,
+            Some(Ended::Applied(Outcome::Refused(_, why))) => return Err(why.to_string()),
+            Some(Ended::NotProposed(why)) => return Err(why.to_string()),
+            None => return Err("the space has not answered in time: try again".to_owned()),
+        }
     }
 }
 

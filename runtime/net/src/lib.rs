@@ -453,10 +453,6 @@ impl Links for Net {
         Self::is_connected(self, peer)
     }
 
-    fn clock_of(&self, peer: &[u8]) -> Option<u64> {
-        self.directory().clock_of(peer, self.started.elapsed())
-    }
-
     fn name_of(&self, peer: &[u8]) -> String {
         let Ok(peer) = PeerId::from_bytes(peer) else { return hex(peer) };
         self.node_of(peer).map_or_else(|| peer.to_string(), |node| format!("{node} ({peer})"))

@@ -168,6 +168,7 @@ impl Net {
         let voter = self.me.to_bytes().into();
         let time = next(last.unwrap_or(0));
         let mut head = Head::new(space.id(), space.generation(), place, time, voter);
+        head.level = space.level();
         head.signature = self.identity.sign(&head.statement()).into();
         head
     }

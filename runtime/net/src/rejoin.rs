@@ -11,6 +11,7 @@ use std::time::Duration;
 use synod_api::hex::hex;
 use synod_bridge::{Bridge, Lane, PeerId};
 use synod_core::group;
+use synod_core::level::Level;
 use tokio::time::timeout;
 
 /// How long connecting to a member may take.
@@ -54,6 +55,7 @@ pub async fn rejoin(
             secret: String::new(),
             node: node.to_owned(),
             nonce: hex(&nonce),
+            level: Some(Level::SUPPORTED.0),
             proof: Some(MemberProof { token: hex(&token) }),
         };
         match timeout(REPLY_TIMEOUT, send_request(bridge, peer, &request, STREAM)).await {

@@ -56,6 +56,9 @@ pub enum VerifyError {
     /// The log is damaged, incomplete, or of another version or space.
     #[error(transparent)]
     Log(#[from] OpenError),
+    /// The log goes on at a level that is not supported.
+    #[error(transparent)]
+    TooNew(#[from] synod_core::level::TooNew),
     /// An entry cannot be read.
     #[error(transparent)]
     Read(#[from] ReadError),
@@ -180,6 +183,7 @@ pub(crate) fn verify_log(
         let index = place.index + 1;
         let batch = Batch::decode(&data);
         let batch = batch.map_err(|why| VerifyError::Entry { entry: entry.index, index, why })?;
+        batch.check_supported()?;
         if entry.index <= at {
             // The first snapshot includes these commands.
             continue;

@@ -108,7 +108,7 @@ pub(crate) struct NodeArgs {
     #[arg(long, env = "SYNOD_RESTORED", hide_env = true, value_parser = units::switch(),
           conflicts_with = "original")]
     restored: bool,
-    /// The data folder was copied, and this is the original node: the copy is down
+    /// The data folder was copied, and this is the original node: no copy runs, or has more than it
     #[arg(long, env = "SYNOD_ORIGINAL", hide_env = true, value_parser = units::switch())]
     original: bool,
     /// Do not look for nodes on the local network

@@ -50,7 +50,7 @@ impl LogQuery {
                 .map_err(|why| ApiError::new("bad_request", format!("{field}: {why}"))),
         };
         let (since, until) = (time("since", &self.since)?, time("until", &self.until)?);
-        Ok(Span { from: self.from, to: self.to, since, until })
+        Ok(Span { from: self.from, to: self.to, since, until, ..Span::default() })
     }
 
     fn filter(&self) -> Result<Filter, ApiError> {

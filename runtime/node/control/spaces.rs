@@ -7,8 +7,8 @@ use axum::routing::{get, post};
 use axum::{Json, Router};
 use serde_json::{Value, json};
 use synod_api::{
-    CreateSpace, JoinSpace, LeftSpace, MemberRequest, Members, RecoverSpace, RetainRequest,
-    Retained, SpaceInfo, TicketInfo, TicketRequest, VotersRequest,
+    CreateSpace, JoinSpace, LeftSpace, LogPlace, MemberRequest, Members, RecoverSpace,
+    RetainRequest, Retained, SpaceInfo, TicketInfo, TicketRequest, VotersRequest,
 };
 use synod_capability::{ApiError, JsonBody};
 
@@ -23,6 +23,7 @@ pub(super) fn router() -> Router<Node> {
         .route("/v1/spaces/{name}/leave", post(leave))
         .route("/v1/spaces/{name}/retain", post(retain))
         .route("/v1/spaces/{name}/voters", post(voters))
+        .route("/v1/spaces/{name}/correct-time", post(correct_time))
         .route("/v1/spaces/{name}/recover", post(recover))
 }
 
@@ -99,6 +100,10 @@ async fn voters(
     JsonBody(request): JsonBody<VotersRequest>,
 ) -> Reply<Members> {
     Ok(Json(node.set_voters(&name?.0, request.voters).await?))
+}
+
+async fn correct_time(State(node): State<Node>, name: InPath) -> Reply<LogPlace> {
+    Ok(Json(node.correct_time(&name?.0).await?))
 }
 
 async fn recover(

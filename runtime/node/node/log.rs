@@ -189,6 +189,12 @@ impl Node {
         Ok(LogPlace { index: place.index, micros: place.time, chain: hex(&place.hash) })
     }
 
+    /// Sets the time of a space's log to the present, and returns the place of that command.
+    pub async fn correct_time(&self, space: &str) -> Result<LogPlace, ErrorBody> {
+        let index = super::committed(self.space(Some(space))?.correct_time().await)?;
+        self.log_place(Some(space), At::Index(index)).await
+    }
+
     /// Imports an export into an empty space; see [`synod_store::past::import`].
     pub async fn import<E: std::fmt::Display>(
         &self,

@@ -17,7 +17,7 @@ use synod_api::{DATA_LOSS, ErrorBody};
 use synod_core::apply::Membership;
 use synod_net::{Joined, Lost, Net, rejoin};
 use synod_space::{OpenSpaceError, Space};
-use synod_store::folder::{FolderError, MemberFile, how_to_read, random};
+use synod_store::folder::{FolderError, MemberFile, genesis_id, how_to_read, random};
 
 /// How long a starting node tries to rejoin before it goes on without the space.
 const START_TIMEOUT: Duration = Duration::from_secs(5);
@@ -231,7 +231,20 @@ impl Node {
                  can join anew: choose one of the two histories (\"Two histories after a rollback\" in docs/spaces.md)"
             )
         });
-        lost.chain(forked).chain(unreadable).collect()
+        let elsewhere = self.spaces().into_iter().filter_map(|(name, space)| {
+            let nodes = Some(space.others_with_lost_writes().join(", ")).filter(|it| !it.is_empty())?;
+            Some(format!(
+                "{DATA_LOSS}{name} has lost committed writes, as when a voter was started from an old copy. They are \
+                 kept on {nodes}: `synod status` there says how to read them, and how to end this warning"
+            ))
+        });
+        lost.chain(forked).chain(elsewhere).chain(unreadable).collect()
+    }
+
+    /// Has the other members of a space warn for as long as this node keeps writes that it has lost.
+    fn report_lost_writes(&self, space: &Space) {
+        let is_its = |folder: &PathBuf| genesis_id(folder).is_ok_and(|id| id == space.id());
+        space.set_lost_writes(self.0.folder.with_lost_writes().iter().any(is_its));
     }
 
     /// Has another voter lead a space, if this node does and there is one.
@@ -404,6 +417,7 @@ pub(super) async fn watch_membership(node: Weak<Inner>, space: Space, mut member
             node.give_up_lead(&space, member.member).await;
         }
         node.save_members(&space, &mut member);
+        node.report_lost_writes(&space);
     }
 }
 

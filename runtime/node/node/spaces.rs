@@ -10,13 +10,13 @@ use super::{LOCAL, Node, StartError, observing, silence, stopping_error};
 use bytes::Bytes;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
-use synod_api::clock::unix_time;
 use synod_api::hex::{fixed, hex, unhex};
 use synod_api::{ErrorBody, MemberInfo, Members, Recovered, Retained, TicketInfo, error, rfc3339};
 use synod_core::apply::{MemberRole, Outcome};
 use synod_core::command::{Admit, Command, IssueTicket};
 use synod_core::group::LeaderRequest;
 use synod_core::retention::{Retention, RetentionError};
+use synod_core::time::Time;
 use synod_net::Net;
 use synod_net::ticket::{MAX_ADDRESSES, Ticket};
 use synod_space::{
@@ -205,7 +205,8 @@ impl Node {
             self.space_options(name, id, folder, &member, &net).map_err(|e| disk_error(&e))?;
         let space = open_blocking(open).await?;
         self.add_space(space.clone(), &member, &net)?;
-        propose_founder(space, member, net.me().to_bytes().into(), self.name()).await;
+        propose_founder(space.clone(), member, net.me().to_bytes().into(), self.name()).await;
+        space.wait_for_level().await;
         self.members(Some(name)).await
     }
 
@@ -219,7 +220,7 @@ impl Node {
         let (space, net) = (self.shared_space(space)?, self.net().await?);
         let secret = random().map_err(|e| disk_error(&e))?;
         let time = seconds.map_or(TICKET_TIME, Duration::from_secs);
-        let until = u64::try_from(unix_time().saturating_add(time).as_micros()).unwrap_or(u64::MAX);
+        let until = (Time(space.time()) + time).as_micros();
         let uses = uses.unwrap_or(TICKET_USES);
         let mut addresses = Vec::new();
         if let Some(bridge) = net.bridge() {
@@ -466,6 +467,7 @@ impl Node {
             leader,
             index,
             generation: membership.generation(),
+            level: membership.level().0,
             recovered: membership.recovery().map(|recovery| Recovered {
                 index: recovery.index,
                 time: rfc3339::format(recovery.time),
@@ -475,7 +477,10 @@ impl Node {
             gone_on: space.superseded_by(),
             members: membership.members().iter().map(info).collect(),
             observers: observing::observers(&self.0.folder.name, &space, &net, index),
-            remarks: remarks.chain(self.two_histories(space.name())).collect(),
+            remarks: remarks
+                .chain(self.two_histories(space.name()))
+                .chain(space.level_remark())
+                .collect(),
         })
     }
 

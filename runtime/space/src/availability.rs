@@ -52,6 +52,9 @@ pub enum Unavailable {
     /// This node does not have the keys of the space's subjects yet.
     #[error("{0}")]
     NoKeys(String),
+    /// The command needs a feature level that not all members support.
+    #[error("{0}")]
+    Level(String),
 }
 
 impl Unavailable {
@@ -64,6 +67,7 @@ impl Unavailable {
             Self::Shortened(_) => "damaged",
             Self::Rebuilding(_) => "rebuilding",
             Self::DiskFull(_) => "full",
+            Self::Level(_) => "refused",
             // They come from another member.
             Self::NoKeys(_) => "no_quorum",
         }

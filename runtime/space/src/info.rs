@@ -2,6 +2,7 @@
 
 use super::{Leader, MAX_PROPOSAL_BYTES, MAX_PROPOSALS, Space, Unavailable};
 use std::collections::BTreeMap;
+use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 use synod_api::clock::unix_micros;
 use synod_api::hex::hex;
@@ -14,6 +15,9 @@ const SLOW_WRITE: Duration = Duration::from_secs(5);
 
 /// By how many seconds the log's time may be ahead of this node's clock before it is warned of.
 const MAX_AHEAD_S: u64 = 60;
+
+const ON_PROBATION: &str = "its folder is a copy and may be old, so this node withholds its vote until it has heard a leader or \
+    all other voters. Start them; or, if the node has not run since the copy was made, start it once with --original";
 
 impl Space {
     /// The space's part of `synod status`.
@@ -36,7 +40,11 @@ impl Space {
         let damage = self.inner.snapshots.damage();
         let ahead_s =
             Some(time.saturating_sub(unix_micros()) / 1_000_000).filter(|s| *s >= MAX_AHEAD_S);
+        let doubted_s =
+            Some(unix_micros().abs_diff(self.time()) / 1_000_000).filter(|s| *s >= MAX_AHEAD_S);
         let near = [
+            shared.is_on_probation.load(Ordering::Relaxed).then(|| ON_PROBATION.to_owned()),
+            doubted_s.map(near::clock),
             ahead_s.map(near::time),
             near::disk(free_bytes, min_free_bytes).filter(|_| !is_full),
             near::limit("proposals", proposals, max_proposals),

@@ -21,6 +21,7 @@ mod high_water;
 mod history;
 mod info;
 mod latency;
+mod levels;
 mod links;
 mod low_disk;
 mod mailbox;
@@ -43,7 +44,9 @@ mod shared;
 mod subjects;
 #[cfg(test)]
 mod tests;
+mod time;
 mod voters;
+mod wall_clock;
 mod watched;
 
 use crate::latency::Latency;
@@ -394,7 +397,10 @@ impl Space {
             return self.observed_index(observer).await;
         }
         self.check_reads(Reading::Newest).ok()?;
-        if self.membership().members().len() <= 1 && self.leader().role == "leader" {
+        let (membership, Leader { role, leader, .. }) = (self.membership(), self.leader());
+        // A node may lead before it has applied its own admission.
+        let is_sole = self.is_alone() || membership.members().keys().eq(&leader);
+        if is_sole && role == "leader" {
             // No other node can have acknowledged a write.
             return Some(self.inner.feed.applied());
         }

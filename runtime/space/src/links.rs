@@ -65,12 +65,6 @@ pub trait Links: Debug + Send + Sync {
         false
     }
 
-    /// What another node's wall clock shows, in microseconds since 1970, if it was heard lately.
-    fn clock_of(&self, peer: &[u8]) -> Option<u64> {
-        let _ = peer;
-        None
-    }
-
     /// The name of a peer, for log messages.
     fn name_of(&self, peer: &[u8]) -> String {
         synod_api::hex::hex(peer)

@@ -8,7 +8,7 @@ use super::links::Links;
 use super::mailbox::{Receiver, mailbox};
 use super::observing::{ObserverShared, ObserverThread};
 use super::order_thread::{LogWriter, closed_index};
-use super::order_thread::{OrderDriver, OrderInput, OrderThread, WallClock};
+use super::order_thread::{OrderDriver, OrderInput, OrderThread};
 use super::polling::Polling;
 use super::scrub::Scrubber;
 use super::session::NodeSession;
@@ -25,6 +25,7 @@ use synod_core::apply::State;
 use synod_core::command::Batch;
 use synod_core::group::observer::{Anchor, Observer};
 use synod_core::group::{Identity, MAX_FORWARDED_BYTES, Place};
+use synod_core::level::{Level, TooNew};
 use synod_core::log::disk::{Disk, DiskError};
 use synod_core::log::{self, Limits, Log, OpenError, ReadError};
 use synod_core::member::{Applier, ReplicaId, Resumed, Sequencer, Start, resume};
@@ -32,6 +33,7 @@ use synod_core::order::{self, Config, Members, Recovered, StartError};
 use synod_core::retention::Retention;
 use synod_core::snapshot::SnapshotError as FileError;
 use synod_store::files::{BEGUN, HAS_SYNCED, RESTORED, SHORTENED, SYNCED};
+use synod_store::folder::{FolderError, is_copied, require_level};
 use synod_store::fs_disk::FsDisk;
 use synod_store::snapshots::{Loaded, SnapshotError, Snapshots};
 
@@ -103,6 +105,12 @@ pub enum OpenSpaceError {
     /// The log cannot be opened.
     #[error(transparent)]
     Log(#[from] OpenError),
+    /// The log goes on at a level that is not supported.
+    #[error(transparent)]
+    TooNew(#[from] TooNew),
+    /// The version of the data folder cannot be raised.
+    #[error(transparent)]
+    Version(FolderError),
     /// The log is missing.
     #[error(
         "{} is gone or empty, and the space has had a log: put it back, or start with another data folder",
@@ -251,8 +259,13 @@ impl OpenSpace {
         // An observer writes only committed entries. In a copied folder, it will never be known which are.
         let is_all_committed = self.observes.is_some() || self.folder.join(RESTORED).exists();
         let snapshot = order::SnapshotMeta { position: applied, members: at_snapshot };
-        let apply = |_, _, batch| replay(&mut state, &feed, &subjects, &batch);
+        let mut replayed = Ok(());
+        let apply = |_, _, batch| {
+            replayed = replayed.and_then(|()| replay(&mut state, &feed, &subjects, &batch));
+        };
         let resumed = resume(&log, self.me.member, &snapshot, is_all_committed, apply)?;
+        replayed?;
+        require_level(&self.folder, state.level()).map_err(OpenSpaceError::Version)?;
         let Resumed { recovered, through, members } = resumed;
         let opened = Opened {
             disk,
@@ -276,6 +289,7 @@ impl OpenSpace {
             election_ticks: ELECTION_TICKS,
             heartbeat_ticks: HEARTBEAT_TICKS,
             commit_broadcast_delay: NOTICE_DELAY,
+            is_copy: !self.folder.join(RESTORED).exists() && is_copied(&self.folder),
             ..Config::new(self.me.member, self.id, self.boot())
         };
         let snapshot = file.map(|file| (snapshot, file));
@@ -340,6 +354,7 @@ impl OpenSpace {
         inner.was_sole_voter = was_sole_voter;
         let boot = self.boot();
         let LocalMember { member, peer, contacts, key, generation } = self.me;
+        let is_member = !peer.is_empty() && !self.folder.join(RESTORED).exists();
         let start = Start {
             space: self.id,
             key,
@@ -348,6 +363,7 @@ impl OpenSpace {
             recovered,
             snapshot,
             max_forwarded_bytes: MAX_FORWARDED_BYTES,
+            supports: if is_member { Level::SUPPORTED } else { Level::FIRST },
         };
         let order_thread = OrderThread {
             sequencer: Sequencer::new(start, through, clock::now())?,
@@ -367,7 +383,6 @@ impl OpenSpace {
                 polling: Polling::new(self.busy_poll),
                 committed: Vec::new(),
                 sent_to_apply: 0,
-                wall_clock: WallClock::default(),
             },
         };
         inner.spawn("order", move || order_thread.run())?;
@@ -433,6 +448,7 @@ impl OpenSpace {
         let membership = state.membership().clone();
         let ids = (member, generation);
         let shared = Arc::new(Shared::new(disk.clone(), self.min_free, membership, ids));
+        shared.clock.set_log_time(state.time());
         shared.set_retention(opened.retention);
         shared.set_target_voters(opened.target_voters);
         let (feed, snapshots) = (Arc::new(feed), Arc::new(snapshots));
@@ -529,13 +545,20 @@ struct Opened {
 }
 
 /// Applies a batch of the log.
-fn replay(state: &mut State, feed: &Feed, subjects: &SpaceSubjects, data: &Bytes) {
+fn replay(
+    state: &mut State,
+    feed: &Feed,
+    subjects: &SpaceSubjects,
+    data: &Bytes,
+) -> Result<(), TooNew> {
     match Batch::decode(data) {
         Ok(batch) => {
+            batch.check_supported()?;
             let applied = batch.commands.iter().map(|command| state.apply(batch.time, command));
             let mut applied: Vec<_> = applied.collect();
             feed.push_applied(state.index(), &mut applied, |change| subjects.publish(change));
         }
         Err(e) => tracing::error!("a log entry is not a batch of commands: {e}"),
     }
+    Ok(())
 }

@@ -5,7 +5,6 @@
 
 mod driver;
 mod log_writer;
-mod wall_clock;
 
 use super::apply_thread::ApplyInput;
 use super::clock;
@@ -17,14 +16,15 @@ pub(super) use driver::{OrderDriver, publish_kept};
 pub(super) use log_writer::LogWriter;
 pub use log_writer::closed_index;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::sync::mpsc::RecvTimeoutError;
 use std::time::{Duration, Instant};
 use synod_core::log::Reader;
 use synod_core::member::{Input, Sequencer, SequencerDriver, Step};
 use synod_core::order::Position;
 use synod_store::FsDisk;
+use synod_store::folder::mark_original;
 use tokio::sync::oneshot;
-pub(super) use wall_clock::WallClock;
 
 /// The maximum number of inputs that are handled together.
 const MAX_INPUTS: usize = 4096;
@@ -82,9 +82,13 @@ pub(super) struct OrderThread {
 impl OrderThread {
     pub(super) fn run(mut self) {
         self.sequencer.refresh_snapshots(&mut self.driver);
+        self.mark_origin();
         let mut stop = None;
         let mut goes_on = self.step();
         while goes_on {
+            if self.driver.shared.is_on_probation.load(Ordering::Relaxed) {
+                self.mark_origin();
+            }
             let Some(first) = self.next_input(stop) else {
                 if stop.is_some_and(|at| Instant::now() >= at) {
                     break;
@@ -109,9 +113,23 @@ impl OrderThread {
             }
         }
         if goes_on {
+            self.mark_origin();
             self.driver.writer.close(&self.driver.disk);
         }
         drop(self.driver.to_apply.send(ApplyInput::Stop));
+    }
+
+    /// Makes all earlier copies of the space's folder recognisable, unless it may be one itself.
+    fn mark_origin(&self) {
+        let is_on_probation = self.sequencer.order().is_on_probation();
+        self.driver.shared.is_on_probation.store(is_on_probation, Ordering::Relaxed);
+        let is_shared = !self.sequencer.me().peer.is_empty();
+        if is_shared
+            && !is_on_probation
+            && let Err(e) = mark_original(self.driver.disk.root())
+        {
+            tracing::warn!("a copy of the space's folder may not be recognised: {e}");
+        }
     }
 
     /// Waits for the next input. `None` if a timeout is due.

@@ -43,7 +43,8 @@ impl Space {
             drop(tokio::task::spawn_blocking(move || subjects.flush_or_log()).await);
         }
         let Inner { name, id, snapshots, .. } = &*self.inner;
-        Ok(Past::of_space(name, *id, Arc::clone(snapshots), reader, applied))
+        let corrections = self.inner.shared.membership().corrections().clone();
+        Ok(Past::of_space(name, *id, Arc::clone(snapshots), reader, applied, corrections))
     }
 
     /// Returns the changes after an index, for readers that need older ones than the feed has.

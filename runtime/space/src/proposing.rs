@@ -16,6 +16,7 @@ impl Space {
     /// Proposes a command, with what it says of subjects sealed. The result is sent to `reply`, unless this returns an error.
     pub fn propose(&self, command: Bytes, reply: Reply) -> Result<(), NotProposed> {
         self.check_writes()?;
+        self.provide_level(&command)?;
         self.enqueue(self.sealed(command)?, reply)
     }
 

@@ -3,13 +3,14 @@
 use super::availability::{Restrictions, Unavailable};
 use super::progress::{MemberProgress, Tracker};
 use super::proposal::{Ended, Pending, PendingCounts};
+use super::wall_clock::WallClock;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock};
 use std::time::{Duration, Instant};
 use synod_core::apply::{MemberRole, Membership};
-use synod_core::group::Proposals;
 use synod_core::group::TARGET_VOTERS;
+use synod_core::group::{Findings, Proposals};
 use synod_core::log::disk::Disk;
 use synod_core::order::{Members, Progress};
 use synod_core::retention::Retention;
@@ -95,6 +96,10 @@ pub(super) struct Shared {
     applied_entry: AtomicU64,
     applied_index: AtomicU64,
     pub(super) pending: Arc<PendingCounts>,
+    pub(super) clock: WallClock,
+    findings: Mutex<Findings>,
+    /// Whether the space's folder is a copy, and this node withholds its vote.
+    pub(super) is_on_probation: AtomicBool,
 }
 
 impl Shared {
@@ -140,6 +145,9 @@ impl Shared {
             applied_entry: AtomicU64::new(0),
             applied_index: AtomicU64::new(0),
             pending: Arc::default(),
+            clock: WallClock::new(),
+            findings: Mutex::default(),
+            is_on_probation: AtomicBool::new(false),
         }
     }
 
@@ -296,6 +304,10 @@ impl Shared {
 
     pub(super) fn proposals(&self) -> MutexGuard<'_, Proposals<Pending>> {
         lock(&self.proposals)
+    }
+
+    pub(super) fn findings(&self) -> MutexGuard<'_, Findings> {
+        lock(&self.findings)
     }
 
     pub(super) fn membership(&self) -> Arc<Membership> {

@@ -8,6 +8,8 @@ pub const SHORTENED: &str = "shortened";
 pub const SYNCED: &str = "synced";
 /// Exists once there is a [`SYNCED`], whose loss is then told from a folder that never had one.
 pub const HAS_SYNCED: &str = "has-synced";
+/// Tells this folder from a copy of it.
+pub const ORIGIN: &str = "origin";
 /// Exists if this folder is a copy, and another node is the member.
 pub const RESTORED: &str = "restored.json";
 /// Exists if a recovery has left another history of the space on another node.

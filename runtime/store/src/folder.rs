@@ -28,8 +28,10 @@ mod left;
 mod member;
 mod observers;
 mod opened;
+mod origin;
 #[cfg(test)]
 mod tests;
+mod version;
 
 use crate::files;
 use crate::process::is_ending;
@@ -39,6 +41,7 @@ pub use left::{how_to_read, left_ids};
 pub use member::MemberFile;
 pub use observers::{ObserverFile, PlaceText};
 pub use opened::{is_in_space_names, opened_spaces};
+pub use origin::{is_copied, mark_original};
 use rustix::fs::{FlockOperation, Mode};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
@@ -51,6 +54,8 @@ use std::time::{Duration, Instant};
 use synod_api::hex::hex;
 use synod_core::datagrams::SESSION_PREFIX;
 use synod_core::plain_text::decode;
+use version::check_version;
+pub use version::{FIRST_VERSION, VERSION, check_format_of, require_level};
 
 /// The name of the space that every node has.
 pub const LOCAL: &str = "local";
@@ -58,8 +63,6 @@ pub const LOCAL: &str = "local";
 pub const NETWORK: &str = "network";
 /// The folder in which a restore prepares the contents of the data folder.
 pub const RESTORING: &str = "node.restoring";
-/// The version of the format.
-pub const VERSION: u32 = 4;
 
 /// A data folder that this process has locked.
 #[derive(Debug)]
@@ -86,7 +89,7 @@ pub enum FolderError {
         holder: String,
     },
     /// The version of its format is not supported.
-    #[error("{} is of format {}, and this Synod knows {VERSION}: use the Synod that wrote it", .0.display(), .1)]
+    #[error("{} is of format {}, and this Synod knows {FIRST_VERSION} to {VERSION}: use the Synod that wrote it", .0.display(), .1)]
     OtherVersion(PathBuf, String),
     /// A restore into it has not ended.
     #[error(
@@ -431,35 +434,6 @@ pub fn exchange(one: &Path, other: &Path) -> Result<(), FolderError> {
     use rustix::fs::{CWD, RenameFlags, renameat_with};
     renameat_with(CWD, one, CWD, other, RenameFlags::EXCHANGE)
         .map_err(|e| FolderError::Io(other.to_path_buf(), e.into()))
-}
-
-/// Checks the format of the data folder of a space, whose folder is `DATA/spaces/NAME`. Folders in other places have no
-/// version.
-pub fn check_format_of(space: &Path) -> Result<(), FolderError> {
-    let space = fs::canonicalize(space).map_err(|e| FolderError::Io(space.to_path_buf(), e))?;
-    match space.parent().and_then(Path::parent) {
-        Some(root) if root.join("version").exists() => check_version(root),
-        _ => Ok(()),
-    }
-}
-
-fn check_version(root: &Path) -> Result<(), FolderError> {
-    let path = root.join("version");
-    match fs::read_to_string(&path) {
-        Ok(text) => match text.trim().parse::<u32>() {
-            Ok(VERSION) => Ok(()),
-            Ok(_) => Err(FolderError::OtherVersion(root.to_path_buf(), text.trim().to_owned())),
-            Err(_) => {
-                let remedy =
-                    format!("if this Synod has run on the folder, write {VERSION} into it");
-                Err(damaged(&path, &"it does not hold a version", &remedy))
-            }
-        },
-        Err(e) if e.kind() == io::ErrorKind::NotFound => {
-            write_new(&path, format!("{VERSION}\n").as_bytes())
-        }
-        Err(e) => Err(FolderError::Io(path, e)),
-    }
 }
 
 /// Creates a folder and its parents, for this user only.

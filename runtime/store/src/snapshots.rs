@@ -129,6 +129,9 @@ impl Snapshots {
                     found = Some(Loaded { state, at, members, path });
                     break;
                 }
+                Err(e @ SnapshotError::Restore { why: RestoreError::TooNew(_), .. }) => {
+                    return Err(e);
+                }
                 Err(
                     e @ (SnapshotError::File(FileError::Damaged { .. })
                     | SnapshotError::Restore { .. }),

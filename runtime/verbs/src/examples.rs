@@ -69,6 +69,7 @@ pub const EXAMPLES: Examples = &[
     ("space promote", &["synod space promote delta"]),
     ("space remove", &["synod space remove gamma"]),
     ("space transfer", &["synod space transfer beta"]),
+    ("space correct-time", &["synod space correct-time bank"]),
     ("space voters", &["synod space voters home 1", "synod space voters bank 5"]),
     ("space retain", &["synod space retain bank 64MiB", "synod space retain bank everything"]),
     (

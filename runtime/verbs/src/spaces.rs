@@ -1,4 +1,4 @@
-//! `synod space create|ticket|join|leave|list|members|promote|remove|transfer|voters|retain|recover`.
+//! `synod space create|ticket|join|leave|list|members|promote|remove|transfer|voters|retain|correct-time|recover`.
 
 use super::create::Create;
 use super::members::show;
@@ -8,8 +8,8 @@ use super::space_arg::SpaceArg;
 use clap::{Args, Subcommand};
 use serde_json::Value;
 use synod_api::{
-    AgentBehind, JoinSpace, LeftSpace, MemberInfo, MemberRequest, Members, RetainRequest, Retained,
-    SpaceInfo, TicketInfo, TicketRequest, VotersRequest,
+    AgentBehind, JoinSpace, LeftSpace, LogPlace, MemberInfo, MemberRequest, Members, RetainRequest,
+    Retained, SpaceInfo, TicketInfo, TicketRequest, VotersRequest, rfc3339,
 };
 use synod_cli::{Client, Failure, Global, Table, Verdict, encode, say, units};
 use synod_core::retention::Retention;
@@ -44,6 +44,11 @@ pub(crate) enum Space {
     Voters(Voters),
     /// Set how much of a space's log this node keeps
     Retain(Retain),
+    /// Set the time of a space's log to the present, after a clock was wrong
+    CorrectTime {
+        /// The space
+        name: String,
+    },
     /// Go on with a space alone, when most of its voters are lost for good
     Recover(Recover),
 }
@@ -164,6 +169,7 @@ impl Space {
             Self::Retain(Retain { name, retain }) => {
                 set_retention(&client, &name, retain, global).await
             }
+            Self::CorrectTime { name } => correct_time(&client, &name, global).await,
             Self::Recover(recover) => recover.run(&client, global).await,
         }
     }
@@ -282,6 +288,19 @@ async fn set_retention(
         if retain != Retention::Everything && name != LOCAL {
             say(format_args!("synod: {OF_A_LEADER}"));
         }
+    }
+    Ok(Verdict::Yes)
+}
+
+async fn correct_time(client: &Client, name: &str, global: &Global) -> Result<Verdict, Failure> {
+    let path = format!("/v1/spaces/{}/correct-time", encode(name));
+    let place: LogPlace = client.post(&path, &Value::Null).await?;
+    let mut out = global.out();
+    if out.is_json() {
+        out.json(&place)?;
+    } else {
+        let (index, time) = (place.index, rfc3339::format(place.micros));
+        out.line(format_args!("the time of {name} is {time} at index {index}"))?;
     }
     Ok(Verdict::Yes)
 }

@@ -4,7 +4,8 @@
 //! not synced, and nodes crash, join, are promoted, demoted and removed, and lose their disks. Meanwhile clients write and read,
 //! and repeat requests whose outcome they do not know. In the end there are no more faults, and the space must recover.
 //!
-//! In some scenarios most voters are lost and one goes on alone, disks lose synced data, or states are corrupted.
+//! In some scenarios most voters are lost and one goes on alone, disks lose synced data, states are corrupted, or nodes
+//! are paused while single links are slow.
 //!
 //! `SEED=n` runs that seed alone and prints what happens. `SEEDS=n` runs that many.
 #![allow(
@@ -38,6 +39,8 @@ mod node;
 mod observers;
 #[path = "space/open.rs"]
 mod open;
+#[path = "space/pauses.rs"]
+mod pauses;
 #[path = "space/recovery.rs"]
 mod recovery;
 #[path = "space/requests.rs"]
@@ -59,6 +62,7 @@ use world::{Scenario, World};
 /// How often each event must happen over all seeds, so that the test cannot pass without testing anything.
 const LEAST: &[(&str, u64)] = &[
     ("elections", 150),
+    ("levels raised", 20),
     ("crashes", 300),
     ("crashes in recovery", 10),
     ("torn writes", 30),
@@ -190,6 +194,12 @@ fn who_forgets_votes_no_more_and_nothing_acknowledged_is_lost() {
 fn who_is_wrong_in_a_storm_serves_nobody_until_it_is_right() {
     let counts = run_seeds(10, |seed| World::with(seed, Scenario::Corruption));
     assert_enough(&counts, LEAST_CORRUPTION);
+}
+
+#[test]
+fn no_read_is_stale_when_nodes_are_paused_and_single_links_are_slow() {
+    let counts = run_seeds(20, |seed| World::with(seed, Scenario::Pauses));
+    assert_enough(&counts, &[("pauses", 80), ("elections", 60), ("fresh reads", 5_000)]);
 }
 
 #[test]

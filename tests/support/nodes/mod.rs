@@ -125,7 +125,7 @@ impl Cluster {
         *node = Some(Node::start(command, &member.world.data));
     }
 
-    fn kill(&self, n: usize) {
+    pub(crate) fn kill(&self, n: usize) {
         if let Some(node) = self.lock(n).take() {
             node.kill();
         }

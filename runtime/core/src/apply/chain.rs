@@ -1,6 +1,7 @@
 //! The hash chain. The hash at an index covers all commands up to there, and their times.
 
 use super::State;
+use crate::command::Command;
 
 /// The size of the hashed data before a command: the previous hash, the index and the time.
 const PREFIX: usize = 32 + 8 + 8;
@@ -24,11 +25,11 @@ impl Chain {
         Self { index: 0, time: 0, hash: space }
     }
 
-    /// Adds the next command. `time` is that of the leader; the time of the chain never decreases.
+    /// Adds the next command. `time` is that of the leader.
     #[inline]
     pub fn follow(&mut self, time: u64, command: &[u8]) {
         self.index += 1;
-        self.time = self.time.max(time);
+        self.time = time_after(self.time, time, command);
         self.hash = link(&self.hash, self.index, self.time, command);
     }
 }
@@ -38,6 +39,12 @@ impl State {
     pub fn place(&self) -> Chain {
         Chain { index: self.index, time: self.time, hash: self.chain }
     }
+}
+
+/// Returns the time of a command that its leader has stamped, after one of the time `before`.
+#[inline]
+pub fn time_after(before: u64, stamp: u64, command: &[u8]) -> u64 {
+    if Command::corrects_time(command) { stamp } else { before.max(stamp) }
 }
 
 /// Computes the hash at an index from the previous one. `time` is that of the chain.

@@ -9,6 +9,7 @@ use crate::cbor::{Error, Reader, Writer};
 use crate::command::{Mode, codec};
 use crate::kb::key::Keyer;
 use crate::kb::{Indicator, MAX_ORDER};
+use crate::level::Level;
 use bytes::Bytes;
 use std::collections::BTreeMap;
 
@@ -75,7 +76,14 @@ impl Drop for ItemWriter<'_> {
 /// Encodes everything except for facts and key versions.
 pub(super) fn encode(state: &State) -> Vec<Bytes> {
     let mut w = Writer::new();
-    w.array(11).uint(kind::HEAD).uint(state.index).uint(state.time).bytes(&state.chain);
+    // A state of the first level has the bytes, and so the digest, that it has in releases without levels.
+    if state.level() == Level::FIRST {
+        w.array(11).uint(kind::HEAD);
+    } else {
+        w.array(14).uint(kind::HEAD).uint(state.level().0.into()).uint(state.membership.raised_at);
+        state.membership.corrections.write(&mut w);
+    }
+    w.uint(state.index).uint(state.time).bytes(&state.chain);
     w.uint(state.key_versions.floor()).uint(state.key_versions.dropped());
     state.membership.write_head(&mut w);
     let mut all = vec![w.into_vec().into()];

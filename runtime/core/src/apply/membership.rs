@@ -4,10 +4,11 @@
 //! Raft's members. During a change, only Raft's own list is exact.
 
 use super::outcome::bound;
-use super::{Outcome, Refusal, State};
+use super::{Corrections, Outcome, Refusal, State};
 use crate::cbor::{Error, Reader, Writer};
 use crate::command::MAX_ADMITTED;
 use crate::command::{Admit, Checkpoint, Configure, IssueTicket, Recover, Signature, codec};
+use crate::level::Level;
 use bytes::Bytes;
 use std::collections::BTreeMap;
 
@@ -51,7 +52,7 @@ pub struct Member {
 /// An open ticket.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Ticket {
-    /// The time at which it expires, in microseconds since 1970 (UTC), by the time of the log.
+    /// The time at which it expires, in microseconds since 1970 (UTC).
     pub until: u64,
     /// The number of nodes that it may still admit.
     pub uses: u32,
@@ -103,8 +104,12 @@ pub struct Membership {
     recovery: Option<Recovery>,
     /// The last checkpoint.
     checkpoint: Option<Checkpoint>,
+    /// The feature level that all members support, and the index at which the space got it.
+    pub(super) level: Level,
+    pub(super) raised_at: u64,
+    pub(super) corrections: Corrections,
     /// The index of the last change of the membership since this state was restored.
-    changed: u64,
+    pub(super) changed: u64,
 }
 
 impl Membership {
@@ -256,10 +261,16 @@ impl Membership {
         if self.members.values().any(is_other) {
             return Some(Refusal::NameTaken);
         }
+        // Its proposer has compared the node's level with an earlier one.
+        if admit.after < self.raised_at {
+            return Some(Refusal::TooOld);
+        }
+        // The log's time may be ahead for good, so from the second level on only the proposer checks the expiry.
+        let is_valid = |ticket: &Ticket| self.level > Level::FIRST || time <= ticket.until;
         let is_open = match &admit.ticket {
             // The founder needs no ticket, and neither does a member that has lost its log and joins again.
             None => self.last == 0 || self.may_rejoin(admit),
-            Some(hash) => self.tickets.get(hash).is_some_and(|t| t.uses > 0 && time <= t.until),
+            Some(hash) => self.tickets.get(hash).is_some_and(|t| t.uses > 0 && is_valid(t)),
         };
         if !is_open {
             return Some(Refusal::NoTicket);
@@ -418,8 +429,12 @@ impl State {
 
     pub(super) fn issue_ticket(&mut self, issue: &IssueTicket) -> Outcome {
         let (membership, time) = (&mut self.membership, self.time);
-        membership.tickets.retain(|_, ticket| time <= ticket.until);
-        membership.spent.retain(|_, until| time <= *until);
+        // A ticket that has expired when it is issued shows that the log's time is ahead.
+        let is_ahead = membership.level > Level::FIRST && issue.until < time;
+        if !is_ahead {
+            membership.tickets.retain(|_, ticket| time <= ticket.until);
+            membership.spent.retain(|_, until| time <= *until);
+        }
         let tickets = &mut membership.tickets;
         if tickets.len() >= MAX_TICKETS && !tickets.contains_key(&issue.hash) {
             return self.refused(Refusal::Full(bound::TICKETS));

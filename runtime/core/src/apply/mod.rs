@@ -12,9 +12,11 @@
 
 mod agents;
 mod chain;
+mod corrections;
 mod history;
 mod items;
 mod key_versions;
+mod levels;
 mod membership;
 mod outcome;
 mod read;
@@ -33,7 +35,8 @@ use crate::kb::{Fact, Indicator, Kb, MAX_KEYS, MAX_PREDICATES, Position};
 use crate::term::shape;
 pub use agents::{Agent, DeadLetter, MAX_AGENTS, MAX_LETTER_BYTES};
 use bytes::Bytes;
-pub use chain::{Chain, link};
+pub use chain::{Chain, link, time_after};
+pub use corrections::Corrections;
 use key_versions::KeyVersions;
 pub use key_versions::MAX_KEY_VERSIONS;
 pub use membership::{MAX_TICKETS, Member, MemberRole, Membership, Recovery, Ticket};
@@ -69,7 +72,7 @@ pub struct Module {
 pub struct Applied {
     /// The command's index.
     pub index: u64,
-    /// The time in microseconds since 1970 (UTC), from the leader's clock. It never decreases.
+    /// The time in microseconds since 1970 (UTC), from the leader's clock. Only a correction decreases it.
     pub time: u64,
     /// The outcome.
     pub outcome: Outcome,
@@ -176,7 +179,7 @@ impl State {
     /// Applies the next command. `time` is that of the leader.
     pub fn apply(&mut self, time: u64, bytes: &Bytes) -> Applied {
         self.index += 1;
-        self.time = self.time.max(time);
+        self.time = time_after(self.time, time, bytes);
         self.chain = link(&self.chain, self.index, self.time, bytes);
         self.finish(Command::decode(bytes).ok())
     }
@@ -198,8 +201,8 @@ impl State {
     fn finish(&mut self, command: Option<Command>) -> Applied {
         let may_break = matches!(command, Some(Command::Exchange(_)));
         let (outcome, change) = match command {
-            Some(command) => self.execute(command),
-            None => (self.refused(Refusal::Malformed), None),
+            Some(command) if command.level() <= self.level() => self.execute(command),
+            _ => (self.refused(Refusal::Malformed), None),
         };
         let is_break = may_break && outcome == Outcome::Committed(self.index);
         Applied { index: self.index, time: self.time, outcome, change, is_break }
@@ -229,6 +232,8 @@ impl State {
             Command::Checkpoint(checkpoint) => (self.record_checkpoint(checkpoint), None),
             Command::Rewind(rewind) => (self.rewind(&rewind), None),
             Command::Exchange(exchange) => (self.exchange(&exchange), None),
+            Command::Raise { level, last_id } => (self.raise(level, last_id), None),
+            Command::CorrectTime => (self.correct_time(), None),
         }
     }
 

@@ -2,9 +2,10 @@
 
 use super::items::{self, kind};
 use super::key_versions::{KeyVersions, MAX_KEY_VERSIONS};
-use super::{Chain, State};
+use super::{Chain, Corrections, State};
 use crate::cbor::{Error, Reader};
 use crate::kb::{Fact, Indicator, Kb, Position};
+use crate::level::{Level, TooNew};
 use crate::subject::{Opened, Subjects};
 use crate::term::shape;
 use bytes::Bytes;
@@ -16,6 +17,9 @@ pub enum RestoreError {
     /// An item is malformed.
     #[error("a snapshot's item cannot be read: {0}")]
     Item(#[from] Error),
+    /// It is intact, and of a newer Synod.
+    #[error(transparent)]
+    TooNew(#[from] TooNew),
     /// An item refers to a predicate that the snapshot does not list.
     #[error("a snapshot's item names a predicate that it does not list")]
     Predicate,
@@ -113,13 +117,18 @@ impl Restore {
         Ok(restore.state.place())
     }
 
-    fn head(&mut self, entries: usize, r: &mut Reader<'_>) -> Result<(), Error> {
+    fn head(&mut self, entries: usize, r: &mut Reader<'_>) -> Result<(), RestoreError> {
         if entries != 10 {
-            return Err(r.invalid("a head of another length"));
+            let membership = &mut self.state.membership;
+            membership.level = Level(r.uint32()?).supported()?;
+            if entries != 13 || membership.level <= Level::FIRST {
+                return Err(r.invalid("a head of another length").into());
+            }
+            (membership.raised_at, membership.corrections) = (r.uint()?, Corrections::read(r)?);
         }
         (self.state.index, self.state.time, self.state.chain) = (r.uint()?, r.uint()?, r.fixed()?);
         (self.floor, self.dropped) = (r.uint()?, r.uint()?);
-        self.state.membership.read_head(r)
+        Ok(self.state.membership.read_head(r)?)
     }
 
     fn facts(

@@ -1,7 +1,9 @@
 //! Batches: the commands of one log entry.
 
+use super::Command;
 use super::codec::array_up_to;
 use crate::cbor::{Error, Reader, Writer};
+use crate::level::TooNew;
 use bytes::Bytes;
 use std::ops::Range;
 
@@ -56,6 +58,11 @@ impl Batch {
         let mut commands = Vec::new();
         let (time, tags) = Self::find(payload, |range| commands.push(payload.slice(range)))?;
         Ok(Self { time, tags, commands })
+    }
+
+    /// See [`Command::check_supported`].
+    pub fn check_supported(&self) -> Result<(), TooNew> {
+        self.commands.iter().try_for_each(|command| Command::check_supported(command))
     }
 
     /// Like [`Batch::decode`], but calls `command` with the range of each command in `payload` instead of returning

@@ -10,6 +10,7 @@ use super::{Mode, Op, Origin, Record, Transaction};
 use super::{Recover, Rewind};
 use crate::cbor::{Error, ErrorKind, Reader, Writer};
 use crate::kb::{End, Indicator, MAX_KEYS, MAX_PREDICATES, Position};
+use crate::level::Level;
 use bytes::Bytes;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -31,6 +32,8 @@ pub(super) const RECOVER: u64 = 11;
 pub(super) const CHECKPOINT: u64 = 12;
 const REWIND: u64 = 13;
 const EXCHANGE: u64 = 14;
+pub(super) const RAISE: u64 = 15;
+pub(super) const CORRECT_TIME: u64 = 16;
 
 const ASSERTZ: u64 = 0;
 const ASSERTA: u64 = 1;
@@ -101,6 +104,12 @@ impl Command {
             Self::Checkpoint(checkpoint) => checkpoint.write(w.array(6).uint(CHECKPOINT)),
             Self::Rewind(rewind) => rewind.write(w.array(6).uint(REWIND)),
             Self::Exchange(exchange) => exchange.write(w.array(6).uint(EXCHANGE)),
+            Self::Raise { level, last_id } => {
+                w.array(3).uint(RAISE).uint(level.0.into()).uint(*last_id);
+            }
+            Self::CorrectTime => {
+                w.array(1).uint(CORRECT_TIME);
+            }
         }
         w.into_vec().into()
     }
@@ -211,6 +220,11 @@ impl Command {
                 expect(6)?;
                 Self::Exchange(Exchange::read(&mut r)?)
             }
+            RAISE => {
+                expect(3)?;
+                Self::Raise { level: Level(r.uint32()?), last_id: r.uint()? }
+            }
+            CORRECT_TIME => expect(1).map(|()| Self::CorrectTime)?,
             _ => return Err(Error { at, kind: ErrorKind::Invalid("an unknown command") }),
         };
         r.end()?;
@@ -250,6 +264,8 @@ impl Command {
             | Self::Recover(_)
             | Self::Checkpoint(_)
             | Self::Rewind(_)
+            | Self::Raise { .. }
+            | Self::CorrectTime
             | Self::Exchange(_) => Ok(()),
         }
     }

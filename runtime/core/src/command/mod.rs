@@ -8,6 +8,7 @@ mod checkpoint;
 pub(crate) mod codec;
 mod draft;
 mod history;
+mod levels;
 mod membership;
 /// The maximum number of letters of an agent. A further one replaces the oldest, whose event remains in the log.
 pub const MAX_LETTERS: usize = 1024;
@@ -16,6 +17,7 @@ pub const MAX_LETTERS: usize = 1024;
 mod tests;
 
 use crate::kb::{End, Indicator, Position};
+use crate::level::Level;
 pub use batch::{Batch, MAX_TAGS, Tag};
 use bytes::Bytes;
 pub use checkpoint::{Checkpoint, MAX_SIGNATURE_BYTES, Mark, Signature};
@@ -104,13 +106,28 @@ pub enum Command {
     Rewind(Rewind),
     /// Exchanges two agents with their facts.
     Exchange(Exchange),
+    /// Raises the space's feature level.
+    Raise {
+        /// The new level.
+        level: Level,
+        /// The last id of a member when all supported that level. The command is refused if a node was admitted since.
+        last_id: u64,
+    },
+    /// Sets the time of the log to that of the command's batch, even if that is earlier.
+    CorrectTime,
 }
 
 impl Command {
     /// Whether these bytes may be a command that changes the membership: a cheap test.
     pub fn may_change_members(command: &[u8]) -> bool {
-        use codec::{ADMIT, RECOVER};
-        matches!(command, [0x82..=0x86, kind, ..] if (ADMIT..=RECOVER).contains(&u64::from(*kind)))
+        use codec::{ADMIT, RAISE, RECOVER};
+        matches!(command, [0x82..=0x86, kind, ..] if matches!(u64::from(*kind), ADMIT..=RECOVER | RAISE))
+    }
+
+    /// Whether these bytes are [`Command::CorrectTime`].
+    #[inline]
+    pub fn corrects_time(command: &[u8]) -> bool {
+        matches!(command, [0x81, kind] if u64::from(*kind) == codec::CORRECT_TIME)
     }
 }
 

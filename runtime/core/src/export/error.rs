@@ -2,6 +2,7 @@
 
 use super::{MAX_ITEM, OLDEST_VERSION, VERSION};
 use crate::cbor;
+use crate::level::TooNew;
 use std::fmt;
 
 /// Why an export is rejected.
@@ -19,6 +20,9 @@ pub enum ExportError {
          that wrote it"
     )]
     OtherVersion(u64),
+    /// The log goes on at a level that is not supported.
+    #[error(transparent)]
+    TooNew(#[from] TooNew),
     /// An item is invalid.
     #[error("index {index}, byte {}: {flaw}", Thousands(*offset))]
     Flawed {

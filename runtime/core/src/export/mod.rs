@@ -26,9 +26,10 @@ pub use write::{EnvelopeWriter, Envelopes, Writer};
 
 use crate::apply::Chain;
 use crate::command::{MAX_COMMAND_BYTES, MAX_NAME_BYTES};
+use crate::level::Level;
 
 /// The version that is written.
-pub const VERSION: u64 = 3;
+pub const VERSION: u64 = Level::SUPPORTED.format_version(3) as u64;
 /// The oldest version that can be read. Its envelopes do not say whether their commands had an effect.
 pub const OLDEST_VERSION: u64 = 2;
 /// The media type of a CBOR sequence (RFC 8742 §6.1).

@@ -3,6 +3,7 @@
 use super::void::{check as check_of, encoded};
 use super::{End, Envelope, ExportError, Flaw, Header, Item, Parser};
 use crate::apply::Chain;
+use crate::command::Command;
 use bytes::Bytes;
 
 /// Compares the commands of an export with its chain.
@@ -31,14 +32,14 @@ impl Verifier {
             let due = self.chain.index.saturating_add(1);
             return fail(Flaw::OutOfOrder { due, found: index });
         }
-        if time < self.chain.time {
+        if time < self.chain.time && !Command::corrects_time(command) {
             return fail(Flaw::Backwards);
         }
         self.chain.follow(time, command);
         if check_of(&self.chain.hash, &encoded(void.as_ref())) != check {
             return fail(Flaw::Check);
         }
-        Ok(())
+        Ok(Command::check_supported(command)?)
     }
 
     /// Verifies the end.

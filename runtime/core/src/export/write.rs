@@ -2,7 +2,7 @@
 
 use super::void::{check, encoded};
 use super::{CHECK_BYTES, END, HEADER_ITEMS, Header, MAGIC, VERSION, Void};
-use crate::apply::Chain;
+use crate::apply::{Chain, time_after};
 use crate::cbor;
 use crate::log::SELF_DESCRIBED;
 use std::ops::Range;
@@ -111,8 +111,8 @@ impl EnvelopeWriter {
     }
 
     /// The index and time of the next command with this time stamp.
-    pub fn next(&self, stamp: u64) -> (u64, u64) {
-        (self.index + 1, self.time.max(stamp))
+    pub fn next(&self, stamp: u64, command: &[u8]) -> (u64, u64) {
+        (self.index + 1, time_after(self.time, stamp, command))
     }
 
     /// Writes the next command with its time stamp, and why it had no effect, if so.
@@ -123,7 +123,7 @@ impl EnvelopeWriter {
         void: Option<&Void>,
         envelopes: &mut Envelopes,
     ) {
-        (self.index, self.time) = self.next(stamp);
+        (self.index, self.time) = self.next(stamp, command);
         let (index, time) = (self.index, self.time);
         let (mut start, void) = (0, encoded(void));
         append(&mut envelopes.bytes, |w| {

@@ -16,8 +16,9 @@
 //!   state     = [2, token, 9]                                       follows the file of that snapshot
 //!   sample    = [2, token, 10, term, index, hash]                   a committed entry of the sender, for its leader
 //!   lacking   = [2, token, 11, index]                               the leader's log does not have that entry
+//!   status    = [2, token, 12, clock, supports, promised, [* id]]   the sender's clock and levels; who has lost writes
 //! ```
-//! Releases before 0.2 ignore the last two kinds.
+//! A release ignores kinds that it does not know: 0.1 those from 10 on, 0.2 those from 12 on.
 //!
 //! A frame can arrive late, twice or never, but only in the process that it was sent to, because a connection never
 //! outlives a process.
@@ -26,7 +27,7 @@
 //! the BLAKE3 hash, keyed with the space's key, of the generation and both peer ids. Frames of another generation are
 //! ignored. The transport encrypts the token.
 
-use super::Mark;
+use super::{Mark, Status};
 use crate::cbor::{Error, ErrorKind, Reader, Writer};
 use crate::command::MAX_SIGNATURE_BYTES;
 use crate::order::{MAX_MESSAGE_BYTES, Position};
@@ -55,6 +56,7 @@ const WANT_STATE: u64 = 8;
 const STATE: u64 = 9;
 const SAMPLE: u64 = 10;
 const LACKING: u64 = 11;
+const STATUS: u64 = 12;
 
 /// A frame without its token.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -140,6 +142,13 @@ pub enum Frame {
     Lacking {
         /// The entry's index.
         index: u64,
+    },
+    /// What the sender says of itself.
+    Status {
+        /// Its own wall clock, in microseconds since 1970 (UTC).
+        clock: u64,
+        /// The rest.
+        status: Status,
     },
 }
 
@@ -258,6 +267,10 @@ impl Frame {
                 w.uint(*first);
             }
             Self::State => begin(0, STATE),
+            Self::Status { clock, status } => {
+                begin(4, STATUS);
+                status.write(w.uint(*clock));
+            }
             Self::Sample { at, hash } => {
                 begin(3, SAMPLE);
                 w.uint(at.term).uint(at.index).bytes(hash);
@@ -299,7 +312,7 @@ impl Frame {
             RAFT | RECOVERED | WANT_STATE | LACKING => 4,
             REMOVED => 5,
             ANSWER | SAMPLE => 6,
-            PROPOSE | REQUEST | MARK => 7,
+            PROPOSE | REQUEST | MARK | STATUS => 7,
             REJECTED => 8,
             _ => return Err(Error { at, kind: ErrorKind::Invalid("an unknown kind of frame") }),
         };
@@ -360,6 +373,7 @@ impl Frame {
             RECOVERED => Self::Recovered { generation: r.uint()? },
             WANT_STATE => Self::WantState { first: r.uint()? },
             STATE => Self::State,
+            STATUS => Self::Status { clock: r.uint()?, status: Status::read(&mut r)? },
             SAMPLE => Self::Sample {
                 at: Position { term: r.uint()?, index: r.uint()? },
                 hash: r.fixed()?,
@@ -427,6 +441,11 @@ mod tests {
             any::<u64>().prop_map(|generation| Frame::Recovered { generation }),
             any::<u64>().prop_map(|first| Frame::WantState { first }),
             Just(Frame::State),
+            (any::<u64>(), prop::collection::btree_set(any::<u64>(), 0..4)).prop_map(
+                |(clock, lost_writes)| {
+                    Frame::Status { clock, status: Status { lost_writes, ..Status::default() } }
+                }
+            ),
             any::<(u64, u64, [u8; 32])>().prop_map(|(term, index, hash)| Frame::Sample {
                 at: Position { term, index },
                 hash
@@ -491,6 +510,10 @@ mod tests {
             (Frame::Removed { member: 4, index: 6 }, format!("850250{token}050406")),
             (Frame::Recovered { generation: 3 }, format!("840250{token}0603")),
             (Frame::WantState { first: 5 }, format!("840250{token}0805")),
+            (
+                Frame::Status { clock: 9, status: Status::default() },
+                format!("870250{token}0c09010180"),
+            ),
             (Frame::State, format!("830250{token}09")),
             (
                 Frame::Sample { at: Position { term: 2, index: 7 }, hash: [1; 32] },

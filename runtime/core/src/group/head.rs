@@ -1,7 +1,7 @@
 //! Heads: signed statements of voters about where the log of a space ends.
 //!
 //! ```text
-//! head = [1, space: bstr .size 32, generation, term, entry, index, time, chain: bstr .size 32,
+//! head = [level, space: bstr .size 32, generation, term, entry, index, time, chain: bstr .size 32,
 //!         said, voter: bstr, signature: bstr]
 //! ```
 //! `term` and `entry` are Raft's position of the last entry. `index`, `time` and `chain` are the position in the hash
@@ -12,11 +12,10 @@
 use crate::apply::Chain;
 use crate::cbor::{Error, Reader, Writer};
 use crate::command::MAX_SIGNATURE_BYTES;
+use crate::level::Level;
 use crate::log::Position;
 use bytes::Bytes;
 
-/// The version of the format. Other versions are rejected.
-const VERSION: u64 = 1;
 /// The beginning of every signed statement, so that a signature for another purpose is never valid here.
 const PURPOSE: &str = "synod head 1";
 /// The maximum length of a peer id, in bytes.
@@ -34,6 +33,8 @@ pub struct Place {
 /// A signed log position.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Head {
+    /// The space's feature level. It stands in the place of a version, so an observer that lacks it takes no entries.
+    pub level: Level,
     /// The space.
     pub space: [u8; 32],
     /// The generation of the space.
@@ -57,7 +58,8 @@ impl Head {
         signed_at: u64,
         voter: Bytes,
     ) -> Self {
-        Self { space, generation, place, signed_at, voter, signature: Bytes::new() }
+        let (level, signature) = (Level::FIRST, Bytes::new());
+        Self { level, space, generation, place, signed_at, voter, signature }
     }
 
     /// Returns the bytes that the voter signs.
@@ -73,7 +75,7 @@ impl Head {
     /// Encodes the head.
     pub fn write(&self, w: &mut Writer) {
         let Place { at, chain } = &self.place;
-        w.array(11).uint(VERSION).bytes(&self.space).uint(self.generation);
+        w.array(11).uint(self.level.0.into()).bytes(&self.space).uint(self.generation);
         w.uint(at.term).uint(at.index).uint(chain.index).uint(chain.time).bytes(&chain.hash);
         w.uint(self.signed_at).bytes(&self.voter).bytes(&self.signature);
     }
@@ -81,8 +83,9 @@ impl Head {
     /// Decodes a head, without verifying its signature.
     pub fn read(r: &mut Reader<'_>) -> Result<Self, Error> {
         r.array_of(11)?;
-        if r.uint()? != VERSION {
-            return Err(r.invalid("another version of heads"));
+        let level = Level(r.uint32()?);
+        if !(Level::FIRST..=Level::SUPPORTED).contains(&level) {
+            return Err(r.invalid("a feature level that needs a newer Synod"));
         }
         let (space, generation) = (r.fixed()?, r.uint()?);
         let at = Position { term: r.uint()?, index: r.uint()? };
@@ -93,7 +96,15 @@ impl Head {
         }
         let voter = Bytes::copy_from_slice(voter);
         let signature = Bytes::copy_from_slice(signature);
-        Ok(Self { space, generation, place: Place { at, chain }, signed_at, voter, signature })
+        Ok(Self {
+            level,
+            space,
+            generation,
+            place: Place { at, chain },
+            signed_at,
+            voter,
+            signature,
+        })
     }
 }
 

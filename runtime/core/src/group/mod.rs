@@ -1,6 +1,7 @@
 //! What the members of a space do beside Raft: frames between them, forwarding of proposals, membership changes,
 //! checkpoints of the state, recovery, and the protocol with observers.
 
+mod census;
 mod checkpoints;
 mod coordinator;
 mod frame;
@@ -14,6 +15,7 @@ mod rebuilding;
 mod recovery;
 
 pub use crate::command::Mark;
+pub use census::{Census, Findings, STATUS_INTERVAL, STATUS_LIFETIME, Status};
 pub use checkpoints::{Agreement, Collector, MARK_EVERY, Marks, Verdict, is_mark_due, statement};
 pub use coordinator::{
     Action, Context, Coordinator, Identity, Input, MAX_FORWARDED_BYTES, ProposalError, RaftStatus,

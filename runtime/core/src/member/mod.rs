@@ -11,7 +11,7 @@ mod resume;
 mod sequencer;
 
 pub use applier::{Applier, ApplierDriver, ApplierEvent, ApplierInput, MarkSchedule, ReplicaId};
-pub use clock::VotersClock;
+pub use clock::Clock;
 pub use resume::{Resumed, resume};
 pub use sequencer::{Delivery, Event, Input, Sequencer, SequencerDriver, Start, Step};
 

@@ -25,6 +25,7 @@ impl Order {
 
     pub(super) fn message(&mut self, from: u64, bytes: &Bytes) {
         match self.check_message(from, bytes) {
+            Ok(message) if !self.passes_probation(&message) => {}
             // Raft only fails for local messages and unknown senders, which were rejected before.
             Ok(message) => drop(self.raft.step(message)),
             Err(why) => self.outputs.push_back(Output::Refused { from, why }),

@@ -35,6 +35,7 @@ mod guard;
 mod inputs;
 mod members;
 mod message;
+mod probation;
 mod propose;
 mod reads;
 mod ready;
@@ -118,6 +119,8 @@ pub struct Order {
     can_lead: bool,
     /// Whether this member may vote. Once false, it stays false.
     can_vote: bool,
+    /// Set while this member may have forgotten what it has acknowledged.
+    probation: Option<probation::LogEnds>,
 }
 
 /// A [`Persist`] that may not be on disk yet.
@@ -141,6 +144,7 @@ impl Order {
         let mut order = Self {
             header: Header { group: config.group, generation: config.generation },
             next_tick: inputs::next_tick(now, config.tick),
+            probation: config.is_copy.then(Default::default),
             config,
             raft,
             members,
@@ -162,6 +166,7 @@ impl Order {
             can_lead: true,
             can_vote: true,
         };
+        order.review_probation();
         order.collect_outputs();
         Ok(order)
     }

@@ -28,6 +28,8 @@ pub struct Config {
     pub commit_broadcast_delay: Duration,
     /// The maximum size of applied entries that are kept in memory for slow members, in bytes.
     pub cache_bytes: usize,
+    /// Whether what is on the disk may be an old copy.
+    pub is_copy: bool,
 }
 
 impl Config {
@@ -44,6 +46,7 @@ impl Config {
             election_ticks: 10,
             commit_broadcast_delay: Duration::ZERO,
             cache_bytes: 16 << 20,
+            is_copy: false,
         }
     }
 }

@@ -170,10 +170,16 @@ impl Replay {
     ) -> Result<Told, Failure> {
         let mut progress = Progress::new("replaying");
         let mut replay: Option<synod::replay::Replay> = None;
-        let mut last_time = None;
+        let (mut last_time, mut is_over) = (None, false);
         for_each_command(source, self.file.as_deref(), |space, index, time, command| {
             if self.until.is_some_and(|until| is_after(until, index, time)) {
-                return Ok(false);
+                is_over = true;
+                return Ok(matches!(self.until, Some(At::Time(_))));
+            }
+            if is_over {
+                return Err(Failure::error(
+                    synod::past::kb::ReplayError::Corrected(index).to_string(),
+                ));
             }
             let new = || synod::replay::Replay::new(program.clone(), agent, space);
             let replay = replay.get_or_insert_with(new);

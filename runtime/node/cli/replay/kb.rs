@@ -70,6 +70,8 @@ impl Replay {
                     Some(At::Time(time)) => Span { until: Some(time), ..Span::default() },
                     None => Span::default(),
                 };
+                // The node knows better where a time ends.
+                let until = until.filter(|until| matches!(until, At::Index(_)));
                 let path = path(&self.space, &span, &Filter::default(), false);
                 let body = chunks(client.get_body(&path, MEDIA_TYPE).await?);
                 let work =

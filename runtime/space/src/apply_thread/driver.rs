@@ -9,7 +9,6 @@ use crate::subjects::SpaceSubjects;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Instant;
-use synod_api::clock::unix_micros;
 use synod_core::apply::{Applied, Membership, Outcome, State};
 use synod_core::command::{Batch, Checkpoint};
 use synod_core::log::Reader;
@@ -18,6 +17,7 @@ use synod_core::order::{Members, Position, SnapshotMeta};
 use synod_core::retention::KeptSnapshot;
 use synod_core::time::Time;
 use synod_store::FsDisk;
+use synod_store::folder::require_level;
 use synod_store::snapshots::{SnapshotError, Snapshots, Writing};
 use tokio::sync::oneshot;
 
@@ -50,7 +50,7 @@ impl ApplyDriver {
     }
 
     pub(super) fn is_snapshot_due_by_age(&self, state: &State) -> bool {
-        let (now, retention) = (unix_micros(), self.shared.retention());
+        let (now, retention) = (self.shared.clock.time(), self.shared.retention());
         self.writing.is_none() && retention.is_snapshot_due(now, self.snapshot_time, state.time())
     }
 
@@ -104,6 +104,7 @@ impl ApplierDriver for ApplyDriver {
     }
 
     fn batch_applied(&mut self, _: &Batch, applied: &mut [Applied], state: &State) {
+        self.shared.clock.set_log_time(state.time());
         self.feed.push_applied(state.index(), applied, |change| self.subjects.publish(change));
     }
 
@@ -122,6 +123,12 @@ impl ApplierDriver for ApplyDriver {
     }
 
     fn set_membership(&mut self, membership: &Membership) {
+        // Observers, and members that join later, have promised nothing.
+        if membership.level() > self.shared.membership().level()
+            && let Err(e) = require_level(self.shared.disk().root(), membership.level())
+        {
+            tracing::error!("do not start an older Synod on this data folder: {e}");
+        }
         self.shared.set_membership(membership.clone());
     }
 
@@ -131,6 +138,7 @@ impl ApplierDriver for ApplyDriver {
 
     fn replaced(&mut self, state: &State, agreed: u64) {
         self.snapshot_time = Some(state.time());
+        self.shared.clock.set_log_time(state.time());
         self.subjects.restart(state.kb());
         self.feed.restart(state.index());
         self.shared.set_agreed(agreed);
@@ -150,6 +158,7 @@ impl ApplierDriver for ApplyDriver {
             ApplierEvent::Unreadable(why) => {
                 tracing::error!("a log entry is not a batch of commands: {why}");
             }
+            ApplierEvent::TooNew(why) => fatal(&why.to_string()),
             // The log may be closed already.
             ApplierEvent::Fatal(_) if self.shared.is_closing() => {}
             ApplierEvent::Fatal(why) => fatal(why),

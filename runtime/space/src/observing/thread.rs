@@ -13,7 +13,6 @@ use crate::order_thread::LogWriter;
 use std::sync::Arc;
 use std::sync::mpsc::RecvTimeoutError;
 use std::time::{Duration, Instant};
-use synod_api::clock::unix_micros;
 use synod_core::group::Head;
 use synod_core::group::observer::{Action, Context, Fetched, Input, Memory, Observer, Request};
 use synod_core::log::{self, Position};
@@ -302,7 +301,8 @@ impl ObserverThread {
         let kept: Vec<KeptSnapshot> =
             self.kept.iter().filter(|kept| kept.raft_index <= self.snapshot).copied().collect();
         let log = &mut self.writer.log;
-        let (now, last) = (unix_micros(), self.shared.removable());
+        let now = self.shared.clock.sure_time(self.shared.retention()).unwrap_or(0);
+        let last = self.shared.removable();
         let cut = self.shared.retention().cut(now, &kept, last, |index| log.bytes_after(index));
         let Some(cut) = cut else { return };
         if kept.last().is_some_and(|oldest| oldest.index < cut.index) {

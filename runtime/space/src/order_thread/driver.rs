@@ -1,7 +1,7 @@
 //! The I/O of the sequencer.
 
 use super::log_writer::LogWriter;
-use super::{OrderInput, ResultSender, WallClock};
+use super::{OrderInput, ResultSender};
 use crate::apply_thread::{ApplyInput, Replica, try_apply};
 use crate::availability::Unavailable;
 use crate::clock;
@@ -17,8 +17,10 @@ use bytes::Bytes;
 use std::path::Path;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
+use synod_api::clock::unix_micros;
 use synod_core::apply::Membership;
-use synod_core::group::{ProposalError, Proposals};
+use synod_core::group::{Findings, ProposalError, Proposals};
+use synod_core::level::Level;
 use synod_core::log::{Log, ReadError, Reader};
 use synod_core::member::{ApplierInput, Delivery, Event, Input, SequencerDriver, from_log};
 use synod_core::order::{Committed, Entry, Persist, Progress, Role};
@@ -26,6 +28,7 @@ use synod_core::retention::{KeptSnapshot, Retention};
 use synod_core::time::Time;
 use synod_store::FsDisk;
 use synod_store::files::SHORTENED;
+use synod_store::folder::require_level;
 use synod_store::snapshots::Snapshots;
 use tokio::sync::oneshot;
 
@@ -44,7 +47,6 @@ pub(crate) struct OrderDriver {
     pub(crate) shared: Arc<Shared>,
     pub(crate) links: Arc<dyn Links>,
     pub(crate) polling: Polling,
-    pub(crate) wall_clock: WallClock,
     /// Inputs of the applier that are not sent yet.
     pub(crate) committed: Vec<ApplierInput>,
     /// The last entry that was sent to the apply thread.
@@ -93,7 +95,28 @@ impl SequencerDriver for OrderDriver {
     }
 
     fn wall_clock(&self) -> u64 {
-        self.wall_clock.now(&self.shared, &*self.links)
+        self.shared.clock.time()
+    }
+
+    fn own_clock(&self) -> u64 {
+        unix_micros()
+    }
+
+    fn sure_clock(&self) -> Option<u64> {
+        self.shared.clock.sure_time(self.shared.retention())
+    }
+
+    fn hear_clock(&mut self, member: u64, clock: u64) {
+        self.shared.clock.hear(member, clock);
+    }
+
+    fn promise(&mut self, level: Level) -> bool {
+        let promised = require_level(self.disk.root(), level);
+        promised.inspect_err(|e| tracing::debug!("level {level} has to wait: {e}")).is_ok()
+    }
+
+    fn show_findings(&mut self, findings: Findings) {
+        *self.shared.findings() = findings;
     }
 
     fn membership(&self) -> Arc<Membership> {
@@ -266,7 +289,6 @@ impl SequencerDriver for OrderDriver {
                     Role::Follower => "follower",
                     Role::Leader => "leader",
                 };
-                self.wall_clock = WallClock::default();
                 self.log_leader(term, leader);
                 self.shared.set_leader(Leader { role, term, leader });
             }

@@ -33,6 +33,14 @@ impl Folder {
         sync(&self.root)
     }
 
+    /// Takes a person's word that this folder is the original, and has all that its node has acknowledged.
+    pub fn be_original(&self) -> Result<(), FolderError> {
+        for (space, _) in self.memberships()? {
+            super::mark_original(&self.root.join("spaces").join(space))?;
+        }
+        self.unmark_copy()
+    }
+
     /// Makes this node a new one: the other node keeps the identity and the memberships, and the spaces here can only
     /// be read. `identity` is the name of the file with the identity, which is recreated when the node joins the
     /// network. After a crash, this has to be repeated.

@@ -85,7 +85,7 @@ fn what_cannot_be_begun_anew_leaves_nothing() {
 #[test]
 fn a_folder_of_another_version_is_refused_by_name() {
     let root = tempfile::tempdir().unwrap();
-    for version in [VERSION - 1, VERSION + 1] {
+    for version in [FIRST_VERSION - 1, VERSION + 1] {
         fs::write(root.path().join("version"), format!("{version}\n")).unwrap();
         let said = Folder::open(root.path(), None).unwrap_err().to_string();
         assert!(said.contains(&format!("is of format {version}, and")), "{said}");
@@ -96,7 +96,7 @@ fn a_folder_of_another_version_is_refused_by_name() {
 fn a_damaged_file_is_named_with_its_remedy() {
     let files = [
         ("node.json", "the name that the node had"),
-        ("version", "write 4 into it"),
+        ("version", "write 5 into it"),
         ("spaces/local/genesis.json", "restore a backup"),
     ];
     for (file, remedy) in files {

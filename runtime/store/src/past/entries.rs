@@ -1,9 +1,8 @@
 //! A space's history as entries for people and programs.
 
-use super::{At, Commands, Describer, Filter, Past, PastError, Span};
+use super::{At, Commands, Describer, Filter, Past, PastError, Span, next_place};
 use std::sync::Arc;
 use synod_api::LogEntry;
-use synod_core::apply::Chain;
 use synod_core::subject::Subjects;
 
 /// The commands of a span that match a filter.
@@ -19,6 +18,7 @@ pub struct Told {
 impl Told {
     /// Opens the history at the beginning of the span. The state before it is kept in memory.
     pub fn open(past: &Past, span: Span, filter: Filter) -> Result<Self, PastError> {
+        let span = past.corrected(span);
         let base = match past.state_before(span.point_before()) {
             // Without a specified beginning, the history begins with the first available command.
             Err(PastError::Gone { first }) if span.from.is_none() && span.since.is_none() => {
@@ -46,8 +46,7 @@ impl Told {
     pub fn next_entry(&mut self) -> Result<Option<LogEntry>, PastError> {
         while !self.is_over {
             let Some((stamp, command)) = self.commands.next_command()? else { return Ok(None) };
-            let Chain { index, time, hash } = self.describer.state().place();
-            let next = Chain { index: index + 1, time: time.max(stamp), hash };
+            let next = next_place(self.describer.state(), stamp, &command);
             if self.span.ends_before(&next) {
                 self.is_over = true;
             } else if self.span.holds(&next) {

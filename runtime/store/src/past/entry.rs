@@ -216,6 +216,11 @@ pub(super) fn describe_command(
             entry.what = Some(format!("takes the place of {with}, with {}", predicates.join(" ")));
             of_agent(entry, exchange.agent.0);
         }
+        Command::Raise { level, .. } => {
+            "level".clone_into(&mut entry.kind);
+            entry.what = Some(level.to_string());
+        }
+        Command::CorrectTime => "correct_time".clone_into(&mut entry.kind),
         Command::Recover(recover) => {
             "recover".clone_into(&mut entry.kind);
             let generation = recover.generation;

@@ -53,7 +53,7 @@ impl EnvelopeSource {
             };
             let Some((stamp, command)) = next else { break };
             // Only the index and the time: the writer computes the chain.
-            let (index, time) = envelope_writer.next(stamp);
+            let (index, time) = envelope_writer.next(stamp, &command);
             let place = Chain { index, time, hash: [0; 32] };
             *is_over = span.ends_before(&place);
             if !*is_over {

@@ -4,7 +4,7 @@
 //! and completes the envelopes with their checks. Commands that were added later are processed by the caller alone.
 
 use super::envelopes::{EnvelopeSource, EnvelopeThread};
-use super::{At, Past, PastError, Span};
+use super::{At, Past, PastError, Span, next_place};
 use synod_core::apply::Chain;
 use synod_core::export::{Envelopes, Writer};
 
@@ -25,13 +25,13 @@ pub struct Exporter {
 impl Exporter {
     /// Opens the export at the beginning of the span. Blocks.
     pub fn open(past: &Past, span: Span) -> Result<Self, PastError> {
+        let span = past.corrected(span);
         let begins = span.point_before();
         let (mut state, mut commands) = past.state_before(begins)?;
         state.skip_changes(true);
         let held = loop {
             let Some((stamp, command)) = commands.next_command()? else { break None };
-            let Chain { index, time, hash } = state.place();
-            let next = Chain { index: index + 1, time: time.max(stamp), hash };
+            let next = next_place(&state, stamp, &command);
             if span.holds(&next) || span.ends_before(&next) {
                 break Some((stamp, command));
             }

@@ -4,7 +4,7 @@ use super::{At, FactGoal, PastError};
 use serde::{Deserialize, Serialize};
 use synod_api::clock::unix_micros;
 use synod_api::{LogEffect, LogEntry, moment};
-use synod_core::apply::Chain;
+use synod_core::apply::{Chain, Corrections};
 use synod_core::kb::Indicator;
 use synod_core::term::Term;
 use synod_core::term::text::{self, Dialect};
@@ -25,6 +25,9 @@ pub struct Span {
     /// The latest time.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub until: Option<u64>,
+    /// Where the log's time was set back. The history that is read fills this in.
+    #[serde(skip)]
+    pub corrections: Corrections,
 }
 
 impl Span {
@@ -40,7 +43,7 @@ impl Span {
     /// Whether the span includes a command at this place.
     pub fn holds(&self, place: &Chain) -> bool {
         self.from.is_none_or(|from| place.index >= from)
-            && self.since.is_none_or(|since| place.time >= since)
+            && self.since.is_none_or(|since| self.corrections.time_of(place) >= since)
             && !self.ends_before(place)
     }
 
@@ -52,7 +55,8 @@ impl Span {
 
     /// Whether the span ends before this place.
     pub fn ends_before(&self, place: &Chain) -> bool {
-        self.to.is_some_and(|to| place.index > to) || self.until.is_some_and(|t| place.time > t)
+        self.to.is_some_and(|to| place.index > to)
+            || self.until.is_some_and(|t| self.corrections.time_of(place) > t)
     }
 }
 
@@ -143,7 +147,13 @@ mod tests {
     #[test]
     fn a_span_holds_what_is_within_all_its_ends() {
         let place = |index, time| Chain { index, time, hash: [0; 32] };
-        let span = Span { from: Some(3), to: Some(7), since: Some(20), until: Some(60) };
+        let span = Span {
+            from: Some(3),
+            to: Some(7),
+            since: Some(20),
+            until: Some(60),
+            ..Span::default()
+        };
         let held: Vec<u64> = (1..=9).filter(|n| span.holds(&place(*n, 10 * n))).collect();
         assert_eq!(held, [3, 4, 5, 6]);
         assert!(!span.ends_before(&place(6, 60)) && span.ends_before(&place(6, 61)));

@@ -154,6 +154,7 @@ impl Import {
             digest: hex(&self.state.digest()),
             sealed: !Declared::of(self.state.kb()).is_empty(),
         };
+        folder::require_level(&self.spaces.join(&self.name), self.state.level())?;
         self.install()?;
         Ok(imported)
     }

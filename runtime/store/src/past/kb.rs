@@ -49,6 +49,11 @@ pub enum ReplayError {
          has cut that, take the facts elsewhere by `synod backup`"
     )]
     Partial(u64),
+    /// The requested time comes again later in the export.
+    #[error(
+        "the time of the log was set back at index {0}: give --until an index, as `synod log show --until` finds it"
+    )]
+    Corrected(u64),
     /// The export ends before the requested point.
     #[error("index {asked} has not come: the log ends at index {last}")]
     Ahead {
@@ -175,7 +180,7 @@ fn apply(
     progress: &mut impl FnMut(u64),
 ) -> Result<Replayed, ReplayError> {
     let mut found: Option<(Header, State)> = None;
-    for step in from {
+    for step in &from {
         match (step?, &mut found) {
             (Step::Header(header), found) => {
                 if !header.is_whole() {
@@ -186,8 +191,19 @@ fn apply(
                 *found = Some((header, state));
             }
             (Step::Commands(group), Some((_, state))) => {
-                for (place, command) in group {
-                    if until.is_some_and(|until| !until.includes(&place)) {
+                let mut group = group.into_iter();
+                while let Some((place, command)) = group.next() {
+                    if let Some(until) = until.filter(|until| !until.includes(&place)) {
+                        let later = from.iter().map_while(|step| match step {
+                            Ok(Step::Commands(group)) => Some(group),
+                            _ => None,
+                        });
+                        let mut rest = group.chain(later.flatten()).map(|(place, _)| place);
+                        if let At::Time(_) = until
+                            && let Some(place) = rest.find(|place| until.includes(place))
+                        {
+                            return Err(ReplayError::Corrected(place.index));
+                        }
                         return finish(found, None);
                     }
                     state.apply_decoded(&place, command);

@@ -33,10 +33,11 @@ use std::io;
 use std::ops::Range;
 use std::path::Path;
 use std::str::FromStr;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use synod_api::{ErrorBody, error, moment};
-use synod_core::apply::{Chain, State};
-use synod_core::command::Batch;
+use synod_core::apply::{Chain, Corrections, State, time_after};
+use synod_core::command::{Batch, Command};
+use synod_core::level::TooNew;
 use synod_core::log::{self, Entries, OpenError, ReadError, Reader};
 use synod_core::order::{self, EntryKind};
 use synod_core::subject::Declared;
@@ -107,6 +108,9 @@ pub enum PastError {
     /// A snapshot cannot be read.
     #[error(transparent)]
     Snapshot(#[from] SnapshotError),
+    /// The log goes on at a level that is not supported.
+    #[error(transparent)]
+    TooNew(#[from] TooNew),
     /// The index of facts does not fit the log. It is made anew at the next question.
     #[error("the index of facts is not that of this log: ask again")]
     Index,
@@ -136,6 +140,8 @@ pub struct Past {
     reader: Reader<FsDisk>,
     /// The last index to return; `None` for all available commands.
     last: Option<u64>,
+    /// Where the log's time was set back. For a folder, the first question by time finds that out.
+    corrections: OnceLock<Corrections>,
 }
 
 impl Past {
@@ -146,8 +152,16 @@ impl Past {
         snapshots: Arc<Snapshots>,
         reader: Reader<FsDisk>,
         applied: u64,
+        corrections: Corrections,
     ) -> Self {
-        Self { name: name.to_owned(), id, snapshots, reader, last: Some(applied) }
+        Self {
+            name: name.to_owned(),
+            id,
+            snapshots,
+            reader,
+            last: Some(applied),
+            corrections: corrections.into(),
+        }
     }
 
     /// The history of a space's folder that is not in use. All entries in its log count as committed, as they do for a
@@ -160,7 +174,34 @@ impl Past {
         let disk = FsDisk::new(folder);
         let (_, _, reader) = log::inspect(&disk, Path::new("log"), Some(id))?;
         let snapshots = Arc::new(Snapshots::read_only(disk, id));
-        Ok(Self { name, id, snapshots, reader, last: None })
+        Ok(Self { name, id, snapshots, reader, last: None, corrections: OnceLock::new() })
+    }
+
+    /// Returns a span that knows where the log's time was set back.
+    fn corrected(&self, span: Span) -> Span {
+        match span.since.or(span.until) {
+            Some(_) => Span { corrections: self.corrections().clone(), ..span },
+            None => span,
+        }
+    }
+
+    fn corrections(&self) -> &Corrections {
+        self.corrections.get_or_init(|| {
+            let Ok((mut state, mut commands)) = self.state_before(At::Index(u64::MAX)) else {
+                return Corrections::default();
+            };
+            state.skip_changes(true);
+            // Damage is reported to the reader that comes as far.
+            while let Ok(Some((stamp, command))) = commands.next_command() {
+                state.apply(stamp, &command);
+            }
+            state.membership().corrections().clone()
+        })
+    }
+
+    fn includes(&self, at: At, place: &Chain) -> bool {
+        at.includes(place)
+            || matches!(at, At::Time(time) if self.corrections().time_of(place) <= time)
     }
 
     fn opener(&self) -> Opener {
@@ -192,7 +233,7 @@ impl Past {
 
     /// Returns the newest available state that `at` includes, or the empty one, and the commands after it.
     pub fn state_before(&self, at: At) -> Result<(State, Commands), PastError> {
-        let base = self.snapshots.load_before(|place| at.includes(place))?;
+        let base = self.snapshots.load_before(|place| self.includes(at, place))?;
         let (state, through) = base.unwrap_or_else(|| (State::new(self.id), Default::default()));
         let commands = self.commands(through, state.index())?;
         Ok((state, commands))
@@ -200,7 +241,7 @@ impl Past {
 
     /// Like [`Past::state_before`], but returns only the place of the state.
     pub fn place_before(&self, at: At) -> Result<(Chain, Commands), PastError> {
-        let base = self.snapshots.place_before(|place| at.includes(place))?;
+        let base = self.snapshots.place_before(|place| self.includes(at, place))?;
         let start = || (Chain::of_space(self.id), Default::default());
         let (place, through) = base.unwrap_or_else(start);
         let commands = self.commands(through, place.index)?;
@@ -212,11 +253,7 @@ impl Past {
         let (mut state, mut commands) = self.state_before(at)?;
         state.skip_changes(true);
         while let Some((stamp, command)) = commands.next_command()? {
-            let is_in = match at {
-                At::Index(index) => state.index() < index,
-                At::Time(time) => stamp.max(state.time()) <= time,
-            };
-            if !is_in {
+            if !self.includes(at, &next_place(&state, stamp, &command)) {
                 break;
             }
             state.apply(stamp, &command);
@@ -235,7 +272,7 @@ impl Past {
         while let Some((stamp, command)) = commands.next_command()? {
             let mut next = place;
             next.follow(stamp, &command);
-            if !at.includes(&next) {
+            if !self.includes(at, &next) {
                 return Ok(place);
             }
             place = next;
@@ -270,6 +307,12 @@ impl Past {
         let snapshots = Arc::clone(&self.snapshots);
         Ok(Commands { entries, snapshots, next: from, batch, index, last: self.last })
     }
+}
+
+/// The index and the time of the command after a state. The hash is not computed.
+fn next_place(state: &State, stamp: u64, command: &[u8]) -> Chain {
+    let Chain { index, time, hash } = state.place();
+    Chain { index: index + 1, time: time_after(time, stamp, command), hash }
 }
 
 /// The batch in an entry of the log; empty if the entry contains none.
@@ -321,6 +364,7 @@ impl Commands {
         loop {
             let batch = &mut self.batch;
             if let Some(command) = batch.commands.get(batch.returned) {
+                Command::check_supported(&batch.payload[command.clone()])?;
                 batch.returned += 1;
                 self.index += 1;
                 return Ok(Some(command.clone()));

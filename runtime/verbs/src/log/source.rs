@@ -165,7 +165,7 @@ impl SpanArgs {
                  the next one"
             ));
         }
-        Span { from, to, since, until }
+        Span { from, to, since, until, ..Span::default() }
     }
 }
 

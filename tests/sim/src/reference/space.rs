@@ -174,10 +174,12 @@ impl Space {
                 Ok(()) => committed,
                 Err(why) => Verdict::Refused(index, why),
             },
-            // `transact` applies transactions. The last two have tests of their own.
-            Command::Transact(_) | Command::Rewind(_) | Command::Exchange(_) => {
-                Verdict::Refused(index, Reason::Malformed)
-            }
+            // `transact` applies transactions. The others have tests of their own.
+            Command::Transact(_)
+            | Command::Rewind(_)
+            | Command::Exchange(_)
+            | Command::Raise { .. }
+            | Command::CorrectTime => Verdict::Refused(index, Reason::Malformed),
         }
     }
 

@@ -160,6 +160,11 @@ impl Branch {
     ) {
         // At time 0, since no ticket expires in the simulation.
         match command {
+            Command::Raise { .. } if *outcome == Outcome::Committed(index) => {
+                *counts.entry("levels raised").or_default() += 1;
+            }
+            // It was proposed at a lower level.
+            Command::Admit(_) if *outcome == Outcome::Refused(index, Refusal::TooOld) => {}
             Command::Admit(admit) => {
                 let admitted = self.members.admit(admit, index, 0);
                 match outcome {

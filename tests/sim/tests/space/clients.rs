@@ -66,6 +66,8 @@ pub(crate) enum Requester {
     Client(usize),
     /// A node that joins.
     Join(u64),
+    /// A read that has to see this index.
+    Probe(u64),
     /// No one waits for the result.
     Nobody,
     /// A client of a node that has not learned of a recovery.

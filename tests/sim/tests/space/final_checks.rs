@@ -1,6 +1,7 @@
 //! Checks at the end of a simulation, long after the last fault.
 
 use super::node::Running;
+use super::open::supported;
 use super::world::World;
 use synod_core::apply::MemberRole;
 use synod_core::order::Role;
@@ -30,6 +31,7 @@ impl World {
             let has_majority = members.voters.len() >= 3;
             let is_unnoticed = run.shell.is_corrupt && has_majority;
             assert!(!is_unnoticed, "the state of {id} is wrong, unnoticed");
+            assert!(run.state().level() <= supported(run.shell.boot), "{id} was not waited for");
             self.checker.check_acknowledged(run);
         }
         for (m, machine) in &self.machines {

@@ -12,6 +12,7 @@ use std::time::Duration;
 use synod_core::apply::State;
 use synod_core::command::Batch;
 use synod_core::group::{Identity, Proposals};
+use synod_core::level::Level;
 use synod_core::log::disk::Disk as _;
 use synod_core::log::{self, Limits, Log, OpenError};
 use synod_core::member::{Applier, MarkSchedule, ReplicaId, Resumed, Sequencer, Start, resume};
@@ -37,6 +38,11 @@ pub(crate) const LIMITS: Limits =
 const BEGUN: &str = "begun";
 /// The limit for pending proposals of other members, so small that it is sometimes exceeded.
 const MAX_FORWARDED_BYTES: usize = 2_000;
+
+/// The first processes are of an older build, so that the level rises amid faults.
+pub(crate) fn supported(boot: u64) -> Level {
+    if boot > 2 { Level::SUPPORTED } else { Level::FIRST }
+}
 
 /// Starts a node. This must never fail after a mere crash. The checker does not see the states of a node whose state
 /// may be wrong.
@@ -106,6 +112,7 @@ pub(crate) fn open(disk: SimDisk, me: Me, boot: u64, is_wrong: bool) -> Result<R
         snapshot: file.map(|file| (snapshot, file)),
         // With a limit of 0 there is room for one batch at a time, and the next one is refused.
         max_forwarded_bytes: if boot.is_multiple_of(2) { MAX_FORWARDED_BYTES } else { 0 },
+        supports: supported(boot),
     };
     let sequencer = Sequencer::new(start, through, Time::ZERO).map_err(|e| e.to_string())?;
     let (membership, corrupt_since) = (Arc::new(state.membership().clone()), state.index());

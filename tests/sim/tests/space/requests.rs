@@ -31,6 +31,7 @@ impl World {
         match requester {
             Requester::Client(c) => self.complete_client(c, m, request, &completion),
             Requester::Join(joiner) => self.complete_join(joiner, m, &completion),
+            Requester::Probe(applied) => self.complete_probe(m, applied, &completion),
             Requester::Nobody => {}
             Requester::OldGeneration => self.complete_old_generation(m, &completion),
         }

@@ -9,6 +9,7 @@ use std::sync::Arc;
 use synod_core::apply::{Applied, Membership, Outcome, State, link};
 use synod_core::command::{Batch, Tag};
 use synod_core::group::{ProposalError, Proposals};
+use synod_core::level::Level;
 use synod_core::log::{AppendError, Log, Reader};
 use synod_core::member::{
     ApplierDriver, ApplierEvent, ApplierInput, Delivery, Event, Input, SequencerDriver,
@@ -175,6 +176,10 @@ impl SequencerDriver for Shell {
 
     fn wall_clock(&self) -> u64 {
         self.wall
+    }
+
+    fn promise(&mut self, _: Level) -> bool {
+        !self.is_full
     }
 
     fn membership(&self) -> Arc<Membership> {
@@ -407,6 +412,7 @@ impl ApplierDriver for Shell {
             ApplierEvent::StateTaken(index) => self.note("states received", index),
             ApplierEvent::StateRefused(why) => self.note("states refused", why),
             ApplierEvent::Repaired => self.note("rebuilt", self.applied),
+            ApplierEvent::TooNew(why) => self.effects.push(Effect::Fatal(why.to_string())),
             ApplierEvent::Unreadable(why) | ApplierEvent::Fatal(why) => {
                 self.effects.push(Effect::Fatal(why.clone()));
             }

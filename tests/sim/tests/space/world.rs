@@ -5,6 +5,7 @@ use super::clients::{Client, Requester};
 use super::costs::Costs;
 use super::node::{Running, Synced};
 use super::observers::{ObserverEvent, Observers};
+use super::pauses::Pauses;
 use super::shell::{Effect, Me};
 use bytes::Bytes;
 use std::collections::{BTreeMap, BTreeSet};
@@ -41,6 +42,8 @@ pub(crate) enum Scenario {
     Corruption,
     /// States are corrupted, and there are no other faults.
     CorruptionOnly,
+    /// Nodes are paused and single links are slow, and there are no other faults.
+    Pauses,
 }
 
 pub(crate) enum Event {
@@ -71,6 +74,8 @@ pub(crate) enum Event {
     Leave(u64, u64),
     Link(u64, u64),
     MakeRoom(u64),
+    Pause(u64),
+    Probe,
     /// The node goes on alone.
     Recover(u64),
     Restart(u64),
@@ -169,6 +174,7 @@ pub(crate) struct World {
     pub(crate) has_lost_majority: bool,
     pub(crate) observers: Observers,
     pub(crate) costs: Costs,
+    pub(crate) pauses: Pauses,
 }
 
 impl World {
@@ -200,6 +206,7 @@ impl World {
             has_lost_majority: false,
             observers: Observers::new(seed, 0),
             costs: Costs::default(),
+            pauses: Pauses::default(),
         };
         world.found();
         world
@@ -216,6 +223,9 @@ impl World {
     pub(crate) fn run(&mut self) {
         self.start_clients();
         self.plan(STORM.as_micros(), Event::Fault);
+        if self.scenario == Scenario::Pauses {
+            self.plan(STORM.as_micros(), Event::Probe);
+        }
         let mut is_calm = false;
         while let Some(((at, _), event)) = self.events.pop_first() {
             if at > END {
@@ -274,7 +284,12 @@ impl World {
     }
 
     pub(crate) fn handle(&mut self, event: Event) {
+        if let Some(micros) = self.held_for(&event) {
+            return self.plan(micros, event);
+        }
         match event {
+            Event::Pause(m) => self.pause(m),
+            Event::Probe => self.probe(),
             Event::Node(m, boot, task) => {
                 self.busy.remove(&(m, boot, task.name()));
                 if self.machines[&m].run.as_ref().is_some_and(|run| run.shell.boot == boot) {
@@ -291,6 +306,10 @@ impl World {
             Event::Fault if self.scenario == Scenario::CorruptionOnly => {
                 self.corrupt_if_all_agree();
                 self.plan(1_000_000, Event::Fault);
+            }
+            Event::Fault if self.scenario == Scenario::Pauses => {
+                self.stall();
+                self.plan(4_000_000, Event::Fault);
             }
             Event::Fault => {
                 self.end_truce();

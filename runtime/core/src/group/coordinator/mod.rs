@@ -412,6 +412,7 @@ impl<T, A> Coordinator<T, A> {
             Frame::Mark { .. }
             | Frame::WantState { .. }
             | Frame::State
+            | Frame::Status { .. }
             | Frame::Sample { .. }
             | Frame::Lacking { .. } => {}
         }

@@ -9,6 +9,7 @@ use super::sequencer;
 use crate::apply::{Applied, Membership, Outcome, State};
 use crate::command::{Batch, Checkpoint, Tag};
 use crate::group::{MARK_EVERY, Mark, Marks, Place, Verdict, is_mark_due};
+use crate::level::TooNew;
 use crate::log::disk::Disk;
 use crate::log::{self, Reader};
 use crate::order::{self, Members, Position};
@@ -91,6 +92,8 @@ pub enum ApplierEvent {
     Repaired,
     /// An entry cannot be decoded. It is skipped, as on every replica.
     Unreadable(String),
+    /// The node has to stop before it applies anything else.
+    TooNew(TooNew),
     /// The node has to stop.
     Fatal(String),
 }
@@ -111,6 +114,7 @@ impl ApplierEvent {
             | Self::StateTaken(_)
             | Self::StateRefused(_)
             | Self::Unreadable(_)
+            | Self::TooNew(_)
             | Self::Fatal(_) => return None,
         })
     }
@@ -356,6 +360,9 @@ impl Applier {
             Ok(batch) => batch,
             Err(e) => return driver.report(ApplierEvent::Unreadable(e.to_string())),
         };
+        if let Err(why) = batch.check_supported() {
+            return driver.report(ApplierEvent::TooNew(why));
+        }
         self.note_batch(driver.now(), &batch);
         let mut applied = Vec::with_capacity(batch.commands.len());
         for command in &batch.commands {

@@ -100,6 +100,9 @@ impl<D: SequencerDriver> Sequencer<D> {
     /// Stops voting for good, also after a restart. The node will join the space again as a new member.
     fn stop_voting(&mut self, driver: &mut D, loss: Loss) {
         (self.is_muted, self.has_diverged) = (true, loss.has_diverged);
+        if loss.has_diverged {
+            self.census.set_lost_writes(true);
+        }
         self.order.handle(driver.now(), Input::StopVoting);
         driver.report(Event::LogLost(loss.proof));
     }

@@ -30,6 +30,10 @@ impl<D: SequencerDriver> Sequencer<D> {
             }
             return self.order.handle(driver.now(), order::Input::SnapshotSent { to, ok: false });
         }
+        // So that a leader knows the clocks of those that elect it before its first batch.
+        if let Some(peer) = peer.as_ref().filter(|_| self.order.leader().is_none()) {
+            self.send_status(driver, peer, self.census.status(false));
+        }
         let is_sent = peer.is_some_and(|peer| self.send(driver, &peer, urgent, &frame));
         if !is_sent && !urgent {
             self.order.handle(driver.now(), order::Input::Unreachable { to });
@@ -50,6 +54,9 @@ impl<D: SequencerDriver> Sequencer<D> {
                     return self.send_state(driver, &peer, first);
                 }
                 "its sender is no member".to_owned()
+            }
+            Ok(Frame::Status { clock, status }) => {
+                return self.receive_status(driver, &peer, clock, status);
             }
             Ok(Frame::Sample { at, hash }) => return self.check_sample(driver, &peer, at, hash),
             Ok(Frame::Lacking { index }) => return self.receive_lacking(driver, &peer, index),

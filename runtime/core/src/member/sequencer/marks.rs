@@ -1,9 +1,9 @@
 //! Marks of the state, which voters sign, and the checkpoints that the leader makes of them.
 
 use super::{Event, Sequencer, SequencerDriver};
-use crate::command::{Batch, Command};
+use crate::command::Command;
 use crate::group::{Agreement, Frame, Mark, statement};
-use crate::order::{Input, Role};
+use crate::order::Role;
 use bytes::Bytes;
 
 impl<D: SequencerDriver> Sequencer<D> {
@@ -62,10 +62,7 @@ impl<D: SequencerDriver> Sequencer<D> {
         }
         match self.marks.agreement(&driver.membership()) {
             Some(Agreement::Reached(checkpoint)) => {
-                let commands = vec![Command::Checkpoint(checkpoint).encode()];
-                let batch = Batch { time: driver.wall_clock(), tags: Vec::new(), commands };
-                let (request_id, data) = (self.coordinator.next_request_id(), batch.encode());
-                self.order.handle(driver.now(), Input::Propose { request_id, data });
+                self.propose_once(driver, &Command::Checkpoint(checkpoint));
             }
             Some(Agreement::Impossible(index)) => driver.report(Event::Disputed(index)),
             None => {}

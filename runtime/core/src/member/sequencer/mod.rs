@@ -7,101 +7,30 @@
 //! 2. Call [`Sequencer::step`] until it returns [`Step::Idle`]. At [`Step::Sync`], sync the log to disk and call
 //!    [`Sequencer::synced`].
 
+mod census;
 mod divergence;
+mod driver;
 mod frames;
 mod marks;
 mod recovery;
 mod retention;
 
 use super::ApplierInput;
-use crate::apply::Membership;
-use crate::command::Checkpoint;
+use crate::command::{Batch, Checkpoint, Command};
 use crate::group::{
-    self, Action, Collector, Context, Coordinator, Identity, LeaderRequest, LossDetector, Mark,
-    ProposalError, Proposals, ReceivedSnapshots, token,
+    self, Action, Census, Collector, Context, Coordinator, Identity, LeaderRequest, LossDetector,
+    Mark, ProposalError, ReceivedSnapshots, token,
 };
-use crate::log::Log;
-use crate::log::disk::Disk;
+use crate::level::Level;
 use crate::order::{
-    self, Config, Entry, Order, Output, Persist, Position, Progress, Recovered, Role, SnapshotMeta,
-    StartError,
+    self, Config, Entry, Order, Output, Position, Recovered, Role, SnapshotMeta, StartError,
 };
-use crate::retention::{KeptSnapshot, Retention};
+use crate::retention::KeptSnapshot;
 use crate::time::Time;
 use bytes::Bytes;
+pub use driver::SequencerDriver;
 use std::collections::BTreeMap;
-use std::path::{Path, PathBuf};
-use std::sync::Arc;
-use std::time::Duration;
-
-/// The I/O of a [`Sequencer`].
-pub trait SequencerDriver: Sized {
-    /// Waits for the outcome of a proposal.
-    type Pending;
-    /// Waits for the answer to a request that only the leader can serve.
-    type Reply;
-    /// Waits for the index that a linearizable read has to see.
-    type Read;
-    /// The disk below the log.
-    type Disk: Disk;
-
-    /// The time since the node started.
-    fn now(&self) -> Time;
-    /// The time in microseconds since 1970 (UTC).
-    fn wall_clock(&self) -> u64;
-
-    /// The members, according to what has been applied.
-    fn membership(&self) -> Arc<Membership>;
-    /// The last entry of Raft's log that has been applied.
-    fn applied(&self) -> u64;
-    /// The last index that retention may remove. The voters have agreed with this node's state there or later.
-    fn removable(&self) -> u64;
-    /// Passes this node's pending proposals to a function.
-    fn proposals<T>(&mut self, with: impl FnOnce(&mut Proposals<Self::Pending>) -> T) -> T;
-
-    /// The log.
-    fn log(&mut self) -> &mut Log<Self::Disk>;
-    /// Appends to the log without a sync. Returns false if the space is being closed.
-    fn append(&mut self, persist: Persist) -> bool;
-    /// Syncs the log to disk. Returns false if the space is being closed.
-    fn sync(&mut self) -> bool;
-    /// Announces that replies will arrive soon, because entries of this size were written or committed.
-    fn expect(&mut self, _bytes: usize) {}
-    /// Reads old entries, and passes them back as [`Input::Fetched`].
-    fn fetch(&mut self, first: u64, last: u64, max_bytes: u64);
-
-    /// The number of voters up to which learners are promoted while this node leads.
-    fn target_voters(&self) -> usize;
-    /// How much of the history is kept.
-    fn retention(&self) -> Retention;
-    /// The snapshots on the disk, newest first. `None` if they cannot be listed.
-    fn snapshots(&mut self) -> Option<Vec<KeptSnapshot>>;
-    /// Passes [`Input::Retain`] back after the inputs that have arrived, because there is more to remove.
-    fn retain_later(&mut self);
-    /// Removes the snapshots whose index is lower than `index`.
-    fn remove_snapshots_before(&mut self, index: u64) -> Result<(), String>;
-    /// Called after a removal, with the first entry in the log and the snapshots that are kept.
-    fn retained(&mut self, _first_entry: u64, _kept: &[KeptSnapshot]) {}
-
-    /// Sends a frame to a peer. Returns false if the peer is not connected.
-    fn send(&mut self, peer: &Bytes, urgent: bool, frame: Bytes) -> bool;
-    /// Sends the file of a snapshot and then a frame, and passes the result of [`Delivery::ended`] back.
-    fn send_snapshot(&mut self, peer: &Bytes, file: &Path, frame: Bytes, delivery: Delivery);
-    /// Signs a statement with this node's key. Returns nothing if it has none.
-    fn sign(&self, statement: &[u8]) -> Bytes;
-    /// Whether a peer has signed a statement.
-    fn is_signed_by(&self, peer: &[u8], statement: &[u8], signature: &[u8]) -> bool;
-
-    /// Queues an input for the [`Applier`](super::Applier).
-    fn apply(&mut self, input: ApplierInput);
-    /// Lets the applier handle what is queued.
-    fn flush_applied(&mut self) {}
-
-    /// Reports an event.
-    fn report(&mut self, event: Event<Self>);
-    /// Publishes how far the other members have replicated the log, which ends at `last`, and how long each was silent.
-    fn show_progress(&mut self, _: &[Progress], _last: u64, _silent: impl Fn(u64) -> Duration) {}
-}
+use std::path::PathBuf;
 
 /// An input of a [`Sequencer`].
 pub enum Input<D: SequencerDriver> {
@@ -172,6 +101,8 @@ pub enum Input<D: SequencerDriver> {
     Retain,
     /// Stop voting for good, because another node has taken over this member's identity.
     StopVoting,
+    /// Whether this node has committed writes that the space has lost. The other members are told.
+    LostWrites(bool),
 }
 
 /// Something that a [`Sequencer`] reports.
@@ -248,6 +179,8 @@ pub struct Start {
     pub snapshot: Option<(SnapshotMeta, PathBuf)>,
     /// The maximum size of other members' proposals that wait for a batch, in bytes.
     pub max_forwarded_bytes: usize,
+    /// The feature level up to which this member lets the space rise.
+    pub supports: Level,
 }
 
 /// The state machine. The module describes how to drive it.
@@ -271,6 +204,7 @@ pub struct Sequencer<D: SequencerDriver> {
     /// All snapshots on disk, newest first.
     kept: Vec<KeptSnapshot>,
     loss_detector: LossDetector,
+    census: Census,
     /// Whether this node has stopped voting for good.
     is_muted: bool,
     /// Whether this log has committed entries that the leader lacks. Raft hears nothing then, so that a leader does not count
@@ -298,13 +232,22 @@ struct Message {
 impl<D: SequencerDriver> Sequencer<D> {
     /// Creates the sequencer of a member that has just started. `through` is the last entry that was applied.
     pub fn new(start: Start, through: Position, now: Time) -> Result<Self, StartError> {
-        let Start { space, key, identity, config, recovered, snapshot, max_forwarded_bytes } =
-            start;
+        let Start {
+            space,
+            key,
+            identity,
+            config,
+            recovered,
+            snapshot,
+            max_forwarded_bytes,
+            supports,
+        } = start;
         Ok(Self {
             space,
             key,
             order: Order::new(config.clone(), recovered, now)?,
             config,
+            census: Census::new(identity.member, supports),
             coordinator: Coordinator::new(identity, max_forwarded_bytes),
             marks: Collector::default(),
             mark: None,
@@ -372,6 +315,9 @@ impl<D: SequencerDriver> Sequencer<D> {
             Input::Marked(mark) => return self.sign(driver, mark),
             Input::Diverged(checkpoint) => return self.check_divergence(driver, &checkpoint),
             Input::RequestState(member) => return self.request_state(driver, member),
+            Input::LostWrites(has_lost) => {
+                return self.census.set_lost_writes(has_lost || self.has_diverged);
+            }
             Input::Retain => return self.retain(driver),
             Input::SnapshotSaved { meta, file, kept } => {
                 return self.snapshot_saved(driver, (meta, file), kept);
@@ -408,6 +354,7 @@ impl<D: SequencerDriver> Sequencer<D> {
     /// Proposes or forwards what has arrived since the last call.
     pub fn flush(&mut self, driver: &mut D) {
         self.check_applied(driver);
+        self.raise_level(driver);
         self.notify(driver, group::Input::Flush);
     }
 
@@ -416,6 +363,7 @@ impl<D: SequencerDriver> Sequencer<D> {
         self.check_applied(driver);
         self.order.handle(driver.now(), order::Input::Timeout);
         self.notify(driver, group::Input::Tick);
+        self.take_census(driver);
         self.show_progress(driver);
     }
 
@@ -488,6 +436,7 @@ impl<D: SequencerDriver> Sequencer<D> {
                     self.marks.forget();
                 }
                 self.send_mark(driver, leader);
+                self.raise_level(driver);
             }
             Output::Send { to, message: bytes, after, snapshot, urgent } => {
                 let message = Message { to, bytes, urgent, snapshot };
@@ -503,6 +452,14 @@ impl<D: SequencerDriver> Sequencer<D> {
             }
             Output::Persist(_) => {}
         }
+    }
+
+    /// Proposes a command of the leader itself, which is not sent again if it is lost.
+    fn propose_once(&mut self, driver: &mut D, command: &Command) {
+        let batch =
+            Batch { time: driver.wall_clock(), tags: Vec::new(), commands: vec![command.encode()] };
+        let (request_id, data) = (self.coordinator.next_request_id(), batch.encode());
+        self.order.handle(driver.now(), order::Input::Propose { request_id, data });
     }
 
     /// Passes committed entries to the applier.

@@ -49,6 +49,7 @@ impl<D: SequencerDriver> Sequencer<D> {
         };
         let mut config = self.config.clone();
         config.generation = generation;
+        config.is_copy = false;
         // The new instance must not accept replies to requests of this one.
         config.seed = config.seed.wrapping_add(generation);
         let order =

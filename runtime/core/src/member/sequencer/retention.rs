@@ -44,7 +44,9 @@ impl<D: SequencerDriver> Sequencer<D> {
         // A snapshot from the leader that Raft has not used yet is ahead of this log.
         let is_own = |kept: &&KeptSnapshot| kept.raft_index <= newest.position.index;
         let kept: Vec<KeptSnapshot> = self.kept.iter().filter(is_own).copied().collect();
-        let (now, last, retention) = (driver.wall_clock(), driver.removable(), driver.retention());
+        // At the time 0, nothing is old.
+        let now = driver.sure_clock().unwrap_or(0);
+        let (last, retention) = (driver.removable(), driver.retention());
         let log = driver.log();
         let Some(cut) = retention.cut(now, &kept, last, |index| log.bytes_after(index)) else {
             return;

@@ -50,6 +50,7 @@ impl FactChanges {
     ) -> Result<Self, PastError> {
         let index = Index::open(past, progress)?;
         let last = index.blocks.last().map_or(0, Block::last);
+        let span = past.corrected(span);
         if let Some(asked) = span.from.filter(|from| *from > last) {
             return Err(PastError::Ahead { asked, last });
         }

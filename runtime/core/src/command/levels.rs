@@ -1,0 +1,43 @@
+//! The feature levels of commands.
+
+use super::Command;
+use super::codec::RAISE;
+use crate::cbor::Reader;
+use crate::level::{Level, TooNew};
+
+impl Command {
+    /// The level that a space must have for this command. Below it, the command is refused as malformed, as it is by a
+    /// build that does not know it.
+    pub fn level(&self) -> Level {
+        match self {
+            Self::OpenSession { .. }
+            | Self::Transact(_)
+            | Self::Claim(_)
+            | Self::Letter(_)
+            | Self::Release { .. }
+            | Self::DropLetters { .. }
+            | Self::PublishModule { .. }
+            | Self::Admit(_)
+            | Self::IssueTicket(_)
+            | Self::RevokeTickets { .. }
+            | Self::Configure(_)
+            | Self::Recover(_)
+            | Self::Checkpoint(_)
+            | Self::Rewind(_)
+            | Self::Exchange(_)
+            | Self::Raise { .. } => Level::FIRST,
+            Self::CorrectTime => Level::SECOND,
+        }
+    }
+
+    /// Fails if these bytes raise a space above what this build supports. Whoever reads a log must stop there.
+    #[inline]
+    pub fn check_supported(command: &[u8]) -> Result<(), TooNew> {
+        match command {
+            [0x83, kind, rest @ ..] if u64::from(*kind) == RAISE => {
+                Reader::new(rest).uint32().map_or(Ok(()), |n| Level(n).supported().map(drop))
+            }
+            _ => Ok(()),
+        }
+    }
+}

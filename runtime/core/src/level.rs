@@ -1,0 +1,47 @@
+//! Feature levels: which commands a space's log may hold.
+//!
+//! A replica that skipped a command it does not know would diverge. So each command belongs to a level, a space's level
+//! rises by a command of its log once all members support the next one, and a build stops where it meets a higher one.
+
+use std::fmt;
+
+/// A feature level.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Level(pub u32);
+
+impl Level {
+    /// The level of every log at its beginning, and the only one of releases up to 0.2.
+    pub const FIRST: Self = Self(1);
+    /// `docs/log.md` lists what it adds.
+    pub const SECOND: Self = Self(2);
+    /// The highest level that this build supports.
+    pub const SUPPORTED: Self = Self::SECOND;
+
+    /// Fails if this build does not support the level.
+    pub fn supported(self) -> Result<Self, TooNew> {
+        if self <= Self::SUPPORTED { Ok(self) } else { Err(TooNew(self)) }
+    }
+
+    /// The version of a format that may hold this level, where `first` holds the first. Releases that know nothing of
+    /// levels refuse it by that.
+    pub const fn format_version(self, first: u32) -> u32 {
+        first.saturating_add(self.0.saturating_sub(1))
+    }
+}
+
+impl Default for Level {
+    fn default() -> Self {
+        Self::FIRST
+    }
+}
+
+impl fmt::Display for Level {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.0.fmt(f)
+    }
+}
+
+/// A level that this build does not support.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("the space has feature level {}, and this Synod supports up to {}: use a newer Synod", .0, Level::SUPPORTED)]
+pub struct TooNew(pub Level);

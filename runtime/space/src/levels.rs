@@ -1,0 +1,78 @@
+//! The feature level of a space, and what else its members say of themselves.
+
+use super::{INDEX_TIMEOUT, NotProposed, Reply, Space, Unavailable};
+use bytes::Bytes;
+use std::collections::BTreeSet;
+use synod_core::command::Command;
+use synod_core::level::Level;
+use synod_core::member::Input;
+use synod_store::folder::require_level;
+use tokio::sync::oneshot;
+
+impl Space {
+    /// The level up to which commands may be proposed.
+    pub fn level(&self) -> Level {
+        if self.is_alone() { Level::SUPPORTED } else { self.inner.shared.membership().level() }
+    }
+
+    /// Waits a moment for the level of this build, which a new space gets at once.
+    pub async fn wait_for_level(&self) {
+        let mut applied = self.feed().follow();
+        let raised = applied.wait_for(|_| self.level() == Level::SUPPORTED);
+        drop(tokio::time::timeout(INDEX_TIMEOUT, raised).await);
+    }
+
+    /// Fails, with the names of the members to upgrade, if the space does not have a level yet.
+    pub fn check_level(&self, needed: Level) -> Result<(), Unavailable> {
+        if needed <= self.level() {
+            return Ok(());
+        }
+        let why = self.level_remark();
+        let why = why.as_deref().unwrap_or("the space is about to get it: try again in a moment");
+        Err(Unavailable::Level(format!("this needs feature level {needed}, and {why}")))
+    }
+
+    /// Says which members keep the level from rising, if any do.
+    pub fn level_remark(&self) -> Option<String> {
+        let (level, behind) = (self.level(), self.names_of(&self.inner.shared.findings().behind));
+        (level < Level::SUPPORTED && !behind.is_empty()).then(|| {
+            format!(
+                "the space stays at level {level} until all members run a newer Synod: upgrade, start or remove {}",
+                behind.join(", ")
+            )
+        })
+    }
+
+    /// Checks the level of a command that is about to be proposed.
+    pub(super) fn provide_level(&self, command: &Bytes) -> Result<(), NotProposed> {
+        let membership = self.inner.shared.membership();
+        if membership.level() == Level::SUPPORTED {
+            return Ok(());
+        }
+        let level = Command::decode(command).map_or(Level::FIRST, |command| command.level());
+        self.check_level(level)?;
+        if level <= membership.level() || !self.is_alone() {
+            return Ok(());
+        }
+        // A space without members waits for nobody, so it can stay empty, and open to older builds, until now.
+        let promised = require_level(self.inner.shared.disk().root(), level);
+        promised.map_err(|e| Unavailable::DiskFull(e.to_string()))?;
+        let raise = Command::Raise { level, last_id: membership.last_id() };
+        self.enqueue(raise.encode(), Reply::Once(oneshot::channel().0))
+    }
+
+    /// Tells the other members whether this node has committed writes that the space has lost.
+    pub fn set_lost_writes(&self, has_lost: bool) {
+        drop(self.inner.order.send(Input::LostWrites(has_lost).into()));
+    }
+
+    /// The names of the other members that have such writes.
+    pub fn others_with_lost_writes(&self) -> Vec<String> {
+        self.names_of(&self.inner.shared.findings().lost_writes)
+    }
+
+    fn names_of(&self, members: &BTreeSet<u64>) -> Vec<String> {
+        let membership = self.membership();
+        members.iter().filter_map(|id| Some(membership.members().get(id)?.node.clone())).collect()
+    }
+}

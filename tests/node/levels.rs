@@ -1,0 +1,61 @@
+//! Tests of feature levels. `tests/long/upgrade` has those that need the release before.
+
+use crate::world::World;
+use std::fs;
+use std::path::Path;
+use synod_core::command::{Batch, Command};
+use synod_core::level::Level;
+use synod_core::log::{Entry, HardState, Limits, Log};
+use synod_store::FsDisk;
+use synod_store::folder::genesis_id;
+
+#[test]
+fn a_folder_keeps_its_version_until_one_of_its_spaces_rises() {
+    for words in [["space", "create", "s"], ["space", "correct-time", "local"]] {
+        let world = World::on_loopback();
+        let version = || fs::read_to_string(world.data.join("version")).unwrap();
+        let node = world.up(&["--no-mdns"]);
+        node.broadcast("tick");
+        assert_eq!(version(), "4\n");
+        world.run_ok(words);
+        assert_eq!(version(), "5\n");
+        assert!(world.run_ok(["log", "show", "--space", words[2]]).contains("level"));
+        node.down();
+    }
+}
+
+#[test]
+fn a_log_of_a_higher_level_is_neither_opened_nor_read_nor_restored() {
+    let world = World::new();
+    let node = world.up(&[]);
+    node.broadcast("tick");
+    node.down();
+    let folder = world.data.join("spaces/local");
+    let (disk, id) = (FsDisk::new(&folder), genesis_id(&folder).unwrap());
+    let (mut log, _) = Log::open(disk, Path::new("log"), id, Limits::default()).unwrap();
+    let (term, index) = (log.last().term, log.last().index + 1);
+    let raise = Command::Raise { level: Level(99), last_id: 0 }.encode();
+    let data = Batch { commands: vec![raise], ..Batch::default() }.encode();
+    let committed = HardState { commit: index, ..log.hard_state() };
+    log.append(&[Entry { term, index, kind: 0, data }], Some(committed)).unwrap();
+    log.close().unwrap();
+    let segments = || {
+        let files = fs::read_dir(folder.join("log")).unwrap();
+        files.map(|file| fs::read(file.unwrap().path()).unwrap()).collect::<Vec<_>>()
+    };
+    let before = segments();
+    let refuses = |world: &World, words: &[&str]| {
+        let ran = world.run(words);
+        let said = format!("{}{}", ran.stdout, ran.stderr);
+        assert!(ran.code != 0 && said.contains("feature level 99"), "{words:?}: {ran:?}");
+    };
+    for words in [&["log", "show"][..], &["log", "verify"], &["replay"], &["up", "--detach"]] {
+        refuses(&world, words);
+    }
+    assert!(segments() == before, "the log was changed");
+    if cfg!(feature = "backup") {
+        let backup = world.path().join("backup").display().to_string();
+        world.run_ok(["backup", &backup]);
+        refuses(&World::new(), &["restore", &backup]);
+    }
+}
