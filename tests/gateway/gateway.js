@@ -32,8 +32,12 @@ export class TestGateway {
   }
 
   /** The same with no other arguments than these. @param {TestContext} t @param {...string} args */
-  static async startWith(t, ...args) {
-    const gateway = new TestGateway(t, args);
+  static startWith(t, ...args) {
+    return TestGateway.started(new TestGateway(t, args));
+  }
+
+  /** Waits until it listens. @param {TestGateway} gateway */
+  static async started(gateway) {
     const { stdout } = gateway.process;
     for await (gateway.link of createInterface({ input: stdout })) break;
     stdout.resume();
@@ -42,10 +46,11 @@ export class TestGateway {
     return gateway;
   }
 
-  /** @param {TestContext} t @param {string[]} args */
-  constructor(t, args) {
+  /** @param {TestContext} t @param {string[]} args @param {number} [files] how many it may open */
+  constructor(t, args, files) {
     this.t = t;
-    this.process = spawn(synod, ['gateway', ...args], { env, stdio: ['ignore', 'pipe', 'inherit'] });
+    const [program, ...rest] = [...(files ? ['prlimit', `--nofile=${files}`] : []), synod, 'gateway', ...args];
+    this.process = spawn(program, rest, { env, stdio: ['ignore', 'pipe', 'inherit'] });
     this.exited = once(this.process, 'exit');
     const end = () => void this.process.kill('SIGKILL');
     process.once('exit', end);

@@ -86,3 +86,11 @@ test('a gateway has at most 1,024 pages', { timeout: 50_000 }, async (t) => {
   pages[1].socket.close();
   while (await upgrade(gateway.socketUrl) !== 101) t.signal.throwIfAborted();
 });
+
+test('the hosts of pages take at most a quarter of the files', async (t) => {
+  const gateway = await TestGateway.started(new TestGateway(t, ['-port', '0', '-listen', '/ip4/127.0.0.1/tcp/0'], 100));
+  for (let n = 0; n < 5; n++) await gateway.page();
+  const late = await gateway.open();
+  late.send({ type: 'start' });
+  assert.match(JSON.stringify(await late.next()), /no files left/);
+});

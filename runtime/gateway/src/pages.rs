@@ -7,11 +7,14 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use synod_bridge::raw::{Host, Incoming, Key, Listen};
 use synod_bridge::{Multiaddr, PeerId, Protocol};
-use tokio::sync::{Notify, Semaphore, mpsc};
+use synod_capability::site::max_files;
+use tokio::sync::{Notify, OwnedSemaphorePermit, Semaphore, mpsc};
 use tokio::time::timeout;
 
 /// The most pages that are open.
 pub(crate) const MAX_PAGES: usize = 1024;
+/// The files of a host: two listeners, a watch of the interfaces for each, and a connection.
+const FILES_OF_HOST: usize = 5;
 /// How long a page waits for another one with its key to close, as that does when it is loaded again.
 const KEY_TIMEOUT: Duration = Duration::from_secs(1);
 
@@ -35,6 +38,8 @@ pub(crate) struct Pages {
     /// The identities that are in use, with their hosts once those have started.
     hosts: Mutex<HashMap<PeerId, Option<Host>>>,
     closed: Notify,
+    /// Room for hosts: a quarter of the files that the process may open. The sockets of pages may take half.
+    room: Arc<Semaphore>,
     pub(crate) slots: Arc<Semaphore>,
 }
 
@@ -43,6 +48,7 @@ pub(crate) struct Pages {
 pub(crate) struct Claim {
     pages: Arc<Pages>,
     pub(crate) key: Key,
+    room: Option<OwnedSemaphorePermit>,
 }
 
 impl Drop for Claim {
@@ -55,7 +61,8 @@ impl Drop for Claim {
 impl Pages {
     pub(crate) fn new(options: HostOptions) -> Arc<Self> {
         let slots = Arc::new(Semaphore::new(MAX_PAGES));
-        Arc::new(Self { options, hosts: Mutex::default(), closed: Notify::new(), slots })
+        let room = Arc::new(Semaphore::new(MAX_PAGES.min(max_files() / 4 / FILES_OF_HOST)));
+        Arc::new(Self { options, hosts: Mutex::default(), closed: Notify::new(), room, slots })
     }
 
     pub(crate) fn count(&self) -> usize {
@@ -79,10 +86,12 @@ impl Pages {
             None => None,
         };
         // Tabs share what their pages store, and two hosts with one key could not reach each other.
-        let claim = match claimed {
+        let mut claim = match claimed {
             Some(claim) => claim,
             None => self.claim(Key::generate()).await,
         };
+        let full = "the gateway has no files left for another host: close a page, or raise its `ulimit -n`";
+        claim.room = Some(Arc::clone(&self.room).try_acquire_owned().map_err(|_| full)?);
         let (host, incoming) =
             Host::start(&claim.key, &self.listen(port), relays).map_err(|e| e.to_string())?;
         self.hosts().insert(host.id(), Some(host.clone()));
@@ -104,7 +113,7 @@ impl Pages {
             let closed = self.closed.notified();
             if let Entry::Vacant(free) = self.hosts().entry(key.id()) {
                 free.insert(None);
-                return Claim { pages: Arc::clone(self), key };
+                return Claim { pages: Arc::clone(self), key, room: None };
             }
             closed.await;
         }

@@ -10,9 +10,9 @@ use axum::Router;
 use axum::middleware::from_fn_with_state;
 use axum::routing::get;
 use std::sync::Arc;
-use synod_capability::site::accept;
+use synod_capability::site::{Accepted, accept};
 use synod_capability::{HEAD_TIMEOUT, Tab, serve_connection};
-use tokio::net::{TcpListener, TcpStream};
+use tokio::net::TcpListener;
 use tokio::sync::watch;
 use tokio::time::timeout;
 use tokio_rustls::TlsAcceptor;
@@ -47,7 +47,7 @@ pub(crate) async fn serve(
 }
 
 async fn answer(
-    stream: TcpStream,
+    stream: Accepted,
     tls: Option<TlsAcceptor>,
     router: Router,
     stopping: watch::Receiver<bool>,

@@ -1,11 +1,15 @@
 //! Accepts connections from the network.
 
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
+use std::io::{self, IoSlice};
 use std::net::{IpAddr, Ipv6Addr, SocketAddr, UdpSocket};
+use std::pin::Pin;
 use std::sync::Arc;
+use std::task::{Context, Poll};
 use std::time::Duration;
+use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::net::{TcpListener, TcpStream};
-use tokio::sync::{Semaphore, watch};
+use tokio::sync::{OwnedSemaphorePermit, Semaphore, watch};
 use tokio::time::sleep;
 
 /// The maximum number of open connections. Further clients wait.
@@ -13,13 +17,60 @@ const MAX_CONNECTIONS: usize = 4096;
 /// The pause before the next `accept` after one has failed, as without free file descriptors.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 
+/// A connection, which counts until it is closed. As a WebSocket it outlives the task that has answered its request.
+#[derive(Debug)]
+pub struct Accepted {
+    stream: TcpStream,
+    _slot: OwnedSemaphorePermit,
+}
+
+impl AsyncRead for Accepted {
+    fn poll_read(
+        mut self: Pin<&mut Self>,
+        cx: &mut Context<'_>,
+        into: &mut ReadBuf<'_>,
+    ) -> Poll<io::Result<()>> {
+        Pin::new(&mut self.stream).poll_read(cx, into)
+    }
+}
+
+impl AsyncWrite for Accepted {
+    fn poll_write(
+        mut self: Pin<&mut Self>,
+        cx: &mut Context<'_>,
+        bytes: &[u8],
+    ) -> Poll<io::Result<usize>> {
+        Pin::new(&mut self.stream).poll_write(cx, bytes)
+    }
+
+    fn poll_write_vectored(
+        mut self: Pin<&mut Self>,
+        cx: &mut Context<'_>,
+        parts: &[IoSlice<'_>],
+    ) -> Poll<io::Result<usize>> {
+        Pin::new(&mut self.stream).poll_write_vectored(cx, parts)
+    }
+
+    fn is_write_vectored(&self) -> bool {
+        self.stream.is_write_vectored()
+    }
+
+    fn poll_flush(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
+        Pin::new(&mut self.stream).poll_flush(cx)
+    }
+
+    fn poll_shutdown(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
+        Pin::new(&mut self.stream).poll_shutdown(cx)
+    }
+}
+
 /// Has each connection answered on a task of its own, until `stopping` says so.
 pub async fn accept<F: Future<Output = ()> + Send + 'static>(
     listener: TcpListener,
     mut stopping: watch::Receiver<bool>,
-    answer: impl Fn(TcpStream) -> F,
+    answer: impl Fn(Accepted) -> F,
 ) {
-    let slots = Arc::new(Semaphore::new(MAX_CONNECTIONS.min(files() / 2)));
+    let slots = Arc::new(Semaphore::new(MAX_CONNECTIONS.min(max_files() / 2)));
     loop {
         let Ok(slot) = Arc::clone(&slots).acquire_owned().await else { return };
         let accepted = tokio::select! {
@@ -30,11 +81,7 @@ pub async fn accept<F: Future<Output = ()> + Send + 'static>(
             Ok((stream, _)) => {
                 // An answer is one write, which need not wait for the next.
                 drop(stream.set_nodelay(true));
-                let answered = answer(stream);
-                tokio::spawn(async move {
-                    answered.await;
-                    drop(slot);
-                });
+                tokio::spawn(answer(Accepted { stream, _slot: slot }));
             }
             Err(e) => {
                 tracing::warn!("web: {e}");
@@ -46,7 +93,7 @@ pub async fn accept<F: Future<Output = ()> + Send + 'static>(
 
 /// Returns how many files this process may have open: as many as its user allows. Half of them are left to the rest of the
 /// node.
-fn files() -> usize {
+pub fn max_files() -> usize {
     let limit = getrlimit(Resource::Nofile);
     let most = Rlimit { current: limit.maximum, ..limit };
     let limit = if setrlimit(Resource::Nofile, most).is_ok() { most } else { limit };
