@@ -7,7 +7,7 @@
 % them. Such a goal may combine them with `,`, `;`, `->` and `\+`, and test and compare terms, but has to call one of them.
 % Everything else, such as module qualification and meta-calls, is permission_error(call, remote, PI). Without this
 % declaration every member of the space can call every predicate; `exported([])` leaves them only `true/0`.
-% The node's own clients are never restricted. `synod agent exports` lists the predicates on the agent's node, with the
+% The node's own clients may call all predicates. `synod agent exports` lists the predicates on the agent's node, with the
 % comments before their first clauses.
 
 %% :- exported(+PIs, +Options).
@@ -22,6 +22,11 @@
 % Several of them add up. A call that passes one of these limits ends with an error, except that `answers(N)` ends it
 % after N answers: `time(Seconds)` for each answer, `inferences(N)`, `memory(Bytes)` of the engine that solves it. So
 % `exported(stock/2, [to(agent(shop)), time(0.5), answers(100)])` serves the agent shop, and for half a second an answer.
+%
+% With the option `writes`, a goal may call the predicate only if it is sent as a transaction (`synod transact`), and one from
+% elsewhere may call nothing beside it. Its answer is told only after a commit, also if it has written nothing. Queries, live goals,
+% pengines and other agents get permission_error(call, outside_transaction, PI), and a combined goal
+% permission_error(call, combined_goals, PI), before anything runs. The program's own clauses call it as usual.
 
 exported_expansion(PIs, Options, Nothing) :-
     must_be(list, Options),
@@ -38,6 +43,7 @@ export_options([], [], []).
 export_options([Option|Options], To, Limits) :-
     (   var(Option) -> instantiation_error(exported/2)
     ;   Option = to(Who), is_caller(Who) -> To = [Who|To1], Limits = Limits1
+    ;   Option == writes -> To = To1, Limits = [writes|Limits1]
     ;   Option = time(Seconds) ->
         seconds_micros(Seconds, exported/2, Micros),
         Millis is max(1, Micros // 1000),

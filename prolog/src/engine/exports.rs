@@ -61,6 +61,8 @@ struct Rule {
     arity: usize,
     to: Vec<Term>,
     limits: CallLimits,
+    /// Whether it may be called only as a transaction.
+    writes: bool,
 }
 
 /// The limits of one call; 0 for none.
@@ -106,7 +108,8 @@ impl Exports {
                 _ => most.answers = n,
             }
         }
-        self.rules.push(Rule { name, arity: arity as usize, to: list(to), limits: most });
+        let writes = list(limits).contains(&Term::atom("writes"));
+        self.rules.push(Rule { name, arity: arity as usize, to: list(to), limits: most, writes });
     }
 
     /// Returns the exported predicates as a list of `Name/Arity`.
@@ -165,6 +168,27 @@ impl Exports {
             }
         }
         limits.ok_or_else(|| refused(test))
+    }
+
+    /// Whether any predicate is exported with `writes`.
+    pub(super) fn has_writers(&self) -> bool {
+        self.rules.iter().any(|rule| rule.writes)
+    }
+
+    /// Returns the first of these predicates that any declaration exports with `writes`.
+    pub(super) fn writer_among<'a>(
+        &self,
+        called: impl IntoIterator<Item = (&'a str, usize)>,
+    ) -> Option<Term> {
+        let writes = |called: &(&str, usize)| {
+            self.rules.iter().any(|rule| rule.writes && (&*rule.name, rule.arity) == *called)
+        };
+        called.into_iter().find(writes).map(|(name, arity)| indicator(name, arity))
+    }
+
+    /// The same for the predicates that a goal calls.
+    pub(super) fn writer_in(&self, goal: &Term) -> Option<Term> {
+        self.has_writers().then(|| self.writer_among(called_by(goal))).flatten()
     }
 
     /// Whether a goal calls an exported predicate.

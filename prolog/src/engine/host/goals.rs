@@ -35,6 +35,9 @@ pub(super) struct Goals {
     is_transaction: bool,
     /// Whether it is a transaction that combines goals, so that it may commit although one of them has failed.
     pub(super) combines: bool,
+    /// Whether the transaction is proposed even if it writes nothing. Otherwise a caller who has its writes refused, as by a
+    /// number outside of its session, would learn for free which calls write.
+    pub(super) must_commit: bool,
     /// How many answers of the chunk were sent or gathered.
     pub(super) sent: u32,
     /// How many answers the machine is to leave out, since they were sent without it.
@@ -142,6 +145,7 @@ impl Host {
             self.goals.is_call = matches!(kind, GoalKind::Call);
             self.goals.is_transaction = matches!(kind, GoalKind::Transact);
             self.goals.combines = false;
+            self.goals.must_commit = false;
             self.goals.gathers = matches!(kind, GoalKind::Call | GoalKind::Terms);
             self.facts.earlier_reads = matches!(kind, GoalKind::Live).then(Default::default);
             self.goals.sent = 0;
@@ -190,6 +194,9 @@ impl Host {
             Some(caller) => self.loading.access.permit(caller, &goal)?,
             None => (CallLimits::default(), false),
         };
+        if let Some(writer) = self.loading.access.writer_in(&goal) {
+            return Err(errors::permission("call", "outside_transaction", writer));
+        }
         self.limit_goal(limits);
         let shape = Shape::of(&goal);
         let values = shape.as_ref().map_or(Term::EMPTY, Shape::variables);
@@ -209,7 +216,9 @@ impl Host {
     /// Or `whole`: then the machine asks again, with `whole(Goal)`.
     pub(super) fn permit_goal(&mut self, asked: &Term) -> Result<Reply, Ball> {
         let unlimited = Reply::Term(Term::Integer(0));
-        let Some(caller) = &self.goals.caller else { return Ok(unlimited) };
+        let Some(caller) = &self.goals.caller else {
+            return self.permit_writers(asked).map(|()| unlimited);
+        };
         if self.loading.access.judges_whole_goal(caller) {
             return match asked {
                 Term::Compound(name, goal) if &**name == "whole" && goal.len() == 1 => {
@@ -222,8 +231,24 @@ impl Host {
         self.goals.combines = self.goals.is_transaction && called.len() > 1;
         let called = called.iter().map(|(name, arity)| (&**name, *arity as usize));
         let limits = self.loading.access.permit_predicates(caller, called)?;
+        self.permit_writers(asked)?;
         self.limit_goal(limits);
         Ok(Reply::Term(Term::integer(limits.inferences)))
+    }
+
+    /// Refuses a goal that calls these predicates, if one of them is exported with `writes` and the goal is not its transaction.
+    fn permit_writers(&mut self, called: &Term) -> Result<(), Ball> {
+        let called = indicators(called);
+        let called = called.iter().map(|(name, arity)| (&**name, *arity as usize));
+        let Some(writer) = self.loading.access.writer_among(called) else { return Ok(()) };
+        if !self.goals.is_transaction {
+            return Err(errors::permission("call", "outside_transaction", writer));
+        }
+        if self.goals.combines {
+            return Err(errors::permission("call", "combined_goals", writer));
+        }
+        self.goals.must_commit = true;
+        Ok(())
     }
 
     /// Limits the running goal, which is from elsewhere.
@@ -260,7 +285,8 @@ impl Host {
         let text = text.strip_prefix("?- ").unwrap_or(text);
         let converted = converted(text);
         let text = converted.as_deref().unwrap_or(text);
-        let is_outside = Term::atom(if self.goals.caller.is_some() { "true" } else { "false" });
+        let is_checked = self.goals.caller.is_some() || self.loading.access.has_writers();
+        let is_outside = Term::atom(if is_checked { "true" } else { "false" });
         self.goals.bytes = text.len() as u64;
         let is_read_here = self.reads_quotes_of(text);
         if let Some((goal, names)) = simple_goal::read(text).filter(|_| is_read_here) {
@@ -331,9 +357,16 @@ impl Host {
     /// Returns the limits of a goal that may be called and changes nothing, and whether it is an exported predicate, which the
     /// machine can call as it is. Who may not call it is told so by the machine.
     pub(super) fn permitted(&self, goal: &Term, kind: &GoalKind) -> Option<(CallLimits, bool)> {
-        if !matches!(kind, GoalKind::Query | GoalKind::Terms | GoalKind::Live) {
+        if !matches!(kind, GoalKind::Query | GoalKind::Terms | GoalKind::Live)
+            || self.loading.access.writer_in(goal).is_some()
+        {
             return None;
         }
+        self.permitted_in_transaction(goal)
+    }
+
+    /// The same for a goal that is run as a transaction.
+    pub(super) fn permitted_in_transaction(&self, goal: &Term) -> Option<(CallLimits, bool)> {
         let access = &self.loading.access;
         match &self.goals.caller {
             Some(caller) => access.permit(caller, goal).ok(),

@@ -5,7 +5,7 @@ use crate::engine::errors::Ball;
 use crate::engine::evaluator::Evaluator;
 use crate::engine::exports::CallLimits;
 use crate::engine::values::of_variables;
-use crate::frame::{FromEngine, GoalKind, GroupGoal, GroupResult, Run};
+use crate::frame::{FromEngine, GroupGoal, GroupResult, Run};
 use synod_core::term::Term;
 
 impl Host {
@@ -45,6 +45,7 @@ impl Host {
             if let Err(ball) = self.begin(false) {
                 return goals.iter().map(|_| threw(&ball)).collect();
             }
+            self.goals.must_commit = false;
             let results: Vec<_> =
                 goals.iter().map(|goal| self.transact_one(evaluator, goal)).collect();
             // The time until the outcome arrives is not the program's.
@@ -74,8 +75,9 @@ impl Host {
         let GroupGoal { text, caller } = goal;
         self.goals.caller.clone_from(caller);
         let Some(read) = self.read_plain(text) else { return GroupResult::Alone };
-        let permitted = self.permitted(&read.term, &GoalKind::Query);
-        let is_guarded = self.loading.access.keeps_whole_for(caller.as_ref());
+        let permitted = self.permitted_in_transaction(&read.term);
+        let writes = self.loading.access.writer_in(&read.term).is_some();
+        let is_guarded = writes || self.loading.access.keeps_whole_for(caller.as_ref());
         let is_plain =
             |(limits, is_exported)| limits == CallLimits::default() && (is_exported || !is_guarded);
         if !permitted.is_some_and(is_plain) {
@@ -108,6 +110,7 @@ impl Host {
         if !matches!(result, GroupResult::Answered { .. }) {
             self.run.roll_back_all(&mut self.facts, mark);
         }
+        self.goals.must_commit |= writes && matches!(result, GroupResult::Answered { .. });
         result
     }
 }

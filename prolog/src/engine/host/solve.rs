@@ -20,6 +20,7 @@ impl Host {
             self.pull(at_least);
         }
         self.run.clear();
+        self.goals.must_commit = false;
         let mut left = MAX_BYTES;
         let results = match self.evaluator.take() {
             Some(mut evaluator) => {

@@ -37,7 +37,7 @@ impl Host {
 
     /// Commits the transaction. Replies false if its goal has to run again.
     pub(super) fn commit(&mut self, run: Run) -> Result<Reply, Ball> {
-        if self.facts.is_read_only() {
+        if self.facts.is_read_only() && !self.goals.must_commit {
             let effects = std::mem::take(&mut self.run.effects);
             if !effects.is_empty() {
                 self.goals.note_action(&self.link);
@@ -64,6 +64,10 @@ impl Host {
                 Err(conflict(keys))
             }
             Proposed::Unknown(ball) | Proposed::Refused(ball) => {
+                if self.goals.must_commit {
+                    // It would give the answer away.
+                    self.output.drain();
+                }
                 self.end_transaction();
                 Err(ball)
             }
