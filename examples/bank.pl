@@ -67,11 +67,13 @@ total(Sum) :-
     findall(Balance, account(_, Balance), Balances),
     sum_list(Balances, Sum).
 
-% Adds to a balance, which never gets negative.
+% Adds to a balance, which never gets negative. It tests before it writes: outside of a transaction,
+% failing would not take a write back.
 change(Name, By) :-
-    retract(account(Name, Balance0)),
+    account(Name, Balance0),
     Balance is Balance0 + By,
     Balance >= 0,
+    retract(account(Name, Balance0)),
     assertz(account(Name, Balance)).
 
 name(Name) :-

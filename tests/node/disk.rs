@@ -84,6 +84,13 @@ fn is_refused(node: &Node, why: &str) {
     let (status, answer) = node.ask("POST", "/v1/broadcast", &json!({"term": "p(never)"})).unwrap();
     assert_eq!(answer["code"], "full", "{status} {answer}");
     assert!(answer["message"].as_str().unwrap().contains(why), "{answer}");
+    // The first is run in a group, and the second alone.
+    for goal in
+        [json!({"goal": "assertz(p(never))"}), json!({"goal": "assertz(p(never))", "step": "a"})]
+    {
+        let (status, answer) = node.ask("POST", "/v1/transact", &goal).unwrap();
+        assert!(status == 507 && answer["code"] == "full", "{answer}");
+    }
 }
 
 #[test]

@@ -2,9 +2,12 @@
 
 mod broken;
 mod ending;
+mod marks;
 mod names;
 mod socket;
+mod socket_limits;
 mod steps;
+mod writes;
 
 use crate::support::{installed, skip};
 use crate::world::{Node, TIMEOUT, World, wait_for};

@@ -42,3 +42,12 @@ pub(crate) fn not_newest(space: &Space) -> Term {
     let why = "no quorum of the space's voters can be reached: `synod space members` shows who is missing";
     Term::structure("error", [formal, Term::structure("synod", [Term::string(why)])])
 }
+
+/// Whether an encoded ball is `error(resource_error(Resource), synod(_))`.
+pub(crate) fn is_of_space(ball: &[u8], resource: &str) -> bool {
+    let Ok(Term::Compound(name, args)) = &Term::decode(ball) else { return false };
+    let [formal, context] = &args[..] else { return false };
+    &**name == "error"
+        && *formal == Term::structure("resource_error", [Term::atom(resource)])
+        && context.predicate() == Some(("synod", 1))
+}

@@ -24,7 +24,12 @@ pub(crate) fn problems(found: Vec<frame::Problem>) -> Vec<Problem> {
 pub(crate) fn answer_of(answer: frame::Answer) -> synod_api::Answer {
     let value = |binding: &frame::Binding| json::of_encoded(binding.term.as_deref(), &binding.text);
     let bindings = answer.bindings.iter().map(|b| (b.name.clone(), value(b))).collect();
-    synod_api::Answer { text: answer.text, bindings, residuals: answer.residuals }
+    synod_api::Answer {
+        text: answer.text,
+        bindings,
+        residuals: answer.residuals,
+        ..Default::default()
+    }
 }
 
 /// Returns the error for writes to past facts.

@@ -30,6 +30,8 @@ pub(super) struct Goal {
     pub(super) for_rebuild: Option<CallingRebuild>,
     /// Receives whether the agent had events up to `at_least` left to handle.
     pub(super) agent_behind: Option<Arc<AtomicBool>>,
+    /// Receives whether it has committed something.
+    pub(super) has_written: Arc<AtomicBool>,
     /// Limits what the goal can call and send to.
     pub(super) rights: Rights,
     pub(super) step: Option<Arc<Step>>,
@@ -62,6 +64,7 @@ impl Goal {
             is_read_only: false,
             for_rebuild: None,
             agent_behind: None,
+            has_written: Arc::default(),
             rights: Rights::Own,
             step: None,
             reads: None,

@@ -8,7 +8,7 @@ use super::{Agents, MAX_QUEUED_EVENTS, SolveKind};
 use crate::frames::answer_of;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use synod_api::{ErrorBody, GoalEvent, GoalRequest, Scope, Visitor, error};
+use synod_api::{Answer, ErrorBody, GoalEvent, GoalRequest, Scope, Visitor, error};
 use synod_net::Rights;
 use synod_prolog::frame::{Caller, GoalKind, GoalText};
 use synod_space::{LocalRead, Space};
@@ -61,7 +61,11 @@ impl Agents {
         let goal = Goal { agent_behind: Some(Arc::clone(&is_behind)), ..goal };
         let remote = RemoteGoal { agent, space: request_space, goal };
         let events = remote::solve(&self.context, net, locations, remote, Arc::clone(&resume));
-        Ok(forward(events, None, Some((step, resume)), is_behind))
+        Ok(forward(
+            events,
+            Some((step, resume)),
+            Circumstances { read: None, is_behind, has_written: Arc::default() },
+        ))
     }
 
     async fn solve_locally(
@@ -77,8 +81,9 @@ impl Agents {
         };
         let is_behind = Arc::default();
         let goal = Goal { step, agent_behind: Some(Arc::clone(&is_behind)), ..goal };
+        let has_written = Arc::clone(&goal.has_written);
         let events = agent.solve(&self.context, goal)?;
-        Ok(forward(events, read, None, is_behind))
+        Ok(forward(events, None, Circumstances { read, is_behind, has_written }))
     }
 
     pub(super) fn prepare(
@@ -101,13 +106,15 @@ impl Agents {
             as_of: request.as_of.filter(|_| kind == SolveKind::Query),
             once: request.once,
             depth: 0,
-            is_read_only: request.visitor.as_ref().is_some_and(|visitor| !visitor.may_write),
+            is_read_only: request.read_only
+                || request.visitor.as_ref().is_some_and(|visitor| !visitor.may_write),
             rights: Rights::Own.within(scope_of(request.visitor.as_ref()).cloned()),
             caller: request.visitor.map(|visitor| caller_of(visitor.name)),
             step: None,
             reads: None,
             for_rebuild: None,
             agent_behind: None,
+            has_written: Arc::default(),
         };
         Ok((step.map(Arc::new), goal))
     }
@@ -182,6 +189,11 @@ pub(super) fn check_elsewhere(request: &GoalRequest) -> Result<(), ErrorBody> {
                 format!("{agent} does not run on this node, where this client may only read");
             Err(error("forbidden", text))
         }
+        (_, Some(agent)) if request.read_only => {
+            let text =
+                format!("{agent} does not run on this node: ask a read-only goal where it does");
+            Err(error("not_found", text))
+        }
         _ => Ok(()),
     }
 }
@@ -205,12 +217,18 @@ fn is_in(agent: &AgentHandle, space: Option<&str>) -> bool {
 /// else as soon as the answer is forwarded.
 type Resume = (Option<Arc<Step>>, Arc<Notify>);
 
+/// What a client has to know about a goal, beside its answers.
+struct Circumstances {
+    read: Option<LocalRead>,
+    is_behind: Arc<AtomicBool>,
+    has_written: Arc<AtomicBool>,
+}
+
 /// Forwards the events of a goal to a client.
 fn forward(
     mut events: mpsc::Receiver<SideEvent>,
-    read: Option<LocalRead>,
     remote: Option<Resume>,
-    is_behind: Arc<AtomicBool>,
+    circumstances: Circumstances,
 ) -> mpsc::Receiver<GoalEvent> {
     let (sender, receiver) = mpsc::channel(MAX_QUEUED_EVENTS);
     tokio::spawn(async move {
@@ -233,7 +251,7 @@ fn forward(
                 resume.notify_one();
                 continue;
             }
-            for event in goal_events(event, read.as_ref(), is_behind.load(Ordering::Relaxed)) {
+            for event in goal_events(event, &circumstances) {
                 if sender.send(event).await.is_err() {
                     return;
                 }
@@ -243,21 +261,33 @@ fn forward(
     receiver
 }
 
-fn goal_events(event: SideEvent, read: Option<&LocalRead>, agent_behind: bool) -> Vec<GoalEvent> {
+fn goal_events(event: SideEvent, of: &Circumstances) -> Vec<GoalEvent> {
+    let agent_behind = of.is_behind.load(Ordering::Relaxed);
+    let has_written = of.has_written.load(Ordering::Relaxed);
+    let stale_here = of.read.as_ref().and_then(LocalRead::stale_ms);
+    let told = |answer, stale_ms| {
+        GoalEvent::Answer(Answer { stale_ms, agent_behind, ..answer_of(answer) })
+    };
     let mut events = Vec::new();
     let last = match event {
         SideEvent::Answers(answers) => {
-            events.extend(answers.into_iter().map(|answer| GoalEvent::Answer(answer_of(answer))));
-            return events;
+            return answers.into_iter().map(|answer| told(answer, stale_here)).collect();
         }
         SideEvent::Output(bytes) => {
             GoalEvent::Output { text: String::from_utf8_lossy(&bytes).into_owned() }
         }
         SideEvent::More => GoalEvent::More,
         SideEvent::End { answers, succeeded, more, index, stale_ms } => {
-            events.extend(answers.into_iter().map(|answer| GoalEvent::Answer(answer_of(answer))));
-            let stale_ms = read.and_then(LocalRead::stale_ms).or(stale_ms);
-            GoalEvent::End { succeeded, more, index, stale_ms, agent_behind }
+            let stale_ms = stale_here.or(stale_ms);
+            events.extend(answers.into_iter().map(|answer| told(answer, stale_ms)));
+            let has_written = has_written && !succeeded;
+            GoalEvent::End { succeeded, more, index, stale_ms, agent_behind, has_written }
+        }
+        SideEvent::Threw { text, .. } if has_written => {
+            let text = format!(
+                "{text}; what the goal had written is kept, since a query is no transaction"
+            );
+            GoalEvent::Error(error("threw", text))
         }
         SideEvent::Threw { text, .. } => GoalEvent::Error(error("threw", text)),
         SideEvent::Failed(body) => GoalEvent::Error(body),

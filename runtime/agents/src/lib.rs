@@ -73,6 +73,7 @@ use context::{AgentHandle, Context};
 use definition::{Definition, definition_of};
 pub use draft::{Committed, commit_draft};
 pub use info::resident;
+pub use live::is_cut_off;
 use log::AgentLog;
 pub use missed::FILE as MISSED_FILE;
 use program::{LoadError, describe};

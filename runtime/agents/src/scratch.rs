@@ -213,7 +213,14 @@ impl PastEngine {
         let event = match end {
             End::More if self.answered >= most => {
                 self.engine.send(&ToEngine::Stop { id: ID })?;
-                GoalEvent::End { succeeded, more: true, index, stale_ms: None, agent_behind: false }
+                GoalEvent::End {
+                    succeeded,
+                    more: true,
+                    index,
+                    stale_ms: None,
+                    agent_behind: false,
+                    has_written: false,
+                }
             }
             End::More => return self.engine.send(&ToEngine::More { id: ID, chunk: 1 }),
             End::Running => return Ok(()),
@@ -223,6 +230,7 @@ impl PastEngine {
                 index,
                 stale_ms: None,
                 agent_behind: false,
+                has_written: false,
             },
             End::Syntax { problems: found } => {
                 let problems = problems(found);

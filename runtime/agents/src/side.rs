@@ -6,6 +6,7 @@ mod goal_run;
 mod group;
 mod outcome;
 pub(super) mod turn;
+mod unavailable;
 
 use super::context::{AgentHandle, Context};
 use super::engine::EngineError;
@@ -56,6 +57,7 @@ impl AgentHandle {
                 Err(busy(MAX_GOALS))
             };
             if let Err(why) = solved {
+                let why = unavailable::failed(&context, &agent.space, &goal, why);
                 drop(events.send(SideEvent::Failed(why)).await);
             }
             goals.fetch_sub(1, Ordering::Relaxed);

@@ -6,9 +6,11 @@ pub mod clock;
 mod doctor;
 mod error;
 mod facts;
+mod goal;
 pub mod hex;
 pub mod json;
 mod log;
+pub mod mark;
 pub mod moment;
 mod monitor;
 pub mod near;
@@ -29,6 +31,7 @@ pub use binding::Binding;
 pub use doctor::{DATA_LOSS, Finding};
 pub use error::{CODES, ErrorBody, Problem, error};
 pub use facts::{FactInfo, Facts, FactsRequest, ForgetRequest, Forgotten, Unsealed};
+pub use goal::{Answer, GoalEvent, GoalRequest, LiveEvent, LiveRequest};
 pub use log::{FactDiff, HandledEvent, Handler, Imported, LogEffect, LogEntry, LogPlace};
 pub use monitor::MonitorInfo;
 pub use peers::{
@@ -38,7 +41,6 @@ pub use peers::{
 };
 pub use rebuild::{FactsDifference, REBUILD_SUFFIX, RebuildInfo, RebuildOf, RebuildRequest};
 use serde::{Deserialize, Serialize};
-use serde_json::Value;
 pub use session::{AbortRequest, Once, Proof, SessionOpened, SessionRequest};
 pub use socket::{PathTooLong, SOCKET_NAME, socket_path};
 pub use solved::Solved;
@@ -48,6 +50,7 @@ pub use space::{
     VotersRequest, recovery_words,
 };
 use std::collections::BTreeMap;
+use synod_core::term::text::{self, Dialect};
 pub use visitor::{Scope, Visitor};
 
 /// The maximum number of concurrent proposals in a stream of `POST /v1/propose`.
@@ -70,6 +73,20 @@ pub struct BroadcastRequest {
     pub bindings: BTreeMap<String, Binding>,
 }
 
+impl BroadcastRequest {
+    /// Returns a warning if the event has a variable without a value, which a handler would match with anything. One that
+    /// begins with `_` is taken to be meant.
+    pub fn warning(&self) -> Option<String> {
+        let read = text::read_named(&self.term, Dialect::Scryer).ok()?;
+        let mut names = read.variables.iter().map(|(name, _)| name);
+        let name =
+            names.find(|name| !name.starts_with('_') && !self.bindings.contains_key(*name))?;
+        Some(format!(
+            "{name} is a variable: a name or a text is \"{name}\"; the event was sent as it is"
+        ))
+    }
+}
+
 /// The outcome of a proposal.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(tag = "outcome", rename_all = "snake_case")]
@@ -89,128 +106,6 @@ pub enum Outcome {
         /// The proposal's id, `SESSION-SEQ`.
         id: String,
     },
-}
-
-/// A goal to solve.
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
-pub struct GoalRequest {
-    /// The goal as Prolog text.
-    pub goal: String,
-    /// The agent whose program is used. The default is the only one that runs.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub agent: Option<String>,
-    /// The space of the agent.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub space: Option<String>,
-    /// The maximum number of answers.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub limit: Option<u64>,
-    /// The index that the knowledge base must have reached first. The agent must also have handled the events up to it,
-    /// or [`GoalEvent::End`] says that it is behind.
-    #[serde(default)]
-    pub min_index: u64,
-    /// For `query`: the index of the state to read, without writing.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub as_of: Option<u64>,
-    /// For `transact`: makes the transaction happen once.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub once: Option<Once>,
-    /// A name for the goal, of at most 64 bytes. The goal then pauses after each answer, until `POST
-    /// /v1/goals/NAME/more` continues it.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub step: Option<String>,
-    /// Text or numbers to put in the place of variables of the goal, by their names.
-    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
-    pub bindings: BTreeMap<String, Binding>,
-    /// Who asks, if it is not the node's own user.
-    #[serde(skip)]
-    pub visitor: Option<Visitor>,
-}
-
-/// An event in the stream of a goal's results.
-#[derive(Clone, Debug, Serialize, Deserialize)]
-#[serde(tag = "event", rename_all = "snake_case")]
-pub enum GoalEvent {
-    /// An answer.
-    Answer(Answer),
-    /// The goal has printed text.
-    Output {
-        /// The text; bytes that are not UTF-8 are replaced.
-        text: String,
-    },
-    /// The goal has paused: see [`GoalRequest::step`].
-    More,
-    /// There are no more answers. The last event, unless there is an error.
-    End {
-        /// Whether there was an answer.
-        succeeded: bool,
-        /// Whether there may be more answers than `limit`.
-        more: bool,
-        /// The index of the state that was read; for `transact`, the index of the commit.
-        index: u64,
-        /// The time in milliseconds since this node last knew a leader of the space, if it knows none. Others may have
-        /// written what it has not seen.
-        #[serde(default, skip_serializing_if = "Option::is_none")]
-        stale_ms: Option<u64>,
-        /// Whether the goal was solved before the agent had handled the events up to `min_index`.
-        #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-        agent_behind: bool,
-    },
-    /// The goal has a syntax error or threw, or its engine ended. The last event.
-    Error(ErrorBody),
-}
-
-/// A goal whose answers are to be kept up to date.
-#[derive(Clone, Debug, Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
-pub struct LiveRequest {
-    /// The goal as Prolog text. It may write nothing.
-    pub goal: String,
-    /// The agent whose program is used. The default is the only one that runs.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub agent: Option<String>,
-    /// The space of the agent.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub space: Option<String>,
-    /// Text or numbers to put in the place of variables of the goal, by their names.
-    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
-    pub bindings: BTreeMap<String, Binding>,
-    /// Who asks, if it is not the node's own user.
-    #[serde(skip)]
-    pub visitor: Option<Visitor>,
-}
-
-/// An event in the stream of a live goal.
-#[derive(Clone, Debug, Serialize, Deserialize)]
-#[serde(tag = "event", rename_all = "snake_case")]
-pub enum LiveEvent {
-    /// How the answers have changed. The first event has all of them.
-    Change {
-        /// The index of the state that was read.
-        index: u64,
-        /// The answers that have come.
-        added: Vec<Answer>,
-        /// The answers that have gone.
-        removed: Vec<Answer>,
-        /// In the first event: the agent, if the node has chosen it.
-        #[serde(default, skip_serializing_if = "Option::is_none")]
-        agent: Option<String>,
-    },
-    /// The goal cannot be solved now. It is tried again, and its answers count until then.
-    Error(ErrorBody),
-}
-
-/// One answer.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub struct Answer {
-    /// The answer as Scryer's toplevel prints it, without the full stop.
-    pub text: String,
-    /// The values of the variables as JSON, in the form that `json` describes.
-    pub bindings: serde_json::Map<String, Value>,
-    /// Constraints on unbound variables, as text.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub residuals: Vec<String>,
 }
 
 /// A predicate that is visible to a program.
@@ -497,6 +392,9 @@ pub struct Answers {
     /// As in [`GoalEvent::End`].
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub agent_behind: bool,
+    /// As in [`GoalEvent::End`].
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub has_written: bool,
 }
 
 /// A module to publish in a space.

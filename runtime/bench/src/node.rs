@@ -267,6 +267,7 @@ impl BenchNode {
             limit: Some(1),
             min_index: 0,
             as_of: None,
+            read_only: false,
             once: None,
             step: None,
             bindings: std::collections::BTreeMap::new(),

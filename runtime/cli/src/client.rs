@@ -23,6 +23,7 @@ use std::path::{Path, PathBuf};
 use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
+use synod_api::mark::MARKED_EVENTS;
 use synod_api::socket_path;
 use synod_store::process::{is_ending, is_stopped};
 use tokio::net::UnixStream;
@@ -285,8 +286,8 @@ impl Connection {
         path: &str,
         body: Bytes,
     ) -> Result<Events<T>, CallError> {
-        let reply = self.send(method, path, "text/event-stream", body).await?;
-        Ok(Events::new(reply.into_body()))
+        let reply = self.send(method, path, MARKED_EVENTS, body).await?;
+        Ok(Events::new(reply, self.head.authorization.is_some()))
     }
 
     async fn send(

@@ -2,45 +2,91 @@
 
 use crate::CallError;
 use crate::call_error::bad_json;
+use crate::stderr::say;
 use bytes::{Buf, BytesMut};
 use http_body_util::BodyExt;
+use hyper::Response;
 use hyper::body::Incoming;
+use hyper::header::CONTENT_TYPE;
 use serde::de::DeserializeOwned;
 use std::marker::PhantomData;
+use synod_api::mark::{HEARTBEAT, Mark, has_marks};
+use tokio::time::timeout;
+
+/// Heartbeats that may be missed in a row. They are counted, since time also passes while this process is stopped.
+const MAX_MISSED: u32 = 6;
 
 /// The events of a reply.
 #[derive(Debug)]
 pub struct Events<T> {
     body: Incoming,
     buffer: EventBuffer,
+    /// Whether the mark of the end is still to come. Nodes up to 0.2.0 promise none.
+    awaits_end: bool,
+    /// Whether the connection can be lost without a sign.
+    is_remote: bool,
     of: PhantomData<T>,
 }
 
 impl<T: DeserializeOwned> Events<T> {
-    pub(crate) fn new(body: Incoming) -> Self {
-        Self { body, buffer: EventBuffer::default(), of: PhantomData }
+    pub(crate) fn new(reply: Response<Incoming>, is_remote: bool) -> Self {
+        let awaits_end =
+            reply.headers().get(CONTENT_TYPE).is_some_and(|it| has_marks(it.as_bytes()));
+        let (body, buffer) = (reply.into_body(), EventBuffer::default());
+        Self { body, buffer, awaits_end, is_remote, of: PhantomData }
     }
 
-    /// Returns the next event, or `None` at the end of the stream.
+    /// Returns the next event, or `None` at the end of a stream that is whole. Warns while the node is cut off.
     pub async fn next(&mut self) -> Result<Option<T>, CallError> {
         loop {
-            if let Some(data) = self.buffer.take() {
-                return serde_json::from_slice(&data).map(Some).map_err(bad_json);
-            }
-            match self.body.frame().await {
-                None if self.buffer.bytes.is_empty() => return Ok(None),
-                None => return Err(CallError::NoReply("the node broke off".to_owned())),
-                Some(Err(error)) => {
-                    return Err(CallError::NoReply(format!("the node broke off ({error})")));
+            match self.buffer.take() {
+                Some(Streamed::Data(data)) => {
+                    return serde_json::from_slice(&data).map(Some).map_err(bad_json);
                 }
-                Some(Ok(frame)) => {
-                    if let Ok(chunk) = frame.into_data() {
-                        self.buffer.add(&chunk);
-                    }
+                Some(Streamed::Mark(Mark::Alive)) => {}
+                Some(Streamed::Mark(Mark::CutOff(why))) => say(format_args!("synod: {why}")),
+                Some(Streamed::Mark(Mark::Connected)) => {
+                    say(format_args!("synod: the node follows a leader again"))
                 }
+                Some(Streamed::Mark(Mark::End)) => self.awaits_end = false,
+                Some(Streamed::Mark(Mark::Broken(why))) => return Err(broke_off(why)),
+                None if self.receive().await? => {}
+                None if self.awaits_end || !self.buffer.bytes.is_empty() => {
+                    return Err(broke_off("its answer lacks the end"));
+                }
+                None => return Ok(None),
             }
         }
     }
+
+    /// Waits for more bytes. Returns false at the end of the body.
+    async fn receive(&mut self) -> Result<bool, CallError> {
+        let mut missed = 0;
+        while missed < MAX_MISSED {
+            match timeout(HEARTBEAT, self.body.frame()).await {
+                Ok(Some(frame)) => {
+                    self.buffer.add(&frame.map_err(broke_off)?.into_data().unwrap_or_default());
+                    return Ok(true);
+                }
+                Ok(None) => return Ok(false),
+                Err(_) => missed += u32::from(self.awaits_end && self.is_remote),
+            }
+        }
+        Err(broke_off(format!("no heartbeat for {} s", (HEARTBEAT * MAX_MISSED).as_secs())))
+    }
+}
+
+fn broke_off(why: impl std::fmt::Display) -> CallError {
+    CallError::NoReply(format!("the node broke off ({why})"))
+}
+
+/// A part of a stream.
+#[derive(Debug, PartialEq)]
+pub enum Streamed {
+    /// The JSON of an event.
+    Data(BytesMut),
+    /// What the stream says about itself.
+    Mark(Mark),
 }
 
 /// Bytes of a stream that have arrived, until their events are taken.
@@ -57,8 +103,8 @@ impl EventBuffer {
         self.bytes.extend_from_slice(chunk);
     }
 
-    /// Takes the data of the next event: of one `data:` line, which an empty line follows.
-    pub fn take(&mut self) -> Option<BytesMut> {
+    /// Takes the next part: one line, which an empty line follows.
+    pub fn take(&mut self) -> Option<Streamed> {
         const FIELD: &[u8] = b"data: ";
         let from = self.scanned.saturating_sub(1);
         let end = self.bytes[from..].windows(2).position(|two| two == b"\n\n");
@@ -71,8 +117,11 @@ impl EventBuffer {
         self.bytes.advance(2);
         if event.starts_with(FIELD) {
             event.advance(FIELD.len());
+            return Some(Streamed::Data(event));
         }
-        Some(event)
+        let comment = event.strip_prefix(b":").and_then(|text| std::str::from_utf8(text).ok());
+        // Whatever else it is, it is a sign of life.
+        Some(Streamed::Mark(comment.and_then(Mark::parse).unwrap_or(Mark::Alive)))
     }
 }
 
@@ -82,14 +131,21 @@ mod tests {
 
     #[test]
     fn events_end_where_they_do_however_they_are_cut() {
-        let stream = b"data: {\"a\":\"b\"}\n\ndata: 2\n\n\n\n";
+        let stream = b"data: {\"a\":\"b\"}\n\ndata: 2\n\n: news\n\n: end\n\n";
+        let data = |text: &str| Streamed::Data(text.into());
+        let parts = [
+            data("{\"a\":\"b\"}"),
+            data("2"),
+            Streamed::Mark(Mark::Alive),
+            Streamed::Mark(Mark::End),
+        ];
         for cut in 1..=stream.len() {
             let (mut buffer, mut events) = (EventBuffer::default(), Vec::new());
             for chunk in stream.chunks(cut) {
                 buffer.add(chunk);
                 events.extend(std::iter::from_fn(|| buffer.take()));
             }
-            assert_eq!(events, [&b"{\"a\":\"b\"}"[..], b"2", b""], "{cut}");
+            assert_eq!(events, parts, "{cut}");
         }
     }
 }

@@ -23,7 +23,7 @@ mod verb;
 
 pub use call_error::CallError;
 pub use client::{Client, encode};
-pub use events::{EventBuffer, Events};
+pub use events::{EventBuffer, Events, Streamed};
 pub use failure::{Failure, format_problem};
 pub use global::{Global, Verdict};
 pub use out::Out;

@@ -1,13 +1,15 @@
 //! Routes that read facts.
 
 use super::handler::stopping;
-use super::streaming::events_response;
+use super::limits::mark_listening;
+use super::marks::following;
+use super::streaming::{ending_with, sse, until_stopped};
 use crate::node::Node;
 use axum::extract::State;
 use axum::response::{IntoResponse, Response};
 use axum::routing::post;
 use axum::{Json, Router};
-use synod_api::FactsRequest;
+use synod_api::{FactsRequest, error};
 use synod_capability::{ApiError, JsonInSpace, read_text};
 
 pub(super) fn router() -> Router<Node> {
@@ -20,7 +22,13 @@ async fn facts(
 ) -> Result<Response, ApiError> {
     let pattern = read_text(&request.pattern)?;
     Ok(match request.all {
-        true => events_response(node.all_facts(request, pattern).await?, stopping(&node)),
+        true => {
+            let parts = until_stopped(stopping(&node), node.all_facts(request, pattern).await?);
+            let slow = error("slow", "the client read nothing while others waited: ask again");
+            let parts =
+                ending_with(parts, |part| !part.as_ref().is_ok_and(|it| it.more), Err(slow));
+            following(None, mark_listening(sse(parts)))
+        }
         false => Json(node.facts(request, pattern).await?).into_response(),
     })
 }

@@ -2,6 +2,7 @@
 
 use super::bindings::bound;
 use super::handler::stopping;
+use super::marks::following;
 use super::streaming::events_response;
 use crate::node::Node;
 use axum::extract::State;
@@ -23,5 +24,5 @@ async fn live(
     let goal = bound(&request.goal, &request.bindings)?;
     let visitor = visitor.map(|Extension(visitor)| visitor);
     let changes = node.live(LiveRequest { goal, visitor, ..request }).await?;
-    Ok(events_response(changes, stopping(&node)))
+    Ok(following(None, events_response(changes, stopping(&node))))
 }

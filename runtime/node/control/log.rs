@@ -4,6 +4,7 @@
 use super::cbor::accepts;
 use super::handler::{InQuery, InSpace, stopping};
 use super::limits::mark_listening;
+use super::marks::following;
 use super::streaming::{results_response, until_stopped};
 use crate::node::Node;
 use axum::Json;
@@ -69,21 +70,26 @@ pub(super) async fn log(
     let Query(query) = query?;
     let (span, filter) = (query.span()?, query.filter()?);
     let (space, follow) = (query.space.as_deref(), query.follow);
+    let followed = node.followed_log(space)?;
+    let noted = |response| match follow {
+        true => following(Some(followed), mark_listening(response)),
+        false => response,
+    };
     if !accepts(&headers, MEDIA_TYPE) {
         let entries = node.log_entries(space, span, filter, follow).await?;
         let size = |entry: &LogEntry| entry.line().len();
         let response = results_response(&headers, entries, size, stopping(&node)).await?;
-        return Ok(if follow { mark_listening(response) } else { response });
+        return Ok(noted(response));
     }
     if filter != Filter::default() {
         let why = "an export has all commands of a span: leave out agent, functor and fact";
         return Err(ApiError::new("bad_request", why));
     }
     let chunks = node.export(space, span, follow).await?;
-    // After an error the chunked body has no end, so the client sees that it is incomplete.
+    // After an error the export lacks its last item, so the client sees that it is incomplete.
     let body = until_stopped(stopping(&node), chunks).map(Result::flatten);
     let response = ([(CONTENT_TYPE, MEDIA_TYPE)], Body::from_stream(body)).into_response();
-    Ok(if follow { mark_listening(response) } else { response })
+    Ok(noted(response))
 }
 
 /// The query that selects a place in the log by index or time.

@@ -16,6 +16,7 @@ pub mod limits;
 mod lingering;
 mod live;
 mod log;
+mod marks;
 mod metrics;
 mod peers;
 pub mod propose;

@@ -4,6 +4,7 @@ use super::bindings::{bound, read_term, with_bindings};
 use super::handler::{InPath, InQuery, InSpace, Reply, by, stopping};
 use super::limits::{MAX_TAIL, Slots, admit, mark_listening};
 use super::lingering::linger;
+use super::marks::{self, following};
 use super::streaming::{events_response, goal_response, lines_response};
 use super::{cbor, facts, live, log, metrics, peers, propose, rebuild, spaces};
 use crate::node::{Node, SolveKind};
@@ -13,7 +14,7 @@ use axum::middleware::{Next, from_fn, from_fn_with_state};
 use axum::response::Response;
 use axum::routing::{get, post};
 use axum::{Extension, Json, Router};
-use serde::Deserialize;
+use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use std::sync::Arc;
 use synod_api::{
@@ -24,6 +25,7 @@ use synod_api::{
 };
 use synod_capability::{ApiError, JsonBody, JsonInSpace};
 use synod_core::kb::Indicator;
+use synod_core::term::shape::is_ground;
 use synod_core::term::text::{self, Dialect};
 
 /// Returns all routes, for as many clients as there are slots.
@@ -68,7 +70,8 @@ pub(super) fn router(node: Node, slots: Slots) -> Router {
         .parts()
         .iter()
         .fold(bounded, |routes, part| routes.merge(Arc::clone(part).routes(node.host())));
-    let bounded = with_parts.layer(from_fn_with_state(slots, admit));
+    let marked = with_parts.layer(from_fn_with_state(node.clone(), marks::add));
+    let bounded = marked.layer(from_fn_with_state(slots, admit));
     Router::new()
         .route("/v1/status", get(status))
         .route("/metrics", get(prometheus))
@@ -134,14 +137,25 @@ fn require_proof(is_visitor: bool, once: Option<Once>) -> Result<(), ApiError> {
     Ok(())
 }
 
+/// The answer to an event.
+#[derive(Serialize)]
+struct Broadcast {
+    #[serde(flatten)]
+    outcome: Outcome,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    warning: Option<String>,
+}
+
 async fn broadcast(
     State(node): State<Node>,
     visitor: Option<Extension<Visitor>>,
     JsonInSpace(request): JsonInSpace<BroadcastRequest>,
-) -> Reply<Outcome> {
+) -> Reply<Broadcast> {
     require_proof(visitor.is_some(), request.once)?;
     let term = read_term(&bound(&request.term, &request.bindings)?)?;
-    Ok(Json(node.broadcast(request.space.as_deref(), term, request.once).await?))
+    let warning = if is_ground(&term) { None } else { request.warning() };
+    let outcome = node.broadcast(request.space.as_deref(), term, request.once).await?;
+    Ok(Json(Broadcast { outcome, warning }))
 }
 
 async fn query(
@@ -185,8 +199,9 @@ async fn changes(
 ) -> Result<Response, ApiError> {
     let Query(ChangesQuery { space, predicate, after }) = watched?;
     let predicate = predicate.map(|text| indicator(&text)).transpose()?;
+    let followed = node.followed_log(space.as_deref())?;
     let changes = node.changes(space.as_deref(), predicate, after)?;
-    Ok(events_response(changes, stopping(&node)))
+    Ok(following(Some(followed), events_response(changes, stopping(&node))))
 }
 
 /// Parses `Name/Arity`. The name is a Prolog atom, quoted if necessary, and may contain slashes.
@@ -324,8 +339,9 @@ async fn logs(
     let (Path(name), Query(LogsQuery { tail, follow })) = (name?, lines?);
     // An answer that ends may be held in memory.
     let lines = node.logs(&name, if follow { tail } else { tail.min(MAX_TAIL) }, follow).await?;
+    let followed = node.followed_agent(&name)?;
     let response = lines_response(&headers, lines).await?;
-    Ok(if follow { mark_listening(response) } else { response })
+    Ok(if follow { following(Some(followed), mark_listening(response)) } else { response })
 }
 
 async fn place(

@@ -30,7 +30,10 @@ pub(super) async fn goal_response(
     if wants_one_object(headers) {
         collect_goal(first, once, events).await.map(|answers| Json(answers).into_response())
     } else {
-        Ok(stream_all(Some(first), events))
+        let events = stream::iter([first]).chain(stream::poll_fn(move |cx| events.poll_recv(cx)));
+        let is_last =
+            |event: &GoalEvent| matches!(event, GoalEvent::End { .. } | GoalEvent::Error(_));
+        Ok(sse(ending_with(events, is_last, GoalEvent::Error(incomplete(once).0)).map(Ok)))
     }
 }
 
@@ -40,7 +43,7 @@ pub(super) async fn lines_response(
     mut lines: Receiver<LogLine>,
 ) -> Result<Response, ApiError> {
     if !wants_one_object(headers) {
-        return Ok(stream_all(None, lines));
+        return Ok(sse(stream::poll_fn(move |cx| lines.poll_recv(cx)).map(Ok)));
     }
     let (mut collected, mut bytes) = (Vec::new(), 0);
     while let Some(line) = lines.recv().await {
@@ -61,12 +64,7 @@ pub(super) async fn results_response<T: Serialize + Send + 'static>(
     stopping: impl Future<Output = ()> + Send + 'static,
 ) -> Result<Response, ApiError> {
     if !wants_one_object(headers) {
-        let events = until_stopped(stopping, results).map(|result| match result.flatten() {
-            Ok(value) => Event::default().json_data(&value).map_err(axum::Error::new),
-            // The client sees an incomplete stream.
-            Err(error) => Err(axum::Error::new(error)),
-        });
-        return Ok(Sse::new(events).into_response());
+        return Ok(sse(until_stopped(stopping, results).map(Result::flatten)));
     }
     let (mut collected, mut bytes) = (Vec::new(), 0);
     while let Some(result) = results.recv().await {
@@ -85,11 +83,7 @@ pub(super) fn events_response<T: Serialize + Send + 'static>(
     changes: Receiver<T>,
     stopping: impl Future<Output = ()> + Send + 'static,
 ) -> Response {
-    let events = until_stopped(stopping, changes).map(|change| match change {
-        Ok(change) => Event::default().json_data(&change).map_err(axum::Error::new),
-        Err(error) => Err(axum::Error::new(error)),
-    });
-    mark_listening(Sse::new(events).into_response())
+    mark_listening(sse(until_stopped(stopping, changes)))
 }
 
 /// Returns what a channel receives, and an error when the node stops, which endless streams would prevent.
@@ -99,14 +93,14 @@ pub(super) fn until_stopped<T: Send + 'static>(
 ) -> impl Stream<Item = Result<T, ErrorBody>> + Send + 'static {
     let mut stopping = Some(Box::pin(stopping));
     stream::poll_fn(move |cx| {
-        if let Poll::Ready(next) = receiver.poll_recv(cx) {
-            return Poll::Ready(next.map(Ok));
-        }
         let Some(waiting) = &mut stopping else { return Poll::Ready(None) };
-        waiting.as_mut().poll(cx).map(|()| {
+        let next = receiver.poll_recv(cx);
+        // A sender that is dropped with its node has not sent everything.
+        if !matches!(next, Poll::Ready(Some(_))) && waiting.as_mut().poll(cx).is_ready() {
             stopping = None;
-            Some(Err(stopping_error()))
-        })
+            return Poll::Ready(Some(Err(stopping_error())));
+        }
+        next.map(|item| item.map(Ok))
     })
 }
 
@@ -115,13 +109,30 @@ fn wants_one_object(headers: &HeaderMap) -> bool {
     one && !accepts(headers, "text/event-stream")
 }
 
-fn stream_all<T>(first: Option<T>, mut rest: Receiver<T>) -> Response
-where
-    T: Serialize + Send + 'static,
-{
-    let rest = stream::poll_fn(move |cx| rest.poll_recv(cx));
-    let events = stream::iter(first).chain(rest);
-    Sse::new(events.map(|event| Event::default().json_data(&event))).into_response()
+/// Returns items as server-sent events. An error breaks the body off.
+pub(super) fn sse<T: Serialize>(
+    items: impl Stream<Item = Result<T, ErrorBody>> + Send + 'static,
+) -> Response {
+    let events = items.map(|item| Event::default().json_data(item.map_err(axum::Error::new)?));
+    Sse::new(events).into_response()
+}
+
+/// Returns items up to the last one. If they end before that, `instead` takes its place.
+pub(super) fn ending_with<T>(
+    items: impl Stream<Item = T>,
+    is_last: fn(&T) -> bool,
+    instead: T,
+) -> impl Stream<Item = T> {
+    let (mut items, mut instead) = (Box::pin(items), Some(instead));
+    stream::poll_fn(move |cx| {
+        if instead.is_none() {
+            return Poll::Ready(None);
+        }
+        items.poll_next_unpin(cx).map(|item| match item {
+            Some(item) if !is_last(&item) => Some(item),
+            last => last.or(instead.take()),
+        })
+    })
 }
 
 async fn collect_goal(
@@ -145,8 +156,16 @@ async fn collect_goal(
             }
             // The goal continues after a request to `/v1/goals/NAME/more`.
             GoalEvent::More => {}
-            GoalEvent::End { succeeded, more, index, stale_ms, agent_behind } => {
-                return Ok(Answers { succeeded, more, index, stale_ms, agent_behind, ..all });
+            GoalEvent::End { succeeded, more, index, stale_ms, agent_behind, has_written } => {
+                return Ok(Answers {
+                    succeeded,
+                    more,
+                    index,
+                    stale_ms,
+                    agent_behind,
+                    has_written,
+                    ..all
+                });
             }
             GoalEvent::Error(error) => return Err(error.into()),
         }
@@ -192,8 +211,7 @@ mod tests {
     }
 
     fn answer(text: &str) -> GoalEvent {
-        let (bindings, residuals) = (serde_json::Map::new(), Vec::new());
-        GoalEvent::Answer(Answer { text: text.into(), bindings, residuals })
+        GoalEvent::Answer(Answer { text: text.into(), ..Answer::default() })
     }
 
     const END: GoalEvent = GoalEvent::End {
@@ -202,6 +220,7 @@ mod tests {
         index: 7,
         stale_ms: None,
         agent_behind: false,
+        has_written: false,
     };
 
     fn accept(value: &'static str) -> HeaderMap {
@@ -254,6 +273,8 @@ mod tests {
         assert_eq!(code(goal_response(&HeaderMap::new(), None, none()).await), "stopping");
         assert_eq!(code(goal_response(&json, None, cut()).await), "stopping");
         let once = Some(Once { session: 12, seq: 3, acked: 0, proof: None });
+        let streamed = text(goal_response(&HeaderMap::new(), once, cut()).await.unwrap()).await;
+        assert!(streamed.ends_with("\"id\":\"12-3\"}\n\n"), "{streamed}");
         for goal in [none(), cut()] {
             let ApiError(error) = goal_response(&json, once, goal).await.unwrap_err();
             assert_eq!((error.code.as_str(), error.id.as_deref()), ("unknown", Some("12-3")));

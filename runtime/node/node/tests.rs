@@ -51,6 +51,7 @@ async fn codes(node: &Node) -> Vec<(&'static str, String)> {
             limit: None,
             min_index: 0,
             as_of: None,
+            read_only: false,
             once: None,
             step: None,
             bindings: BTreeMap::new(),

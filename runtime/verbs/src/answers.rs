@@ -73,12 +73,27 @@ pub(crate) async fn print_all(
     Ok(ended)
 }
 
-/// Says that a goal was solved before its agent had caught up.
-pub(crate) fn say_behind() {
-    say(format_args!(
-        "synod: the agent has not handled all earlier events yet (`synod status` says why): the answer lacks what \
-         comes of them"
-    ));
+/// Says what the end of a goal adds to its answers.
+pub(crate) fn say_warnings(end: &GoalEvent) {
+    let GoalEvent::End { index, stale_ms, agent_behind, has_written, .. } = *end else { return };
+    if agent_behind {
+        say(format_args!(
+            "synod: the agent has not handled all earlier events yet (`synod status` says why): the answer lacks what \
+             comes of them"
+        ));
+    }
+    if let Some(stale) = stale_ms {
+        let seconds = stale as f64 / 1000.0;
+        say(format_args!(
+            "synod: the node has followed no leader for {seconds:.1} s, or lags behind it (`synod status --ready` says why): this is \
+             what it knows, up to index {index}"
+        ));
+    }
+    if has_written {
+        say(format_args!(
+            "synod: the goal has failed, and what it had written is kept: `synod transact` and transaction/1 write all or nothing"
+        ));
+    }
 }
 
 /// Prints an event of a goal. Returns how the goal ended if this was the last event.
@@ -91,17 +106,8 @@ pub fn print_event(out: &mut Out, goal: &str, event: GoalEvent) -> Result<Option
         // Sent only if `step` is set in the request.
         GoalEvent::More => {}
         GoalEvent::Error(error) => return Err(Failure::in_text(error, goal)),
-        GoalEvent::End { succeeded, more, index, stale_ms, agent_behind } => {
-            if agent_behind {
-                say_behind();
-            }
-            if let Some(stale) = stale_ms {
-                let seconds = stale as f64 / 1000.0;
-                say(format_args!(
-                    "synod: the node has followed no leader for {seconds:.1} s, or lags behind it (`synod status --ready` says why): this is \
-                     what it knows, up to index {index}"
-                ));
-            }
+        GoalEvent::End { succeeded, more, index, stale_ms, .. } => {
+            say_warnings(&event);
             if !succeeded && !out.is_json() {
                 out.line("false.")?;
             }

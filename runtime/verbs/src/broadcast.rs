@@ -71,28 +71,19 @@ impl Broadcast {
             return Ok(Verdict::Yes);
         }
         let bindings = args.into_bindings();
-        let bound: Vec<String> = bindings.keys().cloned().collect();
         let index = send(&client, &term, space.space, once, bindings).await?;
         last_index.update(index);
         print(&mut global.out(), &Outcome::Committed { index })?;
-        if let Some(warning) = doubtful(&client, &info.name, &term, &bound).await {
+        if let Some(warning) = doubtful(&client, &info.name, &term).await {
             say(format_args!("synod: {warning}"));
         }
         Ok(Verdict::Yes)
     }
 }
 
-/// Returns a warning if no agent of the node has a clause for an event, or if it contains a variable.
-async fn doubtful(client: &Client, space: &str, term: &str, bound: &[String]) -> Option<String> {
-    let read = text::read_named(term, Dialect::Scryer).ok()?;
-    if let Some((name, _)) =
-        read.variables.iter().find(|(name, _)| !name.starts_with('_') && !bound.contains(name))
-    {
-        return Some(format!(
-            "{name} is a variable: a name or a text is \"{name}\"; the event was sent as it is"
-        ));
-    }
-    let event = read.term;
+/// Returns a warning if no agent of the node has a clause for an event.
+async fn doubtful(client: &Client, space: &str, term: &str) -> Option<String> {
+    let event = text::read(term, Dialect::Scryer).ok()?;
     let (name, arity) = event.predicate()?;
     let arity = u32::try_from(arity).ok()?;
     let agents: Vec<AgentInfo> = client.get("/v1/agents").await.ok()?;
@@ -147,7 +138,12 @@ async fn send(
         }
     };
     match outcome {
-        Outcome::Committed { index } => Ok(index),
+        Outcome::Committed { index } => {
+            if let Some(warning) = request.warning() {
+                say(format_args!("synod: {warning}"));
+            }
+            Ok(index)
+        }
         Outcome::Refused { why } => Err(Failure::error(format!("refused: {why}"))),
         Outcome::Unknown { id } => {
             let failure = Failure::unknown("the node could not tell", &id);

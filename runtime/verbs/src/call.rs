@@ -42,6 +42,7 @@ impl Call {
             limit: self.limit,
             min_index: last_index.as_ref().map_or(0, LastIndex::get),
             as_of: None,
+            read_only: false,
             once: None,
             step: None,
             bindings: self.args.into_bindings(),

@@ -19,7 +19,10 @@ impl Log {
         let mut signals = Signals::new()?;
         let mut out = global.out();
         tokio::select! {
-            ended = print(&mut out, events) => ended,
+            ended = print(&mut out, events) => match ended {
+                Ok(_) if !self.no_follow => Err(Failure::error("the node went away; see whether it still runs: synod status")),
+                ended => ended,
+            },
             () = signals.next() => Ok(Verdict::Yes),
             () = Out::closed() => Ok(Verdict::Yes),
         }

@@ -31,6 +31,9 @@ pub(crate) struct Query {
     /// On the facts as of this index, or this time: 2025-01-31T09:30:00Z, 09:30, 2h ago
     #[arg(long, env = "SYNOD_AS_OF", value_name = "INDEX|TIME", hide_env = true)]
     as_of: Option<At>,
+    /// Let the goal neither write facts nor send anything
+    #[arg(long, env = "SYNOD_READ_ONLY", hide_env = true, value_parser = units::switch())]
+    read_only: bool,
     /// Go on: print + and an answer that has come since, - and one that has gone, until it is interrupted
     #[arg(long, env = "SYNOD_LIVE", hide_env = true, value_parser = units::switch(),
           conflicts_with_all = ["limit", "as_of"])]
@@ -66,6 +69,7 @@ impl Query {
             limit: self.limit,
             min_index: if as_of.is_some() { 0 } else { last_index.get() },
             as_of,
+            read_only: self.read_only,
             once: None,
             step: None,
             bindings: self.args.into_bindings(),

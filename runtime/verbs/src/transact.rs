@@ -78,6 +78,7 @@ impl Transact {
             // It follows the handlers of events that were broadcast on other nodes, too.
             min_index: last_index.get().max(info.index),
             as_of: None,
+            read_only: false,
             once: Some(once),
             step: None,
             bindings: self.args.into_bindings(),

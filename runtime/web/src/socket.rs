@@ -4,6 +4,7 @@
 //! -> {"id": 1, "method": "POST", "path": "/v1/live", "body": {"goal": "account(Name, X)"}}
 //! <- {"id": 1, "data": {"event": "change", ...}}          for each event of a stream
 //! <- {"id": 1, "status": 200, "data": {...}, "end": true}  for an answer that is no stream, and at the end of one
+//! <- {"id": 1, "cut_off": {...}}                           with `synod-marks`; null when that is over
 //! -> {"id": 1, "end": true}                                ends a request
 //! ```
 
@@ -12,24 +13,26 @@ use super::lists;
 use super::tokens::Holder;
 use axum::Router;
 use axum::body::Body;
-use axum::extract::ws::{Message, WebSocket, WebSocketUpgrade};
+use axum::extract::ws::{CloseFrame, Message, WebSocket, WebSocketUpgrade, close_code};
 use axum::extract::{Extension, State};
 use axum::http::header::{ACCEPT, CONTENT_TYPE, HOST};
 use axum::http::{Method, Request, StatusCode};
 use axum::response::{IntoResponse, Response};
 use http_body_util::{BodyExt, LengthLimitError, Limited};
 use serde::Deserialize;
-use serde_json::Value;
+use serde_json::{Value, json};
 use std::collections::HashMap;
 use std::fmt::Write as _;
 use std::time::Duration;
+use synod_api::mark::{MARKED_EVENTS, Mark};
 use synod_api::{ErrorBody, error};
 use synod_capability::site::Expiry;
 use synod_capability::{ApiError, MAX_BODY_BYTES};
-use synod_cli::EventBuffer;
+use synod_cli::{EventBuffer, Streamed};
 use tokio::sync::mpsc::{Sender, channel};
 use tokio::task::AbortHandle;
-use tokio::time::{MissedTickBehavior, interval};
+use tokio::time::{MissedTickBehavior, interval, sleep, timeout};
+use tokio_tungstenite::tungstenite::Error as SocketError;
 use tower::ServiceExt;
 
 /// The maximum number of requests under way.
@@ -38,6 +41,12 @@ const MAX_REQUESTS: usize = 64;
 const MAX_WAITING: usize = 16;
 /// The maximum size of an answer that is no stream, in bytes.
 const MAX_ANSWER: usize = 16 << 20;
+/// The largest message that is read. One over [`MAX_BODY_BYTES`] is read to refuse it by its id, so that other requests go on.
+const MAX_READ: usize = 16 << 20;
+/// How long a client has to read why it is closed. Closing with unread bytes would destroy that on its way.
+const LINGER_TIME: Duration = Duration::from_secs(1);
+/// The protocol of clients that want to be told when the node is cut off. Others take every message for an event.
+const WITH_MARKS: &str = "synod-marks";
 /// What is read from a socket at a time. Each open page keeps a buffer of this size.
 const READ_BYTES: usize = 4 << 10;
 /// How often the client is asked whether it is there.
@@ -51,6 +60,13 @@ impl Drop for Requests {
     fn drop(&mut self) {
         self.0.values().for_each(AbortHandle::abort);
     }
+}
+
+/// The way to a client.
+#[derive(Clone)]
+struct Client {
+    messages: Sender<String>,
+    takes_marks: bool,
 }
 
 /// What a client says.
@@ -83,7 +99,10 @@ pub(crate) async fn open(
     Extension(holder): Extension<Holder>,
     upgrade: WebSocketUpgrade,
 ) -> Response {
-    let upgrade = upgrade.protocols(["synod"]).max_message_size(MAX_BODY_BYTES);
+    let upgrade = upgrade
+        .protocols([WITH_MARKS, "synod"])
+        .max_message_size(MAX_READ)
+        .max_frame_size(MAX_READ);
     let upgrade = upgrade.read_buffer_size(READ_BYTES);
     let ended = expiry.wait();
     upgrade.on_upgrade(async move |socket| {
@@ -95,7 +114,9 @@ pub(crate) async fn open(
 }
 
 async fn serve(mut socket: WebSocket, api: Router, holder: Holder) {
-    let (sender, mut answers) = channel::<String>(MAX_WAITING);
+    let (messages, mut answers) = channel::<String>(MAX_WAITING);
+    let takes_marks = socket.protocol().is_some_and(|it| it == WITH_MARKS);
+    let client = Client { messages, takes_marks };
     let mut requests = Requests::default();
     let mut ping = interval(PING_INTERVAL);
     ping.set_missed_tick_behavior(MissedTickBehavior::Delay);
@@ -106,12 +127,13 @@ async fn serve(mut socket: WebSocket, api: Router, holder: Holder) {
             asked = socket.recv() => match asked {
                 Some(Ok(Message::Text(asked))) => {
                     requests.0.retain(|_, request| !request.is_finished());
-                    match begin(&asked, &api, &holder, &sender, &mut requests.0) {
+                    match begin(&asked, &api, &holder, &client, &mut requests.0) {
                         Ok(()) => continue,
                         Err(refusal) => Message::text(refusal),
                     }
                 }
-                Some(Ok(Message::Close(_)) | Err(_)) | None => break,
+                Some(Err(why)) => return close(socket, why).await,
+                Some(Ok(Message::Close(_))) | None => break,
                 Some(Ok(_)) => continue,
             },
         };
@@ -121,20 +143,34 @@ async fn serve(mut socket: WebSocket, api: Router, holder: Holder) {
     }
 }
 
+/// Closes a socket that cannot be read any more. If a message was too large, the client is told so.
+async fn close(mut socket: WebSocket, why: axum::Error) {
+    if matches!(why.into_inner().downcast_ref(), Some(SocketError::Capacity(_))) {
+        let frame = CloseFrame { code: close_code::SIZE, reason: too_large().message.into() };
+        drop(timeout(LINGER_TIME, socket.send(Message::Close(Some(frame)))).await);
+        sleep(LINGER_TIME).await;
+    }
+}
+
+fn too_large() -> ErrorBody {
+    error("too_large", format!("a message has at most {MAX_BODY_BYTES} bytes: send less at a time"))
+}
+
 /// Begins what a client asks. Returns the answer if that cannot be done.
 fn begin(
     asked: &str,
     api: &Router,
     holder: &Holder,
-    sender: &Sender<String>,
+    client: &Client,
     requests: &mut HashMap<u64, AbortHandle>,
 ) -> Result<(), String> {
     let refused = |id: u64, why: String| refusal(id, error("bad_request", why));
-    let asked: Asked = serde_json::from_str(asked).map_err(|e| {
-        // The client waits for an answer with its id.
-        let id = serde_json::from_str(asked).map_or(0, |Numbered { id }| id);
-        refused(id, e.to_string())
-    })?;
+    // The client waits for an answer with its id.
+    let named = || serde_json::from_str(asked).map_or(0, |Numbered { id }| id);
+    if asked.len() > MAX_BODY_BYTES {
+        return Err(refusal(named(), too_large()));
+    }
+    let asked: Asked = serde_json::from_str(asked).map_err(|e| refused(named(), e.to_string()))?;
     let id = asked.id;
     if asked.end {
         if let Some(request) = requests.remove(&id) {
@@ -147,7 +183,7 @@ fn begin(
         return Err(refused(id, text));
     }
     let request = request_of(asked).map_err(|why| refused(id, why))?;
-    let (api, Holder { token, tokens }, sender) = (api.clone(), holder.clone(), sender.clone());
+    let (api, Holder { token, tokens }, client) = (api.clone(), holder.clone(), client.clone());
     let task = tokio::spawn(async move {
         let response = match permit(request, &token, &tokens).await {
             Ok(request) => {
@@ -156,7 +192,7 @@ fn begin(
             }
             Err(why) => why.into_response(),
         };
-        answer(id, response, &sender).await;
+        answer(id, response, &client).await;
     });
     requests.insert(id, task.abort_handle());
     Ok(())
@@ -168,19 +204,19 @@ fn request_of(asked: Asked) -> Result<Request<Body>, String> {
     let path = asked.path.filter(|path| path.starts_with('/')).ok_or("`path` is missing")?;
     let body = asked.body.map_or_else(Body::empty, |body| Body::from(body.to_string()));
     let request = Request::builder().method(method).uri(path).header(HOST, "synod");
-    let request = request.header(ACCEPT, "text/event-stream, application/json").body(body);
+    let request = request.header(ACCEPT, format!("{MARKED_EVENTS}, application/json")).body(body);
     request.map_err(|e| e.to_string())
 }
 
 /// Passes on what answers a request. `None` if the client is gone.
-async fn answer(id: u64, response: Response, sender: &Sender<String>) -> Option<()> {
+async fn answer(id: u64, response: Response, client: &Client) -> Option<()> {
     let status = response.status();
     let kind = response.headers().get(CONTENT_TYPE).and_then(|kind| kind.to_str().ok());
     let is = |wanted: &str| kind.is_some_and(|kind| kind.starts_with(wanted));
     let (is_stream, is_json) = (is("text/event-stream"), is("application/json"));
     let body = response.into_body();
     let data = match is_stream {
-        true => relay(id, body, sender).await?.map(|()| "null".to_owned()),
+        true => relay(id, body, client).await?.map(|()| "null".to_owned()),
         false => whole(body).await.map(|text| match is_json {
             true if !text.is_empty() => text,
             // Such as metrics.
@@ -191,21 +227,38 @@ async fn answer(id: u64, response: Response, sender: &Sender<String>) -> Option<
         Ok(data) => last(id, status, &data),
         Err(why) => refusal(id, why),
     };
-    sender.send(message).await.ok()
+    client.messages.send(message).await.ok()
 }
 
 /// Passes on the events of a stream. `None` if the client is gone.
-async fn relay(id: u64, mut body: Body, sender: &Sender<String>) -> Option<Result<(), ErrorBody>> {
+async fn relay(id: u64, mut body: Body, client: &Client) -> Option<Result<(), ErrorBody>> {
     let mut events = EventBuffer::default();
     while let Some(frame) = body.frame().await {
         let Ok(frame) = frame else { return Some(Err(broken())) };
         events.add(frame.data_ref().map_or(&[], |data| data));
-        while let Some(event) = events.take() {
-            let event = String::from_utf8_lossy(&event);
-            sender.send(format!("{{\"id\":{id},\"data\":{event}}}")).await.ok()?;
+        while let Some(part) = events.take() {
+            let message = match part {
+                Streamed::Data(event) => {
+                    format!("{{\"id\":{id},\"data\":{}}}", String::from_utf8_lossy(&event))
+                }
+                Streamed::Mark(Mark::End) => return Some(Ok(())),
+                // Clients know by this code that they may ask again.
+                Streamed::Mark(Mark::Broken(why)) => {
+                    return Some(Err(error("stopping", why.message)));
+                }
+                Streamed::Mark(Mark::CutOff(why)) if client.takes_marks => {
+                    json!({"id": id, "cut_off": why}).to_string()
+                }
+                Streamed::Mark(Mark::Connected) if client.takes_marks => {
+                    json!({"id": id, "cut_off": null}).to_string()
+                }
+                // The socket's pings are the heartbeat of all its streams.
+                Streamed::Mark(_) => continue,
+            };
+            client.messages.send(message).await.ok()?;
         }
     }
-    Some(Ok(()))
+    Some(Err(broken()))
 }
 
 async fn whole(body: Body) -> Result<String, ErrorBody> {

@@ -6,21 +6,29 @@ use serde_json::Value;
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::TcpStream;
 
-/// A client's end of a WebSocket (RFC 6455), for short messages.
+/// A client's end of a WebSocket (RFC 6455).
 pub(super) struct Socket(pub(super) BufReader<TcpStream>);
 
 impl Socket {
     pub(super) fn open(door: &Door, token: &str) -> Self {
-        let mut socket = TcpStream::connect(&door.at).unwrap();
+        Self::ask(&door.at, token, "synod").opened()
+    }
+
+    /// Asks for a socket with a protocol, and does not wait for it.
+    pub(super) fn ask(at: &str, token: &str, protocol: &str) -> Self {
+        let mut socket = TcpStream::connect(at).unwrap();
         socket.set_read_timeout(Some(TIMEOUT)).unwrap();
         let head = format!(
-            "GET /v1/live HTTP/1.1\r\nHost: {}\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n\
+            "GET /v1/live HTTP/1.1\r\nHost: {at}\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n\
              Sec-WebSocket-Version: 13\r\nSec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==\r\n\
-             Sec-WebSocket-Protocol: synod, synod-token.{token}\r\n\r\n",
-            door.at
+             Sec-WebSocket-Protocol: {protocol}, synod-token.{token}\r\n\r\n"
         );
         socket.write_all(head.as_bytes()).unwrap();
-        let mut socket = BufReader::new(socket);
+        Self(BufReader::new(socket))
+    }
+
+    pub(super) fn opened(self) -> Self {
+        let Self(mut socket) = self;
         let mut line = String::new();
         socket.read_line(&mut line).unwrap();
         assert!(line.starts_with("HTTP/1.1 101"), "{line}");
@@ -32,11 +40,17 @@ impl Socket {
     }
 
     pub(super) fn send(&mut self, message: &Value) {
-        let text = message.to_string().into_bytes();
-        assert!(text.len() < 126, "a longer one has another head");
+        self.send_text(&message.to_string());
+    }
+
+    pub(super) fn send_text(&mut self, text: &str) {
+        let mut frame = match text.len() {
+            len @ ..126 => vec![0x81, 0x80 | len as u8],
+            len => [&[0x81, 0xff][..], &(len as u64).to_be_bytes()].concat(),
+        };
         // The mask changes nothing.
-        let mut frame = vec![0x81, 0x80 | text.len() as u8, 0, 0, 0, 0];
-        frame.extend(text);
+        frame.extend([0; 4]);
+        frame.extend(text.as_bytes());
         self.0.get_mut().write_all(&frame).unwrap();
     }
 

@@ -9,7 +9,8 @@ const PATIENCE: Duration = Duration::from_secs(10);
 /// How often that is looked at.
 pub(super) const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
-fn is_cut_off(space: &Space) -> bool {
+/// Whether the node has followed no leader of a space for longer than an election takes.
+pub fn is_cut_off(space: &Space) -> bool {
     space.leaderless_for().is_some_and(|time| time >= PATIENCE)
 }
 

@@ -13,6 +13,7 @@ use super::Agents;
 use super::goals::scope_of;
 use super::subscriptions::answers::{Found, News};
 use super::subscriptions::goal::Asked;
+pub use cut_off::is_cut_off;
 use cut_off::{CHECK_INTERVAL, Told, catch_up};
 use goal::subscribe;
 use synod_api::{ErrorBody, LiveEvent, LiveRequest};

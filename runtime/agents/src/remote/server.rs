@@ -184,6 +184,7 @@ impl Agents {
             is_read_only: request.is_for_rebuild,
             for_rebuild: request.is_for_rebuild.then(CallingRebuild::default),
             agent_behind: Some(Arc::default()),
+            has_written: Arc::default(),
         })
     }
 }

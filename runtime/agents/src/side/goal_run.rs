@@ -1,6 +1,7 @@
 //! Runs one goal in a side engine.
 
 use super::outcome::{confirmed, ended_before};
+use super::unavailable;
 use crate::ask;
 use crate::context::{AgentHandle, Context};
 use crate::draft::{Committed, commit_or_find};
@@ -9,6 +10,7 @@ use crate::errors::resource_error;
 use crate::frames::{halted, past_error, problems, read_only_error};
 use crate::goal::{Goal, SideEvent};
 use crate::log::level_name;
+use crate::offline::reply;
 use crate::rebuild_calls;
 use bytes::Bytes;
 use std::sync::Arc;
@@ -19,6 +21,7 @@ use synod_core::term::Term;
 use synod_core::transaction::Draft;
 use synod_prolog::Death;
 use synod_prolog::frame::{self, Ask, Effect, End, FromEngine, GoalKind, ToEngine};
+use synod_space::{proposal_error, unknown_outcome};
 use tokio::sync::mpsc;
 
 /// The goal's number: an engine solves one at a time.
@@ -43,6 +46,8 @@ pub(super) struct GoalRun<'a> {
     refused: Option<String>,
     /// The id of its transaction, if the outcome is unknown.
     unknown: Option<String>,
+    /// What the client of a transaction is told, if the space has not taken or not confirmed it.
+    failure: Option<ErrorBody>,
 }
 
 /// Whether a frame is to change something that is no fact.
@@ -85,6 +90,7 @@ impl<'a> GoalRun<'a> {
             earlier: None,
             refused: None,
             unknown: None,
+            failure: None,
         }
     }
 
@@ -114,7 +120,9 @@ impl<'a> GoalRun<'a> {
                 format!("a write of the goal was not confirmed, and may yet be committed; {text}");
             return ErrorBody { id: Some(id), ..error("unknown", text) };
         }
-        self.lost_answer(&text).unwrap_or_else(|| error("engine", text))
+        self.lost_answer(&text)
+            .or_else(|| self.failure.clone())
+            .unwrap_or_else(|| error("engine", text))
     }
 
     /// Notes that the goal would change something, and returns the error, if a rebuild has called it.
@@ -142,6 +150,16 @@ impl<'a> GoalRun<'a> {
     /// Returns why the space has refused its transaction, if it has.
     pub(super) fn take_refusal(&mut self) -> Option<String> {
         self.refused.take()
+    }
+
+    /// Returns why the space has not taken or not confirmed its transaction.
+    pub(super) fn failure(&self) -> Option<&ErrorBody> {
+        self.failure.as_ref()
+    }
+
+    /// Other goals go on after a write, and may catch its error.
+    fn note_failure(&mut self, why: ErrorBody) {
+        self.failure = matches!(self.goal.kind, GoalKind::Transact).then_some(why);
     }
 
     /// Whether the outcome of its transaction is unknown.
@@ -193,6 +211,17 @@ impl<'a> GoalRun<'a> {
                 FromEngine::Propose { proposal, draft, effects, .. } => {
                     let numbers = self.goal.transaction_number();
                     self.commit(engine, numbers.as_slice(), proposal, draft, effects).await?;
+                }
+                // The engine's time may run out meanwhile, which would hide the reason.
+                FromEngine::Ask { ask: Ask::ReadIndex }
+                    if matches!(self.goal.kind, GoalKind::Transact) =>
+                {
+                    let Some(index) = self.agent.space.read_index().await else {
+                        let why = unavailable::unread(self.context, &self.agent.space);
+                        self.send(SideEvent::Failed(why)).await;
+                        return Ok(false);
+                    };
+                    engine.send(&reply(Ok(Term::integer(index)))).await?;
                 }
                 FromEngine::Effects { effects, .. } => self.perform(effects).await,
                 FromEngine::Answers { mut answers, end, output, at, .. } => {
@@ -261,7 +290,15 @@ impl<'a> GoalRun<'a> {
                         End::Error { text, term } => {
                             let lost = self.lost_answer(&format!("the goal threw {text}"));
                             let refused = self.refused.take().map(|why| error("refused", why));
-                            match (self.earlier, lost.or(refused)) {
+                            let failure = self.failure.take().or_else(|| {
+                                unavailable::thrown(
+                                    self.context,
+                                    &self.agent.space,
+                                    self.goal,
+                                    term.as_ref()?,
+                                )
+                            });
+                            match (self.earlier, lost.or(refused).or(failure)) {
                                 (Some(index), _) => ended_before(Outcome::Committed(index)),
                                 (None, Some(why)) => SideEvent::Failed(why),
                                 (None, None) => SideEvent::Threw { text, term },
@@ -346,6 +383,7 @@ impl<'a> GoalRun<'a> {
                 }
                 Ok(Committed::At(index)) => {
                     self.is_repeatable = false;
+                    self.goal.has_written.store(true, Relaxed);
                     self.committed = matches!(self.goal.kind, GoalKind::Transact).then_some(index);
                     self.perform(effects).await;
                     frame::Outcome::Committed { index }
@@ -358,9 +396,13 @@ impl<'a> GoalRun<'a> {
                     self.refused = is_transaction.then(|| why.clone());
                     refused(&why)
                 }
-                Ok(Committed::NotProposed(why)) => refused(&why.to_string()),
+                Ok(Committed::NotProposed(why)) => {
+                    self.note_failure(proposal_error(&why));
+                    refused(&why.to_string())
+                }
                 Ok(Committed::Unknown(id)) => {
                     (self.is_repeatable, self.unknown) = (false, Some(id.clone()));
+                    self.note_failure(ErrorBody { id: Some(id.clone()), ..unknown_outcome() });
                     frame::Outcome::Unknown { id }
                 }
             },

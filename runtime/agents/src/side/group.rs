@@ -4,6 +4,7 @@
 use super::goal_run::GoalRun;
 use super::outcome::ended_before;
 use super::turn::ready_engine;
+use super::unavailable;
 use crate::ask;
 use crate::beginning::all_speak;
 use crate::context::{AgentHandle, Context};
@@ -11,7 +12,7 @@ use crate::engine::{Engine, EngineError};
 use crate::goal::{Goal, SideEvent};
 use crate::group_member::{Member, Number, may_join};
 use std::sync::Arc;
-use synod_api::Once;
+use synod_api::{ErrorBody, Once};
 use synod_net::{CLIENTS_SINCE, Rights};
 use synod_prolog::frame::{FromEngine, GoalKind, GoalText, GroupGoal, GroupResult, Run, ToEngine};
 use synod_space::Space;
@@ -119,8 +120,13 @@ type Told = Vec<Option<Vec<SideEvent>>>;
 
 /// Runs a group. Returns `None` if it has done nothing.
 async fn run(agent: &AgentHandle, context: &Arc<Context>, members: &[Member]) -> Option<Told> {
+    let failed = |why: &ErrorBody| {
+        Some(members.iter().map(|_| Some(vec![SideEvent::Failed(why.clone())])).collect())
+    };
     // All that was acknowledged before the goals were sent.
-    let fresh = agent.space.read_index().await?;
+    let Some(fresh) = agent.space.read_index().await else {
+        return failed(&unavailable::unread(context, &agent.space));
+    };
     let at_least = members.iter().map(|member| member.at_least).fold(fresh, u64::max);
     let (turn, mut engine) = ready_engine(agent, context, true).await.ok()?;
     let text = GoalText::Text { text: String::new() };
@@ -136,10 +142,14 @@ async fn run(agent: &AgentHandle, context: &Arc<Context>, members: &[Member]) ->
     };
     match ended {
         _ if of_group.is_unknown() => lost("the space has not said whether it is committed"),
+        // Alone, each would wait as long again.
+        _ if of_group.failure().is_some_and(|why| why.code == "no_quorum") => {
+            failed(of_group.failure()?)
+        }
         Ok(Some((results, at))) => {
             turn.end(Some(engine));
             // Alone, each is told why.
-            if of_group.take_refusal().is_some() {
+            if of_group.take_refusal().is_some() || of_group.failure().is_some() {
                 return None;
             }
             let index = of_group.committed().unwrap_or(at);

@@ -125,7 +125,10 @@ mod tests {
     fn answers(texts: &[&str]) -> Vec<Found> {
         let answer = |text: &&str| {
             let (text, bindings, residuals) = ((*text).to_owned(), Default::default(), Vec::new());
-            Found { answer: Answer { text, bindings, residuals }, term: Vec::new() }
+            Found {
+                answer: Answer { text, bindings, residuals, ..Answer::default() },
+                term: Vec::new(),
+            }
         };
         texts.iter().map(answer).collect()
     }

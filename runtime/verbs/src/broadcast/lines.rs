@@ -204,7 +204,7 @@ impl LineArgs {
             false if is_behind => out.line(format_args!("all lines are committed, each once"))?,
             false => out.line(format_args!("{events} events committed, up to index {index}"))?,
         }
-        if let Some(warning) = doubtful(&client, &info.name, &first.to_string(), &[]).await {
+        if let Some(warning) = doubtful(&client, &info.name, &first.to_string()).await {
             say(format_args!("synod: {warning}"));
         }
         Ok(Verdict::Yes)

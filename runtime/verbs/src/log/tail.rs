@@ -45,7 +45,7 @@ impl Tail {
             while let Some(entry) = events.next().await? {
                 print(&mut out, &entry)?;
             }
-            Ok(Verdict::Yes)
+            Err(Failure::error("the node went away; see whether it still runs: synod status"))
         };
         tokio::select! {
             ended = follow => ended,

@@ -2,7 +2,7 @@
 
 use super::input::{Input, Line};
 use super::keys::{Key, KeyReader};
-use crate::answers::say_behind;
+use crate::answers::say_warnings;
 use crate::last_index::LastIndex;
 use serde_json::Value;
 use std::collections::VecDeque;
@@ -53,6 +53,7 @@ impl Goal<'_> {
             limit: None,
             min_index: if self.as_of.is_some() { 0 } else { self.last_index.get() },
             as_of: self.as_of,
+            read_only: false,
             once: None,
             step: Some(id.clone()),
             bindings: std::collections::BTreeMap::new(),
@@ -106,14 +107,12 @@ impl Goal<'_> {
                     }
                     show_output(self.out, &text)?;
                 }
-                Some(GoalEvent::End { succeeded, index, stale_ms, agent_behind, .. }) => {
+                Some(end @ GoalEvent::End { succeeded, index, stale_ms, .. }) => {
                     match pending.take() {
                         Some(answer) => self.answer(&answer, count + 1, ".\n")?,
                         None => self.no_answer(succeeded, count)?,
                     }
-                    if agent_behind {
-                        say_behind();
-                    }
+                    say_warnings(&end);
                     if self.as_of.is_none() {
                         self.last_index.update_by_read(index, stale_ms.is_some());
                     }

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use synod_api::{ChangeEvent, FactChange};
-use synod_cli::{Client, Failure, Out, encode};
+use synod_cli::{Client, Failure, Out, encode, say};
 use tokio::task::JoinHandle;
 
 /// Maximum number of predicates that a toplevel watches.
@@ -85,13 +85,15 @@ impl Watches {
             format!("/v1/changes?predicate={}&space={}", encode(predicate), encode(&self.space));
         let mut events = self.client.get_events::<ChangeEvent>(&path).await?;
         let printer = self.printer.clone();
+        let watched = predicate.to_owned();
         let task = tokio::spawn(async move {
-            // If the node or stdout is gone, the next command reports it.
+            // If stdout is gone, the next command reports it.
             while let Ok(Some(event)) = events.next().await {
-                if printer.print(&event).is_err() {
+                if printer.print(&event).is_err() || matches!(event, ChangeEvent::Missed { .. }) {
                     return;
                 }
             }
+            say(format_args!("synod: the watch of {watched} broke off; :watch again"));
         });
         self.running.insert(predicate.to_owned(), task);
         Ok(())
