@@ -10,15 +10,20 @@ export type Problem = {
     column: number;
     text: string;
 };
-export type Answer = {
+export type Staleness = {
+    stale_ms?: number;
+    agent_behind?: boolean;
+};
+export type Answer = Staleness & {
     text: string;
     bindings: Record<string, any>;
     residuals?: string[];
 };
-export type End = {
+export type End = Staleness & {
     succeeded: boolean;
     more: boolean;
     index?: number;
+    has_written?: boolean;
 };
 export type LiveChange = {
     index?: number;
@@ -65,6 +70,7 @@ export type Missed = {
 export type Committed = {
     outcome: 'committed';
     index: number;
+    warning?: string;
 };
 export type Result = End & {
     answers: Answer[];
@@ -89,6 +95,7 @@ export type QueryOptions = GoalOptions & {
     limit?: number;
     min_index?: number;
     as_of?: number;
+    read_only?: boolean;
     output?: (text: string) => void;
 };
 export type FactsOptions = Stoppable & {
@@ -139,6 +146,10 @@ export type Options = {
      */
     WebSocket?: any;
     fetch?: typeof globalThis.fetch;
+    /**
+     * Is told of stale answers and the like, in place of `console.warn`.
+     */
+    onwarning?: (warning: SynodError) => void;
 };
 export type Request = {
     method: 'GET' | 'POST';

@@ -5,8 +5,9 @@
  */
 
 /** @typedef {{ severity: string, file: string, line: number, column: number, text: string }} Problem */
-/** @typedef {{ text: string, bindings: Record<string, any>, residuals?: string[] }} Answer */
-/** @typedef {{ succeeded: boolean, more: boolean, index?: number }} End */
+/** @typedef {{ stale_ms?: number, agent_behind?: boolean }} Staleness */
+/** @typedef {Staleness & { text: string, bindings: Record<string, any>, residuals?: string[] }} Answer */
+/** @typedef {Staleness & { succeeded: boolean, more: boolean, index?: number, has_written?: boolean }} End */
 /**
  * How the answers of a live goal have changed. With `error` the goal cannot be solved as the facts are now, or the node
  * cannot be reached. Its answers count until the next change without one, which may be empty.
@@ -18,7 +19,7 @@
 /** @typedef {{ index: number, time: string, micros: number, kind: string, [more: string]: any }} Command */
 /** @typedef {{ event: 'message', topic: string, from: string, node: string, term: string }} Message */
 /** @typedef {{ event: 'missed', messages: number }} Missed */
-/** @typedef {{ outcome: 'committed', index: number }} Committed */
+/** @typedef {{ outcome: 'committed', index: number, warning?: string }} Committed */
 /**
  * The result of a transaction. With `is_repeat` it was committed by an earlier request whose answer was lost, and
  * `answers` is empty.
@@ -29,7 +30,7 @@
 /** Text and numbers by the names of variables. @typedef {Record<string, string | number>} Bindings */
 /** @typedef {Stoppable & { agent?: string, space?: string, bindings?: Bindings }} GoalOptions */
 /**
- * @typedef {GoalOptions & { limit?: number, min_index?: number, as_of?: number,
+ * @typedef {GoalOptions & { limit?: number, min_index?: number, as_of?: number, read_only?: boolean,
  *   output?: (text: string) => void }} QueryOptions
  */
 /** @typedef {Stoppable & { space?: string, limit?: number, min_index?: number, local?: boolean }} FactsOptions */
@@ -47,6 +48,7 @@
  *   They count from the end of the write before it. `live` and `subscribe` wait as long for their beginning.
  * @property {any} [WebSocket] The class for WebSockets, or `null` to do without.
  * @property {typeof globalThis.fetch} [fetch]
+ * @property {(warning: SynodError) => void} [onwarning] Is told of stale answers and the like, in place of `console.warn`.
  */
 /** @typedef {{ method: 'GET' | 'POST', path: string, body?: object }} Request */
 /** A place in a log, a command or a change. @typedef {Partial<FactChange> & { index: number, micros?: number }} Seen */
@@ -64,7 +66,7 @@ const LONGEST_TIMER = 2 ** 31 - 1;
 const SILENCE = 30_000;
 /** Events that wait for a slow reader. A stream with more is ended, and continued later. */
 const MAX_WAITING = 1000;
-/** Characters of a request that surely fit into a message. One of more than 1 MiB would close the WebSocket for all. */
+/** Characters of a request that surely fit into a message. The node refuses one of more than 1 MiB. */
 const MAX_ASKED = 300_000;
 /** The node takes 64 requests on a WebSocket. One is left to ask whether it works. */
 const MAX_FOLLOWED = 63;
@@ -84,6 +86,16 @@ const STARTING = new Set(['not_found', 'stopped']);
 const FINAL = new Set([400, 401, 403, 405, 410, 413, 421]);
 /** Codes among those that end when the program or the facts change, which a live goal waits for once it has begun. */
 const MENDABLE = new Set(['program', 'too_large']);
+/** The parameter of a media type that asks for marks in a stream, and promises them. */
+const MARKS = 'marks=1';
+/** The fields of answers that are warnings, with their codes. @type {[string, string, (value: any) => string][]} */
+const WARNINGS = [
+  ['stale_ms', 'stale', (ms) => `the answer may be stale: the node has followed no leader for ${ms} ms`],
+  ['agent_behind', 'agent_behind', () => 'the agent has not handled all events up to min_index'],
+  ['has_written', 'has_written', () => 'the goal has failed, and its writes are kept: use transact'],
+  ['warning', 'variable', String],
+];
+const CONNECTED = { code: 'connected', message: 'the node follows a leader again' };
 const NO_ANSWER = 'the node does not answer';
 const NO_SOCKETS = 'the node answers, but not by WebSocket: have the proxy before it pass WebSockets on, '
   + 'or give the client the option {WebSocket: null}';
@@ -169,6 +181,8 @@ export class Synod {
   #fetch;
   #WebSocket;
   #patience;
+  /** @type {(warning: SynodError) => void} */
+  #warn;
   /** @type {Set<AbortController>} */
   #tasks = new Set();
   /** @type {Set<Socket>} */
@@ -202,6 +216,7 @@ export class Synod {
     const { WebSocket = /** @type {any} */ (globalThis).WebSocket } = options;
     this.#WebSocket = WebSocket;
     this.#patience = options.patience ?? 30_000;
+    this.#warn = options.onwarning ?? (({ message }) => console.warn(`synod: ${message}`));
     this.#writer = new Writer(this, this.#label, this.#patience);
   }
 
@@ -228,7 +243,9 @@ export class Synod {
     const task = this.#begin(signal);
     try {
       const request = post('/v1/query', { goal, ...rest });
+      const told = new Set();
       for await (const { event, ...data } of this.#stream(request, task.signal)) {
+        this.#withWarnings(data, told);
         if (event === 'answer') yield data;
         else if (event === 'output') output?.(data.text);
         else if (event === 'error') throw new SynodError(data);
@@ -283,7 +300,7 @@ export class Synod {
    * @returns {Promise<Facts>}
    */
   facts(pattern, { signal, ...rest } = {}) {
-    return this.#read(post('/v1/facts', { pattern, ...rest }), signal);
+    return this.#read(post('/v1/facts', { pattern, ...rest }), signal).then((facts) => this.#withWarnings(facts));
   }
 
   /**
@@ -295,7 +312,7 @@ export class Synod {
    */
   async broadcast(term, { signal, once, ...rest } = {}) {
     const request = post('/v1/broadcast', { term, ...rest });
-    return this.#within(signal, (signal) => this.#writer.write(request, once, async () => rest.space, signal));
+    return this.#withWarnings(await this.#within(signal, (signal) => this.#writer.write(request, once, async () => rest.space, signal)));
   }
 
   /**
@@ -309,7 +326,7 @@ export class Synod {
   async transact(goal, { signal, once, ...rest } = {}) {
     const request = post('/v1/transact', { goal, ...rest });
     const spaceOf = () => this.#writer.spaceOf(rest);
-    return this.#within(signal, (signal) => this.#writer.write(request, once, spaceOf, signal));
+    return this.#withWarnings(await this.#within(signal, (signal) => this.#writer.write(request, once, spaceOf, signal)));
   }
 
   /**
@@ -478,6 +495,21 @@ export class Synod {
   }
 
   /**
+   * Passes on the warnings of an answer, and returns it.
+   *
+   * @param {any} answer
+   * @param {Set<string>} [told] The codes that are not told again.
+   */
+  #withWarnings(answer, told = new Set()) {
+    for (const [field, code, message] of WARNINGS) {
+      if (answer[field] === undefined || told.has(code)) continue;
+      told.add(code);
+      this.#warn(new SynodError({ code, message: message(answer[field]) }));
+    }
+    return answer;
+  }
+
+  /**
    * Begins something that ends with the client, or by the caller's signal. It is aborted at its end, too, so that
    * nothing of it stays.
    *
@@ -513,12 +545,14 @@ export class Synod {
    * @template T
    * @param {Promise<T>} part
    * @param {AbortSignal} signal
+   * @param {boolean} [hasHeartbeat] Whether long silence means that the connection is lost, even if the node is there.
    * @returns {Promise<T>}
    */
-  #heard(part, signal) {
+  #heard(part, signal, hasHeartbeat = false) {
+    let silences = 0;
     return new Promise((resolve, reject) => {
       const timer = setInterval(async () => {
-        if (!(await this.#isThere())) reject(unreachable(NO_ANSWER));
+        if ((hasHeartbeat && ++silences > 1) || !(await this.#isThere())) reject(unreachable(NO_ANSWER));
       }, SILENCE);
       reached(part, signal).finally(() => clearInterval(timer)).then(resolve, reject);
     });
@@ -665,20 +699,30 @@ export class Synod {
    * @returns {AsyncGenerator<any, void, void>}
    */
   async *#stream(request, signal, opened) {
-    const response = await this.#respond(request, 'text/event-stream', signal);
+    const response = await this.#respond(request, `text/event-stream; ${MARKS}`, signal);
+    // Nodes up to 0.2.0 promise no marks.
+    let awaitsEnd = response.headers.get('content-type')?.includes(MARKS);
     opened?.();
     const reader = /** @type {ReadableStream<Uint8Array>} */ (response.body).getReader();
     const decoder = new TextDecoder();
     let rest = '';
     for (;;) {
-      const { done, value } = await this.#heard(reader.read(), signal);
+      const { done, value } = await this.#heard(reader.read(), signal, awaitsEnd);
+      if (done && (awaitsEnd || rest.trim())) throw unreachable('the answer broke off: it lacks its end');
       if (done) return;
       const from = Math.max(0, rest.length - 1);
       rest += decoder.decode(value, { stream: true });
       if (!rest.includes('\n\n', from)) continue;
       const events = rest.split('\n\n');
       rest = /** @type {string} */ (events.pop());
-      for (const event of events) yield* dataOf(event);
+      for (const event of events) {
+        const [, mark, why] = /^: (\w+) ?(.*)/s.exec(event) ?? [];
+        if (mark === 'end') awaitsEnd = false;
+        else if (mark === 'broken') throw unreachable(`the answer broke off: ${JSON.parse(why).message}`);
+        else if (mark === 'cut_off') this.#warn(new SynodError(JSON.parse(why)));
+        else if (mark === 'connected') this.#warn(new SynodError(CONNECTED));
+        else yield* dataOf(event);
+      }
     }
   }
 
@@ -788,8 +832,8 @@ export class Synod {
   #socket() {
     for (const socket of this.#sockets) if (socket.hasRoom) return socket;
     const url = `${this.#url.replace(/^http/, 'ws')}/v1/live`;
-    const connection = new this.#WebSocket(url, ['synod', `synod-token.${this.#token}`]);
-    const socket = new Socket(connection, () => this.#sockets.delete(socket));
+    const connection = new this.#WebSocket(url, ['synod-marks', 'synod', `synod-token.${this.#token}`]);
+    const socket = new Socket(connection, () => this.#sockets.delete(socket), this.#warn);
     socket.opened.then(() => (this.#hadSocket = true));
     this.#sockets.add(socket);
     return socket;
@@ -1133,6 +1177,7 @@ class Session {
 /** One WebSocket for many streams. */
 class Socket {
   #connection;
+  #warn;
   #last = 0;
   /** @type {Map<number, Mailbox>} */
   #mailboxes = new Map();
@@ -1143,8 +1188,10 @@ class Socket {
   /**
    * @param {WebSocket} connection
    * @param {() => void} ended
+   * @param {(warning: SynodError) => void} warn
    */
-  constructor(connection, ended) {
+  constructor(connection, ended, warn) {
+    this.#warn = warn;
     this.#connection = connection;
     this.opened = new Promise((resolve) => connection.addEventListener('open', resolve));
     this.opened.then(() => (this.wasOpen = true));
@@ -1194,14 +1241,16 @@ class Socket {
     }
   }
 
-  /** @param {{ id: number, status?: number, data: any, end?: boolean }} message */
-  #take({ id, status = 200, data, end }) {
+  /** @param {{ id: number, status?: number, data: any, end?: boolean, cut_off?: { code: string, message: string } | null }} message */
+  #take({ id, status = 200, data, end, cut_off }) {
     this.#isQuiet = false;
     const mailbox = this.#mailboxes.get(id);
     if (!mailbox) return;
     if (end) {
       this.#mailboxes.delete(id);
       mailbox.end(status < 400 ? undefined : new SynodError(data, { status }));
+    } else if (cut_off !== undefined) {
+      this.#warn(new SynodError(cut_off ?? CONNECTED));
     } else if (!mailbox.put(data)) {
       this.#leave(id);
       mailbox.end(unreachable('the reader is too slow'));

@@ -3,8 +3,10 @@
 from __future__ import annotations
 
 import ssl
+from collections.abc import Callable
 
-from .protocol.link import Link
+from .errors import SynodError
+from .protocol.link import Link, log_warning
 from .protocol.operations import Operations
 
 
@@ -19,8 +21,10 @@ class Base:
         timeout: float | None = 30.0,
         label: str = "python",
         tls: ssl.SSLContext | None = None,
+        on_warning: Callable[[SynodError], object] = log_warning,
     ) -> None:
         self._link = Link(url, token, timeout)
+        self._link.warn = on_warning
         self._operations = Operations(self._link, label)
         self._tls = tls or (ssl.create_default_context() if self._link.is_encrypted else None)
 

@@ -58,6 +58,7 @@ class Client(Base):
 
     `timeout` is how many seconds an answer may take, and for how long a write is tried. `label` is
     whom the log names for its writes. `tls` replaces the default settings for https.
+    `on_warning` is told of stale answers and the like, in place of the logger `synod`.
     """
 
     def __enter__(self) -> Client:

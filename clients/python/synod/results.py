@@ -12,11 +12,17 @@ from .terms import Term, term_of
 
 @dataclass(frozen=True)
 class Answer:
-    """An answer of a goal: its text, and the values of the goal's variables."""
+    """An answer of a goal: its text, and the values of the goal's variables.
+
+    `stale_ms` says for how long the node has followed no leader, if so. With `agent_behind` the
+    agent had not handled all events up to `min_index`.
+    """
 
     text: str
     bindings: Mapping[str, Term]
     residuals: tuple[str, ...] = ()
+    stale_ms: int | None = field(default=None, compare=False)
+    agent_behind: bool = field(default=False, compare=False)
 
     def __getitem__(self, variable: str) -> Term:
         return self.bindings[variable]
@@ -24,7 +30,8 @@ class Answer:
     @classmethod
     def of(cls, body: Mapping[str, Any]) -> Answer:
         bindings = {name: term_of(value) for name, value in body["bindings"].items()}
-        return cls(body["text"], bindings, tuple(body.get("residuals") or ()))
+        residuals = tuple(body.get("residuals") or ())
+        return cls(body["text"], bindings, residuals, body.get("stale_ms"), "agent_behind" in body)
 
 
 @dataclass(frozen=True)
@@ -57,6 +64,7 @@ class Facts:
     more: bool
     is_known: bool
     index: int
+    stale_ms: int | None = field(default=None, compare=False)
 
     def __iter__(self) -> Iterator[Fact]:
         return iter(self.facts)
@@ -70,7 +78,8 @@ class Facts:
     @classmethod
     def of(cls, body: Mapping[str, Any]) -> Facts:
         facts = (Fact(fact["text"], tuple(map(term_of, fact["args"]))) for fact in body["facts"])
-        return cls(tuple(facts), body["more"], body["is_known"], body["index"])
+        stale_ms = body.get("stale_ms")
+        return cls(tuple(facts), body["more"], body["is_known"], body["index"], stale_ms)
 
 
 @dataclass(frozen=True)

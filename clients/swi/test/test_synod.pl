@@ -1,6 +1,7 @@
 :- use_module(library(debug)).
 :- use_module(library(plunit)).
 :- use_module('../prolog/synod').
+:- use_module(canned).
 :- use_module(proxy).
 
 /** <module> Tests against a node that runs examples/bank.pl
@@ -222,3 +223,28 @@ test(program, [setup(( working_directory(Old, Old), tmp_file(readme, Dir), make_
     assertion(Status == true).
 
 :- end_tests(readme).
+
+:- begin_tests(marks).
+
+% The events of a log of one command, which comes by these streams.
+events_by(Streams, Events) :-
+    clear,
+    canned(['application/json'-'{"index":1}'|Streams]),
+    synod_run(note, [from(beginning), follow(false), node(canned)]),
+    findall(Event, seen(event(_, _, Event)), Events).
+
+command('data: {"index":1,"by":"me","effects":[{"what":"emit","n":0,"term":"paid"}]}\n\n').
+
+test(read_on_without_the_end, Events-Codes == [paid]-[no_quorum]) :-
+    Marked = 'text/event-stream; marks=1',
+    command(Command), atom_concat(Command, ': end\n\n', Whole),
+    warnings(events_by([ Marked-': cut_off {"code":"no_quorum","message":"why"}\n\n',
+                         Marked-': broken {"code":"stopping","message":"why"}\n\n',
+                         Marked-Whole ], Events), Codes).
+test(no_end_is_promised, Events == [paid]) :-
+    command(Command), events_by(['text/event-stream'-Command], Events).
+test(stale, Codes == [stale]) :-
+    canned(['text/event-stream'-'data: {"event":"answer","text":"true","bindings":{},"stale_ms":7}\n\n']),
+    warnings(synod_query(true, [node(canned)]), Codes).
+
+:- end_tests(marks).

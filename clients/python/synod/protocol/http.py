@@ -9,6 +9,8 @@ from typing import Any
 from urllib.parse import urlencode
 
 MAX_HEAD = 65536
+# The parameter of a media type that asks for marks in a stream, and promises them.
+MARKS = "marks=1"
 
 
 class Malformed(Exception):
@@ -52,6 +54,7 @@ class Response:
         self.status = 0
         self.is_complete = False
         self.can_be_followed = True
+        self.has_marks = False
         self._buffer = bytearray()
         self._body = bytearray()
         # How many bytes of the body or the chunk are still to come. None: all until the end.
@@ -101,6 +104,7 @@ class Response:
         self.can_be_followed = (
             version != "HTTP/1.0" and headers.get("connection", "").lower() != "close"
         )
+        self.has_marks = MARKS in headers.get("content-type", "")
         self._is_chunked = "chunked" in headers.get("transfer-encoding", "").lower()
         if not self._is_chunked:
             length = headers.get("content-length")
@@ -149,8 +153,16 @@ class Response:
             self._left -= len(part)
 
 
+@dataclass(frozen=True)
+class Mark:
+    """What a stream says about itself, such as `end`, and the JSON that follows the name."""
+
+    name: str
+    text: str
+
+
 class Events:
-    """Reads server-sent events, each of which has one JSON object."""
+    """Reads server-sent events, each of which has one JSON object, and the marks between them."""
 
     def __init__(self) -> None:
         self._rest: list[bytes] = []
@@ -167,6 +179,10 @@ class Events:
             line = line.rstrip(b"\r")
             if line.startswith(b"data:"):
                 self._data.append(line[5:])
+            elif line.startswith(b":"):
+                name, _, text = line[1:].decode().strip().partition(" ")
+                if name in ("end", "broken", "cut_off", "connected"):
+                    events.append(Mark(name, text))
             elif not line and self._data:
                 events.append(json.loads(b"\n".join(self._data)))
                 self._data = []

@@ -3,23 +3,26 @@
 from __future__ import annotations
 
 import json
+import logging
 import os
 import random
 import time
 from collections import deque
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from typing import Any
 from urllib.parse import urlsplit
 
 from ..errors import Disconnected, OutcomeUnknown, SynodError, error_of
 from .effects import Connect, Connection, Receive, Send, Sleep, Steps
-from .http import Events, Malformed, Request, Response
+from .http import Events, Malformed, Mark, Request, Response
 
 MAX_IDLE = 64
 # For how many seconds a busy node is asked again.
 MAX_BUSY = 30.0
 # After how many seconds without a byte a node is asked whether it is still there.
 SILENCE = 30.0
+# After how many seconds without a heartbeat a connection counts as lost.
+MAX_SILENCE = 60.0
 # What a node answers while it cannot do something that it may do later.
 PASSING = frozenset({"behind", "busy", "no_quorum", "rebuilding", "stopping", "unreachable"})
 
@@ -37,6 +40,11 @@ def is_passing(error: SynodError) -> bool:
     return isinstance(error, (Disconnected, OutcomeUnknown)) or error.code in PASSING
 
 
+def log_warning(warning: SynodError) -> None:
+    """Without any configuration of `logging`, this prints to stderr."""
+    logging.getLogger("synod").warning("synod: %s", warning)
+
+
 class Link:
     """The way to a node."""
 
@@ -50,6 +58,7 @@ class Link:
         self.host = parts.hostname
         self.port = parts.port or (443 if self.is_encrypted else 80)
         self.timeout = timeout
+        self.warn: Callable[[SynodError], object] = log_warning
         self._named = parts.netloc.rpartition("@")[2]
         self._prefix = parts.path.rstrip("/")
         self._token = token
@@ -162,6 +171,9 @@ class Exchange:
         self._connection: Connection | None = connection
         self._response = response
         self._events = Events()
+        # Nodes up to 0.2.0 promise no marks.
+        self._awaits_end = response.has_marks
+        self._silence = 0.0
         self._waiting: deque[Any] = deque()
 
     def json(self, timeout: float | None) -> Steps[Any]:
@@ -174,17 +186,31 @@ class Exchange:
             return NotJson()
 
     def event(self, timeout: float | None) -> Steps[Any]:
-        """Returns the next event, or None at the end."""
+        """Returns the next event, or None at the end of a stream that is whole."""
         while True:
             try:
                 self._waiting.extend(self._events.feed(self._response.take()))
+                while self._waiting and isinstance(self._waiting[0], Mark):
+                    self._note(self._waiting.popleft())
             except ValueError as error:
                 raise SynodError("http", "the answer is not the API's") from error
             if self._waiting:
                 return self._waiting.popleft()
             if self._response.is_complete:
+                if self._awaits_end:
+                    raise Disconnected("the answer broke off: it lacks its end", True)
                 return None
             yield from self._receive(timeout)
+
+    def _note(self, mark: Mark) -> None:
+        if mark.name == "end":
+            self._awaits_end = False
+        elif mark.name == "broken":
+            raise Disconnected(f"the answer broke off: {error_of(json.loads(mark.text))}", True)
+        elif mark.name == "cut_off":
+            self._link.warn(error_of(json.loads(mark.text)))
+        elif mark.name == "connected":
+            self._link.warn(SynodError("connected", "the node follows a leader again"))
 
     def close(self) -> None:
         """Ends the exchange. The connection is kept if all of the answer has come."""
@@ -200,10 +226,14 @@ class Exchange:
         try:
             wait = SILENCE if timeout is None else timeout
             self._response.feed((yield Receive(self._connection, wait)))
+            self._silence = 0.0
         except (OSError, Malformed) as error:
             # A time-out with a number is the system's, which has given the connection up.
             if timeout is not None or not isinstance(error, TimeoutError) or error.errno:
                 raise Disconnected(f"the answer broke off: {_why(error)}", True) from error
+            self._silence += SILENCE
+            if self._awaits_end and self._silence >= MAX_SILENCE:
+                raise Disconnected("the answer broke off: no heartbeat has come", True) from error
             # Streams may be silent for long, but so is a frozen node, whose host keeps the connection.
             try:
                 yield from self._link.probe()

@@ -13,12 +13,19 @@ from .effects import Emit, Flow, Ready, Steps
 from .http import Request
 from .link import Link
 from .places import end_of
-from .streams import STREAM, Changes, Live, Log, Messages, watch, watch_log
+from .streams import Changes, Live, Log, Messages, watch, watch_log
 from .writes import Writer
 
 Values = Mapping[str, str | float]
 # For how many seconds it counts which space a write is for.
 MAX_AGE = 5.0
+# By the fields of answers.
+WARNINGS = {
+    "stale_ms": ("stale", "the answer may be stale: the node has followed no leader for {} ms"),
+    "agent_behind": ("agent_behind", "the agent has not handled all events up to min_index"),
+    "has_written": ("has_written", "the goal has failed, and its writes are kept: use transact"),
+    "warning": ("variable", "{}"),
+}
 
 
 class Operations:
@@ -35,14 +42,18 @@ class Operations:
     ) -> Flow[Answer]:
         # A goal may have effects, so it is not sent twice.
         body["bindings"] = _checked(variables)
-        return self._solve(Request("POST", "/v1/query", body, {}, STREAM, False), on_output)
+        # Without marks: a goal has an event for its end, and heartbeats would put off the time-out.
+        request = Request("POST", "/v1/query", body, {}, "text/event-stream", False)
+        return self._solve(request, on_output)
 
     def _solve(self, request: Request, on_output: Callable[[str], object] | None) -> Flow[Answer]:
         exchange = yield from self._link.begin(request, self._link.timeout)
         try:
             yield Ready()
             has_ended = False
+            told: set[str] = set()
             while (event := (yield from exchange.event(self._link.timeout))) is not None:
+                self._warn(event, told)
                 if event["event"] == "answer":
                     yield Emit(Answer.of(event))
                 elif event["event"] == "output" and on_output is not None:
@@ -55,17 +66,27 @@ class Operations:
         finally:
             exchange.close()
 
+    def _warn(self, answer: Mapping[str, Any], told: set[str]) -> None:
+        """Passes on the warnings of an answer whose codes are not among those that were told."""
+        for field, (code, message) in WARNINGS.items():
+            if field in answer and code not in told:
+                told.add(code)
+                self._link.warn(SynodError(code, message.format(answer[field])))
+
     def live(self, variables: Values, **body: Any) -> Flow[Change]:
         live = Live({**body, "bindings": _checked(variables)})
         return watch(self._link, live, live.fail)
 
     def facts(self, **body: Any) -> Steps[Facts]:
-        return Facts.of((yield from self._link.fetch(Request("POST", "/v1/facts", body))))
+        answer = yield from self._link.fetch(Request("POST", "/v1/facts", body))
+        self._warn(answer, set())
+        return Facts.of(answer)
 
     def broadcast(self, variables: Values, space: str | None, term: str) -> Steps[Committed]:
         body = {"term": term, "bindings": _checked(variables)}
         space = space or (yield from self._space(self._default_space, "/"))
         answer = yield from self._writer.write("/v1/broadcast", body, space)
+        self._warn(answer, set())
         return Committed(answer["index"])
 
     def transact(self, variables: Values, space: str | None, **body: Any) -> Steps[Transacted]:
@@ -73,6 +94,7 @@ class Operations:
         agent = body["agent"]
         space = space or (yield from self._space(lambda: self._space_of(agent), agent or ""))
         answer = yield from self._writer.write("/v1/transact", body, space)
+        self._warn(answer, set())
         answers = answer["answers"]
         first = Answer.of(answers[0]) if answers else None
         return Transacted(answer["succeeded"], first, answer["index"], answer.get("output", ""))

@@ -12,7 +12,7 @@ from ..errors import Disconnected, SynodError, error_of
 from ..results import Answer, Change, Entry, FactChange, Message
 from . import places
 from .effects import Emit, Flow, Ready, Sleep, Steps
-from .http import Request
+from .http import MARKS, Request
 from .link import PASSING, Link, pauses
 
 T = TypeVar("T")
@@ -23,7 +23,7 @@ MENDABLE = {"program", "threw", "too_large"}
 # What a node, or a proxy before it, may answer while it starts its agents again.
 STARTING = PASSING | {"ambiguous", "engine", "http", "not_found", "stopped"} | MENDABLE
 PATIENCE = 30.0
-STREAM = "text/event-stream"
+STREAM = f"text/event-stream; {MARKS}"
 
 
 class Source(Protocol[T_co]):

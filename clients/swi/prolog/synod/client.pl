@@ -7,7 +7,8 @@
             with_events/5,      % +Connection, +Method, +Path, +Body, :Goal
             open_events/5,      % +Connection, +Method, +Path, +Body, -Stream
             close_events/1,     % +Stream
-            wait_forever/1,     % +Stream
+            wait_for_events/1,  % +Stream
+            warn_of/2,          % +Answer, !Told
             next_event/2,       % +Stream, -Event
             path_query/3,       % +Path, +Query, -PathAndQuery
             api_error/1,        % +Answer
@@ -32,6 +33,7 @@ What goes wrong is thrown as `error(synod(Code, Message), Details)`. Code is tha
 
 :- meta_predicate with_events(+, +, +, +, 1).
 :- dynamic node/4.              % Alias, URL, Token, Options
+:- dynamic awaits_end/1.        % Stream: its node has promised marks, which those up to 0.2.0 do not
 
 %!  synod_connect(+URL, +Token, +Options) is det.
 %
@@ -98,36 +100,68 @@ fetch(Connection, Method, Path, Body, Answer) :-
 
 %!  with_events(+Connection, +Method, +Path, +Body, :Goal) is nondet.
 %
-%   Calls Goal with a stream of events, for next_event/2.
+%   Calls Goal with a stream of events, for next_event/2. It has no marks, whose heartbeats would put
+%   off the time-out, so its events have to say where they end.
 
 with_events(Connection, Method, Path, Body, Goal) :-
     setup_call_cleanup(
-        open_events(Connection, Method, Path, Body, In),
+        open_request(Connection, Method, Path, Body, 'text/event-stream', In),
         call(Goal, In),
         close_events(In)).
 
 open_events(Connection, Method, Path, Body, In) :-
-    open_request(Connection, Method, Path, Body, 'text/event-stream', In).
+    open_request(Connection, Method, Path, Body, 'text/event-stream; marks=1', In).
 
-close_events(In) :- close(In, [force(true)]).
+close_events(In) :- retractall(awaits_end(In)), close(In, [force(true)]).
 
-%!  wait_forever(+Stream) is det.
+%!  wait_for_events(+Stream) is det.
 %
-%   Lets a stream be silent for as long as nothing happens.
+%   Lets a stream wait for as long as nothing happens, unless it misses its heartbeats.
 
-wait_forever(In) :- set_stream(In, timeout(infinite)).
+wait_for_events(In) :-
+    ( awaits_end(In) -> Timeout = 60 ; Timeout = infinite ),
+    set_stream(In, timeout(Timeout)).
 
 %!  next_event(+Stream, -Event) is det.
 %
-%   Event is a dict, or `end_of_file`. Events that are errors are thrown.
+%   Event is a dict, or `end_of_file` after a stream that is whole.
 
 next_event(In, Event) :-
     catch(read_line_to_string(In, Line), Error, broken(Error)),
-    (   Line == end_of_file -> Event = end_of_file
+    (   Line == end_of_file
+    ->  ( awaits_end(In) -> broke_off("it lacks its end") ; Event = end_of_file )
     ;   string_concat("data: ", Json, Line)
     ->  catch(json_dict(Json, Event), Error, broken(Error))
-    ;   next_event(In, Event)
+    ;   catch(mark(Line, In), Error, broken(Error)),
+        next_event(In, Event)
     ).
+
+mark(": end", In) :- !, retractall(awaits_end(In)).
+mark(": connected", _) :- !, warn(connected, "the node follows a leader again", _{}).
+mark(Line, _) :- marked(": cut_off ", Line, Why), !, warn(no_quorum, Why.message, Why).
+mark(Line, _) :- marked(": broken ", Line, Why), !, broke_off(Why.message).
+mark(_, _).
+
+marked(Mark, Line, Why) :- string_concat(Mark, Json, Line), json_dict(Json, Why).
+
+broke_off(Why) :-
+    format(string(Message), "the answer broke off: ~w", [Why]),
+    throw(error(synod(disconnected, Message), _{sent:true})).
+
+%!  warn_of(+Answer:dict, !Told) is det.
+%
+%   Prints the warnings of an answer. Told is told(Codes), with those that are not printed again.
+
+warn_of(Answer, Told) :-
+    forall(( warning(Field, Code, Message), get_dict(Field, Answer, _),
+             arg(1, Told, Codes), \+ memberchk(Code, Codes) ),
+           ( nb_setarg(1, Told, [Code|Codes]), warn(Code, Message, Answer) )).
+
+warning(stale_ms, stale, "the answer may be stale: the node follows no leader").
+warning(agent_behind, agent_behind, "the agent has not handled all events up to min_index").
+warning(has_written, has_written, "the goal has failed, and its writes are kept: use a transaction").
+
+warn(Code, Message, Details) :- print_message(warning, error(synod(Code, Message), Details)).
 
 json_dict(Text, Dict) :-
     setup_call_cleanup(open_string(Text, In), json_read_dict(In, Dict), close(In)).
@@ -143,13 +177,13 @@ open_request(connection(URL, Token, Options), Method, Path, Body, Accept, In) :-
     ),
     append([Trust, Content,
             [ method(Method), status_code(Status), authorization(bearer(Token)), redirect(false),
-              request_header('Accept'=Accept), timeout(Timeout) ]],
+              request_header('Accept'=Accept), header(content_type, Type), timeout(Timeout) ]],
            HttpOptions),
     debug(synod, "~w ~w ~p", [Method, Address, Body]),
     catch(http_open(Address, In, HttpOptions), Error, broken(Error)),
     set_stream(In, encoding(utf8)),
     (   Status == 200
-    ->  true
+    ->  ( sub_atom(Type, _, _, _, 'marks=1') -> assertz(awaits_end(In)) ; true )
     ;   call_cleanup(refused(In, Status), close_events(In))
     ).
 

@@ -48,7 +48,7 @@ again(Error) :- throw(Error).
 %   Calls Take for the events of one connection.
 
 events(In, State, Take) :-
-    wait_forever(In),
+    wait_for_events(In),
     First = first(true),
     repeat,
     next_event(In, Event),

@@ -47,11 +47,13 @@ synod_query(Goal, Options) :-
     with_events(Connection, post, '/v1/query', Body, answer(Names)).
 
 answer(Names, In) :-
+    Told = told([]),
     repeat,
     next_event(In, Event),
     (   Event == end_of_file
     ->  throw(error(synod(disconnected, "the answers broke off"), _{sent:true}))
     ;   atom_string(Kind, Event.event),
+        warn_of(Event, Told),
         (   Kind == end
         ->  !, fail
         ;   handle(Kind, Event, Names)
@@ -126,7 +128,8 @@ page(Fact, Limit, Options, Page) :-
     term_text(Fact, Text, _),
     body([pattern-Text, limit-Limit], [space, min_index, local], Options, Body),
     catch(fetch(Connection, post, '/v1/facts', Body, Page), error(synod(too_large, _), _),
-          Page = too_large).
+          Page = too_large),
+    ( Page == too_large -> true ; warn_of(Page, told([])) ).
 
 found(Facts, Fact) :-
     member(Found, Facts),

@@ -70,6 +70,7 @@ synod_transaction(Goal, Options) :-
     ( option(space(Space), Options) -> true ; agent_space(Connection, Options, Space) ),
     body([goal-Text], [agent, min_index], Options, Body),
     write_once(Connection, '/v1/transact', Body, Space, Options, Answer),
+    warn_of(Answer, told([])),
     Answer.succeeded == true,
     index(Answer, Options),
     (   Answer.answers = [First|_]

@@ -1,0 +1,52 @@
+// What streams say about themselves, and warnings.
+
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { client } from './help.js';
+
+const MARKED = 'text/event-stream; marks=1';
+const COMMAND = 'data: {"index":1}\n\n';
+
+/**
+ * A client whose requests all get this answer, and the codes of its warnings.
+ * @param {import('node:test').TestContext} t @param {string} body @param {string} [type]
+ */
+function answered(t, body, type = MARKED) {
+  /** @type {string[]} */
+  const codes = [];
+  const fetch = async () => new Response(body, { headers: { 'content-type': type } });
+  return { codes, synod: client(t, { fetch, onwarning: ({ code }) => codes.push(code) }) };
+}
+
+/** @param {AsyncIterable<unknown>} stream */
+async function count(stream) {
+  let items = 0;
+  for await (const _ of stream) items += 1;
+  return items;
+}
+
+test('a stream is whole only with its end, if the node has promised one', async (t) => {
+  assert.equal(await count(answered(t, `${COMMAND}: alive\n\n: news\n\n: end\n\n`).synod.log()), 1);
+  assert.equal(await count(answered(t, COMMAND, 'text/event-stream').synod.log()), 1);
+  for (const body of ['', COMMAND, `${COMMAND}: en`, `${COMMAND}: broken {"code":"disk","message":"why"}\n\n`]) {
+    await assert.rejects(count(answered(t, body).synod.log()), { code: 'unreachable' });
+  }
+});
+
+test('a node that is cut off and a stale answer are told', async (t) => {
+  const cut = answered(t, ': cut_off {"code":"no_quorum","message":"why"}\n\n: connected\n\n: end\n\n');
+  await count(cut.synod.log());
+  assert.deepEqual(cut.codes, ['no_quorum', 'connected']);
+  const stale = answered(t, 'data: {"event":"answer","stale_ms":0}\n\ndata: {"event":"end","stale_ms":1}\n\n');
+  await count(stale.synod.query('true'));
+  assert.deepEqual(stale.codes, ['stale']);
+});
+
+test('an event with an unbound variable is warned of', async (t) => {
+  /** @type {string[]} */
+  const warnings = [];
+  const synod = client(t, { onwarning: ({ message }) => warnings.push(message.split(':')[0]) });
+  await synod.broadcast('seen(Name, _)', { bindings: { Name: 'Ann' } });
+  await synod.broadcast('seen(Ann, 1)');
+  assert.deepEqual(warnings, ['Ann is a variable']);
+});
