@@ -100,3 +100,30 @@ test('live answers go on when the node was killed and has started again', async 
   await answered('account(live, 4)');
   assert.deepEqual(await page.getByRole('cell').allTextContents(), ['3']);
 });
+
+test('asking writes nothing, and a transaction all or nothing', async (t) => {
+  await node.broadcast('set(payee, 100)');
+  await answered('account(payee, 100)');
+  const balance = async () => (await node.ask('/v1/facts', { pattern: 'account(payee, _)' })).facts[0]?.args[1];
+  const page = await openTab(t, 'Ask');
+  const { goal, ask } = parts(page);
+  const half = 'retract(account(payee, B)), B > 500';
+  for (const asked of ['between(1, 150, _), pay(payee, 1)', half, 'transaction(pay(payee, 1))']) {
+    await goal.fill(asked);
+    await ask.click();
+    await page.getByText('Asking …').waitFor({ state: 'hidden' });
+    assert.equal(await balance(), 100);
+    await page.getByText('Asking only reads').waitFor();
+  }
+  for (const [asked, told] of [[half, 'false · nothing was written'], ['between(1, 150, _), pay(payee, 1)', 'Committed · at index']]) {
+    await goal.fill(asked);
+    await page.getByRole('button', { name: 'Run as transaction' }).click();
+    await page.getByRole('button', { name: 'Commit its writes?' }).click();
+    await page.getByText(told).waitFor();
+  }
+  assert.equal(await balance(), 101);
+  assert.ok(await page.getByRole('button', { name: 'More answers' }).isHidden());
+  await goal.fill('X = 1 ; throw(later)');
+  await ask.click();
+  await page.locator('.notice.bad').filter({ hasText: 'later' }).waitFor();
+});

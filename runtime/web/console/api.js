@@ -10,7 +10,7 @@
  * @property {(error: Failure | null) => void} [end] with null if the answer is complete; streams that are kept only fail
  * @property {() => void} [again] the stream begins anew, because the node was away
  */
-/** @typedef {Request & {id: number, listener: Listener, isKept: boolean, wasSent: boolean, hasEnded: boolean, hasWorked: boolean}} Open */
+/** @typedef {Request & {id: number, listener: Listener, isKept: boolean, wasSent: boolean, hasEnded: boolean, hasWorked: boolean, isCutOff?: boolean}} Open */
 
 const FIRST_PAUSE = 500;
 const LONGEST_PAUSE = 15_000;
@@ -59,13 +59,18 @@ export class Api {
     this.connect();
   }
 
+  /** Whether a stream has said that the node is cut off from the others. */
+  get isCutOff() {
+    return [...this.#open.values()].some((open) => open.isCutOff);
+  }
+
   /** Connects now, without waiting for the next attempt. */
   connect() {
     clearTimeout(this.#timer);
     if (this.state === 'open' || this.#socket) return;
     let socket;
     try {
-      socket = new WebSocket(`${this.base.replace(/^http/, 'ws')}/v1/live`, ['synod', `synod-token.${this.token}`]);
+      socket = new WebSocket(`${this.base.replace(/^http/, 'ws')}/v1/live`, ['synod-marks', 'synod', `synod-token.${this.token}`]);
     } catch {
       // The token has characters that no token has. Who has made this learns it afterwards, as with any other.
       queueMicrotask(() => this.#become('refused'));
@@ -119,6 +124,8 @@ export class Api {
       throw away();
     }
     const data = await response.json().catch(() => null);
+    // The answer broke off.
+    if (response.ok && data === null) throw away();
     if (!response.ok) throw new Failure(data ?? {});
     return data;
   }
@@ -135,6 +142,7 @@ export class Api {
     return () => {
       const open = this.#open.get(id);
       this.#open.delete(id);
+      if (open) this.#noteCutOff(open, false);
       if (open?.wasSent && this.state === 'open') this.#socket?.send(JSON.stringify({ id, end: true }));
     };
   }
@@ -168,6 +176,14 @@ export class Api {
     this.#socket?.send(JSON.stringify({ id, method, path, body }));
     open.wasSent = true;
     open.hasEnded = false;
+    this.#noteCutOff(open, false);
+  }
+
+  /** @param {Open} open @param {boolean} isCutOff */
+  #noteCutOff(open, isCutOff) {
+    if (Boolean(open.isCutOff) === isCutOff) return;
+    open.isCutOff = isCutOff;
+    this.changed(this);
   }
 
   #opened() {
@@ -193,16 +209,21 @@ export class Api {
     }
   }
 
-  /** @param {{id: number, data: any, status?: number, end?: boolean}} message */
-  #heardOf({ id, data, status = 200, end }) {
+  /** @param {{id: number, data: any, status?: number, end?: boolean, cut_off?: object | null}} message */
+  #heardOf({ id, data, status = 200, end, cut_off }) {
     this.#heard = Date.now();
     const open = this.#open.get(id);
     if (!open) return;
+    if (cut_off !== undefined) {
+      this.#noteCutOff(open, cut_off !== null);
+      return;
+    }
     if (!end) {
       open.hasWorked = true;
       open.listener.event(data);
       return;
     }
+    this.#noteCutOff(open, false);
     const isPassing = status < 400 || data?.code === 'stopping'
       || (PASSING.includes(data?.code) && Date.now() - this.#openedAt < START);
     if (open.isKept && (open.hasWorked || status < 400) && isPassing) {

@@ -42,8 +42,12 @@ function showState(changed, link, banner) {
   }
   link.className = `link ${state}`;
   link.textContent = { connecting: 'connecting', open: new URL(base).host, away: 'away' }[state];
-  banner.hidden = state !== 'away';
-  if (state !== 'away') return;
+  banner.hidden = state !== 'away' && !changed.isCutOff;
+  if (banner.hidden) return;
+  if (state !== 'away') {
+    fill(banner, 'The node is cut off from the others. What you see may be stale.');
+    return;
+  }
   const again = h('button', { type: 'button', onclick: () => changed.connect() }, 'Try now');
   fill(banner, h('span', {}, 'The node does not answer. What you see is from before. The page connects again by itself.'), again);
 }

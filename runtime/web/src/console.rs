@@ -51,6 +51,7 @@ const FILES: &[(&str, &str)] = &[
     file!("tabs/log.js"),
     file!("tabs/overview.js"),
     file!("timeline.js"),
+    file!("transact.js"),
 ];
 
 /// Whether a path is that of one of the files.

@@ -1,15 +1,19 @@
 // @ts-check
-/** Asks goals, once or live. */
+/** Asks goals, once or live. Asking only reads: a goal writes by a button of its own, as one transaction. */
 
 import { answers } from '../answers.js';
+import { Failure } from '../api.js';
 import { completion } from '../complete.js';
 import { fill, h } from '../dom.js';
 import { counted, number } from '../format.js';
-import { choice, notice } from '../parts.js';
+import { carefulButton, choice, notice } from '../parts.js';
 import { past } from '../past.js';
+import { transact } from '../transact.js';
 
 const PAGE = 100;
 const ALIVE = ['running', 'starting', 'standby', 'waiting'];
+/** How the node refuses a goal that only a transaction may run. */
+const WOULD_WRITE = /permission_error\((modify,read_only|(modify,facts|call),outside_transaction|call,agent_of_other_node)|may only read/;
 
 /** @type {import('./list.js').TabModule['create']} */
 export function create(panel, api) {
@@ -20,6 +24,7 @@ export function create(panel, api) {
   const agent = choice('Agent', () => void learn());
   const live = h('input', { type: 'checkbox', role: 'switch' });
   const start = h('button', { type: 'submit', class: 'primary' }, 'Ask');
+  const commit = carefulButton('Run as transaction', 'Commit its writes?', () => submit(write));
   const stopButton = h('button', { type: 'button', disabled: true, onclick: () => finish('Stopped.') }, 'Stop');
   const state = h('p', { class: 'muted', role: 'status' });
   const output = h('pre', { class: 'printed', hidden: true, 'aria-label': 'Output' });
@@ -31,10 +36,12 @@ export function create(panel, api) {
   } },
   h('label', { for: 'goal', class: 'hidden' }, 'Goal'),
   h('div', { class: 'goal' }, field, complete.element),
-  h('div', { class: 'row' }, start, stopButton, h('label', { class: 'check' }, live, 'Live'), agent.element,
+  h('div', { class: 'row' }, start, stopButton, commit, h('label', { class: 'check' }, live, 'Live'), agent.element,
     h('span', { class: 'muted hint' }, 'Enter asks, Shift+Enter begins a line, ↑ earlier goals, Tab completes')));
   fill(panel, form, error.element, state, output, found.element, more);
 
+  /** The spaces of agents. @type {Map<string, string>} */
+  let spaces = new Map();
   let asked = '';
   let limit = PAGE;
   /** @type {(() => void) | null} */
@@ -64,13 +71,13 @@ export function create(panel, api) {
     field.setSelectionRange(goal.length, goal.length);
   }
 
-  function submit() {
+  /** @param {(goal: string) => unknown} [run] */
+  function submit(run = live.checked ? watch : (goal) => ask(goal, PAGE)) {
     const goal = field.value.trim().replace(/\.$/, '');
     complete.close();
-    if (!goal) return;
+    if (!goal || commit.disabled) return;
     earlier.add(goal);
-    if (live.checked) watch(goal);
-    else ask(goal, PAGE);
+    run(goal);
   }
 
   function begin() {
@@ -111,15 +118,11 @@ export function create(panel, api) {
     begin();
     [asked, limit] = [goal, most];
     const began = performance.now();
-    stop = api.follow({ path: '/v1/query', body: { goal, limit, ...target() } }, {
+    stop = api.follow({ path: '/v1/query', body: { goal, limit, read_only: true, ...target() } }, {
       event(event) {
-        if (event.event === 'answer') {
-          found.add(event, false);
-        } else if (event.event === 'output') {
-          output.hidden = false;
-          output.append(event.text);
-        } else if (event.event === 'error') {
-          fail(event);
+        display(event);
+        if (event.event === 'error') {
+          refuse(new Failure(event));
         } else if (event.event === 'end') {
           const count = found.count();
           const took = `${number(Math.round(performance.now() - began))} ms`;
@@ -127,8 +130,44 @@ export function create(panel, api) {
           finish(count ? `${counted(count, 'answer')}${event.more ? ', and there are more' : ''} · ${took} · at index ${number(event.index)}` : `false · ${took}`);
         }
       },
-      end: (why) => why && fail(why),
+      end: (why) => why && refuse(why),
     }, false);
+  }
+
+  /** @param {Failure} why */
+  function refuse(why) {
+    const hint = 'Asking only reads, and nothing was changed. To let the goal write, press “Run as transaction”.';
+    fail(WOULD_WRITE.test(why.message) ? new Error(`${hint} ${why.message}`) : why);
+  }
+
+  /** @param {any} event of a goal */
+  function display(event) {
+    if (event.event === 'answer') {
+      found.add(event, false);
+    } else if (event.event === 'output') {
+      output.hidden = false;
+      output.append(event.text);
+    }
+    if (event.stale_ms === undefined) return;
+    error.fail(`This may be stale: the node has followed no leader for ${number(Math.ceil(event.stale_ms / 1000))} s.`);
+  }
+
+  /** @param {string} goal */
+  async function write(goal) {
+    begin();
+    // Stopping would not take it back, and the next goal would hide its outcome.
+    stopButton.disabled = start.disabled = commit.disabled = true;
+    state.textContent = 'Running …';
+    try {
+      const events = await transact(api, { goal, ...target(), space: spaces.get(agent.select.value) });
+      events.forEach(display);
+      const { succeeded, index } = events.at(-1);
+      finish(succeeded ? `Committed · at index ${number(index)}` : 'false · nothing was written');
+    } catch (why) {
+      fail(why);
+    } finally {
+      start.disabled = commit.disabled = false;
+    }
   }
 
   /** @param {string} goal */
@@ -169,8 +208,9 @@ export function create(panel, api) {
   async function show() {
     field.focus();
     try {
-      /** @type {{name: string, state: string}[]} */
+      /** @type {{name: string, space: string, state: string}[]} */
       const agents = await api.ask('/v1/agents');
+      spaces = new Map(agents.map(({ name, space }) => [name, space]));
       // The first one is chosen, and one that has ended solves nothing.
       const runs = agents.filter(({ state }) => ALIVE.includes(state));
       agent.offer((runs.length > 0 ? runs : agents).map(({ name }) => name));
