@@ -42,6 +42,11 @@ test('a program reads facts, asks agents, and hears messages', async (t) => {
   assert.equal((await query(page, 'seen(_, 200)')).length, 1);
 });
 
+test('the lines of a program may end with carriage returns', async (t) => {
+  const page = await openAgent(t, await startNode(t), 'old.pl', '% A comment.\rp(1).\r');
+  assert.deepEqual(await query(page, 'p(X)'), [{ X: 1 }]);
+});
+
 test('floats reach the node and come back as they are', async (t) => {
   const node = await startNode(t);
   const program = `${PROGRAM}on(event(_, _, price(X))) :- assertz(seen(price, X)).`;

@@ -60,7 +60,8 @@ export class Prolog {
    */
   load(name, text, clauses, known) {
     this.#name = name;
-    this.#files.writeFile(PROGRAM, text);
+    // SWI-Prolog ends a comment only at a line feed.
+    this.#files.writeFile(PROGRAM, text.replace(/\r\n?/g, '\n'));
     const input = { File: PROGRAM, Kept: clauses, Known: known };
     const { Problems, Dynamic, New } = this.#call('synod:load(File, Kept, Known, Problems, Dynamic, New)', input);
     const problems = this.#problems(Problems);

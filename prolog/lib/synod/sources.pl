@@ -6,7 +6,7 @@ with_source(Text, Goal) :-
     ;   throw(error(permission_error(load, source, src_text), synod))
     ),
     synod_engine:program_module(Module),
-    host(text(Text), File0),
+    host(clauses_text(Text), File0),
     (   atom(File0) -> File = File0
     ;   atom_chars(File, File0)
     ),

@@ -32,6 +32,12 @@ pub fn decoded(bytes: &[u8]) -> Result<Cow<'_, str>, TextError> {
     }
 }
 
+/// Returns the text of a whole file for the machine. Its lines may end with CR LF or CR, also in quoted text.
+pub(super) fn converted_file(text: &str) -> String {
+    let text = text.replace("\r\n", "\n").replace('\r', "\n");
+    converted(&text).unwrap_or(text)
+}
+
 /// Returns the text for the machine, or `None` if it can read the text as it is:
 ///
 /// - a line break in quoted text becomes `\n`, and the text goes on in the next line;

@@ -25,7 +25,9 @@ pub fn find(program: &Path) -> BTreeSet<PathBuf> {
     let mut left = vec![program.to_owned()];
     while let Some(file) = left.pop() {
         let Ok(text) = std::fs::read(&file) else { continue };
-        let text = String::from_utf8_lossy(&text[..text.len().min(MAX_BYTES)]).into_owned();
+        let bytes = &text[..text.len().min(MAX_BYTES)];
+        let text =
+            synod_prolog::decoded_source(bytes).unwrap_or_else(|_| String::from_utf8_lossy(bytes));
         let folder = file.parent().unwrap_or(Path::new("."));
         for name in loaded(&text) {
             let candidates = [folder.join(&name), folder.join(format!("{name}.pl"))];
@@ -139,6 +141,8 @@ mod tests {
             write("facts.pl", "use_module("),
         ];
         write("other.pl", "");
+        let utf_16 = ":- ensure_loaded(deeper).".encode_utf16().flat_map(u16::to_le_bytes);
+        std::fs::write(&all[2], utf_16.collect::<Vec<_>>()).unwrap();
         assert_eq!(find(&main), all.into_iter().collect());
     }
 }

@@ -47,7 +47,7 @@ impl Broadcast {
         let mut once = open_session(&client, &space, &label).await?;
         if term == "-" {
             let (mut count, mut index) = (0, 0);
-            for (number, line) in (1..).zip(std::io::stdin().lines()) {
+            for (number, line) in (1..).zip(std::io::BufRead::lines(crate::line_feeds::stdin())) {
                 let line =
                     line.map_err(|e| Failure::error(format!("stdin, line {number}: {e}")))?;
                 let line = line.trim_start_matches('\u{feff}');

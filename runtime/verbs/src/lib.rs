@@ -11,6 +11,7 @@ mod examples;
 mod facts;
 mod last_index;
 mod letters;
+mod line_feeds;
 pub mod lines;
 mod live;
 pub mod log;

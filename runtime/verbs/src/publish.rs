@@ -36,7 +36,7 @@ impl Publish {
         let client = global.client()?;
         let Self { topic, term, label } = self;
         if term == "-" {
-            let (body, reader) = upload(std::io::stdin());
+            let (body, reader) = upload(crate::line_feeds::stdin());
             let from = encode(&label.label);
             let path = format!("/v1/publish/lines?topic={}&from={from}", encode(&topic));
             let reply = client.post_stream(&path, body).await?;

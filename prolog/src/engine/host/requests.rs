@@ -185,6 +185,7 @@ impl Host {
                 Ok(Reply::Term(Term::List(lists.into_iter().map(pair).collect())))
             }
             "source" => self.source(&chars(&arg)).map(Reply::Term),
+            "clauses_text" => self.file_of_clauses(&chars(&arg)).map(Reply::Term),
             "text" => self.file_of(&chars(&arg)).map(Reply::Term),
             _ => self.set(name, &arg).map(|()| Reply::Done),
         }

@@ -7,7 +7,7 @@ use crate::engine::errors::{self, Ball};
 use crate::engine::includes::{Spliced, spliced};
 use crate::engine::libraries::TEXTS;
 use crate::engine::run::Phase;
-use crate::engine::source_text::{blank, converted, decoded};
+use crate::engine::source_text::{blank, converted_file, decoded};
 use crate::frame::{Ask, MAX_FRAME, Role, SourceFile};
 use std::ops::Range;
 use std::path::Path;
@@ -45,7 +45,7 @@ impl Host {
             Ok(text) => text,
             Err(error) => return Err(self.undecodable(file, &bytes, &error)),
         };
-        let text = converted(&text).unwrap_or_else(|| text.into_owned());
+        let text = converted_file(&text);
         let Spliced { mut text, origins } =
             spliced(file, text, &mut |user, path| self.included_text(user, path));
         self.loading.origins.insert(file.to_owned(), origins);
@@ -87,7 +87,7 @@ impl Host {
         let (saved, path) = (std::fs::read(&path).ok(), path.to_string_lossy().into_owned());
         let bytes = self.contents(&path, saved)?;
         let text = decoded(&bytes).ok()?;
-        Some((path, converted(&text).unwrap_or_else(|| text.into_owned())))
+        Some((path, converted_file(&text)))
     }
 
     /// Leaves some bytes of a file out of the text that [`Host::source`] gives.
@@ -100,8 +100,8 @@ impl Host {
         let (offset, why) = match error {
             TextError::NotUtf8 { byte, offset, .. } => {
                 // The text up to there gives the line and the column.
-                let before = String::from_utf8_lossy(&bytes[..*offset]).into_owned();
-                self.loading.set_text(file, before);
+                let before = String::from_utf8_lossy(&bytes[..*offset]);
+                self.loading.set_text(file, before.replace("\r\n", " \n").replace('\r', "\n"));
                 let why = format!(
                     "byte 0x{byte:02x} is not UTF-8: save the file as UTF-8, or declare its encoding in the first \
                      line: `:- encoding(iso_latin_1).`"
@@ -137,6 +137,11 @@ impl Host {
         let name = chars(library);
         let found = TEXTS.iter().find(|(known, _)| *known == name);
         found.map_or(Ok(Term::EMPTY), |(_, text)| self.file_of(text))
+    }
+
+    /// Returns the path of a file with clauses that have come as text.
+    pub(super) fn file_of_clauses(&mut self, text: &str) -> Result<Term, Ball> {
+        self.file_of(&converted_file(text))
     }
 
     /// Returns the path of a file with this text. It has to be opened before the next one is made.

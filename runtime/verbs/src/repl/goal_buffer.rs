@@ -81,7 +81,7 @@ impl GoalBuffer {
                 '.' if !self.is_after_symbol => plain(State::Stop),
                 _ => plain(State::Plain),
             },
-            State::LineComment if c == '\n' => inside(State::Plain),
+            State::LineComment if matches!(c, '\n' | '\r') => inside(State::Plain),
             State::LineComment => inside(State::LineComment),
             State::Comment(true) if c == '/' => inside(State::Plain),
             State::Comment(_) => inside(State::Comment(c == '*')),
@@ -119,7 +119,7 @@ impl GoalBuffer {
 
 /// Whether a text has only layout and line comments.
 pub(super) fn is_blank(text: &str) -> bool {
-    text.lines().all(|line| {
+    text.split(['\n', '\r']).all(|line| {
         let line = line.trim_start();
         line.is_empty() || line.starts_with('%')
     })

@@ -73,7 +73,7 @@ impl Input {
     pub(super) fn lines() -> Self {
         let (requests, receiver) = mpsc::channel();
         std::thread::spawn(move || {
-            let (mut stdin, mut number) = (io::stdin().lock(), 0);
+            let (mut stdin, mut number) = (crate::line_feeds::stdin(), 0);
             for request in receiver {
                 if let Request::Read { line, .. } = request {
                     number += 1;

@@ -116,7 +116,7 @@ fn has_events(head: &str) -> bool {
 
 /// Whether a line is neither empty nor a comment, which begins with `%`.
 pub(crate) fn has_term(line: &str) -> bool {
-    !line.trim().is_empty() && !line.trim_start().starts_with('%')
+    line.split('\r').any(|part| !part.trim().is_empty() && !part.trim_start().starts_with('%'))
 }
 
 /// The terms of a file that has one a line.

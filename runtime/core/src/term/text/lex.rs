@@ -109,7 +109,7 @@ impl<'a> Lexer<'a> {
             match self.peek() {
                 Some(b' ' | b'\t'..=b'\r') => self.at += 1,
                 Some(b'%') => {
-                    let line = self.rest().find('\n').unwrap_or(self.rest().len());
+                    let line = self.rest().find(['\n', '\r']).unwrap_or(self.rest().len());
                     self.at += line;
                 }
                 Some(b'/') if bytes.get(self.at + 1) == Some(&b'*') => {

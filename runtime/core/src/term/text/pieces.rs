@@ -43,7 +43,7 @@ impl<'a> Iterator for Pieces<'a> {
     fn next(&mut self) -> Option<Self::Item> {
         let (text, first) = (self.rest, self.rest.chars().next()?);
         let (kind, len) = match first {
-            '%' => (PieceKind::Comment, text.find('\n').unwrap_or(text.len())),
+            '%' => (PieceKind::Comment, text.find(['\n', '\r']).unwrap_or(text.len())),
             '/' if text.starts_with("/*") && !self.is_after_symbol => {
                 (PieceKind::Comment, text[2..].find("*/").map_or(text.len(), |at| at + 4))
             }
