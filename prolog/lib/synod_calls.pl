@@ -174,8 +174,6 @@ note_cleared(retractall(Head), p(File, _, _, [], _)) :-
     assertz(cleared(File, Name, Arity)).
 
 is_rewritten('*->'(_, _)).
-is_rewritten((Condition -> _)) :-
-    has_cut(Condition).
 is_rewritten(Var = Goal) :-
     is_open_binding(Var, Goal).
 
@@ -188,14 +186,6 @@ is_open_binding(Var, Goal) :-
 note_control(p(File, _, _, _, _)) :-
     (   has_control(File) -> true
     ;   assertz(has_control(File))
-    ).
-
-% Whether a goal has a cut that would reach beyond it.
-has_cut(Goal) :-
-    nonvar(Goal),
-    (   Goal == ! -> true
-    ;   ( Goal = (A, B) ; Goal = (A ; B) ) -> ( has_cut(A) -> true ; has_cut(B) )
-    ;   ( Goal = (_ -> B) ; Goal = '*->'(_, B) ; Goal = _:B ) -> has_cut(B)
     ).
 
 % Fails for a goal, since only calls in its own module count.
@@ -374,7 +364,7 @@ nonterminals(Body, P) :-
     Body \= _:_,
     \+ is_expanded(goal, Body),
     (   ( Body = (A, B) ; Body = (A ; B) ; Body = (A -> B) ; Body = '|'(A, B) ) ->
-        ( nonterminals(A, P) ; nonterminals(B, P) ; is_rewritten(Body), note_control(P) )
+        ( nonterminals(A, P) ; nonterminals(B, P) )
     ;   Body = (\+ A) -> nonterminals(A, P)
     % No condition: (-)//1 is called, too.
     ;   Body = -A, nonterminals(A, P)

@@ -1,13 +1,13 @@
 /** Control constructs that the machine lacks or takes wrongly, put into ones that it has.
 
 - It has no soft cut, `*->`.
-- A cut in the condition of an if-then-else cuts the whole clause.
+- In a goal that it interprets, as for call/1, a cut in the condition of an if-then-else cuts the whole goal.
 - In an argument of a meta-predicate, and in a query, the loader drops a module that is still a variable, and so calls
   another module's predicate.
 - It cannot compile a goal with two modules, which `m:sort(A, B)` has once it is expanded.
 
-Only files are rewritten in which the check pass has seen such a construct. The cut is also mended in goals that are
-built at run time.
+Only files are rewritten in which the check pass has seen such a construct. What its compiler takes wrongly is
+in synod_normal.
 */
 
 :- module(synod_control, [in_module/3, standard_control/3]).
@@ -40,8 +40,6 @@ rewritten(Module:Goal, synod_control:within(Module, Goal)) :-
 % The loader would put the goal in the place of a later call of Var.
 rewritten(Var = Goal, Goal = Var) :-
     synod_calls:is_open_binding(Var, Goal).
-rewritten((Condition -> Then), (call(Condition) -> Then)) :-
-    synod_calls:has_cut(Condition).
 rewritten((Soft ; Else), Goal) :-
     soft_cut(Soft, Condition, Then),
     Goal = (
@@ -57,7 +55,7 @@ soft_cut(Goal, Condition, Then) :-
     nonvar(Goal),
     Goal = *->(Condition0, Then),
     \+ synod_calls:is_other((*->)/2),
-    (   synod_calls:has_cut(Condition0) -> Condition = call(Condition0)
+    (   synod_normal:has_cut(Condition0) -> Condition = call(Condition0)
     ;   Condition = Condition0
     ).
 
@@ -116,6 +114,29 @@ below(All, Place, Places) :-
     (   All = [First|Rest], First >= Place -> below(Rest, Place, Places)
     ;   Places = All
     ).
+
+%%%% Goals that the machine interprets. It makes a list of calls of one, in which a cut leads back to the choice point Cut.
+
+:- non_counted_backtracking(calls/3).
+calls((A, B), Cut, [First|Rest]) :-
+    one_call(A, Cut, First),
+    builtins:dispatch_prep(B, Cut, Rest).
+calls((A ; B), Cut, ['$call'(builtins:staggered_sc(Either, Or))]) :-
+    % Behind a module, an if-then is no condition of the disjunction.
+    (   nonvar(A), A = _:Inner, nonvar(Inner), Inner = (_ -> _) -> one_call((A, true), Cut, Either)
+    ;   one_call(A, Cut, Either)
+    ),
+    one_call(B, Cut, Or).
+calls((A -> B), Cut, ['$call'(builtins:staggered_if_then(If, Then))]) :-
+    (   synod_normal:has_cut(A) -> If = call(A)
+    ;   one_call(A, Cut, If)
+    ),
+    one_call(B, Cut, Then).
+
+:- non_counted_backtracking(one_call/3).
+one_call(Goal, Cut, Call) :-
+    builtins:dispatch_prep(Goal, Cut, Calls),
+    builtins:cont_list_goal(Calls, Call).
 
 %%%% Modules.
 
@@ -181,6 +202,6 @@ user:term_expansion((:- initialization(Goal0)), (:- initialization(Goal))) :-
     synod_control:standard_body(Goal0, Goal).
 user:goal_expansion(Module:Goal0, Goal) :-
     synod_control:with_one_module(Module, Goal0, Goal).
-user:goal_expansion((Condition -> Then), (call(Condition) -> Then)) :-
-    synod_calls:has_cut(Condition),
-    \+ synod_terms:is_in_dynamic_rule.
+
+builtins:dispatch_prep_(Goal, Cut, Calls) :-
+    synod_control:calls(Goal, Cut, Calls).

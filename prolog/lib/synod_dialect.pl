@@ -9,7 +9,7 @@ Those that the engine would refuse have library(swi) imported. Those that it sol
 
 :- dynamic(divides/4).          % File, From, To, Operator: a goal evaluates / or ** of what may be integers
 :- dynamic(char_test/4).        % File, From, To, Kind: char_type/2 with a type that is SWI-Prolog's (swi), or differs there (case)
-:- dynamic(needs_swi/2).        % File, PI: a goal is an error without library(swi), for this predicate or function
+:- dynamic(needs_swi/4).        % File, From, To, PI: a goal is an error without library(swi), for this predicate or function
 :- dynamic(writes_text/4).      % File, From, To, Text: a goal writes it as a term
 :- dynamic(formats_term/3).     % File, From, To: a goal has ~w in its format
 
@@ -20,7 +20,7 @@ note_dialect(Goal, P) :-
     P = p(File, From, To, _, _),
     (   note_division(Goal, P)
     ;   note_char_test(Goal, P)
-    ;   only_swi(Goal, PI), \+ needs_swi(File, PI), assertz(needs_swi(File, PI))
+    ;   only_swi(Goal, PI), \+ needs_swi(File, _, _, PI), assertz(needs_swi(File, From, To, PI))
     ;   format_call(Goal, Format, _), is_text(Format), has_directive(Format, w), assertz(formats_term(File, From, To))
     ;   written(Goal, Text), is_text(Text), assertz(writes_text(File, From, To, Text))
     ).

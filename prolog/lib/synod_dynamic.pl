@@ -37,11 +37,23 @@ add(End, Module0, Clause) :-
         (   callable(Head) -> \+ \+ ( move(End, Module, Head), store(End, Module, Head, Body) )
         ;   native(End, Module, Head, Body)
         )
+    ;   is_only_run(Module0, Head0, Body) -> must_be_finite(End, Body), compiled(End, Module0, Head0, Body)
     ;   native(End, Module0, Head0, Body)
+    ).
+
+% Of the clauses that stay with the machine: copies of facts, and the rules of expansions.
+is_only_run(Module, Head, Body) :-
+    (   Module == synod_copy -> true
+    ;   Body \== true, callable(Head), is_loaders(Head)
     ).
 
 native(a, Module, Head, Body) :- '$asserta'(Module, Head, Body).
 native(z, Module, Head, Body) :- '$assertz'(Module, Head, Body).
+
+% For a clause that is to be run, and not to be read again.
+compiled(End, Module, Head0, Body0) :-
+    synod_normal:normal(Head0, Body0, Head, Body),
+    native(End, Module, Head, Body).
 
 % take(+Module, +Head, ?Body): retract/1. A clause that was retracted since the call still is an answer.
 take(Module0, Head0, Body) :-
@@ -281,7 +293,7 @@ add_rule(End, Module, Row, Head, Body) :-
     ;   native(z, Module, '$store'(0, none, none), true)
     ),
     runnable(Body, Module, '$set_cp'(Cut), Goal),
-    catch(synod_dynamic:native(z, Module, '$store'(Row, Head, Cut), Goal), error(Error, _), true),
+    catch(synod_dynamic:compiled(z, Module, '$store'(Row, Head, Cut), Goal), error(Error, _), true),
     (   var(Error) -> true
     ;   ( Error = type_error(callable, _) -> Formal = type_error(callable, Body) ; Formal = Error ),
         refuse(End, Formal)
@@ -294,17 +306,12 @@ runnable(Body, M, Cut, Goal) :-
     ;   Body == ! -> Goal = Cut
     ;   Body = (A0, B0) -> Goal = (A, B), runnable(A0, M, Cut, A), runnable(B0, M, Cut, B)
     ;   Body = (A0 ; B0) -> Goal = (A ; B), runnable(A0, M, Cut, A), runnable(B0, M, Cut, B)
-    ;   Body = (A0 -> B0) -> Goal = (A -> B), condition(A0, M, A), runnable(B0, M, Cut, B)
+    ;   Body = (A0 -> B0) -> Goal = (A -> B), runnable(A0, M, !, A), runnable(B0, M, Cut, B)
     ;   Body = (\+ A0) -> Goal = (\+ A), runnable(A0, M, !, A)
+    ;   Body = M1:A0, atom(M1), synod_normal:has_cut(A0) -> Goal = M1:A, runnable(A0, M1, Cut, A)
     ;   Body = clause(Head, B) -> Goal = synod_dynamic:look(user, Head, B)
     ;   corrected(M, Body, Corrected) -> Goal = Corrected
     ;   Goal = Body
-    ).
-
-% The machine would let a cut in it cut the whole clause.
-condition(Body, M, Goal) :-
-    (   synod_calls:has_cut(Body) -> Goal = ('$get_b_value'(Cut), Goal1), runnable(Body, M, '$set_cp'(Cut), Goal1)
-    ;   runnable(Body, M, !, Goal)
     ).
 
 corrected(Module, Goal0, Goal) :-
@@ -397,7 +404,7 @@ stored(Module, Head, Body, Place) :-
     outline(Head, 64, Outline, _),
     host(store(find(Module, Outline)), Page),
     candidate(Page, Module, Outline, Place-Clause),
-    (   integer(Clause) -> row(Clause, Head, Body)
+    (   integer(Clause) -> row(Clause, Head1, Body1), Head-Body = Head1-Body1
     ;   Head = Clause, Body = true
     ).
 
@@ -429,8 +436,8 @@ copy_clause(Module, Head0, Body0) :-
     runnable(Body0, Module, !, Body),
     (   synod_numbers:has_large_key(Head0) ->
         synod_numbers:key_in_body(Head0, Head, Goal),
-        native(z, Module, Head, (Goal, Body))
-    ;   native(z, Module, Head0, Body)
+        compiled(z, Module, Head, (Goal, Body))
+    ;   compiled(z, Module, Head0, Body)
     ).
 
 %%%% This comes last. The machine's own predicates cannot be redefined, but those that they call can, and so goals that are

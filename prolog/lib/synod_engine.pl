@@ -70,7 +70,6 @@ use_stream(Stream, File) :-
     loader:file_load(Stream, File, Loaded),
     '$use_module'(Evacuable, Loaded, []).
 
-% These are separate clauses because the machine's compiler loses variables that first occur in a branch.
 after_loading(Ball, _) :-
     nonvar(Ball),
     !,

@@ -28,13 +28,12 @@ A goal gets its imports just before it is solved, and so does one that a program
 
 :- dynamic(imported/3).         % File, What, PIs (or all): what a file imports
 :- dynamic(brought/1).          % PI: imported by a plan
-:- dynamic(takes_swi/2).        % File, PI: library(swi) is imported by a plan, for this predicate
+:- dynamic(takes_swi/4).        % File, From, To, Cause: library(swi) is imported by a plan, for this clause
 :- dynamic(no_imports/0).       % the program imports nothing by itself
 :- dynamic(planned/2).          % File, Directives: to put before its first clause
 :- dynamic(plain/3).            % File, Offset, Directives: to put behind the import that ends there
 :- dynamic(late/3).             % File, To, Declaration: it follows clauses of a predicate that it declares
 :- dynamic(converted/1).        % File: the machine reads a converted text in its place
-:- dynamic(reads/2).            % Path, File: the text of the file is read from there
 
 %%%% Plans.
 
@@ -78,7 +77,7 @@ is_tests_file(File) :-
 has_swi(File) :-
     imported(File, library(swi), _).
 has_swi(File) :-
-    takes_swi(File, _).
+    takes_swi(File, _, _, _).
 has_swi(File) :-
     is_for_swi(File).
 
@@ -121,9 +120,10 @@ import_directive(File, Directive) :-
     sort(PIs0, PIs),
     findall(Library, imported(File, library(Library), all), Used),
     host(imports(PIs, Used), Imports0),
-    (   ( member(import(swi, _), Imports0) ; needs_swi(File, _) ; is_for_swi(File) ; types_as_swi(File) ),
-        \+ member(swi, Used) ->
-        ( is_for_swi(File) -> true ; note_swi(File, Imports0) ),
+    (   \+ member(swi, Used),
+        findall(From-takes_swi(File, From, To, Cause), swi_cause(File, Imports0, From, To, Cause), Causes),
+        keysort(Causes, [_-First|_]) ->
+        assertz(First),
         host(imports(PIs, [swi|Used]), Imports1),
         Imports = [import(swi, [])|Imports1]
     ;   Imports = Imports0
@@ -154,28 +154,31 @@ import_called(PI, Module) :-
 is_for_swi(File) :-
     imported(File, library(dcg_basics), _).
 
-note_swi(File, Imports) :-
-    member(import(swi, [PI|_]), Imports),
-    !,
-    assertz(takes_swi(File, PI)).
-note_swi(File, _) :-
-    (   types_as_swi(File) -> assertz(takes_swi(File, char_type/2))
-    ;   once(needs_swi(File, PI)),
-        assertz(takes_swi(File, PI))
-    ).
-
+% swi_cause(+File, +Imports, -From, -To, -Cause): a clause that has library(swi) imported, by a PI or a library(Name).
+swi_cause(File, Imports, From, To, PI) :-
+    member(import(swi, PIs), Imports),
+    member(PI, PIs),
+    once(needed(File, From, To, PI)).
 % The program may have a between/3 of its own, or say which one it means.
-needs_swi(File, PI) :-
-    synod_dialect:needs_swi(File, PI),
+swi_cause(File, _, From, To, PI) :-
+    synod_dialect:needs_swi(File, From, To, PI),
     (   PI == between/3 -> \+ imported(File, library(between), _), once(needed(File, PI))
     ;   true
     ).
-
 % Scryer's programs import format/2, and those of agents are Scryer's.
-needs_swi(File, format/Arity) :-
+swi_cause(File, _, From, To, format/Arity) :-
     \+ synod_check:uses_synod,
     \+ is_for_scryer(File),
-    needed(File, format/Arity).
+    once(needed(File, From, To, format/Arity)).
+swi_cause(File, _, From, To, char_type/2) :-
+    once(synod_dialect:char_test(File, From, To, swi)),
+    lacks_char_type(File).
+swi_cause(File, _, From, From, library(dcg/basics)) :-
+    once(is_for_swi(File)),
+    (   synod_check:directive(File, From, _, Import), is_import(Import), arg(1, Import, library(Name)),
+        member(Name, [dcg/basics, 'dcg/basics', dcg_basics]) -> true
+    ;   From = 0
+    ).
 
 %% may_be_for_swi(+File) is semidet.
 %
@@ -188,10 +191,6 @@ is_for_scryer(File) :-
     member(Library, [between, charsio, dcgs, format, iso_ext, reif]),
     imported(File, library(Library), _).
 
-types_as_swi(File) :-
-    synod_dialect:char_test(File, _, _, swi),
-    lacks_char_type(File).
-
 lacks_char_type(File) :-
     \+ imported(File, library(charsio), all),
     \+ imported(File, library(swi), all),
@@ -199,8 +198,11 @@ lacks_char_type(File) :-
 
 % Importing all of library(swi) makes built-in predicates behave as in SWI-Prolog, too. That is for a program that was
 % written for it, which one sees by what only that library has.
-needed(File, Name/Arity) :-
-    synod_calls:called(_, _, File, [], Name, Arity, Via),
+needed(File, PI) :-
+    needed(File, _, _, PI).
+
+needed(File, From, To, Name/Arity) :-
+    synod_calls:called(From, To, File, [], Name, Arity, Via),
     \+ synod_calls:known(Name, Arity),
     \+ '$built_in_property'(Name, Arity),
     \+ is_defined_for(File, Name/Arity),
@@ -301,38 +303,23 @@ load_library(Library) :-
     ;   true
     ).
 
-%%%% Files whose text is converted. The loader gets the path of a file in memory.
+%%%% Files whose text is converted.
 
 %% note_converted(+File) is det.
 note_converted(File) :-
     assertz(converted(File)).
 
+% The check pass has not seen a file that a goal loads, or not as it is by then.
+may_be_converted(File) :-
+    (   synod_engine:loading(_, _), synod_check:checked(File) -> converted(File)
+    ;   true
+    ).
+
 %% source_file(-File) is semidet.
 %
 % The file that is being loaded.
 source_file(File) :-
-    prolog_load_context(source, Path),
-    (   reads(Path, File0) -> File = File0
-    ;   File = Path
-    ).
-
-% Relative names count from the file, not from its text in memory.
-path_of(What, Path) :-
-    converted(_),
-    nonvar(What),
-    synod_check:path_atom(What, Name),
-    source_file(Source),
-    host(resolve(Source, Name), File0),
-    File0 \== [],
-    atom_chars(File, File0),
-    (   converted(File) ->
-        host(source(File), Path0),
-        atom_chars(Path, Path0),
-        retractall(reads(Path, _)),
-        assertz(reads(Path, File))
-    ;   Path = File
-    ),
-    Path \== What.
+    prolog_load_context(source, File).
 
 %%%% Goals.
 
@@ -449,17 +436,10 @@ user:term_expansion((:- Directive), (:- initialization(true))) :-
     synod_imports:is_moved(Directive).
 user:term_expansion((:- Import), Terms) :-
     synod_imports:with_plain((:- Import), Terms).
-% The machine takes `0 is 3 mod 2` in a clause for true, whatever number is on the left.
-user:goal_expansion((N is Expression), (Value is Expression, N = Value)) :-
-    number(N).
 user:term_expansion((:- use_module(library(Library))), (:- use_module(library(Library), PIs))) :-
     Library == swi,
     ( synod_imports:source_file(File) -> true ; File = [] ),
     synod_imports:undefined_exports(File, Library, PIs).
-user:term_expansion((:- use_module(What)), (:- use_module(Path))) :-
-    synod_imports:path_of(What, Path).
-user:term_expansion((:- use_module(What, PIs)), (:- use_module(Path, PIs))) :-
-    synod_imports:path_of(What, Path).
 user:term_expansion((:- Directive), Terms) :-
     nonvar(Directive),
     (   synod_directives:standard_terms(Directive, Terms0) -> Terms = Terms0

@@ -1,4 +1,4 @@
-/** Keeps the clauses of a predicate whole and in order, where only the loader sees how they are grouped.
+/** What the loader gets of a program: the converted text of each file, and the clauses of each predicate whole and in order.
 
 The loader queues the clauses of one predicate, and compiles them when another term comes. They replace an earlier
 group. The check of a program finds scattered clauses in its text, but not those that the program's own expansions make.
@@ -53,12 +53,37 @@ predicate_of(Clause, Module, Name, Arity) :-
     \+ ( Arity == 2, ( Name == term_expansion ; Name == goal_expansion ) ),
     \+ '$built_in_property'(Name, Arity).
 
-%%%% This comes last: from here on it receives every term that is loaded.
+% clause/2 has to find a dynamic clause as it was written. If that is not its normal form, the store runs it.
+compile(Original, Term, Load) :-
+    (   predicate_of(Term, Module, Name, Arity),
+        '$dynamic_property'(Module, Name, Arity) ->
+        (   \+ \+ ( synod_normal:normal_clause(Term, Clause), Clause == Term ) -> true
+        ;   synod_dynamic:note(due(Name, Arity, Module))
+        ),
+        synod_normal:compile_as_it_is(Original, Term, Load)
+    ;   prolog_load_context(module, swi) -> synod_normal:compile_own(Term, Load)
+    ;   synod_normal:compile(Original, Term, Load)
+    ).
+
+% A library, or a text that has been converted, does not come from the file whose name it has.
+converted_stream(Stream0, File, Stream) :-
+    (   stream_property(Stream0, file_name(Name)), Name == File, synod_imports:may_be_converted(File) ->
+        close(Stream0),
+        synod_source:open_program(File, Stream, _)
+    ;   Stream = Stream0
+    ).
+
+%%%% This comes last: from here on it receives every file and term that is loaded.
+
+loader:file_load(Stream0, File, Load) :-
+    synod_loader:converted_stream(Stream0, File, Stream),
+    loader:create_file_load_context(Stream, File, Load),
+    '$add_in_situ_filename_module'(Load),
+    catch(loader:file_load_init(Stream, Load), Ball, loader:file_load_cleanup(Load, Ball)),
+    '$pop_load_context'.
 
 loader:compile_dispatch_or_clause(Original, Term, Load) :-
     (   var(Term) -> throw(error(instantiation_error, load/1))
     ;   synod_loader:prepare(Term, Load),
-        (   loader:compile_dispatch(Term, Load) -> '$flush_term_queue'(Load)
-        ;   loader:compile_clause(Original, Term, Load)
-        )
+        synod_loader:compile(Original, Term, Load)
     ).

@@ -85,10 +85,9 @@ surprise(_, File, From, From, runs_later(PI)) :-
 surprise(_, File, From, From, dynamic_table(Name/Arity)) :-
     synod_check:tabled(File, From, Name/Arity),
     once(( added(_, _, _, Name, Arity) ; synod_changes:changes(Name, Arity) )).
-% The call of one predicate changes what the rest of its file computes.
-surprise(_, File, From, To, as_in_swi(Operator, PI)) :-
-    synod_imports:takes_swi(File, PI),
-    synod_dialect:divides(File, From, To, Operator).
+% The call of one predicate changes what the rest of the program computes.
+surprise(_, File, From, To, as_in_swi(Cause)) :-
+    synod_imports:takes_swi(File, From, To, Cause).
 surprise(_, File, From, To, gives_float(Operator)) :-
     synod_dialect:divides(File, From, To, Operator),
     synod_imports:may_be_for_swi(File).
@@ -105,7 +104,7 @@ surprise(_, File, From, To, empty_part) :-
 surprise(_, File, From, To, maps_case) :-
     synod_dialect:char_test(File, From, To, case),
     synod_imports:lacks_char_type(File),
-    \+ synod_imports:takes_swi(File, _),
+    \+ synod_imports:takes_swi(File, _, _, _),
     \+ synod_imports:is_for_swi(File).
 surprise(_, File, From, To, parses_codes) :-
     synod_calls:has_text(File),

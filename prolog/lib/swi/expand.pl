@@ -153,8 +153,7 @@ compared_(=<, X, Y) :- X =< Y.
 compared_(>=, X, Y) :- X >= Y.
 
 is_expansion(X, E, Goal) :-
-    % The engine compiles `0 is X mod 2` wrongly: a number on the left is not compared.
-    ( ( number(X) ; var(E) ) -> true ; with_function(E) ),
+    ( var(E) -> true ; with_function(E) ),
     active(_),
     (   nonvar(E), E = A/B, \+ with_function(A), \+ with_function(B) ->
         Goal = swi:quotient(A, B, X)

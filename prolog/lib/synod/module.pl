@@ -112,7 +112,9 @@ turns this off. A goal that stands only in data, as in the rules of an interpret
 `library(swi)` has the everyday predicates of SWI-Prolog that Scryer lacks: strings, `format/2` with atoms, lambdas,
 `aggregate_all/3` and so on. In a file that imports it, `write/1`, `is/2` and other built-in predicates behave as there,
 too. It is imported by itself, at the cost of about 0.2 s, if a program calls something that only it has, or
-`format/2` without `library(synod)`. `4/2` is then 2, and otherwise 2.0. So a file that computes with `/` or `**` and does not say what it is written for gets a warning,
+`format/2` without `library(synod)`. That switches the dialect, even if the call never runs: `4/2` is then 2 and not 2.0, and
+the whole program sorts numbers by value. So loading warns, with the call and its line, until the file says
+`:- use_module(library(swi)).` A file that computes with `/` or `**` and does not say what it is written for gets a warning, too,
 as does one whose `write("text")` would give a list. An import of `library(format)` or `library(dcgs)` says Scryer. These are
 taken as in SWI-Prolog, too: `:- dynamic p/1.`, `:- Goal.`, `?- Goal.`, `:- [file].`, `include/1`, `ensure_loaded/1`,
 `initialization/2`, `:- if`, `library(clpfd)`, `*->`, `not/1`, quoted text over several lines, back-quoted codes, `\+`
@@ -125,7 +127,7 @@ stops the agent again at its next start, until the program is changed.
 These differ: files cannot load each other in a circle, and `|` in a grammar rule needs an import of `library(dcgs)`.
 A module does not see the predicates of `user`: it calls `user:Goal`, or declares arguments by `meta_predicate/1`.
 `clause/2` reads only dynamic predicates; those that are imported by themselves are `built_in`. It and `retract/1` see a rule
-rewritten where it has `phrase/2`, `*->` or a number left of `is`, and in a module also at `format/2` and what `library(swi)`
+rewritten where it has `phrase/2` or `*->`, and in a module also at `format/2` and what `library(swi)`
 replaces: retract such a rule by its head, as in `retract((p(_) :- _))`. A program has no terminal, so `read/1` gives `end_of_file`; a warning says so.
 Without `library(swi)` in the program, sorting puts all floats before all integers, as the standard says; the agent's log
 and `synod status` warn when that is against their values. The condition of `:- if` is decided before the program is loaded, by built-in
@@ -133,7 +135,7 @@ predicates, `current_predicate/1` and `exists_source/1`.
 Grammar rules, and goals and rules that are built at run time, have no `*->`.
 
 Files are read as UTF-8, or as UTF-16 if that is what they are. One in ISO 8859-1 says so in its first clause:
-`:- encoding(iso_latin_1).`
+`:- encoding(iso_latin_1).` Lines may end with LF, CR LF or CR.
 
 ### Keys, conflicts and speed
 

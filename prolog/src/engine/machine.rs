@@ -7,8 +7,9 @@ use scryer_prolog::{LeafAnswer, MachineBuilder, OutputStreamConfig, StreamConfig
 use std::io::{Read, Write};
 
 /// Synod's libraries, each after those that it uses, since `use_module(library(N))` finds a module that was loaded
-/// under that name. The last two hook into the loader.
-const LIBRARIES: [(&str, &str); 31] = [
+/// under that name. The first and the last two hook into the loader.
+const LIBRARIES: [(&str, &str); 32] = [
+    ("synod_normal", include_str!("../../lib/synod_normal.pl")),
     ("synod_terms", include_str!("../../lib/synod_terms.pl")),
     ("synod_host", include_str!("../../lib/synod_host.pl")),
     ("synod_copies", include_str!("../../lib/synod_copies.pl")),

@@ -12,6 +12,7 @@ crate::tests! {
     any_sequence_of_goals_says_the_same_with_copies_and_without
     any_sequence_of_goals_says_the_same_with_copies_by_key_and_without
     a_predicate_that_is_too_large_is_copied_by_key
+    a_string_in_a_copy_matches_no_other_compound
     what_is_no_string_is_not_taken_for_one
     a_copy_hides_no_fact_whose_key_is_a_number
     a_copy_of_a_key_counts_as_read_and_no_other_key_does
@@ -203,6 +204,14 @@ fn a_predicate_that_is_too_large_is_copied_by_key() {
     node.assert("p(_, any)");
     assert_eq!(node.query("p(7, X)").0, ["X = 7", "X = 30007", "X = other", "X = any"]);
     assert_eq!(node.query("p(30000, X)").0, ["X = any"]);
+}
+
+fn a_string_in_a_copy_matches_no_other_compound() {
+    let mut node = node(1);
+    node.query(r#"assertz(p(1, "ann")), assertz(q("bob"))"#);
+    for _ in 0..20 {
+        assert_eq!(node.query("findall(X, ( p(1, point(X, _)) ; q(X-_) ), L)").0, ["L = []"]);
+    }
 }
 
 fn what_is_no_string_is_not_taken_for_one() {

@@ -102,19 +102,21 @@ fn files_in_other_encodings_are_read_or_refused_by_name() {
 
 fn what_a_program_calls_is_imported() {
     // The second part needs library(swi), in which built-in predicates take and write text as SWI-Prolog does.
-    for (program, wanted) in [
+    for (program, wanted, cause) in [
         (
             "p(X) :- append([1], [2], X), forall(member(Y, X), integer(Y)), phrase(q, X).\nq --> [1], [2].",
             "X = [1,2]",
+            None,
         ),
         (
             "p(X) :- atomic_list_concat([a,b], '-', X), format('~w~n', [X]), maplist([Y]>>atom(Y), [a]).",
             "X = 'a-b'",
+            Some("the call of (>>)/3"),
         ),
     ] {
         let mut node = Node::start(program, Options::side());
         assert_eq!(node.query("p(X)").0, [wanted], "{program}");
-        assert_eq!(warnings(program), [], "{program}");
+        assert_eq!(super::surprises::causes(program), cause.as_slice(), "{program}");
     }
     let stated =
         ":- use_module(library(synod)).\n:- agent(autoload(false)).\np(X) :- append([], [], X).\n";

@@ -170,7 +170,7 @@ fn node(text: &str, evaluates: bool, options: Options) -> Node {
 }
 
 /// Returns how many goals and handlers have run without the machine.
-fn evaluated(node: &mut Node) -> u64 {
+pub(crate) fn evaluated(node: &mut Node) -> u64 {
     let (answers, _) = node.query("synod_host:host(evaluated, N)");
     answers[0].strip_prefix("N = ").unwrap().parse().unwrap()
 }

@@ -10,6 +10,7 @@
 )]
 
 mod agent;
+mod clauses;
 mod control;
 mod copies;
 mod deaths;
@@ -20,6 +21,7 @@ mod errors;
 mod evaluator;
 mod facts;
 mod groups;
+mod line_ends;
 mod loading;
 mod node;
 mod oracle;
@@ -62,6 +64,7 @@ fn main() -> ExitCode {
     }
     let all = [
         agent::TESTS,
+        clauses::TESTS,
         control::TESTS,
         copies::TESTS,
         deaths::TESTS,
@@ -72,6 +75,7 @@ fn main() -> ExitCode {
         evaluator::TESTS,
         facts::TESTS,
         groups::TESTS,
+        line_ends::TESTS,
         loading::TESTS,
         oracle::TESTS,
         queries::TESTS,

@@ -6,7 +6,7 @@ use synod_prolog::frame::FromEngine;
 
 crate::tests! {
     where_a_string_is_told_from_a_list_there_is_a_warning
-    an_import_that_changes_arithmetic_is_a_warning
+    each_switch_of_the_dialect_is_a_warning_at_its_cause
     other_results_than_in_swi_prolog_are_warnings
     dynamic_rules_sort_and_divide_as_static_ones
     types_of_characters_are_those_of_swi_prolog_or_a_warning
@@ -18,17 +18,37 @@ crate::tests! {
     a_test_for_a_list_beside_events_is_a_warning
 }
 
-fn an_import_that_changes_arithmetic_is_a_warning() {
-    let program = "
-same(N, X) :- X is N/2.0 + float(N)/2 + round(N/2).
-half(N, X) :- X is 1 + N/2.
-words(S) :- split_string(\"a b\", \" \", \"\", S).
-";
-    let found = warnings(program);
-    let [(3, 1, text)] = found.as_slice() else { panic!("{found:?}") };
-    let wanted = "the call of split_string/4 imports library(swi), with which 4 / 2 is an integer";
-    assert!(text.starts_with(wanted), "{text}");
-    assert_eq!(warnings(&format!(":- use_module(library(swi)).{program}")), []);
+/// Returns the warnings of a program; of one about a switch of the dialect, only its cause.
+pub(crate) fn causes(program: &str) -> Vec<String> {
+    let cause = |text: &str| text.split(" imports library(swi)").next().unwrap().to_owned();
+    warnings(program).iter().map(|(_, _, text)| cause(text)).collect()
+}
+
+fn each_switch_of_the_dialect_is_a_warning_at_its_cause() {
+    for (clause, place, cause) in [
+        ("p(L, X) :-\n    last(L, X).\nq :- atom_number(a, _).", (3, 5), "the call of last/2"),
+        ("p(X) :- between(1, inf, X).", (2, 9), "the call of between/3"),
+        ("p(X) :- X is msb(4)/2.", (2, 14), "the call of msb/1"),
+        ("p :- format(\"a\", []).", (2, 6), "the call of format/2"),
+        ("p(X) :- char_type(X, space).", (2, 9), "the call of char_type/2"),
+        (":- use_module(library(dcg/basics)).", (2, 1), "library(dcg/basics)"),
+    ] {
+        let found = warnings(&format!("first(X) :- between(1, 2, X).\n{clause}\n"));
+        let [(line, column, text)] = found.as_slice() else { panic!("{clause}: {found:?}") };
+        assert_eq!((*line, *column), place, "{clause}");
+        assert!(text.starts_with(&format!("{cause} imports library(swi)")), "{text}");
+        assert!(text.contains("`:- use_module(library(swi)).`"), "{text}");
+    }
+    // The declaration ends the warning, and changes no answer.
+    let program = "unused(X) :- last([a], X).\np(L, A) :- sort([2.0, 1], L), atom_concat(a, 1, A).";
+    let declared = format!(":- use_module(library(swi)).\n{program}");
+    assert_eq!(warnings(&declared), []);
+    for program in [program, &declared] {
+        assert_eq!(
+            Node::start(program, Options::side()).query("p(L, A)").0,
+            ["L = [1,2.0], A = a1"]
+        );
+    }
 }
 
 fn other_results_than_in_swi_prolog_are_warnings() {
@@ -49,7 +69,7 @@ fn other_results_than_in_swi_prolog_are_warnings() {
     }
     let meant =
         r#"p(N, X) :- X is float(N)/2, write([a,b]), write([a,N]), format("~s ~w", ["Ann", N])."#;
-    assert_eq!(warnings(meant), []);
+    assert_eq!(causes(meant), ["the call of format/2"]);
 }
 
 fn dynamic_rules_sort_and_divide_as_static_ones() {
@@ -73,7 +93,7 @@ fn types_of_characters_are_those_of_swi_prolog_or_a_warning() {
     let both = format!("{space}{upper}");
     let mut node = Node::start(&both, Options::side());
     assert_eq!(node.query("s(' '), u('A'), \\+ u(a), \\+ u('1')").0, ["true"]);
-    assert_eq!(warnings(&both), []);
+    assert_eq!(causes(&both), ["the call of char_type/2"]);
     let found = warnings(upper);
     assert!(matches!(&*found, [(1, _, text)] if text.contains("every character")), "{found:?}");
     assert_eq!(warnings(&format!(":- use_module(library(charsio)).\n{upper}")), []);
@@ -109,14 +129,14 @@ fn codes_for_a_grammar_with_text_are_a_warning() {
     let program = "hi --> \"hi\".\np(A) :- atom_codes(A, Cs), phrase(hi, Cs).\n";
     let found = warnings(program);
     assert!(matches!(&*found, [(2, _, text)] if text.contains("matches no codes")), "{found:?}");
-    for before in [
-        ":- use_module(library(swi)).",
-        ":- use_module(library(dcg/basics)).",
-        "q :- writeln(hi).",
-        "q :- format(\"~w\", hi).",
-        ":- set_prolog_flag(double_quotes, codes).",
+    for (before, cause) in [
+        (":- use_module(library(swi)).", None),
+        (":- use_module(library(dcg/basics)).", Some("library(dcg/basics)")),
+        ("q :- writeln(hi).", Some("the call of writeln/1")),
+        ("q :- format(\"~w\", hi).", Some("the call of format/2")),
+        (":- set_prolog_flag(double_quotes, codes).", None),
     ] {
-        assert_eq!(warnings(&format!("{before}\n{program}")), [], "{before}");
+        assert_eq!(causes(&format!("{before}\n{program}")), cause.as_slice(), "{before}");
     }
 }
 

@@ -86,6 +86,9 @@ impl Loading {
     /// Returns the unknown name that a problem is about, and the message; none if it is about something else.
     fn unknown_name(&self, what: &Term) -> Option<(String, String)> {
         let Term::Compound(kind, args) = what else { return None };
+        if let ("as_in_swi", [Term::Compound(_, cause)]) = (&**kind, args.as_slice()) {
+            return Some((chars(cause.first()?), message(what)));
+        }
         let (name, arity) = match args.as_slice() {
             [name, arity] | [_, name, arity, _] => (chars(name), arity_of(arity).ok()?),
             _ => return None,

@@ -34,11 +34,12 @@ pub(super) fn message(what: &Term) -> String {
              behind them if that is meant, or drop it, since a program begins without earlier clauses",
             arg(0)
         ),
-        Some(("as_in_swi", 2)) => format!(
-            "the call of {} imports library(swi), with which 4 {operator} 2 is an integer in this file, and no \
-             float: `:- use_module(library(swi)).` says that it is meant, and float(A) {operator} B is always a float",
-            arg(1),
-            operator = unquoted(what)
+        Some(("as_in_swi", 1)) => format!(
+            "{}{} imports library(swi), which switches to SWI-Prolog's dialect: numbers are sorted by value, 4/2 is an \
+             integer, and atom_concat/3, write/1 and other built-in predicates behave as there; \
+             `:- use_module(library(swi)).` says that it is meant",
+            if arg(0).starts_with("library(") { "" } else { "the call of " },
+            arg(0)
         ),
         Some(("gives_float", 1)) => format!(
             "4 {operator} 2 is a float here, which matches no integer: `:- use_module(library(swi)).` computes as \
