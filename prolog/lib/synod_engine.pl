@@ -400,7 +400,7 @@ threw(Ball, Chars) :-
         host_do(names(PIs))
     ;   true
     ),
-    (   acyclic(Ball) -> host_do(goal_threw(Chars, Ball))
+    (   acyclic(Ball), catch(synod_host:host_do(goal_threw(Chars, Ball)), error(resource_error(_), _), fail) -> true
     ;   host_do(goal_threw(Chars))
     ).
 

@@ -54,7 +54,8 @@ pub(super) fn may_be_cyclic(request: &[u8]) -> bool {
 pub(super) fn unreadable(error: &synod_core::term::text::SyntaxError) -> Ball {
     use synod_core::term::text::Fault;
     match error.what {
-        Fault::TooLong | Fault::TooDeep => errors::resource("term_size"),
+        Fault::TooLong | Fault::IntegerTooLong => errors::resource("term_size"),
+        Fault::TooDeep => errors::resource("term_depth"),
         _ => errors::system(format!("a request cannot be read: {error}")),
     }
 }

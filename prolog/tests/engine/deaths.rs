@@ -152,7 +152,7 @@ fn deep_terms_do_not_overflow_the_stack() {
     assert_eq!(node.facts("p", 1).len(), 1);
     assert_eq!(
         node.printed(),
-        "doneresource_error(term_size)\ndoneresource_error(term_size)\ndone"
+        "doneresource_error(term_depth)\ndoneresource_error(term_depth)\ndone"
     );
     node.events(&["native(300000)", "ok"]);
     assert_eq!(node.facts("p", 1).len(), 2);

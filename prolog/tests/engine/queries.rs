@@ -151,7 +151,7 @@ fn an_answer_that_cannot_be_told_is_an_error_of_its_goal() {
     let mut node = Node::start(&program, Options::side());
     let (answers, end) = node.query("deep(10, X) ; deep(5000, X)");
     assert_eq!(answers.len(), 1, "{answers:?}");
-    assert_eq!(error_of(&end), "error(resource_error(term_size),synod)");
+    assert_eq!(error_of(&end), "error(resource_error(term_depth),synod)");
     // The engine goes on.
     assert_eq!(node.query("X = 1").0, ["X = 1"]);
 }

@@ -24,11 +24,10 @@ pub(super) fn definition_of(space: &Space, run: &RunRequest) -> Result<Definitio
     let stem = program.file_stem().map(|stem| stem.to_string_lossy().into_owned());
     let name = run.name.clone().or(stem).unwrap_or_default();
     let is_plain = |c: char| c.is_alphanumeric() || matches!(c, '_' | '-' | '.');
-    if name.is_empty()
-        || name.len() > MAX_NAME_BYTES / 2
-        || !name.chars().all(is_plain)
-        || name.starts_with('.')
-    {
+    if name.len() > MAX_NAME_BYTES {
+        return Err(error("name", too_long(&name)));
+    }
+    if name.is_empty() || !name.chars().all(is_plain) || name.starts_with('.') {
         let text = format!(
             "{name:?} is no name for an agent: give it letters, digits, _ - . with --agent"
         );
@@ -36,6 +35,14 @@ pub(super) fn definition_of(space: &Space, run: &RunRequest) -> Result<Definitio
     }
     let space = space.name().to_owned();
     Ok(Definition { name, space, program, options: run.options.clone() })
+}
+
+/// Says that an agent's name is too long. It may be that of an instance or of a rebuild.
+pub(super) fn too_long(name: &str) -> String {
+    format!(
+        "{name} has {} bytes, and the name of an agent at most {MAX_NAME_BYTES}: give it a shorter one with --agent",
+        name.len()
+    )
 }
 
 /// The file in an agent's folder that makes the agent start with the node.

@@ -78,8 +78,14 @@ pub(super) fn write_version(folder: &Path, name: &str, text: &str) -> io::Result
         }
     }
     let (_, files) = module_text::split(text);
+    let name = file_stem(name);
     let main = format!("{name}.pl");
     Ok(if files.is_empty() { own.join(main) } else { own.join(name).join(main) })
+}
+
+/// Returns as much of a module's name as a file's name of 255 bytes has room for.
+fn file_stem(name: &str) -> &str {
+    &name[..name.floor_char_boundary(255 - ".pl".len())]
 }
 
 /// Removes the versions that were written first, beyond [`MAX_VERSIONS`].
@@ -101,6 +107,7 @@ pub(crate) fn write_files(folder: &Path, name: &str, text: &str) -> io::Result<P
     if name.is_empty() || !name.chars().all(is_plain) {
         return Err(io::Error::new(io::ErrorKind::InvalidInput, "it is no name for a module"));
     }
+    let name = file_stem(name);
     let (main, files) = module_text::split(text);
     let folder = match files.is_empty() {
         true => folder.to_owned(),

@@ -79,6 +79,9 @@ pub(crate) enum LoadError {
         "the program was not loaded within {0:?}: raise --max-time if that is how long it takes"
     )]
     TooSlow(Duration),
+    /// The agent's name is too long with that of its node.
+    #[error("{0}")]
+    Name(String),
     /// The claim of the agent was refused.
     #[error("the agent cannot be claimed: {0}")]
     NotClaimed(String),
@@ -99,6 +102,7 @@ impl LoadError {
             | Self::Died(_)
             | Self::TooSlow(_) => ("engine", Vec::new()),
             Self::Changing(_) => ("program", Vec::new()),
+            Self::Name(_) => ("name", Vec::new()),
             Self::NotClaimed(_) => ("not_claimed", Vec::new()),
             Self::NoQuorum => ("no_quorum", Vec::new()),
         };

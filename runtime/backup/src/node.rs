@@ -115,7 +115,11 @@ impl RestoreNode<'_> {
         let index = self.archive.index();
         let name = match self.name {
             Some(name) => name.to_owned(),
-            None => format!("{}-{}", index.node, &hex(&folder::random()?)[..4]),
+            None => {
+                let suffix = format!("-{}", &hex(&folder::random()?)[..4]);
+                let end = index.node.floor_char_boundary(folder::MAX_NAME_BYTES - suffix.len());
+                format!("{}{suffix}", &index.node[..end])
+            }
         };
         let held = Folder::open(&aside.path, Some(&name))?;
         let mut spaces = Vec::new();

@@ -146,8 +146,7 @@ async fn collect_goal(
     while let Some(event) = next {
         match event {
             GoalEvent::Answer(answer) => {
-                // As JSON, the bindings take about twice the room of the text.
-                bytes += 4 * answer.text.len();
+                bytes += serde_json::to_vec(&answer).map_or(0, |json| json.len() + ",".len());
                 all.answers.push(answer);
             }
             GoalEvent::Output { text } => {

@@ -114,7 +114,7 @@ const LOCK_TIMEOUT: Duration = Duration::from_secs(10);
 const LOCK_RETRY_INTERVAL: Duration = Duration::from_millis(5);
 
 /// The maximum length of a node's name, in bytes.
-const MAX_NAME_BYTES: usize = 128;
+pub const MAX_NAME_BYTES: usize = 128;
 
 #[derive(Serialize, Deserialize)]
 struct NodeFile {

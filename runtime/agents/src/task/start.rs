@@ -6,7 +6,7 @@ use super::shared_program::SharedProgram;
 use super::standby::{self, Holder};
 use crate::claim::claim_after;
 use crate::context::AgentHandle;
-use crate::definition::Definition;
+use crate::definition::{Definition, too_long};
 use crate::engine::Engine;
 use crate::program::{LoadError, Loaded};
 use crate::request::TaskRequest;
@@ -14,7 +14,7 @@ use crate::triggers::{Scan, Watches};
 use crate::{Agents, StartReason, beginning};
 use std::sync::Arc;
 use synod_api::Problem;
-use synod_core::command::Mode;
+use synod_core::command::{MAX_NAME_BYTES, Mode};
 use synod_core::kb::Position;
 use synod_space::Space;
 use tokio::sync::mpsc;
@@ -177,6 +177,9 @@ impl Agents {
                 Mode::One => definition.name.clone(),
                 Mode::Each => format!("{}@{}", definition.name, self.context.node),
             };
+            if agent.len() > MAX_NAME_BYTES {
+                return Err(LoadError::Name(too_long(&agent)));
+            }
             let holder = self.holder_for(space, &agent, &loaded, wish).await?;
             if wish.is_new && matches!(holder, Holder::Free { .. }) {
                 beginning::check_own_facts(space, &definition.name, &loaded).await?;

@@ -26,7 +26,10 @@ impl Folder {
         if let Ok(id) = genesis_id(&folder) {
             self.forget_last_index(&id);
         }
-        let to = left.join(format!("{name}-{}", hex(&random()?)));
+        let suffix = format!("-{}", hex(&random()?));
+        // The name of a file has at most 255 bytes, which that of a space may have by itself.
+        let stem = &name[..name.floor_char_boundary(255 - suffix.len())];
+        let to = left.join(format!("{stem}{suffix}"));
         self.unmark_opened(name)?;
         fs::rename(&folder, &to).map_err(|e| FolderError::Io(folder, e))?;
         sync(&left)?;

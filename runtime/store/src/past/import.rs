@@ -99,7 +99,9 @@ pub struct Import {
 impl Import {
     /// Begins an import into the space `name` of a data folder that this process holds.
     pub fn begin(data: &Path, name: &str) -> Result<Self, ImportError> {
-        let aside = data.join(format!("import-{name}"));
+        let aside = format!("import-{name}");
+        // The most that the name of a file can have.
+        let aside = data.join(&aside[..aside.floor_char_boundary(255)]);
         remove(&aside)?;
         folder::make(&aside)?;
         Ok(Self {

@@ -12,6 +12,9 @@ use num_bigint::BigInt;
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 
+/// How deep the terms may lie in one that contains several.
+const OUTER_LEVELS: usize = 8;
+
 /// A term with the names of its variables.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Read {
@@ -29,7 +32,9 @@ pub fn read(text: &str, dialect: Dialect) -> Result<Term, SyntaxError> {
 /// Reads one term that contains several others, each of which is checked against the limits when it is encoded. Only
 /// the length of the text limits this one.
 pub fn read_with_terms(text: &str, dialect: Dialect) -> Result<Term, SyntaxError> {
-    Reader::bounded(text, dialect, MAX_TERMS_BYTES, MAX_TERMS_BYTES)?.read()
+    let mut reader = Reader::bounded(text, dialect, MAX_TERMS_BYTES, MAX_TERMS_BYTES)?;
+    reader.values.outer_levels = OUTER_LEVELS;
+    reader.read()
 }
 
 /// Reads one term and preserves how it is written: `[a,b]` is a list and not a string, and `""` and `'[]'` differ from

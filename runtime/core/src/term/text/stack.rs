@@ -11,6 +11,8 @@ pub(super) struct Stack {
     values: Vec<Value>,
     /// Whether lists of characters remain lists, instead of becoming strings.
     pub(super) as_written: bool,
+    /// Levels beyond [`MAX_DEPTH`], for a term that only carries others.
+    pub(super) outer_levels: usize,
 }
 
 enum Value {
@@ -39,7 +41,7 @@ impl Stack {
 
     pub(super) fn pop(&mut self) -> Result<Term, Fault> {
         match self.values.pop() {
-            Some(value) => Ok(value.finish(self.as_written)?.0),
+            Some(value) => Ok(value.finish(self.as_written, self.outer_levels)?.0),
             None => Err(Fault::EndOfText),
         }
     }
@@ -87,7 +89,7 @@ impl Stack {
         let mut terms = Vec::with_capacity(self.values.len() - start);
         let as_written = self.as_written;
         for value in self.values.drain(start..) {
-            let (term, depth) = value.finish(as_written)?;
+            let (term, depth) = value.finish(as_written, self.outer_levels)?;
             deepest = deepest.max(depth);
             terms.push(term);
         }
@@ -96,8 +98,8 @@ impl Stack {
 }
 
 impl Value {
-    /// Returns the term, whose depth is at most [`MAX_DEPTH`].
-    fn finish(self, as_written: bool) -> Result<(Term, usize), Fault> {
+    /// Returns the term, whose depth is at most [`MAX_DEPTH`] below its outer levels.
+    fn finish(self, as_written: bool, outer_levels: usize) -> Result<(Term, usize), Fault> {
         let (term, depth) = match self {
             Self::Whole(term, depth) => (term, depth),
             Self::Backwards { mut items, depth, tail } => {
@@ -116,7 +118,7 @@ impl Value {
                 }
             }
         };
-        if depth > MAX_DEPTH { Err(Fault::TooDeep) } else { Ok((term, depth)) }
+        if depth > MAX_DEPTH + outer_levels { Err(Fault::TooDeep) } else { Ok((term, depth)) }
     }
 
     /// Splits a tail into its items in reverse order, their depth, and its own tail.
