@@ -29,13 +29,16 @@ row(0, none, none).
 
 % add(+End, +Module, +Clause): asserta/1 (a) and assertz/1 (z).
 add(End, Module0, Clause) :-
+    must_be_module(Module0),
     (   nonvar(Clause), Clause = (Head0 :- Body) -> true
     ;   Head0 = Clause, Body = true
     ),
+    ( atomic(Head0), \+ atom(Head0) -> refuse(End, type_error(callable, Head0)) ; true ),
     (   is_managed(Module0, Head0) ->
         resolved(Module0, Head0, Module, Head),
         (   callable(Head) -> \+ \+ ( move(End, Module, Head), store(End, Module, Head, Body) )
-        ;   native(End, Module, Head, Body)
+        ;   var(Head) -> refuse(End, instantiation_error)
+        ;   refuse(End, type_error(callable, Head))
         )
     ;   is_only_run(Module0, Head0, Body) -> must_be_finite(End, Body), compiled(End, Module0, Head0, Body)
     ;   native(End, Module0, Head0, Body)
@@ -97,7 +100,8 @@ has_clauses(Module, Head, Action, Type, Context) :-
 
 % Module has the clauses of Head, which Module0 may have imported.
 resolved(Module0, Head0, Module, Head) :-
-    (   nonvar(Head0), Head0 = Module1:Head1, atom(Module1) -> resolved(Module1, Head1, Module, Head)
+    must_be_module(Module0),
+    (   nonvar(Head0), Head0 = Module1:Head1 -> resolved(Module1, Head1, Module, Head)
     ;   Head = Head0,
         (   callable(Head),
             \+ '$head_is_dynamic'(Module0, Head),
@@ -108,6 +112,10 @@ resolved(Module0, Head0, Module, Head) :-
         ;   Module = Module0
         )
     ).
+
+% The machine would take any other term for an atom.
+must_be_module(Module) :-
+    ( atom(Module) -> true ; error:must_be(atom, Module) ).
 
 % The loader's predicates and Synod's own stay with the machine.
 is_managed(Module, Head) :-
@@ -200,7 +208,8 @@ replace(End, Module, Head, Body) :-
     (   '$head_is_dynamic'(Module, Head) -> '$abolish_clause'(Module, Name, Arity)
     ;   true
     ),
-    native(End, Module, Head, Body).
+    % The index of the module's clauses panics if the first compound head is put before an atom.
+    catch(synod_dynamic:native(z, Module, Head, Body), error(Formal, _), synod_dynamic:refuse(End, Formal)).
 
 switch_goal(Head, Goal) :-
     functor(Head, Name, _),
@@ -268,6 +277,7 @@ store(End, Module, Head, Body) :-
     outline(Head, 64, Outline, Loss),
     (   Body == true, var(Loss) -> Row = none
     ;   must_be_finite(End, Head-Body),
+        ( synod_repairs:has_stream(Head-Body) -> refuse(End, representation_error(stream)) ; true ),
         next_number(Row),
         (   Body == true -> true
         ;   add_rule(End, Module, Row, Head, Body)

@@ -399,6 +399,7 @@ expansion(sort(List, Sorted), synod_terms:sorted(List, Sorted)).
 expansion(keysort(List, Sorted), synod_terms:keysorted(List, Sorted)).
 expansion(bagof(Template, Goal, Bag), Expanded) :- solutions_expansion(bag, Template, Goal, Bag, Expanded).
 expansion(setof(Template, Goal, Set), Expanded) :- solutions_expansion(set, Template, Goal, Set, Expanded).
+expansion(Goal, synod_guards:Guard) :- synod_guards:guard(Goal, Guard).
 
 % A dynamic rule stays as it is, and the store runs it with the expansion.
 replaced(Goal, Expanded) :-

@@ -3,7 +3,9 @@
 
 mod api_page;
 mod audit;
+mod builtins;
 mod classics;
+mod edges;
 mod http;
 mod limits;
 mod lines;

@@ -299,7 +299,7 @@ option(Option, Options) :-
 
 option(Option, Options, Default) :-
     (   selected(Options, Option, _) -> true
-    ;   arg(1, Option, Default)
+    ;   synod_guards:argument(1, Option, Default)
     ).
 
 select_option(Option, Options, Rest) :-
@@ -308,7 +308,7 @@ select_option(Option, Options, Rest) :-
 select_option(Option, Options, Rest, Default) :-
     (   selected(Options, Option, Rest0) -> Rest = Rest0
     ;   Rest = Options,
-        arg(1, Option, Default)
+        synod_guards:argument(1, Option, Default)
     ).
 
 selected([O|Os], Option, Rest) :-

@@ -26,7 +26,7 @@ char_type(Char, Type) :-
 code_type(Code, Type) :-
     (   integer(Code), Code < 0 -> Type = end_of_file
     ;   integer(Code) ->
-        char_code(Char, Code),
+        synod_guards:code_of(Char, Code),
         char_type_of_code(Char, Type)
     ;   atom(Code) -> char_type_of_code(Code, Type)
     ;   char_type_of_code(Char, Type),
@@ -35,7 +35,7 @@ code_type(Code, Type) :-
 
 char_type_of_code(Char, Type) :-
     (   nonvar(Type), Type =.. [Name,Code], memberchk(Name, [lower,upper,to_lower,to_upper]) ->
-        ( integer(Code) -> char_code(Char1, Code) ; true ),
+        ( integer(Code) -> synod_guards:code_of(Char1, Code) ; true ),
         Type1 =.. [Name,Char1],
         char_type(Char, Type1),
         char_code(Char1, Code)

@@ -74,7 +74,7 @@ is_function(msb(_)).
 eval(E, X) :-
     (   number(E) -> X = E
     ;   ( var(E) ; atom(E), \+ is_function(E) ) -> X is E
-    ;   E = [E1] ->
+    ;   E = [E1|Tail], Tail == [] ->
         (   atom(E1) -> char_code(E1, X)
         ;   eval(E1, X)
         )
@@ -97,7 +97,7 @@ function(A**B, X) :-
     ;   X is A**B
     ).
 function(integer(A), X) :- synod_numbers:exact(round(A), X).
-function(random(A), X) :- '$random_integer'(0, A, X).
+function(random(A), X) :- must_be(positive_integer, A), '$random_integer'(0, A, X).
 function(random_float, X) :- random(X).
 function(cputime, X) :- '$cpu_now'(X).
 function(realtime, X) :- get_time(T), X is truncate(T).
@@ -118,7 +118,7 @@ function(log10(A), X) :-
     ).
 function(log(A, B), X) :- X is log(B)/log(A).
 function(copysign(A, B), X) :- ( B < 0 -> X is -abs(A) ; X is abs(A) ).
-function(msb(A), X) :- A > 0, msb(A, 0, X).
+function(msb(A), X) :- must_be(positive_integer, A), msb(A, 0, X).
 
 % The quotient of two integers is one if nothing remains.
 quotient(A, B, X) :-

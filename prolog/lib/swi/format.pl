@@ -58,7 +58,7 @@ directives([C|Fs], As, Items, Left) :-
             (   As1 = [A|As2] -> true
             ;   throw(error(format('not enough arguments'), _))
             ),
-            directive(D, N, A, Items, Items1)
+            with_argument(D, N, A, Items, Items1)
         ;   throw(error(existence_error(format_character, D), _))
         ),
         directives(Fs2, As2, Items1, Left)
@@ -100,11 +100,17 @@ count(N, _, N).
 
 plain(~, _, [~|Is], Is).
 plain(n, N0, Is0, Is) :- count(N0, 1, N), repeated(N, '\n', Is0, Is).
-plain(t, N0, [fill(C)|Is], Is) :- count(N0, 0' , N), char_code(C, N).
+plain(t, N0, [fill(C)|Is], Is) :- count(N0, 0' , N), synod_guards:code_of(C, N).
 plain('|', N, [stop(N)|Is], Is).
 plain(+, N0, [plus(N)|Is], Is) :- count(N0, 8, N).
 
-takes_argument(D) :- memberchk(D, "wpqadDsefgcrRik@").
+takes_argument(D) :- memberchk(D, "wpqascik@").
+takes_argument(D) :- synod_numerals:directive(D, _, _).
+
+with_argument(D, N, A, Is0, Is) :-
+    (   synod_numerals:directive(D, _, _) -> numeral(D, N, A, Is0, Is)
+    ;   directive(D, N, A, Is0, Is)
+    ).
 
 directive(w, _, A, Is0, Is) :- written(A, false, Cs), append(Cs, Is, Is0).
 directive(p, _, A, Is0, Is) :- printed(A, Cs), append(Cs, Is, Is0).
@@ -122,202 +128,24 @@ directive(s, _, A, Is0, Is) :-
     ;   wrong(s, A)
     ).
 directive(c, N0, A, Is0, Is) :-
-    (   integer(A) ->
+    (   integer(A), A >= 0, A =< 0x10ffff ->
         count(N0, 1, N),
         char_code(C, A),
         repeated(N, C, Is0, Is)
     ;   wrong(c, A)
     ).
-directive(d, N, A, Is0, Is) :- decimal(d, N, A, Is0, Is).
-directive('D', N, A, Is0, Is) :- decimal('D', N, A, Is0, Is).
-directive(f, N, A, Is0, Is) :- float_text(fixed, N, A, Cs), append(Cs, Is, Is0).
-directive(e, N, A, Is0, Is) :- float_text(exponential, N, A, Cs), append(Cs, Is, Is0).
-directive(g, N, A, Is0, Is) :- float_text(general, N, A, Cs), append(Cs, Is, Is0).
-directive(r, N, A, Is0, Is) :- radix(r, 0'a, N, A, Is0, Is).
-directive('R', N, A, Is0, Is) :- radix('R', 0'A, N, A, Is0, Is).
 directive(@, _, A, Is0, Is) :- in_user(A, G), collected(G, Cs), append(Cs, Is, Is0).
 
-float_text(Form, N0, A, Cs) :-
-    count(N0, 6, N),
+numeral(D, N0, A, Is0, Is) :-
+    synod_numerals:directive(D, Type, Default),
+    count(N0, Default, N),
     evaluated(A, X),
-    (   Form == fixed -> fixed(X, N, Cs)
-    ;   Form == exponential -> exponential(X, N, Cs)
-    ;   general(X, N, Cs)
+    (   Type == integer, \+ integer(X) -> wrong(D, A)
+    ;   synod_numerals:numeral(D, N, X, Cs),
+        append(Cs, Is, Is0)
     ).
 
 wrong(D, A) :- throw(error(format_argument_type(D, A), _)).
-
-decimal(D, N0, A, Is0, Is) :-
-    evaluated(A, X),
-    (   integer(X) -> true
-    ;   wrong(D, A)
-    ),
-    count(N0, 0, N),
-    signed(X, Is0, Is1, X1),
-    number_chars(X1, Ds0),
-    '$skip_max_list'(L, _, Ds0, _),
-    Zeros is N+1-L,
-    repeated(Zeros, '0', Ds, Ds0),
-    '$skip_max_list'(L1, _, Ds, _),
-    Whole is L1-N,
-    take(Whole, Ds, Ws),
-    skip(Whole, Ds, Fs),
-    (   D == d -> append(Ws, Is2, Is1)
-    ;   grouped(Ws, Whole, Is1, Is2)
-    ),
-    (   Fs == [] -> Is2 = Is
-    ;   Is2 = ['.'|Is3],
-        append(Fs, Is, Is3)
-    ).
-
-signed(X, Cs0, Cs, Y) :-
-    (   X < 0 ->
-        Cs0 = [-|Cs],
-        Y is -X
-    ;   Cs0 = Cs,
-        Y = X
-    ).
-
-grouped([], _, Cs, Cs).
-grouped([D|Ds], N, [D|Cs0], Cs) :-
-    N1 is N-1,
-    (   N1 > 0, N1 mod 3 =:= 0 -> Cs0 = [','|Cs1]
-    ;   Cs0 = Cs1
-    ),
-    grouped(Ds, N1, Cs1, Cs).
-
-radix(D, Letter, N0, A, Is0, Is) :-
-    count(N0, 8, Radix),
-    evaluated(A, X),
-    (   integer(X) -> true
-    ;   wrong(D, A)
-    ),
-    signed(X, Is0, Is1, X1),
-    in_radix(X1, Radix, Letter, Is, Is1).
-
-in_radix(X, Radix, Letter, Cs0, Cs) :-
-    D is X mod Radix,
-    (   D < 10 -> Code is 0'0+D
-    ;   Code is Letter+D-10
-    ),
-    char_code(C, Code),
-    X1 is X // Radix,
-    (   X1 =:= 0 -> Cs = [C|Cs0]
-    ;   in_radix(X1, Radix, Letter, [C|Cs0], Cs)
-    ).
-
-% Floats are rounded as the exact fractions that they are, and a tie to the even digit, as C does.
-
-% fixed(+Number, +Digits, -Chars): with so many digits after the point.
-fixed(X, N, Chars) :-
-    fraction(X, Sign, A, B),
-    I is A*10^N,
-    rounded(I, B, R),
-    decimal(d, N, R, Cs, []),
-    append(Sign, Cs, Chars).
-
-% exponential(+Number, +Digits, -Chars): as 1.5e+00.
-exponential(X, N, Chars) :-
-    fraction(X, Sign, A, B),
-    significant(A, B, N, R, E),
-    decimal(d, N, R, Cs, Exponent),
-    exponent(E, Exponent),
-    append(Sign, Cs, Chars).
-
-exponent(E, [e,Sign|Digits]) :-
-    (   E < 0 -> Sign = (-)
-    ;   Sign = (+)
-    ),
-    E1 is abs(E),
-    number_chars(E1, Ds),
-    (   Ds = [_] -> Digits = ['0'|Ds]
-    ;   Digits = Ds
-    ).
-
-% general(+Number, +Digits, -Chars): with so many digits in all, in the shorter form.
-general(X, N0, Chars) :-
-    N is max(N0, 1)-1,
-    fraction(X, Sign, A, B),
-    significant(A, B, N, R, E),
-    (   ( E < -4 ; E > N ) ->
-        decimal(d, N, R, Cs0, []),
-        exponent(E, Exponent)
-    ;   Places is N-E,
-        decimal(d, Places, R, Cs0, []),
-        Exponent = []
-    ),
-    (   memberchk('.', Cs0) ->
-        without_suffix(Cs0, "0", Cs1),
-        without_suffix(Cs1, ".", Cs)
-    ;   Cs = Cs0
-    ),
-    append([Sign,Cs,Exponent], Chars).
-
-% fraction(+Number, -Sign, -A, -B): the number is A/B, with Sign before it.
-fraction(X, Sign, A, B) :-
-    (   X < 0 ->
-        Sign = "-",
-        X1 is -X
-    ;   Sign = "",
-        X1 = X
-    ),
-    (   integer(X1) ->
-        A = X1,
-        B = 1
-    ;   float(X1) -> scaled(X1, 1, A, B)
-    ;   % A rational; 60 digits are enough to round it.
-        B is 10^60,
-        A is truncate(X1*B)
-    ).
-
-scaled(X, B0, A, B) :-
-    A0 is truncate(X),
-    (   X =:= A0 ->
-        A = A0,
-        B = B0
-    ;   X1 is X*65536.0,
-        B1 is B0*65536,
-        scaled(X1, B1, A, B)
-    ).
-
-rounded(A, B, R) :-
-    Q is A // B,
-    Twice is 2*(A-Q*B),
-    (   ( Twice > B ; Twice =:= B, Q mod 2 =:= 1 ) -> R is Q+1
-    ;   R = Q
-    ).
-
-% significant(+A, +B, +N, -R, -E): A/B is about R/10^N*10^E, and R has N+1 digits.
-significant(A, B, N, R, E) :-
-    (   A =:= 0 ->
-        R = 0,
-        E = 0
-    ;   number_chars(A, As),
-        number_chars(B, Bs),
-        '$skip_max_list'(La, _, As, _),
-        '$skip_max_list'(Lb, _, Bs, _),
-        E0 is La-Lb,
-        significant(E0, A, B, N, R, E)
-    ).
-
-significant(E0, A, B, N, R, E) :-
-    Shift is N-E0,
-    (   Shift >= 0 ->
-        A1 is A*10^Shift,
-        B1 = B
-    ;   A1 = A,
-        B1 is B*10^(-Shift)
-    ),
-    rounded(A1, B1, R0),
-    (   R0 < 10^N ->
-        E1 is E0-1,
-        significant(E1, A, B, N, R, E)
-    ;   R0 >= 10^(N+1) ->
-        E1 is E0+1,
-        significant(E1, A, B, N, R, E)
-    ;   R = R0,
-        E = E0
-    ).
 
 % columns(+Items, +Column, +Stop, -Chars): Stop is the last column stop.
 columns(Items, Column, Stop, Chars) :-

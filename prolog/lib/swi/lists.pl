@@ -127,7 +127,7 @@ proper_length(List, Length) :-
 
 sumlist(Xs, Sum) :- sum_list(Xs, Sum).
 
-sum_list(Xs, Sum) :- sum_list(Xs, 0, Sum).
+sum_list(Xs, Sum) :- list(Xs), sum_list(Xs, 0, Sum).
 
 sum_list([], Sum, Sum).
 sum_list([X|Xs], Sum0, Sum) :-
@@ -135,7 +135,7 @@ sum_list([X|Xs], Sum0, Sum) :-
     Sum1 is Sum0+Value,
     sum_list(Xs, Sum1, Sum).
 
-max_list([X|Xs], Max) :- max_list(Xs, X, Max).
+max_list(List, Max) :- list(List), List = [X|Xs], max_list(Xs, X, Max).
 
 max_list([], Max, Max).
 max_list([X|Xs], Max0, Max) :-
@@ -144,7 +144,7 @@ max_list([X|Xs], Max0, Max) :-
     Max1 is max(A, B),
     max_list(Xs, Max1, Max).
 
-min_list([X|Xs], Min) :- min_list(Xs, X, Min).
+min_list(List, Min) :- list(List), List = [X|Xs], min_list(Xs, X, Min).
 
 min_list([], Min, Min).
 min_list([X|Xs], Min0, Min) :-
@@ -156,8 +156,8 @@ min_list([X|Xs], Min0, Min) :-
 %% max_member(-Max, +List) is semidet.
 %
 % In the standard order of terms.
-max_member(Max, [X|Xs]) :- extreme(Xs, X, (>), Max).
-min_member(Min, [X|Xs]) :- extreme(Xs, X, (<), Min).
+max_member(Max, List) :- list(List), List = [X|Xs], extreme(Xs, X, (>), Max).
+min_member(Min, List) :- list(List), List = [X|Xs], extreme(Xs, X, (<), Min).
 
 extreme([], X, _, X).
 extreme([Y|Ys], X, Order, Extreme) :-
@@ -251,7 +251,7 @@ select_([Z1|Xs], Z, X, Y, [Z|Ys]) :-
     select_(Xs, Z1, X, Y, Ys).
 
 selectchk(X, Xs, Rest) :-
-    select(X, Xs, Rest0),
+    lists:select(X, Xs, Rest0),
     !,
     Rest = Rest0.
 
@@ -266,31 +266,44 @@ delete([X|Xs], Element, Rest) :-
     ),
     delete(Xs, Element, Rest1).
 
-subtract([], _, []).
-subtract([X|Xs], Ys, Zs) :-
+% The second may be a partial list, as for memberchk/2.
+sets(Xs, Ys) :-
+    list(Xs),
+    builtins:can_be_list(Ys, _).
+
+subtract(Xs, Ys, Zs) :- sets(Xs, Ys), subtract_(Xs, Ys, Zs).
+
+subtract_([], _, []).
+subtract_([X|Xs], Ys, Zs) :-
     (   memberchk(X, Ys) -> Zs = Zs1
     ;   Zs = [X|Zs1]
     ),
-    subtract(Xs, Ys, Zs1).
+    subtract_(Xs, Ys, Zs1).
 
-intersection([], _, []).
-intersection([X|Xs], Ys, Zs) :-
+intersection(Xs, Ys, Zs) :- sets(Xs, Ys), intersection_(Xs, Ys, Zs).
+
+intersection_([], _, []).
+intersection_([X|Xs], Ys, Zs) :-
     (   memberchk(X, Ys) -> Zs = [X|Zs1]
     ;   Zs = Zs1
     ),
-    intersection(Xs, Ys, Zs1).
+    intersection_(Xs, Ys, Zs1).
 
-union([], Ys, Ys).
-union([X|Xs], Ys, Zs) :-
+union(Xs, Ys, Zs) :- sets(Xs, Ys), union_(Xs, Ys, Zs).
+
+union_([], Ys, Ys).
+union_([X|Xs], Ys, Zs) :-
     (   memberchk(X, Ys) -> Zs = Zs1
     ;   Zs = [X|Zs1]
     ),
-    union(Xs, Ys, Zs1).
+    union_(Xs, Ys, Zs1).
 
-subset([], _).
-subset([X|Xs], Ys) :-
+subset(Xs, Ys) :- sets(Xs, Ys), subset_(Xs, Ys).
+
+subset_([], _).
+subset_([X|Xs], Ys) :-
     memberchk(X, Ys),
-    subset(Xs, Ys).
+    subset_(Xs, Ys).
 
 %% list_to_set(+List, -Set) is det.
 %

@@ -161,6 +161,7 @@ needs_no_expansion(Body) :-
 
 % The loader expands its arguments, or synod_terms replaces it.
 has_expansion(acyclic_term).
+has_expansion(copy_term).
 has_expansion(ground).
 has_expansion(term_variables).
 has_expansion((:)).

@@ -15,6 +15,7 @@ A =@= B :-
 A \=@= B :- \+ A =@= B.
 
 numbervars(Term, Start, End) :-
+    integer_(Start),
     term_variables(Term, Vars),
     numbered_vars(Vars, Start, End).
 
@@ -199,42 +200,47 @@ clause_of_type(Type) :-
     ]).
 
 %% is_of_type(+Type, @X) is semidet.
-is_of_type(any, _).
-is_of_type(atom, X) :- atom(X).
-is_of_type(atomic, X) :- atomic(X).
-is_of_type(between(Low, High), X) :-
+is_of_type(Type, X) :-
+    (   var(Type) -> throw(error(instantiation_error, _))
+    ;   has_type(Type, X)
+    ).
+
+has_type(any, _).
+has_type(atom, X) :- atom(X).
+has_type(atomic, X) :- atomic(X).
+has_type(between(Low, High), X) :-
     (   integer(Low), integer(High) -> integer(X)
     ;   number(X)
     ),
     X >= Low,
     X =< High.
-is_of_type(boolean, X) :- ( X == true ; X == false ), !.
-is_of_type(callable, X) :- callable(X).
-is_of_type(char, X) :- atom(X), atom_length(X, 1).
-is_of_type(chars, X) :- complete(X), '$is_partial_string'(X).
-is_of_type(code, X) :- integer(X), X >= 0, X =< 0x10ffff.
-is_of_type(codes, X) :- is_of_type(list(code), X).
-is_of_type(compound, X) :- compound(X).
-is_of_type(constant, X) :- atomic(X).
-is_of_type(acyclic, X) :- acyclic_term(X).
-is_of_type(cyclic, X) :- \+ acyclic_term(X).
-is_of_type(float, X) :- float(X).
-is_of_type(ground, X) :- ground(X).
-is_of_type(integer, X) :- integer(X).
-is_of_type(list, X) :- complete(X).
-is_of_type(proper_list, X) :- complete(X).
-is_of_type(list(Type), X) :- complete(X), maplist(is_of_type(Type), X).
-is_of_type(nonneg, X) :- integer(X), X >= 0.
-is_of_type(positive_integer, X) :- integer(X), X > 0.
-is_of_type(nonvar, X) :- nonvar(X).
-is_of_type(number, X) :- number(X).
-is_of_type(oneof(Xs), X) :- nonvar(X), memberchk(X, Xs).
-is_of_type(pair, X) :- nonvar(X), X = _-_.
-is_of_type(rational, X) :- number(X), \+ float(X).
-is_of_type(string, X) :- ( X == [] -> true ; string(X) ).
-is_of_type(symbol, X) :- atom(X).
-is_of_type(text, X) :- nonvar(X), \+ number(X), text_(X, _).
-is_of_type(var, X) :- var(X).
+has_type(boolean, X) :- ( X == true ; X == false ), !.
+has_type(callable, X) :- callable(X).
+has_type(char, X) :- atom(X), atom_length(X, 1).
+has_type(chars, X) :- complete(X), '$is_partial_string'(X).
+has_type(code, X) :- integer(X), X >= 0, X =< 0x10ffff.
+has_type(codes, X) :- is_of_type(list(code), X).
+has_type(compound, X) :- compound(X).
+has_type(constant, X) :- atomic(X).
+has_type(acyclic, X) :- acyclic_term(X).
+has_type(cyclic, X) :- \+ acyclic_term(X).
+has_type(float, X) :- float(X).
+has_type(ground, X) :- ground(X).
+has_type(integer, X) :- integer(X).
+has_type(list, X) :- complete(X).
+has_type(proper_list, X) :- complete(X).
+has_type(list(Type), X) :- complete(X), maplist(is_of_type(Type), X).
+has_type(nonneg, X) :- integer(X), X >= 0.
+has_type(positive_integer, X) :- integer(X), X > 0.
+has_type(nonvar, X) :- nonvar(X).
+has_type(number, X) :- number(X).
+has_type(oneof(Xs), X) :- nonvar(X), memberchk(X, Xs).
+has_type(pair, X) :- nonvar(X), X = _-_.
+has_type(rational, X) :- number(X), \+ float(X).
+has_type(string, X) :- ( X == [] -> true ; string(X) ).
+has_type(symbol, X) :- atom(X).
+has_type(text, X) :- nonvar(X), \+ number(X), text_(X, _).
+has_type(var, X) :- var(X).
 
 type_error(Type, X) :- throw(error(type_error(Type, X), _)).
 domain_error(Domain, X) :- throw(error(domain_error(Domain, X), _)).
@@ -267,6 +273,11 @@ sleep(Seconds) :-
 %
 % Key is `runtime`, `cputime`, `process_cputime`, `inferences`, `walltime` or `real_time`.
 statistics(Key, Value) :-
+    must_be(atom, Key),
+    statistic(Key, Found),
+    Value = Found.
+
+statistic(Key, Value) :-
     (   memberchk(Key, [cputime,process_cputime]) -> '$cpu_now'(Value)
     ;   Key == inferences -> '$inference_count'(Value)
     ;   memberchk(Key, [runtime,process_runtime]) ->
@@ -319,6 +330,7 @@ random_between(Low, High, X) :-
     X = X0.
 
 random_member(X, Xs) :-
+    list(Xs),
     length(Xs, N),
     N > 0,
     '$random_integer'(0, N, I),
@@ -336,7 +348,8 @@ with_random_keys([X|Xs], [K-X|Ps]) :-
     with_random_keys(Xs, Ps).
 
 set_random(Option) :-
-    (   Option = seed(Seed), integer(Seed) -> '$set_seed'(Seed)
+    must_be(compound, Option),
+    (   Option = seed(Seed), integer(Seed) -> synod_guards:seeded(Seed)
     ;   true
     ).
 

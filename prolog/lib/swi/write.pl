@@ -465,12 +465,16 @@ write_term_(Stream, Term, Options) :- termed(Term, Options, Chars), put_text(Str
 % Options that SWI-Prolog does not know are ignored, too.
 termed(Term, Options, Chars) :-
     list(Options),
+    \+ ( member(Option, Options), var(Option), throw(error(instantiation_error, _)) ),
     option(quoted, Options, false, Quoted),
     option(ignore_ops, Options, false, IgnoreOps),
     option(numbervars, Options, false, NumberVars),
     option(variable_names, Options, [], Names),
     option(max_depth, Options, 0, Depth),
     (   Depth \== 0 ->
+        must_be(between(0, 0x7fffffff), Depth),
+        must_be(list(boolean), [Quoted, IgnoreOps, NumberVars]),
+        builtins:must_be_var_names_list(Names),
         '$write_term_to_chars'(Chars0, Term, IgnoreOps, NumberVars, Quoted, Names, Depth, true)
     ;   ( IgnoreOps == true -> Operators = false ; Operators = true ),
         styled(Term, style(Quoted, NumberVars, Names, Operators, ","), Chars0)

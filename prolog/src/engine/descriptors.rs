@@ -7,8 +7,10 @@ use std::os::fd::AsRawFd;
 
 /// Fewer free descriptors than this count as none: resolving a name, for example, takes some for a moment.
 const RESERVE: u64 = 8;
+/// A goal that lacks descriptors does not run again as a handler does, so earlier ones may keep only a few.
+const MAX_KEPT_BY_GOALS: u64 = 32;
 
-/// How many descriptors were open before the first event.
+/// How many descriptors were open before the first event or goal.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Descriptors {
     at_first: Option<u64>,
@@ -31,11 +33,22 @@ impl Descriptors {
         }
     }
 
+    /// Returns how many are open, if goals have kept so many that the next one is to have a new engine.
+    pub(super) fn kept_by_goals(self) -> Option<u64> {
+        let open = open().unwrap_or(u64::MAX);
+        (open.saturating_sub(self.at_first?) > MAX_KEPT_BY_GOALS).then_some(open)
+    }
+
     /// Returns what events have left.
     pub(super) fn left(self) -> Left {
         let limit = getrlimit(Resource::Nofile).current.unwrap_or(u64::MAX);
         left(self.at_first.unwrap_or(0), open(), limit)
     }
+}
+
+/// Whether so few are free that a connection may have failed for lack of one.
+pub(super) fn are_used_up() -> bool {
+    Descriptors::default().left() == Left::Nothing
 }
 
 fn left(at_first: u64, open: Option<u64>, limit: u64) -> Left {

@@ -23,6 +23,12 @@ pub(super) fn fail(status: i32, why: &str) -> ! {
     with(status)
 }
 
+/// Ends the process at a panic. That is also how the machine's integers say that a result such as `1 << 10^20` has no room.
+pub(super) fn by_panic(message: &str) -> ! {
+    let lacks_memory = message.ends_with("out of memory") || message.ends_with("too much memory");
+    fail(if lacks_memory { MEMORY } else { PANIC }, message)
+}
+
 /// Ends the process as its node has asked.
 pub(super) fn success() -> ! {
     with(0)

@@ -1,14 +1,14 @@
 //! The Scryer machine: its streams, its libraries and the one query that it runs.
 
-use super::exit;
 use super::host::Host;
 use super::libraries::SYNOD;
+use super::{exit, output};
 use scryer_prolog::{LeafAnswer, MachineBuilder, OutputStreamConfig, StreamConfig};
 use std::io::{Read, Write};
 
 /// Synod's libraries, each after those that it uses, since `use_module(library(N))` finds a module that was loaded
 /// under that name. The first and the last two hook into the loader.
-const LIBRARIES: [(&str, &str); 32] = [
+const LIBRARIES: &[(&str, &str)] = &[
     ("synod_normal", include_str!("../../lib/synod_normal.pl")),
     ("synod_terms", include_str!("../../lib/synod_terms.pl")),
     ("synod_host", include_str!("../../lib/synod_host.pl")),
@@ -40,9 +40,15 @@ const LIBRARIES: [(&str, &str); 32] = [
     ("synod_numbers", include_str!("../../lib/synod_numbers.pl")),
     ("synod_rules", include_str!("../../lib/synod_rules.pl")),
     ("synod_dynamic", include_str!("../../lib/synod_dynamic.pl")),
+    ("synod_numerals", include_str!("../../lib/synod_numerals.pl")),
+    (REPAIRS, include_str!("../../lib/synod_repairs.pl")),
+    ("synod_guards", include_str!("../../lib/synod_guards.pl")),
     ("synod", SYNOD),
     ("synod_loader", include_str!("../../lib/synod_loader.pl")),
 ];
+
+/// The library that replaces predicates of the machine's own libraries. The machine prints a warning for each.
+const REPAIRS: &str = "synod_repairs";
 
 /// The length of the host call's key. Atoms of up to 6 bytes need no entry in the machine's atom table.
 const KEY_LETTERS: usize = 6;
@@ -90,8 +96,13 @@ pub(super) fn run(host: impl FnOnce() -> Host + 'static) {
         .with_user_output(OutputStreamConfig::stdout())
         .with_user_error(user_error);
     let mut machine = MachineBuilder::default().with_streams(streams).build();
-    for (name, text) in LIBRARIES {
-        machine.load_module_string(name, text.replace("@KEY@", &key));
+    for &(name, text) in LIBRARIES {
+        let mut load = || machine.load_module_string(name, text.replace("@KEY@", &key));
+        if name != REPAIRS {
+            load();
+        } else if let Err(error) = output::discarded(load) {
+            exit::fail(exit::SETUP, &format!("cannot redirect the output: {error}"));
+        }
     }
     // run_query panics on text that does not parse, so it never gets text from outside.
     let mut main = machine.run_query("synod_engine:main.");

@@ -82,7 +82,7 @@ pub fn main(fd: RawFd) -> ExitCode {
     let set_up = || {
         let mut socket = take_socket(fd)?;
         // A panic is not unwound, because the machine's destructors would abort.
-        std::panic::set_hook(Box::new(|info| exit::fail(exit::PANIC, &info.to_string())));
+        std::panic::set_hook(Box::new(|info| exit::by_panic(&info.to_string())));
         let first: Box<dyn FnOnce() -> Host + Send> = match ToEngine::read_from(&mut socket) {
             Ok(Some(ToEngine::Template)) => {
                 let watch = template::BootWatch::start(&socket)?;

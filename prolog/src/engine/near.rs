@@ -67,6 +67,12 @@ pub(super) fn with_remedy(error: String) -> String {
         "with `:- use_module(library(swi)).`, atom_concat/3 and its like take numbers, too"
     } else if error.starts_with("error(type_error(list,") && error.ends_with("must_be/2)") {
         "if it was format/2: it takes an argument without a list only with `:- use_module(library(swi)).`"
+    } else if error.starts_with("error(existence_error(feature,") {
+        "the engine is built without it: leave the work to a client that follows the events"
+    } else if error.starts_with("error(resource_error(open_files)") {
+        "a closed connection counts until the goal or handler ends: open fewer in one"
+    } else if error.starts_with("error(representation_error(stream)") {
+        "a clause cannot hold a stream: open it with `alias(Name)`, or keep it by bb_put/2"
     } else if error.starts_with("error(type_error(type,") {
         "with `:- use_module(library(swi)).`, must_be/2 knows SWI-Prolog's types, such as positive_integer"
     } else if error.starts_with("error(permission_error(modify,facts,load)") {

@@ -47,6 +47,16 @@ impl Output {
     }
 }
 
+/// Does something, and discards what it prints.
+pub(super) fn discarded(action: impl FnOnce()) -> io::Result<()> {
+    io::stdout().flush()?;
+    let kept = rustix::io::fcntl_dupfd_cloexec(rustix::stdio::stdout(), 3)?;
+    rustix::stdio::dup2_stdout(File::options().write(true).open("/dev/null")?)?;
+    action();
+    io::stdout().flush()?;
+    Ok(rustix::stdio::dup2_stdout(kept)?)
+}
+
 /// Returns the length of a memory file.
 pub(super) fn length(file: &File) -> u64 {
     rustix::fs::fstat(file.as_fd()).map_or(0, |stat| u64::try_from(stat.st_size).unwrap_or(0))

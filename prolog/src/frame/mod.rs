@@ -17,8 +17,8 @@
 //! In place of `Goal` there may be `Group`, whose reply is `Group`, too, or `Solve`, whose reply is `Solved`.
 //!
 //! While a handler or a goal runs, the engine may also send `Pull`, `Ask`, `Call`, `CallMore` and, without a reply,
-//! `CallClose`. Before `Next` it may send `Renew` once, to be replaced before the next batch. `Shutdown` as the reply
-//! to `Next` ends the process with status 0.
+//! `CallClose`. Before `Next` it may send `Renew` once, to be replaced before the next batch; before `Answers`, to get no further goal.
+//! `Shutdown` as the reply to `Next` ends the process with status 0.
 //!
 //! Terms, changes and drafts are byte strings here. `synod_core` defines their contents.
 

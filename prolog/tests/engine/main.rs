@@ -10,6 +10,7 @@
 )]
 
 mod agent;
+mod arguments;
 mod clauses;
 mod control;
 mod copies;
@@ -64,6 +65,7 @@ fn main() -> ExitCode {
     }
     let all = [
         agent::TESTS,
+        arguments::TESTS,
         clauses::TESTS,
         control::TESTS,
         copies::TESTS,

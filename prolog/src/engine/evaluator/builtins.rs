@@ -67,8 +67,6 @@ impl Store {
                 true
             }
             Builtin::Univ => self.univ(a, raw(self, 1))?,
-            // For a variable the machine sometimes binds the term itself.
-            Builtin::CopyTerm if matches!(a, Cell::Variable(_)) => return Err(Beyond),
             Builtin::CopyTerm => {
                 let copy = self.export(a)?;
                 let copy = self.import(&copy, &mut Vec::new())?;
@@ -95,7 +93,12 @@ impl Store {
                     self.may_be_list(raw(self, 1))?;
                     let name = self.name(name).to_owned();
                     let text = self.text(&name);
-                    self.unify(text, raw(self, 1))?
+                    let is_same = self.unify(text, raw(self, 1))?;
+                    // An item that is no character is an error.
+                    if !is_same && !self.may_be_text(raw(self, 1)) {
+                        return Err(Beyond);
+                    }
+                    is_same
                 }
                 Cell::Variable(_) => match self.value(raw(self, 1)) {
                     Cell::Text(text, from) => {
@@ -165,6 +168,20 @@ impl Store {
             }
         }
         Err(Beyond)
+    }
+
+    /// Whether the items of a finite list are characters or variables.
+    fn may_be_text(&mut self, list: Cell) -> bool {
+        let mut rest = self.value(list);
+        while let Some((head, tail)) = self.parts(rest) {
+            match self.value(head) {
+                Cell::Variable(_) => {}
+                Cell::Atom(name) if self.name(name).chars().count() == 1 => {}
+                _ => return false,
+            }
+            rest = self.value(tail);
+        }
+        true
     }
 
     /// Returns the items of a proper list.

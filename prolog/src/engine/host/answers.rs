@@ -6,8 +6,13 @@ use crate::engine::arguments::{chars, indicators};
 use crate::engine::errors::{self, Ball};
 use crate::engine::run::unexpected;
 use crate::engine::{exit, near, plain};
-use crate::frame::{self, Binding, End, FromEngine, Role, ToEngine};
+use crate::frame::{self, Binding, End, FromEngine, MAX_FRAME, Renewal, Role, ToEngine};
 use synod_core::term::Term;
+
+/// Bytes of a goal's output in one frame.
+const MAX_OUTPUT_BYTES: usize = 512 << 10;
+/// Bytes of an answer's text and values. The rest of a frame is for output, and for the answers that were gathered.
+const MAX_ANSWER_BYTES: usize = MAX_FRAME - 2 * MAX_OUTPUT_BYTES;
 
 impl Host {
     /// Sends an answer. Replies `k` if the machine is to look for the next one, else `stop`.
@@ -159,6 +164,9 @@ impl Host {
             self.end_goal();
             return Ok(Reply::Term(Term::atom("stop")));
         }
+        if bytes_of(&answer) > MAX_ANSWER_BYTES {
+            return Err(errors::resource("answer_size"));
+        }
         self.goals.sent += 1;
         if let Some(left) = &mut self.goals.left {
             *left = left.saturating_sub(1);
@@ -224,7 +232,10 @@ impl Host {
     fn send_answers(&mut self, last: Option<frame::Answer>, end: End) {
         let mut answers = self.link.take_gathered();
         answers.extend(last);
-        let output = self.output.drain();
+        let output = self.output_for_frame();
+        if !matches!(end, End::Running) {
+            self.ask_for_renewal();
+        }
         let (id, mut at) = (self.goals.id, self.facts.replica.version());
         // The watchdog sends what waits, and a child has none.
         let may_wait = matches!(end, End::Running) && !self.goals.is_child;
@@ -237,6 +248,43 @@ impl Host {
         let frame = FromEngine::Answers { id, answers, end, output, at };
         if may_wait { self.link.send_soon(&frame) } else { self.link.send(&frame) }
     }
+
+    /// Returns what the goal has printed. What does not fit into one frame is sent ahead.
+    fn output_for_frame(&mut self) -> Vec<u8> {
+        let mut output = self.output.drain();
+        let (id, at, mut from) = (self.goals.id, self.facts.replica.version(), 0);
+        while output.len() - from > MAX_OUTPUT_BYTES {
+            // Each part becomes text by itself, so it ends between two characters.
+            let most = from + MAX_OUTPUT_BYTES;
+            let to = (most - 3..=most).rfind(|&to| output[to] & 0xc0 != 0x80).unwrap_or(most);
+            let (answers, output) = (Vec::new(), output[from..to].to_vec());
+            self.link.send(&FromEngine::Answers { id, answers, end: End::Running, output, at });
+            from = to;
+        }
+        output.drain(..from);
+        output
+    }
+
+    /// Tells the node to use another engine for the next goal, if goals have kept too many descriptors.
+    fn ask_for_renewal(&mut self) {
+        // What a child has opened ends with it, and a toplevel would lose its clauses.
+        let is_kept = matches!(self.start.role, Role::Side { lasting: true, .. });
+        if self.goals.is_in_machine
+            && !self.goals.is_child
+            && !is_kept
+            && let Some(open) = self.goals.descriptors.kept_by_goals()
+        {
+            self.link.send(&FromEngine::Renew { why: Renewal::Files { open } });
+        }
+    }
+}
+
+fn bytes_of(answer: &frame::Answer) -> usize {
+    let of_binding =
+        |it: &Binding| it.name.len() + it.text.len() + it.term.as_ref().map_or(0, Vec::len);
+    let parts =
+        answer.bindings.iter().map(of_binding).chain(answer.residuals.iter().map(String::len));
+    answer.text.len() + parts.sum::<usize>()
 }
 
 /// Returns an answer for a client that wants terms.

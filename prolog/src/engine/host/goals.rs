@@ -2,6 +2,7 @@
 
 use super::{Host, Reply};
 use crate::engine::arguments::indicators;
+use crate::engine::descriptors::Descriptors;
 use crate::engine::errors::{self, Ball};
 use crate::engine::exports::CallLimits;
 use crate::engine::fork::{self, Process};
@@ -51,6 +52,9 @@ pub(super) struct Goals {
     pub(super) variables: Option<Variables>,
     /// How the goal has ended, if not by a lack of (further) answers.
     pub(super) end: Option<End>,
+    pub(super) descriptors: Descriptors,
+    /// Whether the machine has got the goal, and so may have opened something.
+    pub(super) is_in_machine: bool,
     /// The file from which the machine reads the goal's text.
     text: Option<File>,
     /// The text if it was read here.
@@ -146,6 +150,7 @@ impl Host {
             self.goals.is_transaction = matches!(kind, GoalKind::Transact);
             self.goals.combines = false;
             self.goals.must_commit = false;
+            self.goals.is_in_machine = false;
             self.goals.gathers = matches!(kind, GoalKind::Call | GoalKind::Terms);
             self.facts.earlier_reads = matches!(kind, GoalKind::Live).then(Default::default);
             self.goals.sent = 0;
@@ -177,6 +182,8 @@ impl Host {
                     }
                 },
             };
+            self.goals.descriptors.begin();
+            self.goals.is_in_machine = true;
             return Ok(Reply::Term(term));
         }
     }

@@ -8,7 +8,7 @@ use crate::engine::char_lists::{char_lists, clause_lists};
 use crate::engine::errors::{self, Ball};
 use crate::engine::evaluator::Evaluator;
 use crate::engine::facts::encoded;
-use crate::engine::{cbor, exit, libraries};
+use crate::engine::{cbor, descriptors, exit, libraries};
 use crate::frame::{
     Ask, Effect, Export, FromEngine, Level, MAX_PUBLISHED_BYTES, MAX_SENT_BYTES, MAX_UDP_BYTES, Run,
 };
@@ -83,6 +83,7 @@ impl Host {
                 self.batch.callers.leave_outside();
                 Ok(Reply::Done)
             }
+            "lacks_files" => Ok(descriptors::are_used_up().into()),
             "members" => self.ask(Ask::Members).map(Reply::Term),
             "self" => Ok(Reply::Term(Term::atom(self.agent()))),
             "node" => Ok(Reply::Term(Term::atom(self.start.node.as_str()))),

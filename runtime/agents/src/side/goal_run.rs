@@ -188,6 +188,7 @@ impl<'a> GoalRun<'a> {
         // `used` of the answers are known to have been used, and `has_acted` is about the next one.
         let (mut answered, mut used, mut has_acted) = (0, 0, false);
         let is_call = matches!(self.goal.kind, GoalKind::Call);
+        let mut is_reusable = true;
         loop {
             let frame = engine.receive().await?;
             if self.goal.is_read_only && reaches_outside(&frame) {
@@ -268,7 +269,7 @@ impl<'a> GoalRun<'a> {
                             };
                             if !is_wanted {
                                 engine.send(&ToEngine::Stop { id: ID }).await?;
-                                return Ok(true);
+                                return Ok(is_reusable);
                             }
                             if grows {
                                 chunk = (2 * chunk).min(MAX_CHUNK);
@@ -310,7 +311,7 @@ impl<'a> GoalRun<'a> {
                         }
                     };
                     self.send(confirmed(&self.agent.space, self.goal, last).await).await;
-                    return Ok(true);
+                    return Ok(is_reusable);
                 }
                 FromEngine::Halted { status, .. } => {
                     self.send(SideEvent::Failed(halted(status))).await;
@@ -321,7 +322,7 @@ impl<'a> GoalRun<'a> {
                         drop(all.facts.set(reads));
                     }
                 }
-                FromEngine::Renew { .. } => {}
+                FromEngine::Renew { .. } => is_reusable = false,
                 frame => {
                     if let Some(reads) = &self.goal.reads {
                         reads.has_asked_others.fetch_or(ask::is_for_others(&frame), Relaxed);

@@ -1,0 +1,179 @@
+/** Built-in predicates and instructions that panic at some arguments, invent a result, or do nothing.
+
+Nobody may redefine them, so goal expansion puts these in their place. Predicates that can be replaced are in
+synod_repairs. `tests/long/builtins` looks for more of both.
+*/
+
+:- module(synod_guards, []).
+
+:- use_module(library(synod_host), [host/2]).
+
+%%%% Built-in predicates. The arguments keep their order, so that the loader can use the guard of a closure as it is.
+
+% guard(?Goal, ?Guard)
+guard(arg(N, Term, Argument), argument(N, Term, Argument)).
+guard(copy_term(Term, Copy), copied(Term, Copy)).
+guard(char_code(Char, Code), code_of(Char, Code)).
+guard(put_code(Code), code_put(Code)).
+guard(put_code(Stream, Code), code_put(Stream, Code)).
+guard(get_code(Code), code_got(Code)).
+guard(get_code(Stream, Code), code_got(Stream, Code)).
+guard(peek_code(Code), code_peeked(Code)).
+guard(peek_code(Stream, Code), code_peeked(Stream, Code)).
+guard(get_byte(Byte), byte_got(Byte)).
+guard(get_byte(Stream, Byte), byte_got(Stream, Byte)).
+guard(set_stream_position(Stream, Position), positioned(Stream, Position)).
+guard(current_predicate(Indicator), predicate(Indicator)).
+guard(current_op(Priority, Type, Name), operator(Priority, Type, Name)).
+guard(current_prolog_flag(Flag, Value), flag(Flag, Value)).
+
+% Like several below, it panics if the result is a variable that has been bound: here, for the first character of a string.
+argument(N, Term, Argument) :-
+    arg(N, Term, Found),
+    Argument = Found.
+
+% The copy of a variable on the stack would be that variable. In a term it is on the heap.
+copied(Term, Copy) :-
+    copy_term(t(Term), t(Copy)).
+
+code_of(Char, Code) :-
+    ( var(Char) -> small_code(Code, character_code, char_code/2) ; true ),
+    char_code(Char, Code).
+
+code_put(Code) :- small_code(Code, character_code, put_code/1), put_code(Code).
+code_put(Stream, Code) :- small_code(Code, character_code, put_code/2), put_code(Stream, Code).
+code_got(Code) :- small_code(Code, in_character_code, get_code/1), get_code(Code).
+code_got(Stream, Code) :- small_code(Code, in_character_code, get_code/2), get_code(Stream, Code).
+code_peeked(Code) :- small_code(Code, in_character_code, peek_code/1), peek_code(Code).
+code_peeked(Stream, Code) :- small_code(Code, in_character_code, peek_code/2), peek_code(Stream, Code).
+
+% The machine refuses other wrong codes by itself.
+small_code(Code, Limit, Context) :-
+    (   integer(Code), abs(Code) > 0x10ffff -> throw(error(representation_error(Limit), Context))
+    ;   true
+    ).
+
+byte_got(Byte) :-
+    current_input(Stream),
+    byte_got(Stream, Byte).
+
+byte_got(Stream, Byte) :-
+    (   var(Byte) -> true
+    ;   integer(Byte), Byte >= -1, Byte =< 255 -> true
+    ;   throw(error(type_error(in_byte, Byte), get_byte/2))
+    ),
+    get_byte(Stream, Found),
+    Byte = Found.
+
+positioned(Stream, Position) :-
+    (   Position = position_and_lines_read(Offset, _), var(Offset) -> throw(error(instantiation_error, set_stream_position/2))
+    ;   set_stream_position(Stream, Position)
+    ).
+
+predicate(Indicator) :-
+    loader:strip_module(Indicator, Module, Plain),
+    error:can_be(atom, Module),
+    \+ ( Plain = _/Arity, integer(Arity), Arity > 255 ),
+    current_predicate(Indicator).
+
+% With a priority, the machine takes the type and the name for atoms, whatever they are.
+operator(Priority, Type, Name) :-
+    ( var(Priority) -> true ; builtins:op_priority(Priority) ),
+    current_op(Found, Type, Name),
+    Priority = Found.
+
+flag(Flag, Value) :-
+    Flag == integer_rounding_function,
+    !,
+    Value = toward_zero.
+flag(Flag, Value) :-
+    current_prolog_flag(Flag, Found),
+    Value = Found.
+
+%%%% Goals of the libraries that are loaded when a program needs them.
+
+% in_library(?Module, ?Goal, ?Guard). The machine is built without some features, and passes over most of their instructions.
+in_library(http_open, '$http_open'(_, _, _, _, _, _, _), missing(http, http_open/3)).
+in_library(http_server, '$http_listen'(_, _, _, _, _), missing(http, http_listen/3)).
+in_library(http_server, '$http_accept'(_, _, _, _, _, _, _), missing(http, http_listen/3)).
+in_library(http_server, '$http_answer'(_, _, _, _), missing(http, http_listen/3)).
+in_library(tls, '$tls_client_connect'(_, _, _), missing(tls, tls_client_negotiate/3)).
+in_library(tls, '$tls_accept_client'(_, _, _, _), missing(tls, tls_server_negotiate/3)).
+in_library(crypto, '$crypto_data_encrypt'(_, _, _, _, _, _, _), missing(encryption, crypto_data_encrypt/6)).
+in_library(crypto, '$crypto_data_decrypt'(_, _, _, _, _, _), missing(encryption, crypto_data_decrypt/6)).
+in_library(wasm, '$js_eval'(_, _), missing(wasm, js_eval/2)).
+in_library(sockets, '$current_hostname'(_), missing(hostname, current_hostname/1)).
+in_library(sockets, '$socket_client_open'(A, B, C, D, E, F, G), connected(A, B, C, D, E, F, G)).
+in_library(sockets, '$socket_server_open'(A, B, C), listening(A, B, C)).
+in_library(sockets, '$socket_server_accept'(A, B, C, D, E, F, G), accepted(A, B, C, D, E, F, G)).
+in_library(crypto, '$crypto_random_byte'(Byte), random_byte(Byte)).
+in_library(random, '$set_seed'(Seed), seeded(Seed)).
+in_library(arithmetic, msb_(N, Start, Bits), bits(N, Start, Bits)).
+
+missing(Feature, Context) :-
+    throw(error(existence_error(feature, Feature), Context)).
+
+connected(Host, Port, Stream, Alias, AtEnd, Reposition, Type) :-
+    (   '$socket_client_open'(Host, Port, Stream, Alias, AtEnd, Reposition, Type) -> true
+    ;   not_opened(socket_client_open/3)
+    ).
+
+listening(Host, Port, Socket) :-
+    ( '$socket_server_open'(Host, Port, Opened) -> Socket = Opened ; not_opened(socket_server_open/2) ).
+
+% The instruction succeeds without a connection for what is no listener.
+accepted(Socket, Client, Stream, Alias, AtEnd, Reposition, Type) :-
+    '$socket_server_accept'(Socket, Peer, Opened, Alias, AtEnd, Reposition, Type),
+    !,
+    (   nonvar(Opened) -> Client-Stream = Peer-Opened
+    ;   var(Socket) -> throw(error(instantiation_error, socket_server_accept/4))
+    ;   throw(error(type_error(tcp_listener, Socket), socket_server_accept/4))
+    ).
+accepted(_, _, _, _, _, _, _) :-
+    not_opened(socket_server_accept/4).
+
+% A failure says that the other side refuses, so it must not be the engine's own lack.
+not_opened(Context) :-
+    host(lacks_files, true),
+    throw(error(resource_error(open_files), Context)).
+
+random_byte(Byte) :-
+    '$crypto_random_byte'(Found),
+    Byte = Found.
+
+seeded(Seed) :-
+    Bits is Seed mod 2^64,
+    '$set_seed'(Bits).
+
+% The library would count on until it meets a result that is given.
+bits(N, Start, Bits) :-
+    (   N =:= 0 -> Bits = Start
+    ;   Half is N >> 1,
+        Next is Start+1,
+        bits(Half, Next, Bits)
+    ).
+
+%%%% Expansions.
+
+% The loader needs a clause for each functor.
+hook((user:goal_expansion(Goal, Guard) :- synod_guards:guarded(Goal, Guard))) :-
+    guard(Goal, _).
+hook((user:goal_expansion(Goal, synod_guards:Guard) :- '$prolog_lc_module'(Loading), Loading == Module)) :-
+    in_library(Module, Goal, Guard).
+
+guarded(Goal, Guard) :-
+    \+ is_safe(Goal),
+    synod_terms:replaced(Goal, Guard).
+
+is_safe(arg(N, _, _)) :-
+    integer(N),
+    N > 1.
+% These use it for their own terms, and would only get slower.
+is_safe(arg(_, _, _)) :-
+    '$prolog_lc_module'(Module),
+    ( Module == clpz ; Module == clpb ).
+
+user:term_expansion((:- '$synod_guards'), Hooks) :-
+    findall(Hook, synod_guards:hook(Hook), Hooks).
+
+:- '$synod_guards'.

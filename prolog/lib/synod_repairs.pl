@@ -1,0 +1,197 @@
+/** Predicates of the libraries that the machine boots with, where they give a wrong result or panic.
+
+A clause for another module replaces the predicate there, and for whoever imports it later. This module has imported
+it before, so its own calls reach the original. Predicates that cannot be replaced are in synod_guards.
+The loader uses its new clauses at once, so what they call stands before them.
+*/
+
+:- module(synod_repairs, []).
+
+:- use_module(library(between), [gen_nat/1]).
+:- use_module(library(charsio), [chars_utf8bytes/2]).
+:- use_module(library(error), [can_be/2, must_be/2]).
+:- use_module(library(iso_ext), [bb_b_put/2, bb_put/2, call_with_inference_limit/3, copy_term_nat/2]).
+:- use_module(library(lists), [append/3, length/2, member/2]).
+:- use_module(library(os), [pid/1]).
+
+%%%% library(format). It misplaces signs and digits, so numbers reach it as text.
+
+% The library has only expansions of these, which a rule that is asserted may not have been through. These bodies have.
+format:format(Format, Arguments) :- format(Format, Arguments).
+format:format(Stream, Format, Arguments) :- format(Stream, Format, Arguments).
+
+% The library also calls this when it expands a goal, before the arguments have values.
+format:format_args_cells(Format0, Arguments0, Cells) :-
+    must_be(chars, Format0),
+    must_be(list, Arguments0),
+    format:unique_variable_names(fabricated, Arguments0, Names),
+    without_numbers(Format0, Arguments0, Format, Arguments, Goals),
+    format:cells(Format, Arguments, 0, [], Names, Rest, []),
+    (   Goals == [] -> Cells = Rest
+    ;   Cells = [cell(0, 0, Goals)|Rest]
+    ).
+
+% without_numbers(+Format0, +Arguments0, -Format, -Arguments, -Goals): numeric directives become `~s`, whose texts Goals compute.
+without_numbers([], Arguments, [], Arguments, []).
+without_numbers([Char|Format0], Arguments0, [Char|Format], Arguments, Goals) :-
+    (   Char == (~) -> directive(Format0, Arguments0, Format, Arguments, Goals)
+    ;   without_numbers(Format0, Arguments0, Format, Arguments, Goals)
+    ).
+
+directive(Format0, Arguments0, [s|Format], [Chars|Arguments], [goal(Goal)|Goals]) :-
+    format:numeric_argument(Format0, Given, [Letter|Format1], Arguments0, [Expression|Arguments1]),
+    synod_numerals:directive(Letter, Type, Default),
+    !,
+    ( Format0 = [Letter|_] -> Count = Default ; Count = Given ),
+    Goal = synod_repairs:numeral(Letter, Type, Count, Expression, Chars),
+    without_numbers(Format1, Arguments1, Format, Arguments, Goals).
+directive(Format0, Arguments0, Format, Arguments, Goals) :-
+    other_directive(Format0, Arguments0, Format, Arguments, Goals).
+
+other_directive(['`', Fill|Format0], Arguments0, ['`', Fill|Format], Arguments, Goals) :-
+    !,
+    other_directive(Format0, Arguments0, Format, Arguments, Goals).
+other_directive([*|Format0], [Count|Arguments0], [*|Format], [Count|Arguments], Goals) :-
+    !,
+    other_directive(Format0, Arguments0, Format, Arguments, Goals).
+other_directive([Digit|Format0], Arguments0, [Digit|Format], Arguments, Goals) :-
+    '$char_type'(Digit, decimal_digit),
+    !,
+    other_directive(Format0, Arguments0, Format, Arguments, Goals).
+other_directive([Letter|Format0], [Argument|Arguments0], [Letter|Format], [Argument|Arguments], Goals) :-
+    member(Letter, "wqasiL"),
+    !,
+    without_numbers(Format0, Arguments0, Format, Arguments, Goals).
+other_directive([Letter|Format0], Arguments0, [Letter|Format], Arguments, Goals) :-
+    member(Letter, "n~t|+"),
+    !,
+    without_numbers(Format0, Arguments0, Format, Arguments, Goals).
+% The library says what is wrong with it.
+other_directive(Format, Arguments, Format, Arguments, []).
+
+numeral(Letter, Type, Count0, Expression, Chars) :-
+    Count is Count0,
+    must_be(not_less_than_zero, Count),
+    Number is Expression,
+    ( Type == integer -> must_be(integer, Number) ; true ),
+    synod_numerals:numeral(Letter, Count, Number, Chars).
+
+%%%% Character codes. The machine panics at a large integer.
+
+builtins:codes_or_vars(Codes, Context) :-
+    codes(Codes, Context).
+
+builtins:list_of_ints(Codes) :-
+    must_be(list, Codes),
+    codes(Codes, number_codes/2).
+
+codes(Codes, Context) :-
+    (   nonvar(Codes), Codes = [Code|Rest] -> code(Code, Context), codes(Rest, Context)
+    ;   true
+    ).
+
+code(Code, Context) :-
+    (   var(Code) -> true
+    ;   \+ integer(Code) -> throw(error(type_error(integer, Code), Context))
+    ;   Code >= 0, Code < 0xd800 -> true
+    ;   Code > 0xdfff, Code =< 0x10ffff -> true
+    ;   throw(error(representation_error(character_code), Context))
+    ).
+
+charsio:chars_utf8bytes(Chars, Bytes) :-
+    ( var(Chars) -> must_be(list, Bytes), bytes(Bytes) ; true ),
+    chars_utf8bytes(Chars, Bytes).
+
+bytes([]).
+bytes([Byte|Bytes]) :-
+    must_be(integer, Byte),
+    (   Byte >= 0, Byte =< 255 -> bytes(Bytes)
+    ;   throw(error(type_error(byte, Byte), chars_utf8bytes/2))
+    ).
+
+% There is no terminal, and the machine would give the character 0.
+charsio:get_single_char(Char) :-
+    get_char(user_input, Char).
+
+%%%% Modules. The machine takes whatever stands before a colon for an atom.
+
+builtins:module_abolish(Indicator, Module) :-
+    must_be(atom, Module),
+    (   indicator_error(Indicator, Error) -> throw(error(Error, abolish/1))
+    ;   true
+    ),
+    Indicator = Name/Arity,
+    functor(Head, Name, Arity),
+    (   '$head_is_dynamic'(Module, Head) -> '$abolish_clause'(Module, Name, Arity)
+    ;   '$no_such_predicate'(Module, Head) -> true
+    ;   throw(error(permission_error(modify, static_procedure, Indicator), abolish/1))
+    ).
+
+indicator_error(Indicator, type_error(predicate_indicator, Indicator)) :- Indicator \= _/_.
+indicator_error(Name/Arity, instantiation_error) :- ( var(Name) ; var(Arity) ).
+indicator_error(_/Arity, type_error(integer, Arity)) :- \+ integer(Arity).
+indicator_error(Name/_, type_error(atom, Name)) :- \+ atom(Name).
+indicator_error(_/Arity, domain_error(not_less_than_zero, Arity)) :- Arity < 0.
+indicator_error(_/Arity, representation_error(max_arity)) :- Arity > 255.
+
+%%%% Streams. The compiler panics at one, and the loader compiles a closure such as format(Stream, Text).
+
+completed(0, Given, [], Given) :-
+    !.
+completed(Missing, Given, Added, Arguments) :-
+    \+ ( member(Argument, Given), is_stream(Argument) ),
+    length(Added, Missing),
+    append(Given, Added, Arguments).
+
+is_stream(Term) :-
+    atomic(Term),
+    \+ atom(Term),
+    \+ number(Term).
+
+% Where this fails, the closure is expanded when it has all its arguments.
+loader:complete_partial_goal(Missing, Closure, Given, Added, Goal) :-
+    integer(Missing),
+    Missing >= 0,
+    Closure =.. [Name|Given],
+    ( atom(Name) -> true ; throw(error(type_error(callable, Name), _)) ),
+    completed(Missing, Given, Added, Arguments),
+    Goal =.. [Name|Arguments].
+
+%% has_stream(@Term) is semidet.
+%
+% Term must be finite.
+has_stream(Term) :-
+    (   \+ compound(Term) -> is_stream(Term)
+    ;   Term = [Item|Items] -> ( has_stream(Item) -> true ; has_stream(Items) )
+    ;   Term =.. [_|Arguments], has_stream(Arguments)
+    ).
+
+%%%% Variables on the stack. The machine would keep the address of one in place of a copy. In a term it is on the heap.
+
+iso_ext:copy_term_nat(Term, Copy) :-
+    copy_term_nat(t(Term), t(Copy)).
+
+iso_ext:bb_put(Key, Value) :-
+    put(Key, t(Value)).
+
+iso_ext:bb_b_put(Key, Value) :-
+    put_until_backtracking(Key, t(Value)).
+
+put(Key, t(Value)) :- bb_put(Key, Value).
+
+put_until_backtracking(Key, t(Value)) :- bb_b_put(Key, Value).
+
+%%%% Results that are given.
+
+iso_ext:call_with_inference_limit(Goal, Limit, Result) :-
+    call_with_inference_limit(user:Goal, Limit, Found),
+    Result = Found.
+
+between:gen_nat(N) :-
+    gen_nat(N),
+    N >= 0.
+
+os:pid(Id) :-
+    can_be(integer, Id),
+    pid(Found),
+    Id = Found.
