@@ -82,6 +82,8 @@ mod rebuild_calls;
 mod rebuild_unsent;
 mod recover;
 mod rejoin;
+// Releases have every capability.
+#[cfg(feature = "tunnels")]
 mod released;
 mod reload;
 mod repeated_calls;

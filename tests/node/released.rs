@@ -1,12 +1,16 @@
 //! Tests of compatibility with releases: this build reads what they stored, and still has their verbs and flags.
 //!
 //! For each release whose formats must be readable, `tests/released/` has data folders that use every feature that
-//! stores something (`make`), and the release's verbs and flags (`surface`).
+//! stores something (`make-COMMIT`), the script that looks for all of it (`check-COMMIT`), and the release's
+//! verbs and flags (`surface`).
 
 use crate::support::{installed, skip};
 use crate::world::SYNOD;
 use std::path::{Path, PathBuf};
 use std::process::Command;
+
+/// The exit status of a check that lacks a tool or a right on this host.
+const CANNOT_RUN: i32 = 2;
 
 fn fixtures() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/released")
@@ -34,15 +38,18 @@ fn all_that_a_release_stored_is_there() {
         let mut unpack = Command::new("tar");
         unpack.arg("-xzf").arg(archive).arg("-C").arg(folder.path());
         assert!(unpack.status().unwrap().success());
-        let mut check = Command::new(fixtures().join("check"));
+        let mut check = Command::new(fixtures().join(format!("check-{release}")));
+        check.env("PATIENCE", "120");
         let check = check.arg(SYNOD).arg(folder.path().join("synod-released")).output().unwrap();
+        if check.status.code() == Some(CANNOT_RUN) {
+            skip(&format!("what {release} stored"), String::from_utf8_lossy(&check.stderr).trim());
+            continue;
+        }
         let message = String::from_utf8_lossy(&check.stdout);
         assert!(check.status.success(), "{release}: {message}{check:?}");
     }
 }
 
-// Releases have every capability.
-#[cfg(feature = "tunnels")]
 #[test]
 fn every_verb_and_flag_of_a_release_is_there() {
     let surface = Command::new(fixtures().join("surface")).arg(SYNOD).output().unwrap();
