@@ -12,11 +12,15 @@ use std::path::Path;
 pub const SEEDS_FILE: &str = "peers.json";
 /// The file in which the node keeps its address book.
 pub const BOOK_FILE: &str = "address-book.json";
+const BOOK_VERSION: u64 = 1;
 
 /// The contents of [`SEEDS_FILE`].
 #[derive(Debug, Default, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct Seeds {
+    /// The version of the file, which whoever holds the data folder checks.
+    #[serde(default, rename = "version")]
+    _version: u64,
     /// Nodes to connect with.
     pub(crate) peers: Vec<Multiaddr>,
     /// Relays through which peers reach this node if they cannot dial it.
@@ -73,7 +77,9 @@ pub(crate) fn write_book(folder: &Path, book: &Book) -> io::Result<()> {
     let path = folder.join(BOOK_FILE);
     let new = path.with_extension("json.new");
     let mut file = fs::File::create(&new)?;
-    file.write_all(&serde_json::to_vec_pretty(book)?)?;
+    let mut stored = serde_json::to_value(book)?;
+    stored["version"] = BOOK_VERSION.into();
+    file.write_all(&serde_json::to_vec_pretty(&stored)?)?;
     file.sync_all()?;
     fs::rename(new, path)
 }

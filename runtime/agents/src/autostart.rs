@@ -10,7 +10,7 @@ use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 use synod_api::{AgentOptions, RunRequest};
 use synod_space::Space;
-use synod_store::folder::{LOCAL, replace_file};
+use synod_store::folder::{LOCAL, write_json};
 use tokio::sync::mpsc;
 use tokio::time::sleep;
 
@@ -103,14 +103,12 @@ impl Agents {
 
     /// Makes an agent start with the node.
     pub(super) fn enable_autostart(&self, definition: &Definition) -> Result<(), String> {
-        let path = self.context.folder_of(&definition.name).join(DEFINITION_FILE);
-        let written = serde_json::to_vec_pretty(definition).map_err(std::io::Error::from);
-        let written = written.and_then(|bytes| {
-            // The time of the file says since when.
-            let is_there = std::fs::read(&path).is_ok_and(|there| there == bytes);
-            if is_there { Ok(()) } else { replace_file(&path, &bytes) }
-        });
-        written.map_err(|e| format!("{}: {e}", path.display()))
+        let folder = self.context.folder_of(&definition.name);
+        // The time of the file says since when.
+        if matches!(read_definition(&folder), Some(Ok(there)) if there == *definition) {
+            return Ok(());
+        }
+        write_json(&folder.join(DEFINITION_FILE), definition).map(drop).map_err(|e| e.to_string())
     }
 
     /// Makes an agent no longer start with the node.

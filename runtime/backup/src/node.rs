@@ -14,6 +14,7 @@ use synod_agents::MISSED_FILE;
 use synod_api::hex::hex;
 use synod_bridge::{Identity, KeyError};
 use synod_store::folder::{self, ACCESS, Folder, FolderError, LOCAL, RESTORING};
+use synod_store::json;
 
 /// Which agents of a backup start with the restored node.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, clap::ValueEnum)]
@@ -150,6 +151,7 @@ impl RestoreNode<'_> {
             let path = aside.path.join(ACCESS);
             folder::replace_file(&path, &access).map_err(|e| RestoreError::Io(path, e))?;
         }
+        json::check_data(&aside.path).map_err(FolderError::from)?;
         aside.move_up()?;
         drop(held);
         Ok(RestoredNode {
@@ -178,7 +180,8 @@ impl RestoreNode<'_> {
         let wrong = |why: String| ArchiveError::Index(self.archive.path().to_owned(), why);
         let definition = format!("{below}agent.json");
         let bytes = self.archive.read(&definition)?.unwrap_or_default();
-        let mut value: Value = serde_json::from_slice(&bytes).map_err(|e| wrong(e.to_string()))?;
+        let mut value: Value =
+            json::decode(&bytes).map_err(|e| wrong(format!("{definition}: {e}")))?;
         let starts = match self.agents {
             Which::All => true,
             Which::None => false,

@@ -8,11 +8,9 @@ use synod_api::{ErrorBody, error};
 use synod_store::folder::write_json;
 
 pub(crate) const FILE: &str = "groups.json";
-const VERSION: u32 = 1;
 
 #[derive(Serialize, Deserialize)]
 struct Kept {
-    version: u32,
     groups: Memberships,
 }
 
@@ -29,12 +27,9 @@ pub(crate) fn read(file: &Path) -> Result<Memberships, ErrorBody> {
         Err(e) if e.kind() == ErrorKind::NotFound => return Ok(Memberships::new()),
         Err(e) => return Err(broken(&e)),
     };
-    let Kept { version, groups } =
-        serde_json::from_str(text.trim_start_matches('\u{feff}')).map_err(|e| broken(&e))?;
-    if version != VERSION || groups.len() > MAX_GROUPS {
-        return Err(broken(&format!(
-            "it is not of version {VERSION}, with at most {MAX_GROUPS} groups"
-        )));
+    let Kept { groups } = synod_store::json::decode(text.as_bytes()).map_err(|e| broken(&e))?;
+    if groups.len() > MAX_GROUPS {
+        return Err(broken(&format!("it has more than {MAX_GROUPS} groups")));
     }
     groups.iter().try_for_each(|(group, address)| check(group, address)).map_err(|e| broken(&e))?;
     Ok(groups)
@@ -42,7 +37,7 @@ pub(crate) fn read(file: &Path) -> Result<Memberships, ErrorBody> {
 
 /// Replaces the file. Blocks.
 pub(crate) fn write(file: &Path, groups: Memberships) -> Result<(), ErrorBody> {
-    let written = write_json(file, &Kept { version: VERSION, groups });
+    let written = write_json(file, &Kept { groups });
     written.map(drop).map_err(|e| error("disk", e.to_string()))
 }
 
@@ -58,6 +53,6 @@ mod tests {
         std::fs::write(&file, r#"{"version": 1, "groups": {"chat": "tcp://a:1"}}"#).unwrap();
         assert_eq!(read(&file).unwrap()["chat"], "tcp://a:1");
         std::fs::write(&file, r#"{"version": 2, "groups": {}}"#).unwrap();
-        assert!(read(&file).unwrap_err().message.contains("groups.json: it is not of version 1"));
+        assert!(read(&file).unwrap_err().message.contains("groups.json: it is of version 2"));
     }
 }

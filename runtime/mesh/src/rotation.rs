@@ -22,7 +22,7 @@ use synod_core::kb::End;
 use synod_core::transaction::Draft;
 use synod_net::{Net, receive_json, send_json};
 use synod_space::Space;
-use synod_store::folder::{make, random_key, write_json};
+use synod_store::folder::{make, random_key, write_bare_json};
 
 /// The protocol by which members give each other keys.
 pub(crate) const STREAM: &str = "synod/network-keys/1";
@@ -95,7 +95,7 @@ impl Rotation {
     /// Reads the keys that this node has.
     pub(crate) fn open(file: PathBuf) -> Result<Self, ErrorBody> {
         let secrets = match std::fs::read(&file) {
-            Ok(bytes) => serde_json::from_slice::<BTreeMap<u64, String>>(&bytes)
+            Ok(bytes) => synod_store::json::decode::<BTreeMap<u64, String>>(&bytes)
                 .map_err(|e| error("disk", format!("{}: {e}", file.display())))?,
             Err(e) if e.kind() == io::ErrorKind::NotFound => BTreeMap::new(),
             Err(e) => return Err(error("disk", format!("{}: {e}", file.display()))),
@@ -268,7 +268,7 @@ impl Rotation {
         let secrets: BTreeMap<u64, String> =
             state.secrets.iter().map(|(number, secret)| (*number, hex(secret))).collect();
         let folder = self.file.parent().map_or(Ok(()), make);
-        if let Err(e) = folder.and_then(|()| write_json(&self.file, &secrets)) {
+        if let Err(e) = folder.and_then(|()| write_bare_json(&self.file, &secrets)) {
             tracing::error!("the key of a private network is not stored: {e}");
         }
     }

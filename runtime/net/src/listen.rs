@@ -39,7 +39,7 @@ fn read(root: &Path) -> io::Result<ListenFile> {
 }
 
 fn write(root: &Path, file: &ListenFile) {
-    let bytes = serde_json::to_vec_pretty(file).unwrap_or_default();
+    let bytes = synod_store::json::encode(file).unwrap_or_default();
     if let Err(e) = replace_file(&root.join(LISTEN_FILE), &bytes) {
         tracing::warn!("the node's ports were not saved: {e}");
     }

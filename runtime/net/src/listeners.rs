@@ -104,7 +104,7 @@ impl Listeners {
 
     async fn save(&self, listeners: Vec<Kept>) -> Result<(), ErrorBody> {
         let (file, kept) = (self.file.clone(), KeptFile { listeners: listeners.clone() });
-        let write = move || replace_file(&file, &serde_json::to_vec_pretty(&kept)?);
+        let write = move || replace_file(&file, &synod_store::json::encode(&kept)?);
         let written = tokio::task::spawn_blocking(write).await.map_err(|_| stopping())?;
         written.map_err(|e| error("disk", format!("{}: {e}", self.file.display())))?;
         *self.kept() = listeners;

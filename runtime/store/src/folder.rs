@@ -31,8 +31,8 @@ mod opened;
 #[cfg(test)]
 mod tests;
 
-use crate::files;
 use crate::process::is_ending;
+use crate::{files, json};
 pub use access::{ACCESS, Access};
 pub use last_index::{last_index_file, read_last_index};
 pub use left::{how_to_read, left_ids};
@@ -88,6 +88,9 @@ pub enum FolderError {
     /// The version of its format is not supported.
     #[error("{} is of format {}, and this Synod knows {VERSION}: use the Synod that wrote it", .0.display(), .1)]
     OtherVersion(PathBuf, String),
+    /// A later release has written a file in it.
+    #[error(transparent)]
+    Newer(#[from] json::Newer),
     /// A restore into it has not ended.
     #[error(
         "a backup is being restored into {}: wait for that; if it was interrupted, empty the folder and restore it \
@@ -156,6 +159,7 @@ impl Folder {
         if root.join(RESTORING).exists() {
             return Err(FolderError::Restoring(root));
         }
+        json::check_data(&root)?;
         let lock = lock(&root)?;
         check_version(&root)?;
         make(&root.join("spaces"))?;
@@ -437,6 +441,7 @@ pub fn exchange(one: &Path, other: &Path) -> Result<(), FolderError> {
 /// version.
 pub fn check_format_of(space: &Path) -> Result<(), FolderError> {
     let space = fs::canonicalize(space).map_err(|e| FolderError::Io(space.to_path_buf(), e))?;
+    json::check_folder(&space)?;
     match space.parent().and_then(Path::parent) {
         Some(root) if root.join("version").exists() => check_version(root),
         _ => Ok(()),
@@ -471,11 +476,18 @@ pub fn make(folder: &Path) -> Result<(), FolderError> {
         .map_err(|e| FolderError::Io(folder.to_path_buf(), e))
 }
 
-/// Writes a value as JSON to a file, atomically, and returns its bytes.
+/// Writes a value as JSON with its version to a file, atomically, and returns its bytes.
 pub fn write_json(path: &Path, value: &impl Serialize) -> Result<Vec<u8>, FolderError> {
-    let mut bytes = serde_json::to_vec_pretty(value)
-        .map_err(|e| FolderError::Damaged(path.to_path_buf(), e.to_string()))?;
-    bytes.push(b'\n');
+    write_encoded(path, json::encode(value))
+}
+
+/// As [`write_json`], by [`json::encode_bare`].
+pub fn write_bare_json(path: &Path, value: &impl Serialize) -> Result<(), FolderError> {
+    write_encoded(path, json::encode_bare(value)).map(drop)
+}
+
+fn write_encoded(path: &Path, bytes: serde_json::Result<Vec<u8>>) -> Result<Vec<u8>, FolderError> {
+    let bytes = bytes.map_err(|e| FolderError::Damaged(path.to_path_buf(), e.to_string()))?;
     write_new(path, &bytes)?;
     Ok(bytes)
 }

@@ -3,6 +3,7 @@
 pub mod files;
 pub mod folder;
 pub mod fs_disk;
+pub mod json;
 pub mod past;
 pub mod process;
 pub mod snapshots;

@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use synod_api::{MeInfo, NodeRecord};
 use synod_bridge::{Identity, Multiaddr, Protocol, host, is_websocket};
 use synod_cli::{Client, Failure, Global, Verdict, say};
-use synod_store::folder::write_json;
+use synod_store::folder::write_bare_json;
 
 const IDENTITY: &str = ".identity.json";
 const PEERS: &str = ".peers.json";
@@ -45,7 +45,7 @@ impl Files {
         let (identity_file, peers_file) = (self.out.join(IDENTITY), self.out.join(PEERS));
         std::fs::create_dir_all(&self.out).map_err(|e| unwritable(&self.out, &e))?;
         let identity = Identity::of_file(&identity_file).map_err(|e| failed(&e))?;
-        write_json(&peers_file, &peers).map_err(|e| failed(&e))?;
+        write_bare_json(&peers_file, &peers).map_err(|e| failed(&e))?;
         // A web server that runs as another user has to read it.
         let readable = std::os::unix::fs::PermissionsExt::from_mode(0o644);
         std::fs::set_permissions(&peers_file, readable).map_err(|e| unwritable(&peers_file, &e))?;

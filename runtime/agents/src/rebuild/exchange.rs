@@ -19,7 +19,7 @@ use synod_core::command::{Command, Exchange};
 use synod_core::transaction::Draft;
 use synod_prolog::frame::Declaration;
 use synod_space::{Ended, NotProposed, Space, proposal_error};
-use synod_store::folder::replace_file;
+use synod_store::folder::{write_bare_json, write_json};
 use tokio::time::sleep;
 
 /// The file in a rebuild's folder with the definition of the agent from before.
@@ -112,7 +112,8 @@ impl Agents {
         let begun: Begun = serde_json::from_slice(&begun).map_err(damaged)?;
         let decided = self.decide(space, &begun).await?;
         if decided.is_ok() {
-            save(&file.with_file_name(PREVIOUS_FILES), &begun.files)?;
+            write_bare_json(&file.with_file_name(PREVIOUS_FILES), &begun.files)
+                .map_err(|e| error("disk", e.to_string()))?;
             self.exchange_programs(&begun.agent.0, &begun.rebuild.0)?;
         }
         std::fs::remove_file(&file)
@@ -190,7 +191,5 @@ impl Agents {
 }
 
 fn save(file: &Path, content: &impl Serialize) -> Result<(), ErrorBody> {
-    let text = serde_json::to_vec_pretty(content).map_err(std::io::Error::from);
-    let written = text.and_then(|text| replace_file(file, &text));
-    written.map_err(|e| error("disk", format!("{}: {e}", file.display())))
+    write_json(file, content).map(drop).map_err(|e| error("disk", e.to_string()))
 }

@@ -63,7 +63,7 @@ impl Agents {
                 let previous: Definition = serde_json::from_slice(&previous)
                     .map_err(|e| error("damaged", format!("{PREVIOUS_FILE}: {e}")))?;
                 let files = std::fs::read(folder.join(PREVIOUS_FILES)).unwrap_or_default();
-                let files = serde_json::from_slice(&files).unwrap_or_default();
+                let files = synod_store::json::decode(&files).unwrap_or_default();
                 check_way_back(&agent.space, name, &previous, files).await?;
                 let run = self.run_request(&previous);
                 let run = RunRequest { keep: true, ..run };

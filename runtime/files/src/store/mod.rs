@@ -198,7 +198,7 @@ impl Store {
     fn write(&self, entry: &Entry) -> Result<(), ErrorBody> {
         self.prepare(&self.root.join("entries"))?;
         let path = self.entry_path(&id_of(&entry.offer));
-        let written = serde_json::to_vec(entry).map_err(io::Error::from);
+        let written = synod_store::json::encode(entry).map_err(io::Error::from);
         written.and_then(|json| replace_file(&path, &json)).map_err(|e| disk_error(&path, &e))
     }
 

@@ -12,14 +12,11 @@ use synod_capability::lock;
 use synod_cli::table::bytes;
 use synod_store::folder::replace_file;
 
-/// The version of the store's format.
-const VERSION: u32 = 1;
 /// What stays free beyond `--min-free`, so that the log can go on when the store has filled the disk.
 const HEADROOM_BYTES: u64 = 32 << 20;
 
 #[derive(Serialize, Deserialize)]
 struct Settings {
-    version: u32,
     limits: Limits,
 }
 
@@ -47,7 +44,7 @@ impl Room {
             Err(e) if e.kind() == ErrorKind::NotFound => return Ok(()),
             read => read.map_err(|e| disk_error(&path, &e))?,
         };
-        let Ok(Settings { version: VERSION, limits }) = serde_json::from_slice(&json) else {
+        let Ok(Settings { limits }) = synod_store::json::decode(&json) else {
             let what = "is damaged, or of another format: use the Synod that wrote it, or move its folder away";
             return Err(error("damaged", format!("{} {what}", path.display())));
         };
@@ -69,7 +66,7 @@ impl Room {
         let _changing = lock(&self.changing);
         let (mut limits, path) = (self.limits(), self.root.join("store.json"));
         change(&mut limits);
-        let json = serde_json::to_vec(&Settings { version: VERSION, limits }).unwrap_or_default();
+        let json = synod_store::json::encode(&Settings { limits }).unwrap_or_default();
         let written = make_folder(&self.root).and_then(|()| replace_file(&path, &json));
         written.map_err(|e| disk_error(&path, &e))?;
         self.apply(limits);

@@ -1,6 +1,6 @@
 //! Who may connect to a node. It is stored, so that a start without the flags does not open the network.
 
-use super::{FolderError, write_json};
+use super::{FolderError, write_bare_json};
 use serde::{Deserialize, Serialize};
 use std::fs;
 use std::io;
@@ -24,7 +24,7 @@ impl Access {
     pub fn read(root: &Path) -> Result<Self, FolderError> {
         let path = root.join(ACCESS);
         let stored: Self = match fs::read(&path) {
-            Ok(bytes) => serde_json::from_slice(&bytes)
+            Ok(bytes) => crate::json::decode(&bytes)
                 .map_err(|e| FolderError::Damaged(path, e.to_string()))?,
             Err(e) if e.kind() == io::ErrorKind::NotFound => Self::default(),
             Err(e) => return Err(FolderError::Io(path, e)),
@@ -35,7 +35,7 @@ impl Access {
     /// Stores it. A key inside the data folder is named relative to that, which may be moved.
     pub fn write(&self, root: &Path) -> Result<(), FolderError> {
         let private = self.private.as_ref().map(|key| key.strip_prefix(root).unwrap_or(key).into());
-        write_json(&root.join(ACCESS), &Self { private, allow: self.allow.clone() }).map(drop)
+        write_bare_json(&root.join(ACCESS), &Self { private, allow: self.allow.clone() })
     }
 
     /// Returns this, with what it lacks taken from `stored`.
