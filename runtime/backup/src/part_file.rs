@@ -48,7 +48,8 @@ fn is_part_of(found: &str, name: &str) -> bool {
 
 /// Removes an unfinished file that nobody writes any more.
 fn remove_if_left(path: &Path) {
-    let Ok(file) = File::open(path) else { return };
+    // NFS gives an exclusive lock only to writers.
+    let Ok(file) = OpenOptions::new().read(true).write(true).open(path) else { return };
     if flock(&file, FlockOperation::NonBlockingLockExclusive).is_ok() {
         drop(fs::remove_file(path));
     }

@@ -6,13 +6,14 @@ use super::error::ArchiveError;
 use super::format::{self, BackupId, END_BYTES, HEAD, HEADER_BYTES, Kind, MAX_INDEX, PIECE, TAIL};
 use super::index::Base;
 use super::part_file::Part;
-use rustix::fs::{CWD, RenameFlags, renameat_with};
+use rustix::fs::CWD;
 use std::fs::{self, DirBuilder, File};
 use std::io;
 use std::os::unix::fs::DirBuilderExt;
 use std::path::{Path, PathBuf};
 use synod_cli::check_replaceable;
 use synod_store::past::spool::Spool;
+use synod_store::rename;
 
 /// What is added to the name of a backup that is not whole. Such a file is none of a folder's backups.
 const INCOMPLETE: &str = ".incomplete";
@@ -178,10 +179,14 @@ impl Target {
             let (aside, path) = (self.put_aside().map_err(io)?, self.path.clone());
             return Err(TargetError::Behind { earlier: earlier.path, lacks, aside, path });
         }
+        // NFS keeps a name for a file that is removed while it is open.
+        drop(archive);
         if self.is_next {
-            match renameat_with(CWD, self.part.path(), CWD, &self.path, RenameFlags::NOREPLACE) {
-                Err(rustix::io::Errno::EXIST) => return Err(TargetError::Raced(self.path.clone())),
-                renamed => renamed.map_err(|e| io(e.into()))?,
+            match rename::without_replacing(CWD, self.part.path(), &self.path) {
+                Err(e) if e.kind() == io::ErrorKind::AlreadyExists => {
+                    return Err(TargetError::Raced(self.path.clone()));
+                }
+                renamed => renamed.map_err(io)?,
             }
         } else {
             fs::rename(self.part.path(), &self.path).map_err(io)?;

@@ -32,7 +32,7 @@ mod opened;
 mod tests;
 
 use crate::process::is_ending;
-use crate::{files, json};
+use crate::{files, json, rename};
 pub use access::{ACCESS, Access};
 pub use last_index::{last_index_file, read_last_index};
 pub use left::{how_to_read, left_ids};
@@ -164,6 +164,8 @@ impl Folder {
         check_version(&root)?;
         make(&root.join("spaces"))?;
         make(&root.join("agents"))?;
+        rename::finish_exchanges(&root.join("spaces"))
+            .map_err(|e| FolderError::Io(root.clone(), e))?;
         joining::finish_joining(&root)?;
         let path = root.join("node.json");
         let name = match fs::read(&path) {
@@ -430,11 +432,9 @@ fn lock(root: &Path) -> Result<File, FolderError> {
     Ok(file)
 }
 
-/// Swaps two folders in one step, so that a crash leaves both.
-pub fn exchange(one: &Path, other: &Path) -> Result<(), FolderError> {
-    use rustix::fs::{CWD, RenameFlags, renameat_with};
-    renameat_with(CWD, one, CWD, other, RenameFlags::EXCHANGE)
-        .map_err(|e| FolderError::Io(other.to_path_buf(), e.into()))
+/// Swaps two folders by [`rename::exchange`].
+pub fn exchange(prepared: &Path, place: &Path) -> Result<(), FolderError> {
+    rename::exchange(prepared, place).map_err(|e| FolderError::Io(place.to_path_buf(), e))
 }
 
 /// Checks the format of the data folder of a space, whose folder is `DATA/spaces/NAME`. Folders in other places have no

@@ -6,6 +6,7 @@ pub mod fs_disk;
 pub mod json;
 pub mod past;
 pub mod process;
+pub mod rename;
 pub mod snapshots;
 
 pub use fs_disk::FsDisk;

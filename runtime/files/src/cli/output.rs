@@ -1,7 +1,7 @@
 //! Creating files below a folder that the user has chosen. No symbolic link below it is followed, and a file gets its
 //! name when it is whole.
 
-use rustix::fs::{self, AtFlags, Mode, OFlags, RenameFlags};
+use rustix::fs::{self, AtFlags, Mode, OFlags};
 use rustix::io::Errno;
 use std::ffi::{OsStr, OsString};
 use std::fs::File;
@@ -83,11 +83,7 @@ impl Draft<'_> {
         if may_replace {
             return Ok(fs::renameat(at, &self.name, at, name)?);
         }
-        match fs::renameat_with(at, &self.name, at, name, RenameFlags::NOREPLACE) {
-            // NFS does not know the flag.
-            Err(Errno::INVAL) => Ok(fs::linkat(at, &self.name, at, name, AtFlags::empty())?),
-            renamed => Ok(renamed?),
-        }
+        synod_store::rename::without_replacing(at, self.name.as_ref(), name.as_ref())
     }
 }
 

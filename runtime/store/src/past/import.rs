@@ -8,7 +8,6 @@ use crate::folder::{self, FolderError};
 use crate::snapshots::{SNAPSHOT_BYTES, Snapshots};
 use crate::{FsDisk, files};
 use bytes::Bytes;
-use rustix::fs::{CWD, RenameFlags, renameat_with};
 use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
@@ -230,7 +229,7 @@ impl Import {
         is_empty(&place, &self.name)?;
         let io = |e: rustix::io::Errno| ImportError::Io(place.clone(), e.into());
         if place.exists() {
-            renameat_with(CWD, &self.aside, CWD, &place, RenameFlags::EXCHANGE).map_err(io)?;
+            folder::exchange(&self.aside, &place)?;
         } else {
             folder::make(&self.spaces)?;
             rustix::fs::rename(&self.aside, &place).map_err(io)?;
