@@ -86,7 +86,9 @@ fn a_folder_comes_whole_and_no_link_is_followed() {
     assert_eq!((ran.code, ran.stderr.matches("left out").count()), (0, 1 + odd.len()), "{ran:?}");
     let a = a.crash();
     b.connect(&a.address());
-    b.ok("get tree");
+    let got = b.file("get tree");
+    assert_eq!((got.code, got.stderr.matches("left out").count()), (0, 1 + odd.len()), "{got:?}");
+    assert!(got.stderr.contains("\"link\": it is no regular file"), "{got:?}");
     assert!(files.iter().all(|(name, bytes)| b.read(&format!("tree/{name}")) == *bytes));
     let is_executable =
         |name| fs::metadata(b.path(name)).unwrap().permissions().mode() & 0o100 != 0;

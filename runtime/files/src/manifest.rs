@@ -1,8 +1,8 @@
 //! The manifest of a folder: JSON that lists its files. A folder's hash is that of its manifest.
 
-use crate::names::check_path;
+use crate::names::{check_path, printable};
 use crate::pieces::MAX_FILE_BYTES;
-use crate::types::Hash;
+use crate::types::{Hash, LeftOut};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 
@@ -29,13 +29,21 @@ pub struct Member {
 struct Manifest {
     version: u32,
     members: Vec<Member>,
+    /// Absent for a whole folder, whose hash is so the same in all releases.
+    #[serde(default, skip_serializing_if = "LeftOut::is_empty")]
+    left_out: LeftOut,
 }
 
 /// Returns the manifest of these members, which is the same in whichever order they come. It is not checked.
-pub fn encode(mut members: Vec<Member>) -> Vec<u8> {
+pub fn encode(members: Vec<Member>) -> Vec<u8> {
+    encode_part(members, LeftOut::default())
+}
+
+/// As [`encode`], for a folder that has more than these members.
+pub(crate) fn encode_part(mut members: Vec<Member>, left_out: LeftOut) -> Vec<u8> {
     members.sort_by(|a, b| a.path.cmp(&b.path));
     // Strings and numbers always have a JSON form.
-    serde_json::to_vec(&Manifest { version: VERSION, members }).unwrap_or_default()
+    serde_json::to_vec(&Manifest { version: VERSION, members, left_out }).unwrap_or_default()
 }
 
 /// Reads a manifest. All its paths stay below the folder, and none is in the way of another.
@@ -43,7 +51,7 @@ pub fn decode(bytes: &[u8]) -> Result<Vec<Member>, String> {
     if bytes.len() as u64 > MAX_MANIFEST_BYTES {
         return Err("the list of its files has more than 16 MiB".to_owned());
     }
-    let Ok(Manifest { version: VERSION, members }) = serde_json::from_slice(bytes) else {
+    let Ok(Manifest { version: VERSION, members, .. }) = serde_json::from_slice(bytes) else {
         return Err("the list of its files is malformed, or of a newer Synod".to_owned());
     };
     if members.len() > MAX_MEMBERS {
@@ -65,6 +73,16 @@ pub fn decode(bytes: &[u8]) -> Result<Vec<Member>, String> {
         }
     }
     Ok(members)
+}
+
+/// Reads what the sender of a manifest has left out, fit to be printed.
+pub(crate) fn left_out(bytes: &[u8]) -> LeftOut {
+    let mut shown = LeftOut::default();
+    if let Ok(Manifest { left_out, .. }) = serde_json::from_slice(bytes) {
+        left_out.paths.iter().for_each(|(path, why)| shown.add(&printable(path), &printable(why)));
+        shown.count = shown.count.max(left_out.count);
+    }
+    shown
 }
 
 /// The hashes of the files, each once, with their sizes.

@@ -183,8 +183,9 @@ async fn fetch(
         let mut nodes: Vec<String> = lock(&job.peers).iter().map(name).collect();
         nodes.sort();
         let (fetched, peers) = (job.fetched.load(Relaxed), nodes.len());
-        let file = FileInfo { nodes, ..describer(&*host)(offer, stored) };
-        Ok(Fetched { file, fetched, peers, store, unasked })
+        let file = FileInfo { nodes, ..describer(&*host)(offer.clone(), stored) };
+        let left_out = files.in_store(move |store| store.left_out(&offer)).await?;
+        Ok(Fetched { file, fetched, peers, store, left_out, unasked })
     });
     let events = stream::unfold(Some((task, watched)), |state| async {
         let (mut task, watched) = state?;

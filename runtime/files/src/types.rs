@@ -1,6 +1,7 @@
 //! What files are known by, and the types of the routes.
 
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
 use std::fmt;
 use std::path::PathBuf;
 use synod_api::ErrorBody;
@@ -206,6 +207,35 @@ pub(crate) struct Item {
     pub(crate) size: Option<u64>,
     #[serde(default)]
     pub(crate) executable: bool,
+    /// Why it is not shared. Then only its path counts.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) left_out: Option<String>,
+}
+
+/// What the sender of a folder has not shared of it.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub(crate) struct LeftOut {
+    pub(crate) count: u64,
+    /// The first ones, each with the reason.
+    pub(crate) paths: BTreeMap<String, String>,
+}
+
+impl LeftOut {
+    const MAX_NAMED: usize = 100;
+    const MAX_TEXT_BYTES: usize = 1024;
+
+    pub(crate) fn is_empty(&self) -> bool {
+        self.count == 0
+    }
+
+    pub(crate) fn add(&mut self, path: &str, why: &str) {
+        let cut = |text: &str| text[..text.floor_char_boundary(Self::MAX_TEXT_BYTES)].to_owned();
+        self.count += 1;
+        self.paths.insert(cut(path), cut(why));
+        if self.paths.len() > Self::MAX_NAMED {
+            self.paths.pop_last();
+        }
+    }
 }
 
 /// A request about a name or a hash.
@@ -246,6 +276,8 @@ pub(crate) struct Fetched {
     pub(crate) peers: usize,
     /// The folder of the node's host that has each file under its hash.
     pub(crate) store: PathBuf,
+    #[serde(default, skip_serializing_if = "LeftOut::is_empty")]
+    pub(crate) left_out: LeftOut,
     /// The members of the node's spaces that could not be asked for the name.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) unasked: Vec<String>,

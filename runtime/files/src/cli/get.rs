@@ -4,7 +4,7 @@ use super::output::Folder;
 use super::share::failed;
 use crate::manifest::{self, Member};
 use crate::names::check_name;
-use crate::types::{Fetched, Fetching, FileRequest, Hash, Kind, some_of, unasked_text};
+use crate::types::{Fetched, Fetching, FileRequest, Hash, Kind, LeftOut, some_of, unasked_text};
 use clap::Args;
 use http_body_util::BodyExt;
 use rustix::fs::{Access, access};
@@ -103,6 +103,15 @@ fn check_way(root: &Path, member: &Member) -> Result<(), Failure> {
     Ok(())
 }
 
+fn remark_on(LeftOut { count, paths }: &LeftOut) {
+    for (path, why) in paths {
+        say(format_args!("synod: the sender has left out {path:?}: {why}"));
+    }
+    if let more @ 1.. = count.saturating_sub(paths.len() as u64) {
+        say(format_args!("synod: the sender has left out {more} more"));
+    }
+}
+
 /// Says what was got, for whom it is, and from where.
 fn outcome(Fetched { file, fetched, .. }: &Fetched, started: Instant) -> String {
     let seconds = started.elapsed().as_secs_f64();
@@ -145,10 +154,16 @@ impl Get {
             () = signals.next() => return Err(stopped()),
         };
         let Some((got, path)) = saved else { return Ok(Verdict::No) };
+        remark_on(&got.left_out);
         let mut out = global.out();
         if out.is_json() {
-            let (Fetched { file, fetched, peers, .. }, path) = (got, path.to_string_lossy());
-            out.json(&json!({"file": file, "path": path, "fetched": fetched, "peers": peers}))?;
+            let (Fetched { file, fetched, peers, left_out, .. }, path) =
+                (got, path.to_string_lossy());
+            let mut shown = json!({"file": file, "path": path, "fetched": fetched, "peers": peers});
+            if !left_out.is_empty() {
+                shown["left_out"] = json!(left_out);
+            }
+            out.json(&shown)?;
             return Ok(Verdict::Yes);
         }
         out.line(format_args!("{} {}", path.display(), outcome(&got, started)))?;

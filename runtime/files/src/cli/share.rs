@@ -1,7 +1,7 @@
 //! `synod file share`: sending a file or a folder to the node.
 
 use crate::manifest::MAX_MEMBERS;
-use crate::names::{check_name, check_path};
+use crate::names::{check_name, check_path, printable};
 use crate::types::{FileInfo, Item};
 use clap::Args;
 use rustix::fs::OFlags;
@@ -51,7 +51,7 @@ pub(crate) struct Share {
 }
 
 pub(super) fn failed(path: &Path, why: impl std::fmt::Display) -> Failure {
-    Failure::error(format!("{}: {why}", crate::names::printable(&path.to_string_lossy())))
+    Failure::error(format!("{}: {why}", printable(&path.to_string_lossy())))
 }
 
 impl Share {
@@ -119,9 +119,10 @@ fn shared_name<'a>(at: &'a Path, found: &fs::Metadata) -> Result<&'a str, &'stat
     check_name(name).map(|()| name)
 }
 
-/// Lists the files and the empty folders below a folder.
+/// Lists the files and the empty folders below a folder, and then what is left out.
 fn walk(root: &Path) -> Result<Vec<Item>, Failure> {
     let (mut items, mut folders) = (Vec::new(), vec![String::new()]);
+    let mut lacking = Vec::new();
     while let Some(folder) = folders.pop() {
         let (before, at) = (items.len() + folders.len(), root.join(&folder));
         for entry in fs::read_dir(&at).map_err(|e| failed(&at, e))? {
@@ -132,6 +133,9 @@ fn walk(root: &Path) -> Result<Vec<Item>, Failure> {
                 Ok(name) => name,
                 Err(why) => {
                     say(format_args!("synod: {at:?} is left out: {why}"));
+                    let path = printable(&at.strip_prefix(root).unwrap_or(&at).to_string_lossy());
+                    let left_out = Some(why.to_owned());
+                    lacking.push(Item { path, size: None, executable: false, left_out });
                     continue;
                 }
             };
@@ -140,7 +144,9 @@ fn walk(root: &Path) -> Result<Vec<Item>, Failure> {
             let executable = found.permissions().mode() & 0o100 != 0;
             match found.is_dir() {
                 true => folders.push(path),
-                false => items.push(Item { path, size: Some(found.len()), executable }),
+                false => {
+                    items.push(Item { path, size: Some(found.len()), executable, left_out: None })
+                }
             }
             if items.len() + folders.len() > MAX_MEMBERS {
                 let why =
@@ -149,9 +155,10 @@ fn walk(root: &Path) -> Result<Vec<Item>, Failure> {
             }
         }
         if items.len() + folders.len() == before && !folder.is_empty() {
-            items.push(Item { path: folder, size: None, executable: false });
+            items.push(Item { path: folder, size: None, executable: false, left_out: None });
         }
     }
+    items.extend(lacking);
     Ok(items)
 }
 

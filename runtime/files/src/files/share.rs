@@ -5,7 +5,7 @@ use crate::manifest::{self, MAX_MANIFEST_BYTES, MAX_MEMBERS, Member};
 use crate::names::{MAX_NAME_BYTES, check_name, check_path, printable};
 use crate::pieces::Content;
 use crate::store::{Intake, Store};
-use crate::types::{Audience, Hash, Item, Kind, Offer, ShareQuery};
+use crate::types::{Audience, Hash, Item, Kind, LeftOut, Offer, ShareQuery};
 use axum::body::Body;
 use bytes::{Buf, Bytes};
 use http_body_util::BodyExt;
@@ -117,9 +117,15 @@ fn take(
 
 /// Takes the files of a folder, and then their manifest, which it returns.
 fn take_folder(intake: &mut Intake<'_>, body: &mut impl Read) -> Result<Content, ErrorBody> {
-    let (mut members, mut path_bytes) = (Vec::new(), 0);
+    let (mut members, mut path_bytes, mut lacking) = (Vec::new(), 0, LeftOut::default());
     let malformed = |e| error("bad_request", format!("the body is no folder, or broke off: {e}"));
-    while let Some(Item { path, size, executable }) = next_item(body).map_err(malformed)? {
+    while let Some(Item { path, size, executable, left_out }) =
+        next_item(body).map_err(malformed)?
+    {
+        if let Some(why) = left_out {
+            lacking.add(&path, &why);
+            continue;
+        }
         check_path(&path).map_err(|why| error("name", format!("{path:?}: {why}; rename it")))?;
         path_bytes += path.len() as u64;
         if members.len() >= MAX_MEMBERS || path_bytes > MAX_MANIFEST_BYTES {
@@ -131,7 +137,7 @@ fn take_folder(intake: &mut Intake<'_>, body: &mut impl Read) -> Result<Content,
         let hash = content.transpose()?.map(|content| content.hash);
         members.push(Member { path, hash, size: size.unwrap_or(0), executable });
     }
-    let bytes = manifest::encode(members);
+    let bytes = manifest::encode_part(members, lacking);
     manifest::decode(&bytes).map_err(|why| error("bad_request", format!("the folder: {why}")))?;
     intake.take(&bytes[..], None)
 }

@@ -21,7 +21,7 @@ mod unnamed;
 
 use crate::manifest::{self, Member};
 use crate::pieces::Content;
-use crate::types::{Audience, Hash, Kind, Offer, Wanted};
+use crate::types::{Audience, Hash, Kind, LeftOut, Offer, Wanted};
 pub(crate) use check::damage_error;
 use check::stamp;
 pub(crate) use intake::Intake;
@@ -223,6 +223,15 @@ impl Store {
         index.entries.insert(id, entry);
         self.is_used.store(true, Relaxed);
         Ok(true)
+    }
+
+    /// What the sender of a folder that is here has left out. Blocks.
+    pub(crate) fn left_out(&self, offer: &Offer) -> Result<LeftOut, ErrorBody> {
+        if offer.kind != Kind::Folder {
+            return Ok(LeftOut::default());
+        }
+        let path = self.path(&(offer.audience.clone(), offer.hash));
+        Ok(manifest::left_out(&fs::read(&path).map_err(|e| disk_error(&path, &e))?))
     }
 
     fn read_manifest(&self, offer: &Offer) -> Result<Vec<Member>, ErrorBody> {
