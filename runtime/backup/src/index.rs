@@ -23,7 +23,7 @@ pub struct Index {
     pub only: Option<String>,
     /// The spaces, by name.
     pub spaces: Vec<SpaceEntry>,
-    /// The agents that start with the node, by name.
+    /// The agents whose programs it has, by name.
     pub agents: Vec<String>,
     /// The files, by path.
     pub files: Vec<FileEntry>,

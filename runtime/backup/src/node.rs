@@ -2,7 +2,7 @@
 
 use super::archive::Archive;
 use super::error::ArchiveError;
-use super::source::PROGRAM;
+use super::source::{FOREGROUND, PROGRAM};
 use super::space::{Founder, RestoreSpace, RestoreSpaceError};
 use serde::Serialize;
 use serde_json::Value;
@@ -19,7 +19,7 @@ use synod_store::json;
 /// Which agents of a backup start with the restored node.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, clap::ValueEnum)]
 pub enum Which {
-    /// Those that can reach nothing outside of the node: no sockets, no multicast groups, no files to write
+    /// Those that were detached and can reach nothing outside of the node: no sockets, no multicast groups, no files to write
     #[default]
     Inside,
     /// All
@@ -182,10 +182,12 @@ impl RestoreNode<'_> {
         let bytes = self.archive.read(&definition)?.unwrap_or_default();
         let mut value: Value =
             json::decode(&bytes).map_err(|e| wrong(format!("{definition}: {e}")))?;
+        // Its `synod run` would be refused if it started with the node.
+        let foreground = value.as_object_mut().and_then(|fields| fields.remove(FOREGROUND));
         let starts = match self.agents {
             Which::All => true,
             Which::None => false,
-            Which::Inside => !reaches_outside(&value["options"]),
+            Which::Inside => foreground.is_none() && !reaches_outside(&value["options"]),
         };
         let path = value["program"].as_str().unwrap_or_default();
         let path = checked(self.archive, &format!("{below}{path}"))?;

@@ -107,6 +107,7 @@ async fn backup(
         let reader = reader.ok_or_else(|| ApiError::new("stopping", "the node is going down"))?;
         opened.push((SpaceEntry::new(space.name(), space.id(), Some(index)), reader));
     }
+    let running: Vec<_> = spaces.iter().flat_map(|space| host.agents_of(space.name())).collect();
     let data = backups.data.clone();
     let begun = spawn_blocking(move || {
         let (mut source, node) =
@@ -121,7 +122,7 @@ async fn backup(
         }
         spaces.iter().for_each(|space| source.add_keys_of(space));
         if is_whole {
-            source.add_agents(&data)?;
+            source.add_agents(&data, Some(&running))?;
             source.add_access(&data)?;
         }
         let id = random().map_err(|e| SourceError::Io(data, std::io::Error::other(e)))?;

@@ -1,13 +1,14 @@
 //! What is backed up: the files of spaces, as far as they are safe on the disk, and the programs of agents.
 
 use super::index::{ENDS_BYTES, Ends, LEFT_OUT, SpaceEntry, keys_path};
-use serde_json::Value;
+use serde_json::{Value, json};
 use std::fs::{self, File};
 use std::io;
 use std::os::unix::fs::FileExt;
 use std::path::{Component, Path, PathBuf};
 use synod_agents::{MISSED_FILE, sources};
 use synod_api::hex::hex;
+use synod_api::{REBUILD_SUFFIX, RunRequest};
 use synod_core::log::Reader;
 use synod_core::log::disk::DiskError;
 use synod_core::snapshot::{self, SnapshotError};
@@ -19,13 +20,15 @@ use synod_store::{FsDisk, files};
 
 /// The folder of an agent's definition that contains its program in a backup.
 pub const PROGRAM: &str = "program";
+/// The field of a definition in a backup that is true if the agent ran, and did not start with the node.
+pub(crate) const FOREGROUND: &str = "foreground";
 
 /// Files that belong to a backup.
 #[derive(Debug, Default)]
 pub struct Source {
     /// The spaces.
     pub spaces: Vec<SpaceEntry>,
-    /// The agents that start with the node.
+    /// The agents whose programs it has.
     pub agents: Vec<String>,
     /// The files.
     pub files: Vec<SourceFile>,
@@ -171,8 +174,12 @@ impl Source {
         Ok(())
     }
 
-    /// Adds the agents that start with the node, with the files of their programs.
-    pub fn add_agents(&mut self, data: &Path) -> Result<(), SourceError> {
+    /// Adds the agents that start with the node or are `running`, with the files of their programs. `None` if the node is down.
+    pub fn add_agents(
+        &mut self,
+        data: &Path,
+        running: Option<&[RunRequest]>,
+    ) -> Result<(), SourceError> {
         let folder = data.join("agents");
         let entries = match fs::read_dir(&folder) {
             Err(e) if e.kind() == io::ErrorKind::NotFound => return Ok(()),
@@ -181,9 +188,16 @@ impl Source {
         let mut names: Vec<_> =
             entries.flatten().filter_map(|entry| entry.file_name().into_string().ok()).collect();
         names.sort();
+        let mut unknown = Vec::new();
         for name in names {
             let path = folder.join(&name).join("agent.json");
-            let Some(definition) = read_if_there(&path)? else { continue };
+            let Some(definition) = read_if_there(&path)?.or_else(|| of_running(&name, running?))
+            else {
+                if running.is_none() && !name.ends_with(REBUILD_SUFFIX) {
+                    unknown.push(name);
+                }
+                continue;
+            };
             match self.add_program(&name, &definition) {
                 Some(definition) => {
                     let path = format!("agents/{name}/agent.json");
@@ -198,6 +212,11 @@ impl Source {
                     path.display()
                 )),
             }
+        }
+        if !unknown.is_empty() {
+            self.remarks.push(format!(
+"agents that do not start with the node have their facts and positions, but no programs: {}; `synod run` \
+                 them after a restore", unknown.join(", ")));
         }
         Ok(())
     }
@@ -239,6 +258,16 @@ impl Source {
             ));
         }
     }
+}
+
+/// Returns the definition of an agent that has no file of it, as that of a `synod run` in the foreground.
+fn of_running(name: &str, running: &[RunRequest]) -> Option<Vec<u8>> {
+    let is_it = |run: &&RunRequest| run.name.as_deref() == Some(name) && !run.options.toplevel;
+    let RunRequest { space, program, options, .. } = running.iter().find(is_it)?;
+    let mut definition =
+        json!({"name": name, "space": space, "program": program, "options": options});
+    definition[FOREGROUND] = true.into();
+    synod_store::json::encode(&definition).ok()
 }
 
 fn read_if_there(path: &Path) -> Result<Option<Vec<u8>>, SourceError> {

@@ -308,7 +308,7 @@ fn of_folder(data: &Path, only: Option<String>, base: Base) -> Result<Producer, 
     }
     if only.is_none() {
         source.add_gone(data);
-        source.add_agents(data).map_err(failure)?;
+        source.add_agents(data, None).map_err(failure)?;
         source.add_access(data).map_err(failure)?;
     }
     let (id, node) = (random().map_err(failure)?, name_in(data)?);
@@ -456,8 +456,8 @@ impl Restore {
         }
         if !held.is_empty() {
             out.line(format_args!(
-                "agents that do not, for they reach outside of it or were not wanted: {}; see \
-                 --agents",
+                "agents that do not, for they reach outside of it, were not detached or were not wanted: {}; see \
+                 --agents, or `synod run` them",
                 held.join(", ")
             ))?;
         }

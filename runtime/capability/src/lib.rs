@@ -28,7 +28,7 @@ pub use listening::{Listening, mark_listening};
 pub use metrics::{Kind, Metric, Metrics};
 use std::path::Path;
 use std::sync::Arc;
-use synod_api::{ErrorBody, Finding, GoalRequest, Members, Solved};
+use synod_api::{ErrorBody, Finding, GoalRequest, Members, RunRequest, Solved};
 use synod_cli::{Client, Failure, Verb};
 use synod_core::term::Term;
 use synod_net::{Net, Service};
@@ -150,6 +150,9 @@ pub trait Host: Send + Sync {
         name: String,
         prepare: PrepareSpace,
     ) -> BoxFuture<'static, Result<Members, ErrorBody>>;
+
+    /// Returns the agents of a space that run or stand by here, as the requests that would start them again.
+    fn agents_of(&self, space: &str) -> Vec<RunRequest>;
 
     /// Returns the number of an agent's run, which lasts until it ends, stands by or begins anew.
     fn run_of(&self, agent: &str) -> Option<u64>;

@@ -6,7 +6,7 @@ use futures_util::future::{BoxFuture, join_all};
 use std::path::Path;
 use std::sync::{Arc, Weak};
 use synod_agents::{Capabilities, Solving, TermGoal};
-use synod_api::{ErrorBody, GoalRequest, Members, MonitorInfo, Solved, error};
+use synod_api::{ErrorBody, GoalRequest, Members, MonitorInfo, RunRequest, Solved, error};
 use synod_capability::{Call, Host, Part, PrepareSpace, SolveResult, SolvedGoal};
 use synod_core::term::Term;
 use synod_net::Net;
@@ -102,6 +102,10 @@ impl Host for Handle {
     ) -> BoxFuture<'static, Result<Members, ErrorBody>> {
         let node = self.node();
         Box::pin(async move { node?.add_prepared_space(&name, prepare).await })
+    }
+
+    fn agents_of(&self, space: &str) -> Vec<RunRequest> {
+        self.node().map(|node| node.0.agents.run_requests_of(space)).unwrap_or_default()
     }
 
     fn run_of(&self, agent: &str) -> Option<u64> {
