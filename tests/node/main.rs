@@ -79,6 +79,7 @@ mod programs;
 mod pty;
 mod rebuild;
 mod rebuild_calls;
+mod rebuild_swap;
 mod rebuild_unsent;
 mod recover;
 mod rejoin;

@@ -576,7 +576,7 @@ fn a_program_is_not_swapped_in_over_its_errors() {
     let erred = world.run(["rebuild", "bank", &with_letters, "--swap"]);
     assert!(erred.code == 2 && erred.stderr.contains(&format!("index {index};")), "{erred:?}");
     world.run_ok(["rebuild", "drop", "bank"]);
-    assert_eq!(swap("throw(too_small)").code, 0);
+    assert_eq!(swap("throw(too_small)").code, 2);
     node.down();
 }
 

@@ -24,6 +24,8 @@ pub(super) struct Doubts {
     pub(super) unwritten: BTreeSet<String>,
     /// The first event that was skipped for an error, and not refused by a failure or a term of the program's own.
     pub(super) skipped: Option<Position>,
+    /// The events that were passed over since their handlers did not succeed. Agents note them, too, for the comparison.
+    pub(super) failed: BTreeSet<Position>,
     /// The number of letters that were dropped for newer ones.
     pub(super) dropped_letters: u64,
     /// Whether `once_outside/2` has lacked the answer of its goal.
@@ -37,6 +39,15 @@ pub(super) struct Doubts {
     pub(super) begins_at: Option<u64>,
     /// Whether it was loaded anew with another text.
     pub(super) is_edited: bool,
+}
+
+impl Doubts {
+    /// Failures beyond this many are only counted, so those of a rebuild count as its own.
+    const MAX_FAILED: usize = 65_536;
+
+    pub(super) fn note_failed(&mut self, events: impl Iterator<Item = Position>) {
+        self.failed.extend(events.take(Self::MAX_FAILED.saturating_sub(self.failed.len())));
+    }
 }
 
 /// The rebuild that has called a goal, itself or through others. The default stands for one of another node.

@@ -41,7 +41,7 @@ pub struct RebuildInfo {
     /// The subjects that were forgotten, and of which the rebuild has facts that the agent lacks.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub revived: Vec<String>,
-    /// The predicates that differ, if a subject was forgotten: its events may have changed them.
+    /// The predicates that differ, if a subject of the agent was forgotten: its events may have changed them.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub recounted: Vec<String>,
     /// The predicates whose facts differ and that were written without an event: an exchange would undo these.
@@ -68,6 +68,9 @@ pub struct RebuildInfo {
     /// The number of its letters that were dropped for newer ones, if any were.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub dropped_letters: Option<u64>,
+    /// The number of its handlers that failed or threw where those of the agent are not known to have, if any did.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub newly_failed: Option<u64>,
 }
 
 /// How the facts of a predicate differ.

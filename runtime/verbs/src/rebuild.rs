@@ -30,9 +30,12 @@ pub(crate) struct Rebuild {
     /// Begin with the events from an index or a time on, or from the log's `beginning` [default: where the agent began, if the log is whole]
     #[arg(long, env = "SYNOD_FROM", value_name = "PLACE", hide_env = true)]
     from: Option<String>,
-    /// Take the agent's place as soon as it has caught up, unless that would lose facts or terms, or the facts may differ for another reason than the program
+    /// Take the agent's place as soon as it has caught up, unless handlers have failed, facts or terms would be lost, or the facts may differ for another reason than the program
     #[arg(long, env = "SYNOD_SWAP", hide_env = true, value_parser = units::switch())]
     swap: bool,
+    /// With --swap: take its place in spite of these, with warnings
+    #[arg(long, env = "SYNOD_SWAP_FORCE", hide_env = true, requires = "swap", value_parser = units::switch())]
+    force: bool,
 }
 
 /// What becomes of a rebuild.
@@ -96,7 +99,9 @@ impl Rebuild {
         super::lines::print_warnings(&begun.warnings);
         let info = caught_up(&client, &path(&name), &name).await?;
         if self.swap {
-            check_swap(&info)?;
+            if !self.force {
+                check_swap(&info)?;
+            }
             return took_place(&client, &format!("{}/accept", path(&name)), &mut out).await;
         }
         let verdict = show(&info, &begun.warnings, &mut out)?;
@@ -128,8 +133,7 @@ async fn caught_up(client: &Client, path: &str, name: &str) -> Result<RebuildInf
     }
 }
 
-/// Returns an error if a rebuild looks wrong, since with `--swap` nobody has seen its facts. Failed handlers are no sign of
-/// that: many refuse an event by failing, and one with a misspelt head is never called.
+/// Returns an error if a rebuild looks wrong, since with `--swap` nobody has seen its facts.
 fn check_swap(info: &RebuildInfo) -> Result<(), Failure> {
     let name = &info.agent;
     let emptied = info.predicates.iter().filter(|of| of.old > 0 && of.new == 0);
@@ -180,12 +184,14 @@ fn check_swap(info: &RebuildInfo) -> Result<(), Failure> {
         format!("the facts differ, and handlers have thrown errors, first at index {index}")
     } else if let Some(doubt) = info.doubts.first() {
         format!("the facts differ, perhaps because {doubt}")
+    } else if let Some(count) = info.newly_failed {
+        format!("{count} handlers of the new program failed or threw")
     } else {
         return Ok(());
     };
     Err(Failure::error(format!(
         "nothing has changed, since {why}; see synod rebuild diff {name} and synod agent logs {name}.rebuild, then \
-         synod rebuild drop {name}, or synod rebuild accept {name}"
+         synod rebuild drop {name}, or synod rebuild accept {name}, which is what --swap --force does"
     )))
 }
 

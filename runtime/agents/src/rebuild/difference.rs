@@ -1,7 +1,9 @@
 //! How the facts of a rebuild differ from those of its agent.
 
+use super::events::meets_forgotten;
 use super::moment::{self, Moment};
 use super::predicates::pairs;
+use crate::context::AgentHandle;
 use crate::{rebuilt, stopping};
 use bytes::Bytes;
 use std::collections::{BTreeSet, HashMap};
@@ -25,7 +27,7 @@ pub(super) struct Difference {
     pub(super) predicates: Vec<FactsDifference>,
     /// The subjects of added facts that were forgotten once. Events that were not sealed bring them back.
     pub(super) revived: Vec<String>,
-    /// The predicates that differ, if a subject was forgotten: its events may have added or removed facts, also another subject's.
+    /// The predicates that differ, if a subject of the agent was forgotten: its events may have added or removed facts, also another subject's.
     pub(super) recounted: Vec<String>,
     /// The predicates with the same facts in another order.
     pub(super) reordered: Vec<String>,
@@ -41,19 +43,24 @@ pub(super) fn last_forgotten(state: &State) -> Option<u64> {
 
 /// Compares the facts of a rebuild with its agent's.
 pub(super) async fn of(
-    space: &Space,
-    agent: &str,
+    handle: &AgentHandle,
+    rebuild: Option<&AgentHandle>,
     shared: Vec<String>,
 ) -> Result<Difference, ErrorBody> {
+    let (space, agent) = (&handle.space, &*handle.definition.name);
     let has_forgotten = space.read_state(last_forgotten).await.ok_or_else(stopping)?.is_some();
     let pairs = pairs(space, agent, shared).await?.into_iter();
     let pairs = pairs.filter(|(known, _)| *known != rebuilt::predicate(agent));
     let pairs: Vec<[Indicator; 2]> = pairs.map(Into::into).collect();
     let names = [agent.to_owned(), format!("{agent}{REBUILD_SUFFIX}")];
     let (moment, space) = (moment::read(space, names, pairs.clone()).await?, space.clone());
-    spawn_blocking(move || compare(&space, pairs, moment, has_forgotten))
-        .await
-        .map_err(|_| stopping())
+    let predicates = pairs.concat();
+    let compared = spawn_blocking(move || compare(&space, pairs, moment, has_forgotten)).await;
+    let mut difference = compared.map_err(|_| stopping())?;
+    if !difference.recounted.is_empty() && !meets_forgotten(handle, rebuild, predicates).await? {
+        difference.recounted.clear();
+    }
+    Ok(difference)
 }
 
 fn compare(

@@ -1,7 +1,7 @@
 //! Why the facts of a rebuild may differ from the agent's for another reason than its program.
 
-use super::history;
-use super::letters::only_in;
+use super::letters::{MAX_NAMED, only_in};
+use super::{events, history};
 use crate::Agents;
 use crate::beginning::{self, BEGINNING};
 use crate::context::AgentHandle;
@@ -42,10 +42,24 @@ impl Agents {
             (first > 1).then(|| format!("retention has removed the events before index {first}")),
             listed("it has no clause for", unhandled(agent, rebuild)),
             has_letters.then(|| "it has letters that the agent has not".to_owned()),
+            of_dropped(agent, rebuild, predicates, events::first_index(rebuild)).await?,
         ];
         let of_handlers = of_handlers(agent, rebuild).await;
         Ok(of_history.into_iter().flatten().chain(of_handlers).collect())
     }
+}
+
+/// Returns the reason that it has handled what was given up, among the events from an index on.
+pub(super) async fn of_dropped(
+    agent: &AgentHandle,
+    rebuild: &AgentHandle,
+    predicates: &[FactsDifference],
+    from: u64,
+) -> Result<Option<String>, ErrorBody> {
+    let positions = events::undropped(agent, rebuild, predicates, from).await?;
+    let what =
+        format!("it has applied {} events whose letters were dropped, first at", positions.len());
+    Ok(listed(&what, positions.into_iter().take(MAX_NAMED)))
 }
 
 /// Returns the reasons that lie in what its handlers have met.

@@ -50,3 +50,27 @@ fn first_index(past: &Past, agent: &str) -> Result<Option<u64>, PastError> {
     }
     Ok(own)
 }
+
+/// Folds the commands that the log still has, each with its index.
+pub(super) async fn all_commands<T: Send + 'static>(
+    space: &Space,
+    mut found: T,
+    add: impl Fn(&mut T, u64, Command) + Send + 'static,
+) -> Result<T, ErrorBody> {
+    let past = space.past().await.map_err(|e| e.body())?;
+    let read = tokio::task::spawn_blocking(move || {
+        let (place, mut commands) = match past.place_before(At::Index(0)) {
+            Err(PastError::Gone { first }) => past.place_before(At::Index(first - 1)),
+            whole => whole,
+        }?;
+        let mut index = place.index;
+        while let Some((_, command)) = commands.next_command()? {
+            index += 1;
+            if let Ok(command) = Command::decode(&command) {
+                add(&mut found, index, command);
+            }
+        }
+        Ok::<_, PastError>(found)
+    });
+    read.await.map_err(|_| stopping())?.map_err(|e| e.body())
+}

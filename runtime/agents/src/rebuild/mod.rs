@@ -8,6 +8,7 @@
 
 mod difference;
 mod doubts;
+mod events;
 mod exchange;
 mod history;
 mod letters;
@@ -120,7 +121,7 @@ impl Agents {
             None => predicates::shared(&agent.space, name).await?,
         };
         let mut read_now = predicates::declared_among(&agent.space, name, shared.clone()).await?;
-        let difference = difference::of(&agent.space, name, shared).await?;
+        let difference = difference::of(&agent, rebuild.as_ref(), shared).await?;
         let remarks = rebuild.as_ref().map(|it| warnings::of_difference(it, &difference));
         let Difference { predicates, revived, recounted, .. } = difference;
         if rebuild.is_none() && predicates.iter().all(|predicate| predicate.new == 0) {
@@ -144,7 +145,12 @@ impl Agents {
             Some(rebuild) => self.doubts(&agent, rebuild, &predicates).await?,
             None => Vec::new(),
         };
+        let newly_failed = match &rebuild {
+            Some(rebuild) => events::newly_failed(&agent, rebuild).await?,
+            None => 0,
+        };
         Ok(RebuildInfo {
+            newly_failed: Some(newly_failed).filter(|count| *count > 0),
             agent: name.to_owned(),
             held_back: rebuild.as_ref().map_or(0, |rebuild| rebuild.status.held_back()),
             rebuild: match &rebuild {

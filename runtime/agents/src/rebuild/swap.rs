@@ -5,7 +5,7 @@ use super::exchange::{PREVIOUS_FILE, PREVIOUS_FILES};
 use super::loaded_files::LoadedFiles;
 use super::predicates::shared_by;
 use super::warnings::{has_changed, of_difference, of_doubts, of_held_back};
-use super::{difference, doubts, not_rebuilt, transactions};
+use super::{difference, doubts, events, not_rebuilt, transactions};
 use crate::context::AgentHandle;
 use crate::definition::Definition;
 use crate::letters::opened;
@@ -114,7 +114,7 @@ impl Agents {
         }
         // This reads all facts, so it is done while both still run.
         let shared = shared_by(&rebuild.definition);
-        let difference = difference::of(&agent.space, &agent.definition.name, shared).await?;
+        let difference = difference::of(&agent, Some(&rebuild), shared).await?;
         let remarks = of_difference(&rebuild, &difference);
         let undone = transactions::undone(&agent, &difference.predicates).await?;
         let lost = transactions::warning_of(&rebuild, &undone);
@@ -230,26 +230,31 @@ async fn check_way_back(
 /// Refuses to go back if the facts from before have not made up for all that has happened since the exchange.
 async fn check_all_repeated(agent: &AgentHandle, rebuild: &AgentHandle) -> Result<(), ErrorBody> {
     let (space, name) = (&agent.space, &agent.definition.name);
-    let difference = difference::of(space, name, shared_by(&rebuild.definition)).await?;
+    let difference = difference::of(agent, Some(rebuild), shared_by(&rebuild.definition)).await?;
     let undone: Vec<_> =
         transactions::undone(agent, &difference.predicates).await?.into_keys().collect();
     let of = name.clone();
     let look =
-        space.read_state(move |state| last_forgotten(state) > rebuilt::stopped_at(state, &of));
+        space.read_state(move |state| (last_forgotten(state), rebuilt::stopped_at(state, &of)));
+    let (forgotten_at, exchanged_at) = look.await.ok_or_else(stopping)?;
+    let since = exchanged_at.unwrap_or(0);
+    let mut doubts = doubts::of_handlers(agent, rebuild).await;
+    doubts.extend(doubts::of_dropped(agent, rebuild, &difference.predicates, since).await?);
+    if let failed @ 1.. = events::newly_failed(agent, rebuild).await? {
+        doubts.push(format!("{failed} of its handlers failed or threw"));
+    }
     let why = if !undone.is_empty() {
         format!(
             "what transactions, other agents, or handlers of messages and timers have written to {}",
             undone.join(", ")
         )
-    } else if !difference.recounted.is_empty() && look.await.ok_or_else(stopping)? {
+    } else if !difference.recounted.is_empty() && forgotten_at > exchanged_at {
         format!(
             "what the events of a subject that was forgotten since have done to {}",
             difference.recounted.join(", ")
         )
-    } else if let Some(doubt) = doubts::of_handlers(agent, rebuild)
-        .await
-        .first()
-        .filter(|_| difference.predicates.iter().any(FactsDifference::differs))
+    } else if let Some(doubt) =
+        doubts.first().filter(|_| difference.predicates.iter().any(FactsDifference::differs))
     {
         format!("what has happened since, as {doubt}")
     } else {

@@ -1,16 +1,15 @@
 //! The facts that were written beside an agent's handlers of events: without an event, or by another agent. A rebuild
 //! repeats neither.
 
+use super::history::all_commands;
 use crate::alias::prefix;
 use crate::context::AgentHandle;
 use crate::program::warning;
-use crate::stopping;
 use std::collections::BTreeMap;
 use synod_api::{ErrorBody, FactsDifference, Problem, REBUILD_SUFFIX};
 use synod_core::command::{Command, Op, Origin, Transaction};
 use synod_core::kb::Indicator;
 use synod_core::subject::Subjects;
-use synod_store::past::{At, Past, PastError};
 
 /// Returns the predicates whose facts differ and that transactions have written, each with the index of the last one.
 /// Reads the log if any differ.
@@ -23,10 +22,7 @@ pub(super) async fn undone(
     if differing.is_empty() {
         return Ok(BTreeMap::new());
     }
-    let past = agent.space.past().await.map_err(|e| e.body())?;
-    let (name, subjects) = (agent.definition.name.clone(), agent.space.subjects().get());
-    let written = tokio::task::spawn_blocking(move || last_written(&past, &name, &subjects)).await;
-    let written = written.map_err(|_| stopping())?.map_err(|e| e.body())?;
+    let written = last_written(agent).await?;
     let written = written.into_iter().map(|(of, index)| (of.to_string(), index));
     Ok(written.filter(|(of, _)| differing.contains(&of)).collect())
 }
@@ -44,23 +40,14 @@ pub(super) fn warning_of(rebuild: &AgentHandle, undone: &BTreeMap<String, u64>) 
     (!undone.is_empty()).then(|| warning(&file, text))
 }
 
-/// Returns for each predicate the last transaction that its facts come from and that a rebuild would not repeat. Blocks.
-fn last_written(
-    past: &Past,
-    agent: &str,
-    subjects: &Subjects,
-) -> Result<BTreeMap<Indicator, u64>, PastError> {
-    let (place, mut commands) = match past.place_before(At::Index(0)) {
-        Err(PastError::Gone { first }) => past.place_before(At::Index(first - 1)),
-        whole => whole,
-    }?;
-    let (rebuild, prefix) = (format!("{agent}{REBUILD_SUFFIX}"), prefix(agent));
-    let (mut written, mut index) = (BTreeMap::<Indicator, u64>::new(), place.index);
-    while let Some((_, command)) = commands.next_command()? {
-        index += 1;
-        match Command::decode(&command) {
-            Ok(Command::Transact(transaction))
-                if !is_repeated(&transaction, [agent, &rebuild], subjects) =>
+/// Returns for each predicate the last transaction that its facts come from and that a rebuild would not repeat.
+async fn last_written(agent: &AgentHandle) -> Result<BTreeMap<Indicator, u64>, ErrorBody> {
+    let (name, subjects) = (agent.definition.name.clone(), agent.space.subjects().get());
+    let (rebuild, prefix) = (format!("{name}{REBUILD_SUFFIX}"), prefix(&name));
+    all_commands(&agent.space, BTreeMap::<Indicator, u64>::new(), move |written, index, command| {
+        match command {
+            Command::Transact(transaction)
+                if !is_repeated(&transaction, [&name, &rebuild], &subjects) =>
             {
                 let predicates = transaction.ops.iter().filter_map(|op| match op {
                     Op::Assert { fact, .. } => Indicator::of(fact),
@@ -70,7 +57,7 @@ fn last_written(
                 written.extend(predicates.map(|of| (of, index)));
             }
             // What was written is put aside with the facts, and `back` returns it.
-            Ok(Command::Exchange(exchange)) => {
+            Command::Exchange(exchange) => {
                 for (one, other) in exchange.predicates {
                     let (of_one, of_other) = (written.remove(&one), written.remove(&other));
                     written.extend(of_other.map(|index| (one, index)));
@@ -78,13 +65,13 @@ fn last_written(
                 }
             }
             // A new rebuild begins without facts.
-            Ok(Command::Rewind(rewind)) if rewind.agent == rebuild => {
+            Command::Rewind(rewind) if rewind.agent == rebuild => {
                 written.retain(|of, _| !of.name.starts_with(&*prefix));
             }
             _ => {}
         }
-    }
-    Ok(written)
+    })
+    .await
 }
 
 /// Whether a rebuild would repeat all of a transaction. `own` are the names of the agent and its rebuild.

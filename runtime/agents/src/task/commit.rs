@@ -259,8 +259,11 @@ impl Task {
         let skipped = failed.iter().filter(is_skipped).count() as u64;
         let mut erred = failed.iter().filter(|it| !it.is_letter && it.text.starts_with("error("));
         if let Some((at, _)) = erred.find_map(|it| current.items.get(it.item as usize)?.position) {
-            self.status().doubts().skipped.get_or_insert(at);
+            self.handle.status.doubts().skipped.get_or_insert(at);
         }
+        let passed = failed.iter().filter(|it| !it.is_letter);
+        let passed = passed.filter_map(|it| current.items.get(it.item as usize)?.position);
+        self.handle.status.doubts().note_failed(passed.map(|(at, _)| at));
         self.status().add_skipped(skipped);
         self.status().add_handled(u64::from(*done), failed.len() as u64);
         errors.iter().for_each(|line| self.log("error", line));
