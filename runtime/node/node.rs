@@ -9,6 +9,7 @@ mod following;
 mod gone;
 mod histories;
 mod indexing;
+mod left_keys;
 mod log;
 mod lost_end;
 mod modules;
@@ -127,6 +128,7 @@ impl Node {
         tokio::spawn(sample(Arc::downgrade(&node.0)));
         tokio::spawn(failover::release_agents(Arc::downgrade(&node.0)));
         tokio::spawn(failover::check_own_agents(Arc::downgrade(&node.0)));
+        tokio::spawn(left_keys::follow(Arc::downgrade(&node.0)));
         tokio::spawn(indexing::index_facts(Arc::downgrade(&node.0)));
         tracing::info!(
             "node {}: data folder {}",
@@ -457,6 +459,7 @@ impl Node {
         let secured = async {
             for space in &spaces {
                 space.secure_state().await;
+                drop(self.destroy_left_keys(space).await);
             }
         };
         // A disk that hangs must not keep the node from ending.

@@ -93,6 +93,9 @@ pub struct Forgotten {
     /// The agents that had events to handle, and will pass over those about the subject.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub behind: Vec<crate::AgentBehind>,
+    /// The other spaces of this node that still have the key, as those do that were created from a backup of this one.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub other_spaces: Vec<String>,
 }
 
 /// Terms of one kind and functor in a log, which contain a subject in clear text.

@@ -151,6 +151,9 @@ pub trait Host: Send + Sync {
         prepare: PrepareSpace,
     ) -> BoxFuture<'static, Result<Members, ErrorBody>>;
 
+    /// Destroys the keys of a space's forgotten subjects in the folders that the node has put aside.
+    fn destroy_left_keys(&self, space: Space) -> BoxFuture<'static, Result<(), ErrorBody>>;
+
     /// Returns the agents of a space that run or stand by here, as the requests that would start them again.
     fn agents_of(&self, space: &str) -> Vec<RunRequest>;
 

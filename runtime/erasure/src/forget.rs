@@ -6,6 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use synod_agents::{Committed, agents_behind, commit_draft, is_of_rebuild, was_forgotten};
 use synod_api::{ErrorBody, Forgotten, Unsealed, error};
+use synod_capability::Host;
 use synod_core::apply::State;
 use synod_core::command::Op;
 use synod_core::kb::{End, Indicator};
@@ -22,7 +23,11 @@ const MAX_ATTEMPTS: usize = 100;
 
 /// Forgets a subject in a space. Afterwards this node has destroyed the key, and the others do so as soon as they have come
 /// to this place of the log.
-pub(crate) async fn forget(space: &Space, subject: Term) -> Result<Forgotten, ErrorBody> {
+pub(crate) async fn forget(
+    host: &dyn Host,
+    space: &Space,
+    subject: Term,
+) -> Result<Forgotten, ErrorBody> {
     // A node that is behind may lack facts and declarations, or take a key that is destroyed already for the subject's.
     space.check_reads(Reading::Newest).map_err(|why| why.body())?;
     if space.read_index().await.is_none() {
@@ -61,6 +66,11 @@ pub(crate) async fn forget(space: &Space, subject: Term) -> Result<Forgotten, Er
     let keys = Arc::clone(space.subjects());
     let flushed = spawn_blocking(move || keys.flush()).await.map_err(|_| stopping())?;
     flushed.map_err(|e| error("disk", format!("the subject's key is still on the disk: {e}")))?;
+    host.destroy_left_keys(space.clone()).await?;
+    // They have members and facts of their own, so forgetting there is a decision of its own.
+    let key = subjects.keys.only([id]);
+    let with_key = host.spaces().into_iter().filter(|it| it.subjects().keys_of([id]) == key);
+    let other_spaces = with_key.map(|it| it.name().to_owned()).collect();
     let plain = Plain { term: subject, bytes: traces.plain.clone() };
     let (left, subject) = (space.subjects().get(), plain.clone());
     let found = space.read_state(move |state| Letters::find(state, &left, &subject)).await;
@@ -86,6 +96,7 @@ pub(crate) async fn forget(space: &Space, subject: Term) -> Result<Forgotten, Er
         envelopes,
         other_letters: found.others,
         behind,
+        other_spaces,
     })
 }
 

@@ -20,5 +20,5 @@ async fn forget_subject(
     let default = || synod_api::default_space(spaces.iter().map(|space| space.name()));
     let space = host.space(request.space.as_deref().unwrap_or_else(default))?;
     let subject = read_text(&request.subject)?;
-    Ok(Json(forget(&space, subject).await?))
+    Ok(Json(forget(&*host, &space, subject).await?))
 }

@@ -75,6 +75,9 @@ impl Forget {
 /// Says what can still be read of a subject, and how it is removed.
 fn remains(forgotten: &Forgotten) -> Vec<String> {
     let mut lines = Vec::new();
+    for space in &forgotten.other_spaces {
+        lines.push(format!("the space {space} has the same keys, by way of a backup: forget it there, too, with --space {space}"));
+    }
     if !forgotten.others.is_empty() {
         let others = forgotten.others.join(", ");
         lines.push(format!("it still stands in {others}, which names no subjects"));

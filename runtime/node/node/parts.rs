@@ -104,6 +104,11 @@ impl Host for Handle {
         Box::pin(async move { node?.add_prepared_space(&name, prepare).await })
     }
 
+    fn destroy_left_keys(&self, space: Space) -> BoxFuture<'static, Result<(), ErrorBody>> {
+        let node = self.node();
+        Box::pin(async move { node?.destroy_left_keys(&space).await })
+    }
+
     fn agents_of(&self, space: &str) -> Vec<RunRequest> {
         self.node().map(|node| node.0.agents.run_requests_of(space)).unwrap_or_default()
     }

@@ -383,6 +383,8 @@ impl Node {
 
     /// Closes a space and moves its folder aside.
     async fn put_aside(&self, name: &str, space: Space) -> Result<String, ErrorBody> {
+        // This is the last chance; an error is logged.
+        drop(self.destroy_left_keys(&space).await);
         self.0.spaces.write().unwrap_or_else(PoisonError::into_inner).remove(name);
         drop(spawn_blocking(move || space.close()).await);
         let _guard = self.0.member_files.lock().unwrap_or_else(PoisonError::into_inner);

@@ -11,7 +11,7 @@ use synod_api::hex::hex;
 use synod_core::group::DIVERGED;
 
 /// The folder that contains them.
-const LEFT: &str = "left";
+pub(super) const LEFT: &str = "left";
 /// The maximum number of folders. The oldest are removed.
 pub(super) const MAX_LEFT: usize = 16;
 /// The maximum size of all folders, in bytes, unless a single one is larger.
