@@ -2,6 +2,7 @@
 
 mod closed;
 mod copies;
+mod default_space;
 mod facts;
 mod failover;
 mod followed;
@@ -96,8 +97,7 @@ struct Inner {
     member_files: std::sync::Mutex<()>,
     /// Held while a space is created, joined, imported or removed.
     space_changes: Mutex<()>,
-    /// The name of the space that the node is joining.
-    joining: std::sync::Mutex<Option<String>>,
+    default: default_space::DefaultSpace,
     fact_readers: Semaphore,
     fact_streams: Arc<Semaphore>,
     /// How often a space was joined anew since the start.
@@ -181,6 +181,7 @@ impl Node {
             configured.map_err(|why| StartError::Setting(why.message))?;
         }
         Ok(Self(Arc::new(Inner {
+            default: default_space::DefaultSpace::of(&folder),
             folder,
             spaces: RwLock::new(spaces),
             closed: Default::default(),
@@ -196,7 +197,6 @@ impl Node {
             tails: Default::default(),
             member_files: std::sync::Mutex::default(),
             space_changes: Mutex::default(),
-            joining: std::sync::Mutex::default(),
             fact_readers: Semaphore::new(facts::MAX_READERS),
             fact_streams: Arc::new(Semaphore::new(facts::MAX_STREAMS)),
             started: Instant::now(),
@@ -259,6 +259,7 @@ impl Node {
             version: env!("CARGO_PKG_VERSION").to_owned(),
             pid: std::process::id(),
             data: self.0.folder.root().display().to_string(),
+            default_space: Some(self.default_name().unwrap_or_default()),
             uptime_s: self.0.started.elapsed().as_secs(),
             memory: synod_agents::resident(std::process::id()).unwrap_or(0),
             refused_frames: self.0.net.get().map_or(0, |net| net.refusals()),
@@ -492,36 +493,6 @@ impl Node {
     /// Returns the open spaces by name.
     fn spaces(&self) -> BTreeMap<String, Space> {
         self.0.spaces.read().unwrap_or_else(PoisonError::into_inner).clone()
-    }
-
-    /// Returns the space of this name, by default the only one besides `local`, or `local`.
-    fn space(&self, name: Option<&str>) -> Result<Space, ErrorBody> {
-        let (spaces, closed) = (self.spaces(), self.closed());
-        let is_other = |name: &&String| *name != LOCAL && !spaces.contains_key(*name);
-        let names = spaces.keys().chain(closed.keys().filter(is_other)).map(String::as_str);
-        let name = match name {
-            Some(name) => name,
-            None => {
-                let usual = synod_api::default_space(names);
-                // Otherwise what is meant for the space that is about to be there would end up in this one.
-                let joining = self.0.joining.lock().unwrap_or_else(PoisonError::into_inner);
-                if let (LOCAL, Some(name)) = (usual, &*joining) {
-                    let text = format!(
-                        "this node is joining the space {name}: do it again in a moment, or say --space {LOCAL}"
-                    );
-                    return Err(error("busy", text));
-                }
-                usual
-            }
-        };
-        spaces.get(name).cloned().ok_or_else(|| {
-            if let Some(closed) = closed.get(name) {
-                return closed.error(name);
-            }
-            let known: Vec<&str> = spaces.keys().map(String::as_str).collect();
-            let text = format!("this node has no space {name}; it has {}", known.join(", "));
-            error("not_found", text)
-        })
     }
 }
 

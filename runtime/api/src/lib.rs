@@ -45,9 +45,9 @@ pub use session::{AbortRequest, Once, Proof, SessionOpened, SessionRequest};
 pub use socket::{PathTooLong, SOCKET_NAME, socket_path};
 pub use solved::Solved;
 pub use space::{
-    AgentBehind, CreateSpace, JoinSpace, LeftSpace, MemberInfo, MemberRequest, Members,
-    ObserverInfo, RecoverSpace, Recovered, RetainRequest, Retained, TicketInfo, TicketRequest,
-    VotersRequest, recovery_words,
+    AgentBehind, CreateSpace, JoinSpace, LeftSpace, ListedSpace, MemberInfo, MemberRequest,
+    Members, ObserverInfo, RecoverSpace, Recovered, RetainRequest, Retained, TicketInfo,
+    TicketRequest, VotersRequest, implied_default, no_default, recovery_words,
 };
 use std::collections::BTreeMap;
 use synod_core::term::text::{self, Dialect};
@@ -62,7 +62,7 @@ pub const MAX_IN_FLIGHT: usize = 1024;
 pub struct BroadcastRequest {
     /// The term as Prolog text.
     pub term: String,
-    /// The space. The default is the node's only one besides `local`, or else `local`.
+    /// The space. By default the node's default space.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub space: Option<String>,
     /// Makes the broadcast happen once, however often it is sent.
@@ -247,6 +247,9 @@ pub struct Status {
     pub pid: u32,
     /// Its data folder.
     pub data: String,
+    /// The space of requests that name none, which the node may have left. Empty if it is unknown; 0.2.0 does not say.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub default_space: Option<String>,
     /// The time since its start, in seconds.
     pub uptime_s: u64,
     /// Its resident memory in bytes.
@@ -461,14 +464,4 @@ pub struct ModuleText {
     pub name: String,
     /// Its Prolog text.
     pub text: String,
-}
-
-/// Returns the space of a request that names none, given the names of a node's spaces: the only one besides `local`, or
-/// else `local`.
-pub fn default_space<'a>(names: impl IntoIterator<Item = &'a str>) -> &'a str {
-    let mut others = names.into_iter().filter(|&name| name != "local");
-    match (others.next(), others.next()) {
-        (Some(only), None) => only,
-        _ => "local",
-    }
 }

@@ -205,3 +205,33 @@ pub struct AgentBehind {
     /// The number of commands after its cursor.
     pub lag: u64,
 }
+
+/// A space in the list of a node's spaces.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct ListedSpace {
+    /// Its state.
+    #[serde(flatten)]
+    pub info: crate::SpaceInfo,
+    /// Whether requests that name no space are for this one.
+    #[serde(default)]
+    pub default: bool,
+}
+
+/// Returns the default space of a node that has stored none, given the names of its spaces: the only one besides `local`,
+/// or else `local`.
+pub fn implied_default<'a>(names: impl IntoIterator<Item = &'a str>) -> &'a str {
+    let mut others = names.into_iter().filter(|&name| name != "local");
+    match (others.next(), others.next()) {
+        (Some(only), None) => only,
+        _ => "local",
+    }
+}
+
+/// Says what to do about a default space that the node lacks.
+pub fn no_default(name: &str) -> String {
+    let why = match name {
+        "" => "this node cannot read which its default space is".to_owned(),
+        name => format!("this node does not have its default space, {name}"),
+    };
+    format!("{why}: say --space, or choose one by `synod space default NAME`")
+}

@@ -2,7 +2,7 @@
 
 use super::archive::Archive;
 use super::error::ArchiveError;
-use super::source::{FOREGROUND, PROGRAM};
+use super::source::{FOREGROUND, PROGRAM, SETTINGS};
 use super::space::{Founder, RestoreSpace, RestoreSpaceError};
 use serde::Serialize;
 use serde_json::Value;
@@ -13,7 +13,7 @@ use std::path::{Component, Path, PathBuf};
 use synod_agents::MISSED_FILE;
 use synod_api::hex::hex;
 use synod_bridge::{Identity, KeyError};
-use synod_store::folder::{self, ACCESS, Folder, FolderError, LOCAL, RESTORING};
+use synod_store::folder::{self, Folder, FolderError, LOCAL, RESTORING};
 use synod_store::json;
 
 /// Which agents of a backup start with the restored node.
@@ -147,9 +147,10 @@ impl RestoreNode<'_> {
             let starts = self.agent(agent, &aside.path)?;
             if starts { &mut agents } else { &mut idle }.push(agent.clone());
         }
-        if let Some(access) = self.archive.read(ACCESS)? {
-            let path = aside.path.join(ACCESS);
-            folder::replace_file(&path, &access).map_err(|e| RestoreError::Io(path, e))?;
+        for setting in SETTINGS {
+            let Some(content) = self.archive.read(setting)? else { continue };
+            let path = aside.path.join(setting);
+            folder::replace_file(&path, &content).map_err(|e| RestoreError::Io(path, e))?;
         }
         json::check_data(&aside.path).map_err(FolderError::from)?;
         aside.move_up()?;

@@ -123,7 +123,7 @@ async fn backup(
         spaces.iter().for_each(|space| source.add_keys_of(space));
         if is_whole {
             source.add_agents(&data, Some(&running))?;
-            source.add_access(&data)?;
+            source.add_settings(&data)?;
         }
         let id = random().map_err(|e| SourceError::Io(data, std::io::Error::other(e)))?;
         let label = Label { id, made: rfc3339::now(), node, only: request.space };

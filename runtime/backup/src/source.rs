@@ -14,7 +14,7 @@ use synod_core::log::disk::DiskError;
 use synod_core::snapshot::{self, SnapshotError};
 use synod_core::subject::Subjects;
 use synod_space::Space;
-use synod_store::folder::{ACCESS, opened_spaces};
+use synod_store::folder::{ACCESS, DEFAULT_SPACE, opened_spaces};
 use synod_store::past::Past;
 use synod_store::{FsDisk, files};
 
@@ -22,6 +22,8 @@ use synod_store::{FsDisk, files};
 pub const PROGRAM: &str = "program";
 /// The field of a definition in a backup that is true if the agent ran, and did not start with the node.
 pub(crate) const FOREGROUND: &str = "foreground";
+/// Who may connect, so that a restored node is no more open (the key itself is not in that file), and the default space.
+pub(crate) const SETTINGS: [&str; 2] = [ACCESS, DEFAULT_SPACE];
 
 /// Files that belong to a backup.
 #[derive(Debug, Default)]
@@ -166,10 +168,12 @@ impl Source {
         ));
     }
 
-    /// Adds who may connect to the node, so that a restored one is no more open. The key itself is not in that file.
-    pub fn add_access(&mut self, data: &Path) -> Result<(), SourceError> {
-        if let Some(content) = read_if_there(&data.join(ACCESS))? {
-            self.files.push(SourceFile::of_bytes(ACCESS.to_owned(), content));
+    /// Adds the settings of the node that a restored one keeps.
+    pub fn add_settings(&mut self, data: &Path) -> Result<(), SourceError> {
+        for name in SETTINGS {
+            if let Some(content) = read_if_there(&data.join(name))? {
+                self.files.push(SourceFile::of_bytes(name.to_owned(), content));
+            }
         }
         Ok(())
     }

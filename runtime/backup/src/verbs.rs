@@ -309,7 +309,7 @@ fn of_folder(data: &Path, only: Option<String>, base: Base) -> Result<Producer, 
     if only.is_none() {
         source.add_gone(data);
         source.add_agents(data, None).map_err(failure)?;
-        source.add_access(data).map_err(failure)?;
+        source.add_settings(data).map_err(failure)?;
     }
     let (id, node) = (random().map_err(failure)?, name_in(data)?);
     let label = Label { id, made: rfc3339::now(), node, only };

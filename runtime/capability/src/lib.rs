@@ -141,6 +141,12 @@ pub trait Host: Send + Sync {
     /// Returns a space by its name, or why it is not available.
     fn space(&self, name: &str) -> Result<Space, ErrorBody>;
 
+    /// Returns the space of requests that name none, or why it is not available.
+    fn default_space(&self) -> Result<Space, ErrorBody>;
+
+    /// Returns a space other than `local`: by default the default space, or the only other one if that is `local`.
+    fn shared_space(&self, name: Option<&str>) -> Result<Space, ErrorBody>;
+
     /// Returns the spaces that are open.
     fn spaces(&self) -> Vec<Space>;
 

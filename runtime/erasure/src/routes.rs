@@ -16,9 +16,7 @@ async fn forget_subject(
     State(host): State<Arc<dyn Host>>,
     JsonInSpace(request): JsonInSpace<ForgetRequest>,
 ) -> Result<Json<Forgotten>, ApiError> {
-    let spaces = host.spaces();
-    let default = || synod_api::default_space(spaces.iter().map(|space| space.name()));
-    let space = host.space(request.space.as_deref().unwrap_or_else(default))?;
+    let space = request.space.map_or_else(|| host.default_space(), |name| host.space(&name))?;
     let subject = read_text(&request.subject)?;
     Ok(Json(forget(&*host, &space, subject).await?))
 }

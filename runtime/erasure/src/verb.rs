@@ -22,7 +22,7 @@ pub(super) const FORGET: Verb = Verb {
 struct Forget {
     /// The subject, as in `erika` or `person(erika)`
     subject: String,
-    /// The space [default: the only one besides `local`, or `local`]
+    /// The space [default: see synod space default]
     #[arg(long, env = "SYNOD_SPACE", value_name = "NAME", hide_env = true)]
     space: Option<String>,
 }

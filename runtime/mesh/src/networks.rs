@@ -14,11 +14,10 @@ use std::net::Ipv4Addr;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
-use synod_api::{ErrorBody, default_space, error, rfc3339};
+use synod_api::{ErrorBody, error, rfc3339};
 use synod_capability::Host;
 use synod_net::Net;
 use synod_space::Space;
-use synod_store::folder::LOCAL;
 use synod_udp_shim::network::monitor::Monitor;
 use synod_udp_shim::network::{forwards, routed};
 use tokio::task::spawn_blocking;
@@ -125,7 +124,7 @@ impl Networks {
         check_name(&request.name)?;
         let wanted = request.ip.as_deref().map(read_wanted).transpose()?;
         let ranges = wanted_ranges(&request.routes)?;
-        let space = shared_space(&**host, request.space.as_deref())?;
+        let space = host.shared_space(request.space.as_deref())?;
         let _changing = self.changing.lock().await;
         let mut networks = self.file.read()?;
         if networks.iter().any(|known| known.name == request.name) {
@@ -357,19 +356,6 @@ fn wanted_ranges(texts: &[String]) -> Result<Vec<String>, ErrorBody> {
         return Err(error("net", text));
     }
     Ok(ranges)
-}
-
-/// Returns the space whose members are to take part.
-fn shared_space(host: &dyn Host, name: Option<&str>) -> Result<Space, ErrorBody> {
-    let spaces = host.spaces();
-    let default = || default_space(spaces.iter().map(|space| space.name()));
-    let space = host.space(name.unwrap_or_else(default))?;
-    if space.name() == LOCAL {
-        let text =
-            "the space local has this node alone: `synod space create NAME` makes one for several";
-        return Err(error("local", text));
-    }
-    Ok(space)
 }
 
 /// Closes a network. Its device is gone afterwards.

@@ -80,7 +80,7 @@ enum Net {
 struct Add {
     /// The network's name, which is the same on all members
     name: String,
-    /// The space whose members take part [default: the only one besides `local`]
+    /// The space whose members take part [default: see synod space default]
     #[arg(long, env = "SYNOD_SPACE", value_name = "NAME", hide_env = true)]
     space: Option<String>,
     /// This host's address; the first member may say the range, too: 10.10.10.1/24 [default: the lowest free one]

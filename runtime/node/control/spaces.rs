@@ -7,8 +7,8 @@ use axum::routing::{get, post};
 use axum::{Json, Router};
 use serde_json::{Value, json};
 use synod_api::{
-    CreateSpace, JoinSpace, LeftSpace, MemberRequest, Members, RecoverSpace, RetainRequest,
-    Retained, SpaceInfo, TicketInfo, TicketRequest, VotersRequest,
+    CreateSpace, JoinSpace, LeftSpace, ListedSpace, MemberRequest, Members, RecoverSpace,
+    RetainRequest, Retained, SpaceInfo, TicketInfo, TicketRequest, VotersRequest,
 };
 use synod_capability::{ApiError, JsonBody};
 
@@ -20,14 +20,24 @@ pub(super) fn router() -> Router<Node> {
         .route("/v1/spaces/tickets/revoke", post(revoke))
         .route("/v1/spaces/members", get(members))
         .route("/v1/spaces/members/{what}", post(change))
+        .route("/v1/spaces/{name}/default", post(set_default))
         .route("/v1/spaces/{name}/leave", post(leave))
         .route("/v1/spaces/{name}/retain", post(retain))
         .route("/v1/spaces/{name}/voters", post(voters))
         .route("/v1/spaces/{name}/recover", post(recover))
 }
 
-async fn list(State(node): State<Node>) -> Json<Vec<SpaceInfo>> {
-    Json(node.status().await.spaces)
+async fn list(State(node): State<Node>) -> Json<Vec<ListedSpace>> {
+    let status = node.status().await;
+    let default = status.default_space.unwrap_or_default();
+    let listed = |info: SpaceInfo| ListedSpace { default: info.name == default, info };
+    Json(status.spaces.into_iter().map(listed).collect())
+}
+
+async fn set_default(State(node): State<Node>, name: InPath) -> Reply<Value> {
+    let Path(name) = name?;
+    node.set_default_space(&name)?;
+    Ok(Json(json!({ "space": name })))
 }
 
 async fn create(

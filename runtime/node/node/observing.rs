@@ -102,6 +102,7 @@ impl Node {
         }
         self.check_not_closed(ticket.space)?;
         self.check_name_is_free_or_gone(&name)?;
+        let _adding = self.begin_adding(&name)?;
         let net = self.net().await?;
         let followed = synod_net::follow(&net, &ticket, &self.name()).await;
         let followed = followed.map_err(|e| error("join", e.to_string()))?;

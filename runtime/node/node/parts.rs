@@ -91,6 +91,14 @@ impl Host for Handle {
         self.node()?.space(Some(name))
     }
 
+    fn default_space(&self) -> Result<Space, ErrorBody> {
+        self.node()?.space(None)
+    }
+
+    fn shared_space(&self, name: Option<&str>) -> Result<Space, ErrorBody> {
+        self.node()?.shared_space(name)
+    }
+
     fn spaces(&self) -> Vec<Space> {
         self.node().map(|node| node.spaces().into_values().collect()).unwrap_or_default()
     }

@@ -164,6 +164,7 @@ impl Node {
         let closed = self.closed_infos().into_iter();
         let closed = closed
             .filter_map(|space| Some(format!("the space {}: {}", space.name, space.read_only?)));
+        let why = why.chain(self.why_coming());
         let why: Vec<String> = why.chain(closed).chain(self.0.agents.failed_starts()).collect();
         Ready { ready: why.is_empty(), why }
     }

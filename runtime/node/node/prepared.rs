@@ -23,6 +23,7 @@ impl Node {
         check_name(name)?;
         let _guard = self.0.space_changes.lock().await;
         self.check_name_is_free_or_gone(name)?;
+        let _adding = self.begin_adding(name)?;
         let net = self.net().await?;
         let me = SoleMember { peer: net.me().to_bytes(), node: self.name() };
         let (node, of) = (self.clone(), name.to_owned());

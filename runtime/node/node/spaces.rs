@@ -6,9 +6,9 @@ use super::recovering::renew_engines;
 use super::rejoining::{
     MEMBERS_LOST, has_lost_members, member_file, wait_until_member, watch_membership,
 };
-use super::{LOCAL, Node, StartError, observing, silence, stopping_error};
+use super::{Node, StartError, observing, silence, stopping_error};
 use bytes::Bytes;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, PoisonError};
 use std::time::Duration;
 use synod_api::clock::unix_time;
 use synod_api::hex::{fixed, hex, unhex};
@@ -33,22 +33,6 @@ const TICKET_USES: u32 = 100;
 const NO_LOG_YET: &str = "this node is admitted, but has no connection with the space's leader yet, and keeps trying. If \
     both are behind NAT, they need a relay: start a node that both can reach with --introducer, and give it to both \
     by `synod peer add ADDRESS`";
-
-/// Says that a space is being joined, as long as this lives.
-struct Joining<'a>(&'a Mutex<Option<String>>);
-
-impl<'a> Joining<'a> {
-    fn begin(joining: &'a Mutex<Option<String>>, name: &str) -> Self {
-        *joining.lock().unwrap_or_else(PoisonError::into_inner) = Some(name.to_owned());
-        Self(joining)
-    }
-}
-
-impl Drop for Joining<'_> {
-    fn drop(&mut self) {
-        *self.0.lock().unwrap_or_else(PoisonError::into_inner) = None;
-    }
-}
 
 /// What to do about a space without a leader, whose recovery this node may not have heard of.
 const IF_RECOVERED: &str = "if the space was recovered without this node, `synod peer connect` an address of the survivor, \
@@ -191,6 +175,7 @@ impl Node {
         check_name(name)?;
         let _guard = self.0.space_changes.lock().await;
         self.check_name_is_free(name)?;
+        let _adding = self.begin_adding(name)?;
         let net = self.net().await?;
         let member = MemberFile {
             member: FOUNDER,
@@ -281,7 +266,7 @@ impl Node {
         }
         self.check_not_closed(ticket.space)?;
         self.check_name_is_free_or_gone(&name)?;
-        let _joining = Joining::begin(&self.0.joining, &name);
+        let _adding = self.begin_adding(&name)?;
         let net = self.net().await?;
         let nonce = self.0.folder.join_nonce(ticket.space).map_err(|e| disk_error(&e))?;
         let joined = synod_net::join(&net, &ticket, &self.name(), nonce).await;
@@ -336,6 +321,9 @@ impl Node {
 
     /// Leaves a space, and returns where its data is kept: nowhere, if its folder is gone.
     pub async fn leave_space(&self, name: &str) -> Result<String, ErrorBody> {
+        if self.shared_names().contains(name) {
+            self.keep_default()?;
+        }
         if self.is_closed(name) && !self.has_space(name) {
             // A task that rejoins the space could open it.
             let _guard = self.0.space_changes.lock().await;
@@ -517,17 +505,6 @@ impl Node {
 
     pub(super) fn own_member_id(&self, space: &Space, net: &Net) -> Option<u64> {
         space.membership().of_peer(&net.me().to_bytes()).map(|(id, _)| id)
-    }
-
-    /// Returns a space that can have other members.
-    pub(super) fn shared_space(&self, name: Option<&str>) -> Result<Space, ErrorBody> {
-        let space = self.space(name)?;
-        if space.name() == LOCAL {
-            let text = "the space local is this node's alone: found one for several nodes with \
-                        `synod space create NAME`";
-            return Err(error("local", text));
-        }
-        Ok(space)
     }
 
     pub(super) fn check_name_is_free(&self, name: &str) -> Result<(), ErrorBody> {

@@ -7,6 +7,7 @@
 //! DATA/networks.json   the private networks, with the node's keys; DATA/network-keys has those that members share (`mesh`)
 //! DATA/node.json      the node's name
 //! DATA/access.json    who may connect: the file of the network's key, and the allowed peers
+//! DATA/default-space.json   the space of requests that name none
 //! DATA/control.sock   the control API
 //! DATA/spaces/NAME/   genesis.json, member.json (or observer.json and heard.json), log/, snapshots/, as-of/
 //! DATA/opened/NAME    an empty file for each space that the node has opened and not left
@@ -22,6 +23,7 @@
 
 mod access;
 mod copies;
+mod default_space;
 mod joining;
 mod last_index;
 mod left;
@@ -35,6 +37,7 @@ mod tests;
 use crate::process::is_ending;
 use crate::{files, json, rename};
 pub use access::{ACCESS, Access};
+pub use default_space::{DEFAULT_SPACE, stored_default};
 pub use last_index::{last_index_file, read_last_index};
 pub use left::{how_to_read, left_ids};
 pub use left_keys::Destroyed;

@@ -1,6 +1,7 @@
 //! `synod space create`.
 
 use super::members::show;
+use super::space_arg::remark_on_default;
 use clap::Args;
 use serde_json::json;
 use std::path::{Path, PathBuf};
@@ -56,6 +57,7 @@ impl Create {
         if !others.is_empty() {
             members = share(client, &members.space, &others).await?;
         }
+        remark_on_default(client, &members.space).await;
         show(&members, global)
     }
 }

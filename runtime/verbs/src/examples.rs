@@ -65,6 +65,7 @@ pub const EXAMPLES: Examples = &[
     ),
     ("space leave", &["synod space leave bank"]),
     ("space list", &["synod space list"]),
+    ("space default", &["synod space default", "synod space default staging"]),
     ("space members", &["synod space members bank"]),
     ("space promote", &["synod space promote delta"]),
     ("space remove", &["synod space remove gamma"]),

@@ -1,14 +1,14 @@
 //! The flag `--space`, and the default space of a verb.
 
 use clap::Args;
-use synod_api::{LogPlace, NodeRecord, SpaceInfo, Status, default_space, rfc3339};
+use synod_api::{LogPlace, NodeRecord, SpaceInfo, Status, implied_default, no_default, rfc3339};
 use synod_cli::{Client, Failure, encode};
 use synod_store::past::At;
 
 /// The flag `--space`.
 #[derive(Clone, Debug, Args)]
 pub struct SpaceArg {
-    /// The space [default: the only one besides local, else local]
+    /// The space [default: see synod space default]
     #[arg(long, env = "SYNOD_SPACE", value_name = "NAME", hide_env = true)]
     pub space: Option<String>,
 }
@@ -17,7 +17,7 @@ impl SpaceArg {
     /// Finds the space on the node.
     pub async fn find(&self, client: &Client) -> Result<SpaceInfo, Failure> {
         let status: Status = client.get("/v1/status").await?;
-        self.select(status.spaces)
+        self.select(status)
     }
 
     /// Finds the space of a goal, by default that of the agent that solves it.
@@ -28,7 +28,7 @@ impl SpaceArg {
     ) -> Result<(Self, SpaceInfo), Failure> {
         let status: Status = client.get("/v1/status").await?;
         if self.space.is_some() {
-            return self.select(status.spaces).map(|space| (self, space));
+            return self.select(status).map(|space| (self, space));
         }
         let mut of_agent = agent_here(&status, agent).map(str::to_owned);
         if let (None, Some(agent)) = (&of_agent, agent) {
@@ -36,9 +36,9 @@ impl SpaceArg {
             of_agent = agent_elsewhere(&status, &nodes, agent).map(str::to_owned);
         }
         // The default space stays implicit.
-        let usual = default_space(status.spaces.iter().map(|space| &*space.name));
+        let usual = default_of(&status);
         let space = Self { space: of_agent.filter(|name| name != usual) };
-        space.select(status.spaces).map(|info| (space, info))
+        space.select(status).map(|info| (space, info))
     }
 
     /// Returns the space of an agent if none was named and the node runs.
@@ -74,11 +74,13 @@ impl SpaceArg {
         Ok(())
     }
 
-    fn select(&self, spaces: Vec<SpaceInfo>) -> Result<SpaceInfo, Failure> {
-        let names = || spaces.iter().map(|space| space.name.as_str());
-        let wanted = self.space.clone().unwrap_or_else(|| default_space(names()).to_owned());
-        let known = names().collect::<Vec<_>>().join(", ");
-        spaces.into_iter().find(|space| space.name == wanted).ok_or_else(|| {
+    fn select(&self, status: Status) -> Result<SpaceInfo, Failure> {
+        let wanted = self.space.as_deref().unwrap_or(default_of(&status)).to_owned();
+        let known = status.spaces.iter().map(|space| &*space.name).collect::<Vec<_>>().join(", ");
+        status.spaces.into_iter().find(|space| space.name == wanted).ok_or_else(|| {
+            if self.space.is_none() {
+                return Failure::error(no_default(&wanted));
+            }
             Failure::error(format!("there is no space {wanted} on this node; there is: {known}"))
         })
     }
@@ -86,6 +88,23 @@ impl SpaceArg {
     /// Returns the query of a request's path, with the `?`.
     pub(crate) fn as_query(&self) -> String {
         self.space.as_deref().map_or_else(String::new, |name| format!("?space={}", encode(name)))
+    }
+}
+
+fn default_of(status: &Status) -> &str {
+    let implied = || implied_default(status.spaces.iter().map(|space| &*space.name));
+    status.default_space.as_deref().unwrap_or_else(implied)
+}
+
+/// Says so if a space that was just added is not the default.
+pub(crate) async fn remark_on_default(client: &Client, added: &str) {
+    if let Ok(status) = client.get::<Status>("/v1/status").await
+        && default_of(&status) != added
+    {
+        synod_cli::say(format_args!(
+            "synod: the default space stays {}: say --space {added}, or `synod space default {added}`",
+            default_of(&status)
+        ));
     }
 }
 

@@ -1,15 +1,15 @@
-//! `synod space create|ticket|join|leave|list|members|promote|remove|transfer|voters|retain|recover`.
+//! `synod space create|ticket|join|leave|list|default|members|promote|remove|transfer|voters|retain|recover`.
 
 use super::create::Create;
 use super::members::show;
 use super::quorum::{confirm, needed_without};
 use super::recover::Recover;
-use super::space_arg::SpaceArg;
+use super::space_arg::{SpaceArg, remark_on_default};
 use clap::{Args, Subcommand};
 use serde_json::Value;
 use synod_api::{
-    AgentBehind, JoinSpace, LeftSpace, MemberInfo, MemberRequest, Members, RetainRequest, Retained,
-    SpaceInfo, TicketInfo, TicketRequest, VotersRequest,
+    AgentBehind, JoinSpace, LeftSpace, ListedSpace, MemberInfo, MemberRequest, Members,
+    RetainRequest, Retained, SpaceInfo, TicketInfo, TicketRequest, VotersRequest,
 };
 use synod_cli::{Client, Failure, Global, Table, Verdict, encode, say, units};
 use synod_core::retention::Retention;
@@ -32,6 +32,11 @@ pub(crate) enum Space {
     Leave(Leave),
     /// List the spaces of the node
     List,
+    /// Show or set the space of commands and requests that name none
+    Default {
+        /// The space that is to be the default
+        name: Option<String>,
+    },
     /// Show a space's voters, learners and observers, its leader, term and index, and their lag
     Members(MembersOf),
     /// Make a learner a voter
@@ -51,7 +56,7 @@ pub(crate) enum Space {
 /// The arguments of `ticket`.
 #[derive(Debug, Args)]
 pub(crate) struct Ticket {
-    /// The space [default: the only one besides local]
+    /// The space [default: see synod space default]
     name: Option<String>,
     /// How many nodes it admits [default: 100]
     #[arg(long, env = "SYNOD_USES", value_name = "N", hide_env = true)]
@@ -114,7 +119,7 @@ pub(crate) struct Retain {
 /// The arguments of `members`.
 #[derive(Debug, Args)]
 pub(crate) struct MembersOf {
-    /// The space [default: the only one besides local]
+    /// The space [default: see synod space default]
     name: Option<String>,
     #[command(flatten)]
     space: SpaceArg,
@@ -145,9 +150,11 @@ impl Space {
                         members.space
                     ));
                 }
+                remark_on_default(&client, &members.space).await;
                 show(&members, global)
             }
             Self::Leave(Leave { name }) => leave(&client, &name, global).await,
+            Self::Default { name } => default(&client, name, global).await,
             Self::List => list(&client, global).await,
             Self::Members(MembersOf { name, space }) => {
                 let space = SpaceArg { space: name.or(space.space) };
@@ -286,15 +293,34 @@ async fn set_retention(
     Ok(Verdict::Yes)
 }
 
+async fn default(
+    client: &Client,
+    name: Option<String>,
+    global: &Global,
+) -> Result<Verdict, Failure> {
+    if let Some(name) = name {
+        let path = format!("/v1/spaces/{}/default", encode(&name));
+        let _: Value = client.post(&path, &Value::Null).await?;
+    }
+    let SpaceInfo { name, .. } = SpaceArg { space: None }.find(client).await?;
+    let mut out = global.out();
+    if out.is_json() {
+        out.json(&serde_json::json!({ "space": name }))?;
+    } else {
+        out.line(&name)?;
+    }
+    Ok(Verdict::Yes)
+}
+
 async fn list(client: &Client, global: &Global) -> Result<Verdict, Failure> {
-    let spaces: Vec<SpaceInfo> = client.get("/v1/spaces").await?;
+    let spaces: Vec<ListedSpace> = client.get("/v1/spaces").await?;
     let mut out = global.out();
     if out.is_json() {
         spaces.iter().try_for_each(|space| out.json(space))?;
         return Ok(Verdict::Yes);
     }
     let mut table = Table::new(["SPACE", "ROLE", "TERM", "INDEX", "FACTS", "KEEPS", "ID"]);
-    for space in &spaces {
+    for ListedSpace { info: space, .. } in &spaces {
         let id = space.id.get(..16).unwrap_or(&space.id).to_owned();
         let [term, index, facts] = [space.term, space.index, space.facts].map(|n| n.to_string());
         let (name, role, keeps) = (&space.name, &space.role, &space.retain);

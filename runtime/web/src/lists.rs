@@ -47,11 +47,20 @@ async fn narrow(token: &Token, path: &str, response: Response) -> Response {
     };
     match (path, &mut told) {
         (AGENTS, agents) => narrow_agents(token, agents),
-        (SPACES, spaces) => keep(spaces, |space| is_space(token, space)),
+        (SPACES, spaces) => {
+            keep(spaces, |space| is_space(token, space));
+            // Requests by such a token are for its space, whichever is the node's default.
+            if let (Some(_), Some(space)) = (&token.space, spaces.get_mut(0)) {
+                space["default"] = true.into();
+            }
+        }
         (_, Value::Object(status)) => {
             // They may name others.
             for name in ["net", "monitor"] {
                 status.remove(name);
+            }
+            if let Some(space) = &token.space {
+                status.insert("default_space".to_owned(), space.as_str().into());
             }
             if let Some(warnings) = status.get_mut("warnings") {
                 *warnings = Value::Array(Vec::new());

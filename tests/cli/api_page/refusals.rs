@@ -214,6 +214,7 @@ pub(super) const REFUSALS: &[Refusal] = &[
     ("POST /v1/spaces/join", "", r#"{"ticket": "TICKET"}"#, "join"),
     ("GET /v1/spaces/members", "", "", "local"),
     ("POST /v1/spaces/members/{what}", "/v1/spaces/members/promote", r#"{"member": "1"}"#, "local"),
+    ("POST /v1/spaces/{name}/default", "/v1/spaces/none/default", "{}", "not_found"),
     ("POST /v1/spaces/{name}/leave", "/v1/spaces/local/leave", "{}", "local"),
     (
         "POST /v1/spaces/{name}/retain",
@@ -320,6 +321,7 @@ pub(super) const ELSEWHERE: &[(&str, &[&str])] = &[
     ("POST /v1/spaces/members/{what}", &["observer"]),
     ("POST /v1/spaces/{name}/recover", &["recovered", "refused", "unknown"]),
     ("POST /v1/spaces/{name}/leave", &["refused", "disk"]),
+    ("POST /v1/spaces/{name}/default", &["disk"]),
     ("POST /v1/spaces/{name}/retain", &["disk"]),
     ("POST /v1/live", &["no_quorum"]),
     ("POST /v1/spaces/{name}/voters", &["observer", "refused", "disk"]),

@@ -249,6 +249,10 @@ open_session(Connection, Space, Session) :-
 default_space(Connection, Space) :-
     readable(Connection, '/v1/spaces', Spaces),
     (   Spaces == forbidden -> true
+    ;   member(Chosen, Spaces), get_dict(default, Chosen, true)
+    ->  get_dict(name, Chosen, Space)
+    ;   member(Other, Spaces), get_dict(default, Other, false)
+    ->  true                            % It has left that space, and says what to do.
     ;   findall(Name, ( member(Found, Spaces), Name = Found.name, Name \== "local" ), [Only])
     ->  Space = Only
     ;   Space = "local"

@@ -64,7 +64,8 @@ fn audience_of(host: &dyn Host, query: &ShareQuery) -> Result<Audience, ErrorBod
         (None, None, false) => {
             let mut shared = host.spaces().into_iter().filter(|space| space.name() != LOCAL);
             match (shared.next(), shared.next()) {
-                (Some(only), None) => Ok(Audience::Space(Hash(only.id()))),
+                // Not that one itself: it may be the only one because the default is closed or was left.
+                (Some(_), None) => Ok(Audience::Space(Hash(host.shared_space(None)?.id()))),
                 _ => Err(error("bad_request", say)),
             }
         }

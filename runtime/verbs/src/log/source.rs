@@ -7,9 +7,10 @@ use http_body_util::BodyExt;
 use hyper::body::Incoming;
 use std::io::{self, Read};
 use std::path::{Path, PathBuf};
-use synod_api::{Status, default_space};
+use synod_api::{Status, implied_default};
 use synod_cli::{CallError, Client, Failure, Global, encode, say};
 use synod_store::files::SUBJECT_KEYS;
+use synod_store::folder::stored_default;
 use synod_store::past::{At, Filter, Past, PastError, Span, filter};
 use tokio::sync::mpsc;
 
@@ -34,7 +35,11 @@ impl Source {
         let data = global.data()?;
         let spaces = spaces(&data)?;
         let names = || spaces.iter().filter_map(|path| path.file_name()?.to_str());
-        let wanted = space.space.as_deref().unwrap_or_else(|| default_space(names()));
+        let wanted = match &space.space {
+            Some(name) => Some(name.clone()),
+            None => stored_default(&data).map_err(|e| Failure::error(e.to_string()))?,
+        };
+        let wanted = wanted.as_deref().unwrap_or_else(|| implied_default(names()));
         match spaces.iter().find(|path| path.file_name().is_some_and(|name| name == wanted)) {
             Some(path) => Ok(Self::Folder(path.clone())),
             None => {
