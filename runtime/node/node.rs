@@ -11,6 +11,7 @@ mod gone;
 mod histories;
 mod indexing;
 mod left_keys;
+mod local;
 mod log;
 mod lost_end;
 mod modules;
@@ -61,12 +62,9 @@ use synod_core::kb::Indicator;
 use synod_core::term::shape::is_variable;
 use synod_core::transaction::Draft;
 use synod_net::{Net, NetConfig};
-use synod_space::{
-    Ended, LocalMember, MarkSchedule, NoLinks, NotProposed, OBSERVER_ERROR, OpenSpace, Reply,
-    Space, proposal_error, rates,
-};
+use synod_space::{Ended, NotProposed, OBSERVER_ERROR, Reply, Space, proposal_error, rates};
 pub use synod_store::folder::LOCAL;
-use synod_store::folder::{Folder, FolderError, name_reminder, random};
+use synod_store::folder::{Folder, FolderError, name_reminder};
 use synod_udp_shim::network::monitor::Monitor;
 use tokio::sync::{Mutex, Notify, OnceCell, Semaphore, mpsc};
 use tokio::task::spawn_blocking;
@@ -153,24 +151,7 @@ impl Node {
         }
         folder.check_identity(IDENTITY_FILE)?;
         let copy = folder.copy_reason()?.map(std::sync::OnceLock::from).unwrap_or_default();
-        let (path, id) = folder.space(LOCAL)?;
         copies::check_spaces_differ(&folder)?;
-        let open = OpenSpace {
-            name: LOCAL.to_owned(),
-            id,
-            folder: path,
-            min_free: config.min_free,
-            busy_poll: config.busy_poll,
-            node: folder.name.clone(),
-            seed: random()?,
-            me: LocalMember::alone(),
-            observes: None,
-            mark_schedule: MarkSchedule::never(),
-            links: Arc::new(NoLinks),
-        };
-        let opened = open.open();
-        let local = opened.map_err(|why| StartError::Space { name: LOCAL.to_owned(), why })?;
-        let spaces = BTreeMap::from([(LOCAL.to_owned(), local)]);
         let monitor = config.monitor;
         let (name, executable) = (folder.name.clone(), config.executable);
         let agents = Agents::new(name, executable, folder.agents(), monitor.clone());
@@ -180,10 +161,10 @@ impl Node {
             let configured = part.configure(&config.settings);
             configured.map_err(|why| StartError::Setting(why.message))?;
         }
-        Ok(Self(Arc::new(Inner {
+        let node = Self(Arc::new(Inner {
             default: default_space::DefaultSpace::of(&folder),
             folder,
-            spaces: RwLock::new(spaces),
+            spaces: RwLock::default(),
             closed: Default::default(),
             duplicate: copy,
             min_free: config.min_free,
@@ -203,7 +184,9 @@ impl Node {
             stop: Notify::new(),
             rejoins: Default::default(),
             is_stopping: Default::default(),
-        })))
+        }));
+        node.open_local()?;
+        Ok(node)
     }
 
     /// Returns the status of the node, its spaces and its agents.

@@ -13,7 +13,6 @@ use synod_bridge::{PeerId, Stream};
 use synod_capability::{Call, Capability, Checks, Host, Metrics, Part, Settings, Tab, lock};
 use synod_core::term::Term;
 use synod_net::{Net, Record, Service, Serving};
-use synod_store::folder::LOCAL;
 
 /// Files, for the node's list of capabilities.
 pub const CAPABILITY: Capability = Capability {
@@ -57,8 +56,8 @@ impl Part for Files {
 
     fn resume(self: Arc<Self>, host: Arc<dyn Host>) -> BoxFuture<'static, ()> {
         Box::pin(async move {
-            if let Ok(local) = host.space(LOCAL)
-                && let Some(info) = local.info().await
+            if let Some(space) = host.spaces().first()
+                && let Some(info) = space.info().await
             {
                 self.store.room.min_free.store(info.min_free_bytes, Relaxed);
             }

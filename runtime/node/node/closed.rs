@@ -5,8 +5,9 @@ use std::collections::BTreeMap;
 use std::sync::{MutexGuard, PoisonError};
 use synod_api::hex::hex;
 use synod_api::{ErrorBody, SpaceInfo, error};
+use synod_core::log::OpenError;
 use synod_core::log::disk::Disk;
-use synod_space::{Space, Unavailable};
+use synod_space::{OpenSpaceError, Space, Unavailable};
 use synod_store::FsDisk;
 use synod_store::folder::FolderError;
 
@@ -29,6 +30,15 @@ pub(super) struct Closed {
 /// The closed spaces by name.
 pub(super) type ClosedSpaces = std::sync::Mutex<BTreeMap<String, Closed>>;
 
+/// Whether the files of one space are at fault. Other errors, such as a newer format, keep the node from starting.
+pub(super) fn is_damage(why: &OpenSpaceError) -> bool {
+    use OpenSpaceError::{Disk, Log, Order, Retention, SubjectKeys, Voters};
+    why.is_data_loss()
+        || why.is_of_other_space()
+        || matches!(why, Disk(_) | Log(OpenError::Disk(_)) | Order(_))
+        || matches!(why, Retention { .. } | Voters { .. } | SubjectKeys(_))
+}
+
 impl Node {
     fn closed_spaces(&self) -> MutexGuard<'_, BTreeMap<String, Closed>> {
         self.0.closed.lock().unwrap_or_else(PoisonError::into_inner)
@@ -47,6 +57,15 @@ impl Node {
         );
         tracing::error!("the space {name} is closed: {why}");
         self.close_space(name, Closed { id, why, is_rejoining: false });
+    }
+
+    /// Closes a space whose damage no other member makes up for.
+    pub(super) fn close_damaged(&self, name: &str, id: [u8; 32], e: &OpenSpaceError) {
+        let why = format!(
+            "{e}. Fix that and start the node again; or `synod space leave {name}`, which keeps its folder aside"
+        );
+        tracing::error!("the space {name} is closed: {why}");
+        self.close_space(name, Closed { id: Some(id), why, is_rejoining: false });
     }
 
     /// Records that a space is no longer closed. Returns whether it was.

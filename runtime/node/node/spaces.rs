@@ -1,12 +1,13 @@
 //! Spaces of several nodes: creating, joining and leaving them, their tickets and members.
 
+use super::closed::is_damage;
 use super::histories::watch_histories;
 use super::opening::{check_name, disk_error, open_blocking};
 use super::recovering::renew_engines;
 use super::rejoining::{
     MEMBERS_LOST, has_lost_members, member_file, wait_until_member, watch_membership,
 };
-use super::{Node, StartError, observing, silence, stopping_error};
+use super::{LOCAL, Node, StartError, observing, silence, stopping_error};
 use bytes::Bytes;
 use std::sync::{Arc, PoisonError};
 use std::time::Duration;
@@ -90,6 +91,7 @@ impl Node {
                     let why = format!("it is damaged, or not that of this log ({why})");
                     self.close_unreadable(&name, None, &FolderError::Damaged(genesis, why));
                 }
+                Err(why) if is_damage(&why) => self.close_damaged(&name, id, &why),
                 Err(why) => return Err(StartError::Space { name, why }),
             }
         }
@@ -156,7 +158,9 @@ impl Node {
     }
 
     pub(super) fn insert_space(&self, space: Space) {
-        self.mark_opened(space.name());
+        if space.name() != LOCAL {
+            self.mark_opened(space.name());
+        }
         let mut spaces = self.0.spaces.write().unwrap_or_else(PoisonError::into_inner);
         spaces.insert(space.name().to_owned(), space);
     }
@@ -329,11 +333,14 @@ impl Node {
             let _guard = self.0.space_changes.lock().await;
             if self.mark_open(name) {
                 self.0.agents.disable_autostart_in(name).map_err(|why| error("disk", why))?;
-                if !self.0.folder.has_space(name) {
-                    self.0.folder.unmark_opened(name).map_err(|e| disk_error(&e))?;
-                    return Ok(String::new());
+                let aside = match self.0.folder.has_space(name) {
+                    true => self.0.folder.archive_space(name),
+                    false => self.0.folder.unmark_opened(name).map(|()| Default::default()),
+                };
+                let aside = aside.map_err(|e| disk_error(&e))?;
+                if name == LOCAL {
+                    self.renew_local().await?;
                 }
-                let aside = self.0.folder.archive_space(name).map_err(|e| disk_error(&e))?;
                 return Ok(aside.display().to_string());
             }
         }

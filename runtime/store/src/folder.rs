@@ -342,6 +342,13 @@ impl Folder {
                        another data folder";
             return Err(FolderError::Damaged(path, why.to_owned()));
         }
+        self.make_space(name)
+    }
+
+    /// As [`Self::space`], also if there are traces of an earlier space of that name.
+    pub fn make_space(&self, name: &str) -> Result<(PathBuf, [u8; 32]), FolderError> {
+        let folder = self.root.join("spaces").join(name);
+        let path = folder.join("genesis.json");
         make(&folder)?;
         let bytes = match fs::read(&path) {
             Ok(bytes) => bytes,
