@@ -8,6 +8,12 @@
 # Open that link in two tabs. The first tab of a browser takes the identity in `.identity.json`; in a second
 # browser open /files/?new#TOKEN, as two peers of one identity do not see each other.
 #
+# If alpha loses its volume, it does not create the space again. Remove the member that it was, and give it a ticket:
+#
+#   docker compose -f examples/cluster/compose.yaml exec beta synod space remove alpha
+#   docker compose -f examples/cluster/compose.yaml exec -T beta synod space ticket bank |
+#     docker compose -f examples/cluster/compose.yaml exec -T alpha sh -c 'cat > /data/ticket'
+#
 # The image is built from this checkout, unless SYNOD_IMAGE names another one with `synod` on its path.
 # `--wait` returns when all are healthy, which means that each node knows a leader of every space that it
 # is in and has caught up with it.
@@ -68,8 +74,15 @@ services:
       - |
         rm -f /tickets/bank
         ( until synod space ticket bank > /tickets/new 2>/dev/null; do sleep 0.5; done
+          touch /tickets/founded
           mv /tickets/new /tickets/bank ) &
         if [ -d /data/spaces/bank ]; then exec synod run /programs/bank.pl --space bank; fi
+        if [ -e /tickets/founded ]; then
+          echo "alpha has lost its data, and waits to be joined: see the top of compose.yaml" >&2
+          until [ -s /data/ticket ]; do sleep 0.5; done
+          ticket=$$(cat /data/ticket); rm /data/ticket
+          exec synod run /programs/bank.pl --space bank --join "$$ticket"
+        fi
         exec synod run /programs/bank.pl --space bank --create
 
   beta:

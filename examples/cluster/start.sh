@@ -48,9 +48,14 @@ has_space() {
     at "$1" space list --json | grep -q '"name":"bank"'
 }
 
-has_space alpha || at alpha space create bank >&2
-for node in beta gamma; do
-    has_space "$node" || at "$node" space join "$(at alpha space ticket bank --uses 1 2>/dev/null)" >&2
+# Any node that has the space lets the others in: alpha may have lost its folder.
+member=alpha
+for node in gamma beta alpha; do
+    if has_space "$node"; then member=$node; fi
+done
+has_space "$member" || at "$member" space create bank >&2
+for node in $nodes; do
+    has_space "$node" || at "$node" space join "$(at "$member" space ticket bank --uses 1 2>/dev/null)" >&2
 done
 
 for node in $nodes; do

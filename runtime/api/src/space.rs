@@ -113,6 +113,9 @@ pub struct ObserverInfo {
 pub struct CreateSpace {
     /// Its name on this node and in its tickets.
     pub name: String,
+    /// Whether to create it even if peers have a space of that name.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub separate: bool,
 }
 
 /// A request to join a space.

@@ -29,7 +29,7 @@ impl LocalCluster {
         }
         let cluster = Self { nodes };
         let first = &cluster.node(0)?.client;
-        let create = CreateSpace { name: SPACE.to_owned() };
+        let create = CreateSpace { name: SPACE.to_owned(), separate: true };
         let _: Members = first.post("/v1/spaces", &create).await?;
         let path = format!("/v1/spaces/tickets?space={SPACE}");
         let ticket: TicketInfo = first.post(&path, &serde_json::json!({})).await?;

@@ -20,7 +20,7 @@ impl SpaceSetup {
         if let (true, Some(name)) = (self.create, &request.space) {
             let spaces: Vec<SpaceInfo> = client.get("/v1/spaces").await?;
             if spaces.iter().all(|space| space.name != *name) {
-                let create = CreateSpace { name: name.clone() };
+                let create = CreateSpace { name: name.clone(), separate: false };
                 let _: Members = client.post("/v1/spaces", &create).await?;
             }
         }
@@ -41,7 +41,7 @@ impl SpaceSetup {
         if let (true, Some(name)) = (self.create, &request.space)
             && !node.has_space(name)
         {
-            node.create_space(name).await?;
+            node.create_space(name, false).await?;
         }
         if let Some(ticket) = self.join {
             let joined = node.join_space(&ticket, request.space.as_deref()).await?;

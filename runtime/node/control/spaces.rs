@@ -44,7 +44,7 @@ async fn create(
     State(node): State<Node>,
     JsonBody(request): JsonBody<CreateSpace>,
 ) -> Reply<Members> {
-    Ok(Json(node.create_space(&request.name).await?))
+    Ok(Json(node.create_space(&request.name, request.separate).await?))
 }
 
 async fn join(State(node): State<Node>, JsonBody(request): JsonBody<JoinSpace>) -> Reply<Members> {

@@ -1,7 +1,7 @@
 //! The network side of a node: peers, gossip, calls, readiness.
 
 use super::silence::{absent_members, is_reachable};
-use super::{Inner, LOCAL, Node, copies};
+use super::{Inner, LOCAL, Node, copies, namesakes};
 use std::sync::Arc;
 use std::time::Duration;
 use synod_api::{
@@ -40,6 +40,7 @@ impl Node {
         let Inner { folder, net_config, agents, parts, .. } = &*self.0;
         let start = || async {
             let mut services: Vec<Arc<dyn Service>> = vec![Arc::new(agents.clone())];
+            services.push(Arc::new(namesakes::Answering(Arc::downgrade(&self.0))));
             services.extend(parts.iter().map(|part| Arc::clone(part) as Arc<dyn Service>));
             let net = Net::start(folder, net_config, services).await?;
             tokio::spawn(copies::watch_identity(Arc::downgrade(&self.0), Arc::clone(&net)));

@@ -7,7 +7,7 @@ use super::recovering::renew_engines;
 use super::rejoining::{
     MEMBERS_LOST, has_lost_members, member_file, wait_until_member, watch_membership,
 };
-use super::{LOCAL, Node, StartError, observing, silence, stopping_error};
+use super::{LOCAL, Node, StartError, founding, observing, silence, stopping_error};
 use bytes::Bytes;
 use std::sync::{Arc, PoisonError};
 use std::time::Duration;
@@ -56,6 +56,9 @@ impl Node {
                     continue;
                 }
             };
+            if self.close_if_second(&name, id) {
+                continue;
+            }
             if let Some(why) = self.0.folder.restored(&name)? {
                 self.open_restored(&name, &member, why).await?;
                 continue;
@@ -153,6 +156,7 @@ impl Node {
         let watching = watch_membership(Arc::downgrade(&self.0), space.clone(), member.clone());
         self.insert_space(space.clone());
         tokio::spawn(watching);
+        tokio::spawn(founding::confirm(Arc::downgrade(&self.0), space.clone()));
         tokio::spawn(watch_histories(Arc::downgrade(&self.0), space));
         Ok(())
     }
@@ -174,13 +178,14 @@ impl Node {
         self.0.folder.name.clone()
     }
 
-    /// Creates a space with this node as its only member.
-    pub async fn create_space(&self, name: &str) -> Result<Members, ErrorBody> {
+    /// Creates a space with this node as its only member. Unless it `is_separate`, its peers must have none of that name.
+    pub async fn create_space(&self, name: &str, is_separate: bool) -> Result<Members, ErrorBody> {
         check_name(name)?;
         let _guard = self.0.space_changes.lock().await;
         self.check_name_is_free(name)?;
         let _adding = self.begin_adding(name)?;
         let net = self.net().await?;
+        let is_confirmed = is_separate || self.check_is_first(&net, name).await?;
         let member = MemberFile {
             member: FOUNDER,
             nonce: hex(&random().map_err(|e| disk_error(&e))?),
@@ -189,6 +194,9 @@ impl Node {
             contacts: Default::default(),
         };
         let (folder, id) = self.0.folder.space(name).map_err(|e| disk_error(&e))?;
+        if !is_confirmed {
+            self.mark_unconfirmed(name, "")?;
+        }
         self.0.folder.become_member(name, &member).map_err(|e| disk_error(&e))?;
         let open =
             self.space_options(name, id, folder, &member, &net).map_err(|e| disk_error(&e))?;

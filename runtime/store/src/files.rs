@@ -14,6 +14,8 @@ pub const RESTORED: &str = "restored.json";
 pub const TWO_HISTORIES: &str = "two-histories";
 /// Exists if the log of a sole voter has lost acknowledged commands, and has gone on without them.
 pub const LOST_END: &str = "lost-end";
+/// Exists while peers have yet to say that they have no space of this name. It has a text if one has.
+pub const UNCONFIRMED: &str = "unconfirmed";
 /// The retention, as users write it. Without this file, everything is kept.
 pub const RETENTION: &str = "retention";
 /// The number of voters up to which this node promotes learners. Without this file, it is the usual one.

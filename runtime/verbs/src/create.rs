@@ -37,17 +37,20 @@ pub(crate) struct Create {
     /// Have the node of this data folder join it, too; may be repeated. One that does not run is started
     #[arg(long, env = "SYNOD_WITH", value_name = "DIR", hide_env = true, value_delimiter = ',')]
     with: Vec<PathBuf>,
+    /// Create it even if a peer has a space of that name
+    #[arg(long, env = "SYNOD_SEPARATE", hide_env = true, value_parser = units::switch())]
+    separate: bool,
 }
 
 impl Create {
     pub(super) async fn run(self, client: &Client, global: &Global) -> Result<Verdict, Failure> {
-        let Self { name, from, space, recent, with } = self;
+        let Self { name, from, space, recent, with, separate } = self;
         let others = with.iter().map(|data| absolute(data)).collect::<Result<Vec<_>, _>>()?;
         if !others.is_empty() {
             start(&global.data()?).await?;
         }
         let mut members: Members = match from {
-            None => client.post("/v1/spaces", &CreateSpace { name }).await?,
+            None => client.post("/v1/spaces", &CreateSpace { name, separate }).await?,
             Some(from) => {
                 let from = absolute(&from)?;
                 let request = json!({"name": name, "from": from, "space": space, "recent": recent});

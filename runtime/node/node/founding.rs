@@ -1,0 +1,126 @@
+//! Keeps a founder that has lost its data folder from creating its space a second time, beside the other members.
+//!
+//! It asks its peers first. It cannot wait for those that are down: at a cluster's first start, they wait for its ticket.
+//! So it goes on asking until they have answered or another node has joined, and closes the space if that was a second one.
+
+use super::closed::Closed;
+use super::namesakes::{Namesake, survey};
+use super::{Inner, Node};
+use std::path::PathBuf;
+use std::sync::Weak;
+use std::time::Duration;
+use synod_api::hex::hex;
+use synod_api::{ErrorBody, error};
+use synod_net::Net;
+use synod_space::Space;
+use synod_store::files::UNCONFIRMED;
+use synod_store::folder::{left_ids, replace_file};
+
+/// How long a node without shared spaces waits for peers that mDNS finds.
+const DISCOVERY_TIME: Duration = Duration::from_secs(1);
+/// The interval at which peers that were not heard are asked again.
+const ASK_INTERVAL: Duration = Duration::from_secs(1);
+
+impl Node {
+    /// Fails if the space seems to exist. Returns whether all chosen peers were heard.
+    pub(super) async fn check_is_first(&self, net: &Net, name: &str) -> Result<bool, ErrorBody> {
+        let is_new = self.shared_names().is_empty();
+        let discovers = is_new && !self.0.net_config.no_mdns;
+        let discovery = if discovers { DISCOVERY_TIME } else { Duration::ZERO };
+        let heard = survey(net, name, Some(discovery)).await;
+        // Names are local, so a stranger's space counts only if this node seems to be in it.
+        let of_others = heard.of_others.iter().filter(|it| it.has_asker);
+        let found = heard.of_chosen.iter().chain(of_others).find(|it| self.is_unknown(it));
+        let why = match (found, heard.untold.first().filter(|_| is_new)) {
+            (Some(found), _) => format!("the peer {:?} has a space {name}", found.node),
+            (None, Some(peer)) => {
+                format!("the peer {peer:?} has a space, and does not say whether it is {name}")
+            }
+            (None, None) => return Ok(!heard.is_partial),
+        };
+        let text = format!(
+            "{why}, so no second one is created: {}. For another space of that name: `synod space create {name} --separate`",
+            self.how_to_join(name)
+        );
+        Err(error("exists", text))
+    }
+
+    /// Notes that a new space may be a second one; with a reason, that it is.
+    pub(super) fn mark_unconfirmed(&self, name: &str, why: &str) -> Result<(), ErrorBody> {
+        let file = self.unconfirmed_file(name);
+        replace_file(&file, why.as_bytes())
+            .map_err(|e| error("disk", format!("{}: {e}", file.display())))
+    }
+
+    /// Closes a space that was found to be a second one before this start. Returns whether it was.
+    pub(super) fn close_if_second(&self, name: &str, id: [u8; 32]) -> bool {
+        let why = std::fs::read_to_string(self.unconfirmed_file(name)).unwrap_or_default();
+        if !why.is_empty() {
+            self.close_second(name, id, &why);
+        }
+        !why.is_empty()
+    }
+
+    fn close_second(&self, name: &str, id: [u8; 32], why: &str) {
+        let why = format!(
+            "{why}. What was written here is not in that one. `synod space leave {name}` keeps it aside; then {}. To \
+             keep both, remove {} and start the node again",
+            self.how_to_join(name),
+            self.unconfirmed_file(name).display()
+        );
+        tracing::error!("the space {name} is closed: {why}");
+        self.close_space(name, Closed { id: Some(id), why, is_rejoining: false });
+    }
+
+    /// Whether this node neither has a space nor has left it.
+    fn is_unknown(&self, found: &Namesake) -> bool {
+        let own = self.spaces().into_values().map(|space| hex(&space.id()));
+        !own.chain(left_ids(self.0.folder.root())).any(|id| id == found.id)
+    }
+
+    fn how_to_join(&self, name: &str) -> String {
+        format!(
+            "join it by a ticket (`synod space ticket {name}` there, `--join TICKET` here), after `synod space remove {}` \
+             there if this node was a member and has lost its data",
+            self.name()
+        )
+    }
+
+    fn unconfirmed_file(&self, name: &str) -> PathBuf {
+        self.0.folder.root().join("spaces").join(name).join(UNCONFIRMED)
+    }
+}
+
+/// Asks the peers that were not heard when a space was created. Only chosen peers are believed, or anybody could close it.
+pub(super) async fn confirm(node: Weak<Inner>, space: Space) {
+    let name = space.name();
+    while let Some(node) = node.upgrade().map(Node) {
+        let file = node.unconfirmed_file(name);
+        let Some(net) = node.0.net.get().filter(|_| file.exists()) else { return };
+        let heard = survey(net, name, None).await;
+        let guard = node.0.space_changes.lock().await;
+        if !node.space(Some(name)).is_ok_and(|open| open.is(&space)) {
+            return;
+        }
+        let is_joined = space.membership().members().len() > 1;
+        let found = heard.of_chosen.iter().find(|it| !it.is_alone && node.is_unknown(it));
+        if let Some(Namesake { node: peer, .. }) = found.filter(|_| !is_joined) {
+            let why = format!(
+                "it was created while the peer {peer:?} was away, which has another space {name}"
+            );
+            // If this fails, it is found out again after a restart.
+            drop(node.mark_unconfirmed(name, &why));
+            node.close_second(name, space.id(), &why);
+            node.forget_space(name);
+            node.0.agents.end_agents_of(name).await;
+            net.remove_space(space.id());
+            return drop(tokio::task::spawn_blocking(move || space.close()).await);
+        }
+        if is_joined || !heard.is_partial {
+            return drop(std::fs::remove_file(file));
+        }
+        drop(guard);
+        drop(node);
+        tokio::time::sleep(ASK_INTERVAL).await;
+    }
+}
