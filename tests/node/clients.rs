@@ -12,10 +12,12 @@ fn test(name: &str, program: &str, args: &[&str]) {
         return skip(name, &format!("{program} is not installed"));
     }
     let root = Path::new(env!("CARGO_MANIFEST_DIR"));
-    let world = World::new();
+    let world = World::on_loopback();
     let node = world.up(&["--web", "127.0.0.1:0"]);
     let bank = root.join("examples/bank.pl");
     node.run_agent(bank.to_str().unwrap(), "bank", json!({"max_time_ms": 60_000}));
+    // Clients have to take the default from the node: by the list of spaces, it would be this one.
+    world.run_ok(["space", "create", "staging"]);
     let url = world.run_ok(["web", "url"]);
     let token = world.run_ok(["web", "token", "--role", "admin"]);
     let output = Command::new(program)

@@ -8,6 +8,8 @@ mod support;
 
 #[cfg(feature = "backup")]
 mod backups;
+#[cfg(feature = "backup")]
+mod backups_whole;
 mod bursts;
 mod calls;
 mod chaos;
@@ -23,6 +25,7 @@ mod crash;
 mod datagrams;
 mod dead_disk;
 mod deaths;
+mod default_space;
 mod disk;
 #[cfg(feature = "erasure")]
 mod erasure;
@@ -30,8 +33,11 @@ mod erasure;
 mod erasure_behind;
 #[cfg(feature = "erasure")]
 mod erasure_keys;
+#[cfg(feature = "erasure")]
+mod erasure_left;
 mod examples;
 mod exports;
+mod founding;
 mod full_disk;
 mod group;
 mod groups;
@@ -104,6 +110,7 @@ mod scenario;
 mod signed;
 #[cfg(feature = "tunnels")]
 mod stock_apps;
+mod stored;
 mod story;
 mod stream;
 mod together;

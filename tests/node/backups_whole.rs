@@ -1,0 +1,49 @@
+//! Tests of backups with agents that are not detached, and on file systems that can do little.
+
+use crate::disk::FACTS;
+use crate::support::{installed, skip};
+use crate::world::{RunOutput, SYNOD, World};
+
+#[test]
+fn an_agent_that_is_not_detached_is_in_the_backup_or_named() {
+    let (world, restored, started) = (World::new(), World::new(), World::new());
+    let node = world.up_with("a", FACTS);
+    let file = &format!("{}/a.synod", world.path().display());
+    assert!(world.run_ok(["backup", file]).contains("agents: a"));
+    assert!(restored.run_ok(["restore", file]).contains("were not wanted: a;"));
+    assert!(restored.data.join("agents/a/program/a.pl").exists());
+    started.run_ok(["restore", file, "--agents", "all"]);
+    started.up(&[]).wait_agent("a", |agent| agent["state"] == "running");
+    node.down();
+    let ran = world.run(["backup", file]);
+    assert!(ran.code == 0 && ran.stderr.contains("no programs: a;"), "{ran:?}");
+}
+
+/// Runs a command for which some system calls fail.
+fn run_without(world: &World, calls: &str, args: &[&str]) {
+    let inject = format!("inject={calls}:error=EINVAL");
+    let mut strace = world.command_of("strace", ["-f", "-o", "/dev/null", "-e", &inject, SYNOD]);
+    let ran: RunOutput = strace.args(args).output().unwrap().into();
+    assert_eq!(ran.code, 0, "{calls}: {ran:?}");
+}
+
+#[test]
+fn backups_and_imports_need_neither_flags_of_rename_nor_hard_links() {
+    if !installed("strace") {
+        return skip("file systems without flags of renameat2", "there is no strace");
+    }
+    let (world, fresh) = (World::new(), World::new());
+    let node = world.up(&[]);
+    let folder = &format!("{}/nas/", world.path().display());
+    for calls in ["renameat2", "renameat2,linkat"] {
+        node.broadcast("hour");
+        run_without(&world, calls, &["backup", folder]);
+    }
+    assert_eq!(std::fs::read_dir(folder).unwrap().count(), 2);
+    world.run_ok(["backup", "verify", folder]);
+    let export = world.path().join("export");
+    world.run_ok(["log", "export", export.to_str().unwrap()]);
+    fresh.up(&[]).down();
+    run_without(&fresh, "renameat2", &["log", "import", export.to_str().unwrap()]);
+    assert_eq!(fresh.run_ok(["log", "show"]), world.run_ok(["log", "show"]));
+}
