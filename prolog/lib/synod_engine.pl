@@ -335,6 +335,23 @@ solved_here(Goal) :-
 solve(Kind, Told, Goal0, Names, Inferences) :-
     program_module(Module),
     expanded(Kind, Goal0, Module, Goal),
+    (   Kind == transact ->
+        Transaction = synod_engine:with_answer(Told, Goal0, Goal, Names, Inferences),
+        solve_expanded(held(Told), Goal0, synod:transaction(Transaction, [fresh]), Names, 0)
+    ;   solve_expanded(Told, Goal0, Goal, Names, Inferences)
+    ).
+
+% The answer of a client's transaction is written before the commit, so that the space can keep it.
+with_answer(Told, Goal0, Goal, Names, Inferences) :-
+    call_residue_vars(synod_engine:limited(Inferences, Goal), Constrained),
+    !,
+    host_do(hold_answer),
+    (   catch(synod_engine:answer(Told, Goal0, Names, Constrained, false, _), _, true),
+        fail
+    ;   true
+    ).
+
+solve_expanded(Told, Goal0, Goal, Names, Inferences) :-
     fresh_tables,
     '$get_b_value'(B0),
     catch(call_residue_vars(synod_engine:limited(Inferences, Goal), Constrained), Ball, true),
@@ -415,13 +432,10 @@ limited(Inferences, Goal) :-
 expanded(Kind, Goal0, Module, Goal) :-
     % Nothing in a call of one of the program's own predicates needs to be expanded.
     (   ( Kind == exported ; Kind == asked ) -> Goal = Module:Goal0
-    ;   expanded_goal(Kind, Goal0, Module, Goal)
+    ;   expanded_goal(Goal0, Module, Goal)
     ).
 
-expanded_goal(Kind, Goal0, Module, Goal) :-
-    (   Kind == transact -> Goal = synod:transaction(Module:Goal1, [fresh])
-    ;   Goal = Module:Goal1
-    ),
+expanded_goal(Goal0, Module, Module:Goal1) :-
     (   callable(Goal0) ->
         standard_control(Goal0, Standard, _),
         in_module(Module, Standard, Qualified),
@@ -429,6 +443,12 @@ expanded_goal(Kind, Goal0, Module, Goal) :-
     ;   Goal1 = Goal0
     ).
 
+answer(held(Told), Goal, Names, Constrained, Open, Continue) :-
+    !,
+    host_do(held_answer, Word),
+    (   Word == text -> answer(Told, Goal, Names, Constrained, Open, Continue)
+    ;   continues(Word, Continue)
+    ).
 % The host knows the names of the variables whose values these are.
 answer(asked, Goal, Values, Constrained, Open, Continue) :-
     !,

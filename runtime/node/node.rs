@@ -502,6 +502,11 @@ pub struct Proposer {
 }
 
 impl Proposer {
+    /// The space that it proposes to.
+    pub fn space(&self) -> &Space {
+        &self.space
+    }
+
     /// Opens a session and returns its number.
     pub async fn open_session(&self, label: &str) -> Result<u64, ErrorBody> {
         Ok(sessions::open(&self.space, label).await?.session)
@@ -518,7 +523,7 @@ impl Proposer {
     ) -> Result<(), NotProposed> {
         let Draft { version, reads, ops } = draft;
         let origin = Origin::Session { id: session, seq, acked };
-        let command = Command::Transact(Transaction { origin, version, reads, ops });
+        let command = Command::Transact(Transaction::new(origin, version, reads, ops));
         if command.check_terms().is_err() {
             let malformed = Outcome::Refused(0, Refusal::Malformed);
             drop(reply.send((seq, Some(Ended::Applied(malformed)))));

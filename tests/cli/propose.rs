@@ -235,3 +235,20 @@ fn a_session_that_is_not_open_refuses() {
     stream.end();
     assert_eq!(stream.rest(), [(1, Reply::Refused("no_session".to_owned()))]);
 }
+
+#[test]
+fn a_stream_waits_for_a_reader_that_it_has_made_lose() {
+    let world = World::new();
+    let _node = world.up_with("shop", &format!("{SHOP}\n:- use_module(library(time))."));
+    let (mut stream, _) = Stream::open(&world, "loader");
+    let goal = "\\+ stock(_, 0), sleep(0.3), assertz(stock(all, 1))";
+    std::thread::scope(|scope| {
+        let reader = scope.spawn(|| world.run_ok(["transact", goal]));
+        for seq in (1..).take_while(|_| !reader.is_finished()) {
+            let mut w = Writer::new();
+            proposal(&mut w, seq, vec![fact(seq)]);
+            stream.send(w.as_slice());
+            assert!(matches!(stream.next(), Some((of, Reply::Committed(_))) if of == seq));
+        }
+    });
+}

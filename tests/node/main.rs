@@ -95,6 +95,7 @@ mod released;
 mod reload;
 mod repeated_calls;
 mod replay;
+mod resent;
 mod restores;
 mod retention;
 mod rights;
@@ -113,6 +114,7 @@ mod stock_apps;
 mod stored;
 mod story;
 mod stream;
+mod timers;
 mod together;
 #[cfg(feature = "tunnels")]
 mod tunnel_tcp;

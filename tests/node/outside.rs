@@ -1,8 +1,10 @@
 //! Tests of `once_outside/2`: whatever happens to a handler, the other system is called once. Here it is a file to which
 //! each call adds a line.
 
+use crate::group::{Group, SPACE};
 use crate::world::{Node, World, wait_for};
 use serde_json::{Value, json};
+use std::io::Write;
 use std::path::Path;
 
 fn shop(file: &Path, by: &str, then: &str) -> String {
@@ -103,4 +105,68 @@ fn a_rebuild_takes_the_place_of_a_busy_agent_and_makes_no_call_that_was_given_up
     let each_once: String = (1..=count).map(|n| format!("{n}\n")).collect();
     assert_eq!(std::fs::read_to_string(&file).unwrap(), each_once);
     node.down();
+}
+
+/// Runs an agent whose calls take a while, and whose receipts name their clients.
+fn run_slow_shop(world: &World, node: &Node, space: &str, file: &Path) {
+    let program = shop(file, "by", "true") + "
+:- use_module(library(time)).
+pay(Key, Who, Receipt) :- bb_put(who, Who), once_outside(Key, slow(Key, Receipt)), assertz(paid(Who, Receipt)).
+slow(Key, Who) :- charge(Key, _), sleep(0.7), bb_get(who, Who), Who \\== poor.";
+    let (program, options) =
+        (world.program("shop.pl", &program), json!({"allow_write": [file.parent()]}));
+    node.post("/v1/run", &json!({"program": program, "space": space, "options": options}));
+}
+
+fn pay(node: &Node, key: &str, who: &str) -> Value {
+    let goal = format!("pay({key}, {who}, R)");
+    node.post("/v1/transact", &json!({"goal": goal, "agent": "shop"}))["answers"][0]["text"].clone()
+}
+
+#[test]
+fn of_overlapping_transactions_one_calls_and_the_next_only_if_that_fails() {
+    let (group, folder) = (Group::of_three(), tempfile::tempdir().unwrap());
+    let file = folder.path().join("payments");
+    let payments = || std::fs::read_to_string(&file).unwrap();
+    group.places.iter().for_each(|place| run_slow_shop(&place.world, place.node(), SPACE, &file));
+    let node = |n: usize| group.places[n % 3].node();
+    std::thread::scope(|scope| {
+        let clients = [0, 1, 2, 3].map(|n| scope.spawn(move || pay(node(n), "a", &n.to_string())));
+        let receipts = clients.map(|client| client.join().unwrap());
+        assert!(receipts.iter().all(|it| it.is_string() && *it == receipts[0]), "{receipts:?}");
+        assert_eq!(payments(), "a\n");
+        scope.spawn(move || assert_eq!(pay(node(0), "b", "poor"), Value::Null));
+        wait_for("the call that fails", || payments() == "a\nb\n");
+        assert_eq!(pay(node(1), "b", "rich"), "R = rich");
+    });
+}
+
+#[test]
+fn a_call_outlasts_its_client() {
+    let (world, folder) = (World::new(), tempfile::tempdir().unwrap());
+    let (node, file) = (world.up(&[]), folder.path().join("payments"));
+    run_slow_shop(&world, &node, "local", &file);
+    let mut client =
+        std::os::unix::net::UnixStream::connect(world.data.join("control.sock")).unwrap();
+    let body = json!({"goal": "pay(a, first, _)"}).to_string();
+    let head = "POST /v1/transact HTTP/1.1\r\nHost: synod\r\nContent-Length";
+    write!(client, "{head}: {}\r\n\r\n{body}", body.len()).unwrap();
+    wait_for("the call", || file.exists());
+    drop(client);
+    assert_eq!(pay(&node, "a", "second"), "R = first");
+}
+
+#[test]
+fn a_handler_that_calls_outside_commits_by_itself() {
+    let program = "
+:- use_module(library(synod)).
+:- use_module(library(time)).
+:- replicated(done/1).
+on(event(_, _, plain)) :- assertz(done(plain)).
+on(event(_, _, call(Seconds))) :- once_outside(Seconds, sleep(Seconds)), assertz(done(Seconds)).";
+    let world = World::new();
+    let node = world.up_with("shop", program);
+    node.post("/v1/transact", &json!({"goal": "maplist(broadcast, [call(0), plain, call(15)])"}));
+    node.wait_query("shop", "done(plain)");
+    assert_eq!(node.query("shop", "done(X)"), ["X = 0", "X = plain"]);
 }

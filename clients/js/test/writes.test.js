@@ -44,7 +44,7 @@ for (const lost of ['losesAnswer', 'losesRequest']) {
     assert.equal(between[lost].count, 2);
     // A second time there would not be enough money.
     assert.ok(result.succeeded);
-    assert.equal(result.is_repeat ?? false, lost === 'losesAnswer');
+    assert.deepEqual([result.answers.length, result.is_repeat], [1, undefined]);
     assert.equal(await balance(synod, mine), 0);
     assert.equal(await balance(synod, yours), 100);
   });
@@ -69,7 +69,7 @@ for (const [how, goal] of [['fails', 'transfer(From, To, 30)'], ['throws', '(tra
   });
 }
 
-test('a transaction that the browser has sent twice by itself is a repeat', async (t) => {
+test('a transaction that the browser has sent twice by itself has its first answer', async (t) => {
   const twice = async (url, init) => {
     if (String(url).endsWith('/v1/transact')) await (await fetch(url, init)).text();
     return fetch(url, init);
@@ -78,7 +78,7 @@ test('a transaction that the browser has sent twice by itself is a repeat', asyn
   const [mine, yours] = [await account(synod, 100), await account(synod)];
   const bindings = { From: mine.name, To: yours.name };
   const result = await synod.transact('transfer(From, To, 10)', { agent: 'bank', bindings });
-  assert.deepEqual([result.succeeded, result.is_repeat], [true, true]);
+  assert.deepEqual([result.succeeded, result.answers.length], [true, 1]);
   assert.equal(await balance(synod, yours), 10);
 });
 
@@ -180,7 +180,7 @@ test('a reserved number makes a write happen once, whatever is written in betwee
   assert.equal((await synod.transact(goal, { agent, bindings, once })).answers[0].bindings.Y, 9);
   await synod.transact(goal, { agent, bindings });
   const again = await client(t).transact(goal, { agent, bindings, once });
-  assert.ok(again.succeeded && again.is_repeat);
+  assert.equal(again.answers[0].bindings.Y, 9);
   assert.equal(await balance(synod, mine), 8);
 });
 
@@ -203,7 +203,7 @@ test('a token for one agent writes once, too', async (t) => {
   const { bindings, ...mine } = await account(client(t), 5);
   between.losesAnswer = first('/v1/transact');
   const goal = 'retract(account(Name, X)), Y is X - 1, assertz(account(Name, Y))';
-  assert.ok((await synod.transact(goal, { bindings })).is_repeat);
+  assert.equal((await synod.transact(goal, { bindings })).answers[0].bindings.Y, 4);
   assert.equal(await balance(client(t), { ...mine, bindings }), 4);
 });
 
@@ -245,7 +245,7 @@ for (const status of [500, 502]) {
   test(`a transaction happens once if a proxy answers it with ${status}`, async (t) => {
     const { agent, bindings } = await account(client(t));
     const synod = client(t, { fetch: refusing(status) });
-    assert.ok((await synod.transact('retract(account(Name, _))', { agent, bindings })).is_repeat);
+    assert.equal((await synod.transact('retract(account(Name, _))', { agent, bindings })).answers.length, 1);
   });
 }
 

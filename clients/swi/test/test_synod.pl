@@ -108,9 +108,13 @@ test(transaction_once_after_lost_answer, A-Lost == 40-1) :-
     % Sent again, it would fail for want of money if it were run again.
     synod_transaction(transfer(From, To, 60), [node(proxy)]),
     lost_answers(Lost), once(account(From, A)).
+test(first_answer_after_lost_answer, A == 40) :-
+    customer(From), customer(To), via_proxy, lose_answers(1),
+    synod_transaction((transfer(From, To, 60), account(From, A)), [node(proxy)]).
 test(answer_lost, throws(error(synod(answer_lost, _), _))) :-
     customer(From), customer(To), via_proxy, lose_answers(1),
-    synod_transaction((transfer(From, To, 60), _ = 1), [node(proxy)]).
+    numlist(1, 10000, TooLarge),
+    synod_transaction((transfer(From, To, 60), _ = TooLarge), [node(proxy)]).
 test(once_after_refusals_of_a_proxy, A == 40) :-
     customer(From), customer(To), via_proxy, synod_number(Number, []), refuse([502, 500]),
     synod_transaction(transfer(From, To, 60), [node(proxy), space(local), once(Number)]),

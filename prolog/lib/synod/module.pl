@@ -143,6 +143,9 @@ Files are read as UTF-8, or as UTF-16 if that is what they are. One in ISO 8859-
   Each new atom of more than six bytes slows down Scryer's atom table. Use integers for money.
 - Two transactions conflict if one writes a key that the other has read. A fact whose first argument is unbound
   conflicts with every key. `replicated(job/3+key(2))` declares a further key.
+- The loser of a conflict reserves its keys and runs again, while those who would write them wait in a queue. So each
+  gets its turn, also a report that reads all facts. Writers wait as long as it runs, and so do the transactions that are
+  grouped with them on their node: a long report that need not write is better a query.
 - A predicate that is looked up by its first argument far more often than it is written is copied into the engine:
   the whole predicate, or single keys where it is too large, written too often or keyed by strings. A handler then
   counts as having read all that is copied. `synod run --no-copies` turns that off.

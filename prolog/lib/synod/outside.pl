@@ -6,7 +6,11 @@
 % the handler runs again, after a conflict, a crash or on another node, Goal gets that answer and is not called. Key is
 % a ground term for what is to be done once, such as `pay(Position)` with an event's position.
 %
-% A Goal that fails or throws is called again. So is one whose node ends after the call and before its answer is kept:
+% While Goal runs, others with the same Key wait for its answer, on any node, within their own time limit. A handler that
+% uses this predicate is committed by itself, unless the program says `batch(N)`.
+%
+% A Goal that fails or throws is called again. So is one whose engine or node ends, or is cut off for 10 s, after the call
+% and before its answer is kept:
 % only the other system can tell such a call from a new one, if Key is part of the request. In a rebuild of an agent,
 % Goal is never called; it gets the answers that the agent got.
 %

@@ -7,6 +7,9 @@
 % agent itself can set timers, watches and subscriptions. A goal that is solved beside it (a query, a transaction from
 % outside, `Agent::Goal`) throws a permission_error.
 %
+% The events that were committed before a timer is due are handled first, and can still cancel it. So without a quorum
+% timers wait, unless the program has no clause for events or datagrams and watches no predicate.
+%
 % ```
 % on(start) :- after(0.05, tick).
 % on(timer(tick)) :- write(tick), nl.

@@ -16,7 +16,8 @@
 %    false.
 % ```
 %
-% Errors: conflict(Keys) if conflicts kept it from committing for 5 s; unknown(Id) if the node cannot tell whether it
+% Errors: conflict(Keys), such as `conflict(["account/2 key alice"])`, if it has lost for 5 s and five times with its keys
+% reserved, as when an agent that it calls writes what it has read; unknown(Id) if the node cannot tell whether it
 % was committed (ask `outcome/2` later); and whatever Goal throws.
 transaction(Goal) :-
     transaction(Goal, []).

@@ -355,6 +355,10 @@ impl Facts {
         self.view.finish()
     }
 
+    pub(super) fn view(&self) -> &View {
+        &self.view
+    }
+
     /// Switches to the facts of an older version.
     pub(super) fn enter_past(&mut self, (kb, version): (Kb, u64)) {
         self.note_copies();

@@ -19,6 +19,7 @@ mod bare_operators;
 mod cbor;
 mod char_lists;
 mod clauses;
+mod conflict;
 mod copies;
 mod descriptors;
 mod diagnostics;

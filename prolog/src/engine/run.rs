@@ -3,11 +3,12 @@
 use super::errors::{self, Ball};
 use super::facts::Facts;
 use super::link::Link;
-use crate::frame::{Effect, FromEngine, Outcome, Run, ToEngine};
+use super::watchdog::Watchdog;
+use crate::frame::{Answer, Effect, FromEngine, MAX_RESERVED_RUNS, Outcome, Run, ToEngine};
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 use synod_core::cbor::Writer;
-use synod_core::command::Op;
+use synod_core::command::{MAX_ANSWER_BYTES, Op};
 use synod_core::kb::Indicator;
 use synod_core::term::Term;
 use synod_core::transaction::{Draft, Savepoint};
@@ -53,6 +54,8 @@ pub(super) struct Mark {
 pub(super) struct RunState {
     pub(super) phase: Phase,
     pub(super) effects: Vec<Effect>,
+    /// What the clients are told if the run commits.
+    answers: Vec<Option<Answer>>,
     /// The effects that a test's handlers have had, such as timers. In a test they are not performed.
     pub(super) recorded: Option<Vec<Term>>,
     /// The answers of `once_outside/2` in the running test, by their encoded keys. The space would keep them for the next.
@@ -69,6 +72,7 @@ pub(super) struct RunState {
 pub(super) struct Backoff {
     since: Option<Instant>,
     pause: Duration,
+    reserved_runs: u32,
 }
 
 /// How a proposal ended.
@@ -77,6 +81,8 @@ pub(super) enum Proposed {
     Committed,
     /// It conflicts with another transaction, and has to run again.
     Conflict,
+    /// The same, and others wait for that run.
+    Reserved,
     /// It has met conflicts for [`CONFLICT_TIMEOUT`], the last one about these keys.
     ConflictTimeout(Vec<String>),
     /// Whether it was committed is unknown. The error is `unknown(Id)`.
@@ -89,6 +95,7 @@ impl RunState {
         Self {
             phase: Phase::Loading,
             effects: Vec::new(),
+            answers: Vec::new(),
             recorded: None,
             test_answers: BTreeMap::new(),
             bytes: 0,
@@ -101,9 +108,25 @@ impl RunState {
     /// Forgets all effects and marks.
     pub(super) fn clear(&mut self) {
         self.effects.clear();
+        self.answers.clear();
         self.recorded = None;
         self.bytes = 0;
         self.marks.clear();
+    }
+
+    /// Adds the answer for the next client, which the space keeps with the commit.
+    pub(super) fn add_answer(&mut self, answer: &Answer) {
+        self.answers.push((answer_size(answer) <= MAX_ANSWER_BYTES).then(|| answer.clone()));
+    }
+
+    /// Whether a further answer is sure to fit into the command.
+    pub(super) fn has_room_for_answer(&self) -> bool {
+        self.answers.iter().flatten().map(answer_size).sum::<usize>() <= 3 * MAX_ANSWER_BYTES
+    }
+
+    /// Forgets the conflicts of a transaction that has ended, perhaps without a proposal.
+    pub(super) fn end_conflicts(&mut self) {
+        self.backoff = Backoff::default();
     }
 
     /// Adds an effect, or returns an error at the limit.
@@ -176,15 +199,31 @@ impl RunState {
     }
 
     /// Proposes the writes and effects, and applies the changes that the node returns.
-    pub(super) fn propose(&mut self, facts: &mut Facts, link: &mut Link, run: Run) -> Proposed {
+    pub(super) fn propose(
+        &mut self,
+        facts: &mut Facts,
+        link: &mut Link,
+        watchdog: &Watchdog,
+        run: Run,
+    ) -> Proposed {
         self.proposal += 1;
         let mut draft = Writer::new();
         let done = facts.finish();
         facts.replica.alias.draft(&done).as_ref().unwrap_or(&done).write(&mut draft);
         let effects = std::mem::take(&mut self.effects);
-        let proposal = self.proposal;
-        link.send(&FromEngine::Propose { proposal, run, draft: draft.into_vec(), effects });
-        let (outcome, changes) = match link.receive() {
+        let (proposal, answers) = (self.proposal, std::mem::take(&mut self.answers));
+        link.send(&FromEngine::Propose {
+            proposal,
+            run,
+            draft: draft.into_vec(),
+            effects,
+            answers,
+        });
+        let mut reply = link.receive();
+        while matches!(reply, ToEngine::Queued) {
+            reply = watchdog.without_timer(|| link.receive());
+        }
+        let (outcome, changes) = match reply {
             ToEngine::Outcome { proposal: of, outcome, changes } if of == proposal => {
                 (outcome, changes)
             }
@@ -192,9 +231,10 @@ impl RunState {
         };
         facts.finish_enumerations();
         facts.apply(&changes);
-        if !matches!(outcome, Outcome::Conflict { .. }) {
-            self.backoff = Backoff::default();
+        if !matches!(outcome, Outcome::Conflict { .. } | Outcome::Reserved { .. }) {
+            self.end_conflicts();
         }
+        let is_reserved = matches!(outcome, Outcome::Reserved { .. });
         match outcome {
             Outcome::Committed { .. } => {
                 // After a batch of handlers, no enumeration continues that could need this.
@@ -203,7 +243,10 @@ impl RunState {
                 }
                 Proposed::Committed
             }
-            Outcome::Conflict { keys } => self.backoff.after_conflict(keys),
+            Outcome::Conflict { keys } | Outcome::Reserved { keys } => {
+                let names = || super::conflict::names(facts.view(), &done.ops, keys);
+                self.backoff.after_conflict(is_reserved, names)
+            }
             Outcome::Refused { error } => Proposed::Refused(
                 Term::decode(&error).unwrap_or_else(|_| errors::system("refused")),
             ),
@@ -236,12 +279,27 @@ fn size(effect: &Effect) -> usize {
     EFFECT_BYTES + content
 }
 
+fn answer_size(answer: &Answer) -> usize {
+    let values =
+        answer.bindings.iter().map(|it| it.text.len() + it.term.as_ref().map_or(0, Vec::len));
+    answer.text.len() + values.chain(answer.residuals.iter().map(String::len)).sum::<usize>()
+}
+
 impl Backoff {
-    fn after_conflict(&mut self, keys: Vec<String>) -> Proposed {
+    fn after_conflict(
+        &mut self,
+        is_reserved: bool,
+        keys: impl FnOnce() -> Vec<String>,
+    ) -> Proposed {
         let since = *self.since.get_or_insert_with(Instant::now);
-        if since.elapsed() >= CONFLICT_TIMEOUT {
+        self.reserved_runs += u32::from(is_reserved);
+        let has_runs_left = is_reserved && self.reserved_runs <= MAX_RESERVED_RUNS;
+        if since.elapsed() >= CONFLICT_TIMEOUT && !has_runs_left {
             *self = Self::default();
-            return Proposed::ConflictTimeout(keys);
+            return Proposed::ConflictTimeout(keys());
+        }
+        if is_reserved {
+            return Proposed::Reserved;
         }
         self.pause = (self.pause * 2).clamp(MIN_PAUSE, MAX_PAUSE);
         // There is no event to wait for: the other writers need time.

@@ -59,6 +59,8 @@ wire_enum! {
             draft: Vec<u8>,
             /// Side effects to carry out after the commit, in order.
             effects: Vec<Effect>,
+            /// What the clients of a transaction or a group are told if it commits; none for an answer that is too large.
+            answers: Vec<Option<Answer>>,
         },
         /// The effects of a run without writes, whose triggers have no position. There is no reply.
         5 => Effects {
@@ -440,6 +442,8 @@ wire_enum! {
         },
         /// To note that the answer which is kept for such a goal is that of another one: `true`.
         11 => OtherOutside,
+        /// To note that the innermost such goal has failed or thrown: `true`.
+        12 => FailedOutside,
         /// The keys of subjects, to read the facts in a base: a string in base64url of the bytes of a
         /// `synod_core::subject::KeyRing`. It lacks those of forgotten subjects.
         9 => SubjectKeys {

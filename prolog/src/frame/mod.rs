@@ -44,11 +44,14 @@ use synod_core::cbor::{self, Reader, Writer};
 use wire::Wire;
 
 /// The version of the protocol, which [`Start`] carries.
-pub const VERSION: u64 = 22;
+pub const VERSION: u64 = 23;
 
 /// The most bytes of a frame, without its length. A term or a reply with changes has about 1 MiB at most. The rest is
 /// for transactions with many writes.
 pub const MAX_FRAME: usize = 32 << 20;
+
+/// How often a transaction runs again under one reservation. It does not give up before.
+pub const MAX_RESERVED_RUNS: u32 = 5;
 
 /// The size of the length before a frame.
 pub const PREFIX: usize = 4;

@@ -101,6 +101,7 @@ fn samples() -> (Vec<ToEngine>, Vec<FromEngine>) {
         },
         ToEngine::Reply { answer: Some(term()), error: None },
         ToEngine::Shutdown,
+        ToEngine::Queued,
         ToEngine::Solve {
             goals: vec![SolveGoal { goal: GoalText::Term { term: term() }, caller: None }],
             at_least: 7,
@@ -151,6 +152,7 @@ fn samples() -> (Vec<ToEngine>, Vec<FromEngine>) {
             proposal: 1,
             run: run.clone(),
             draft: vec![0x80],
+            answers: vec![None],
             effects: vec![
                 Effect::Publish { topic: "t".into(), term: term() },
                 Effect::Send { agent: text(), term: term() },

@@ -87,6 +87,8 @@ wire_enum! {
         },
         /// Ends the engine between two batches or goals.
         9 => Shutdown,
+        /// Before `Outcome`: the proposal waits for its turn, which is not the program's time.
+        14 => Queued,
         /// The reply to `CallAll`.
         10 => AllAnswers {
             /// What came of each call, in their order.
@@ -430,7 +432,7 @@ wire_enum! {
         },
         /// It has read something that has changed since. It can run again.
         1 => Conflict {
-            /// The keys that have changed, in readable form.
+            /// The keys that have changed, as decimal numbers.
             keys: Vec<String>,
         },
         /// It cannot be committed, and would fail again.
@@ -445,6 +447,11 @@ wire_enum! {
         },
         /// Another engine holds the agent now. This one ends.
         4 => Superseded,
+        /// As `Conflict`, and others wait while it runs again.
+        5 => Reserved {
+            /// The keys that have changed.
+            keys: Vec<String>,
+        },
     }
 }
 

@@ -265,7 +265,7 @@ impl Node {
                     self.send(&ToEngine::Changes { changes });
                 }
                 FromEngine::Wants { .. } => {}
-                FromEngine::Propose { proposal, run, draft, effects } => {
+                FromEngine::Propose { proposal, run, draft, effects, .. } => {
                     let draft = Draft::read(&Bytes::from(draft)).unwrap();
                     let since = draft.version;
                     self.reads = draft.reads.len();
@@ -339,7 +339,7 @@ impl Node {
     pub(crate) fn commit(&mut self, version: u64, reads: Vec<u64>, ops: Vec<Op>) -> apply::Outcome {
         self.seq += 1;
         let origin = Origin::Session { id: self.session, seq: self.seq, acked: self.seq - 1 };
-        let transaction = Transaction { origin, version, reads, ops };
+        let transaction = Transaction::new(origin, version, reads, ops);
         let applied = self.state.apply(1, &Command::Transact(transaction).encode());
         self.changes.extend(applied.change);
         applied.outcome

@@ -49,6 +49,9 @@ pub(super) async fn answer(
                         // Without an answer from before, the other system would be called next.
                         (Ok(Term::Atom(_)), Some(rebuild)) => Err(rebuild.refuse(agent)),
                         (Ok(Term::Atom(_)), None) if engine.is_read_only => Err(read_only_error()),
+                        (Ok(Term::Atom(_)), None) => {
+                            outside::begin(context, space, agent, &key, engine).await
+                        }
                         (known, _) => known,
                     }
                 }
@@ -57,7 +60,11 @@ pub(super) async fn answer(
                     Ok(Term::atom("true"))
                 }
                 Ask::DoneOutside { key, goal } => {
-                    outside::keep(context, space, agent, &key, &goal).await
+                    outside::keep(context, space, agent, &key, &goal, engine.outside.pop()).await
+                }
+                Ask::FailedOutside => {
+                    engine.outside.pop();
+                    Ok(Term::atom("true"))
                 }
                 Ask::Capability { goal, file } => {
                     context.solve_by_capability(agent, space, &goal, file).await
@@ -140,6 +147,7 @@ async fn resolve(context: &Context, space: &Space, ask: Ask) -> Result<Term, Ter
         | Ask::Instances { .. }
         | Ask::Outside { .. }
         | Ask::OtherOutside
+        | Ask::FailedOutside
         | Ask::DoneOutside { .. }
         | Ask::Capability { .. } => Ok(Term::EMPTY),
         Ask::Module { name } => Err(existence_error("module", Term::atom(name))),

@@ -157,7 +157,7 @@ pub(super) async fn rewind(
     let command = if to > from {
         let record = Record::default();
         let origin = Origin::Agent { name, epoch, seq, from, to, record, letter: None };
-        Command::Transact(Transaction { origin, version: 0, reads: Vec::new(), ops: Vec::new() })
+        Command::Transact(Transaction::new(origin, 0, Vec::new(), Vec::new()))
     } else {
         Command::Rewind(Rewind { agent: name, epoch, seq, from, to })
     };

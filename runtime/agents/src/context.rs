@@ -5,6 +5,7 @@ use super::definition::Definition;
 use super::listeners::Listeners;
 use super::log::{AgentLog, level_name};
 use super::mailbox::Mailbox;
+use super::outside_lock::OutsideLocks;
 use super::peers::lookup::KnownLocations;
 use super::peers::outbox::Outbox;
 use super::peers::stream::IdleStreams;
@@ -45,6 +46,7 @@ pub(super) struct Context {
     pub(super) steps: Steps,
     /// Held while an agent is exchanged with its rebuild.
     pub(super) exchanging: tokio::sync::Mutex<()>,
+    pub(super) outside_locks: OutsideLocks,
     /// Clients that listen to topics.
     pub(super) listeners: Listeners,
     /// Notified when the topics with listeners on this node change.
@@ -96,6 +98,7 @@ impl Context {
             monitor,
             load_permits: Arc::new(Semaphore::new(available_parallelism().map_or(1, usize::from))),
             steps: Steps::default(),
+            outside_locks: OutsideLocks::default(),
             exchanging: Default::default(),
             listeners: Listeners::default(),
             topics_changed: Arc::default(),

@@ -2,7 +2,7 @@
 
 use synod_api::Once;
 use synod_core::apply::{Outcome, Refusal};
-use synod_core::command::{ClientNumber, Command, Origin, Transaction};
+use synod_core::command::{ClientNumber, Command, OnCommit, Origin, Transaction};
 use synod_core::transaction::Draft;
 use synod_space::{Ended, NotProposed, Space};
 
@@ -22,15 +22,16 @@ pub enum Committed {
 
 /// Commits a draft under the numbers of its clients, or one of the node's own session. Several numbers differ.
 pub async fn commit_draft(space: &Space, numbers: &[Once], draft: Draft) -> Committed {
-    commit_or_find(space, numbers, draft).await.unwrap_or_else(Committed::At)
+    commit_or_find(space, numbers, draft, OnCommit::NONE).await.unwrap_or_else(Committed::At)
 }
 
 /// As [`commit_draft`]. Fails with the index of an earlier draft that has the clients' numbers, and may have written
-/// something else.
+/// something else. The answers are in the order of `numbers`.
 pub(crate) async fn commit_or_find(
     space: &Space,
     numbers: &[Once],
     draft: Draft,
+    mut on_commit: OnCommit,
 ) -> Result<Committed, u64> {
     let number = match numbers.first() {
         Some(once) => Ok((*once, None)),
@@ -53,15 +54,26 @@ pub(crate) async fn commit_or_find(
             let number =
                 |once: &Once| ClientNumber { id: once.session, seq: once.seq, acked: once.acked };
             let mut numbers: Vec<_> = numbers.iter().map(number).collect();
+            let mut answers: Vec<_> = numbers.iter().copied().zip(on_commit.answers).collect();
+            answers.sort_unstable();
+            on_commit.answers = answers.into_iter().map(|(_, answer)| answer).collect();
             numbers.sort_unstable();
             Origin::Sessions(numbers)
         }
     };
-    let command = Command::Transact(Transaction { origin, version, reads, ops });
+    let mut command = Command::Transact(Transaction { origin, version, reads, ops, on_commit });
     if let Err(e) = command.check_terms() {
         return Ok(Committed::Refused(format!("a term is not in canonical form: {e}")));
     }
-    let (at, ended) = space.commit_with_index(command.encode()).await.unzip();
+    let mut ended = space.commit_with_index(command.encode()).await;
+    // Sealed writes may leave no room for the answers.
+    if let Some((_, Ended::NotProposed(NotProposed::TooLarge))) = ended
+        && let Command::Transact(transaction) = &mut command
+        && !std::mem::take(&mut transaction.on_commit.answers).is_empty()
+    {
+        ended = space.commit_with_index(command.encode()).await;
+    }
+    let (at, ended) = ended.unzip();
     Ok(match ended {
         Some(Ended::Applied(Outcome::Committed(index))) => {
             // The node gives each of its own numbers to one draft.

@@ -1,8 +1,10 @@
 //! The node's side of an engine: its process, its frames, and the changes for its replica.
 
+use super::contention::Contention;
 use super::goal::Goal;
 use super::log::AgentLog;
 use super::open_call::OpenCall;
+use super::outside_lock::OutsideLock;
 use super::rebuild_calls::CallingRebuild;
 use super::versions::versions;
 use std::collections::{BTreeMap, BTreeSet};
@@ -33,6 +35,9 @@ pub(super) struct Engine {
     frames: mpsc::Receiver<FromEngine>,
     /// Calls to other agents that may have more answers, by number.
     pub(super) calls: BTreeMap<u64, OpenCall>,
+    pub(super) contention: Contention,
+    /// The keys of the goals of `once_outside/2` that it is within, the innermost last.
+    pub(super) outside: Vec<OutsideLock>,
     /// How many calls between agents led to its current goal.
     pub(super) depth: u32,
     /// Whether what it runs may change nothing, also by other agents.
@@ -94,6 +99,8 @@ impl Engine {
         let (sender, frames) = mpsc::channel(MAX_QUEUED_FRAMES);
         tokio::spawn(read_frames(pid, reading, sender));
         let mut engine = Self {
+            contention: Contention::new(space.clone()),
+            outside: Vec::new(),
             space,
             child: Arc::new(Mutex::new(child)),
             pid,
@@ -120,6 +127,7 @@ impl Engine {
     /// Sets the predicates that the engine's program declares.
     pub(super) fn set_declared(&mut self, declared: &[Declaration]) {
         let indicators = declared.iter().map(|d| Indicator::new(&d.name, d.arity));
+        self.contention.set_predicates(indicators.clone());
         self.declared = Some(indicators.collect());
     }
 
@@ -131,7 +139,18 @@ impl Engine {
     /// Returns the next frame. Cancel safe.
     pub(super) async fn receive(&mut self) -> Result<FromEngine, EngineError> {
         match self.frames.recv().await {
-            Some(frame) => Ok(frame),
+            Some(frame) => {
+                self.contention.received(&frame);
+                let is_over = match &frame {
+                    FromEngine::Answers { end, .. } => *end != frame::End::Running,
+                    frame => matches!(frame, FromEngine::Next),
+                };
+                if is_over {
+                    // A limit on inferences ends a goal without a word.
+                    self.outside.clear();
+                }
+                Ok(frame)
+            }
             None => Err(EngineError::Dead(self.end().await)),
         }
     }
@@ -146,6 +165,16 @@ impl Engine {
         self.for_rebuild.clone_from(&goal.for_rebuild);
     }
 
+    /// Answers a `Propose`.
+    pub(super) async fn send_outcome(
+        &mut self,
+        proposal: u64,
+        outcome: frame::Outcome,
+    ) -> Result<(), EngineError> {
+        let changes = self.changes()?;
+        self.send(&ToEngine::Outcome { proposal, outcome, changes }).await
+    }
+
     /// Answers a `Pull`.
     pub(super) async fn answer_pull(&mut self, since: u64) -> Result<(), EngineError> {
         self.version = since;
@@ -154,6 +183,7 @@ impl Engine {
     }
 
     pub(super) async fn send(&mut self, frame: &ToEngine) -> Result<(), EngineError> {
+        self.contention.sent(frame);
         let sent = match frame.encode() {
             Ok(bytes) => self.socket.write_all(&bytes).await.is_ok(),
             Err(e) => {

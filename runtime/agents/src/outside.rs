@@ -2,13 +2,15 @@
 //! with the handler's transaction, which may run again.
 
 use super::context::Context;
-use super::draft::{Committed, commit_draft};
+use super::draft::{Committed, commit_or_find};
+use super::engine::Engine;
 use super::errors::{not_newest, resource_error_term, system_error};
 use super::offline::no_outside;
+use super::outside_lock::OutsideLock;
 use std::fmt::Display;
 use std::time::Duration;
 use synod_core::apply::{Goal, State};
-use synod_core::command::Op;
+use synod_core::command::{OnCommit, Op};
 use synod_core::kb::{End, Indicator};
 use synod_core::term::Term;
 use synod_core::transaction::Draft;
@@ -33,7 +35,7 @@ pub(super) fn predicate() -> Indicator {
     Indicator::new(FUNCTOR, 3)
 }
 
-/// Returns `done(Goal)` if the answer of an agent's goal is known, or `none`, after which the goal may be solved.
+/// Returns `done(Goal)` if the answer of an agent's goal is known, or `none`.
 pub(super) async fn known(
     context: &Context,
     space: &Space,
@@ -70,6 +72,33 @@ pub(super) async fn known(
     }
 }
 
+/// Waits until nobody else solves the goal of a key. Returns `done(Goal)` if somebody has, or `none`, after which the engine
+/// may solve it. The engine's time limit ends the wait, also that of two goals for each other's key.
+pub(super) async fn begin(
+    context: &Context,
+    space: &Space,
+    agent: &str,
+    key: &[u8],
+    engine: &mut Engine,
+) -> Result<Term, Term> {
+    let given_up = async {
+        while !engine.has_ended() && !context.is_stopping() {
+            sleep(RETRY_INTERVAL).await;
+        }
+        // An error would cost the event.
+        engine.kill();
+    };
+    let lock = tokio::select! {
+        lock = context.outside_locks.take(space, agent, key, &engine.outside) => lock,
+        () = given_up => return Err(not_newest(space)),
+    };
+    if let Some(goal) = find(space, agent, key).await? {
+        return Ok(Term::structure("done", [goal]));
+    }
+    engine.outside.push(lock);
+    Ok(Term::atom("none"))
+}
+
 /// Notes that a rebuild has got no answer of `once_outside/2`. Its handler may catch the error, and write something else than the agent has.
 pub(super) fn note_unanswered(context: &Context, agent: &str) {
     if let Some(rebuild) = context.agent(agent).filter(|it| it.definition.options.rebuild.is_some())
@@ -85,6 +114,7 @@ pub(super) async fn keep(
     agent: &str,
     key: &[u8],
     goal: &[u8],
+    lock: Option<OutsideLock>,
 ) -> Result<Term, Term> {
     let decoded = |bytes: &[u8]| Term::decode(bytes).map_err(|e| system_error(e.to_string()));
     let fact = Term::structure(FUNCTOR, [decoded(key)?, Term::atom(agent), decoded(goal)?]);
@@ -93,7 +123,9 @@ pub(super) async fn keep(
     loop {
         let op = Op::Assert { end: End::Last, fact: fact.clone().into() };
         let draft = Draft { version: space.feed().applied(), reads: Vec::new(), ops: vec![op] };
-        match commit_draft(space, &[], draft).await {
+        let ends = lock.as_ref().and_then(OutsideLock::reservation);
+        let on_commit = OnCommit { ends, ..OnCommit::NONE };
+        match commit_or_find(space, &[], draft, on_commit).await.unwrap_or_else(Committed::At) {
             Committed::At(_) => return Ok(Term::atom("true")),
             Committed::Refused(why) => return Err(resource_error_term(&why)),
             // A second fact of the same answer does no harm.

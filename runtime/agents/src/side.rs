@@ -4,6 +4,7 @@
 mod catch_up;
 mod goal_run;
 mod group;
+mod kept;
 mod outcome;
 pub(super) mod turn;
 mod unavailable;
@@ -12,13 +13,13 @@ use super::context::{AgentHandle, Context};
 use super::engine::EngineError;
 use super::goal::{Goal, SideEvent};
 use goal_run::GoalRun;
-use outcome::{confirmed, earlier_outcome};
+use outcome::earlier_outcome;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 use synod_api::{ErrorBody, error};
 use synod_space::{Reading, Space};
-use tokio::sync::mpsc;
+use tokio::sync::{mpsc, watch};
 use tokio::time::sleep;
 use turn::{busy, ready_engine, without_program};
 
@@ -45,12 +46,15 @@ impl AgentHandle {
             let goals = &agent.side_engines.goals;
             let solved = if goals.fetch_add(1, Ordering::Relaxed) < MAX_GOALS {
                 // The client is gone. An engine that soon waits solves the next goal, any other is killed.
+                let (calls_outside, mut is_calling) = watch::channel(false);
                 let abandoned = async {
                     events.closed().await;
                     sleep(ABANDON_TIMEOUT).await;
+                    // The client may send it again, and the other system would be called a second time.
+                    drop(is_calling.wait_for(|is_calling| !is_calling).await);
                 };
                 tokio::select! {
-                    solved = solve_in_side_engine(&agent, &context, &goal, &events) => solved,
+                    solved = solve_in_side_engine(&agent, &context, &goal, &events, &calls_outside) => solved,
                     () = abandoned => Ok(()),
                 }
             } else {
@@ -83,6 +87,7 @@ async fn solve_in_side_engine(
     context: &Arc<Context>,
     goal: &Goal,
     events: &mpsc::Sender<SideEvent>,
+    calls_outside: &watch::Sender<bool>,
 ) -> Result<(), ErrorBody> {
     let _turn = match agent.definition.options.toplevel {
         true => Some(agent.side_engines.turn.lock().await),
@@ -115,11 +120,12 @@ async fn solve_in_side_engine(
     }
     if let Some(told) = group::transact(agent, context, goal, label).await {
         for event in told {
-            drop(events.send(confirmed(space, goal, event).await).await);
+            drop(events.send(event).await);
         }
         return Ok(());
     }
     let mut run = GoalRun::new(agent, context, goal, events);
+    run.calls_outside = Some(calls_outside);
     let mut attempts = 0;
     loop {
         attempts += 1;

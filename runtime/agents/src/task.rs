@@ -6,6 +6,7 @@
 
 mod commit;
 pub(super) mod dispatch;
+mod due;
 mod effects;
 mod failures;
 mod held_back;
@@ -65,6 +66,7 @@ struct Task {
     watches: Watches,
     watched_goals: WatchedGoals,
     timers: Timers,
+    due: due::Due,
     /// The agent's name in the space: `NAME@NODE` if each node runs an instance.
     agent: String,
     epoch: u64,
@@ -371,7 +373,7 @@ impl Task {
                     last_frame = Instant::now();
                 }
             }
-            let due = self.timers.next();
+            let (due, follows_log) = (self.timers.next(), self.follows_log());
             let batch_timeout = self.batch_timeout();
             // A restart does not wait for a handler to end.
             let can_replace =
@@ -403,11 +405,13 @@ impl Task {
                             is_idle = true;
                         }
                         FromEngine::Pull { since } => engine.answer_pull(since).await?,
-                        FromEngine::Propose { proposal, run, draft, effects } => {
+                        FromEngine::Propose { proposal, run, draft, effects, .. } => {
                             let exit = self.commit_run(engine, proposal, run, draft, effects).await?;
                             if let Some(exit) = exit {
                                 return Ok(exit);
                             }
+                            // It may have waited for its turn.
+                            last_frame = Instant::now();
                         }
                         FromEngine::Effects { run, effects } => {
                             self.handle_effects(engine, run, effects).await;
@@ -448,9 +452,9 @@ impl Task {
                 _ = applied.changed(), if is_idle => {}
                 () = self.handle.mailbox.arrived(), if is_idle => {}
                 () = until(self.cursor_due), if is_idle => {}
-                () = until(due) => {
-                    for term in self.timers.due(Instant::now()) {
-                        self.handle.mailbox.put_timer(&term);
+                () = self.due.wait(due, follows_log.then_some(&self.space)) => {
+                    if !is_idle {
+                        self.queue_timers_early();
                     }
                 }
                 () = until(batch_timeout.map(|p| last_frame + p)), if !is_idle => {

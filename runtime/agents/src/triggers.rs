@@ -65,6 +65,10 @@ impl Watches {
         self.0.insert(predicate, (others, watch));
     }
 
+    pub(super) fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
     pub(super) fn unwatch(&mut self, predicate: &Indicator) {
         self.0.remove(predicate);
     }

@@ -101,7 +101,7 @@ pub struct Forgotten {
 /// Terms of one kind and functor in a log, which contain a subject in clear text.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Unsealed {
-    /// `event`, `fact`, `letter`, or `record` for another trigger or a message of an agent.
+    /// `event`, `fact`, `letter`, `answer` of a transaction, or `record` for another trigger or a message of an agent.
     pub kind: String,
     /// As in `registered/3`.
     pub functor: String,

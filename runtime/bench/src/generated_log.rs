@@ -54,7 +54,7 @@ impl Kind {
             }
         };
         let origin = Origin::Session { id: 1, seq, acked: seq - 1 };
-        let transaction = Transaction { origin, version: index - 1, reads: Vec::new(), ops };
+        let transaction = Transaction::new(origin, index - 1, Vec::new(), ops);
         Ok(Command::Transact(transaction).encode())
     }
 }

@@ -8,7 +8,10 @@ use bytes::Bytes;
 use cddl::Schema;
 use synod_core::apply::{Change, Outcome, Refusal, Restore, State};
 use synod_core::cbor::{Reader, Writer};
-use synod_core::command::{Admit, Checkpoint, Configure, IssueTicket, Recover, Signature, Tag};
+use synod_core::command::{
+    Admit, Checkpoint, Configure, IssueTicket, KeptAnswer, OnCommit, Recover, Reservation,
+    Signature, Tag, Wanted,
+};
 use synod_core::command::{
     Batch, Claim, ClientNumber, Command, Declaration, Exchange, Letter, Mode, Op, Origin, Record,
     Rewind, Transaction,
@@ -73,9 +76,8 @@ fn claim() -> Claim {
 
 /// A command of each kind, and their variants.
 fn commands() -> Vec<(&'static str, Command)> {
-    let transaction = |origin, reads, ops| {
-        Command::Transact(Transaction { origin, version: 1 << 40, reads, ops })
-    };
+    let transaction =
+        |origin, reads, ops| Command::Transact(Transaction::new(origin, 1 << 40, reads, ops));
     let session = Origin::Session { id: 23, seq: 24, acked: 22 };
     let clients = Origin::Sessions(vec![
         ClientNumber { id: 23, seq: 24, acked: 22 },
@@ -173,6 +175,11 @@ fn commands() -> Vec<(&'static str, Command)> {
                 to: position(1, 0),
             }),
         ),
+        ("reserve", reserve(None)),
+        ("reserve-lock", reserve(Some(9))),
+        ("unreserve", Command::Unreserve { id: 77, seen: 40 }),
+        ("transact-answered", answered(None)),
+        ("transact-reserved", answered(Some(77))),
         (
             "exchange",
             Command::Exchange(Exchange {
@@ -182,6 +189,19 @@ fn commands() -> Vec<(&'static str, Command)> {
             }),
         ),
     ]
+}
+
+fn reserve(lock: Option<u64>) -> Command {
+    let wanted = Wanted { reads: [5, 6].into(), writes: [6].into(), lock };
+    Command::Reserve(Reservation { id: 77, node: "athens".to_owned(), wanted })
+}
+
+fn answered(ends: Option<u64>) -> Command {
+    let bindings = vec![("X".to_owned(), "1".to_owned(), Some(vec![1]))];
+    let answer = KeptAnswer { text: "X = 1".to_owned(), bindings, residuals: vec![] };
+    let on_commit = OnCommit { answers: vec![answer.encode().into()], ends };
+    let origin = Origin::Session { id: 1, seq: 9, acked: 1 };
+    Command::Transact(Transaction { origin, version: 1, reads: vec![], ops: vec![], on_commit })
 }
 
 fn checkpoint() -> Checkpoint {
@@ -237,7 +257,7 @@ fn state() -> (State, Vec<Change>) {
     let transact = |seq, acked, reads: &[u64], ops: &[Op]| {
         let origin = Origin::Session { id, seq, acked };
         let (reads, ops) = (reads.to_vec(), ops.to_vec());
-        Command::Transact(Transaction { origin, version: 2, reads, ops })
+        Command::Transact(Transaction::new(origin, 2, reads, ops))
     };
     let writes: Vec<_> = ops().into_iter().filter(|op| !matches!(op, Op::Retract { .. })).collect();
     apply(0, transact(1, 0, &[], &writes));
@@ -272,6 +292,7 @@ fn state() -> (State, Vec<Change>) {
     apply(
         0,
         Command::Transact(Transaction {
+            on_commit: OnCommit::NONE,
             origin: Origin::Session { id, seq: 4, acked: 1 },
             version: 10_000,
             reads: vec![],

@@ -36,7 +36,7 @@ fn command(n: u64) -> Bytes {
     let fact = fact.encode().unwrap().into();
     let origin = Origin::Session { id: 1, seq: n - 1, acked: 0 };
     let ops = vec![Op::Assert { end: End::Last, fact }];
-    Command::Transact(Transaction { origin, version: 0, reads: vec![], ops }).encode()
+    Command::Transact(Transaction::new(origin, 0, vec![], ops)).encode()
 }
 
 /// The reasons why some of the commands have no effect.

@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use std::collections::BTreeMap;
 use synod_api::Unsealed;
-use synod_core::command::{Command, Op, Origin};
+use synod_core::command::{Command, KeptAnswer, Op, Origin};
 use synod_core::kb::Indicator;
 use synod_core::subject::{DECLARED, Declared, FORGOTTEN, KEYS};
 use synod_core::term::{Term, shape};
@@ -137,7 +137,13 @@ fn terms_of(command: &Bytes) -> Vec<(&'static str, Bytes)> {
                 Origin::Agent { record, .. } => [record.triggers, record.sent].concat(),
                 Origin::Session { .. } | Origin::Sessions(_) => Vec::new(),
             };
-            written.chain(recorded.into_iter().map(|term| ("record", term))).collect()
+            let answers = transaction.on_commit.answers.iter();
+            let values = answers.flat_map(|it| KeptAnswer::decode(it)).flat_map(|it| it.bindings);
+            let answered = values.filter_map(|(_, _, term)| Some(("answer", term?.into())));
+            written
+                .chain(answered)
+                .chain(recorded.into_iter().map(|term| ("record", term)))
+                .collect()
         }
         Ok(Command::Letter(letter)) => {
             vec![("letter", Bytes::copy_from_slice(content(&letter.event)))]

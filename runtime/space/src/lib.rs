@@ -32,9 +32,11 @@ mod polling;
 mod progress;
 mod proposal;
 mod proposing;
+mod queue;
 pub mod rates;
 mod received_snapshot;
 mod replace_file;
+mod reserving;
 mod retention;
 mod scrub;
 mod session;
@@ -68,6 +70,7 @@ pub use progress::MemberProgress;
 pub use proposal::{Ended, MAX_PROPOSAL_BYTES, MAX_PROPOSALS, NotProposed, Reply, unknown_outcome};
 pub use proposing::proposal_error;
 pub use received_snapshot::ReceivedSnapshot;
+pub use reserving::Reserved;
 use scrub::Scrubber;
 use session::NodeSession;
 pub use shared::Leader;
@@ -424,6 +427,7 @@ impl Space {
             self.remove_old();
         }
         self.inner.subjects.flush_soon();
+        self.remove_silent_reservations();
     }
 
     /// Closes the space: waits for pending proposals, then marks the log as complete. Blocks until the threads have

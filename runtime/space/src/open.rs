@@ -433,6 +433,7 @@ impl OpenSpace {
         let membership = state.membership().clone();
         let ids = (member, generation);
         let shared = Arc::new(Shared::new(disk.clone(), self.min_free, membership, ids));
+        shared.queue.follow(&state);
         shared.set_retention(opened.retention);
         shared.set_target_voters(opened.target_voters);
         let (feed, snapshots) = (Arc::new(feed), Arc::new(snapshots));

@@ -46,6 +46,10 @@ impl NodeSession {
         Self { label, nonce, id: Default::default(), numbers: Mutex::default() }
     }
 
+    pub(super) fn label(&self) -> &str {
+        &self.label
+    }
+
     /// Returns the next number. The error is the result of opening the session, if it is known.
     pub async fn next(&self, space: &Space) -> Result<SessionNumber<'_>, Option<Ended>> {
         let session = self.open(space).await?;

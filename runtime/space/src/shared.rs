@@ -51,6 +51,7 @@ pub(super) struct Shared {
     /// When the write began that is under way, if one is.
     writing_since: Mutex<Option<Instant>>,
     is_closing: AtomicBool,
+    pub(super) queue: super::queue::Queue,
     /// Why nothing can be written, if so, and when that was checked.
     full: Mutex<(Option<String>, Instant)>,
     /// The leader, and when it was heard last, or since when it is unknown.
@@ -112,6 +113,7 @@ impl Shared {
             is_blocked: AtomicBool::new(false),
             writing_since: Mutex::default(),
             is_closing: AtomicBool::new(false),
+            queue: Default::default(),
             full: Mutex::new((None, Instant::now())),
             leader: Mutex::new((leader, Instant::now())),
             log_bytes: AtomicU64::new(0),

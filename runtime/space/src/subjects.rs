@@ -10,13 +10,13 @@ use std::fs::{self, OpenOptions};
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, PoisonError, RwLock, RwLockReadGuard};
+use std::sync::{Arc, Mutex, OnceLock, PoisonError, RwLock, RwLockReadGuard};
 use std::thread;
 use synod_core::apply::{Change, Effect, State};
 use synod_core::command::Command;
 use synod_core::kb::{Indicator, Kb};
 use synod_core::subject::{
-    Declared, FORGOTTEN, KEYS, KeyId, KeyRing, Opened, SealError, Subjects, number_in,
+    AnswerKey, Declared, FORGOTTEN, KEYS, KeyId, KeyRing, Opened, SealError, Subjects, number_in,
 };
 use synod_store::files;
 use synod_store::folder::replace_file;
@@ -46,6 +46,8 @@ struct Inner {
     subjects: Arc<Subjects>,
     /// The fingerprint of the keys that the space uses, if it has any.
     expected: Option<u64>,
+    /// Derived from the keys when it is needed, since that reads all of them.
+    answer_key: OnceLock<Option<AnswerKey>>,
 }
 
 impl Inner {
@@ -78,7 +80,11 @@ impl SpaceSubjects {
             last_unread: AtomicU64::new(0),
             is_stale: AtomicBool::new(false),
             writing: Mutex::default(),
-            inner: RwLock::new(Inner { subjects: Arc::new(subjects), expected: None }),
+            inner: RwLock::new(Inner {
+                subjects: Arc::new(subjects),
+                expected: None,
+                answer_key: OnceLock::new(),
+            }),
         };
         new.restart(state.kb());
         // What the node had not done when it was killed. The space is opened on a full disk, too.
@@ -109,6 +115,7 @@ impl SpaceSubjects {
     /// Destroys a key. Returns whether it was there.
     fn destroy(&self, inner: &mut Inner, id: u64) -> bool {
         let was_there = Arc::make_mut(&mut inner.subjects).keys.destroy(KeyId(id));
+        inner.answer_key.take();
         self.destroyed.fetch_add(u64::from(was_there), Ordering::Release);
         was_there
     }
@@ -282,6 +289,12 @@ impl SpaceSubjects {
         self.read().subjects.seal_text(text, about)
     }
 
+    /// The present key of kept answers, if this node has the keys of subjects.
+    pub fn answer_key(&self) -> Option<AnswerKey> {
+        let inner = Some(self.read()).filter(|inner| !inner.lacks_keys())?;
+        inner.answer_key.get_or_init(|| AnswerKey::of(&inner.subjects.keys)).clone()
+    }
+
     /// Opens what is sealed in a term.
     pub fn open_term(&self, term: &[u8]) -> Opened {
         match self.is_used() {
@@ -344,6 +357,7 @@ impl SpaceSubjects {
             return Ok(false);
         }
         Arc::make_mut(&mut inner.subjects).keys = keys;
+        inner.answer_key.take();
         drop(inner);
         self.is_stale.store(true, Ordering::Release);
         self.flush()?;

@@ -48,7 +48,7 @@ async fn transact(space: &Space, id: u64, seq: u64, ops: Vec<Op>) -> Ended {
 
 fn transaction(id: u64, seq: u64, ops: Vec<Op>) -> Command {
     let origin = Origin::Session { id, seq, acked: 0 };
-    Command::Transact(Transaction { origin, version: 0, reads: Vec::new(), ops })
+    Command::Transact(Transaction::new(origin, 0, Vec::new(), ops))
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -323,8 +323,7 @@ impl World {
         let calls = goal.calls().iter().map(call).collect();
         let (draft, writes, origin) = (view.finish(), goal.writes(), self.origin(who));
         assert_eq!(draft.ops, writes.iter().map(Write::to_op).collect::<Vec<_>>());
-        let transaction =
-            Transaction { origin: origin.clone(), version, reads: draft.reads, ops: draft.ops };
+        let transaction = Transaction::new(origin.clone(), version, draft.reads, draft.ops);
         let attempt = Attempt { origin, version, calls, writes };
         let command = Command::Transact(transaction);
         command.check_terms().unwrap();

@@ -59,8 +59,8 @@ synod_broadcast(Term, Options) :-
 %   nothing if it fails or throws. Options are those of synod_broadcast/2, and agent(+Name) and
 %   min_index(+Index) as for synod_query/2.
 %
-%   @throws error(synod(answer_lost, Message), _) if it has happened, and the connection broke before
-%   the values of its variables arrived.
+%   @throws error(synod(answer_lost, Message), _) if it has happened, the connection broke before
+%   the values of its variables arrived, and the space has not kept them.
 
 synod_transaction(Goal) :- synod_transaction(Goal, []).
 synod_transaction(Goal, Options) :-

@@ -155,7 +155,25 @@ impl Host {
         Ok(Reply::Done)
     }
 
+    /// Has the next answer proposed with the running transaction, and not sent.
+    pub(super) fn hold_answer(&mut self) -> Reply {
+        (self.goals.holds_answer, self.goals.held_answer) = (true, None);
+        Reply::Done
+    }
+
+    /// Sends that answer, after the commit. Replies `text` if there is none.
+    pub(super) fn send_held_answer(&mut self) -> Result<Reply, Ball> {
+        self.goals.holds_answer = false;
+        let answer = self.goals.held_answer.take();
+        self.answered_if(false, answer)
+    }
+
     fn send_answer(&mut self, is_open: bool, answer: frame::Answer) -> Result<Reply, Ball> {
+        if self.goals.holds_answer {
+            self.run.add_answer(&answer);
+            self.goals.held_answer = Some(answer);
+            return Ok(Reply::Done);
+        }
         if self.goals.repeated > 0 {
             self.goals.repeated -= 1;
             if is_open {

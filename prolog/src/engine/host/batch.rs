@@ -2,7 +2,7 @@
 //!
 //! The machine receives a list of triggers from a batch. It runs their handlers one after the other in one view, so
 //! that each sees the writes of the earlier ones, and reports how each of them ended. When it asks for the next list,
-//! what the list has done is proposed as one command. After a conflict, the first half of the list runs again.
+//! what the list has done is proposed as one command. After a conflict, the list or its first part runs again.
 //!
 //! The outcome of an event must not depend on its neighbours. So a list ends before a handler that passes a limit which
 //! the list shares, or that hides a change from a watch ([`crate::engine::watched`]). That handler is undone and begins the
@@ -16,13 +16,15 @@ use crate::engine::evaluator::Handled;
 use crate::engine::run::{CONFLICT_TIMEOUT, Mark, Phase, Proposed, conflict, unexpected};
 use crate::engine::{diagnostics, exit, trigger};
 use crate::frame::{Effect, Failed, FromEngine, Run, ToEngine, Trigger};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 use synod_core::term::Term;
 
 /// The most handlers that are committed together.
 const MAX_LIST: usize = 256;
 /// The most of them that the machine runs. They take several times as long, and a conflict repeats them.
 const MAX_MACHINES: usize = 64;
+/// How long a list of several handlers should take while others wait for it.
+const RESERVED_TIME: Duration = Duration::from_millis(100);
 /// The most bytes of the message about a failed handler.
 const MAX_MESSAGE_BYTES: usize = 64 << 10;
 
@@ -56,6 +58,8 @@ pub(super) struct Batch {
     max_len: Option<usize>,
     /// The thread's processor time when the list began.
     started_at: Option<Duration>,
+    /// When the list began.
+    since: Option<Instant>,
     /// Whether the running handler has passed a limit.
     has_passed_limit: bool,
     /// Whether a call of the running handler has not reached its agent, or got no answer.
@@ -84,9 +88,7 @@ impl Host {
                 self.fetch_batch();
             }
             // What handlers read would be old. Each commit of a rebuild would take it for new.
-            if self.facts.is_behind {
-                self.pull(0);
-            }
+            self.pull_if_behind();
             self.start_list();
             self.evaluate_list();
             // The machine also has to follow the writes with its copies. An empty list has it ask again.
@@ -300,6 +302,7 @@ impl Host {
             self.batch.descriptors.begin();
         }
         self.batch.started_at = Some(thread_time());
+        self.batch.since = Some(Instant::now());
         self.start_handler();
     }
 
@@ -406,9 +409,10 @@ impl Host {
             self.advance();
             return;
         }
+        let taken = self.batch.since.map_or(Duration::ZERO, |since| since.elapsed());
         // The time until the outcome arrives is not the program's.
         self.watchdog.stop_timer();
-        let proposed = self.run.propose(&mut self.facts, &mut self.link, run);
+        let proposed = self.run.propose(&mut self.facts, &mut self.link, &self.watchdog, run);
         self.watchdog.start_timer();
         match proposed {
             Proposed::Committed => self.advance(),
@@ -416,9 +420,19 @@ impl Host {
                 self.batch.max_len = Some((self.batch.len / 2).max(1));
                 self.batch.len = 0;
             }
+            Proposed::Reserved => {
+                let parts = 1 + taken.div_duration_f64(RESERVED_TIME) as usize;
+                if parts > 1 {
+                    self.batch.max_len = Some((self.batch.len / parts).max(1));
+                }
+                self.batch.len = 0;
+            }
             // Its own call may be the cause. It would then never commit, and each run would repeat the call's writes.
-            Proposed::ConflictTimeout(_) if self.batch.has_called && self.batch.len == 1 => {
-                self.commit_failure(CONFLICTING_CALLS.to_owned());
+            Proposed::ConflictTimeout(keys) if self.batch.has_called && self.batch.len == 1 => {
+                self.commit_failure(format!(
+                    "{CONFLICTING_CALLS}. What has changed: {}",
+                    keys.join(", ")
+                ));
             }
             // Any other handler runs until it commits.
             Proposed::ConflictTimeout(keys) => {
@@ -448,6 +462,7 @@ impl Host {
 
     /// Continues behind the list, which is committed.
     fn advance(&mut self) {
+        self.run.end_conflicts();
         self.batch.first += self.batch.len;
         self.batch.len = 0;
         self.batch.max_len = self.batch.max_len.map(|n| n * 2).filter(|n| *n < MAX_LIST);
@@ -466,10 +481,11 @@ impl Host {
             failed,
             skipped: Vec::new(),
         };
-        match self.run.propose(&mut self.facts, &mut self.link, run) {
+        match self.run.propose(&mut self.facts, &mut self.link, &self.watchdog, run) {
             Proposed::Committed => self.advance(),
             // Without reads and writes there is no conflict: only the agent's cursor can be refused.
             Proposed::Conflict
+            | Proposed::Reserved
             | Proposed::ConflictTimeout(_)
             | Proposed::Unknown(_)
             | Proposed::Refused(_) => {

@@ -1,4 +1,4 @@
-//! Keeps a handler that calls other agents apart from its neighbours. What a call has done is not rolled back, so the conflict or
+//! Keeps a handler that calls other agents or systems apart from its neighbours. What a call has done is not rolled back, so the conflict or
 //! the limit of another handler must not have it made again.
 
 use crate::engine::errors::{self, Ball};
@@ -69,7 +69,7 @@ impl Callers {
     }
 
     /// Fails if the handler has to begin the next list, and so goes on only because it has caught the error that says so.
-    pub(super) fn check_turn(&self) -> Result<(), Ball> {
+    fn check_turn(&self) -> Result<(), Ball> {
         if self.turn == Turn::Next { Err(errors::resource("batch")) } else { Ok(()) }
     }
 }

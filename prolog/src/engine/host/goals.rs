@@ -11,7 +11,7 @@ use crate::engine::run::{Phase, unexpected};
 use crate::engine::source_text::converted;
 use crate::engine::values::{Shape, of_variables};
 use crate::engine::{exit, simple_goal};
-use crate::frame::{Caller, End, FromEngine, GoalKind, GoalText, Problem, ToEngine};
+use crate::frame::{Answer, Caller, End, FromEngine, GoalKind, GoalText, Problem, ToEngine};
 use std::fs::File;
 use std::io::{self, Read, Seek, SeekFrom, Write};
 use std::os::fd::AsRawFd;
@@ -39,6 +39,9 @@ pub(super) struct Goals {
     /// Whether the transaction is proposed even if it writes nothing. Otherwise a caller who has its writes refused, as by a
     /// number outside of its session, would learn for free which calls write.
     pub(super) must_commit: bool,
+    /// Whether its answer has to wait for the commit of its transaction.
+    pub(super) holds_answer: bool,
+    pub(super) held_answer: Option<Answer>,
     /// How many answers of the chunk were sent or gathered.
     pub(super) sent: u32,
     /// How many answers the machine is to leave out, since they were sent without it.
@@ -154,6 +157,7 @@ impl Host {
             self.goals.gathers = matches!(kind, GoalKind::Call | GoalKind::Terms);
             self.facts.earlier_reads = matches!(kind, GoalKind::Live).then(Default::default);
             self.goals.sent = 0;
+            (self.goals.holds_answer, self.goals.held_answer) = (false, None);
             self.goals.repeated = 0;
             self.goals.left = None;
             self.goals.end = None;

@@ -80,7 +80,7 @@ impl Host {
         let is_guarded = writes || self.loading.access.keeps_whole_for(caller.as_ref());
         let is_plain =
             |(limits, is_exported)| limits == CallLimits::default() && (is_exported || !is_guarded);
-        if !permitted.is_some_and(is_plain) {
+        if !permitted.is_some_and(is_plain) || !self.run.has_room_for_answer() {
             return GroupResult::Alone;
         }
         let values = of_variables(read.variables.iter().map(|(_, n)| *n));
@@ -107,8 +107,9 @@ impl Host {
             Ok(None) => GroupResult::Failed { output },
             Err(_) => GroupResult::Alone,
         };
-        if !matches!(result, GroupResult::Answered { .. }) {
-            self.run.roll_back_all(&mut self.facts, mark);
+        match &result {
+            GroupResult::Answered { answer, .. } => self.run.add_answer(answer),
+            _ => self.run.roll_back_all(&mut self.facts, mark),
         }
         self.goals.must_commit |= writes && matches!(result, GroupResult::Answered { .. });
         result

@@ -81,9 +81,14 @@ impl Host {
             "other_outside" => self.ask(Ask::OtherOutside).map(|_| Reply::Done),
             "failed_outside" => {
                 self.batch.callers.leave_outside();
-                Ok(Reply::Done)
+                match self.run.recorded {
+                    Some(_) => Ok(Reply::Done),
+                    None => self.ask(Ask::FailedOutside).map(|_| Reply::Done),
+                }
             }
             "lacks_files" => Ok(descriptors::are_used_up().into()),
+            "hold_answer" => Ok(self.hold_answer()),
+            "held_answer" => self.send_held_answer(),
             "members" => self.ask(Ask::Members).map(Reply::Term),
             "self" => Ok(Reply::Term(Term::atom(self.agent()))),
             "node" => Ok(Reply::Term(Term::atom(self.start.node.as_str()))),
@@ -141,7 +146,7 @@ impl Host {
                 ))
             }
             "outside" => {
-                self.batch.callers.check_turn()?;
+                self.check_call(true)?;
                 let known = self.ask(Ask::Outside { key: encoded(&arg)?.to_vec() })?;
                 if known == Term::atom("none") {
                     self.batch.callers.enter_outside();
@@ -320,8 +325,9 @@ impl Host {
                 Ok(Reply::Done)
             }
             ("outside", [key, goal]) => {
-                let (key, goal) = (encoded(key)?.to_vec(), encoded(goal)?.to_vec());
                 self.batch.callers.leave_outside();
+                let goal = encoded(goal).inspect_err(|_| drop(self.ask(Ask::FailedOutside)))?;
+                let (key, goal) = (encoded(key)?.to_vec(), goal.to_vec());
                 self.ask(Ask::DoneOutside { key, goal }).map(|_| Reply::Done)
             }
             ("capability", [goal, file]) => self.ask_capability(goal, Some(file)),

@@ -47,12 +47,13 @@ impl Host {
             return Ok(true.into());
         }
         self.goals.note_action(&self.link);
-        match self.run.propose(&mut self.facts, &mut self.link, run) {
+        match self.run.propose(&mut self.facts, &mut self.link, &self.watchdog, run) {
             Proposed::Committed => {
                 self.end_transaction();
                 Ok(true.into())
             }
-            Proposed::Conflict => {
+            Proposed::Conflict | Proposed::Reserved => {
+                self.pull_if_behind();
                 self.facts.renew_view();
                 self.run.clear();
                 // What the failed attempt has printed.
@@ -75,9 +76,17 @@ impl Host {
     }
 
     pub(super) fn end_transaction(&mut self) {
+        self.run.end_conflicts();
         self.facts.renew_view();
         self.run.clear();
         self.run.phase = Phase::Goal;
+    }
+
+    /// Pulls the changes that did not fit into the last frame.
+    pub(super) fn pull_if_behind(&mut self) {
+        if self.facts.is_behind {
+            self.pull(0);
+        }
     }
 
     /// Pulls changes until the replica has reached a version.

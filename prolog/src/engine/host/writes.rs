@@ -35,14 +35,20 @@ impl Host {
             Phase::Goal => loop {
                 let result = write.clone()(&mut self.facts)?;
                 if self.facts.is_read_only() {
+                    self.run.end_conflicts();
                     return Ok(result);
                 }
                 self.goals.note_action(&self.link);
-                let proposed = self.run.propose(&mut self.facts, &mut self.link, Run::Transaction);
+                let proposed = self.run.propose(
+                    &mut self.facts,
+                    &mut self.link,
+                    &self.watchdog,
+                    Run::Transaction,
+                );
                 self.facts.renew_view();
                 match proposed {
                     Proposed::Committed => return Ok(result),
-                    Proposed::Conflict => {}
+                    Proposed::Conflict | Proposed::Reserved => self.pull_if_behind(),
                     Proposed::ConflictTimeout(keys) => return Err(conflict(keys)),
                     Proposed::Unknown(ball) | Proposed::Refused(ball) => return Err(ball),
                 }

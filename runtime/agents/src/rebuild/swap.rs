@@ -300,7 +300,7 @@ async fn pass_handled_changes(
         (from < to).then_some(Origin::Agent { name, epoch, seq, from, to, record, letter: None })
     });
     let Some(origin) = look.await.ok_or_else(stopping)? else { return Ok(()) };
-    let empty = Transaction { origin, version: 0, reads: Vec::new(), ops: Vec::new() };
+    let empty = Transaction::new(origin, 0, Vec::new(), Vec::new());
     commit(&agent.space, &Command::Transact(empty)).await
 }
 

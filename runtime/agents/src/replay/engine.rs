@@ -247,7 +247,7 @@ impl Engine {
                 handled.would.notes.push(format!("the program called halt({status})"));
                 handled.is_over = true;
             }
-            FromEngine::Propose { proposal, run, draft, effects } => {
+            FromEngine::Propose { proposal, run, draft, effects, .. } => {
                 let draft = Draft::read(&Bytes::from(draft));
                 let draft = draft.map_err(|e| EngineFailure::Frame(e.to_string()))?;
                 handled.would.lines.extend(draft.ops.iter().map(|op| Line::of_op(op, kb)));

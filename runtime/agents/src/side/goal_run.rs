@@ -1,6 +1,7 @@
 //! Runs one goal in a side engine.
 
-use super::outcome::{confirmed, ended_before};
+use super::kept;
+use super::outcome::{committed_before, confirmed};
 use super::unavailable;
 use crate::ask;
 use crate::context::{AgentHandle, Context};
@@ -16,13 +17,13 @@ use bytes::Bytes;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 use synod_api::{ErrorBody, Once, error};
-use synod_core::apply::Outcome;
+use synod_core::command::OnCommit;
 use synod_core::term::Term;
 use synod_core::transaction::Draft;
 use synod_prolog::Death;
-use synod_prolog::frame::{self, Ask, Effect, End, FromEngine, GoalKind, ToEngine};
+use synod_prolog::frame::{self, Answer, Ask, Effect, End, FromEngine, GoalKind, ToEngine};
 use synod_space::{proposal_error, unknown_outcome};
-use tokio::sync::mpsc;
+use tokio::sync::{mpsc, watch};
 
 /// The goal's number: an engine solves one at a time.
 const ID: u64 = 1;
@@ -36,6 +37,10 @@ pub(super) struct GoalRun<'a> {
     context: &'a Arc<Context>,
     goal: &'a Goal,
     events: &'a mpsc::Sender<SideEvent>,
+    /// Receives whether it is within a goal of `once_outside/2`.
+    pub(super) calls_outside: Option<&'a watch::Sender<bool>>,
+    /// How many subjects were forgotten before its run.
+    destroyed: u64,
     /// Whether another engine may solve the goal from the start: it has neither answered nor written.
     is_repeatable: bool,
     /// The index at which its transaction was committed.
@@ -85,6 +90,8 @@ impl<'a> GoalRun<'a> {
             context,
             goal,
             events,
+            calls_outside: None,
+            destroyed: agent.space.subjects().destroyed(),
             is_repeatable,
             committed: None,
             earlier: None,
@@ -209,9 +216,10 @@ impl<'a> GoalRun<'a> {
                 // The client is gone, and learns nothing of it.
                 FromEngine::Propose { .. } if self.events.is_closed() => return Ok(false),
                 FromEngine::Pull { since } => engine.answer_pull(since).await?,
-                FromEngine::Propose { proposal, draft, effects, .. } => {
+                FromEngine::Propose { proposal, draft, effects, answers, .. } => {
                     let numbers = self.goal.transaction_number();
-                    self.commit(engine, numbers.as_slice(), proposal, draft, effects).await?;
+                    self.commit(engine, numbers.as_slice(), proposal, draft, effects, answers)
+                        .await?;
                 }
                 // The engine's time may run out meanwhile, which would hide the reason.
                 FromEngine::Ask { ask: Ask::ReadIndex }
@@ -300,7 +308,7 @@ impl<'a> GoalRun<'a> {
                                 )
                             });
                             match (self.earlier, lost.or(refused).or(failure)) {
-                                (Some(index), _) => ended_before(Outcome::Committed(index)),
+                                (Some(index), _) => committed_before(index, None),
                                 (None, Some(why)) => SideEvent::Failed(why),
                                 (None, None) => SideEvent::Threw { text, term },
                             }
@@ -310,7 +318,11 @@ impl<'a> GoalRun<'a> {
                             return Ok(false);
                         }
                     };
-                    self.send(confirmed(&self.agent.space, self.goal, last).await).await;
+                    let last = match self.committed {
+                        Some(_) => last,
+                        None => confirmed(&self.agent.space, self.goal, last).await,
+                    };
+                    self.send(last).await;
                     return Ok(is_reusable);
                 }
                 FromEngine::Halted { status, .. } => {
@@ -329,6 +341,9 @@ impl<'a> GoalRun<'a> {
                     }
                     let name = &self.agent.definition.name;
                     ask::answer(self.context, &self.agent.space, name, engine, frame).await?;
+                    if let Some(told) = self.calls_outside {
+                        told.send_replace(!engine.outside.is_empty());
+                    }
                 }
             }
         }
@@ -360,10 +375,24 @@ impl<'a> GoalRun<'a> {
         proposal: u64,
         draft: Vec<u8>,
         effects: Vec<Effect>,
+        mut answers: Vec<Option<Answer>>,
     ) -> Result<(), EngineError> {
         let space = &self.agent.space;
         let refused = |why: &str| frame::Outcome::Refused { error: resource_error(why) };
-        let outcome = match Draft::read(&Bytes::from(draft)) {
+        let draft = Draft::read(&Bytes::from(draft));
+        let may_write = self.goal.as_of.is_none() && !self.goal.is_read_only;
+        if let (true, Ok(draft)) = (may_write, &draft)
+            && engine.contention.has_to_wait(draft).await
+        {
+            engine.send(&ToEngine::Queued).await?;
+            if let Some(outcome) = engine.contention.queue(draft.clone()).await {
+                return engine.send_outcome(proposal, outcome).await;
+            }
+        }
+        answers.truncate(numbers.len());
+        let answers = kept::stored(space, answers, self.destroyed);
+        let on_commit = OnCommit { answers, ends: engine.contention.reservation() };
+        let outcome = match draft {
             _ if self.goal.as_of.is_some() => {
                 frame::Outcome::Refused { error: past_error().encode().unwrap_or_default() }
             }
@@ -375,7 +404,7 @@ impl<'a> GoalRun<'a> {
                 refused("the node that asks is no member of the space any more")
             }
             Err(_) => refused("a draft cannot be read"),
-            Ok(draft) => match commit_or_find(space, numbers, draft).await {
+            Ok(draft) => match commit_or_find(space, numbers, draft.clone(), on_commit).await {
                 // The answers and effects of this run are not those of the committed one.
                 Err(index) => {
                     let why = "it was committed before";
@@ -390,7 +419,8 @@ impl<'a> GoalRun<'a> {
                     frame::Outcome::Committed { index }
                 }
                 Ok(Committed::Conflict(keys)) => {
-                    frame::Outcome::Conflict { keys: keys.iter().map(u64::to_string).collect() }
+                    engine.send(&ToEngine::Queued).await?;
+                    engine.contention.after_conflict(draft, &keys).await
                 }
                 Ok(Committed::Refused(why)) => {
                     let is_transaction = matches!(self.goal.kind, GoalKind::Transact);
@@ -408,8 +438,7 @@ impl<'a> GoalRun<'a> {
                 }
             },
         };
-        let changes = engine.changes()?;
-        engine.send(&ToEngine::Outcome { proposal, outcome, changes }).await
+        engine.send_outcome(proposal, outcome).await
     }
 
     pub(super) async fn perform(&self, effects: Vec<Effect>) {

@@ -2,7 +2,7 @@
 //! committed together. So one write to the disk is enough for all of them, and they cannot conflict with each other.
 
 use super::goal_run::GoalRun;
-use super::outcome::ended_before;
+use super::outcome::Earlier;
 use super::turn::ready_engine;
 use super::unavailable;
 use crate::ask;
@@ -12,6 +12,7 @@ use crate::engine::{Engine, EngineError};
 use crate::goal::{Goal, SideEvent};
 use crate::group_member::{Member, Number, may_join};
 use std::sync::Arc;
+use std::time::Duration;
 use synod_api::{ErrorBody, Once};
 use synod_net::{CLIENTS_SINCE, Rights};
 use synod_prolog::frame::{FromEngine, GoalKind, GoalText, GroupGoal, GroupResult, Run, ToEngine};
@@ -19,6 +20,10 @@ use synod_space::Space;
 use tokio::sync::mpsc;
 use tokio::sync::oneshot::Sender;
 use tokio::task::yield_now;
+use tokio::time::sleep;
+
+/// How long a group waits for the clients of the last one while nodes take turns. They would otherwise miss a whole round.
+const GATHER_TIME: Duration = Duration::from_millis(1);
 
 /// Whether a goal can be committed together with others.
 fn can_join(goal: &Goal) -> bool {
@@ -64,6 +69,9 @@ async fn run_all(agent: AgentHandle, context: Arc<Context>) {
     loop {
         // Requests that have come with this one join it.
         yield_now().await;
+        if agent.space.is_contended() {
+            sleep(GATHER_TIME).await;
+        }
         let (members, replies) = agent.side_engines.groups.next(may_join);
         if members.is_empty() {
             return;
@@ -88,21 +96,11 @@ async fn tell_ended(
     members: Vec<Member>,
     replies: Vec<Reply>,
 ) -> (Vec<Member>, Vec<Reply>) {
-    let numbers: Vec<Option<Once>> = members.iter().map(Member::once).collect();
-    if numbers.iter().all(Option::is_none) {
-        return (members, replies);
-    }
-    let look = space.read_state(move |state| {
-        let outcome = |once: &Option<Once>| {
-            once.and_then(|once| state.outcome(once.session, once.seq).cloned())
-        };
-        numbers.iter().map(outcome).collect::<Vec<_>>()
-    });
-    let mut outcomes = look.await.unwrap_or_default().into_iter();
+    let mut outcomes = ended_before(space, &members).await.into_iter();
     let mut left = (Vec::new(), Vec::new());
     for (member, reply) in members.into_iter().zip(replies) {
         match outcomes.next().flatten() {
-            Some(outcome) => drop(reply.send(Some(vec![ended_before(outcome)]))),
+            Some(outcome) => drop(reply.send(Some(vec![outcome.told(space)]))),
             None => {
                 left.0.push(member);
                 left.1.push(reply);
@@ -110,6 +108,19 @@ async fn tell_ended(
         }
     }
     left
+}
+
+/// Returns how the transactions have ended under their numbers, if any has a number.
+async fn ended_before(space: &Space, members: &[Member]) -> Vec<Option<Earlier>> {
+    let numbers: Vec<Option<Once>> = members.iter().map(Member::once).collect();
+    if numbers.iter().all(Option::is_none) {
+        return Vec::new();
+    }
+    let look = space.read_state(move |state| {
+        let find = |once: Once| Earlier::find(state, once.session, once.seq);
+        numbers.into_iter().map(|once| once.and_then(find)).collect()
+    });
+    look.await.unwrap_or_default()
 }
 
 /// Tells a client.
@@ -153,7 +164,19 @@ async fn run(agent: &AgentHandle, context: &Arc<Context>, members: &[Member]) ->
                 return None;
             }
             let index = of_group.committed().unwrap_or(at);
-            Some(results.into_iter().map(|result| told(result, index)).collect())
+            // Any other may have failed, or found nothing to do, since a copy of it was committed meanwhile.
+            let is_committed = |result: &GroupResult| {
+                of_group.committed().is_some() && matches!(result, GroupResult::Answered { .. })
+            };
+            let mut earlier = match results.iter().all(is_committed) {
+                true => Vec::new().into_iter(),
+                false => ended_before(&agent.space, members).await.into_iter(),
+            };
+            let confirmed = |result| match earlier.next().flatten() {
+                Some(earlier) if !is_committed(&result) => Some(vec![earlier.told(&agent.space)]),
+                _ => told(result, index),
+            };
+            Some(results.into_iter().map(confirmed).collect())
         }
         Ok(None) => None,
         Err(e) => {
@@ -178,14 +201,14 @@ async fn exchange(
     loop {
         match engine.receive().await? {
             FromEngine::Pull { since } => engine.answer_pull(since).await?,
-            FromEngine::Propose { proposal, run, draft, effects } => {
+            FromEngine::Propose { proposal, run, draft, effects, answers } => {
                 let done = match run {
                     Run::Group { done } => done,
                     Run::Batch { .. } | Run::Transaction => Vec::new(),
                 };
                 let done = done.iter().filter_map(|n| members.get(*n as usize));
                 let numbers: Vec<Once> = done.filter_map(Member::once).collect();
-                group.commit(engine, &numbers, proposal, draft, effects).await?;
+                group.commit(engine, &numbers, proposal, draft, effects, answers).await?;
             }
             FromEngine::Effects { effects, .. } => group.perform(effects).await,
             FromEngine::Group { results, at } => return Ok(Some((results, at))),

@@ -13,13 +13,13 @@ use std::time::Duration;
 use synod_api::json::text_of;
 use synod_core::apply::{Outcome, Refusal};
 use synod_core::command::{
-    Command, MAX_RECORD_BYTES, MAX_RECORD_TERMS, Origin, Record, Transaction,
+    Command, MAX_RECORD_BYTES, MAX_RECORD_TERMS, OnCommit, Origin, Record, Transaction,
 };
 use synod_core::kb::Position;
 use synod_core::subject::Subjects;
 use synod_core::term::Term;
 use synod_core::transaction::Draft;
-use synod_prolog::frame::{self, Effect, Failed, Run, ToEngine, Trigger};
+use synod_prolog::frame::{self, Effect, Failed, Run, Trigger};
 use synod_prolog::trigger_term;
 use synod_space::{Ended, NotProposed, Unavailable};
 use tokio::time::sleep;
@@ -42,15 +42,22 @@ impl Task {
         draft: Vec<u8>,
         effects: Vec<Effect>,
     ) -> Result<Option<Exit>, EngineError> {
+        let Ok(draft) = Draft::read(&Bytes::from(draft)) else {
+            engine.kill();
+            return Ok(Some(Exit::Died("proposed what cannot be read".to_owned())));
+        };
+        let draft = self.own_writes(draft);
+        if engine.contention.has_to_wait(&draft).await
+            && let Some(Some(outcome)) =
+                self.unless_ending(engine.contention.queue(draft.clone())).await
+        {
+            return engine.send_outcome(proposal, outcome).await.map(|()| None);
+        }
         // Taken before the check, so that it has the keys of the batch's subjects.
         let keys = self.keys_of_batch();
         if engine.has_old_subjects() || self.has_forgotten_subject() {
             return Ok(Some(Exit::Behind));
         }
-        let Ok(draft) = Draft::read(&Bytes::from(draft)) else {
-            engine.kill();
-            return Ok(Some(Exit::Died("proposed what cannot be read".to_owned())));
-        };
         let to = self.cursor_after(&run).unwrap_or(self.cursor);
         let set_aside = self.set_aside(&run);
         let mut displaced = Vec::new();
@@ -68,8 +75,10 @@ impl Task {
             None => {
                 let record = self.record_of(&run, &effects);
                 let origin = self.origin(to, record, self.letter_of(&run));
-                let Draft { version, reads, ops } = self.own_writes(draft);
-                Command::Transact(Transaction { origin, version, reads, ops })
+                let Draft { version, reads, ops } = draft.clone();
+                let on_commit =
+                    OnCommit { ends: engine.contention.reservation(), ..OnCommit::NONE };
+                Command::Transact(Transaction { origin, version, reads, ops, on_commit })
             }
         };
         if command.check_terms().is_err() {
@@ -87,12 +96,15 @@ impl Task {
             Some(Ended::Applied(Outcome::Committed(index))) => {
                 (frame::Outcome::Committed { index }, true)
             }
-            Some(Ended::Applied(Outcome::Refused(_, Refusal::Conflict(keys)))) => {
-                let keys = keys.iter().map(u64::to_string).collect();
-                (frame::Outcome::Conflict { keys }, false)
-            }
-            Some(Ended::Applied(Outcome::Refused(_, Refusal::TooOld))) => {
-                (frame::Outcome::Conflict { keys: Vec::new() }, false)
+            Some(Ended::Applied(Outcome::Refused(
+                _,
+                why @ (Refusal::Conflict(_) | Refusal::TooOld),
+            ))) => {
+                let keys = if let Refusal::Conflict(keys) = why { keys } else { Vec::new() };
+                match self.unless_ending(engine.contention.after_conflict(draft, &keys)).await {
+                    Some(outcome) => (outcome, false),
+                    None => (frame::Outcome::Conflict { keys: Vec::new() }, false),
+                }
             }
             Some(Ended::Applied(Outcome::Refused(
                 _,
@@ -123,8 +135,7 @@ impl Task {
                 return Ok(Some(Exit::Paused(why)));
             }
         }
-        let changes = engine.changes()?;
-        engine.send(&ToEngine::Outcome { proposal, outcome, changes }).await?;
+        engine.send_outcome(proposal, outcome).await?;
         Ok(None)
     }
 
@@ -166,7 +177,7 @@ impl Task {
             let origin = self.origin(self.cursor, record, letter);
             let version = engine.version;
             let (reads, ops) = (Vec::new(), Vec::new());
-            let transaction = Transaction { origin, version, reads, ops };
+            let transaction = Transaction::new(origin, version, reads, ops);
             match self.commit(&Command::Transact(transaction)).await {
                 Some(Ended::Applied(Outcome::Committed(_))) => {}
                 Some(Ended::Applied(Outcome::Refused(_, Refusal::NoLetter))) => {
@@ -322,6 +333,18 @@ impl Task {
             sleep(RETRY_INTERVAL).await;
             if self.context.is_stopping() || self.is_end_requested() {
                 return None;
+            }
+        }
+    }
+
+    /// Waits for a turn. Returns `None` if the node or the agent is to end first.
+    async fn unless_ending<T>(&mut self, turn: impl Future<Output = T>) -> Option<T> {
+        let mut turn = std::pin::pin!(turn);
+        loop {
+            match tokio::time::timeout(RETRY_INTERVAL, &mut turn).await {
+                Ok(result) => return Some(result),
+                Err(_) if self.context.is_stopping() || self.is_end_requested() => return None,
+                Err(_) => {}
             }
         }
     }

@@ -73,7 +73,9 @@ impl Task {
                 warnings.iter().for_each(|warning| self.log("warning", warning));
                 let first = items.first().and_then(|item| item.position);
                 let next = first.map_or(self.scan.next(), |(at, _)| at);
-                self.status().set_handled_index(next.index.saturating_sub(1));
+                let handled = next.index.saturating_sub(1);
+                self.status().set_handled_index(handled);
+                self.queue_timers(handled);
                 if !items.is_empty() {
                     return Some(items);
                 }
@@ -96,6 +98,29 @@ impl Task {
             return None;
         }
         Some(unpositioned(triggers))
+    }
+
+    /// Moves the due timers to the mailbox, unless they wait for more than the index that is handled.
+    fn queue_timers(&mut self, handled: u64) {
+        if let Some(until) = self.due.take(handled) {
+            for term in self.timers.due(until, Instant::now()) {
+                self.handle.mailbox.put_timer(&term);
+            }
+        }
+    }
+
+    /// The same while the engine works, if nothing of the log waits. So they keep their place among messages.
+    pub(super) fn queue_timers_early(&mut self) {
+        let may_wait = !self.watches.is_empty()
+            || has_event_from(&self.space, self.cursor)
+            || self.space.subjects().has_unread_from(self.cursor.index);
+        self.queue_timers(if may_wait { 0 } else { u64::MAX });
+    }
+
+    /// Whether the program may handle anything of the log. If not, its timers need no quorum.
+    pub(super) fn follows_log(&self) -> bool {
+        let has_events = self.claimed.events.as_ref().is_none_or(|events| !events.is_empty());
+        has_events || self.claimed.datagrams || !self.watches.is_empty()
     }
 
     /// Returns the next triggers of the log. There are none while the agent would pass over what is sealed: without the keys,
@@ -169,7 +194,7 @@ impl Task {
         if !self.is_started || to <= self.cursor {
             return;
         }
-        // Without a quorum the commit would keep the agent from its timers and messages.
+        // Without a quorum the commit would keep the agent from its messages.
         let has_leader = || self.space.leader().leader.is_some();
         // A new member's log begins at a snapshot. To its standby, an older cursor would look like a gap.
         let has_new_members = self.space.is_log_cut()
@@ -186,7 +211,7 @@ impl Task {
             return;
         }
         let origin = self.origin(to, Record::default(), None);
-        let empty = Transaction { origin, version: 0, reads: Vec::new(), ops: Vec::new() };
+        let empty = Transaction::new(origin, 0, Vec::new(), Vec::new());
         let ended = self.commit(&Command::Transact(empty)).await;
         if let Some(Ended::Applied(Outcome::Committed(_))) = ended {
             self.cursor = to;

@@ -116,6 +116,7 @@ impl Agents {
             watched_goals: Default::default(),
             cursor_due: None,
             timers: Default::default(),
+            due: Default::default(),
             scan: Scan::new(&agent, cursor),
             agent,
             epoch,

@@ -204,7 +204,7 @@ impl Task {
         self.suspects.clear();
         self.watches = Watches::default();
         self.watched_goals = WatchedGoals::default();
-        self.timers = Timers::default();
+        (self.timers, self.due) = (Timers::default(), Default::default());
         self.handle.unsubscribe_all();
         self.handle.mailbox.restart();
     }

@@ -61,12 +61,12 @@ impl Timers {
         self.by_time.first_key_value().map(|(&(at, _), _)| at)
     }
 
-    /// Returns the terms of the timers that are due, and schedules repeating ones again.
-    pub(super) fn due(&mut self, now: Instant) -> Vec<Vec<u8>> {
+    /// Returns the terms of the timers that were due by `until`, and schedules repeating ones again.
+    pub(super) fn due(&mut self, until: Instant, now: Instant) -> Vec<Vec<u8>> {
         let mut due = Vec::new();
         while let Some(entry) = self.by_time.first_entry() {
             let (at, id) = *entry.key();
-            if at > now {
+            if at > until {
                 break;
             }
             let timer = entry.remove();
@@ -107,16 +107,20 @@ mod tests {
 
     const SECOND: Duration = Duration::from_secs(1);
 
+    fn due(timers: &mut Timers, now: Instant) -> Vec<Vec<u8>> {
+        timers.due(now, now)
+    }
+
     #[test]
     fn a_timer_is_due_once_and_a_repeating_one_stays_in_step() {
         let (mut timers, start) = (Timers::default(), Instant::now());
         timers.arm(start, SECOND, false, b"once".to_vec());
         timers.arm(start, SECOND, true, b"tick".to_vec());
-        assert!(timers.due(start).is_empty());
-        assert_eq!(timers.due(start + SECOND).len(), 2);
+        assert!(due(&mut timers, start).is_empty());
+        assert_eq!(due(&mut timers, start + SECOND).len(), 2);
         assert_eq!(timers.next(), Some(start + 2 * SECOND));
         // Three periods late: one tick, and the next in step.
-        assert_eq!(timers.due(start + SECOND * 9 / 2), [b"tick".to_vec()]);
+        assert_eq!(due(&mut timers, start + SECOND * 9 / 2), [b"tick".to_vec()]);
         assert_eq!(timers.next(), Some(start + 5 * SECOND));
     }
 
@@ -125,8 +129,8 @@ mod tests {
         let (mut timers, start) = (Timers::default(), Instant::now());
         timers.arm(start, SECOND, true, b"tick".to_vec());
         timers.arm(start, 3 * SECOND, true, b"tick".to_vec());
-        assert!(timers.due(start + 2 * SECOND).is_empty());
-        assert_eq!(timers.due(start + 3 * SECOND).len(), 1);
+        assert!(due(&mut timers, start + 2 * SECOND).is_empty());
+        assert_eq!(due(&mut timers, start + 3 * SECOND).len(), 1);
     }
 
     #[test]
@@ -136,7 +140,7 @@ mod tests {
         assert!((0..MAX_TIMERS).all(|n| timers.arm(start, SECOND, n > 0, term(n))));
         assert!(!timers.arm(start, SECOND, true, term(0)), "it replaces none that is due once");
         assert!(timers.arm(start, 2 * SECOND, true, term(1)));
-        assert_eq!(timers.due(start + SECOND).len(), MAX_TIMERS - 1);
+        assert_eq!(due(&mut timers, start + SECOND).len(), MAX_TIMERS - 1);
         (1..MAX_TIMERS).for_each(|n| timers.cancel(&term(n)));
         assert!(timers.next().is_none() && timers.by_term.is_empty());
     }
@@ -148,6 +152,6 @@ mod tests {
         timers.arm(start, SECOND, false, b"a".to_vec());
         timers.arm(start, SECOND, false, b"b".to_vec());
         timers.cancel(b"a");
-        assert_eq!(timers.due(start + SECOND), [b"b".to_vec()]);
+        assert_eq!(due(&mut timers, start + SECOND), [b"b".to_vec()]);
     }
 }

@@ -4,9 +4,9 @@
 use super::agents::{Agent, DeadLetter};
 use super::membership::{write_member, write_removed, write_ticket};
 use super::sessions::Session;
-use super::{Module, Outcome, State};
+use super::{Module, Outcome, Queued, State};
 use crate::cbor::{Error, Reader, Writer};
-use crate::command::{Mode, codec};
+use crate::command::{Mode, Reservation, codec};
 use crate::kb::key::Keyer;
 use crate::kb::{Indicator, MAX_ORDER};
 use bytes::Bytes;
@@ -17,7 +17,7 @@ pub(super) const MAX_ITEM_ENTRIES: usize = 1024;
 /// The size of entries after which an item is closed, in bytes.
 pub(super) const ITEM_BYTES: usize = 64 << 10;
 
-/// The kinds of items, in their order.
+/// The kinds of items.
 pub(super) mod kind {
     pub(crate) const HEAD: u64 = 0;
     pub(crate) const PREDICATES: u64 = 1;
@@ -31,6 +31,13 @@ pub(super) mod kind {
     pub(crate) const KEY_VERSIONS: u64 = 8;
     pub(crate) const FACTS: u64 = 9;
     pub(crate) const END: u64 = 10;
+    pub(crate) const RESERVATIONS: u64 = 14;
+    pub(crate) const ANSWERS: u64 = 15;
+
+    /// Sorts kinds in the order of their items. Those that were added after `END` come before the key versions.
+    pub(crate) fn place(kind: u64) -> (bool, u64) {
+        ((KEY_VERSIONS..=END).contains(&kind), kind)
+    }
 }
 
 /// Writes items of one kind, and begins a new one before an item becomes too large.
@@ -129,6 +136,16 @@ pub(super) fn encode(state: &State) -> Vec<Bytes> {
         write_ticket(items.entry(), &hash, ticket);
     }
     drop(items);
+    let mut items = ItemWriter::new(kind::RESERVATIONS, &mut all);
+    for queued in &state.reservations {
+        queued.reservation.write(items.entry().array(6).uint(queued.renewed));
+    }
+    drop(items);
+    let mut items = ItemWriter::new(kind::ANSWERS, &mut all);
+    for (&(index, session, seq), answer) in state.sessions.answers.iter() {
+        items.entry().array(4).uint(index).uint(session).uint(seq).bytes(answer);
+    }
+    drop(items);
     all
 }
 
@@ -149,6 +166,17 @@ pub(super) fn read(
             kind::AGENTS => {
                 let (name, agent) = read_agent(r)?;
                 state.agents.insert(name, agent).is_none()
+            }
+            kind::RESERVATIONS => {
+                r.array_of(6)?;
+                let (renewed, reservation) = (r.uint()?, Reservation::read(r)?.into());
+                state.reservations.push(Queued { reservation, renewed });
+                true
+            }
+            kind::ANSWERS => {
+                r.array_of(4)?;
+                let place = (r.uint()?, r.uint()?, r.uint()?);
+                state.sessions.answers.keep(place, Bytes::copy_from_slice(r.bytes()?))
             }
             kind::LETTERS => read_letter(state, r, item)?,
             kind::MODULES => {

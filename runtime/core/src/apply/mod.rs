@@ -11,6 +11,7 @@
 //! refused command has an index and is part of the chain, too.
 
 mod agents;
+mod answers;
 mod chain;
 mod history;
 mod items;
@@ -18,20 +19,24 @@ mod key_versions;
 mod membership;
 mod outcome;
 mod read;
+mod reservations;
 mod restore;
 mod sessions;
 mod snapshot;
 #[cfg(test)]
 mod tests;
+mod validate;
 
 pub use crate::change::{Change, Effect};
 pub use crate::command::MAX_ADMITTED;
 pub use crate::command::MAX_LETTERS;
 use crate::command::{Claim, ClientNumber, Command, Declaration, Letter, Op, Origin, Transaction};
-use crate::kb::key::{self, Key, Keyer};
+use crate::kb::key::Keyer;
 use crate::kb::{Fact, Indicator, Kb, MAX_KEYS, MAX_PREDICATES, Position};
+use crate::subject::FORGOTTEN;
 use crate::term::shape;
 pub use agents::{Agent, DeadLetter, MAX_AGENTS, MAX_LETTER_BYTES};
+pub use answers::MAX_TOTAL_ANSWER_BYTES;
 use bytes::Bytes;
 pub use chain::{Chain, link};
 use key_versions::KeyVersions;
@@ -40,6 +45,7 @@ pub use membership::{MAX_TICKETS, Member, MemberRole, Membership, Recovery, Tick
 use outcome::bound;
 pub use outcome::{Outcome, Refusal};
 pub use read::{Facts, Goal, MAX_SCANNED_FACTS, ReadError, Selection};
+pub use reservations::{MAX_RESERVATIONS, Queued};
 pub use restore::{Restore, RestoreError};
 use sessions::Admission;
 pub use sessions::{MAX_IDLE_COMMANDS, MAX_IN_FLIGHT, MAX_SESSIONS, Session};
@@ -88,6 +94,7 @@ pub struct State {
     kb: Kb,
     key_versions: KeyVersions,
     sessions: sessions::Sessions,
+    reservations: Vec<Queued>,
     agents: BTreeMap<String, Agent>,
     modules: BTreeMap<String, Module>,
     membership: Membership,
@@ -111,6 +118,7 @@ impl Default for State {
             kb: Kb::unindexed(),
             key_versions: KeyVersions::default(),
             sessions: sessions::Sessions::default(),
+            reservations: Vec::new(),
             agents: BTreeMap::new(),
             modules: BTreeMap::new(),
             membership: Membership::default(),
@@ -173,6 +181,12 @@ impl State {
         self.session(session)?.outcomes.get(&seq)
     }
 
+    /// Returns the answer of a session's transaction, if it was committed and its answer is still kept.
+    pub fn answer(&self, session: u64, seq: u64) -> Option<&Bytes> {
+        let Outcome::Committed(index) = self.outcome(session, seq)? else { return None };
+        self.sessions.answers.get((*index, session, seq))
+    }
+
     /// Applies the next command. `time` is that of the leader.
     pub fn apply(&mut self, time: u64, bytes: &Bytes) -> Applied {
         self.index += 1;
@@ -211,6 +225,8 @@ impl State {
                 (Outcome::Committed(self.sessions.open(self.index, label, nonce)), None)
             }
             Command::Transact(transaction) => self.transact(transaction),
+            Command::Reserve(reservation) => (self.reserve(reservation), None),
+            Command::Unreserve { id, seen } => (self.unreserve(id, seen), None),
             Command::Claim(claim) => (self.claim(claim), None),
             Command::Letter(letter) => (self.letter(letter), None),
             Command::Release { agent, epoch } => (self.release(&agent, epoch), None),
@@ -289,6 +305,11 @@ impl State {
                 self.sessions.record(*id, *seq, &outcome);
             }
         }
+        for (number, answer) in numbers.iter().zip(&transaction.on_commit.answers) {
+            if matches!(outcome, Outcome::Committed(_)) && !answer.is_empty() {
+                self.sessions.answers.keep((self.index, number.id, number.seq), answer.clone());
+            }
+        }
         (outcome, change)
     }
 
@@ -329,6 +350,9 @@ impl State {
         if let Some(refusal) = self.validate(transaction) {
             return (self.refused(refusal), None);
         }
+        if let Some(id) = transaction.on_commit.ends {
+            self.unreserve(id, self.index);
+        }
         if self.skips_changes {
             for (n, op) in (0..).zip(&transaction.ops) {
                 self.write(n, op);
@@ -351,41 +375,6 @@ impl State {
         (Outcome::Committed(self.index), (!transaction.ops.is_empty()).then_some(change))
     }
 
-    /// Returns the reason why a transaction must be refused, if there is one.
-    fn validate(&mut self, transaction: &Transaction) -> Option<Refusal> {
-        let Transaction { origin: _, version, reads, ops } = transaction;
-        if *version >= self.index {
-            return Some(Refusal::Malformed);
-        }
-        let has_read = !reads.is_empty() || ops.iter().any(|op| matches!(op, Op::Retract { .. }));
-        // Without versions of a key at the time of the read, a conflict could not be detected.
-        let mut declared = reads.iter().filter(|&&key| Key(key).is_declared());
-        let has_versions = |key| self.declared_since.get(key).is_some_and(|since| since <= version);
-        if has_read && *version < self.key_versions.floor() || !declared.all(has_versions) {
-            return Some(Refusal::TooOld);
-        }
-        let written = ops.iter().filter_map(|op| match op {
-            Op::Assert { fact, .. } => Indicator::of(fact),
-            Op::Retract { .. } | Op::Emit { .. } => None,
-        });
-        if !self.has_room_for(ops.len(), written) {
-            return Some(Refusal::Full(bound::PREDICATES));
-        }
-        let key_versions = &mut self.key_versions;
-        let is_stale = |key: &u64| key_versions.is_newer(*key, *version);
-        let mut keys: BTreeSet<u64> = reads.iter().copied().filter(is_stale).collect();
-        for op in ops {
-            if let Op::Retract { predicate, order } = op {
-                let facts = self.kb.predicate(predicate);
-                if facts.is_none_or(|facts| facts.fact(*order).is_none()) {
-                    keys.insert(key::whole(predicate).0);
-                }
-            }
-        }
-        let keys: Vec<u64> = keys.into_iter().take(MAX_CONFLICT_KEYS).collect();
-        (!keys.is_empty()).then_some(Refusal::Conflict(keys))
-    }
-
     /// Whether there is room for those of these predicates that are new. `max_len` is an upper bound of their number.
     fn has_room_for(&self, max_len: usize, predicates: impl Iterator<Item = Indicator>) -> bool {
         if self.kb.predicates().len() + max_len <= MAX_PREDICATES {
@@ -404,6 +393,10 @@ impl State {
             Op::Assert { end, fact } => {
                 // Decoding has rejected facts that are neither atoms nor compounds.
                 let predicate = self.predicate_of(fact)?;
+                if &*predicate.name == FORGOTTEN {
+                    // Any of them may tell of the subject.
+                    self.sessions.answers = Default::default();
+                }
                 // A copy, since a slice would keep the whole log record in memory.
                 let fact = Bytes::copy_from_slice(fact);
                 let reported = (!self.skips_changes).then(|| fact.clone());

@@ -66,9 +66,10 @@ pub(super) mod bound {
     pub(crate) const MODULE_BYTES: &str = "bytes of modules";
     pub(crate) const MODULES: &str = "modules";
     pub(crate) const PREDICATES: &str = "predicates";
+    pub(crate) const RESERVATIONS: &str = "reservations";
     pub(crate) const TICKETS: &str = "tickets";
     pub(crate) const ALL: &[&str] =
-        &[AGENTS, KEYS, MEMBERS, MODULE_BYTES, MODULES, PREDICATES, TICKETS];
+        &[AGENTS, KEYS, MEMBERS, MODULE_BYTES, MODULES, PREDICATES, RESERVATIONS, TICKETS];
 }
 
 const CONFLICT: u64 = 0;

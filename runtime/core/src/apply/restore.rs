@@ -74,8 +74,8 @@ impl Restore {
             (None, kind::HEAD) => {}
             (None, _) => return Err(RestoreError::Missing("head")),
             // The kinds must be in order, with only one head and one end.
-            (Some(last), kind) if last < kind || last == kind && (1..kind::END).contains(&kind) => {
-            }
+            (Some(last), kind) if kind::place(last) < kind::place(kind) => {}
+            (Some(last), kind) if last == kind && !matches!(kind, kind::HEAD | kind::END) => {}
             _ => return Err(r.invalid("an item out of order").into()),
         }
         self.kind = Some(kind);
@@ -100,7 +100,11 @@ impl Restore {
             kind::FACTS => return self.facts(entries, r, item),
             kind::END if entries == 1 => self.digest = r.fixed()?,
             // An engine's replica does not need these.
-            kind::SESSIONS..=kind::KEY_VERSIONS if is_replica => return Ok(()),
+            kind::SESSIONS..=kind::KEY_VERSIONS | kind::RESERVATIONS | kind::ANSWERS
+                if is_replica =>
+            {
+                return Ok(());
+            }
             _ => items::read(&mut self.state, kind, entries, &mut r, item)?,
         }
         Ok(r.end()?)

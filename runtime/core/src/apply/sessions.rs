@@ -1,6 +1,7 @@
 //! Client sessions, which ensure that a transaction happens once, however often it is sent.
 
 use super::Outcome;
+use super::answers::Answers;
 use std::collections::BTreeMap;
 
 /// The maximum number of open sessions. Opening another one closes the least recently used.
@@ -44,6 +45,7 @@ pub(super) enum Admission {
 #[derive(Clone, Debug, Default)]
 pub(super) struct Sessions {
     by_id: BTreeMap<u64, Session>,
+    pub(super) answers: Answers,
 }
 
 impl Sessions {
@@ -80,7 +82,9 @@ impl Sessions {
             session.acked = acked;
             // This is nearly always one outcome, for which splitting the map would be slower.
             while session.outcomes.first_key_value().is_some_and(|(&seq, _)| seq <= acked) {
-                session.outcomes.pop_first();
+                if let Some((seq, Outcome::Committed(at))) = session.outcomes.pop_first() {
+                    self.answers.remove((at, id, seq));
+                }
             }
         }
         if let Some(outcome) = session.outcomes.get(&seq) {

@@ -1,8 +1,8 @@
 //! Snapshots: a space's state as items for a file, created while further commands are applied.
 //!
 //! ```text
-//! head, predicates*, sessions*, agents*, letters*, modules*, members*, tickets*, stamps*,
-//! facts*, end
+//! head, predicates*, sessions*, agents*, letters*, modules*, members*, tickets*, reservations*,
+//! answers*, stamps*, facts*, end
 //! ```
 //! Each item is an array that begins with its kind; `commands.cddl` has the grammar. Facts refer to their predicate by
 //! its number in the list of predicates. The facts of a predicate are not ordered: those that are retracted before they

@@ -1,6 +1,7 @@
 //! Tests beyond the simulation in `tests/sim/tests/apply.rs`: limits, long distances in the log, and large snapshots.
 
 mod history;
+mod on_commit;
 mod origins;
 mod read;
 mod snapshots;
@@ -9,6 +10,7 @@ use super::*;
 use crate::command::Draft;
 use crate::command::{Declaration, Mode};
 use crate::kb::End;
+use crate::kb::key::{self, Key};
 use crate::term::Term;
 use crate::transaction::View;
 
@@ -80,7 +82,7 @@ fn open(label: &str, nonce: u64) -> Command {
 fn by_session(id: u64, seq: u64, acked: u64, draft: Draft) -> Command {
     let Draft { version, reads, ops } = draft;
     let origin = Origin::Session { id, seq, acked };
-    Command::Transact(Transaction { origin, version, reads, ops })
+    Command::Transact(Transaction::new(origin, version, reads, ops))
 }
 
 fn by_agent(epoch: u64, seq: u64, (from, to): (Position, Position), draft: Draft) -> Command {
@@ -94,7 +96,7 @@ fn by_agent(epoch: u64, seq: u64, (from, to): (Position, Position), draft: Draft
         record: Default::default(),
         letter: None,
     };
-    Command::Transact(Transaction { origin, version, reads, ops })
+    Command::Transact(Transaction::new(origin, version, reads, ops))
 }
 
 fn nothing(version: u64) -> Draft {

@@ -6,7 +6,7 @@ use super::{Admit, Checkpoint, Configure, Exchange, IssueTicket, MAX_PEER_BYTES,
 use super::{Claim, Command, Declaration, Letter, MAX_DECLARATIONS, MAX_MODULE_BYTES};
 use super::{ClientNumber, MAX_NAME_BYTES, MAX_REASON_BYTES, MAX_RECORD_TERMS, MAX_TOGETHER};
 use super::{MAX_ADMITTED, MAX_LETTERS};
-use super::{Mode, Op, Origin, Record, Transaction};
+use super::{Mode, OnCommit, Op, Origin, Record, Reservation, Transaction};
 use super::{Recover, Rewind};
 use crate::cbor::{Error, ErrorKind, Reader, Writer};
 use crate::kb::{End, Indicator, MAX_KEYS, MAX_PREDICATES, Position};
@@ -17,7 +17,7 @@ use std::collections::{BTreeMap, BTreeSet};
 pub const MAX_COMMAND_BYTES: usize = crate::order::MAX_ENTRY_BYTES - 4096;
 
 const OPEN_SESSION: u64 = 0;
-const TRANSACT: u64 = 1;
+pub(super) const TRANSACT: u64 = 1;
 const CLAIM: u64 = 2;
 const LETTER: u64 = 3;
 const RELEASE: u64 = 4;
@@ -31,6 +31,8 @@ pub(super) const RECOVER: u64 = 11;
 pub(super) const CHECKPOINT: u64 = 12;
 const REWIND: u64 = 13;
 const EXCHANGE: u64 = 14;
+const RESERVE: u64 = 18;
+pub(super) const UNRESERVE: u64 = 19;
 
 const ASSERTZ: u64 = 0;
 const ASSERTA: u64 = 1;
@@ -46,6 +48,8 @@ impl Command {
                 w.array(3).uint(OPEN_SESSION).text(label).bytes(nonce);
             }
             Self::Transact(transaction) => write_transaction(&mut w, transaction),
+            Self::Reserve(reservation) => reservation.write(w.array(6).uint(RESERVE)),
+            Self::Unreserve { id, seen } => drop(w.array(3).uint(UNRESERVE).uint(*id).uint(*seen)),
             Self::Claim(claim) => write_claim(&mut w, claim),
             Self::Letter(letter) => {
                 w.array(8).uint(LETTER).text(&letter.agent).uint(letter.epoch).uint(letter.seq);
@@ -125,8 +129,18 @@ impl Command {
                 Self::OpenSession { label: read_name(&mut r)?, nonce: r.fixed()? }
             }
             TRANSACT => {
+                expect(len.clamp(6, 8))?;
+                let writes = read_transaction(&mut r, bytes)?;
+                let on_commit = OnCommit::read(&mut r, len - 6)?;
+                Self::Transact(Transaction { on_commit, ..writes })
+            }
+            RESERVE => {
                 expect(6)?;
-                Self::Transact(read_transaction(&mut r, bytes)?)
+                Self::Reserve(Reservation::read(&mut r)?)
+            }
+            UNRESERVE => {
+                expect(3)?;
+                Self::Unreserve { id: r.uint()?, seen: r.uint()? }
             }
             CLAIM => {
                 expect(7)?;
@@ -239,6 +253,8 @@ impl Command {
             }
             Self::Letter(letter) => crate::term::Term::decode(&letter.event).map(drop),
             Self::OpenSession { .. }
+            | Self::Reserve(_)
+            | Self::Unreserve { .. }
             | Self::Claim(_)
             | Self::Release { .. }
             | Self::DropLetters { .. }
@@ -271,7 +287,7 @@ impl Draft {
 }
 
 fn write_transaction(w: &mut Writer, transaction: &Transaction) {
-    w.array(6).uint(TRANSACT);
+    w.array(6 + transaction.on_commit.items()).uint(TRANSACT);
     match &transaction.origin {
         Origin::Session { id, seq, acked } => {
             w.array(3).uint(*id).uint(*seq).uint(*acked);
@@ -298,6 +314,7 @@ fn write_transaction(w: &mut Writer, transaction: &Transaction) {
         }
     }
     write_effects(w, transaction.version, &transaction.reads, &transaction.ops);
+    transaction.on_commit.write(w);
 }
 
 fn write_effects(w: &mut Writer, version: u64, reads: &[u64], ops: &[Op]) {
@@ -354,7 +371,7 @@ fn read_transaction(r: &mut Reader<'_>, bytes: &Bytes) -> Result<Transaction, Er
         _ => return Err(r.invalid("an origin of another length")),
     };
     let Draft { version, reads, ops } = read_effects(r, bytes)?;
-    Ok(Transaction { origin, version, reads, ops })
+    Ok(Transaction::new(origin, version, reads, ops))
 }
 
 fn read_numbers(r: &mut Reader<'_>) -> Result<Vec<ClientNumber>, Error> {

@@ -9,6 +9,8 @@ pub(crate) mod codec;
 mod draft;
 mod history;
 mod membership;
+mod on_commit;
+mod reservation;
 /// The maximum number of letters of an agent. A further one replaces the oldest, whose event remains in the log.
 pub const MAX_LETTERS: usize = 1024;
 
@@ -25,6 +27,8 @@ pub use history::{Exchange, Rewind};
 pub use membership::{
     Admit, Configure, IssueTicket, MAX_ADMITTED, MAX_PEER_BYTES, MAX_REVOKED, Recover,
 };
+pub use on_commit::{KeptAnswer, MAX_ANSWER_BYTES, OnCommit};
+pub use reservation::{MAX_RESERVED_KEYS, Reservation, Wanted};
 
 /// The maximum length of the name of an agent, a node, a session or a module, in bytes.
 pub const MAX_NAME_BYTES: usize = 255;
@@ -54,6 +58,15 @@ pub enum Command {
     },
     /// Applies a transaction if nothing that it read has changed.
     Transact(Transaction),
+    /// Adds a reservation to the end of the queue, or renews it in its place.
+    Reserve(Reservation),
+    /// Ends a reservation.
+    Unreserve {
+        /// The reservation.
+        id: u64,
+        /// It stays if it was renewed after this index.
+        seen: u64,
+    },
     /// Makes a node the holder of an agent, in a new epoch that is named by the index of this command.
     Claim(Claim),
     /// Skips an event that an agent cannot handle, and stores it as a dead letter.
@@ -107,6 +120,12 @@ pub enum Command {
 }
 
 impl Command {
+    /// Whether these bytes may be a command that ends a reservation: a cheap test.
+    pub fn may_end_reservation(command: &[u8]) -> bool {
+        let [head, kind, ..] = *command else { return false };
+        matches!((head, u64::from(kind)), (0x88, codec::TRANSACT) | (0x83, codec::UNRESERVE))
+    }
+
     /// Whether these bytes may be a command that changes the membership: a cheap test.
     pub fn may_change_members(command: &[u8]) -> bool {
         use codec::{ADMIT, RECOVER};
@@ -125,6 +144,15 @@ pub struct Transaction {
     pub reads: Vec<u64>,
     /// Its writes and events, in order. The position in this list is `n` of a [`Position`].
     pub ops: Vec<Op>,
+    /// What else happens if it commits.
+    pub on_commit: OnCommit,
+}
+
+impl Transaction {
+    /// Returns a transaction that does nothing beside its writes.
+    pub fn new(origin: Origin, version: u64, reads: Vec<u64>, ops: Vec<Op>) -> Self {
+        Self { origin, version, reads, ops, on_commit: OnCommit::NONE }
+    }
 }
 
 /// The origin of a transaction.

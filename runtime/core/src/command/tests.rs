@@ -171,15 +171,42 @@ fn tags(commands: usize, members: &[u64]) -> Vec<Tag> {
     places.map(tag).collect()
 }
 
+fn with_reservation() -> impl Strategy<Value = Command> {
+    let keys = || btree_set(any::<u64>(), 0..4);
+    let reserve = (any::<(u64, Option<u64>)>(), label(), keys(), keys()).prop_map(
+        |((id, lock), node, reads, writes)| Reservation {
+            id,
+            node,
+            wanted: Wanted { reads, writes, lock },
+        },
+    );
+    let answers = vec(any::<Vec<u8>>().prop_map(Bytes::from), 0..3);
+    let transact = (origin(), draft(), answers, any::<Option<u64>>()).prop_map(
+        |(origin, Draft { version, reads, ops }, answers, ends)| Transaction {
+            origin,
+            version,
+            reads,
+            ops,
+            on_commit: OnCommit { answers, ends },
+        },
+    );
+    prop_oneof![
+        reserve.prop_map(Command::Reserve),
+        transact.prop_map(Command::Transact),
+        any::<(u64, u64)>().prop_map(|(id, seen)| Command::Unreserve { id, seen }),
+    ]
+}
+
 fn command() -> impl Strategy<Value = Command> {
     let transact = (origin(), draft()).prop_map(|(origin, Draft { version, reads, ops })| {
-        Command::Transact(Transaction { origin, version, reads, ops })
+        Command::Transact(Transaction::new(origin, version, reads, ops))
     });
     let letter = (label(), any::<(u64, u64)>(), position(), position(), encoded(), ".{0,9}");
     prop_oneof![
         1 => (label(), any::<[u8; 16]>())
             .prop_map(|(label, nonce)| Command::OpenSession { label, nonce }),
         5 => transact,
+        2 => with_reservation(),
         2 => claim().prop_map(Command::Claim),
         1 => letter.prop_map(|(agent, (epoch, seq), from, to, event, reason)| {
             Command::Letter(Letter { agent, epoch, seq, from, to, event, reason })
@@ -353,6 +380,7 @@ proptest! {
 fn retractions(predicates: u32) -> Command {
     let retract = |n: u32| Op::Retract { predicate: Indicator::new("p", n), order: 0 };
     Command::Transact(Transaction {
+        on_commit: OnCommit::NONE,
         origin: Origin::Session { id: 1, seq: 1, acked: 0 },
         version: 0,
         reads: vec![],
@@ -463,6 +491,7 @@ fn what_passes_a_bound_is_refused_by_name() {
 fn a_fact_that_is_none_or_not_canonical_does_not_pass() {
     let transact = |fact: Vec<u8>| {
         Command::Transact(Transaction {
+            on_commit: OnCommit::NONE,
             origin: Origin::Session { id: 1, seq: 1, acked: 0 },
             version: 0,
             reads: vec![],

@@ -231,6 +231,6 @@ impl Batch {
         };
         let ops = datagrams.iter().filter_map(emit).collect();
         let origin = Origin::Session { id: *id, seq: *seq, acked: seq - 1 };
-        Command::Transact(Transaction { origin, version: 0, reads: Vec::new(), ops }).encode()
+        Command::Transact(Transaction::new(origin, 0, Vec::new(), ops)).encode()
     }
 }

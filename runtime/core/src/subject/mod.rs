@@ -13,6 +13,7 @@
 //! transaction that retracts its facts and adds `$forgotten(Number)`, after which each node destroys the key with that
 //! number.
 
+mod answer;
 mod command;
 mod declared;
 mod file;
@@ -21,6 +22,7 @@ mod seal;
 #[cfg(test)]
 mod tests;
 
+pub use answer::AnswerKey;
 pub use declared::{DECLARED, Declared, FORGOTTEN, KEYS, forgotten, number_in};
 pub use ring::{KeyId, KeyRing};
 pub use seal::SealError;

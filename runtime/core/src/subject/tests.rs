@@ -103,7 +103,7 @@ fn a_command_says_nothing_of_subjects_and_conflicts_with_forgetting_them() {
         Op::Emit { event: term("told(bank, [person(erika, a, b)])").into() },
         Op::Assert { end: End::Last, fact: term("city(berlin)").into() },
     ];
-    let command = Command::Transact(Transaction { origin, version: 0, reads: vec![], ops });
+    let command = Command::Transact(Transaction::new(origin, 0, vec![], ops));
     let Some(Command::Transact(sealed)) = subjects.seal_command(&command, 9).unwrap() else {
         panic!()
     };

@@ -54,7 +54,7 @@ fn encoded(draft: Draft) -> Bytes {
         letter: Some(position),
     };
     let Draft { reads, ops, .. } = draft;
-    Command::Transact(Transaction { origin, version: u64::MAX, reads, ops }).encode()
+    Command::Transact(Transaction::new(origin, u64::MAX, reads, ops)).encode()
 }
 
 #[test]

@@ -32,8 +32,10 @@ pub(super) struct Exchange {
     outcome_to: UnboundedSender<(u64, Option<Ended>)>,
     received: Vec<(u64, Option<Ended>)>,
     in_flight: usize,
-    /// A proposal that found the space's queue full.
+    /// A proposal that found the space's queue full, or keys reserved.
     waiting: Option<Proposal>,
+    /// Ends when those who had reserved its keys are done.
+    giving_way: Option<Pin<Box<dyn Future<Output = ()> + Send>>>,
     answers: Writer,
 }
 
@@ -61,6 +63,7 @@ impl Exchange {
             received: Vec::new(),
             in_flight: 0,
             waiting: None,
+            giving_way: None,
             answers: Writer::new(),
         }
     }
@@ -96,6 +99,10 @@ impl Exchange {
                     Poll::Ready(Err(error)) => self.end(error.code, error.message),
                 },
                 &mut State::Open(session) if self.waiting.is_some() => {
+                    if self.giving_way.as_mut().is_some_and(|it| it.as_mut().poll(cx).is_pending())
+                    {
+                        return;
+                    }
                     if let Some(proposal) = self.waiting.take()
                         && !self.propose(session, proposal)
                     {
@@ -160,6 +167,13 @@ impl Exchange {
                 return true;
             }
         };
+        let space = self.proposer.space();
+        if self.giving_way.take().is_none() && space.may_have_to_wait(None, &draft) {
+            let space = space.clone();
+            self.giving_way = Some(Box::pin(async move { space.give_way(draft).await }));
+            self.waiting = Some(proposal);
+            return true;
+        }
         match self.proposer.propose(session, seq, acked, draft, &self.outcome_to) {
             Ok(()) => self.in_flight += 1,
             // Tried again after the next outcome of this stream. Without a pending proposal there would be none.

@@ -105,6 +105,7 @@ impl ApplierDriver for ApplyDriver {
 
     fn batch_applied(&mut self, _: &Batch, applied: &mut [Applied], state: &State) {
         self.feed.push_applied(state.index(), applied, |change| self.subjects.publish(change));
+        self.shared.queue.follow(state);
     }
 
     fn end(
@@ -133,6 +134,7 @@ impl ApplierDriver for ApplyDriver {
         self.snapshot_time = Some(state.time());
         self.subjects.restart(state.kb());
         self.feed.restart(state.index());
+        self.shared.queue.follow(state);
         self.shared.set_agreed(agreed);
     }
 

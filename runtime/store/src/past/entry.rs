@@ -203,6 +203,16 @@ pub(super) fn describe_command(
             let (index, signers) = (checkpoint.mark.index, signers.join(" "));
             entry.what = Some(format!("index {index}, signed by {signers}"));
         }
+        Command::Reserve(reservation) => {
+            "reserve".clone_into(&mut entry.kind);
+            let what = reservation.wanted.lock.map_or("a transaction", |_| "once_outside/2");
+            entry.what = Some(format!("{:016x}, a turn for {what}", reservation.id));
+            entry.by = reservation.node;
+        }
+        Command::Unreserve { id, .. } => {
+            "unreserve".clone_into(&mut entry.kind);
+            entry.what = Some(format!("{id:016x}"));
+        }
         Command::Rewind(rewind) => {
             "rewind".clone_into(&mut entry.kind);
             entry.what = Some(format!("handles the events from {} on again", rewind.to));

@@ -170,6 +170,8 @@ impl Space {
                 Ok(()) => committed,
                 Err(why) => Verdict::Refused(index, why),
             },
+            // They change the outcome of no other command.
+            Command::Reserve(_) | Command::Unreserve { .. } => committed,
             Command::Checkpoint(checkpoint) => match self.members.checkpoint(checkpoint, index) {
                 Ok(()) => committed,
                 Err(why) => Verdict::Refused(index, why),

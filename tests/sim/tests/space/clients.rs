@@ -224,7 +224,7 @@ impl World {
         let origin = Origin::Session { id, seq, acked };
         let reads = draft.reads.into_iter().collect();
         let version = state.index();
-        let transaction = Transaction { origin, version, reads, ops: draft.ops };
+        let transaction = Transaction::new(origin, version, reads, draft.ops);
         let bytes = Command::Transact(transaction).encode();
         self.start(c, m, kind, bytes);
     }

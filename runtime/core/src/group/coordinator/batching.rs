@@ -3,7 +3,7 @@
 use super::super::{Frame, Rejection, Run};
 use super::{Action, Context, Coordinator, ProposalError};
 use crate::apply::Membership;
-use crate::command::{Batch, Tag};
+use crate::command::{Batch, Command, Tag};
 use crate::order::{Input, Role};
 use bytes::Bytes;
 use std::collections::{BTreeMap, VecDeque};
@@ -208,8 +208,10 @@ impl<T, A> Coordinator<T, A> {
             if batch.commands.is_empty() {
                 return;
             }
-            // A follower waits until it learns that its proposal is committed.
-            if shares.iter().any(|share| share.member != member) {
+            // A follower waits until it learns that its proposal is committed, or that it has its turn.
+            if shares.iter().any(|share| share.member != member)
+                || batch.commands.iter().any(|command| Command::may_end_reservation(command))
+            {
                 self.actions.push_back(Action::Raft(Input::BroadcastNextCommit));
             }
             let request_id = self.next_request_id();

@@ -57,7 +57,7 @@ fn log(data: &Path, count: u64, seed: u64) -> PathBuf {
         // Now and then a client repeats a transaction.
         let seq = if numbers.below(20) == 0 { (index - 1).max(2) - 1 } else { index - 1 };
         let origin = Origin::Session { id: 1, seq, acked: seq.saturating_sub(9) };
-        let transaction = Transaction { origin, version: index - 1, reads: Vec::new(), ops };
+        let transaction = Transaction::new(origin, index - 1, Vec::new(), ops);
         writer.envelope(index * 10, &Command::Transact(transaction).encode(), None, &mut export);
     }
     writer.end(&mut export);
