@@ -29,19 +29,34 @@ row(0, none, none).
 
 % add(+End, +Module, +Clause): asserta/1 (a) and assertz/1 (z).
 add(End, Module0, Clause) :-
+    must_be_module(Module0),
     (   nonvar(Clause), Clause = (Head0 :- Body) -> true
     ;   Head0 = Clause, Body = true
     ),
+    ( atomic(Head0), \+ atom(Head0) -> refuse(End, type_error(callable, Head0)) ; true ),
     (   is_managed(Module0, Head0) ->
         resolved(Module0, Head0, Module, Head),
         (   callable(Head) -> \+ \+ ( move(End, Module, Head), store(End, Module, Head, Body) )
-        ;   native(End, Module, Head, Body)
+        ;   var(Head) -> refuse(End, instantiation_error)
+        ;   refuse(End, type_error(callable, Head))
         )
+    ;   is_only_run(Module0, Head0, Body) -> must_be_finite(End, Body), compiled(End, Module0, Head0, Body)
     ;   native(End, Module0, Head0, Body)
+    ).
+
+% Of the clauses that stay with the machine: copies of facts, and the rules of expansions.
+is_only_run(Module, Head, Body) :-
+    (   Module == synod_copy -> true
+    ;   Body \== true, callable(Head), is_loaders(Head)
     ).
 
 native(a, Module, Head, Body) :- '$asserta'(Module, Head, Body).
 native(z, Module, Head, Body) :- '$assertz'(Module, Head, Body).
+
+% For a clause that is to be run, and not to be read again.
+compiled(End, Module, Head0, Body0) :-
+    synod_normal:normal(Head0, Body0, Head, Body),
+    native(End, Module, Head, Body).
 
 % take(+Module, +Head, ?Body): retract/1. A clause that was retracted since the call still is an answer.
 take(Module0, Head0, Body) :-
@@ -85,7 +100,8 @@ has_clauses(Module, Head, Action, Type, Context) :-
 
 % Module has the clauses of Head, which Module0 may have imported.
 resolved(Module0, Head0, Module, Head) :-
-    (   nonvar(Head0), Head0 = Module1:Head1, atom(Module1) -> resolved(Module1, Head1, Module, Head)
+    must_be_module(Module0),
+    (   nonvar(Head0), Head0 = Module1:Head1 -> resolved(Module1, Head1, Module, Head)
     ;   Head = Head0,
         (   callable(Head),
             \+ '$head_is_dynamic'(Module0, Head),
@@ -96,6 +112,10 @@ resolved(Module0, Head0, Module, Head) :-
         ;   Module = Module0
         )
     ).
+
+% The machine would take any other term for an atom.
+must_be_module(Module) :-
+    ( atom(Module) -> true ; error:must_be(atom, Module) ).
 
 % The loader's predicates and Synod's own stay with the machine.
 is_managed(Module, Head) :-
@@ -188,7 +208,8 @@ replace(End, Module, Head, Body) :-
     (   '$head_is_dynamic'(Module, Head) -> '$abolish_clause'(Module, Name, Arity)
     ;   true
     ),
-    native(End, Module, Head, Body).
+    % The index of the module's clauses panics if the first compound head is put before an atom.
+    catch(synod_dynamic:native(z, Module, Head, Body), error(Formal, _), synod_dynamic:refuse(End, Formal)).
 
 switch_goal(Head, Goal) :-
     functor(Head, Name, _),
@@ -256,6 +277,7 @@ store(End, Module, Head, Body) :-
     outline(Head, 64, Outline, Loss),
     (   Body == true, var(Loss) -> Row = none
     ;   must_be_finite(End, Head-Body),
+        ( synod_repairs:has_stream(Head-Body) -> refuse(End, representation_error(stream)) ; true ),
         next_number(Row),
         (   Body == true -> true
         ;   add_rule(End, Module, Row, Head, Body)
@@ -281,7 +303,7 @@ add_rule(End, Module, Row, Head, Body) :-
     ;   native(z, Module, '$store'(0, none, none), true)
     ),
     runnable(Body, Module, '$set_cp'(Cut), Goal),
-    catch(synod_dynamic:native(z, Module, '$store'(Row, Head, Cut), Goal), error(Error, _), true),
+    catch(synod_dynamic:compiled(z, Module, '$store'(Row, Head, Cut), Goal), error(Error, _), true),
     (   var(Error) -> true
     ;   ( Error = type_error(callable, _) -> Formal = type_error(callable, Body) ; Formal = Error ),
         refuse(End, Formal)
@@ -294,17 +316,12 @@ runnable(Body, M, Cut, Goal) :-
     ;   Body == ! -> Goal = Cut
     ;   Body = (A0, B0) -> Goal = (A, B), runnable(A0, M, Cut, A), runnable(B0, M, Cut, B)
     ;   Body = (A0 ; B0) -> Goal = (A ; B), runnable(A0, M, Cut, A), runnable(B0, M, Cut, B)
-    ;   Body = (A0 -> B0) -> Goal = (A -> B), condition(A0, M, A), runnable(B0, M, Cut, B)
+    ;   Body = (A0 -> B0) -> Goal = (A -> B), runnable(A0, M, !, A), runnable(B0, M, Cut, B)
     ;   Body = (\+ A0) -> Goal = (\+ A), runnable(A0, M, !, A)
+    ;   Body = M1:A0, atom(M1), synod_normal:has_cut(A0) -> Goal = M1:A, runnable(A0, M1, Cut, A)
     ;   Body = clause(Head, B) -> Goal = synod_dynamic:look(user, Head, B)
     ;   corrected(M, Body, Corrected) -> Goal = Corrected
     ;   Goal = Body
-    ).
-
-% The machine would let a cut in it cut the whole clause.
-condition(Body, M, Goal) :-
-    (   synod_calls:has_cut(Body) -> Goal = ('$get_b_value'(Cut), Goal1), runnable(Body, M, '$set_cp'(Cut), Goal1)
-    ;   runnable(Body, M, !, Goal)
     ).
 
 corrected(Module, Goal0, Goal) :-
@@ -397,7 +414,7 @@ stored(Module, Head, Body, Place) :-
     outline(Head, 64, Outline, _),
     host(store(find(Module, Outline)), Page),
     candidate(Page, Module, Outline, Place-Clause),
-    (   integer(Clause) -> row(Clause, Head, Body)
+    (   integer(Clause) -> row(Clause, Head1, Body1), Head-Body = Head1-Body1
     ;   Head = Clause, Body = true
     ).
 
@@ -429,8 +446,8 @@ copy_clause(Module, Head0, Body0) :-
     runnable(Body0, Module, !, Body),
     (   synod_numbers:has_large_key(Head0) ->
         synod_numbers:key_in_body(Head0, Head, Goal),
-        native(z, Module, Head, (Goal, Body))
-    ;   native(z, Module, Head0, Body)
+        compiled(z, Module, Head, (Goal, Body))
+    ;   compiled(z, Module, Head0, Body)
     ).
 
 %%%% This comes last. The machine's own predicates cannot be redefined, but those that they call can, and so goals that are

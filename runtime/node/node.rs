@@ -2,15 +2,21 @@
 
 mod closed;
 mod copies;
+mod default_space;
 mod facts;
 mod failover;
+mod followed;
 mod following;
+mod founding;
 mod gone;
 mod histories;
 mod indexing;
+mod left_keys;
+mod local;
 mod log;
 mod lost_end;
 mod modules;
+mod namesakes;
 mod observing;
 mod opening;
 mod outcome;
@@ -35,6 +41,7 @@ use bytes::Bytes;
 use closed::ClosedSpaces;
 pub use closed::{CLOSED, JOINING};
 pub use copies::Copied;
+pub(crate) use followed::Followed;
 use outcome::committed;
 pub(crate) use outcome::stopping_error;
 pub use start::{NodeConfig, StartError};
@@ -57,12 +64,9 @@ use synod_core::kb::Indicator;
 use synod_core::term::shape::is_variable;
 use synod_core::transaction::Draft;
 use synod_net::{Net, NetConfig};
-use synod_space::{
-    Ended, LocalMember, MarkSchedule, NoLinks, NotProposed, OBSERVER_ERROR, OpenSpace, Reply,
-    Space, proposal_error, rates,
-};
+use synod_space::{Ended, NotProposed, OBSERVER_ERROR, Reply, Space, proposal_error, rates};
 pub use synod_store::folder::LOCAL;
-use synod_store::folder::{Folder, FolderError, name_reminder, random};
+use synod_store::folder::{Folder, FolderError, name_reminder};
 use synod_udp_shim::network::monitor::Monitor;
 use tokio::sync::{Mutex, Notify, OnceCell, Semaphore, mpsc};
 use tokio::task::spawn_blocking;
@@ -93,8 +97,7 @@ struct Inner {
     member_files: std::sync::Mutex<()>,
     /// Held while a space is created, joined, imported or removed.
     space_changes: Mutex<()>,
-    /// The name of the space that the node is joining.
-    joining: std::sync::Mutex<Option<String>>,
+    default: default_space::DefaultSpace,
     fact_readers: Semaphore,
     fact_streams: Arc<Semaphore>,
     /// How often a space was joined anew since the start.
@@ -125,6 +128,7 @@ impl Node {
         tokio::spawn(sample(Arc::downgrade(&node.0)));
         tokio::spawn(failover::release_agents(Arc::downgrade(&node.0)));
         tokio::spawn(failover::check_own_agents(Arc::downgrade(&node.0)));
+        tokio::spawn(left_keys::follow(Arc::downgrade(&node.0)));
         tokio::spawn(indexing::index_facts(Arc::downgrade(&node.0)));
         tracing::info!(
             "node {}: data folder {}",
@@ -149,24 +153,7 @@ impl Node {
         }
         folder.check_identity(IDENTITY_FILE)?;
         let copy = folder.copy_reason()?.map(std::sync::OnceLock::from).unwrap_or_default();
-        let (path, id) = folder.space(LOCAL)?;
         copies::check_spaces_differ(&folder)?;
-        let open = OpenSpace {
-            name: LOCAL.to_owned(),
-            id,
-            folder: path,
-            min_free: config.min_free,
-            busy_poll: config.busy_poll,
-            node: folder.name.clone(),
-            seed: random()?,
-            me: LocalMember::alone(),
-            observes: None,
-            mark_schedule: MarkSchedule::never(),
-            links: Arc::new(NoLinks),
-        };
-        let opened = open.open();
-        let local = opened.map_err(|why| StartError::Space { name: LOCAL.to_owned(), why })?;
-        let spaces = BTreeMap::from([(LOCAL.to_owned(), local)]);
         let monitor = config.monitor;
         let (name, executable) = (folder.name.clone(), config.executable);
         let agents = Agents::new(name, executable, folder.agents(), monitor.clone());
@@ -176,9 +163,10 @@ impl Node {
             let configured = part.configure(&config.settings);
             configured.map_err(|why| StartError::Setting(why.message))?;
         }
-        Ok(Self(Arc::new(Inner {
+        let node = Self(Arc::new(Inner {
+            default: default_space::DefaultSpace::of(&folder),
             folder,
-            spaces: RwLock::new(spaces),
+            spaces: RwLock::default(),
             closed: Default::default(),
             duplicate: copy,
             min_free: config.min_free,
@@ -192,14 +180,15 @@ impl Node {
             tails: Default::default(),
             member_files: std::sync::Mutex::default(),
             space_changes: Mutex::default(),
-            joining: std::sync::Mutex::default(),
             fact_readers: Semaphore::new(facts::MAX_READERS),
             fact_streams: Arc::new(Semaphore::new(facts::MAX_STREAMS)),
             started: Instant::now(),
             stop: Notify::new(),
             rejoins: Default::default(),
             is_stopping: Default::default(),
-        })))
+        }));
+        node.open_local()?;
+        Ok(node)
     }
 
     /// Returns the status of the node, its spaces and its agents.
@@ -255,6 +244,7 @@ impl Node {
             version: env!("CARGO_PKG_VERSION").to_owned(),
             pid: std::process::id(),
             data: self.0.folder.root().display().to_string(),
+            default_space: Some(self.default_name().unwrap_or_default()),
             uptime_s: self.0.started.elapsed().as_secs(),
             memory: synod_agents::resident(std::process::id()).unwrap_or(0),
             refused_frames: self.0.net.get().map_or(0, |net| net.refusals()),
@@ -455,6 +445,7 @@ impl Node {
         let secured = async {
             for space in &spaces {
                 space.secure_state().await;
+                drop(self.destroy_left_keys(space).await);
             }
         };
         // A disk that hangs must not keep the node from ending.
@@ -488,36 +479,6 @@ impl Node {
     fn spaces(&self) -> BTreeMap<String, Space> {
         self.0.spaces.read().unwrap_or_else(PoisonError::into_inner).clone()
     }
-
-    /// Returns the space of this name, by default the only one besides `local`, or `local`.
-    fn space(&self, name: Option<&str>) -> Result<Space, ErrorBody> {
-        let (spaces, closed) = (self.spaces(), self.closed());
-        let is_other = |name: &&String| *name != LOCAL && !spaces.contains_key(*name);
-        let names = spaces.keys().chain(closed.keys().filter(is_other)).map(String::as_str);
-        let name = match name {
-            Some(name) => name,
-            None => {
-                let usual = synod_api::default_space(names);
-                // Otherwise what is meant for the space that is about to be there would end up in this one.
-                let joining = self.0.joining.lock().unwrap_or_else(PoisonError::into_inner);
-                if let (LOCAL, Some(name)) = (usual, &*joining) {
-                    let text = format!(
-                        "this node is joining the space {name}: do it again in a moment, or say --space {LOCAL}"
-                    );
-                    return Err(error("busy", text));
-                }
-                usual
-            }
-        };
-        spaces.get(name).cloned().ok_or_else(|| {
-            if let Some(closed) = closed.get(name) {
-                return closed.error(name);
-            }
-            let known: Vec<&str> = spaces.keys().map(String::as_str).collect();
-            let text = format!("this node has no space {name}; it has {}", known.join(", "));
-            error("not_found", text)
-        })
-    }
 }
 
 /// Samples the counters from which rates are computed.
@@ -541,6 +502,11 @@ pub struct Proposer {
 }
 
 impl Proposer {
+    /// The space that it proposes to.
+    pub fn space(&self) -> &Space {
+        &self.space
+    }
+
     /// Opens a session and returns its number.
     pub async fn open_session(&self, label: &str) -> Result<u64, ErrorBody> {
         Ok(sessions::open(&self.space, label).await?.session)
@@ -557,7 +523,7 @@ impl Proposer {
     ) -> Result<(), NotProposed> {
         let Draft { version, reads, ops } = draft;
         let origin = Origin::Session { id: session, seq, acked };
-        let command = Command::Transact(Transaction { origin, version, reads, ops });
+        let command = Command::Transact(Transaction::new(origin, version, reads, ops));
         if command.check_terms().is_err() {
             let malformed = Outcome::Refused(0, Refusal::Malformed);
             drop(reply.send((seq, Some(Ended::Applied(malformed)))));

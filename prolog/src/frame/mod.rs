@@ -17,8 +17,8 @@
 //! In place of `Goal` there may be `Group`, whose reply is `Group`, too, or `Solve`, whose reply is `Solved`.
 //!
 //! While a handler or a goal runs, the engine may also send `Pull`, `Ask`, `Call`, `CallMore` and, without a reply,
-//! `CallClose`. Before `Next` it may send `Renew` once, to be replaced before the next batch. `Shutdown` as the reply
-//! to `Next` ends the process with status 0.
+//! `CallClose`. Before `Next` it may send `Renew` once, to be replaced before the next batch; before `Answers`, to get no further goal.
+//! `Shutdown` as the reply to `Next` ends the process with status 0.
 //!
 //! Terms, changes and drafts are byte strings here. `synod_core` defines their contents.
 
@@ -44,11 +44,14 @@ use synod_core::cbor::{self, Reader, Writer};
 use wire::Wire;
 
 /// The version of the protocol, which [`Start`] carries.
-pub const VERSION: u64 = 22;
+pub const VERSION: u64 = 23;
 
 /// The most bytes of a frame, without its length. A term or a reply with changes has about 1 MiB at most. The rest is
 /// for transactions with many writes.
 pub const MAX_FRAME: usize = 32 << 20;
+
+/// How often a transaction runs again under one reservation. It does not give up before.
+pub const MAX_RESERVED_RUNS: u32 = 5;
 
 /// The size of the length before a frame.
 pub const PREFIX: usize = 4;

@@ -10,6 +10,8 @@
 )]
 
 mod agent;
+mod arguments;
+mod clauses;
 mod control;
 mod copies;
 mod deaths;
@@ -20,6 +22,7 @@ mod errors;
 mod evaluator;
 mod facts;
 mod groups;
+mod line_ends;
 mod loading;
 mod node;
 mod oracle;
@@ -62,6 +65,8 @@ fn main() -> ExitCode {
     }
     let all = [
         agent::TESTS,
+        arguments::TESTS,
+        clauses::TESTS,
         control::TESTS,
         copies::TESTS,
         deaths::TESTS,
@@ -72,6 +77,7 @@ fn main() -> ExitCode {
         evaluator::TESTS,
         facts::TESTS,
         groups::TESTS,
+        line_ends::TESTS,
         loading::TESTS,
         oracle::TESTS,
         queries::TESTS,

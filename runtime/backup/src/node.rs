@@ -2,7 +2,7 @@
 
 use super::archive::Archive;
 use super::error::ArchiveError;
-use super::source::PROGRAM;
+use super::source::{FOREGROUND, PROGRAM, SETTINGS};
 use super::space::{Founder, RestoreSpace, RestoreSpaceError};
 use serde::Serialize;
 use serde_json::Value;
@@ -13,12 +13,13 @@ use std::path::{Component, Path, PathBuf};
 use synod_agents::MISSED_FILE;
 use synod_api::hex::hex;
 use synod_bridge::{Identity, KeyError};
-use synod_store::folder::{self, ACCESS, Folder, FolderError, LOCAL, RESTORING};
+use synod_store::folder::{self, Folder, FolderError, LOCAL, RESTORING};
+use synod_store::json;
 
 /// Which agents of a backup start with the restored node.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, clap::ValueEnum)]
 pub enum Which {
-    /// Those that can reach nothing outside of the node: no sockets, no multicast groups, no files to write
+    /// Those that were detached and can reach nothing outside of the node: no sockets, no multicast groups, no files to write
     #[default]
     Inside,
     /// All
@@ -115,7 +116,11 @@ impl RestoreNode<'_> {
         let index = self.archive.index();
         let name = match self.name {
             Some(name) => name.to_owned(),
-            None => format!("{}-{}", index.node, &hex(&folder::random()?)[..4]),
+            None => {
+                let suffix = format!("-{}", &hex(&folder::random()?)[..4]);
+                let end = index.node.floor_char_boundary(folder::MAX_NAME_BYTES - suffix.len());
+                format!("{}{suffix}", &index.node[..end])
+            }
         };
         let held = Folder::open(&aside.path, Some(&name))?;
         let mut spaces = Vec::new();
@@ -142,10 +147,12 @@ impl RestoreNode<'_> {
             let starts = self.agent(agent, &aside.path)?;
             if starts { &mut agents } else { &mut idle }.push(agent.clone());
         }
-        if let Some(access) = self.archive.read(ACCESS)? {
-            let path = aside.path.join(ACCESS);
-            folder::replace_file(&path, &access).map_err(|e| RestoreError::Io(path, e))?;
+        for setting in SETTINGS {
+            let Some(content) = self.archive.read(setting)? else { continue };
+            let path = aside.path.join(setting);
+            folder::replace_file(&path, &content).map_err(|e| RestoreError::Io(path, e))?;
         }
+        json::check_data(&aside.path).map_err(FolderError::from)?;
         aside.move_up()?;
         drop(held);
         Ok(RestoredNode {
@@ -174,11 +181,14 @@ impl RestoreNode<'_> {
         let wrong = |why: String| ArchiveError::Index(self.archive.path().to_owned(), why);
         let definition = format!("{below}agent.json");
         let bytes = self.archive.read(&definition)?.unwrap_or_default();
-        let mut value: Value = serde_json::from_slice(&bytes).map_err(|e| wrong(e.to_string()))?;
+        let mut value: Value =
+            json::decode(&bytes).map_err(|e| wrong(format!("{definition}: {e}")))?;
+        // Its `synod run` would be refused if it started with the node.
+        let foreground = value.as_object_mut().and_then(|fields| fields.remove(FOREGROUND));
         let starts = match self.agents {
             Which::All => true,
             Which::None => false,
-            Which::Inside => !reaches_outside(&value["options"]),
+            Which::Inside => foreground.is_none() && !reaches_outside(&value["options"]),
         };
         let path = value["program"].as_str().unwrap_or_default();
         let path = checked(self.archive, &format!("{below}{path}"))?;

@@ -28,7 +28,7 @@ pub use listening::{Listening, mark_listening};
 pub use metrics::{Kind, Metric, Metrics};
 use std::path::Path;
 use std::sync::Arc;
-use synod_api::{ErrorBody, Finding, GoalRequest, Members, Solved};
+use synod_api::{ErrorBody, Finding, GoalRequest, Members, RunRequest, Solved};
 use synod_cli::{Client, Failure, Verb};
 use synod_core::term::Term;
 use synod_net::{Net, Service};
@@ -141,6 +141,12 @@ pub trait Host: Send + Sync {
     /// Returns a space by its name, or why it is not available.
     fn space(&self, name: &str) -> Result<Space, ErrorBody>;
 
+    /// Returns the space of requests that name none, or why it is not available.
+    fn default_space(&self) -> Result<Space, ErrorBody>;
+
+    /// Returns a space other than `local`: by default the default space, or the only other one if that is `local`.
+    fn shared_space(&self, name: Option<&str>) -> Result<Space, ErrorBody>;
+
     /// Returns the spaces that are open.
     fn spaces(&self) -> Vec<Space>;
 
@@ -150,6 +156,12 @@ pub trait Host: Send + Sync {
         name: String,
         prepare: PrepareSpace,
     ) -> BoxFuture<'static, Result<Members, ErrorBody>>;
+
+    /// Destroys the keys of a space's forgotten subjects in the folders that the node has put aside.
+    fn destroy_left_keys(&self, space: Space) -> BoxFuture<'static, Result<(), ErrorBody>>;
+
+    /// Returns the agents of a space that run or stand by here, as the requests that would start them again.
+    fn agents_of(&self, space: &str) -> Vec<RunRequest>;
 
     /// Returns the number of an agent's run, which lasts until it ends, stands by or begins anew.
     fn run_of(&self, agent: &str) -> Option<u64>;

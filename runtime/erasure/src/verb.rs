@@ -22,7 +22,7 @@ pub(super) const FORGET: Verb = Verb {
 struct Forget {
     /// The subject, as in `erika` or `person(erika)`
     subject: String,
-    /// The space [default: the only one besides `local`, or `local`]
+    /// The space [default: see synod space default]
     #[arg(long, env = "SYNOD_SPACE", value_name = "NAME", hide_env = true)]
     space: Option<String>,
 }
@@ -75,6 +75,9 @@ impl Forget {
 /// Says what can still be read of a subject, and how it is removed.
 fn remains(forgotten: &Forgotten) -> Vec<String> {
     let mut lines = Vec::new();
+    for space in &forgotten.other_spaces {
+        lines.push(format!("the space {space} has the same keys, by way of a backup: forget it there, too, with --space {space}"));
+    }
     if !forgotten.others.is_empty() {
         let others = forgotten.others.join(", ");
         lines.push(format!("it still stands in {others}, which names no subjects"));

@@ -6,7 +6,7 @@ use futures_util::future::{BoxFuture, join_all};
 use std::path::Path;
 use std::sync::{Arc, Weak};
 use synod_agents::{Capabilities, Solving, TermGoal};
-use synod_api::{ErrorBody, GoalRequest, Members, MonitorInfo, Solved, error};
+use synod_api::{ErrorBody, GoalRequest, Members, MonitorInfo, RunRequest, Solved, error};
 use synod_capability::{Call, Host, Part, PrepareSpace, SolveResult, SolvedGoal};
 use synod_core::term::Term;
 use synod_net::Net;
@@ -91,6 +91,14 @@ impl Host for Handle {
         self.node()?.space(Some(name))
     }
 
+    fn default_space(&self) -> Result<Space, ErrorBody> {
+        self.node()?.space(None)
+    }
+
+    fn shared_space(&self, name: Option<&str>) -> Result<Space, ErrorBody> {
+        self.node()?.shared_space(name)
+    }
+
     fn spaces(&self) -> Vec<Space> {
         self.node().map(|node| node.spaces().into_values().collect()).unwrap_or_default()
     }
@@ -102,6 +110,15 @@ impl Host for Handle {
     ) -> BoxFuture<'static, Result<Members, ErrorBody>> {
         let node = self.node();
         Box::pin(async move { node?.add_prepared_space(&name, prepare).await })
+    }
+
+    fn destroy_left_keys(&self, space: Space) -> BoxFuture<'static, Result<(), ErrorBody>> {
+        let node = self.node();
+        Box::pin(async move { node?.destroy_left_keys(&space).await })
+    }
+
+    fn agents_of(&self, space: &str) -> Vec<RunRequest> {
+        self.node().map(|node| node.0.agents.run_requests_of(space)).unwrap_or_default()
     }
 
     fn run_of(&self, agent: &str) -> Option<u64> {

@@ -1,14 +1,15 @@
 //! Spaces of several nodes: creating, joining and leaving them, their tickets and members.
 
+use super::closed::is_damage;
 use super::histories::watch_histories;
 use super::opening::{check_name, disk_error, open_blocking};
 use super::recovering::renew_engines;
 use super::rejoining::{
     MEMBERS_LOST, has_lost_members, member_file, wait_until_member, watch_membership,
 };
-use super::{LOCAL, Node, StartError, observing, silence, stopping_error};
+use super::{LOCAL, Node, StartError, founding, observing, silence, stopping_error};
 use bytes::Bytes;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, PoisonError};
 use std::time::Duration;
 use synod_api::hex::{fixed, hex, unhex};
 use synod_api::{ErrorBody, MemberInfo, Members, Recovered, Retained, TicketInfo, error, rfc3339};
@@ -34,22 +35,6 @@ const NO_LOG_YET: &str = "this node is admitted, but has no connection with the 
     both are behind NAT, they need a relay: start a node that both can reach with --introducer, and give it to both \
     by `synod peer add ADDRESS`";
 
-/// Says that a space is being joined, as long as this lives.
-struct Joining<'a>(&'a Mutex<Option<String>>);
-
-impl<'a> Joining<'a> {
-    fn begin(joining: &'a Mutex<Option<String>>, name: &str) -> Self {
-        *joining.lock().unwrap_or_else(PoisonError::into_inner) = Some(name.to_owned());
-        Self(joining)
-    }
-}
-
-impl Drop for Joining<'_> {
-    fn drop(&mut self) {
-        *self.0.lock().unwrap_or_else(PoisonError::into_inner) = None;
-    }
-}
-
 /// What to do about a space without a leader, whose recovery this node may not have heard of.
 const IF_RECOVERED: &str = "if the space was recovered without this node, `synod peer connect` an address of the survivor, \
                             then leave the space, and join it by a new ticket";
@@ -71,6 +56,9 @@ impl Node {
                     continue;
                 }
             };
+            if self.close_if_second(&name, id) {
+                continue;
+            }
             if let Some(why) = self.0.folder.restored(&name)? {
                 self.open_restored(&name, &member, why).await?;
                 continue;
@@ -106,6 +94,7 @@ impl Node {
                     let why = format!("it is damaged, or not that of this log ({why})");
                     self.close_unreadable(&name, None, &FolderError::Damaged(genesis, why));
                 }
+                Err(why) if is_damage(&why) => self.close_damaged(&name, id, &why),
                 Err(why) => return Err(StartError::Space { name, why }),
             }
         }
@@ -167,12 +156,15 @@ impl Node {
         let watching = watch_membership(Arc::downgrade(&self.0), space.clone(), member.clone());
         self.insert_space(space.clone());
         tokio::spawn(watching);
+        tokio::spawn(founding::confirm(Arc::downgrade(&self.0), space.clone()));
         tokio::spawn(watch_histories(Arc::downgrade(&self.0), space));
         Ok(())
     }
 
     pub(super) fn insert_space(&self, space: Space) {
-        self.mark_opened(space.name());
+        if space.name() != LOCAL {
+            self.mark_opened(space.name());
+        }
         let mut spaces = self.0.spaces.write().unwrap_or_else(PoisonError::into_inner);
         spaces.insert(space.name().to_owned(), space);
     }
@@ -186,12 +178,14 @@ impl Node {
         self.0.folder.name.clone()
     }
 
-    /// Creates a space with this node as its only member.
-    pub async fn create_space(&self, name: &str) -> Result<Members, ErrorBody> {
+    /// Creates a space with this node as its only member. Unless it `is_separate`, its peers must have none of that name.
+    pub async fn create_space(&self, name: &str, is_separate: bool) -> Result<Members, ErrorBody> {
         check_name(name)?;
         let _guard = self.0.space_changes.lock().await;
         self.check_name_is_free(name)?;
+        let _adding = self.begin_adding(name)?;
         let net = self.net().await?;
+        let is_confirmed = is_separate || self.check_is_first(&net, name).await?;
         let member = MemberFile {
             member: FOUNDER,
             nonce: hex(&random().map_err(|e| disk_error(&e))?),
@@ -200,6 +194,9 @@ impl Node {
             contacts: Default::default(),
         };
         let (folder, id) = self.0.folder.space(name).map_err(|e| disk_error(&e))?;
+        if !is_confirmed {
+            self.mark_unconfirmed(name, "")?;
+        }
         self.0.folder.become_member(name, &member).map_err(|e| disk_error(&e))?;
         let open =
             self.space_options(name, id, folder, &member, &net).map_err(|e| disk_error(&e))?;
@@ -282,7 +279,7 @@ impl Node {
         }
         self.check_not_closed(ticket.space)?;
         self.check_name_is_free_or_gone(&name)?;
-        let _joining = Joining::begin(&self.0.joining, &name);
+        let _adding = self.begin_adding(&name)?;
         let net = self.net().await?;
         let nonce = self.0.folder.join_nonce(ticket.space).map_err(|e| disk_error(&e))?;
         let joined = synod_net::join(&net, &ticket, &self.name(), nonce).await;
@@ -337,16 +334,22 @@ impl Node {
 
     /// Leaves a space, and returns where its data is kept: nowhere, if its folder is gone.
     pub async fn leave_space(&self, name: &str) -> Result<String, ErrorBody> {
+        if self.shared_names().contains(name) {
+            self.keep_default()?;
+        }
         if self.is_closed(name) && !self.has_space(name) {
             // A task that rejoins the space could open it.
             let _guard = self.0.space_changes.lock().await;
             if self.mark_open(name) {
                 self.0.agents.disable_autostart_in(name).map_err(|why| error("disk", why))?;
-                if !self.0.folder.has_space(name) {
-                    self.0.folder.unmark_opened(name).map_err(|e| disk_error(&e))?;
-                    return Ok(String::new());
+                let aside = match self.0.folder.has_space(name) {
+                    true => self.0.folder.archive_space(name),
+                    false => self.0.folder.unmark_opened(name).map(|()| Default::default()),
+                };
+                let aside = aside.map_err(|e| disk_error(&e))?;
+                if name == LOCAL {
+                    self.renew_local().await?;
                 }
-                let aside = self.0.folder.archive_space(name).map_err(|e| disk_error(&e))?;
                 return Ok(aside.display().to_string());
             }
         }
@@ -384,6 +387,8 @@ impl Node {
 
     /// Closes a space and moves its folder aside.
     async fn put_aside(&self, name: &str, space: Space) -> Result<String, ErrorBody> {
+        // This is the last chance; an error is logged.
+        drop(self.destroy_left_keys(&space).await);
         self.0.spaces.write().unwrap_or_else(PoisonError::into_inner).remove(name);
         drop(spawn_blocking(move || space.close()).await);
         let _guard = self.0.member_files.lock().unwrap_or_else(PoisonError::into_inner);
@@ -520,17 +525,6 @@ impl Node {
 
     pub(super) fn own_member_id(&self, space: &Space, net: &Net) -> Option<u64> {
         space.membership().of_peer(&net.me().to_bytes()).map(|(id, _)| id)
-    }
-
-    /// Returns a space that can have other members.
-    pub(super) fn shared_space(&self, name: Option<&str>) -> Result<Space, ErrorBody> {
-        let space = self.space(name)?;
-        if space.name() == LOCAL {
-            let text = "the space local is this node's alone: found one for several nodes with \
-                        `synod space create NAME`";
-            return Err(error("local", text));
-        }
-        Ok(space)
     }
 
     pub(super) fn check_name_is_free(&self, name: &str) -> Result<(), ErrorBody> {

@@ -7,6 +7,7 @@
 //! DATA/networks.json   the private networks, with the node's keys; DATA/network-keys has those that members share (`mesh`)
 //! DATA/node.json      the node's name
 //! DATA/access.json    who may connect: the file of the network's key, and the allowed peers
+//! DATA/default-space.json   the space of requests that name none
 //! DATA/control.sock   the control API
 //! DATA/spaces/NAME/   genesis.json, member.json (or observer.json and heard.json), log/, snapshots/, as-of/
 //! DATA/opened/NAME    an empty file for each space that the node has opened and not left
@@ -22,9 +23,11 @@
 
 mod access;
 mod copies;
+mod default_space;
 mod joining;
 mod last_index;
 mod left;
+mod left_keys;
 mod member;
 mod observers;
 mod opened;
@@ -33,11 +36,13 @@ mod origin;
 mod tests;
 mod version;
 
-use crate::files;
 use crate::process::is_ending;
+use crate::{files, json, rename};
 pub use access::{ACCESS, Access};
+pub use default_space::{DEFAULT_SPACE, stored_default};
 pub use last_index::{last_index_file, read_last_index};
 pub use left::{how_to_read, left_ids};
+pub use left_keys::Destroyed;
 pub use member::MemberFile;
 pub use observers::{ObserverFile, PlaceText};
 pub use opened::{is_in_space_names, opened_spaces};
@@ -91,6 +96,9 @@ pub enum FolderError {
     /// The version of its format is not supported.
     #[error("{} is of format {}, and this Synod knows {FIRST_VERSION} to {VERSION}: use the Synod that wrote it", .0.display(), .1)]
     OtherVersion(PathBuf, String),
+    /// A later release has written a file in it.
+    #[error(transparent)]
+    Newer(#[from] json::Newer),
     /// A restore into it has not ended.
     #[error(
         "a backup is being restored into {}: wait for that; if it was interrupted, empty the folder and restore it \
@@ -117,7 +125,7 @@ const LOCK_TIMEOUT: Duration = Duration::from_secs(10);
 const LOCK_RETRY_INTERVAL: Duration = Duration::from_millis(5);
 
 /// The maximum length of a node's name, in bytes.
-const MAX_NAME_BYTES: usize = 128;
+pub const MAX_NAME_BYTES: usize = 128;
 
 #[derive(Serialize, Deserialize)]
 struct NodeFile {
@@ -159,10 +167,13 @@ impl Folder {
         if root.join(RESTORING).exists() {
             return Err(FolderError::Restoring(root));
         }
+        json::check_data(&root)?;
         let lock = lock(&root)?;
         check_version(&root)?;
         make(&root.join("spaces"))?;
         make(&root.join("agents"))?;
+        rename::finish_exchanges(&root.join("spaces"))
+            .map_err(|e| FolderError::Io(root.clone(), e))?;
         joining::finish_joining(&root)?;
         let path = root.join("node.json");
         let name = match fs::read(&path) {
@@ -334,6 +345,13 @@ impl Folder {
                        another data folder";
             return Err(FolderError::Damaged(path, why.to_owned()));
         }
+        self.make_space(name)
+    }
+
+    /// As [`Self::space`], also if there are traces of an earlier space of that name.
+    pub fn make_space(&self, name: &str) -> Result<(PathBuf, [u8; 32]), FolderError> {
+        let folder = self.root.join("spaces").join(name);
+        let path = folder.join("genesis.json");
         make(&folder)?;
         let bytes = match fs::read(&path) {
             Ok(bytes) => bytes,
@@ -429,11 +447,9 @@ fn lock(root: &Path) -> Result<File, FolderError> {
     Ok(file)
 }
 
-/// Swaps two folders in one step, so that a crash leaves both.
-pub fn exchange(one: &Path, other: &Path) -> Result<(), FolderError> {
-    use rustix::fs::{CWD, RenameFlags, renameat_with};
-    renameat_with(CWD, one, CWD, other, RenameFlags::EXCHANGE)
-        .map_err(|e| FolderError::Io(other.to_path_buf(), e.into()))
+/// Swaps two folders by [`rename::exchange`].
+pub fn exchange(prepared: &Path, place: &Path) -> Result<(), FolderError> {
+    rename::exchange(prepared, place).map_err(|e| FolderError::Io(place.to_path_buf(), e))
 }
 
 /// Creates a folder and its parents, for this user only.
@@ -445,11 +461,18 @@ pub fn make(folder: &Path) -> Result<(), FolderError> {
         .map_err(|e| FolderError::Io(folder.to_path_buf(), e))
 }
 
-/// Writes a value as JSON to a file, atomically, and returns its bytes.
+/// Writes a value as JSON with its version to a file, atomically, and returns its bytes.
 pub fn write_json(path: &Path, value: &impl Serialize) -> Result<Vec<u8>, FolderError> {
-    let mut bytes = serde_json::to_vec_pretty(value)
-        .map_err(|e| FolderError::Damaged(path.to_path_buf(), e.to_string()))?;
-    bytes.push(b'\n');
+    write_encoded(path, json::encode(value))
+}
+
+/// As [`write_json`], by [`json::encode_bare`].
+pub fn write_bare_json(path: &Path, value: &impl Serialize) -> Result<(), FolderError> {
+    write_encoded(path, json::encode_bare(value)).map(drop)
+}
+
+fn write_encoded(path: &Path, bytes: serde_json::Result<Vec<u8>>) -> Result<Vec<u8>, FolderError> {
+    let bytes = bytes.map_err(|e| FolderError::Damaged(path.to_path_buf(), e.to_string()))?;
     write_new(path, &bytes)?;
     Ok(bytes)
 }

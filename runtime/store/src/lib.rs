@@ -3,8 +3,10 @@
 pub mod files;
 pub mod folder;
 pub mod fs_disk;
+pub mod json;
 pub mod past;
 pub mod process;
+pub mod rename;
 pub mod snapshots;
 
 pub use fs_disk::FsDisk;

@@ -59,8 +59,8 @@ synod_broadcast(Term, Options) :-
 %   nothing if it fails or throws. Options are those of synod_broadcast/2, and agent(+Name) and
 %   min_index(+Index) as for synod_query/2.
 %
-%   @throws error(synod(answer_lost, Message), _) if it has happened, and the connection broke before
-%   the values of its variables arrived.
+%   @throws error(synod(answer_lost, Message), _) if it has happened, the connection broke before
+%   the values of its variables arrived, and the space has not kept them.
 
 synod_transaction(Goal) :- synod_transaction(Goal, []).
 synod_transaction(Goal, Options) :-
@@ -70,6 +70,7 @@ synod_transaction(Goal, Options) :-
     ( option(space(Space), Options) -> true ; agent_space(Connection, Options, Space) ),
     body([goal-Text], [agent, min_index], Options, Body),
     write_once(Connection, '/v1/transact', Body, Space, Options, Answer),
+    warn_of(Answer, told([])),
     Answer.succeeded == true,
     index(Answer, Options),
     (   Answer.answers = [First|_]
@@ -248,6 +249,10 @@ open_session(Connection, Space, Session) :-
 default_space(Connection, Space) :-
     readable(Connection, '/v1/spaces', Spaces),
     (   Spaces == forbidden -> true
+    ;   member(Chosen, Spaces), get_dict(default, Chosen, true)
+    ->  get_dict(name, Chosen, Space)
+    ;   member(Other, Spaces), get_dict(default, Other, false)
+    ->  true                            % It has left that space, and says what to do.
     ;   findall(Name, ( member(Found, Spaces), Name = Found.name, Name \== "local" ), [Only])
     ->  Space = Only
     ;   Space = "local"

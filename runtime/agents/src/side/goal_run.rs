@@ -1,6 +1,8 @@
 //! Runs one goal in a side engine.
 
-use super::outcome::{confirmed, ended_before};
+use super::kept;
+use super::outcome::{committed_before, confirmed};
+use super::unavailable;
 use crate::ask;
 use crate::context::{AgentHandle, Context};
 use crate::draft::{Committed, commit_or_find};
@@ -9,17 +11,19 @@ use crate::errors::resource_error;
 use crate::frames::{halted, past_error, problems, read_only_error};
 use crate::goal::{Goal, SideEvent};
 use crate::log::level_name;
+use crate::offline::reply;
 use crate::rebuild_calls;
 use bytes::Bytes;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 use synod_api::{ErrorBody, Once, error};
-use synod_core::apply::Outcome;
+use synod_core::command::OnCommit;
 use synod_core::term::Term;
 use synod_core::transaction::Draft;
 use synod_prolog::Death;
-use synod_prolog::frame::{self, Ask, Effect, End, FromEngine, GoalKind, ToEngine};
-use tokio::sync::mpsc;
+use synod_prolog::frame::{self, Answer, Ask, Effect, End, FromEngine, GoalKind, ToEngine};
+use synod_space::{proposal_error, unknown_outcome};
+use tokio::sync::{mpsc, watch};
 
 /// The goal's number: an engine solves one at a time.
 const ID: u64 = 1;
@@ -33,6 +37,10 @@ pub(super) struct GoalRun<'a> {
     context: &'a Arc<Context>,
     goal: &'a Goal,
     events: &'a mpsc::Sender<SideEvent>,
+    /// Receives whether it is within a goal of `once_outside/2`.
+    pub(super) calls_outside: Option<&'a watch::Sender<bool>>,
+    /// How many subjects were forgotten before its run.
+    destroyed: u64,
     /// Whether another engine may solve the goal from the start: it has neither answered nor written.
     is_repeatable: bool,
     /// The index at which its transaction was committed.
@@ -43,6 +51,8 @@ pub(super) struct GoalRun<'a> {
     refused: Option<String>,
     /// The id of its transaction, if the outcome is unknown.
     unknown: Option<String>,
+    /// What the client of a transaction is told, if the space has not taken or not confirmed it.
+    failure: Option<ErrorBody>,
 }
 
 /// Whether a frame is to change something that is no fact.
@@ -80,11 +90,14 @@ impl<'a> GoalRun<'a> {
             context,
             goal,
             events,
+            calls_outside: None,
+            destroyed: agent.space.subjects().destroyed(),
             is_repeatable,
             committed: None,
             earlier: None,
             refused: None,
             unknown: None,
+            failure: None,
         }
     }
 
@@ -114,7 +127,9 @@ impl<'a> GoalRun<'a> {
                 format!("a write of the goal was not confirmed, and may yet be committed; {text}");
             return ErrorBody { id: Some(id), ..error("unknown", text) };
         }
-        self.lost_answer(&text).unwrap_or_else(|| error("engine", text))
+        self.lost_answer(&text)
+            .or_else(|| self.failure.clone())
+            .unwrap_or_else(|| error("engine", text))
     }
 
     /// Notes that the goal would change something, and returns the error, if a rebuild has called it.
@@ -144,6 +159,16 @@ impl<'a> GoalRun<'a> {
         self.refused.take()
     }
 
+    /// Returns why the space has not taken or not confirmed its transaction.
+    pub(super) fn failure(&self) -> Option<&ErrorBody> {
+        self.failure.as_ref()
+    }
+
+    /// Other goals go on after a write, and may catch its error.
+    fn note_failure(&mut self, why: ErrorBody) {
+        self.failure = matches!(self.goal.kind, GoalKind::Transact).then_some(why);
+    }
+
     /// Whether the outcome of its transaction is unknown.
     pub(super) fn is_unknown(&self) -> bool {
         self.unknown.is_some()
@@ -170,6 +195,7 @@ impl<'a> GoalRun<'a> {
         // `used` of the answers are known to have been used, and `has_acted` is about the next one.
         let (mut answered, mut used, mut has_acted) = (0, 0, false);
         let is_call = matches!(self.goal.kind, GoalKind::Call);
+        let mut is_reusable = true;
         loop {
             let frame = engine.receive().await?;
             if self.goal.is_read_only && reaches_outside(&frame) {
@@ -190,9 +216,21 @@ impl<'a> GoalRun<'a> {
                 // The client is gone, and learns nothing of it.
                 FromEngine::Propose { .. } if self.events.is_closed() => return Ok(false),
                 FromEngine::Pull { since } => engine.answer_pull(since).await?,
-                FromEngine::Propose { proposal, draft, effects, .. } => {
+                FromEngine::Propose { proposal, draft, effects, answers, .. } => {
                     let numbers = self.goal.transaction_number();
-                    self.commit(engine, numbers.as_slice(), proposal, draft, effects).await?;
+                    self.commit(engine, numbers.as_slice(), proposal, draft, effects, answers)
+                        .await?;
+                }
+                // The engine's time may run out meanwhile, which would hide the reason.
+                FromEngine::Ask { ask: Ask::ReadIndex }
+                    if matches!(self.goal.kind, GoalKind::Transact) =>
+                {
+                    let Some(index) = self.agent.space.read_index().await else {
+                        let why = unavailable::unread(self.context, &self.agent.space);
+                        self.send(SideEvent::Failed(why)).await;
+                        return Ok(false);
+                    };
+                    engine.send(&reply(Ok(Term::integer(index)))).await?;
                 }
                 FromEngine::Effects { effects, .. } => self.perform(effects).await,
                 FromEngine::Answers { mut answers, end, output, at, .. } => {
@@ -239,7 +277,7 @@ impl<'a> GoalRun<'a> {
                             };
                             if !is_wanted {
                                 engine.send(&ToEngine::Stop { id: ID }).await?;
-                                return Ok(true);
+                                return Ok(is_reusable);
                             }
                             if grows {
                                 chunk = (2 * chunk).min(MAX_CHUNK);
@@ -261,8 +299,16 @@ impl<'a> GoalRun<'a> {
                         End::Error { text, term } => {
                             let lost = self.lost_answer(&format!("the goal threw {text}"));
                             let refused = self.refused.take().map(|why| error("refused", why));
-                            match (self.earlier, lost.or(refused)) {
-                                (Some(index), _) => ended_before(Outcome::Committed(index)),
+                            let failure = self.failure.take().or_else(|| {
+                                unavailable::thrown(
+                                    self.context,
+                                    &self.agent.space,
+                                    self.goal,
+                                    term.as_ref()?,
+                                )
+                            });
+                            match (self.earlier, lost.or(refused).or(failure)) {
+                                (Some(index), _) => committed_before(index, None),
                                 (None, Some(why)) => SideEvent::Failed(why),
                                 (None, None) => SideEvent::Threw { text, term },
                             }
@@ -272,8 +318,12 @@ impl<'a> GoalRun<'a> {
                             return Ok(false);
                         }
                     };
-                    self.send(confirmed(&self.agent.space, self.goal, last).await).await;
-                    return Ok(true);
+                    let last = match self.committed {
+                        Some(_) => last,
+                        None => confirmed(&self.agent.space, self.goal, last).await,
+                    };
+                    self.send(last).await;
+                    return Ok(is_reusable);
                 }
                 FromEngine::Halted { status, .. } => {
                     self.send(SideEvent::Failed(halted(status))).await;
@@ -284,13 +334,16 @@ impl<'a> GoalRun<'a> {
                         drop(all.facts.set(reads));
                     }
                 }
-                FromEngine::Renew { .. } => {}
+                FromEngine::Renew { .. } => is_reusable = false,
                 frame => {
                     if let Some(reads) = &self.goal.reads {
                         reads.has_asked_others.fetch_or(ask::is_for_others(&frame), Relaxed);
                     }
                     let name = &self.agent.definition.name;
                     ask::answer(self.context, &self.agent.space, name, engine, frame).await?;
+                    if let Some(told) = self.calls_outside {
+                        told.send_replace(!engine.outside.is_empty());
+                    }
                 }
             }
         }
@@ -322,10 +375,24 @@ impl<'a> GoalRun<'a> {
         proposal: u64,
         draft: Vec<u8>,
         effects: Vec<Effect>,
+        mut answers: Vec<Option<Answer>>,
     ) -> Result<(), EngineError> {
         let space = &self.agent.space;
         let refused = |why: &str| frame::Outcome::Refused { error: resource_error(why) };
-        let outcome = match Draft::read(&Bytes::from(draft)) {
+        let draft = Draft::read(&Bytes::from(draft));
+        let may_write = self.goal.as_of.is_none() && !self.goal.is_read_only;
+        if let (true, Ok(draft)) = (may_write, &draft)
+            && engine.contention.has_to_wait(draft).await
+        {
+            engine.send(&ToEngine::Queued).await?;
+            if let Some(outcome) = engine.contention.queue(draft.clone()).await {
+                return engine.send_outcome(proposal, outcome).await;
+            }
+        }
+        answers.truncate(numbers.len());
+        let answers = kept::stored(space, answers, self.destroyed);
+        let on_commit = OnCommit { answers, ends: engine.contention.reservation() };
+        let outcome = match draft {
             _ if self.goal.as_of.is_some() => {
                 frame::Outcome::Refused { error: past_error().encode().unwrap_or_default() }
             }
@@ -337,7 +404,7 @@ impl<'a> GoalRun<'a> {
                 refused("the node that asks is no member of the space any more")
             }
             Err(_) => refused("a draft cannot be read"),
-            Ok(draft) => match commit_or_find(space, numbers, draft).await {
+            Ok(draft) => match commit_or_find(space, numbers, draft.clone(), on_commit).await {
                 // The answers and effects of this run are not those of the committed one.
                 Err(index) => {
                     let why = "it was committed before";
@@ -346,27 +413,32 @@ impl<'a> GoalRun<'a> {
                 }
                 Ok(Committed::At(index)) => {
                     self.is_repeatable = false;
+                    self.goal.has_written.store(true, Relaxed);
                     self.committed = matches!(self.goal.kind, GoalKind::Transact).then_some(index);
                     self.perform(effects).await;
                     frame::Outcome::Committed { index }
                 }
                 Ok(Committed::Conflict(keys)) => {
-                    frame::Outcome::Conflict { keys: keys.iter().map(u64::to_string).collect() }
+                    engine.send(&ToEngine::Queued).await?;
+                    engine.contention.after_conflict(draft, &keys).await
                 }
                 Ok(Committed::Refused(why)) => {
                     let is_transaction = matches!(self.goal.kind, GoalKind::Transact);
                     self.refused = is_transaction.then(|| why.clone());
                     refused(&why)
                 }
-                Ok(Committed::NotProposed(why)) => refused(&why.to_string()),
+                Ok(Committed::NotProposed(why)) => {
+                    self.note_failure(proposal_error(&why));
+                    refused(&why.to_string())
+                }
                 Ok(Committed::Unknown(id)) => {
                     (self.is_repeatable, self.unknown) = (false, Some(id.clone()));
+                    self.note_failure(ErrorBody { id: Some(id.clone()), ..unknown_outcome() });
                     frame::Outcome::Unknown { id }
                 }
             },
         };
-        let changes = engine.changes()?;
-        engine.send(&ToEngine::Outcome { proposal, outcome, changes }).await
+        engine.send_outcome(proposal, outcome).await
     }
 
     pub(super) async fn perform(&self, effects: Vec<Effect>) {

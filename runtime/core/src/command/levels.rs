@@ -1,7 +1,7 @@
 //! The feature levels of commands.
 
-use super::Command;
 use super::codec::RAISE;
+use super::{Command, OnCommit};
 use crate::cbor::Reader;
 use crate::level::{Level, TooNew};
 
@@ -10,6 +10,8 @@ impl Command {
     /// build that does not know it.
     pub fn level(&self) -> Level {
         match self {
+            Self::Reserve(_) | Self::Unreserve { .. } => Level::SECOND,
+            Self::Transact(it) if it.on_commit != OnCommit::NONE => Level::SECOND,
             Self::OpenSession { .. }
             | Self::Transact(_)
             | Self::Claim(_)

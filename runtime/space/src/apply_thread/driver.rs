@@ -106,6 +106,7 @@ impl ApplierDriver for ApplyDriver {
     fn batch_applied(&mut self, _: &Batch, applied: &mut [Applied], state: &State) {
         self.shared.clock.set_log_time(state.time());
         self.feed.push_applied(state.index(), applied, |change| self.subjects.publish(change));
+        self.shared.queue.follow(state);
     }
 
     fn end(
@@ -141,6 +142,7 @@ impl ApplierDriver for ApplyDriver {
         self.shared.clock.set_log_time(state.time());
         self.subjects.restart(state.kb());
         self.feed.restart(state.index());
+        self.shared.queue.follow(state);
         self.shared.set_agreed(agreed);
     }
 

@@ -11,7 +11,7 @@ use synod_api::hex::hex;
 use synod_core::group::DIVERGED;
 
 /// The folder that contains them.
-const LEFT: &str = "left";
+pub(super) const LEFT: &str = "left";
 /// The maximum number of folders. The oldest are removed.
 pub(super) const MAX_LEFT: usize = 16;
 /// The maximum size of all folders, in bytes, unless a single one is larger.
@@ -26,7 +26,10 @@ impl Folder {
         if let Ok(id) = genesis_id(&folder) {
             self.forget_last_index(&id);
         }
-        let to = left.join(format!("{name}-{}", hex(&random()?)));
+        let suffix = format!("-{}", hex(&random()?));
+        // The name of a file has at most 255 bytes, which that of a space may have by itself.
+        let stem = &name[..name.floor_char_boundary(255 - suffix.len())];
+        let to = left.join(format!("{stem}{suffix}"));
         self.unmark_opened(name)?;
         fs::rename(&folder, &to).map_err(|e| FolderError::Io(folder, e))?;
         sync(&left)?;

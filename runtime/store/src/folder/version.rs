@@ -21,6 +21,7 @@ fn root_of(space: &Path) -> Option<&Path> {
 /// Checks the format of the data folder of a space.
 pub fn check_format_of(space: &Path) -> Result<(), FolderError> {
     let space = fs::canonicalize(space).map_err(|e| FolderError::Io(space.to_path_buf(), e))?;
+    crate::json::check_folder(&space)?;
     root_of(&space).map_or(Ok(()), |root| check_version(root).map(drop))
 }
 

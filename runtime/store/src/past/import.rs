@@ -8,7 +8,6 @@ use crate::folder::{self, FolderError};
 use crate::snapshots::{SNAPSHOT_BYTES, Snapshots};
 use crate::{FsDisk, files};
 use bytes::Bytes;
-use rustix::fs::{CWD, RenameFlags, renameat_with};
 use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
@@ -99,7 +98,9 @@ pub struct Import {
 impl Import {
     /// Begins an import into the space `name` of a data folder that this process holds.
     pub fn begin(data: &Path, name: &str) -> Result<Self, ImportError> {
-        let aside = data.join(format!("import-{name}"));
+        let aside = format!("import-{name}");
+        // The most that the name of a file can have.
+        let aside = data.join(&aside[..aside.floor_char_boundary(255)]);
         remove(&aside)?;
         folder::make(&aside)?;
         Ok(Self {
@@ -229,7 +230,7 @@ impl Import {
         is_empty(&place, &self.name)?;
         let io = |e: rustix::io::Errno| ImportError::Io(place.clone(), e.into());
         if place.exists() {
-            renameat_with(CWD, &self.aside, CWD, &place, RenameFlags::EXCHANGE).map_err(io)?;
+            folder::exchange(&self.aside, &place)?;
         } else {
             folder::make(&self.spaces)?;
             rustix::fs::rename(&self.aside, &place).map_err(io)?;
