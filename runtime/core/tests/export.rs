@@ -202,7 +202,7 @@ fn what_is_laid_out_and_sealed_is_what_is_written_at_once() {
     for piece in commands.chunks(7) {
         let mut envelopes = Envelopes::onto(buffer);
         for (stamp, command) in piece {
-            let (index, time) = envelope_writer.next(*stamp);
+            let (index, time) = envelope_writer.next(*stamp, command);
             assert!(index > writer.place().index && time >= *stamp);
             envelope_writer.envelope(*stamp, command, void(index).as_ref(), &mut envelopes);
         }

@@ -1,15 +1,13 @@
-//! The encoding of commands. A command is a CBOR array that begins with its kind. A transaction lists the predicates
-//! that it retracts from in a table.
+//! The encoding of commands. A command is a CBOR array that begins with its kind.
 
-use super::draft::Draft;
+use super::transaction_codec::{read_transaction, write_transaction};
 use super::{Admit, Checkpoint, Configure, Exchange, IssueTicket, MAX_PEER_BYTES, MAX_REVOKED};
 use super::{Claim, Command, Declaration, Letter, MAX_DECLARATIONS, MAX_MODULE_BYTES};
-use super::{ClientNumber, MAX_NAME_BYTES, MAX_REASON_BYTES, MAX_RECORD_TERMS, MAX_TOGETHER};
-use super::{MAX_ADMITTED, MAX_LETTERS};
-use super::{Mode, OnCommit, Op, Origin, Record, Reservation, Transaction};
+use super::{MAX_ADMITTED, MAX_LETTERS, MAX_NAME_BYTES, MAX_REASON_BYTES};
+use super::{Mode, OnCommit, Op, Origin, Reservation, Transaction};
 use super::{Recover, Rewind};
 use crate::cbor::{Error, ErrorKind, Reader, Writer};
-use crate::kb::{End, Indicator, MAX_KEYS, MAX_PREDICATES, Position};
+use crate::kb::{Indicator, MAX_KEYS, Position};
 use crate::level::Level;
 use bytes::Bytes;
 use std::collections::{BTreeMap, BTreeSet};
@@ -36,11 +34,6 @@ pub(super) const RAISE: u64 = 15;
 pub(super) const CORRECT_TIME: u64 = 16;
 const RESERVE: u64 = 18;
 pub(super) const UNRESERVE: u64 = 19;
-
-const ASSERTZ: u64 = 0;
-const ASSERTA: u64 = 1;
-const RETRACT: u64 = 2;
-const EMIT: u64 = 3;
 
 impl Command {
     /// Returns the command's bytes. Equal commands have equal bytes.
@@ -287,171 +280,6 @@ impl Command {
     }
 }
 
-impl Draft {
-    /// Appends the draft as three items: version, keys read, operations with their table.
-    pub fn write(&self, w: &mut Writer) {
-        write_effects(w, self.version, &self.reads, &self.ops);
-    }
-
-    /// Reads all of `bytes`, as [`Draft::write`] has written them.
-    pub fn read(bytes: &Bytes) -> Result<Self, Error> {
-        let mut r = Reader::new(bytes);
-        let draft = read_effects(&mut r, bytes)?;
-        r.end()?;
-        Ok(draft)
-    }
-}
-
-fn write_transaction(w: &mut Writer, transaction: &Transaction) {
-    w.array(6 + transaction.on_commit.items()).uint(TRANSACT);
-    match &transaction.origin {
-        Origin::Session { id, seq, acked } => {
-            w.array(3).uint(*id).uint(*seq).uint(*acked);
-        }
-        Origin::Sessions(numbers) => {
-            w.array(1).array(numbers.len());
-            for ClientNumber { id, seq, acked } in numbers {
-                w.array(3).uint(*id).uint(*seq).uint(*acked);
-            }
-        }
-        Origin::Agent { name, epoch, seq, from, to, record, letter } => {
-            w.array(7 + usize::from(letter.is_some())).text(name).uint(*epoch).uint(*seq);
-            write_position(w, *from);
-            write_position(w, *to);
-            for terms in [&record.triggers, &record.sent] {
-                w.array(terms.len());
-                for term in terms {
-                    w.raw(term);
-                }
-            }
-            if let Some(letter) = letter {
-                write_position(w, *letter);
-            }
-        }
-    }
-    write_effects(w, transaction.version, &transaction.reads, &transaction.ops);
-    transaction.on_commit.write(w);
-}
-
-fn write_effects(w: &mut Writer, version: u64, reads: &[u64], ops: &[Op]) {
-    w.uint(version).array(reads.len());
-    for &key in reads {
-        w.uint(key);
-    }
-    // In the order of first use, with their positions.
-    let (mut table, mut places) = (Vec::new(), BTreeMap::new());
-    for op in ops {
-        if let Op::Retract { predicate, .. } = op
-            && !places.contains_key(predicate)
-        {
-            places.insert(predicate, table.len() as u64);
-            table.push(predicate);
-        }
-    }
-    w.array(table.len());
-    for predicate in table {
-        write_indicator(w, predicate);
-    }
-    w.array(ops.len());
-    for op in ops {
-        match op {
-            Op::Assert { end: End::Last, fact } => w.array(2).uint(ASSERTZ).raw(fact),
-            Op::Assert { end: End::First, fact } => w.array(2).uint(ASSERTA).raw(fact),
-            Op::Retract { predicate, order } => {
-                let place = places.get(predicate).copied().unwrap_or_default();
-                w.array(3).uint(RETRACT).uint(place).int(*order)
-            }
-            Op::Emit { event } => w.array(2).uint(EMIT).raw(event),
-        };
-    }
-}
-
-fn read_terms(r: &mut Reader<'_>, bytes: &Bytes) -> Result<Vec<Bytes>, Error> {
-    let len = array_up_to(r, MAX_RECORD_TERMS, "terms of a record")?;
-    (0..len).map(|_| read_term(r, bytes)).collect()
-}
-
-fn read_transaction(r: &mut Reader<'_>, bytes: &Bytes) -> Result<Transaction, Error> {
-    let origin = match r.array()? {
-        1 => Origin::Sessions(read_numbers(r)?),
-        3 => Origin::Session { id: r.uint()?, seq: r.uint()?, acked: r.uint()? },
-        len @ (7 | 8) => Origin::Agent {
-            name: read_name(r)?,
-            epoch: r.uint()?,
-            seq: r.uint()?,
-            from: read_position(r)?,
-            to: read_position(r)?,
-            record: Record { triggers: read_terms(r, bytes)?, sent: read_terms(r, bytes)? },
-            letter: if len == 8 { Some(read_position(r)?) } else { None },
-        },
-        _ => return Err(r.invalid("an origin of another length")),
-    };
-    let Draft { version, reads, ops } = read_effects(r, bytes)?;
-    Ok(Transaction::new(origin, version, reads, ops))
-}
-
-fn read_numbers(r: &mut Reader<'_>) -> Result<Vec<ClientNumber>, Error> {
-    let len = array_up_to(r, MAX_TOGETHER, "transactions")?;
-    let mut numbers: Vec<ClientNumber> = Vec::with_capacity(len);
-    for _ in 0..len {
-        if r.array()? != 3 {
-            return Err(r.invalid("a number of a session of another length"));
-        }
-        let number = ClientNumber { id: r.uint()?, seq: r.uint()?, acked: r.uint()? };
-        if numbers.last().is_some_and(|last| (last.id, last.seq) >= (number.id, number.seq)) {
-            return Err(r.invalid("numbers of sessions that do not ascend"));
-        }
-        numbers.push(number);
-    }
-    if len < 2 {
-        return Err(r.invalid("one transaction alone"));
-    }
-    Ok(numbers)
-}
-
-fn read_effects(r: &mut Reader<'_>, bytes: &Bytes) -> Result<Draft, Error> {
-    let version = r.uint()?;
-    let len = r.array()?;
-    let mut reads = Vec::with_capacity(len);
-    for _ in 0..len {
-        let key = r.uint()?;
-        if reads.last().is_some_and(|&last| last >= key) {
-            return Err(r.invalid("keys read that do not ascend"));
-        }
-        reads.push(key);
-    }
-    let len = array_up_to(r, MAX_PREDICATES, "predicates")?;
-    let table = (0..len).map(|_| read_indicator(r)).collect::<Result<Vec<_>, _>>()?;
-    let mut used = 0;
-    let len = r.array()?;
-    let mut ops = Vec::with_capacity(len);
-    for _ in 0..len {
-        let items = r.array()?;
-        ops.push(match (r.uint()?, items) {
-            (ASSERTZ, 2) => Op::Assert { end: End::Last, fact: read_fact(r, bytes)? },
-            (ASSERTA, 2) => Op::Assert { end: End::First, fact: read_fact(r, bytes)? },
-            (RETRACT, 3) => {
-                let place = usize::try_from(r.uint()?).unwrap_or(usize::MAX);
-                let Some(predicate) = table.get(place) else {
-                    return Err(r.invalid("a predicate that is not in the table"));
-                };
-                // Required so that equal commands have equal bytes.
-                if place > used {
-                    return Err(r.invalid("a table of predicates out of order"));
-                }
-                used = used.max(place + 1);
-                Op::Retract { predicate: predicate.clone(), order: r.int()? }
-            }
-            (EMIT, 2) => Op::Emit { event: read_term(r, bytes)? },
-            _ => return Err(r.invalid("an unknown operation")),
-        });
-    }
-    if used != table.len() || table.iter().collect::<BTreeSet<_>>().len() != used {
-        return Err(r.invalid("a table of predicates with too many"));
-    }
-    Ok(Draft { version, reads, ops })
-}
-
 fn write_claim(w: &mut Writer, claim: &Claim) {
     w.array(7).uint(CLAIM).text(&claim.agent).text(&claim.node).bytes(&claim.program);
     w.bool(claim.mode == Mode::Each).uint(claim.after);
@@ -589,14 +417,4 @@ pub(crate) fn read_term(r: &mut Reader<'_>, bytes: &Bytes) -> Result<Bytes, Erro
     let from = r.position();
     r.item()?;
     Ok(bytes.slice(from..r.position()))
-}
-
-fn read_fact(r: &mut Reader<'_>, bytes: &Bytes) -> Result<Bytes, Error> {
-    let at = r.position();
-    let fact = read_term(r, bytes)?;
-    if Indicator::of(&fact).is_none() {
-        let kind = ErrorKind::Invalid("a fact that is neither an atom nor a compound");
-        return Err(Error { at, kind });
-    }
-    Ok(fact)
 }

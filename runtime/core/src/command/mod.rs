@@ -12,6 +12,7 @@ mod levels;
 mod membership;
 mod on_commit;
 mod reservation;
+mod transaction_codec;
 /// The maximum number of letters of an agent. A further one replaces the oldest, whose event remains in the log.
 pub const MAX_LETTERS: usize = 1024;
 

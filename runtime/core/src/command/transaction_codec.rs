@@ -1,0 +1,190 @@
+//! The encoding of transactions. A transaction lists the predicates that it retracts from in a table.
+
+use super::codec::{TRANSACT, array_up_to, write_indicator, write_position};
+use super::codec::{read_indicator, read_name, read_position, read_term};
+use super::draft::Draft;
+use super::{ClientNumber, MAX_RECORD_TERMS, MAX_TOGETHER, Op, Origin, Record, Transaction};
+use crate::cbor::{Error, ErrorKind, Reader, Writer};
+use crate::kb::{End, Indicator, MAX_PREDICATES};
+use bytes::Bytes;
+use std::collections::{BTreeMap, BTreeSet};
+
+const ASSERTZ: u64 = 0;
+const ASSERTA: u64 = 1;
+const RETRACT: u64 = 2;
+const EMIT: u64 = 3;
+
+impl Draft {
+    /// Appends the draft as three items: version, keys read, operations with their table.
+    pub fn write(&self, w: &mut Writer) {
+        write_effects(w, self.version, &self.reads, &self.ops);
+    }
+
+    /// Reads all of `bytes`, as [`Draft::write`] has written them.
+    pub fn read(bytes: &Bytes) -> Result<Self, Error> {
+        let mut r = Reader::new(bytes);
+        let draft = read_effects(&mut r, bytes)?;
+        r.end()?;
+        Ok(draft)
+    }
+}
+
+pub(super) fn write_transaction(w: &mut Writer, transaction: &Transaction) {
+    w.array(6 + transaction.on_commit.items()).uint(TRANSACT);
+    match &transaction.origin {
+        Origin::Session { id, seq, acked } => {
+            w.array(3).uint(*id).uint(*seq).uint(*acked);
+        }
+        Origin::Sessions(numbers) => {
+            w.array(1).array(numbers.len());
+            for ClientNumber { id, seq, acked } in numbers {
+                w.array(3).uint(*id).uint(*seq).uint(*acked);
+            }
+        }
+        Origin::Agent { name, epoch, seq, from, to, record, letter } => {
+            w.array(7 + usize::from(letter.is_some())).text(name).uint(*epoch).uint(*seq);
+            write_position(w, *from);
+            write_position(w, *to);
+            for terms in [&record.triggers, &record.sent] {
+                w.array(terms.len());
+                for term in terms {
+                    w.raw(term);
+                }
+            }
+            if let Some(letter) = letter {
+                write_position(w, *letter);
+            }
+        }
+    }
+    write_effects(w, transaction.version, &transaction.reads, &transaction.ops);
+    transaction.on_commit.write(w);
+}
+
+fn write_effects(w: &mut Writer, version: u64, reads: &[u64], ops: &[Op]) {
+    w.uint(version).array(reads.len());
+    for &key in reads {
+        w.uint(key);
+    }
+    // In the order of first use, with their positions.
+    let (mut table, mut places) = (Vec::new(), BTreeMap::new());
+    for op in ops {
+        if let Op::Retract { predicate, .. } = op
+            && !places.contains_key(predicate)
+        {
+            places.insert(predicate, table.len() as u64);
+            table.push(predicate);
+        }
+    }
+    w.array(table.len());
+    for predicate in table {
+        write_indicator(w, predicate);
+    }
+    w.array(ops.len());
+    for op in ops {
+        match op {
+            Op::Assert { end: End::Last, fact } => w.array(2).uint(ASSERTZ).raw(fact),
+            Op::Assert { end: End::First, fact } => w.array(2).uint(ASSERTA).raw(fact),
+            Op::Retract { predicate, order } => {
+                let place = places.get(predicate).copied().unwrap_or_default();
+                w.array(3).uint(RETRACT).uint(place).int(*order)
+            }
+            Op::Emit { event } => w.array(2).uint(EMIT).raw(event),
+        };
+    }
+}
+
+fn read_terms(r: &mut Reader<'_>, bytes: &Bytes) -> Result<Vec<Bytes>, Error> {
+    let len = array_up_to(r, MAX_RECORD_TERMS, "terms of a record")?;
+    (0..len).map(|_| read_term(r, bytes)).collect()
+}
+
+pub(super) fn read_transaction(r: &mut Reader<'_>, bytes: &Bytes) -> Result<Transaction, Error> {
+    let origin = match r.array()? {
+        1 => Origin::Sessions(read_numbers(r)?),
+        3 => Origin::Session { id: r.uint()?, seq: r.uint()?, acked: r.uint()? },
+        len @ (7 | 8) => Origin::Agent {
+            name: read_name(r)?,
+            epoch: r.uint()?,
+            seq: r.uint()?,
+            from: read_position(r)?,
+            to: read_position(r)?,
+            record: Record { triggers: read_terms(r, bytes)?, sent: read_terms(r, bytes)? },
+            letter: if len == 8 { Some(read_position(r)?) } else { None },
+        },
+        _ => return Err(r.invalid("an origin of another length")),
+    };
+    let Draft { version, reads, ops } = read_effects(r, bytes)?;
+    Ok(Transaction::new(origin, version, reads, ops))
+}
+
+fn read_numbers(r: &mut Reader<'_>) -> Result<Vec<ClientNumber>, Error> {
+    let len = array_up_to(r, MAX_TOGETHER, "transactions")?;
+    let mut numbers: Vec<ClientNumber> = Vec::with_capacity(len);
+    for _ in 0..len {
+        if r.array()? != 3 {
+            return Err(r.invalid("a number of a session of another length"));
+        }
+        let number = ClientNumber { id: r.uint()?, seq: r.uint()?, acked: r.uint()? };
+        if numbers.last().is_some_and(|last| (last.id, last.seq) >= (number.id, number.seq)) {
+            return Err(r.invalid("numbers of sessions that do not ascend"));
+        }
+        numbers.push(number);
+    }
+    if len < 2 {
+        return Err(r.invalid("one transaction alone"));
+    }
+    Ok(numbers)
+}
+
+fn read_effects(r: &mut Reader<'_>, bytes: &Bytes) -> Result<Draft, Error> {
+    let version = r.uint()?;
+    let len = r.array()?;
+    let mut reads = Vec::with_capacity(len);
+    for _ in 0..len {
+        let key = r.uint()?;
+        if reads.last().is_some_and(|&last| last >= key) {
+            return Err(r.invalid("keys read that do not ascend"));
+        }
+        reads.push(key);
+    }
+    let len = array_up_to(r, MAX_PREDICATES, "predicates")?;
+    let table = (0..len).map(|_| read_indicator(r)).collect::<Result<Vec<_>, _>>()?;
+    let mut used = 0;
+    let len = r.array()?;
+    let mut ops = Vec::with_capacity(len);
+    for _ in 0..len {
+        let items = r.array()?;
+        ops.push(match (r.uint()?, items) {
+            (ASSERTZ, 2) => Op::Assert { end: End::Last, fact: read_fact(r, bytes)? },
+            (ASSERTA, 2) => Op::Assert { end: End::First, fact: read_fact(r, bytes)? },
+            (RETRACT, 3) => {
+                let place = usize::try_from(r.uint()?).unwrap_or(usize::MAX);
+                let Some(predicate) = table.get(place) else {
+                    return Err(r.invalid("a predicate that is not in the table"));
+                };
+                // Required so that equal commands have equal bytes.
+                if place > used {
+                    return Err(r.invalid("a table of predicates out of order"));
+                }
+                used = used.max(place + 1);
+                Op::Retract { predicate: predicate.clone(), order: r.int()? }
+            }
+            (EMIT, 2) => Op::Emit { event: read_term(r, bytes)? },
+            _ => return Err(r.invalid("an unknown operation")),
+        });
+    }
+    if used != table.len() || table.iter().collect::<BTreeSet<_>>().len() != used {
+        return Err(r.invalid("a table of predicates with too many"));
+    }
+    Ok(Draft { version, reads, ops })
+}
+
+fn read_fact(r: &mut Reader<'_>, bytes: &Bytes) -> Result<Bytes, Error> {
+    let at = r.position();
+    let fact = read_term(r, bytes)?;
+    if Indicator::of(&fact).is_none() {
+        let kind = ErrorKind::Invalid("a fact that is neither an atom nor a compound");
+        return Err(Error { at, kind });
+    }
+    Ok(fact)
+}
