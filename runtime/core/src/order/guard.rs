@@ -8,6 +8,7 @@
 //! that lags behind may not know new members yet, but has to follow them (Raft thesis §4.1) and vote for them.
 
 use super::message::{self, Header};
+use super::reads::STAMP_BYTES;
 use super::types::{MessageError, Role};
 use super::{MAX_MESSAGE_BYTES, Order};
 use bytes::Bytes;
@@ -113,6 +114,14 @@ impl Order {
             }
             MessageType::MsgReadIndex if !self.members.contains(m.from) => {
                 Err(MessageError::NotMember)
+            }
+            // With its stamp, the context must fit into a heartbeat.
+            MessageType::MsgReadIndex
+                if m.entries
+                    .iter()
+                    .any(|it| it.data.len() + STAMP_BYTES > message::MAX_CONTEXT_BYTES) =>
+            {
+                Err(MessageError::Unexpected)
             }
             MessageType::MsgReadIndex if raft.pending_read_count() >= MAX_FOREIGN_READS => {
                 Err(MessageError::Overloaded)

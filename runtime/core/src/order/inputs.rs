@@ -26,8 +26,11 @@ impl Order {
     pub(super) fn message(&mut self, from: u64, bytes: &Bytes) {
         match self.check_message(from, bytes) {
             Ok(message) if !self.passes_probation(&message) => {}
-            // Raft only fails for local messages and unknown senders, which were rejected before.
-            Ok(message) => drop(self.raft.step(message)),
+            Ok(mut message) => {
+                self.reads.stamp(&mut message);
+                // Raft only fails for local messages and unknown senders, which were rejected before.
+                drop(self.raft.step(message));
+            }
             Err(why) => self.outputs.push_back(Output::Refused { from, why }),
         }
     }

@@ -2,6 +2,7 @@
 
 use super::members::{ChangeSet, MemberChange, Members};
 use super::message;
+use super::reads::Reads;
 use super::store::{self, snapshot_from_raft};
 use super::types::{
     Committed, Entry, EntryKind, HardState, Output, Persist, Position, Role, SnapshotMeta,
@@ -151,7 +152,8 @@ impl Order {
     fn send(&mut self, mut messages: Vec<Message>, after: Option<u64>) {
         // Raft creates them in the order of a hash map, which is not deterministic.
         messages.sort_by_key(|message| message.to);
-        for message in messages {
+        for mut message in messages {
+            Reads::unstamp(&mut message);
             let snapshot = Some(message.get_snapshot()).filter(|s| !s.is_empty());
             let snapshot = snapshot.map(snapshot_from_raft);
             let to = message.to;
@@ -241,10 +243,8 @@ impl Order {
             StateRole::Leader => raft.commit_to_current_term(),
             _ => raft.leader_id != raft::INVALID_ID,
         };
-        if can_request && !self.reads.is_empty() {
-            for context in self.reads.take_due() {
-                self.raft.read_index(context);
-            }
+        if can_request && let Some(context) = self.reads.take_due() {
+            self.raft.read_index(context);
         }
     }
 }
