@@ -173,6 +173,28 @@ fn the_page_of_the_api_names_every_route() {
 }
 
 #[test]
+fn each_guarantee_names_a_test_that_exists() {
+    let mut folders = vec![root().join("tests"), root().join("prolog/tests")];
+    let mut sources = String::new();
+    while let Some(folder) = folders.pop() {
+        for path in fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().path()) {
+            if path.is_dir() {
+                folders.push(path);
+            } else if path.extension().is_some_and(|it| it == "rs") {
+                sources += &fs::read_to_string(path).unwrap();
+            }
+        }
+    }
+    let page = read("docs/guarantees.md");
+    let rows = page.lines().filter(|line| line.starts_with("| ") && !line.ends_with("| test |"));
+    let names: Vec<_> = rows.flat_map(|row| row.rsplit('|').nth(1).unwrap().split(',')).collect();
+    assert!(names.len() > 20, "{names:?}");
+    for name in names {
+        assert!(sources.contains(&format!("fn {}(", name.trim().trim_matches('`'))), "{name}");
+    }
+}
+
+#[test]
 fn the_page_of_the_log_holds_its_grammar() {
     const BEGIN: &str = "<!-- runtime/core/log.cddl -->\n";
     const END: &str = "<!-- end -->\n";
