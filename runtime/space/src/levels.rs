@@ -49,7 +49,7 @@ impl Space {
         if membership.level() == Level::SUPPORTED {
             return Ok(());
         }
-        let level = Command::decode(command).map_or(Level::FIRST, |command| command.level());
+        let level = Command::level_of(command);
         self.check_level(level)?;
         if level <= membership.level() || !self.is_alone() {
             return Ok(());

@@ -1,6 +1,5 @@
 //! The encoding of commands. A command is a CBOR array that begins with its kind.
 
-use super::transaction_codec::{read_transaction, write_transaction};
 use super::{Admit, Checkpoint, Configure, Exchange, IssueTicket, MAX_PEER_BYTES, MAX_REVOKED};
 use super::{Claim, Command, Declaration, Letter, MAX_DECLARATIONS, MAX_MODULE_BYTES};
 use super::{MAX_ADMITTED, MAX_LETTERS, MAX_NAME_BYTES, MAX_REASON_BYTES};
@@ -43,7 +42,7 @@ impl Command {
             Self::OpenSession { label, nonce } => {
                 w.array(3).uint(OPEN_SESSION).text(label).bytes(nonce);
             }
-            Self::Transact(transaction) => write_transaction(&mut w, transaction),
+            Self::Transact(transaction) => transaction.write(&mut w),
             Self::Reserve(reservation) => reservation.write(w.array(6).uint(RESERVE)),
             Self::Unreserve { id, seen } => drop(w.array(3).uint(UNRESERVE).uint(*id).uint(*seen)),
             Self::Claim(claim) => write_claim(&mut w, claim),
@@ -132,7 +131,7 @@ impl Command {
             }
             TRANSACT => {
                 expect(len.clamp(6, 8))?;
-                let writes = read_transaction(&mut r, bytes)?;
+                let writes = Transaction::read(&mut r, bytes)?;
                 let on_commit = OnCommit::read(&mut r, len - 6)?;
                 Self::Transact(Transaction { on_commit, ..writes })
             }

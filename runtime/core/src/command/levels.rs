@@ -1,9 +1,10 @@
 //! The feature levels of commands.
 
-use super::codec::RAISE;
+use super::codec::{RAISE, TRANSACT};
 use super::{Command, OnCommit};
 use crate::cbor::Reader;
 use crate::level::{Level, TooNew};
+use bytes::Bytes;
 
 impl Command {
     /// The level that a space must have for this command. Below it, the command is refused as malformed, as it is by a
@@ -30,6 +31,14 @@ impl Command {
             | Self::Raise { .. } => Level::FIRST,
             Self::CorrectTime => Level::SECOND,
         }
+    }
+
+    /// The level of an encoded command. A plain transaction, as nearly all commands are, is not decoded for it.
+    pub fn level_of(command: &Bytes) -> Level {
+        if command.starts_with(&[0x86, TRANSACT as u8]) {
+            return Level::FIRST;
+        }
+        Self::decode(command).map_or(Level::FIRST, |command| command.level())
     }
 
     /// Fails if these bytes raise a space above what this build supports. Whoever reads a log must stop there.

@@ -14,6 +14,60 @@ const ASSERTA: u64 = 1;
 const RETRACT: u64 = 2;
 const EMIT: u64 = 3;
 
+impl Transaction {
+    /// Appends the whole command.
+    pub(super) fn write(&self, w: &mut Writer) {
+        w.array(6 + self.on_commit.items()).uint(TRANSACT);
+        match &self.origin {
+            Origin::Session { id, seq, acked } => {
+                w.array(3).uint(*id).uint(*seq).uint(*acked);
+            }
+            Origin::Sessions(numbers) => {
+                w.array(1).array(numbers.len());
+                for ClientNumber { id, seq, acked } in numbers {
+                    w.array(3).uint(*id).uint(*seq).uint(*acked);
+                }
+            }
+            Origin::Agent { name, epoch, seq, from, to, record, letter } => {
+                w.array(7 + usize::from(letter.is_some())).text(name).uint(*epoch).uint(*seq);
+                write_position(w, *from);
+                write_position(w, *to);
+                for terms in [&record.triggers, &record.sent] {
+                    w.array(terms.len());
+                    for term in terms {
+                        w.raw(term);
+                    }
+                }
+                if let Some(letter) = letter {
+                    write_position(w, *letter);
+                }
+            }
+        }
+        write_effects(w, self.version, &self.reads, &self.ops);
+        self.on_commit.write(w);
+    }
+
+    /// Reads the items between the kind and what is to happen on commit.
+    pub(super) fn read(r: &mut Reader<'_>, bytes: &Bytes) -> Result<Self, Error> {
+        let origin = match r.array()? {
+            1 => Origin::Sessions(read_numbers(r)?),
+            3 => Origin::Session { id: r.uint()?, seq: r.uint()?, acked: r.uint()? },
+            len @ (7 | 8) => Origin::Agent {
+                name: read_name(r)?,
+                epoch: r.uint()?,
+                seq: r.uint()?,
+                from: read_position(r)?,
+                to: read_position(r)?,
+                record: Record { triggers: read_terms(r, bytes)?, sent: read_terms(r, bytes)? },
+                letter: if len == 8 { Some(read_position(r)?) } else { None },
+            },
+            _ => return Err(r.invalid("an origin of another length")),
+        };
+        let Draft { version, reads, ops } = read_effects(r, bytes)?;
+        Ok(Self::new(origin, version, reads, ops))
+    }
+}
+
 impl Draft {
     /// Appends the draft as three items: version, keys read, operations with their table.
     pub fn write(&self, w: &mut Writer) {
@@ -27,37 +81,6 @@ impl Draft {
         r.end()?;
         Ok(draft)
     }
-}
-
-pub(super) fn write_transaction(w: &mut Writer, transaction: &Transaction) {
-    w.array(6 + transaction.on_commit.items()).uint(TRANSACT);
-    match &transaction.origin {
-        Origin::Session { id, seq, acked } => {
-            w.array(3).uint(*id).uint(*seq).uint(*acked);
-        }
-        Origin::Sessions(numbers) => {
-            w.array(1).array(numbers.len());
-            for ClientNumber { id, seq, acked } in numbers {
-                w.array(3).uint(*id).uint(*seq).uint(*acked);
-            }
-        }
-        Origin::Agent { name, epoch, seq, from, to, record, letter } => {
-            w.array(7 + usize::from(letter.is_some())).text(name).uint(*epoch).uint(*seq);
-            write_position(w, *from);
-            write_position(w, *to);
-            for terms in [&record.triggers, &record.sent] {
-                w.array(terms.len());
-                for term in terms {
-                    w.raw(term);
-                }
-            }
-            if let Some(letter) = letter {
-                write_position(w, *letter);
-            }
-        }
-    }
-    write_effects(w, transaction.version, &transaction.reads, &transaction.ops);
-    transaction.on_commit.write(w);
 }
 
 fn write_effects(w: &mut Writer, version: u64, reads: &[u64], ops: &[Op]) {
@@ -96,25 +119,6 @@ fn write_effects(w: &mut Writer, version: u64, reads: &[u64], ops: &[Op]) {
 fn read_terms(r: &mut Reader<'_>, bytes: &Bytes) -> Result<Vec<Bytes>, Error> {
     let len = array_up_to(r, MAX_RECORD_TERMS, "terms of a record")?;
     (0..len).map(|_| read_term(r, bytes)).collect()
-}
-
-pub(super) fn read_transaction(r: &mut Reader<'_>, bytes: &Bytes) -> Result<Transaction, Error> {
-    let origin = match r.array()? {
-        1 => Origin::Sessions(read_numbers(r)?),
-        3 => Origin::Session { id: r.uint()?, seq: r.uint()?, acked: r.uint()? },
-        len @ (7 | 8) => Origin::Agent {
-            name: read_name(r)?,
-            epoch: r.uint()?,
-            seq: r.uint()?,
-            from: read_position(r)?,
-            to: read_position(r)?,
-            record: Record { triggers: read_terms(r, bytes)?, sent: read_terms(r, bytes)? },
-            letter: if len == 8 { Some(read_position(r)?) } else { None },
-        },
-        _ => return Err(r.invalid("an origin of another length")),
-    };
-    let Draft { version, reads, ops } = read_effects(r, bytes)?;
-    Ok(Transaction::new(origin, version, reads, ops))
 }
 
 fn read_numbers(r: &mut Reader<'_>) -> Result<Vec<ClientNumber>, Error> {
