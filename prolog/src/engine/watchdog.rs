@@ -19,7 +19,7 @@ use std::time::{Duration, Instant};
 
 /// The least time limit for booting the machine and loading the program. It is processor time, since many engines may
 /// start together and wait for each other.
-const MIN_LOAD_TIMEOUT: Duration = Duration::from_secs(10);
+const MIN_LOAD_TIMEOUT: Duration = Duration::from_secs(15);
 /// How much more wall-clock time than processor time a load may take.
 const LOAD_WAIT: Duration = Duration::from_secs(20);
 /// The time between two checks while something runs.

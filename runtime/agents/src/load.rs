@@ -22,7 +22,7 @@ use synod_space::Space;
 use tokio::time::{sleep, timeout};
 
 /// How long loading may take beyond the program's own time limit.
-const LOAD_TIMEOUT: Duration = Duration::from_secs(30);
+const LOAD_TIMEOUT: Duration = Duration::from_secs(35);
 /// Delay before an engine's base is written again, after that has failed.
 const BASE_RETRY_INTERVAL: Duration = Duration::from_secs(1);
 /// Engines started for one load, at most. One that starts slowly can fall too far behind the space, and the program may
