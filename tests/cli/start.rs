@@ -74,7 +74,10 @@ fn at_a_toplevel_of_its_own_what_goals_change_lasts() {
     let answers = "true.\nX = a.\ntrue.\nX = b.\ntrue.\nX = 1.\n:- dynamic(seen/1).\nseen(b).\n\ntrue.\n\
                    once_seen(A) :-\n   seen(A).\n\ntrue.\ntrue.\nfalse.\ntrue.\nX = 7.\ntrue.\nX = 1.\ntrue.\n\
                    X = 2.\nmore(X) :-\n    is_list(X),\n    writeln(X).\n\ntrue.\ntrue.\nfalse.\nX = [97].\n";
-    assert_eq!((&*ran.stdout, &*ran.stderr, ran.code), (answers, "", 1));
+    assert_eq!((&*ran.stdout, ran.stderr.lines().count(), ran.code), (answers, 1, 1), "{ran:?}");
+    assert!(
+        ran.stderr.contains("more.pl:1:12: warning: the call of is_list/1 imports library(swi)")
+    );
 }
 
 #[test]

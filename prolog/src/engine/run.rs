@@ -116,12 +116,12 @@ impl RunState {
 
     /// Adds the answer for the next client, which the space keeps with the commit.
     pub(super) fn add_answer(&mut self, answer: &Answer) {
-        self.answers.push((answer_size(answer) <= MAX_ANSWER_BYTES).then(|| answer.clone()));
+        self.answers.push((answer.size() <= MAX_ANSWER_BYTES).then(|| answer.clone()));
     }
 
     /// Whether a further answer is sure to fit into the command.
     pub(super) fn has_room_for_answer(&self) -> bool {
-        self.answers.iter().flatten().map(answer_size).sum::<usize>() <= 3 * MAX_ANSWER_BYTES
+        self.answers.iter().flatten().map(Answer::size).sum::<usize>() <= 3 * MAX_ANSWER_BYTES
     }
 
     /// Forgets the conflicts of a transaction that has ended, perhaps without a proposal.
@@ -277,12 +277,6 @@ fn size(effect: &Effect) -> usize {
         Effect::Output { bytes } => bytes.len(),
     };
     EFFECT_BYTES + content
-}
-
-fn answer_size(answer: &Answer) -> usize {
-    let values =
-        answer.bindings.iter().map(|it| it.text.len() + it.term.as_ref().map_or(0, Vec::len));
-    answer.text.len() + values.chain(answer.residuals.iter().map(String::len)).sum::<usize>()
 }
 
 impl Backoff {

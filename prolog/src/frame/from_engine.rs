@@ -492,3 +492,14 @@ wire_enum! {
         },
     }
 }
+
+impl Answer {
+    /// The bytes of its text and values.
+    pub(crate) fn size(&self) -> usize {
+        let of_binding =
+            |it: &Binding| it.name.len() + it.text.len() + it.term.as_ref().map_or(0, Vec::len);
+        let parts =
+            self.bindings.iter().map(of_binding).chain(self.residuals.iter().map(String::len));
+        self.text.len() + parts.sum::<usize>()
+    }
+}

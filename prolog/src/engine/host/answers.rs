@@ -182,7 +182,7 @@ impl Host {
             self.end_goal();
             return Ok(Reply::Term(Term::atom("stop")));
         }
-        if bytes_of(&answer) > MAX_ANSWER_BYTES {
+        if answer.size() > MAX_ANSWER_BYTES {
             return Err(errors::resource("answer_size"));
         }
         self.goals.sent += 1;
@@ -295,14 +295,6 @@ impl Host {
             self.link.send(&FromEngine::Renew { why: Renewal::Files { open } });
         }
     }
-}
-
-fn bytes_of(answer: &frame::Answer) -> usize {
-    let of_binding =
-        |it: &Binding| it.name.len() + it.text.len() + it.term.as_ref().map_or(0, Vec::len);
-    let parts =
-        answer.bindings.iter().map(of_binding).chain(answer.residuals.iter().map(String::len));
-    answer.text.len() + parts.sum::<usize>()
 }
 
 /// Returns an answer for a client that wants terms.
