@@ -53,3 +53,13 @@ fn local_stays_the_default_of_its_agents() {
         assert_eq!(node.get("/v1/spaces/members")["space"], "shared");
     }
 }
+
+#[test]
+fn a_first_space_says_that_facts_stay_behind_in_local() {
+    let world = World::on_loopback();
+    let _node = world.up_with("a", ":- use_module(library(synod)).\n:- replicated(f/1).\n");
+    world.run_ok(["transact", "assertz(f(1))"]);
+    world.run_ok(["agent", "stop", "a"]);
+    let ran = world.run(["space", "create", "s"]);
+    assert!(ran.code == 0 && ran.stderr.contains("the default space is now s"), "{ran:?}");
+}

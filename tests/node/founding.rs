@@ -53,3 +53,14 @@ fn a_second_space_is_closed_when_the_peer_is_back() {
     assert!(ran.code == 2 && ran.stderr.contains("has another space shared"), "{ran:?}");
     alpha.world.run_ok(["space", "leave", SPACE]);
 }
+
+#[test]
+fn a_second_space_is_closed_when_a_former_member_dials_in() {
+    let [mut alpha, mut beta] = after_the_loss();
+    beta.kill();
+    alpha.start();
+    alpha.world.run_ok(["space", "create", SPACE]);
+    beta.start();
+    beta.world.run_ok(["peer", "connect", alpha.address()]);
+    wait_for("it to be closed", || alpha.node().space(SPACE)["role"] == "closed");
+}

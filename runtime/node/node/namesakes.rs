@@ -39,20 +39,27 @@ pub(super) struct Namesake {
     /// Whether the peer is known to be its only member.
     pub(super) is_alone: bool,
     /// Whether a member has the name of the node that asks.
-    pub(super) has_asker: bool,
+    has_asker: bool,
 }
 
 /// What the peers have said.
 #[derive(Default)]
 pub(super) struct Survey {
     /// The spaces of peers that this node was told to connect with.
-    pub(super) of_chosen: Vec<Namesake>,
+    of_chosen: Vec<Namesake>,
     /// Those of other peers, which may be anybody.
-    pub(super) of_others: Vec<Namesake>,
+    of_others: Vec<Namesake>,
     /// Chosen peers that have spaces, and do not tell their names, as 0.2.0 does not.
     pub(super) untold: Vec<String>,
     /// Whether a chosen peer was not heard.
     pub(super) is_partial: bool,
+}
+
+impl Survey {
+    /// Names are local, so a stranger's space counts only if this node seems to be in it.
+    pub(super) fn believed(&self) -> impl Iterator<Item = &Namesake> {
+        self.of_chosen.iter().chain(self.of_others.iter().filter(|it| it.has_asker))
+    }
 }
 
 enum Answer {

@@ -96,14 +96,17 @@ fn default_of(status: &Status) -> &str {
     status.default_space.as_deref().unwrap_or_else(implied)
 }
 
-/// Says so if a space that was just added is not the default.
+/// Says so if a space that was just added is not the default, or has taken the place of a `local` with facts.
 pub(crate) async fn remark_on_default(client: &Client, added: &str) {
-    if let Ok(status) = client.get::<Status>("/v1/status").await
-        && default_of(&status) != added
-    {
+    let Ok(status) = client.get::<Status>("/v1/status").await else { return };
+    let (default, local) = (default_of(&status), synod_store::folder::LOCAL);
+    if default != added {
         synod_cli::say(format_args!(
-            "synod: the default space stays {}: say --space {added}, or `synod space default {added}`",
-            default_of(&status)
+            "synod: the default space stays {default}: say --space {added}, or `synod space default {added}`"
+        ));
+    } else if status.spaces.iter().any(|space| space.name == local && space.facts > 0) {
+        synod_cli::say(format_args!(
+            "synod: the default space is now {added}, and the facts of {local} stay there: `synod space default {local}` goes back"
         ));
     }
 }
