@@ -65,3 +65,21 @@ fn a_subject_of_another_agent_keeps_no_program_from_being_swapped() {
     world.run_ok(["rebuild", "back", "a"]);
     assert_eq!(node.query("a", "got(N)"), ["N = 1", "N = 2"]);
 }
+
+#[test]
+fn a_rebuild_from_before_a_restart_is_not_taken_for_flawless() {
+    let world = World::new();
+    let node = world.up(&[]);
+    node.run_kept(&world.program("a.pl", &program("true", 1)), "a", serde_json::json!({}));
+    (1..=3).for_each(|n| _ = node.broadcast(&format!("n({n})")));
+    node.wait_query("a", "got(3)");
+    world.run_ok(["rebuild", "a", &world.program("new.pl", &program("N > 2", 1))]);
+    node.down();
+    let node = world.up(&[]);
+    node.wait_query("a", "got(3)");
+    node.wait_query("a.rebuild", "got(3)");
+    for verb in ["diff", "accept"] {
+        let ran = world.run(["rebuild", verb, "a"]);
+        assert!(ran.stderr.contains("failed until then are not counted"), "{ran:?}");
+    }
+}

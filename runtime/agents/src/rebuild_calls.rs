@@ -39,6 +39,8 @@ pub(super) struct Doubts {
     pub(super) begins_at: Option<u64>,
     /// Whether it was loaded anew with another text.
     pub(super) is_edited: bool,
+    /// Whether it began before the node started, so that all this lacks what it met until then.
+    pub(super) is_resumed: bool,
 }
 
 impl Doubts {

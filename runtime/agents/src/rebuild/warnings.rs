@@ -15,6 +15,9 @@ use synod_api::{ErrorBody, Problem};
 use synod_core::kb::Indicator;
 use synod_space::Space;
 
+const RESUMED: &str = "it began before the node started, and handlers that failed until then are not counted: drop it and \
+                                  rebuild again to be sure";
+
 impl Agents {
     /// Returns warnings of what an exchange of the two would do now.
     pub(super) async fn warn_of_exchange(
@@ -24,6 +27,7 @@ impl Agents {
     ) -> Result<Vec<Problem>, ErrorBody> {
         let mut texts = of_predicates(agent, rebuild).await?;
         texts.extend(of_failures(rebuild));
+        texts.extend(rebuild.status.doubts().is_resumed.then(|| RESUMED.to_owned()));
         texts.extend(of_dropped_letters(rebuild));
         texts.extend(of_calls(rebuild));
         let (name, unsent) = (&agent.definition.name, self.unsent(agent, rebuild).await?);

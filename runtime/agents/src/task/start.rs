@@ -96,6 +96,7 @@ impl Agents {
             shared_program.set(loaded.program).await;
         }
         let warnings = loaded.warnings.iter().cloned().chain(twin).collect();
+        handle.status.doubts().is_resumed = !is_requested;
         let (cursor, seq) = match begins_at {
             Some(to) if !is_standby => {
                 beginning::rewind(space, &agent, epoch, (cursor, to)).await?;
