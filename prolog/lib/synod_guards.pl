@@ -22,6 +22,12 @@ guard(peek_code(Code), code_peeked(Code)).
 guard(peek_code(Stream, Code), code_peeked(Stream, Code)).
 guard(get_byte(Byte), byte_got(Byte)).
 guard(get_byte(Stream, Byte), byte_got(Stream, Byte)).
+guard(read(Term), term_got(Term)).
+guard(read(Stream, Term), term_got(Stream, Term)).
+guard(read_term(Term, Options), term_read(Term, Options)).
+guard(read_term(Stream, Term, Options), term_read(Stream, Term, Options)).
+guard(open(File, Mode, Stream), opened(File, Mode, Stream)).
+guard(open(File, Mode, Stream, Options), opened(File, Mode, Stream, Options)).
 guard(set_stream_position(Stream, Position), positioned(Stream, Position)).
 guard(current_predicate(Indicator), predicate(Indicator)).
 guard(current_op(Priority, Type, Name), operator(Priority, Type, Name)).
@@ -65,6 +71,28 @@ byte_got(Stream, Byte) :-
     get_byte(Stream, Found),
     Byte = Found.
 
+term_got(Term) :- term_read(Term, []).
+term_got(Stream, Term) :- term_read(Stream, Term, []).
+term_read(Term, Options) :- current_input(Stream), term_read(Stream, Term, Options).
+
+% At a byte that is no UTF-8 the machine succeeds without a term. It throws when it is to read that as a character.
+term_read(Stream, Term, Options) :-
+    read_term(Stream, Found, Options),
+    ( var(Found) -> peek_char(Stream, _) ; true ),
+    Term = Found.
+
+opened(File, Mode, Stream) :- opened(File, Mode, Stream, []).
+
+% Reading a folder would never end.
+opened(File, Mode, Stream, Options) :-
+    open(File, Mode, Stream, Options),
+    ( atom(File) -> atom_chars(File, Path) ; Path = File ),
+    (   Path = [_|_], '$directory_exists'(Path) ->
+        close(Stream),
+        throw(error(permission_error(open, source_sink, File), open/4))
+    ;   true
+    ).
+
 positioned(Stream, Position) :-
     (   Position = position_and_lines_read(Offset, _), var(Offset) -> throw(error(instantiation_error, set_stream_position/2))
     ;   set_stream_position(Stream, Position)
@@ -107,6 +135,7 @@ in_library(sockets, '$socket_client_open'(A, B, C, D, E, F, G), connected(A, B, 
 in_library(sockets, '$socket_server_open'(A, B, C), listening(A, B, C)).
 in_library(sockets, '$socket_server_accept'(A, B, C, D, E, F, G), accepted(A, B, C, D, E, F, G)).
 in_library(crypto, '$crypto_random_byte'(Byte), random_byte(Byte)).
+in_library(crypto, '$ed25519_verify_raw'(A, B, C, D), verified(A, B, C, D)).
 in_library(random, '$set_seed'(Seed), seeded(Seed)).
 in_library(arithmetic, msb_(N, Start, Bits), bits(N, Start, Bits)).
 
@@ -140,6 +169,27 @@ not_opened(Context) :-
 random_byte(Byte) :-
     '$crypto_random_byte'(Found),
     Byte = Found.
+
+verified(Key, Data, Encoding, Signature) :-
+    (   lists:length(Key, 32), is_point(Key) -> '$ed25519_verify_raw'(Key, Data, Encoding, Signature)
+    ;   throw(error(domain_error(public_key, Key), ed25519_verify/4))
+    ).
+
+% A key is the sign of x and a y, for which the curve must have an x (RFC 8032, 5.1.3).
+is_point(Key) :-
+    little_endian(Key, N),
+    P is 2^255 - 19,
+    Y is N mod 2^255,
+    Y < P,
+    Square is (Y*Y - 1) * (121666 - 121665*Y*Y) * 121666 mod P,
+    Half is P >> 1,
+    ( Square =:= 0 -> N =:= Y ; arithmetic:expmod(Square, Half, P, Symbol), Symbol =:= 1 ).
+
+little_endian([], 0).
+little_endian([Char|Chars], N) :-
+    char_code(Char, Byte),
+    little_endian(Chars, Rest),
+    N is Rest*256 + Byte.
 
 seeded(Seed) :-
     Bits is Seed mod 2^64,

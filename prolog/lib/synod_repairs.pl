@@ -12,7 +12,7 @@ The loader uses its new clauses at once, so what they call stands before them.
 :- use_module(library(error), [can_be/2, must_be/2]).
 :- use_module(library(iso_ext), [bb_b_put/2, bb_put/2, call_with_inference_limit/3, copy_term_nat/2]).
 :- use_module(library(lists), [append/3, length/2, member/2]).
-:- use_module(library(os), [pid/1]).
+:- use_module(library(os), [pid/1, setenv/2, unsetenv/1]).
 
 %%%% library(format). It misplaces signs and digits, so numbers reach it as text.
 
@@ -180,6 +180,21 @@ iso_ext:bb_b_put(Key, Value) :-
 put(Key, t(Value)) :- bb_put(Key, Value).
 
 put_until_backtracking(Key, t(Value)) :- bb_b_put(Key, Value).
+
+%%%% The environment. The machine panics at `=` in a name, and at the character 0.
+
+os:setenv(Name, Value) :-
+    lacks(=, Name, setenv/2),
+    lacks('\0\', Value, setenv/2),
+    setenv(Name, Value).
+
+os:unsetenv(Name) :-
+    lacks(=, Name, unsetenv/1),
+    unsetenv(Name).
+
+lacks(Char, Text, Context) :-
+    must_be(chars, Text),
+    ( member(Char, Text) -> throw(error(domain_error(env_var, Text), Context)) ; true ).
 
 %%%% Results that are given.
 

@@ -133,3 +133,12 @@ connect(N) :- forall(between(1, N, _), ( socket_client_open('127.0.0.1':{port}, 
     assert_eq!(node.post("/v1/query", &stopped)["succeeded"], true);
     assert_eq!(outcome(&node, "caller", "connect(200)"), "true");
 }
+
+#[test]
+fn a_file_that_is_no_text_gives_no_term() {
+    let world = World::new();
+    let node = world.up_with("a", ":- use_module(library(synod)).\n");
+    std::fs::write(world.path().join("prices"), b"\xff\xfep\0").unwrap();
+    let said = outcome(&node, "a", "open(prices, read, S), read(S, price(tea, 999))");
+    assert!(said.contains("syntax_error(invalid_data)"), "{said}");
+}
