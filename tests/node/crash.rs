@@ -195,7 +195,8 @@ slowly(Who, N) :- sleep(0.02), take(Who, N).
         assert!(replies.iter().all(|reply| reply["succeeded"] == true), "{replies:?}");
         let answers = replies.iter().flat_map(|reply| reply["answers"].as_array().unwrap());
         let told: Vec<&str> = answers.map(|answer| answer["text"].as_str().unwrap()).collect();
-        assert_eq!(told, node.query("shop", &format!("ticket({seq}, N)")), "{replies:?}");
+        let stored = node.query("shop", &format!("ticket({seq}, N)"));
+        assert_eq!(told, [stored.clone(), stored].concat(), "{replies:?}");
     }
     node.down();
 }

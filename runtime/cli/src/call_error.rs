@@ -37,7 +37,9 @@ impl CallError {
 }
 
 pub(crate) fn bad_json(error: serde_json::Error) -> CallError {
-    CallError::NoReply(format!("the node and this command use different formats ({error})"))
+    CallError::NoReply(format!(
+        "the answer was cut short, or the node and this command use different formats ({error})"
+    ))
 }
 
 pub(crate) fn no_reply(error: hyper::Error) -> CallError {

@@ -175,6 +175,10 @@ async fn transact(
     JsonInSpace(goal): JsonInSpace<GoalRequest>,
 ) -> Result<Response, ApiError> {
     require_proof(visitor.is_some(), goal.once)?;
+    if goal.as_of.is_some() || goal.limit == Some(0) {
+        let why = "a transaction reads the newest facts and has one answer: leave out `as_of` and `limit`";
+        return Err(ApiError::new("bad_request", why));
+    }
     let (once, goal) = (goal.once, with_bindings(by(visitor, goal))?);
     goal_response(&headers, once, node.solve(SolveKind::Transact, goal).await?).await
 }

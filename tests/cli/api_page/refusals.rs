@@ -72,6 +72,8 @@ pub(super) const REFUSALS: &[Refusal] = &[
     ("POST /v1/abort", "", r#"{"once": {"session": 4711, "seq": 1}}"#, "refused"),
     ("GET /v1/outcome/{id}", "/v1/outcome/4711-1", "", "not_found"),
     ("GET /v1/outcome/{id}", "/v1/outcome/12", "", "bad_request"),
+    ("POST /v1/transact", "", r#"{"goal": "true", "limit": 0}"#, "bad_request"),
+    ("POST /v1/transact", "", r#"{"goal": "true", "as_of": 1}"#, "bad_request"),
     ("POST /v1/transact", "", r#"{"goal": "true", "agent": "x"}"#, "not_found"),
     (
         "POST /v1/transact",
