@@ -1,9 +1,10 @@
 //! The items that a backup's file consists of, as bytes. The grammar is `backup.cddl`.
 
 use std::ops::Range;
+use synod_core::level::Level;
 
-/// The version of the format; no other can be read.
-pub const VERSION: u32 = synod_core::level::Level::SUPPORTED.format_version(1);
+/// The highest version of the format that can be read.
+pub const VERSION: u32 = Level::SUPPORTED.format_version(1);
 /// The maximum length of a piece, in bytes.
 pub const PIECE: usize = 1 << 20;
 /// The maximum length of an index, in bytes.
@@ -64,10 +65,10 @@ pub struct Items {
 }
 
 impl Items {
-    /// Begins a backup. Returns its header, too.
-    pub fn begin(id: BackupId) -> (Self, Vec<u8>) {
+    /// Begins a backup of spaces up to a level. Returns its header, too.
+    pub fn begin(id: BackupId, level: Level) -> (Self, Vec<u8>) {
         let mut content = MAGIC.to_vec();
-        content.extend(VERSION.to_be_bytes());
+        content.extend(level.format_version(1).to_be_bytes());
         content.extend(id);
         let mut header = TAG.to_vec();
         push_head(&mut header, 0, content.len());
@@ -193,7 +194,7 @@ mod tests {
 
     #[test]
     fn the_bytes_are_as_they_were_released() {
-        let (mut items, header) = Items::begin(ID);
+        let (mut items, header) = Items::begin(ID, Level::SUPPORTED);
         let mut all = header;
         all.extend(piece(&mut items, b"abc"));
         all.extend(items.finish(b"{}"));
@@ -204,7 +205,7 @@ mod tests {
 
     #[test]
     fn an_item_is_valid_in_its_place_only() {
-        let (mut items, header) = Items::begin(ID);
+        let (mut items, header) = Items::begin(ID, Level::SUPPORTED);
         assert_eq!(read_header(&header), Ok(ID));
         let at = items.offset();
         let item = piece(&mut items, b"abc");
@@ -222,7 +223,7 @@ mod tests {
 
     #[test]
     fn a_header_tells_what_else_a_file_is() {
-        let (_, header) = Items::begin(ID);
+        let (_, header) = Items::begin(ID, Level::SUPPORTED);
         assert_eq!(read_header(b""), Err(HeaderFlaw::Foreign));
         assert_eq!(
             read_header(b"PK\x03\x04 and so on, for more than a header"),

@@ -38,7 +38,7 @@ pub struct Producer {
 impl Producer {
     /// Begins a backup that continues an earlier one as far as possible.
     pub fn new(source: Source, label: Label, base: Base) -> Self {
-        let (items, header) = Items::begin(label.id);
+        let (items, header) = Items::begin(label.id, source.level);
         let index = Index {
             id: hex(&label.id),
             previous: None,

@@ -174,7 +174,13 @@ impl Node {
             space,
             follow,
             MAX_QUEUED_CHUNKS,
-            move |past: &Past| Exporter::open(past, span),
+            move |past: &Past| {
+                if follow {
+                    Exporter::open_to_follow(past, span)
+                } else {
+                    Exporter::open(past, span)
+                }
+            },
             None,
         )
         .await
