@@ -1,6 +1,7 @@
 //! The version of a data folder. It rises with the feature levels of its spaces, so that older builds refuse it.
 
 use super::{FolderError, damaged, write_new};
+use std::os::unix::fs::FileExt;
 use std::path::Path;
 use std::sync::{Mutex, PoisonError};
 use std::{fs, io};
@@ -32,7 +33,9 @@ pub fn require_level(space: &Path, level: Level) -> Result<(), FolderError> {
     let _alone = WRITING.lock().unwrap_or_else(PoisonError::into_inner);
     let version = level.format_version(FIRST_VERSION);
     match root_of(space) {
-        Some(root) if check_version(root)? < version => write(root, version),
+        Some(root) if check_version(root)? < version => {
+            write(root, version).or_else(|e| overwrite(root, version).map_err(|_| e))
+        }
         _ => Ok(()),
     }
 }
@@ -65,4 +68,11 @@ pub(super) fn check_version(root: &Path) -> Result<u32, FolderError> {
 
 fn write(root: &Path, version: u32) -> Result<(), FolderError> {
     write_new(&root.join(FILE), format!("{version}\n").as_bytes())
+}
+
+/// A full disk has no room for a new file, while the log still has some. A write within one sector is atomic, too.
+fn overwrite(root: &Path, version: u32) -> io::Result<()> {
+    let file = fs::File::options().write(true).open(root.join(FILE))?;
+    file.write_all_at(format!("{version}\n").as_bytes(), 0)?;
+    file.sync_data()
 }
