@@ -194,7 +194,7 @@ mod tests {
 
     #[test]
     fn the_bytes_are_as_they_were_released() {
-        let (mut items, header) = Items::begin(ID, Level::SUPPORTED);
+        let (mut items, header) = Items::begin(ID, Level::FIRST);
         let mut all = header;
         all.extend(piece(&mut items, b"abc"));
         all.extend(items.finish(b"{}"));
@@ -205,7 +205,7 @@ mod tests {
 
     #[test]
     fn an_item_is_valid_in_its_place_only() {
-        let (mut items, header) = Items::begin(ID, Level::SUPPORTED);
+        let (mut items, header) = Items::begin(ID, Level::FIRST);
         assert_eq!(read_header(&header), Ok(ID));
         let at = items.offset();
         let item = piece(&mut items, b"abc");
@@ -223,7 +223,7 @@ mod tests {
 
     #[test]
     fn a_header_tells_what_else_a_file_is() {
-        let (_, header) = Items::begin(ID, Level::SUPPORTED);
+        let (_, header) = Items::begin(ID, Level::FIRST);
         assert_eq!(read_header(b""), Err(HeaderFlaw::Foreign));
         assert_eq!(
             read_header(b"PK\x03\x04 and so on, for more than a header"),

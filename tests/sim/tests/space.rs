@@ -192,7 +192,7 @@ fn who_forgets_votes_no_more_and_nothing_acknowledged_is_lost() {
 
 #[test]
 fn who_is_wrong_in_a_storm_serves_nobody_until_it_is_right() {
-    let counts = run_seeds(10, |seed| World::with(seed, Scenario::Corruption));
+    let counts = run_seeds(14, |seed| World::with(seed, Scenario::Corruption));
     assert_enough(&counts, LEAST_CORRUPTION);
 }
 

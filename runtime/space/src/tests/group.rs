@@ -141,15 +141,15 @@ impl Cluster {
         let (peer, node) = (peer("a"), "a".to_owned());
         let admit = Admit { peer, node, nonce: [0; 16], ticket: None, after: 0 };
         committed(first.commit(&Command::Admit(admit)).await);
+        first.wait_for_level().await;
         let issue = IssueTicket { hash: TICKET, until: u64::MAX, uses: 99 };
         committed(first.commit(&Command::IssueTicket(issue)).await);
         first
     }
 
     async fn join(&mut self, by: &Space, name: &'static str) -> Space {
-        let (peer, node) = (peer(name), name.to_owned());
-        let admit =
-            Admit { peer: peer.clone(), node, nonce: [0; 16], ticket: Some(TICKET), after: 0 };
+        let (peer, node, after) = (peer(name), name.to_owned(), by.feed().applied());
+        let admit = Admit { peer: peer.clone(), node, nonce: [0; 16], ticket: Some(TICKET), after };
         committed(by.commit(&Command::Admit(admit)).await);
         let (member, _) = by.membership().joined(&peer, &[0; 16]).unwrap();
         self.start(name, member, &[(FOUNDER, "a")])
