@@ -75,22 +75,22 @@ term_got(Term) :- term_read(Term, []).
 term_got(Stream, Term) :- term_read(Stream, Term, []).
 term_read(Term, Options) :- current_input(Stream), term_read(Stream, Term, Options).
 
-% At a byte that is no UTF-8 the machine succeeds without a term. It throws when it is to read that as a character.
+% At a byte that is no UTF-8 the machine succeeds without a term, and takes the stream for ended.
 term_read(Stream, Term, Options) :-
     read_term(Stream, Found, Options),
-    ( var(Found) -> peek_char(Stream, _) ; true ),
-    Term = Found.
+    (   var(Found), '$stream_property'(Stream, end_of_stream, End), End == past ->
+        throw(error(syntax_error(invalid_data), read_term/3))
+    ;   Term = Found
+    ).
 
 opened(File, Mode, Stream) :- opened(File, Mode, Stream, []).
 
-% Reading a folder would never end.
+% Opening a folder would never end.
 opened(File, Mode, Stream, Options) :-
-    open(File, Mode, Stream, Options),
     ( atom(File) -> atom_chars(File, Path) ; Path = File ),
-    (   Path = [_|_], '$directory_exists'(Path) ->
-        close(Stream),
+    (   catch(error:must_be(chars, Path), error(_, _), false), '$directory_exists'(Path) ->
         throw(error(permission_error(open, source_sink, File), open/4))
-    ;   true
+    ;   open(File, Mode, Stream, Options)
     ).
 
 positioned(Stream, Position) :-

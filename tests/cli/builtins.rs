@@ -141,4 +141,9 @@ fn a_file_that_is_no_text_gives_no_term() {
     std::fs::write(world.path().join("prices"), b"\xff\xfep\0").unwrap();
     let said = outcome(&node, "a", "open(prices, read, S), read(S, price(tea, 999))");
     assert!(said.contains("syntax_error(invalid_data)"), "{said}");
+    std::fs::write(world.path().join("prices"), "_.").unwrap();
+    assert_eq!(
+        outcome(&node, "a", "open(prices, read, _, [alias(p)]), read(p, X), var(X)"),
+        "true"
+    );
 }
