@@ -75,10 +75,10 @@ term_got(Term) :- term_read(Term, []).
 term_got(Stream, Term) :- term_read(Stream, Term, []).
 term_read(Term, Options) :- current_input(Stream), term_read(Stream, Term, Options).
 
-% At a byte that is no UTF-8 the machine succeeds without a term, and takes the stream for ended.
+% At a byte that is no UTF-8 the machine succeeds without a term, and peeks an end where the stream has none.
 term_read(Stream, Term, Options) :-
     read_term(Stream, Found, Options),
-    (   var(Found), '$stream_property'(Stream, end_of_stream, End), End == past ->
+    (   var(Found), '$stream_property'(Stream, end_of_stream, End), End == not, peek_char(Stream, Next), Next == end_of_file ->
         throw(error(syntax_error(invalid_data), read_term/3))
     ;   Term = Found
     ).

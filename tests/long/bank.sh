@@ -55,6 +55,7 @@ customer() {
         await post "$1" "$2" "{$3, \"once\": {\"session\": $session, \"seq\": $((seq + 1)), \"acked\": $seq}}"
         seq=$((seq + 1))
         echo >>"$scratch/$1.$2"
+        [ -z "${pace:-}" ] || sleep "$pace"
     done
 }
 count() { cat "$@" 2>/dev/null | wc -l || true; }
