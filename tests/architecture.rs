@@ -18,198 +18,62 @@ use std::path::Path;
 
 /// The packages, their folders, and the packages of this workspace that each may depend on. Tests may also use the
 /// simulator.
-const PACKAGES: &[(&str, &str, &[&str])] = &[
+const PACKAGES: &[(&str, &str, &str)] = &[
     (
         "synod",
         "",
-        &[
-            "synod-agents",
-            "synod-api",
-            "synod-backup",
-            "synod-bench",
-            "synod-bridge",
-            "synod-capability",
-            "synod-cli",
-            "synod-core",
-            "synod-erasure",
-            "synod-gateway",
-            "synod-groups",
-            "synod-introducer",
-            "synod-files",
-            "synod-mesh",
-            "synod-net",
-            "synod-pengines",
-            "synod-prolog",
-            "synod-space",
-            "synod-store",
-            "synod-tunnels",
-            "synod-udp-shim",
-            "synod-verbs",
-            "synod-web",
-        ],
+        "agents api backup bench bridge capability cli core erasure files gateway groups \
+         introducer mesh net pengines prolog space store term tunnels udp-shim verbs web",
     ),
-    (
-        "synod-agents",
-        "runtime/agents",
-        &[
-            "synod-api",
-            "synod-bridge",
-            "synod-core",
-            "synod-net",
-            "synod-prolog",
-            "synod-space",
-            "synod-store",
-            "synod-udp-shim",
-        ],
-    ),
-    ("synod-api", "runtime/api", &["synod-core"]),
+    ("synod-agents", "runtime/agents", "api bridge core net prolog space store term udp-shim"),
+    ("synod-api", "runtime/api", "term"),
     (
         "synod-backup",
-        "runtime/backup",
-        &[
-            "synod-agents",
-            "synod-api",
-            "synod-bridge",
-            "synod-capability",
-            "synod-cli",
-            "synod-core",
-            "synod-net",
-            "synod-space",
-            "synod-store",
-        ],
+        "runtime/capabilities/backup",
+        "agents api bridge capability cli core net space store",
     ),
     (
         "synod-bench",
         "runtime/bench",
-        &["synod-api", "synod-cli", "synod-core", "synod-net", "synod-store"],
+        "api bridge cli core files gateway groups introducer mesh net store term tunnels",
     ),
-    ("synod-bridge", "bridge", &[]),
-    (
-        "synod-capability",
-        "runtime/capability",
-        &["synod-api", "synod-cli", "synod-core", "synod-net", "synod-space", "synod-udp-shim"],
-    ),
-    ("synod-cli", "runtime/cli", &["synod-api", "synod-store"]),
-    ("synod-core", "runtime/core", &[]),
+    ("synod-bridge", "bridge", ""),
+    ("synod-capability", "runtime/capability", "api cli core net space term udp-shim"),
+    ("synod-cli", "runtime/cli", "api store"),
+    ("synod-core", "runtime/core", "term"),
     (
         "synod-erasure",
-        "runtime/erasure",
-        &[
-            "synod-agents",
-            "synod-api",
-            "synod-capability",
-            "synod-cli",
-            "synod-core",
-            "synod-net",
-            "synod-space",
-            "synod-store",
-        ],
-    ),
-    (
-        "synod-gateway",
-        "runtime/gateway",
-        &[
-            "synod-api",
-            "synod-bench",
-            "synod-bridge",
-            "synod-capability",
-            "synod-cli",
-            "synod-net",
-            "synod-store",
-        ],
-    ),
-    (
-        "synod-groups",
-        "runtime/groups",
-        &[
-            "synod-api",
-            "synod-bench",
-            "synod-bridge",
-            "synod-capability",
-            "synod-cli",
-            "synod-core",
-            "synod-net",
-            "synod-store",
-        ],
-    ),
-    (
-        "synod-introducer",
-        "runtime/introducer",
-        &["synod-api", "synod-bench", "synod-bridge", "synod-capability", "synod-cli", "synod-net"],
+        "runtime/capabilities/erasure",
+        "agents api capability cli core net space store term",
     ),
     (
         "synod-files",
-        "runtime/files",
-        &[
-            "synod-api",
-            "synod-bench",
-            "synod-bridge",
-            "synod-capability",
-            "synod-cli",
-            "synod-core",
-            "synod-net",
-            "synod-space",
-            "synod-store",
-        ],
+        "runtime/capabilities/files",
+        "api bridge capability cli core net space store term",
     ),
+    ("synod-gateway", "runtime/capabilities/gateway", "api bridge capability cli net store"),
+    ("synod-groups", "runtime/capabilities/groups", "api bridge capability cli net store term"),
+    ("synod-introducer", "runtime/capabilities/introducer", "api bridge capability cli net"),
     (
         "synod-mesh",
-        "runtime/mesh",
-        &[
-            "synod-agents",
-            "synod-api",
-            "synod-bench",
-            "synod-bridge",
-            "synod-capability",
-            "synod-cli",
-            "synod-core",
-            "synod-net",
-            "synod-space",
-            "synod-store",
-            "synod-udp-shim",
-        ],
+        "runtime/capabilities/mesh",
+        "agents api bridge capability cli core net space store term udp-shim",
     ),
-    (
-        "synod-net",
-        "runtime/net",
-        &["synod-api", "synod-bridge", "synod-core", "synod-space", "synod-store"],
-    ),
-    (
-        "synod-pengines",
-        "runtime/pengines",
-        &["synod-api", "synod-capability", "synod-core", "synod-net", "synod-store"],
-    ),
-    ("synod-prolog", "prolog", &["synod-core"]),
-    ("synod-sim", "tests/sim", &["synod-core"]),
-    ("synod-space", "runtime/space", &["synod-api", "synod-core", "synod-store"]),
-    ("synod-store", "runtime/store", &["synod-api", "synod-core"]),
+    ("synod-net", "runtime/net", "api bridge core space store term"),
+    ("synod-pengines", "runtime/capabilities/pengines", "api capability net store term"),
+    ("synod-prolog", "prolog", "core term"),
+    ("synod-sim", "tests/sim", "core term"),
+    ("synod-space", "runtime/space", "api core store term"),
+    ("synod-store", "runtime/store", "api core term"),
+    ("synod-term", "runtime/term", ""),
     (
         "synod-tunnels",
-        "runtime/tunnels",
-        &[
-            "synod-api",
-            "synod-bench",
-            "synod-bridge",
-            "synod-capability",
-            "synod-cli",
-            "synod-core",
-            "synod-net",
-            "synod-space",
-            "synod-store",
-            "synod-udp-shim",
-        ],
+        "runtime/capabilities/tunnels",
+        "api bridge capability cli core net space store udp-shim",
     ),
-    ("synod-udp-shim", "udp-shim", &[]),
-    (
-        "synod-verbs",
-        "runtime/verbs",
-        &["synod-api", "synod-bridge", "synod-cli", "synod-core", "synod-net", "synod-store"],
-    ),
-    (
-        "synod-web",
-        "runtime/web",
-        &["synod-api", "synod-capability", "synod-cli", "synod-net", "synod-store"],
-    ),
+    ("synod-udp-shim", "udp-shim", ""),
+    ("synod-verbs", "runtime/verbs", "api bridge cli core net store term"),
+    ("synod-web", "runtime/capabilities/web", "api capability cli net store"),
 ];
 
 /// Packages whose tests do not depend on others of this workspace either.
@@ -223,12 +87,16 @@ const ORDER: &str = "runtime/core/src/order";
 const ORDER_ONLY: &[&str] = &["raft", "protobuf"];
 
 /// Modules of `std` that do I/O, and types that read clocks.
-const CORE: &str = "runtime/core/src/";
+const CORE: [&str; 2] = ["runtime/core/src/", "runtime/term/src/"];
 const CORE_MODULES: &[&str] = &["env", "fs", "net", "os", "process", "thread"];
 const CORE_WORDS: &[&str] = &["Instant", "SystemTime", "thread_local", "tokio"];
 
 /// The maximal length of a source file.
 const MAX_LINES: usize = 600;
+
+fn is_core(path: &str) -> bool {
+    CORE.iter().any(|folder| path.starts_with(folder))
+}
 
 #[test]
 fn packages_depend_along_the_arrows_only() {
@@ -241,7 +109,8 @@ fn packages_depend_along_the_arrows_only() {
         assert!(manifest.contains(&format!("\nname = \"{name}\"")), "{} is {name}", path.display());
         for (section, dependency) in dependencies(&manifest) {
             let for_tests = section == "dev-dependencies" && dependency == "synod-sim";
-            let fine = allowed.contains(&&*dependency) || for_tests && !INDEPENDENT.contains(name);
+            let is_allowed = allowed.split(' ').any(|it| dependency == format!("synod-{it}"));
+            let fine = is_allowed || for_tests && !INDEPENDENT.contains(name);
             if dependency.starts_with("synod") && !fine {
                 violations.push(format!("{name} has {dependency} in its {section}"));
             }
@@ -334,7 +203,7 @@ fn only_order_names_the_consensus_library() {
 #[test]
 fn the_core_reaches_nothing() {
     let mut violations = Vec::new();
-    for file in rust().into_iter().filter(|file| file.path.starts_with(CORE) && !file.is_test()) {
+    for file in rust().into_iter().filter(|file| is_core(&file.path) && !file.is_test()) {
         for module in std_modules(file.without_tests()) {
             if CORE_MODULES.contains(&&*module) {
                 violations.push(format!("{}: std::{module}", file.path));
@@ -352,7 +221,7 @@ fn the_core_reaches_nothing() {
 #[test]
 fn the_core_never_walks_a_hash() {
     let mut violations = Vec::new();
-    for file in rust().into_iter().filter(|file| file.path.starts_with(CORE) && !file.is_test()) {
+    for file in rust().into_iter().filter(|file| is_core(&file.path) && !file.is_test()) {
         let hash_names = hash_names(file.without_tests());
         for (number, line) in file.without_tests().lines().enumerate() {
             violations.extend(

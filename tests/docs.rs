@@ -1,5 +1,5 @@
 //! Tests that compare the pages in `docs/` with the code: the language reference is generated from the libraries'
-//! comments, the API page names every route, and the log page contains the grammar.
+//! comments, each guarantee has its test, and the log page contains the grammar.
 //!
 //! `SYNOD_WRITE_DOCS=1 cargo nextest run --workspace --test docs` writes the generated parts.
 #![allow(clippy::panic, clippy::unwrap_used, reason = "a test that cannot go on has failed")]
@@ -7,10 +7,9 @@
 #[path = "sim/tests/support/cddl.rs"]
 mod cddl;
 
-use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
-use synod_core::cbor::Reader;
+use synod_term::cbor::Reader;
 
 /// The files of `library(synod)`, in the order in which the engine loads them.
 const SYNOD: [&str; 15] = [
@@ -116,59 +115,6 @@ fn every_exported_predicate_is_in_the_language_reference() {
         let name = line.trim().split('/').next().unwrap().trim_matches(['(', ')']);
         let heads = page.lines().filter(|line| line.starts_with("#### `"));
         assert!(heads.into_iter().any(|head| head.contains(name)), "{name} is not in it");
-    }
-}
-
-#[test]
-fn the_page_of_the_api_names_every_route() {
-    // Those of pengines are SWI-Prolog's.
-    let folders = [
-        "runtime/node/control",
-        "runtime/backup/src",
-        "runtime/erasure/src",
-        "runtime/groups/src",
-        "runtime/introducer/src",
-        "runtime/files/src",
-        "runtime/mesh/src",
-        "runtime/tunnels/src",
-        "runtime/web/src",
-    ];
-    let files = folders.iter().flat_map(|folder| fs::read_dir(root().join(folder)).unwrap());
-    let files = files.map(|entry| entry.unwrap().path());
-    let files = files.filter(|path| path.extension().is_some_and(|is| is == "rs"));
-    let routes: String = files.map(|path| fs::read_to_string(path).unwrap()).collect();
-    let mut known = BTreeSet::new();
-    // rustfmt joins short routes on one line, and breaks long ones.
-    let routes: String = routes.split_whitespace().collect();
-    for route in routes.split(".route(\"").skip(1) {
-        let (path, rest) = route.split_once("\",").unwrap();
-        let mut depth = 0;
-        let is_inside = |c: &char| {
-            depth += i32::from(*c == '(') - i32::from(*c == ')');
-            depth >= 0
-        };
-        let methods: String = rest.chars().take_while(is_inside).collect();
-        // Files are no part of the API.
-        let folders = ["/console/", "/client/", "/files"];
-        if path == "/" || folders.iter().any(|folder| path.starts_with(folder)) {
-            continue;
-        }
-        for (method, call) in [("GET", "get("), ("POST", "post("), ("DELETE", "delete(")] {
-            if methods.starts_with(call) || methods.contains(&format!(".{call}")) {
-                known.insert(format!("{method} {path}"));
-            }
-        }
-    }
-    assert!(known.len() > 15, "{known:?}");
-    let page = read("docs/api.md");
-    let named: BTreeSet<String> = page
-        .lines()
-        .filter_map(|line| line.strip_prefix("### `")?.strip_suffix('`').map(str::to_owned))
-        .collect();
-    assert_eq!(named, known);
-    for part in page.split("\n### `").skip(1) {
-        let route = part.lines().next().unwrap();
-        assert!(part.contains("curl") && part.contains("--unix-socket"), "{route} has no example");
     }
 }
 

@@ -7,7 +7,7 @@
 use libfuzzer_sys::fuzz_target;
 use std::path::Path;
 
-#[path = "../../runtime/backup/src"]
+#[path = "../../runtime/capabilities/backup/src"]
 #[allow(dead_code)]
 mod backup {
     pub mod archive;

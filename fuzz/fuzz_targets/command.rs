@@ -5,7 +5,7 @@
 use bytes::Bytes;
 use libfuzzer_sys::fuzz_target;
 use synod_core::apply::{Change, Outcome, Restore, State};
-use synod_core::cbor::{Reader, Writer};
+use synod_term::cbor::{Reader, Writer};
 use synod_core::command::{Batch, Command};
 use synod_core::datagrams::Datagram;
 use synod_core::transaction::Draft;

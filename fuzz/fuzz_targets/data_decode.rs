@@ -2,7 +2,7 @@
 #![no_main]
 
 use libfuzzer_sys::fuzz_target;
-use synod_core::term::{Term, data};
+use synod_term::{Term, data};
 
 fuzz_target!(|bytes: &[u8]| {
     let Ok((term, end)) = data::decode_next(bytes) else { return };

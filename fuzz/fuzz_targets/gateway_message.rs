@@ -3,7 +3,7 @@
 
 use libfuzzer_sys::fuzz_target;
 
-#[path = "../../runtime/gateway/src/wire/mod.rs"]
+#[path = "../../runtime/capabilities/gateway/src/wire/mod.rs"]
 #[allow(dead_code, unused_imports)]
 mod wire;
 

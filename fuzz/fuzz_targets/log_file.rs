@@ -8,7 +8,7 @@ use bytes::Bytes;
 use libfuzzer_sys::fuzz_target;
 use std::path::Path;
 use synod_core::apply::Restore;
-use synod_core::cbor::Reader;
+use synod_term::cbor::Reader;
 use synod_core::kb::Indicator;
 use synod_core::log::{self, Limits, Log};
 use synod_core::snapshot::{self, Snapshot};

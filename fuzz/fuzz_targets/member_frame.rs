@@ -4,7 +4,7 @@
 
 use bytes::Bytes;
 use libfuzzer_sys::fuzz_target;
-use synod_core::cbor::Reader;
+use synod_term::cbor::Reader;
 use synod_core::group::Frame;
 use synod_core::order::{Config, Input, Members, Order, Output, Recovered, peek};
 use synod_core::time::Time;

@@ -4,14 +4,14 @@
 
 use libfuzzer_sys::fuzz_target;
 
-#[path = "../../runtime/mesh/src/claim.rs"]
+#[path = "../../runtime/capabilities/mesh/src/claim.rs"]
 #[allow(dead_code)]
 mod claim;
-#[path = "../../runtime/mesh/src/offload/mod.rs"]
+#[path = "../../runtime/capabilities/mesh/src/offload/mod.rs"]
 #[allow(dead_code, unused_imports)]
 mod offload;
 
-#[path = "../../runtime/mesh/src/plane"]
+#[path = "../../runtime/capabilities/mesh/src/plane"]
 #[allow(dead_code)]
 mod plane {
     mod header;

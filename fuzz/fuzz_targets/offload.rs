@@ -3,7 +3,7 @@
 
 use libfuzzer_sys::fuzz_target;
 
-#[path = "../../runtime/mesh/src/offload/mod.rs"]
+#[path = "../../runtime/capabilities/mesh/src/offload/mod.rs"]
 #[allow(dead_code, unused_imports)]
 mod offload;
 

@@ -15,7 +15,7 @@ mod bridge {
     pub mod frame;
     pub mod peer_exchange;
 }
-#[path = "../../runtime/files/src"]
+#[path = "../../runtime/capabilities/files/src"]
 #[allow(dead_code, unused_imports)]
 mod files {
     pub mod manifest;
@@ -24,7 +24,7 @@ mod files {
     pub mod types;
     pub mod wire;
 }
-#[path = "../../runtime/groups/src/record.rs"]
+#[path = "../../runtime/capabilities/groups/src/record.rs"]
 #[allow(dead_code)]
 mod groups;
 

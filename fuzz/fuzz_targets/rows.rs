@@ -5,7 +5,7 @@
 #![no_main]
 
 use libfuzzer_sys::fuzz_target;
-use synod_core::term::Term;
+use synod_term::Term;
 
 #[path = "../../runtime/verbs/src/rows/mod.rs"]
 #[allow(dead_code, unused_imports)]

@@ -3,7 +3,7 @@
 #![no_main]
 
 use libfuzzer_sys::fuzz_target;
-use synod_core::term::swi;
+use synod_term::swi;
 
 fuzz_target!(|bytes: &[u8]| {
     for datagram in [bytes, &[b"%-prolog-\n", bytes].concat()] {

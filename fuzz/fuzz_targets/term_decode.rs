@@ -3,8 +3,8 @@
 #![no_main]
 
 use libfuzzer_sys::fuzz_target;
-use synod_core::term::text::{self, WriteOptions};
-use synod_core::term::{Term, shape};
+use synod_term::text::{self, WriteOptions};
+use synod_term::{Term, shape};
 
 fuzz_target!(|bytes: &[u8]| {
     let mut straight = String::new();

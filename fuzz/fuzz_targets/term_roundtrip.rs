@@ -3,9 +3,9 @@
 #![no_main]
 
 use libfuzzer_sys::fuzz_target;
-use synod_core::term::swi::{self, Swi};
-use synod_core::term::text::{self, Dialect, WriteOptions};
-use synod_core::term::{BigInt, Term};
+use synod_term::swi::{self, Swi};
+use synod_term::text::{self, Dialect, WriteOptions};
+use synod_term::{BigInt, Term};
 
 fuzz_target!(|bytes: &[u8]| {
     let mut input = Input { bytes, at: 0 };

@@ -2,7 +2,7 @@
 #![no_main]
 
 use libfuzzer_sys::fuzz_target;
-use synod_core::term::text::{self, Dialect, WriteOptions};
+use synod_term::text::{self, Dialect, WriteOptions};
 
 fuzz_target!(|text: &str| {
     let _ = text::read(text, Dialect::Swi);

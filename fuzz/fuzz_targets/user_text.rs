@@ -8,8 +8,8 @@ use std::fmt::{Debug, Display};
 use std::str::FromStr;
 use synod_api::{moment, rfc3339};
 use synod_bridge::{Identity, PrivateKey};
-use synod_core::term::Term;
-use synod_core::term::text::{self, Dialect};
+use synod_term::Term;
+use synod_term::text::{self, Dialect};
 use synod_core::{kb, module_text, plain_text, retention};
 use synod_udp_shim::network::{NetworkState, Prefix};
 use synod_udp_shim::{JoinSpec, tunnel};
@@ -20,7 +20,7 @@ mod command;
 #[path = "../../runtime/verbs/src/repl/goal_buffer.rs"]
 #[allow(dead_code)]
 mod goal_buffer;
-#[path = "../../runtime/pengines/src/request.rs"]
+#[path = "../../runtime/capabilities/pengines/src/request.rs"]
 #[allow(dead_code)]
 mod pengines;
 #[path = "../../runtime/cli/src/units.rs"]

@@ -7,8 +7,8 @@ extern crate self as axum;
 use http::{HeaderMap, HeaderValue, header};
 use libfuzzer_sys::fuzz_target;
 use std::collections::BTreeMap;
-use synod_core::term::Term;
-use synod_core::term::text::{self, Dialect};
+use synod_term::Term;
+use synod_term::text::{self, Dialect};
 
 mod http {
     pub use ::http::*;

@@ -52,7 +52,7 @@ use std::time::{Duration, Instant};
 pub use synod_agents::SolveKind;
 use synod_agents::{Agents, Committed, commit_draft};
 use synod_api::{
-    AgentInfo, ChangeEvent, ErrorBody, GoalEvent, GoalRequest, LetterInfo, LettersRequest,
+    AgentInfo, ChangeEvent, Code, ErrorBody, GoalEvent, GoalRequest, LetterInfo, LettersRequest,
     LiveEvent, LiveRequest, LogLine, Once, PredicateInfo, Proof, Reloaded, RetriedLetter,
     RunRequest, SpaceInfo, Status, error,
 };
@@ -61,12 +61,12 @@ use synod_capability::Part;
 use synod_core::apply::{Outcome, Refusal};
 use synod_core::command::{Command, Op, Origin, Transaction};
 use synod_core::kb::Indicator;
-use synod_core::term::shape::is_variable;
 use synod_core::transaction::Draft;
 use synod_net::{Net, NetConfig};
 use synod_space::{Ended, NotProposed, OBSERVER_ERROR, Reply, Space, proposal_error, rates};
 pub use synod_store::folder::LOCAL;
 use synod_store::folder::{Folder, FolderError, name_reminder};
+use synod_term::shape::is_variable;
 use synod_udp_shim::network::monitor::Monitor;
 use tokio::sync::{Mutex, Notify, OnceCell, Semaphore, mpsc};
 use tokio::task::spawn_blocking;
@@ -266,7 +266,7 @@ impl Node {
     ) -> Result<synod_api::Outcome, ErrorBody> {
         if is_variable(&term) {
             return Err(error(
-                "bad_request",
+                Code::BadRequest,
                 "an event is a term, not a variable: give the variable a value",
             ));
         }
@@ -275,12 +275,12 @@ impl Node {
         let draft = Draft { version: 0, reads: Vec::new(), ops };
         Ok(match commit_draft(&space, once.as_slice(), draft).await {
             Committed::At(index) => synod_api::Outcome::Committed { index },
-            Committed::Refused(why) => return Err(error("refused", why)),
+            Committed::Refused(why) => return Err(error(Code::Refused, why)),
             Committed::NotProposed(why) => return Err(proposal_error(&why)),
             // Cannot happen, since an event reads nothing.
             Committed::Conflict(_) => {
                 return Err(error(
-                    "refused",
+                    Code::Refused,
                     "it conflicts with what came before it: send it again",
                 ));
             }
@@ -325,10 +325,10 @@ impl Node {
         let space = goal.space.clone();
         let solved = self.0.agents.solve(kind, goal).await;
         solved.map_err(|e| match self.space(space.as_deref()) {
-            Ok(space) if space.is_observed() && e.code == "not_found" => {
+            Ok(space) if space.is_observed() && e.code == Code::NotFound => {
                 synod_agents::only_observed(&space)
             }
-            Err(closed) if e.code == "not_found" && closed.code == "damaged" => closed,
+            Err(closed) if e.code == Code::NotFound && closed.code == Code::Damaged => closed,
             _ => e,
         })
     }
@@ -363,7 +363,7 @@ impl Node {
         let space = self.space(run.space.as_deref())?;
         if space.is_observed() {
             let text = format!("an agent writes, and {OBSERVER_ERROR}");
-            return Err(error("observer", text));
+            return Err(error(Code::Observer, text));
         }
         self.0.agents.run(space, run).await
     }

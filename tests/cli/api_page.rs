@@ -13,8 +13,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 use std::process::{Command, Stdio};
 use std::time::Instant;
-use synod::api::CODES;
-use synod_core::cbor::Reader;
+use synod::api::Code;
+use synod_term::cbor::Reader;
 
 const PAGE: &str = include_str!("../../docs/api.md");
 /// The page's placeholder for further members, items or lines, and within a string for any text.
@@ -278,6 +278,25 @@ impl Shell<'_> {
 }
 
 #[test]
+fn the_page_names_every_route_and_each_says_what_it_answers() {
+    let world = World::new();
+    let document = world.up(&[]).get("/v1/openapi.json");
+    let mut declared = BTreeSet::new();
+    for (path, methods) in document["paths"].as_object().unwrap() {
+        for (method, operation) in methods.as_object().unwrap() {
+            let route = format!("{} {path}", method.to_uppercase());
+            assert!(PAGE.contains(&format!("\n### `{route}`\n")), "{route} is not on the page");
+            let answers = operation["responses"]["200"]["content"].as_object().unwrap();
+            assert!(!answers.is_empty(), "{route} lacks `streams`, `answers` or `gives`");
+            declared.insert(route);
+        }
+    }
+    for (route, _) in routes() {
+        assert!(declared.contains(route), "there is no {route}");
+    }
+}
+
+#[test]
 fn every_example_answers_what_the_page_shows() {
     if !installed("curl") {
         return skip("every_example_answers_what_the_page_shows", "`curl` is not installed");
@@ -307,7 +326,7 @@ fn every_example_answers_what_the_page_shows() {
 /// Returns the error codes that a text names, as in `code`.
 fn named(text: &str) -> BTreeSet<String> {
     let quoted = text.split('`').skip(1).step_by(2);
-    let known = |word: &&str| CODES.iter().any(|(code, _)| code == word);
+    let known = |word: &&str| Code::named(word).is_some();
     quoted.filter(known).map(str::to_owned).collect()
 }
 
@@ -323,7 +342,7 @@ fn the_codes_of_the_page_are_those_that_there_are() {
             shown.insert((code.trim_matches('`'), status));
         }
     }
-    assert_eq!(shown, BTreeSet::from(CODES));
+    assert_eq!(shown, Code::ALL.iter().map(|code| (code.as_str(), code.status())).collect());
     // Other words that lists of errors quote.
     const OTHERS: [&str; 8] = [
         "problems",
@@ -338,7 +357,7 @@ fn the_codes_of_the_page_are_those_that_there_are() {
     for (route, text) in routes() {
         let errors = text.lines().find_map(|line| line.strip_prefix("Errors: ")).unwrap();
         for word in errors.split('`').skip(1).step_by(2) {
-            let is_known = CODES.iter().any(|(code, _)| *code == word) || OTHERS.contains(&word);
+            let is_known = Code::named(word).is_some() || OTHERS.contains(&word);
             assert!(is_known || route == "POST /v1/propose", "{route}: {word}");
         }
     }
@@ -382,7 +401,7 @@ fn the_errors_that_the_page_names_can_be_provoked() {
             continue;
         }
         assert_eq!(answer["code"], code, "{route} {body}: {status} {answer}");
-        assert!(CODES.contains(&(code, status)), "{route}: {status}");
+        assert_eq!(Code::named(code).map(|it| it.status()), Some(status), "{route}");
         let message = answer["message"].as_str().unwrap();
         assert!(!message.is_empty() && !message.contains('\n'), "{message}");
         provoked.entry(route).or_default().insert(code.to_owned());

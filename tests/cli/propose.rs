@@ -5,11 +5,11 @@ use crate::http::Raw;
 use crate::world::World;
 use std::collections::BTreeMap;
 use synod::control::propose::{MAX_DRAFT_BYTES, MAX_IN_FLIGHT};
-use synod_core::cbor::{Reader, Writer};
 use synod_core::command::Op;
 use synod_core::kb::End;
-use synod_core::term::Term;
 use synod_core::transaction::Draft;
+use synod_term::Term;
+use synod_term::cbor::{Reader, Writer};
 
 /// An item of the answer, without its number.
 #[derive(Clone, Debug, PartialEq, Eq)]

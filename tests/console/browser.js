@@ -65,7 +65,7 @@ export async function open(t, browser, url, options, expected) {
 async function serveFiles(page) {
   await page.route('**/console/**', (route) => {
     const { pathname } = new URL(route.request().url());
-    const body = readFileSync(new URL(`../../runtime/web${pathname}`, import.meta.url), 'utf8');
+    const body = readFileSync(new URL(`../../runtime/capabilities/web${pathname}`, import.meta.url), 'utf8');
     const contentType = pathname.endsWith('.css') ? 'text/css' : 'text/javascript';
     return route.fulfill({ body, contentType });
   });

@@ -7,8 +7,8 @@ use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::thread;
-use synod_core::term::Term;
 use synod_sim::rng::Rng;
+use synod_term::Term;
 
 /// How often the node is killed.
 const KILLS: usize = 100;

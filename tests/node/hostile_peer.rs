@@ -5,9 +5,9 @@ use crate::world::wait_for;
 use serde_json::Value;
 use std::time::Duration;
 use synod_bridge::{Bridge, Config, Identity, Lane, Multiaddr, PeerId};
-use synod_core::cbor::Writer;
 use synod_core::group::{Frame, LeaderRequest, token};
 use synod_sim::rng::Rng;
+use synod_term::cbor::Writer;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::runtime::Runtime;
 

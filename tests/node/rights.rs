@@ -6,10 +6,10 @@ use crate::hostile_peer::{Attacker, bytes32, file};
 use crate::world::{Process, TIMEOUT, is_running, wait_for};
 use serde_json::json;
 use synod_bridge::Identity;
-use synod_core::cbor::{Reader, Writer};
 use synod_core::group::observer::{Request, proof};
 use synod_core::group::token;
-use synod_core::term::Term;
+use synod_term::Term;
+use synod_term::cbor::{Reader, Writer};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
 const STORE: &str = "

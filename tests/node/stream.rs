@@ -4,10 +4,10 @@ use crate::world::TIMEOUT;
 use std::io::{BufRead, BufReader, Error, ErrorKind, Read, Result, Write};
 use std::os::unix::net::UnixStream;
 use std::path::Path;
-use synod_core::cbor::Writer;
 use synod_core::command::Op;
-use synod_core::term::Term;
 use synod_core::transaction::Draft;
+use synod_term::Term;
+use synod_term::cbor::Writer;
 
 /// The outcome of a proposal.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -103,7 +103,7 @@ impl Answers {
 }
 
 fn read(bytes: &[u8]) -> Option<((u64, Reply), usize)> {
-    let mut r = synod_core::cbor::Reader::new(bytes);
+    let mut r = synod_term::cbor::Reader::new(bytes);
     let len = r.array().ok()?;
     let seq = r.uint().ok()?;
     let answer = match (len, seq) {

@@ -1,6 +1,7 @@
 //! Tests of the control API over the network: who gets in, and what each token lets its holder do.
 
 mod broken;
+mod declared;
 mod ending;
 mod marks;
 mod names;

@@ -1,12 +1,11 @@
 //! System calls without a safe wrapper in `rustix` or `socket2`, and all of this crate's unsafe code.
 #![allow(unsafe_code)]
 
-use rustix::fs::{Mode, OFlags, open};
 use std::ffi::CStr;
 use std::io::{self, IoSlice};
 use std::mem;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, SocketAddrV4};
-use std::os::fd::{AsRawFd, BorrowedFd, OwnedFd};
+use std::os::fd::{AsRawFd, BorrowedFd};
 use std::ptr;
 
 /// The number of datagrams that the kernel has dropped at a socket, modulo 2^32.
@@ -355,43 +354,6 @@ fn set_destination(
     // The type is a mutable pointer, but sending does not write.
     header.msg_iov = parts.as_ptr().cast_mut().cast();
     header.msg_iovlen = parts.len() as _;
-}
-
-/// Opens a network device of the kernel's `tun` driver, whose packets come behind a `virtio_net_hdr`. Returns whether it
-/// takes many datagrams of UDP as one.
-pub(crate) fn open_tun(name: &str) -> io::Result<(OwnedFd, bool)> {
-    /// `TUN_F_` flags of linux/if_tun.h.
-    const CHECKSUM_AND_TCP: libc::c_ulong = 0x01 | 0x02 | 0x04;
-    const UDP: libc::c_ulong = 0x20 | 0x40;
-    // The length of a `virtio_net_hdr`.
-    let header: libc::c_int = 10;
-    let flags = OFlags::RDWR | OFlags::CLOEXEC | OFlags::NONBLOCK;
-    let file = open("/dev/net/tun", flags, Mode::empty()).map_err(|e| {
-        let how = "load it by `sudo modprobe tun`; a container needs --device /dev/net/tun";
-        io::Error::new(e.kind(), format!("/dev/net/tun: {e}: {how}"))
-    })?;
-    // SAFETY: all zeroes is a valid value of this structure.
-    let mut request: libc::ifreq = unsafe { mem::zeroed() };
-    // The last byte stays zero.
-    for (to, from) in request.ifr_name.iter_mut().zip(name.bytes()).take(libc::IFNAMSIZ - 1) {
-        *to = from as libc::c_char;
-    }
-    let kind = libc::IFF_TUN | libc::IFF_NO_PI | libc::IFF_VNET_HDR | libc::IFF_TUN_EXCL;
-    request.ifr_ifru.ifru_flags = kind as libc::c_short;
-    let control = |kind: libc::Ioctl, argument: libc::c_ulong| {
-        // SAFETY: the argument is a number, or the address of a value that outlives the call, as the request expects.
-        match unsafe { libc::ioctl(file.as_raw_fd(), kind, argument) } {
-            -1 => Err(io::Error::last_os_error()),
-            _ => Ok(()),
-        }
-    };
-    control(libc::TUNSETIFF, (&raw mut request) as libc::c_ulong)?;
-    control(libc::TUNSETVNETHDRSZ, (&raw const header) as libc::c_ulong)?;
-    let joins_udp = control(libc::TUNSETOFFLOAD, CHECKSUM_AND_TCP | UDP).is_ok();
-    if !joins_udp {
-        control(libc::TUNSETOFFLOAD, CHECKSUM_AND_TCP)?;
-    }
-    Ok((file, joins_udp))
 }
 
 /// The id of the process at the other end of a Unix socket, if it is visible here.

@@ -7,8 +7,8 @@ use std::collections::BTreeSet;
 use synod_core::apply::{Change, Effect};
 use synod_core::command::Op;
 use synod_core::kb::{Indicator, Kb};
-use synod_core::term::shape;
 use synod_core::transaction::Draft;
+use synod_term::shape;
 
 /// How the names of predicates in the program differ from those in the space: by a prefix, except for shared ones.
 #[derive(Debug, Default)]

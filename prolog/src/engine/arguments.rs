@@ -1,7 +1,7 @@
 //! Conversion and checks of the arguments of host calls.
 
 use super::errors::{self, Ball};
-use synod_core::term::Term;
+use synod_term::Term;
 
 /// Adds `first` to the numbers of a term's variables.
 pub(super) fn renumber_variables(mut term: Term, first: u32) -> Term {
@@ -51,8 +51,8 @@ pub(super) fn may_be_cyclic(request: &[u8]) -> bool {
     false
 }
 
-pub(super) fn unreadable(error: &synod_core::term::text::SyntaxError) -> Ball {
-    use synod_core::term::text::Fault;
+pub(super) fn unreadable(error: &synod_term::text::SyntaxError) -> Ball {
+    use synod_term::text::Fault;
     match error.what {
         Fault::TooLong | Fault::IntegerTooLong => errors::resource("term_size"),
         Fault::TooDeep => errors::resource("term_depth"),

@@ -5,7 +5,7 @@ use super::errors::Ball;
 use super::link::Link;
 use super::run::unexpected;
 use crate::frame::{Ask, FromEngine, ToEngine};
-use synod_core::term::Term;
+use synod_term::Term;
 
 /// Asks the node something, and waits for the answer.
 pub(super) fn ask_node(link: &mut Link, ask: Ask) -> Result<Term, Ball> {

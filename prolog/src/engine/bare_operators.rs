@@ -6,7 +6,7 @@
 
 use super::text::SYMBOLS;
 use std::ops::Range;
-use synod_core::term::text::{PieceKind, Pieces, is_infix, is_prefix};
+use synod_term::text::{PieceKind, Pieces, is_infix, is_prefix};
 
 /// Prefix operators of directives. No sign begins their operands.
 const DIRECTIVES: [&str; 6] =

@@ -1,7 +1,7 @@
 //! The host calls of `library(cbor)`: the codec for CBOR of other programs.
 
 use super::errors::{self, Ball};
-use synod_core::term::{Term, data};
+use synod_term::{Term, data};
 
 /// Decodes bytes, which are a string of the characters 0 to 255.
 pub(super) fn decode(bytes: &Term) -> Result<Term, Ball> {

@@ -3,8 +3,8 @@
 
 use super::clauses::clauses;
 use std::collections::BTreeSet;
-use synod_core::term::Term;
-use synod_core::term::text::{self, Dialect, PieceKind, Pieces};
+use synod_term::Term;
+use synod_term::text::{self, Dialect, PieceKind, Pieces};
 
 /// Returns the texts of the lists of one-character atoms, sorted, without those that the text also has in double quotes.
 pub(super) fn char_lists(text: &str) -> Vec<String> {

@@ -1,7 +1,7 @@
 //! Divides a source text into its clauses without reading them, so that it needs to know no operators.
 
 use super::text::SYMBOLS;
-use synod_core::term::text::{PieceKind, Pieces};
+use synod_term::text::{PieceKind, Pieces};
 
 /// Returns each clause with the comments and blanks before it, and last what follows the last full stop. Together they are
 /// the text.

@@ -3,8 +3,8 @@
 use synod_core::command::Op;
 use synod_core::kb::Indicator;
 use synod_core::kb::key::{self, Keyer};
-use synod_core::term::{Term, shape};
 use synod_core::transaction::View;
+use synod_term::{Term, shape};
 
 /// Returns `account/2 key alice` for each key that a call has read, and `account/2` for a whole predicate.
 pub(super) fn names(view: &View, ops: &[Op], keys: Vec<String>) -> Vec<String> {

@@ -8,7 +8,7 @@ use super::errors::Ball;
 use super::symbols::{Symbol, may_unify, symbols, without_first};
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::hash::{DefaultHasher, Hash, Hasher};
-use synod_core::term::Term;
+use synod_term::Term;
 
 /// The candidates in the first page of a call. Each further page has twice as many, up to [`MAX_PAGE`].
 const FIRST_PAGE: usize = 2;

@@ -1,7 +1,7 @@
 //! Error terms: `error(Formal, Context)`, as in ISO/IEC 13211-1, 7.12.2.
 
-use synod_core::term::{Term, TermError};
 use synod_core::transaction::WriteError;
+use synod_term::{Term, TermError};
 
 /// A term that the program throws.
 pub(super) type Ball = Term;

@@ -4,7 +4,7 @@ use super::arguments::chars;
 use super::errors::{self, Ball};
 use super::visitors::Own;
 use crate::frame::Caller;
-use synod_core::term::Term;
+use synod_term::Term;
 
 /// The predicates that can be called from elsewhere. Without any, members of the space can call all.
 #[derive(Debug, Default)]
@@ -276,7 +276,7 @@ pub(super) fn comment_of(text: &str, name: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use synod_core::term::text::{Dialect, read};
+    use synod_term::text::{Dialect, read};
 
     #[test]
     fn who_may_call_what_is_as_declared() {

@@ -11,8 +11,8 @@ use bytes::Bytes;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use synod_core::apply::Effect;
 use synod_core::kb::{End, Indicator, Kb, Pattern};
-use synod_core::term::{Term, shape};
 use synod_core::transaction::{Cursor, Draft, Found, Savepoint, View};
+use synod_term::{Term, shape};
 
 /// Facts in the first page of a call. Each further page has four times as many.
 const FIRST_PAGE_FACTS: usize = 8;

@@ -1,7 +1,7 @@
 //! Grammar rules as other systems take them. The machine's `library(dcgs)` refuses `\+`, and `->` without alternative.
 
 use super::text::SYMBOLS;
-use synod_core::term::text::PieceKind;
+use synod_term::text::PieceKind;
 
 /// What becomes of a piece of text.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -42,8 +42,8 @@ use loading::{Loading, program_output};
 use std::collections::BTreeMap;
 use std::io::Write;
 use std::path::PathBuf;
-use synod_core::term::Term;
-use synod_core::term::text::write_encoded;
+use synod_term::Term;
+use synod_term::text::write_encoded;
 
 /// The state behind the host calls.
 #[derive(Debug)]
@@ -214,7 +214,7 @@ impl Host {
                 self.reply.push(',');
             }
             // Each fact of a page has variables of its own.
-            let is_ground = synod_core::term::shape::is_ground(&found.fact);
+            let is_ground = synod_term::shape::is_ground(&found.fact);
             let prefix = if is_ground { String::new() } else { format!("_{n}_") };
             if write_encoded(&found.fact, &mut self.reply, &prefix).is_err() {
                 exit::fail(exit::SETUP, "a fact of the replica is no term");

@@ -4,8 +4,8 @@ use super::arguments::{chars, indicators};
 use super::clauses::code;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::LazyLock;
-use synod_core::term::Term;
-use synod_core::term::text::{self, Dialect};
+use synod_term::Term;
+use synod_term::text::{self, Dialect};
 
 /// The libraries of the engine and their exports.
 const TEXT: &str = include_str!("../../lib/libraries.txt");

@@ -4,7 +4,7 @@
 use crate::frame::Binding;
 use std::collections::BTreeSet;
 use std::fmt::Write as _;
-use synod_core::term::Term;
+use synod_term::Term;
 
 /// Returns the bindings of an answer; `None` if a value is not plain.
 pub(super) fn bindings<'a>(

@@ -2,7 +2,7 @@
 
 use super::arguments::decoded;
 use crate::frame::Effect;
-use synod_core::term::Term;
+use synod_term::Term;
 
 /// Returns the goal that has caused an effect; none for output and lines of the log.
 pub(super) fn goal_of(effect: &Effect) -> Option<Term> {

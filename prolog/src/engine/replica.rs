@@ -9,11 +9,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fs::File;
 use std::path::{Path, PathBuf};
 use synod_core::apply::{Change, Effect, Restore};
-use synod_core::cbor::Reader;
 use synod_core::kb::{Indicator, Kb};
 use synod_core::snapshot::Snapshot;
 use synod_core::subject::{Declared, KeyId, KeyRing, Subjects, find_keys};
-use synod_core::term::Term;
+use synod_term::Term;
+use synod_term::cbor::Reader;
 
 /// Returns the keys with these numbers.
 pub(super) type KeysOf<'a> = &'a mut dyn FnMut(BTreeSet<KeyId>) -> Result<KeyRing, Ball>;
@@ -101,7 +101,7 @@ impl Replica {
         &mut self,
         changes: &Changes,
         mut written: impl FnMut(&Effect, &Kb),
-    ) -> Result<(), synod_core::cbor::Error> {
+    ) -> Result<(), synod_term::cbor::Error> {
         let mut r = Reader::new(&changes.sequence);
         while !r.is_at_end() {
             let change = self.alias.change(Change::read(&mut r)?);

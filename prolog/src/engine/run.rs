@@ -7,11 +7,11 @@ use super::watchdog::Watchdog;
 use crate::frame::{Answer, Effect, FromEngine, MAX_RESERVED_RUNS, Outcome, Run, ToEngine};
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
-use synod_core::cbor::Writer;
 use synod_core::command::{MAX_ANSWER_BYTES, Op};
 use synod_core::kb::Indicator;
-use synod_core::term::Term;
 use synod_core::transaction::{Draft, Savepoint};
+use synod_term::Term;
+use synod_term::cbor::Writer;
 
 /// How long a run that meets conflicts is repeated.
 pub(super) const CONFLICT_TIMEOUT: Duration = Duration::from_secs(5);

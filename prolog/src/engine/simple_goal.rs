@@ -2,8 +2,8 @@
 //! compounds of these. No operator can change what they mean. For any other text the machine opens a file, and the sandbox
 //! looks at that.
 
-use synod_core::term::Term;
-use synod_core::term::text::{Dialect, read_named};
+use synod_term::Term;
+use synod_term::text::{Dialect, read_named};
 
 /// Bytes of a text that is tried.
 const MAX_BYTES: usize = 1024;
@@ -95,7 +95,7 @@ mod tests {
         ] {
             let (found, found_names) = read(text).unwrap();
             let same = |term: &Term, text: &str| {
-                let wanted = synod_core::term::text::read(text, Dialect::Scryer).unwrap();
+                let wanted = synod_term::text::read(text, Dialect::Scryer).unwrap();
                 assert_eq!(term.to_string(), wanted.to_string(), "{text}");
             };
             same(&found, goal);

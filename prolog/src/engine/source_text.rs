@@ -9,8 +9,8 @@ use super::grammar_text::{Change, GrammarText};
 use std::borrow::Cow;
 use std::ops::Range;
 use synod_core::plain_text::{TextError, decode, from_latin_1};
-use synod_core::term::Term;
-use synod_core::term::text::{self, Dialect, PieceKind, Pieces, escape_len};
+use synod_term::Term;
+use synod_term::text::{self, Dialect, PieceKind, Pieces, escape_len};
 
 /// The names of ISO 8859-1 in `:- encoding(NAME).`
 const LATIN_1: [&str; 4] = ["iso_latin_1", "latin_1", "latin1", "iso-8859-1"];

@@ -1,6 +1,6 @@
 //! Terms as flat sequences, in which strings and lists are cells like other compounds.
 
-use synod_core::term::{BigInt, Term};
+use synod_term::{BigInt, Term};
 
 /// A part of a term.
 #[derive(Debug, Hash, PartialEq, Eq, PartialOrd, Ord)]

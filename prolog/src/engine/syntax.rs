@@ -3,7 +3,7 @@
 use super::clauses::ends_clause;
 use super::source_text::offset_of;
 use super::text::SYMBOLS;
-use synod_core::term::text::{self, Dialect, Fault, PieceKind, Pieces};
+use synod_term::text::{self, Dialect, Fault, PieceKind, Pieces};
 
 /// Returns the place and the cause of the syntax error in the clause that begins at `from`. `None` if Synod's own
 /// reader finds none, or may be wrong because the clause has operators of the program, which it does not know. A

@@ -10,7 +10,7 @@ use super::facts::encoded;
 use super::symbols::symbols;
 use bytes::Bytes;
 use std::collections::{HashMap, HashSet};
-use synod_core::term::Term;
+use synod_term::Term;
 
 /// All tables.
 #[derive(Debug, Default)]

@@ -1,7 +1,7 @@
 //! Terms as the text that the host and the machine exchange.
 
-use synod_core::term::Term;
-use synod_core::term::text::{self, Dialect, WriteOptions};
+use synod_term::Term;
+use synod_term::text::{self, Dialect, WriteOptions};
 
 /// Reads what the machine wrote. Canonical text preserves every term but a cyclic one, which the host call detects.
 pub(super) fn read(text: &str) -> Result<Term, text::SyntaxError> {

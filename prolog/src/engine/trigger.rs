@@ -1,8 +1,8 @@
 //! Triggers as the terms that `on/1` is called with.
 
 use crate::frame::{Position, Trigger, What};
-use synod_core::term::Term;
-use synod_core::term::text::write_encoded;
+use synod_term::Term;
+use synod_term::text::write_encoded;
 
 /// Appends a trigger's canonical text. Returns false if it contains bytes that are no term.
 pub(super) fn write(trigger: &Trigger, item: u32, out: &mut String) -> bool {
@@ -174,10 +174,10 @@ mod tests {
         assert!(write(trigger, 3, &mut out));
         let term = super::super::text::read(&out).unwrap();
         let mut people = String::new();
-        synod_core::term::text::write(
+        synod_term::text::write(
             &term,
             &mut people,
-            synod_core::term::text::WriteOptions { operators: true, ..Default::default() },
+            synod_term::text::WriteOptions { operators: true, ..Default::default() },
         );
         people
     }

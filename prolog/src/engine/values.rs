@@ -1,7 +1,7 @@
 //! Answers as the values of the goal's variables. The machine takes several times as long to write or read a term as the
 //! host, so between the two goes only what an answer adds to its goal.
 
-use synod_core::term::Term;
+use synod_term::Term;
 
 /// Variables of a goal, at most.
 const MAX_VALUES: usize = 64;
@@ -118,7 +118,7 @@ fn is_atomic(term: &Term) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use synod_core::term::text::{Dialect, read};
+    use synod_term::text::{Dialect, read};
 
     fn term(text: &str) -> Term {
         read(text, Dialect::Scryer).unwrap()

@@ -5,7 +5,7 @@
 
 use super::errors::{self, Ball};
 use std::collections::BTreeSet;
-use synod_core::term::Term;
+use synod_term::Term;
 
 /// The predicates of a program, by name and arity.
 #[derive(Debug, Default)]

@@ -40,7 +40,7 @@ pub use to_engine::{
 };
 
 use std::io::{self, Read, Write};
-use synod_core::cbor::{self, Reader, Writer};
+use synod_term::cbor::{self, Reader, Writer};
 use wire::Wire;
 
 /// The version of the protocol, which [`Start`] carries.

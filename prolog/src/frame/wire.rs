@@ -1,7 +1,7 @@
 //! The encoding of frames in CBOR: a struct is an array of its fields, and an enum an array of the number and the
 //! fields of its variant. Two macros declare a type together with its encoding.
 
-use synod_core::cbor::{Error, Reader, Writer};
+use synod_term::cbor::{Error, Reader, Writer};
 
 /// A type with an encoding.
 pub(super) trait Wire: Sized {
@@ -92,13 +92,13 @@ macro_rules! wire_struct {
         pub struct $name { $($(#[$field_meta])* pub $field: $type,)* }
 
         impl $crate::frame::wire::Wire for $name {
-            fn write(&self, w: &mut synod_core::cbor::Writer) {
+            fn write(&self, w: &mut synod_term::cbor::Writer) {
                 w.array([$(stringify!($field)),*].len());
                 $($crate::frame::wire::Wire::write(&self.$field, w);)*
             }
             fn read(
-                r: &mut synod_core::cbor::Reader<'_>,
-            ) -> Result<Self, synod_core::cbor::Error> {
+                r: &mut synod_term::cbor::Reader<'_>,
+            ) -> Result<Self, synod_term::cbor::Error> {
                 r.array_of([$(stringify!($field)),*].len())?;
                 Ok(Self { $($field: $crate::frame::wire::Wire::read(r)?,)* })
             }
@@ -120,7 +120,7 @@ macro_rules! wire_enum {
         }
 
         impl $crate::frame::wire::Wire for $name {
-            fn write(&self, w: &mut synod_core::cbor::Writer) {
+            fn write(&self, w: &mut synod_term::cbor::Writer) {
                 match self {
                     $(Self::$variant $({ $($field,)* })? => {
                         w.array(1 $(+ [$(stringify!($field)),*].len())?).uint($code);
@@ -129,8 +129,8 @@ macro_rules! wire_enum {
                 }
             }
             fn read(
-                r: &mut synod_core::cbor::Reader<'_>,
-            ) -> Result<Self, synod_core::cbor::Error> {
+                r: &mut synod_term::cbor::Reader<'_>,
+            ) -> Result<Self, synod_term::cbor::Error> {
                 let start = r.clone();
                 let len = r.array()?;
                 match r.uint()? {

@@ -4,8 +4,8 @@ use super::node::{COPY_AFTER, Node, Options};
 use super::{facts, queries};
 use std::collections::BTreeMap;
 use std::sync::atomic::Ordering;
-use synod_core::term::Term;
 use synod_prolog::frame::End;
+use synod_term::Term;
 
 crate::tests! {
     all_that_is_true_of_facts_is_true_of_copies

@@ -5,8 +5,8 @@
 
 use super::loading::warnings;
 use super::node::{Node, Options, encoded, term};
-use synod_core::term::Term;
 use synod_prolog::frame::*;
+use synod_term::Term;
 
 crate::tests! {
     the_examples_of_library_synod_are_true

@@ -9,16 +9,16 @@ use std::sync::LazyLock;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 use synod_core::apply::{self, Change, Refusal, State};
-use synod_core::cbor::Writer;
 use synod_core::command::{Claim, Command, Declaration, Mode, Op, Origin, Transaction};
 use synod_core::kb::{End as ClauseEnd, Indicator};
 use synod_core::snapshot::{Meta, Writer as SnapshotWriter};
-use synod_core::term::Term;
-use synod_core::term::text::{self, Dialect};
 use synod_core::transaction::Draft;
 use synod_prolog::frame::*;
 use synod_prolog::{Death, Spawned, Template};
 use synod_sim::disk::SimDisk;
+use synod_term::Term;
+use synod_term::cbor::Writer;
+use synod_term::text::{self, Dialect};
 
 /// The longest wait for a frame.
 const FRAME_TIMEOUT: Duration = Duration::from_secs(60);

@@ -2,9 +2,9 @@
 
 use super::agent::BANK;
 use super::node::{Node, Options, encoded, error_of, term};
-use synod_core::term::Term;
 use synod_prolog::Death;
 use synod_prolog::frame::*;
+use synod_term::Term;
 
 crate::tests! {
     a_goal_leaves_nothing_to_the_next

@@ -13,10 +13,10 @@ use std::sync::Arc;
 use std::time::Duration;
 use synod_core::apply::{MemberRole, Outcome};
 use synod_core::subject::KeyId;
-use synod_core::term::Term;
 use synod_prolog::frame::{Ask, FromEngine, ToEngine};
 use synod_space::Space;
 use synod_store::past::PastError;
+use synod_term::Term;
 
 /// Answers a frame with a request. Frames that have no meaning here are ignored.
 pub(super) async fn answer(

@@ -4,7 +4,7 @@ use super::context::Context;
 use super::definition::Definition;
 use super::program::{LoadError, Loaded, warning};
 use synod_api::clock::unix_micros;
-use synod_api::{ErrorBody, Problem, REBUILD_SUFFIX, RunRequest, error};
+use synod_api::{Code, ErrorBody, Problem, REBUILD_SUFFIX, RunRequest, error};
 use synod_core::apply::Outcome;
 use synod_core::command::{Command, Origin, Record, Rewind, Transaction};
 use synod_core::kb::{Indicator, Position};
@@ -17,7 +17,7 @@ pub(super) const BEGINNING: &str = "beginning";
 
 /// Finds the first position that an agent is to handle, from `beginning`, an index or a time.
 pub(super) async fn find(space: &Space, from: &str) -> Result<Position, ErrorBody> {
-    let bad = |why: String| error("bad_request", format!("from: {why}"));
+    let bad = |why: String| error(Code::BadRequest, format!("from: {why}"));
     let index = match from {
         BEGINNING => 1,
         _ => match from.parse::<At>().map_err(bad)? {
@@ -142,7 +142,7 @@ pub(super) fn check_members(context: &Context, space: &Space) -> Result<(), Erro
         space.name(),
         old.join(", ")
     );
-    Err(error("unreachable", text))
+    Err(error(Code::Unreachable, text))
 }
 
 /// Moves the cursor of an agent that was claimed just now. This is the first command of its epoch.

@@ -11,10 +11,10 @@ use std::sync::Arc;
 use std::time::Duration;
 use synod_api::REBUILD_SUFFIX;
 use synod_core::apply::MemberRole;
-use synod_core::term::Term;
 use synod_net::{Place, Record, Rights};
 use synod_prolog::frame::{Caller, ToEngine};
 use synod_space::Space;
+use synod_term::Term;
 use tokio::sync::Notify;
 use tokio::time::{Instant, sleep};
 

@@ -3,8 +3,8 @@
 use std::fs::File;
 use std::pin::Pin;
 use synod_api::ErrorBody;
-use synod_core::term::Term;
 use synod_space::Space;
+use synod_term::Term;
 
 /// The answer of a capability.
 pub type Solving = Pin<Box<dyn Future<Output = Result<Term, ErrorBody>> + Send>>;

@@ -12,9 +12,9 @@ use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use synod_api::hex::hex;
-use synod_core::term::Term;
 use synod_prolog::frame::Trigger;
 use synod_space::Space;
+use synod_term::Term;
 use tokio::task::spawn_blocking;
 
 impl Agents {

@@ -10,9 +10,9 @@ use std::fs::File;
 use std::path::Path;
 use std::time::Duration;
 use synod_api::Problem;
-use synod_core::term::Term;
 use synod_prolog::Template;
 use synod_prolog::frame::{self, FromEngine, Limits, Role, Sandbox, Start, ToEngine};
+use synod_term::Term;
 
 /// How long reading may take, in milliseconds.
 const TIME_MS: u64 = 10_000;

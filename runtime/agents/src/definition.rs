@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 use std::path::PathBuf;
-use synod_api::{AgentOptions, ErrorBody, RunRequest, error};
+use synod_api::{AgentOptions, Code, ErrorBody, RunRequest, error};
 use synod_core::command::MAX_NAME_BYTES;
 use synod_space::Space;
 
@@ -25,13 +25,13 @@ pub(super) fn definition_of(space: &Space, run: &RunRequest) -> Result<Definitio
     let name = run.name.clone().or(stem).unwrap_or_default();
     let is_plain = |c: char| c.is_alphanumeric() || matches!(c, '_' | '-' | '.');
     if name.len() > MAX_NAME_BYTES {
-        return Err(error("name", too_long(&name)));
+        return Err(error(Code::Name, too_long(&name)));
     }
     if name.is_empty() || !name.chars().all(is_plain) || name.starts_with('.') {
         let text = format!(
             "{name:?} is no name for an agent: give it letters, digits, _ - . with --agent"
         );
-        return Err(error("name", text));
+        return Err(error(Code::Name, text));
     }
     let space = space.name().to_owned();
     Ok(Definition { name, space, program, options: run.options.clone() })

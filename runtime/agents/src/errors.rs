@@ -1,7 +1,7 @@
 //! The error terms that programs are thrown.
 
-use synod_core::term::Term;
 use synod_space::{Reading, Space};
+use synod_term::Term;
 
 /// Returns `error(Formal, synod)`.
 pub(crate) fn error_term(formal: Term) -> Term {

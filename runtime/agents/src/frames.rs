@@ -1,9 +1,9 @@
 //! Converts what engines send into types of the control API.
 
 use crate::errors::error_term;
-use synod_api::{ErrorBody, Problem, error, json};
-use synod_core::term::Term;
+use synod_api::{Code, ErrorBody, Problem, error, json};
 use synod_prolog::frame::{self, Severity};
+use synod_term::Term;
 
 /// Converts an engine's problems.
 pub(crate) fn problems(found: Vec<frame::Problem>) -> Vec<Problem> {
@@ -46,7 +46,7 @@ pub(crate) fn read_only_error() -> Term {
 
 /// Returns the error for a goal that has called `halt`.
 pub(crate) fn halted(status: i64) -> ErrorBody {
-    error("halted", format!("the goal called halt({status})"))
+    error(Code::Halted, format!("the goal called halt({status})"))
 }
 
 #[cfg(test)]
@@ -68,6 +68,6 @@ mod tests {
         assert!(deepest.contains("functor"));
         assert!(serde_json::from_str::<synod_api::GoalEvent>(&deepest).is_ok());
         assert!(nested(MAX_LEVELS + 1).contains(r#""X":{"text":"f(…)"}"#));
-        assert!(nested(synod_core::term::MAX_DEPTH - 1).contains(r#""X":{"text":"f(…)"}"#));
+        assert!(nested(synod_term::MAX_DEPTH - 1).contains(r#""X":{"text":"f(…)"}"#));
     }
 }

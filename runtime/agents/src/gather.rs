@@ -9,10 +9,10 @@ use super::open_call::{OpenCall, TimedOut, thrown};
 use futures_util::stream::{self, StreamExt};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
-use synod_core::term::Term;
 use synod_net::Rights;
 use synod_prolog::frame::{CallResult, Called, Wanted};
 use synod_space::Space;
+use synod_term::Term;
 
 /// How long an agent may take to say what it exports, while a program that imports it is loaded.
 const EXPORTS_TIMEOUT: Duration = Duration::from_secs(2);

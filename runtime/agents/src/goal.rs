@@ -5,9 +5,9 @@ use super::step::Step;
 use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, OnceLock};
 use synod_api::{ErrorBody, Once};
-use synod_core::term::Term;
 use synod_net::Rights;
 use synod_prolog::frame::{self, Answer, Caller, GoalKind, GoalText};
+use synod_term::Term;
 
 /// A goal to be solved.
 #[derive(Clone, Debug)]

@@ -8,7 +8,7 @@ use super::{Agents, MAX_QUEUED_EVENTS, SolveKind};
 use crate::frames::answer_of;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use synod_api::{Answer, ErrorBody, GoalEvent, GoalRequest, Scope, Visitor, error};
+use synod_api::{Answer, Code, ErrorBody, GoalEvent, GoalRequest, Scope, Visitor, error};
 use synod_net::Rights;
 use synod_prolog::frame::{Caller, GoalKind, GoalText};
 use synod_space::{LocalRead, Space};
@@ -36,7 +36,8 @@ impl Agents {
         if let Some(agent) = here.filter(|agent| is_in(agent, request.space.as_deref())) {
             return self.solve_locally(&agent, SolveKind::Query, request).await;
         }
-        let unknown = error("not_found", format!("no agent {name} runs on any node that is known"));
+        let unknown =
+            error(Code::NotFound, format!("no agent {name} runs on any node that is known"));
         self.solve_remotely(SolveKind::Query, request, unknown).await
     }
 
@@ -128,7 +129,7 @@ impl Agents {
         let space = &scope.space;
         let text =
             format!("no agent {name} runs here in the space {space}, which the token is for");
-        Err(error("not_found", text))
+        Err(error(Code::NotFound, text))
     }
 
     /// Returns the space of the agent of this node that would solve a goal.
@@ -151,7 +152,7 @@ impl Agents {
                     let its = &agent.definition.space;
                     let text =
                         format!("the agent {name} is in the space {its}, and not in {space}");
-                    Err(error("not_found", text))
+                    Err(error(Code::NotFound, text))
                 }
                 _ => Ok(agent),
             };
@@ -171,11 +172,11 @@ impl Agents {
                 let names: Vec<_> = running.iter().map(|a| a.definition.name.clone()).collect();
                 let text =
                     format!("several agents run: say which with --agent ({})", names.join(", "));
-                Err(error("ambiguous", text))
+                Err(error(Code::Ambiguous, text))
             }
             (None, _) => {
                 let text = "no agent runs here: start one with `synod run FILE`";
-                Err(error("not_found", text))
+                Err(error(Code::NotFound, text))
             }
         }
     }
@@ -187,12 +188,12 @@ pub(super) fn check_elsewhere(request: &GoalRequest) -> Result<(), ErrorBody> {
         (Some(visitor), Some(agent)) if !visitor.may_write => {
             let text =
                 format!("{agent} does not run on this node, where this client may only read");
-            Err(error("forbidden", text))
+            Err(error(Code::Forbidden, text))
         }
         (_, Some(agent)) if request.read_only => {
             let text =
                 format!("{agent} does not run on this node: ask a read-only goal where it does");
-            Err(error("not_found", text))
+            Err(error(Code::NotFound, text))
         }
         _ => Ok(()),
     }
@@ -287,9 +288,9 @@ fn goal_events(event: SideEvent, of: &Circumstances) -> Vec<GoalEvent> {
             let text = format!(
                 "{text}; what the goal had written is kept, since a query is no transaction"
             );
-            GoalEvent::Error(error("threw", text))
+            GoalEvent::Error(error(Code::Threw, text))
         }
-        SideEvent::Threw { text, .. } => GoalEvent::Error(error("threw", text)),
+        SideEvent::Threw { text, .. } => GoalEvent::Error(error(Code::Threw, text)),
         SideEvent::Failed(body) => GoalEvent::Error(body),
     };
     events.push(last);

@@ -2,7 +2,7 @@
 
 use super::goal::SideEvent;
 use super::together::Together;
-use synod_api::{ErrorBody, Once, error};
+use synod_api::{Code, ErrorBody, Once, error};
 use synod_prolog::frame::GroupGoal;
 
 /// The transactions of an agent's clients that wait for others. One that has to be solved alone is told `None`.
@@ -29,7 +29,7 @@ impl Member {
     /// The error for a transaction of which nobody knows whether it happened. Its client can ask for it by its number.
     pub(super) fn lost(&self, text: &str) -> ErrorBody {
         let id = self.once().map(|Once { session, seq, .. }| format!("{session}-{seq}"));
-        ErrorBody { id, ..error("unknown", text) }
+        ErrorBody { id, ..error(Code::Unknown, text) }
     }
 }
 

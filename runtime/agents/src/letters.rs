@@ -11,15 +11,15 @@ use super::{Agents, stopping};
 use bytes::Bytes;
 use std::collections::BTreeMap;
 use synod_api::json::text_of as term_text;
-use synod_api::{ErrorBody, LetterInfo, LettersRequest, RetriedLetter, error};
+use synod_api::{Code, ErrorBody, LetterInfo, LettersRequest, RetriedLetter, error};
 use synod_core::apply::{DeadLetter, Outcome};
 use synod_core::command::{Command, MAX_COMMAND_BYTES, MAX_NAME_BYTES, MAX_REASON_BYTES};
 use synod_core::kb::Position;
 use synod_core::subject::Opened;
-use synod_core::term::Term;
 use synod_prolog::frame::Trigger;
 use synod_prolog::trigger_term;
 use synod_space::{Ended, Space, proposal_error, unknown_outcome};
+use synod_term::Term;
 use tokio::sync::mpsc;
 
 /// An agent's name in the space, and its letters.
@@ -53,7 +53,7 @@ impl Agents {
                 ),
                 _ => format!("the agent {name} does not run: `synod run` it, then retry"),
             };
-            error("stopped", text)
+            error(Code::Stopped, text)
         };
         if !agent.status.is_running() {
             return Err(not_running());
@@ -113,7 +113,7 @@ impl Agents {
                 Ok(chosen.iter().map(letter_info).collect())
             }
             Some(Ended::Applied(Outcome::Refused(_, why))) => {
-                Err(error("refused", why.to_string()))
+                Err(error(Code::Refused, why.to_string()))
             }
             Some(Ended::NotProposed(why)) => Err(proposal_error(&why)),
             None => Err(unknown_outcome()),
@@ -164,13 +164,13 @@ fn choose(
         _ => {
             let text = "say which letters: either positions, as `synod agent letters` shows them, \
                         or all";
-            return Err(error("bad_request", text));
+            return Err(error(Code::BadRequest, text));
         }
     }
     let (mut chosen, mut unknown) = (BTreeMap::new(), Vec::new());
     for text in &which.positions {
         let position: Position =
-            text.parse().map_err(|e| error("bad_request", format!("{text:?}: {e}")))?;
+            text.parse().map_err(|e| error(Code::BadRequest, format!("{text:?}: {e}")))?;
         match letters.remove_entry(&position) {
             Some((position, letter)) => drop(chosen.insert(position, letter)),
             None if chosen.contains_key(&position) => {}
@@ -184,7 +184,7 @@ fn choose(
         "{name} has no letter at {}: `synod agent letters {name}` shows those that there are",
         unknown.join(", ")
     );
-    Err(error("not_found", text))
+    Err(error(Code::NotFound, text))
 }
 
 fn letter_info((position, letter): (&Position, &DeadLetter)) -> LetterInfo {

@@ -85,7 +85,7 @@ use request::{LoadReason, Release, TaskRequest};
 pub use retention::{agents_behind, overtaken_warnings};
 use std::path::PathBuf;
 use std::sync::Arc;
-use synod_api::{AgentInfo, ErrorBody, LogLine, Reloaded, RunRequest, error};
+use synod_api::{AgentInfo, Code, ErrorBody, LogLine, Reloaded, RunRequest, error};
 use synod_prolog::Template;
 use synod_space::Space;
 use synod_store::folder::LOCAL;
@@ -232,7 +232,7 @@ impl Agents {
     fn make_folder(&self, name: &str) -> Result<PathBuf, ErrorBody> {
         let folder = self.context.folder_of(name);
         std::fs::create_dir_all(folder.join("modules"))
-            .map_err(|e| error("disk", format!("cannot create {}: {e}", folder.display())))?;
+            .map_err(|e| error(Code::Disk, format!("cannot create {}: {e}", folder.display())))?;
         Ok(folder)
     }
 
@@ -243,7 +243,7 @@ impl Agents {
         }
         let (specs, monitor) = (specs.to_vec(), self.context.monitor.clone());
         let joined = spawn_blocking(move || multicast::open(&specs, monitor.as_deref())).await;
-        joined.map_err(|e| error("internal", e.to_string()))?
+        joined.map_err(|e| error(Code::Internal, e.to_string()))?
     }
 
     /// Sets whether members of a space may start agents of it here.
@@ -284,7 +284,7 @@ impl Agents {
             self.context.unregister(name);
         }
         self.disable_autostart(name).map_err(|why| {
-            error("disk", format!("{name} is stopped, but starts again with the node: {why}"))
+            error(Code::Disk, format!("{name} is stopped, but starts again with the node: {why}"))
         })
     }
 
@@ -309,7 +309,7 @@ impl Agents {
             "the agent {name} does not run: `synod agent restart {name}` starts it with the program \
              as it is now"
         );
-        Err(error("stopped", text))
+        Err(error(Code::Stopped, text))
     }
 
     /// Has an agent's task load the program again. Returns `None` if the task has ended.
@@ -344,7 +344,7 @@ impl Agents {
             let why = agent.status.run_state().why.unwrap_or_default();
             let text =
                 format!("{why}; give it its program again with `synod run FILE --agent {name}`");
-            return Err(error("damaged", text));
+            return Err(error(Code::Damaged, text));
         }
         let run = self.run_request(&definition);
         let AgentInfo { name, epoch, warnings, .. } = self.run(agent.space.clone(), run).await?;
@@ -447,7 +447,7 @@ impl Agents {
                 true => format!("no agent {name} runs here: start one with `synod run FILE`"),
                 false => format!("no agent {name} runs here; there is {}", known.join(", ")),
             };
-            error("not_found", text)
+            error(Code::NotFound, text)
         };
         self.context.agent(name).ok_or_else(unknown)
     }
@@ -470,9 +470,9 @@ fn already_runs(name: &str, known: &AgentHandle) -> ErrorBody {
         "an agent {name} runs already ({program}): stop it with `synod agent stop {name}`, or give \
          this one another --agent"
     );
-    error("exists", text)
+    error(Code::Exists, text)
 }
 
 fn stopping() -> ErrorBody {
-    error("stopping", "the node is going down: ask again when it is up")
+    error(Code::Stopping, "the node is going down: ask again when it is up")
 }

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Mutex, MutexGuard, PoisonError};
-use synod_api::{ErrorBody, TopicMessage, error, json};
+use synod_api::{Code, ErrorBody, TopicMessage, error, json};
 use tokio::sync::mpsc::{self, error::TrySendError};
 
 /// Clients that listen to topics, at most.
@@ -24,7 +24,7 @@ impl Listeners {
         let mut all = self.lock();
         if all.len() >= MAX_LISTENERS {
             let text = format!("{MAX_LISTENERS} clients listen to topics already");
-            return Err(error("busy", text));
+            return Err(error(Code::Busy, text));
         }
         all.insert(number, Listener { topic: topic.to_owned(), sender, missed: 0 });
         Ok(number)
@@ -82,7 +82,7 @@ impl Listener {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use synod_core::term::Term;
+    use synod_term::Term;
 
     #[test]
     fn who_is_too_slow_is_told_what_it_missed() {

@@ -1,10 +1,10 @@
 //! Encoding of the messages that agents publish on topics. `gossip.cddl` describes it.
 
 use synod_bridge::limits::{MAX_GOSSIP, MAX_NAME};
-use synod_core::cbor::{Error, ErrorKind, Reader, Writer};
-use synod_core::term::Term;
 use synod_net::{AGENT_TOPICS, MAX_NAME_BYTES, name};
 use synod_prolog::frame::MAX_PUBLISHED_BYTES;
+use synod_term::Term;
+use synod_term::cbor::{Error, ErrorKind, Reader, Writer};
 
 /// The version of messages; others are refused.
 const VERSION: u64 = 1;

@@ -8,9 +8,9 @@ use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU64, Ordering};
 use synod_api::hex::hex;
 use synod_core::module_text;
-use synod_core::term::Term;
 use synod_space::Space;
 use synod_store::past::At;
+use synod_term::Term;
 
 /// Versions of modules that an agent's folder has, at most. An engine reads its own when it loads the program.
 const MAX_VERSIONS: usize = 64;

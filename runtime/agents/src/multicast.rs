@@ -5,11 +5,11 @@ use super::mailbox::Mailbox;
 use std::net::{Ipv4Addr, SocketAddr, SocketAddrV4};
 use std::os::fd::AsFd;
 use std::sync::Arc;
-use synod_api::{ErrorBody, error};
+use synod_api::{Code, ErrorBody, error};
 use synod_core::datagrams::Datagram;
-use synod_core::term::Term;
-use synod_core::term::swi::{self, Asked, DatagramError, Swi};
 use synod_prolog::frame::{Position, Trigger};
+use synod_term::Term;
+use synod_term::swi::{self, Asked, DatagramError, Swi};
 use synod_udp_shim::network::monitor::Monitor;
 use synod_udp_shim::{Join, JoinSpec, MAX_DATAGRAM_BYTES};
 use tokio::io::Interest;
@@ -20,12 +20,12 @@ use tokio::net::UdpSocket;
 pub(super) fn open(specs: &[String], monitor: Option<&Monitor>) -> Result<Vec<Join>, ErrorBody> {
     let open = |text: &String| {
         let spec: JoinSpec =
-            text.parse().map_err(|e| error("multicast", format!("--multicast {text}: {e}")))?;
+            text.parse().map_err(|e| error(Code::Multicast, format!("--multicast {text}: {e}")))?;
         let joined = match monitor.filter(|monitor| monitor.ended().is_none()) {
             Some(monitor) => monitor.join(&spec),
             None => Join::open(&spec),
         };
-        joined.map_err(|e| error("multicast", format!("--multicast {text}: {e}")))
+        joined.map_err(|e| error(Code::Multicast, format!("--multicast {text}: {e}")))
     };
     specs.iter().map(open).collect()
 }

@@ -3,8 +3,8 @@
 use super::errors::existence_error;
 use super::open_call::no_answers;
 use synod_core::subject::KeyRing;
-use synod_core::term::Term;
 use synod_prolog::frame::{Ask, CallResult, Called, FromEngine, ToEngine};
+use synod_term::Term;
 
 /// The answer to a frame of an engine.
 pub(crate) enum Answer {

@@ -5,9 +5,9 @@ use super::goal::SideEvent;
 use super::step::Step;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
-use synod_api::ErrorBody;
-use synod_core::term::Term;
+use synod_api::{Code, ErrorBody};
 use synod_prolog::frame::ToEngine;
+use synod_term::Term;
 use tokio::sync::{Notify, mpsc};
 use tokio::time::timeout;
 
@@ -46,8 +46,8 @@ impl OpenCall {
 
     /// Returns the error for a goal that was not solved.
     pub(super) fn failure(&self, why: ErrorBody) -> Term {
-        match &*why.code {
-            "not_found" => existence_error("agent", Term::atom(&*self.callee)),
+        match why.code {
+            Code::NotFound => existence_error("agent", Term::atom(&*self.callee)),
             _ => system_error(why.message),
         }
     }

@@ -12,9 +12,9 @@ use std::time::Duration;
 use synod_core::apply::{Goal, State};
 use synod_core::command::{OnCommit, Op};
 use synod_core::kb::{End, Indicator};
-use synod_core::term::Term;
 use synod_core::transaction::Draft;
 use synod_space::Space;
+use synod_term::Term;
 use tokio::time::{Instant, sleep};
 
 /// The functor of the facts: `once_outside(Key, Agent, Goal)`.

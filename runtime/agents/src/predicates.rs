@@ -2,9 +2,9 @@
 
 use super::goal::{Goal, SideEvent};
 use super::{Agents, stopping};
-use synod_api::{ErrorBody, PredicateInfo, error};
-use synod_core::term::Term;
+use synod_api::{Code, ErrorBody, PredicateInfo, error};
 use synod_prolog::frame::Answer;
+use synod_term::Term;
 
 impl Agents {
     /// Returns the predicates that an agent's program sees: its own, those of the space and of the libraries that
@@ -13,7 +13,7 @@ impl Agents {
         let agent = self.agent(name)?;
         let goal = Term::structure("visible_predicates", [Term::Var(0)]);
         let goal = Term::structure(":", [Term::atom("synod_names"), goal]);
-        let term = goal.encode().map_err(|e| error("engine", e.to_string()))?;
+        let term = goal.encode().map_err(|e| error(Code::Engine, e.to_string()))?;
         let goal = Goal { limit: Some(1), ..Goal::call(term, 1, 0) };
         let mut events = agent.solve(&self.context, goal)?;
         while let Some(event) = events.recv().await {
@@ -22,7 +22,7 @@ impl Agents {
                     return Ok(answers.first().map(listed).unwrap_or_default());
                 }
                 SideEvent::Failed(body) => return Err(body),
-                SideEvent::Threw { text, .. } => return Err(error("threw", text)),
+                SideEvent::Threw { text, .. } => return Err(error(Code::Threw, text)),
                 SideEvent::Output(_) | SideEvent::More => {}
             }
         }

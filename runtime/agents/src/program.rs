@@ -4,7 +4,7 @@ use std::io::{self, Read};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
-use synod_api::{ErrorBody, Problem, error};
+use synod_api::{Code, ErrorBody, Problem, error};
 use synod_core::command::{Declaration, Mode};
 use synod_prolog::{decoded_source, frame};
 use synod_space::NotProposed;
@@ -93,18 +93,18 @@ pub(crate) enum LoadError {
 impl LoadError {
     pub(super) fn body(&self) -> ErrorBody {
         let (code, problems) = match self {
-            Self::Program(problems) => ("program", problems.clone()),
-            Self::HaltedWith(_, warnings) => ("engine", warnings.clone()),
-            Self::File { .. } => ("not_found", Vec::new()),
+            Self::Program(problems) => (Code::Program, problems.clone()),
+            Self::HaltedWith(_, warnings) => (Code::Engine, warnings.clone()),
+            Self::File { .. } => (Code::NotFound, Vec::new()),
             Self::Spawn(_)
             | Self::NoBase(_)
             | Self::Halted(_)
             | Self::Died(_)
-            | Self::TooSlow(_) => ("engine", Vec::new()),
-            Self::Changing(_) => ("program", Vec::new()),
-            Self::Name(_) => ("name", Vec::new()),
-            Self::NotClaimed(_) => ("not_claimed", Vec::new()),
-            Self::NoQuorum => ("no_quorum", Vec::new()),
+            | Self::TooSlow(_) => (Code::Engine, Vec::new()),
+            Self::Changing(_) => (Code::Program, Vec::new()),
+            Self::Name(_) => (Code::Name, Vec::new()),
+            Self::NotClaimed(_) => (Code::NotClaimed, Vec::new()),
+            Self::NoQuorum => (Code::NoQuorum, Vec::new()),
         };
         ErrorBody { problems, ..error(code, self.to_string()) }
     }

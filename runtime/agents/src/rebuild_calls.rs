@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use synod_api::REBUILD_SUFFIX;
 use synod_core::kb::Position;
-use synod_core::term::Term;
+use synod_term::Term;
 
 /// Why a call is refused.
 pub(super) const WHY: &str = "the calls of a rebuild may only read, from agents that run: put this one into \

@@ -6,7 +6,7 @@
 use synod_core::apply::State;
 use synod_core::command::Op;
 use synod_core::kb::{End, Indicator};
-use synod_core::term::Term;
+use synod_term::Term;
 
 fn predicate(agent: &str) -> Indicator {
     Indicator::new(&format!("$rebuilder:{agent}"), 1)

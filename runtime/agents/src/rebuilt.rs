@@ -9,7 +9,7 @@ use synod_api::hex::hex;
 use synod_core::apply::State;
 use synod_core::command::Op;
 use synod_core::kb::{End, Indicator};
-use synod_core::term::Term;
+use synod_term::Term;
 
 /// How a rebuild came to take its agent's place.
 #[derive(Debug, PartialEq, Eq)]

@@ -1,7 +1,7 @@
 //! How the log records what an agent has sent.
 
-use synod_core::term::Term;
 use synod_prolog::frame::Effect;
+use synod_term::Term;
 
 /// Replaces a term that is too large for a letter or a record.
 pub(crate) const UNRECORDED: &str = "unrecorded";

@@ -11,20 +11,20 @@ use std::path::{Path, PathBuf};
 use std::process::Stdio;
 use std::sync::Arc;
 use synod_api::hex::hex;
-use synod_api::{ErrorBody, GoalEvent, error};
+use synod_api::{Code, ErrorBody, GoalEvent, error};
 use synod_core::apply::State;
 use synod_core::kb::Indicator;
 use synod_core::log::Position;
 use synod_core::snapshot::{Meta, SnapshotError, Writer};
 use synod_core::subject::{Declared, KeyId, Subjects};
-use synod_core::term::Term;
-use synod_core::term::text::{self, WriteOptions};
 use synod_prolog::frame::{
     self, Ask, Changes, End, Frame, FrameError, FromEngine, GoalKind, GoalText, Outcome, Role,
     Sandbox, Start, ToEngine,
 };
 use synod_prolog::{Death, Spawned};
 use synod_store::{FsDisk, folder};
+use synod_term::Term;
+use synod_term::text::{self, WriteOptions};
 
 /// The name of the engine's agent, node and space.
 const NAME: &str = "replay";
@@ -158,7 +158,7 @@ impl PastEngine {
                     let problems = problems(found);
                     let first = problems.first().map_or("it does not say why", |first| &first.text);
                     let text = format!("the facts cannot be declared in one program: {first}");
-                    return Err(PastGoalError::Told(error("program", text)));
+                    return Err(PastGoalError::Told(error(Code::Program, text)));
                 }
                 frame => scratch.answer(frame)?,
             }
@@ -235,10 +235,10 @@ impl PastEngine {
             End::Syntax { problems: found } => {
                 let problems = problems(found);
                 let first = problems.first().map_or("the goal cannot be read", |first| &first.text);
-                let body = error("syntax", first);
+                let body = error(Code::Syntax, first);
                 GoalEvent::Error(ErrorBody { problems, ..body })
             }
-            End::Error { text, .. } => GoalEvent::Error(error("threw", text)),
+            End::Error { text, .. } => GoalEvent::Error(error(Code::Threw, text)),
             End::Halted { status } => GoalEvent::Error(halted(status)),
         };
         self.events.push_back(event);

@@ -17,7 +17,7 @@ use outcome::earlier_outcome;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
-use synod_api::{ErrorBody, error};
+use synod_api::{Code, ErrorBody, error};
 use synod_space::{Reading, Space};
 use tokio::sync::{mpsc, watch};
 use tokio::time::sleep;
@@ -100,7 +100,7 @@ async fn solve_in_side_engine(
             "index {wanted} was acknowledged to this client or asked for, and this node is at {index}: {}",
             why_behind(space)
         );
-        return Err(error("behind", text));
+        return Err(error(Code::Behind, text));
     }
     if let Some(index) = goal.as_of {
         let mut run = GoalRun::new(agent, context, goal, events);

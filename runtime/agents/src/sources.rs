@@ -3,7 +3,7 @@
 use super::program::{hash, program_text};
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
-use synod_api::{ErrorBody, error};
+use synod_api::{Code, ErrorBody, error};
 use synod_core::module_text;
 
 /// Further files are ignored.
@@ -84,7 +84,7 @@ pub fn bundle(program: &Path) -> Result<String, ErrorBody> {
         let name = name.filter(|name| module_text::is_file_name(name));
         let Some(name) = name.filter(|_| path.parent() == program.parent()) else {
             let why = "only files in the program's own folder go with it to another node";
-            return Err(error("bad_request", format!("{}: {why}", path.display())));
+            return Err(error(Code::BadRequest, format!("{}: {why}", path.display())));
         };
         files.push((name, read(&path)?));
     }

@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
-use synod_api::{ErrorBody, error};
+use synod_api::{Code, ErrorBody, error};
 use tokio::sync::Notify;
 
 /// Bytes of a goal's name, at most.
@@ -25,13 +25,13 @@ impl Steps {
     pub(super) fn begin(&self, name: String) -> Result<Step, ErrorBody> {
         if name.is_empty() || name.len() > MAX_NAME {
             let why = format!("a goal's name for `step` has 1 to {MAX_NAME} bytes");
-            return Err(error("bad_request", why));
+            return Err(error(Code::BadRequest, why));
         }
         let resumed = Arc::new(Notify::new());
         let mut names = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         if names.contains_key(&name) {
             return Err(error(
-                "exists",
+                Code::Exists,
                 format!("a goal named {name} is being solved already: give it another `step`"),
             ));
         }
@@ -50,7 +50,7 @@ impl Steps {
         let names = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         let missing = || {
             error(
-                "not_found",
+                Code::NotFound,
                 format!("no goal named {name} waits here: it has ended, or was never asked"),
             )
         };
@@ -85,14 +85,14 @@ mod tests {
     #[tokio::test]
     async fn a_name_is_taken_until_its_goal_has_ended() {
         let steps = Steps::default();
-        assert_eq!(steps.next_answer("a").unwrap_err().code, "not_found");
+        assert_eq!(steps.next_answer("a").unwrap_err().code, Code::NotFound);
         let step = steps.begin("a".into()).unwrap();
-        assert_eq!(steps.begin("a".into()).unwrap_err().code, "exists");
-        assert_eq!(steps.begin("x".repeat(MAX_NAME + 1)).unwrap_err().code, "bad_request");
+        assert_eq!(steps.begin("a".into()).unwrap_err().code, Code::Exists);
+        assert_eq!(steps.begin("x".repeat(MAX_NAME + 1)).unwrap_err().code, Code::BadRequest);
         steps.next_answer("a").unwrap();
         step.resumed().await;
         drop(step);
-        assert_eq!(steps.next_answer("a").unwrap_err().code, "not_found");
+        assert_eq!(steps.next_answer("a").unwrap_err().code, Code::NotFound);
         steps.begin("a".into()).unwrap();
     }
 }

@@ -13,11 +13,11 @@ use synod_core::apply::State;
 use synod_core::command::Op;
 use synod_core::kb::{End, Fact, Indicator, key};
 use synod_core::subject::{DECLARED, Declared, KEYS, KeyRing, SealError};
-use synod_core::term::Term;
 use synod_core::transaction::Draft;
 use synod_prolog::frame::{self, SealedFacts};
 use synod_space::{NotProposed, Space, SpaceSubjects};
 use synod_store::folder::random_key;
+use synod_term::Term;
 use tokio::time::sleep;
 
 const RETRY_INTERVAL: Duration = Duration::from_millis(100);

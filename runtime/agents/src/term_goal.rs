@@ -8,9 +8,9 @@ use super::remote::{self, RemoteGoal};
 use super::{Agents, SolveKind};
 use std::collections::VecDeque;
 use std::sync::Arc;
-use synod_api::{ErrorBody, GoalRequest, Solved, error};
-use synod_core::term::Term;
+use synod_api::{Code, ErrorBody, GoalRequest, Solved, error};
 use synod_prolog::frame::{Answer, GoalKind};
+use synod_term::Term;
 use tokio::sync::{Notify, mpsc};
 
 /// A goal that is being solved. Dropping it ends the goal.
@@ -98,7 +98,7 @@ fn answer_of(answer: Answer) -> Solved {
             Some(term) => values.push((binding.name, term)),
             None => {
                 let why = format!("the value of {} is cyclic or too large", binding.name);
-                return Solved::Failed(error("too_large", why));
+                return Solved::Failed(error(Code::TooLarge, why));
             }
         }
     }

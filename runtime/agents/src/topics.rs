@@ -5,7 +5,7 @@ use super::context::Context;
 use super::messages::{self, Message};
 use std::collections::BTreeSet;
 use std::sync::Arc;
-use synod_api::{ErrorBody, TopicMessage, error};
+use synod_api::{Code, ErrorBody, TopicMessage, error};
 use synod_net::{MAX_NAME_BYTES, Net};
 use synod_prolog::frame::Trigger;
 use tokio::sync::mpsc;
@@ -40,10 +40,10 @@ impl Agents {
     pub fn publish(&self, topic: &str, from: &str, term: &[u8]) -> Result<(), ErrorBody> {
         if from.is_empty() || from.len() > MAX_NAME_BYTES {
             let text = format!("whom it is from has 1 to {MAX_NAME_BYTES} bytes");
-            return Err(error("name", text));
+            return Err(error(Code::Name, text));
         }
         check_topic(topic)?;
-        let code = if messages::check(topic, term).is_err() { "too_large" } else { "busy" };
+        let code = if messages::check(topic, term).is_err() { Code::TooLarge } else { Code::Busy };
         self.context.publish(topic, from, term).map_err(|why| error(code, why))
     }
 
@@ -73,5 +73,5 @@ impl Agents {
 }
 
 fn check_topic(topic: &str) -> Result<(), ErrorBody> {
-    messages::check(topic, &[]).map_err(|why| error("name", why))
+    messages::check(topic, &[]).map_err(|why| error(Code::Name, why))
 }

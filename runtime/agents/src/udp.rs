@@ -8,8 +8,8 @@ use super::udp_group::{Group, Groups, MAX_ANSWERING};
 use std::net::SocketAddr;
 use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
-use synod_core::term::Term;
-use synod_core::term::swi::{self, Asked, Swi};
+use synod_term::Term;
+use synod_term::swi::{self, Asked, Swi};
 use synod_udp_shim::{Join, MAX_DATAGRAM_BYTES};
 use tokio::net::UdpSocket;
 
@@ -166,7 +166,7 @@ fn reply_of(answer: Option<&[u8]>) -> Option<Term> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use synod_core::term::text::{self, Dialect};
+    use synod_term::text::{self, Dialect};
 
     fn term(text: &str) -> Term {
         text::read(text, Dialect::Swi).unwrap()

@@ -7,9 +7,9 @@ use std::collections::BTreeMap;
 use synod_core::apply::{Change, Goal, State};
 use synod_core::command::Op;
 use synod_core::kb::{End, Indicator, Kb};
-use synod_core::term::Term;
 use synod_core::transaction::Draft;
 use synod_space::Space;
+use synod_term::Term;
 
 /// The predicate of the facts: `(Name, Index, Hash, Author, Time, Part, Text)`. Long texts have several parts.
 const PREDICATE: &str = "$synod_module";

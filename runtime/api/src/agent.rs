@@ -1,10 +1,11 @@
 //! Agents: their options and their state.
 
 use crate::{Problem, RebuildOf};
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 /// The limits and permissions of an agent's engines.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 pub struct AgentOptions {
     /// The maximum time for one handler, goal or load, in milliseconds.
@@ -42,7 +43,7 @@ pub struct AgentOptions {
 }
 
 /// Which events become letters of an agent.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
 pub enum Letters {
     /// Those on which engines die, and those that exceed a limit.
@@ -79,7 +80,7 @@ impl Default for AgentOptions {
 }
 
 /// A request to start an agent that other members of its space run, or stand by for.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct PlaceRequest {
     /// The agent.
@@ -96,7 +97,7 @@ pub struct PlaceRequest {
 }
 
 /// A request to hand an agent over to another member of its space.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct MoveRequest {
     /// The node.
@@ -107,7 +108,7 @@ pub struct MoveRequest {
 }
 
 /// Where an agent was started.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct Placed {
     /// The node.
     pub node: String,
@@ -119,7 +120,7 @@ pub struct Placed {
 }
 
 /// The state of an agent, for `agent list` and `status`.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct AgentInfo {
     /// Its name.
     pub name: String,
@@ -200,7 +201,7 @@ pub struct AgentInfo {
 }
 
 /// How far an agent has come that handles the past.
-#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct CatchingUp {
     /// The share of the commands that it has handled, from 0 to 1.
     pub done: f64,
@@ -210,7 +211,7 @@ pub struct CatchingUp {
 }
 
 /// A predicate that other agents and nodes can call.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct ExportInfo {
     /// `name/arity`.
     pub predicate: String,

@@ -1,11 +1,12 @@
 //! What a request puts in the place of a variable.
 
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::Number;
-use synod_core::term::Term;
+use synod_term::Term;
 
 /// The value of a variable.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(untagged, expecting = "a binding is to be text or a number")]
 pub enum Binding {
     /// Whatever it contains, it stays text.

@@ -1,59 +1,15 @@
 //! Errors of the API, with codes for programs.
 
+use crate::code::Code;
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-/// All error codes, with their HTTP status (RFC 9110
-/// 15).
-pub const CODES: [(&str, u16); 41] = [
-    ("bad_request", 400),
-    ("syntax", 400),
-    ("program", 400),
-    ("name", 400),
-    ("multicast", 400),
-    ("unauthorized", 401),
-    ("forbidden", 403),
-    ("not_found", 404),
-    ("bad_method", 405),
-    ("slow", 408),
-    ("refused", 409),
-    ("exists", 409),
-    ("ambiguous", 409),
-    ("not_claimed", 409),
-    ("stopped", 409),
-    ("local", 409),
-    ("quorum", 409),
-    ("observer", 409),
-    ("recovered", 409),
-    ("ticket", 400),
-    ("understood", 400),
-    ("address", 400),
-    ("join", 502),
-    ("unreachable", 502),
-    ("net", 500),
-    ("removed", 410),
-    ("too_large", 413),
-    ("misdirected", 421),
-    ("threw", 422),
-    ("halted", 422),
-    ("engine", 422),
-    ("disk", 500),
-    ("damaged", 500),
-    ("internal", 500),
-    ("busy", 503),
-    ("stopping", 503),
-    ("no_quorum", 503),
-    ("behind", 503),
-    ("rebuilding", 503),
-    ("unknown", 504),
-    ("full", 507),
-];
-
 /// An error.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, thiserror::Error)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, thiserror::Error, JsonSchema)]
 #[error("{message}")]
 pub struct ErrorBody {
-    /// The code for programs, one of [`CODES`].
-    pub code: String,
+    /// The code for programs.
+    pub code: Code,
     /// One line for people that says what to do.
     pub message: String,
     /// The positions of errors in a text.
@@ -64,15 +20,13 @@ pub struct ErrorBody {
     pub id: Option<String>,
 }
 
-/// Creates an error with one of [`CODES`].
-pub fn error(code: &str, message: impl Into<String>) -> ErrorBody {
-    debug_assert!(CODES.iter().any(|(known, _)| *known == code), "{code} is not among the codes");
-    let (code, message) = (code.to_owned(), message.into());
-    ErrorBody { code, message, problems: Vec::new(), id: None }
+/// Creates an error.
+pub fn error(code: Code, message: impl Into<String>) -> ErrorBody {
+    ErrorBody { code, message: message.into(), problems: Vec::new(), id: None }
 }
 
 /// An error or a warning in a program or a goal.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Problem {
     /// `error` or `warning`.
     pub severity: String,

@@ -1,10 +1,11 @@
 //! Queries of facts without an engine.
 
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 /// A query of the facts that match a pattern.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct FactsRequest {
     /// A call of a replicated predicate, as Prolog text.
@@ -28,7 +29,7 @@ pub struct FactsRequest {
 }
 
 /// The result of a query.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct Facts {
     /// In clause order.
     pub facts: Vec<FactInfo>,
@@ -48,7 +49,7 @@ pub struct Facts {
 }
 
 /// A fact.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct FactInfo {
     /// The fact as Prolog text.
     pub text: String,
@@ -57,7 +58,7 @@ pub struct FactInfo {
 }
 
 /// A request to forget a subject.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct ForgetRequest {
     /// The subject as Prolog text, or a call of a predicate with the subject as its only argument: `person(erika)`.
@@ -68,7 +69,7 @@ pub struct ForgetRequest {
 }
 
 /// What became of a subject that was to be forgotten.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct Forgotten {
     /// The index from which on nodes have no key of the subject.
     pub index: u64,
@@ -99,7 +100,7 @@ pub struct Forgotten {
 }
 
 /// Terms of one kind and functor in a log, which contain a subject in clear text.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct Unsealed {
     /// `event`, `fact`, `letter`, `answer` of a transaction, or `record` for another trigger or a message of an agent.
     pub kind: String,

@@ -1,12 +1,13 @@
 //! Goals of clients, and their answers.
 
 use crate::{Binding, ErrorBody, Once, Visitor};
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use std::collections::BTreeMap;
 
 /// A goal to solve.
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct GoalRequest {
     /// The goal as Prolog text.
@@ -46,7 +47,7 @@ pub struct GoalRequest {
 }
 
 /// An event in the stream of a goal's results.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(tag = "event", rename_all = "snake_case")]
 pub enum GoalEvent {
     /// An answer.
@@ -82,7 +83,7 @@ pub enum GoalEvent {
 }
 
 /// A goal whose answers are to be kept up to date.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct LiveRequest {
     /// The goal as Prolog text. It may write nothing.
@@ -102,7 +103,7 @@ pub struct LiveRequest {
 }
 
 /// An event in the stream of a live goal.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(tag = "event", rename_all = "snake_case")]
 pub enum LiveEvent {
     /// How the answers have changed. The first event has all of them.
@@ -122,7 +123,7 @@ pub enum LiveEvent {
 }
 
 /// One answer.
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct Answer {
     /// The answer as Scryer's toplevel prints it, without the full stop.
     pub text: String,

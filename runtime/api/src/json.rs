@@ -13,7 +13,7 @@
 //! | what cannot be encoded, or is nested deeper than [`MAX_LEVELS`] | `{"text": "…"}`, all of it |
 
 use serde_json::{Value, json};
-use synod_core::term::Term;
+use synod_term::Term;
 
 /// The largest integer that every JSON parser represents exactly: 2^53.
 const MAX_EXACT: u64 = 1 << 53;

@@ -3,6 +3,7 @@
 mod agent;
 mod binding;
 pub mod clock;
+mod code;
 mod doctor;
 mod error;
 mod facts;
@@ -28,8 +29,9 @@ pub use agent::{
     AgentInfo, AgentOptions, CatchingUp, ExportInfo, Letters, MoveRequest, PlaceRequest, Placed,
 };
 pub use binding::Binding;
+pub use code::Code;
 pub use doctor::{DATA_LOSS, Finding};
-pub use error::{CODES, ErrorBody, Problem, error};
+pub use error::{ErrorBody, Problem, error};
 pub use facts::{FactInfo, Facts, FactsRequest, ForgetRequest, Forgotten, Unsealed};
 pub use goal::{Answer, GoalEvent, GoalRequest, LiveEvent, LiveRequest};
 pub use log::{FactDiff, HandledEvent, Handler, Imported, LogEffect, LogEntry, LogPlace};
@@ -40,6 +42,7 @@ pub use peers::{
     PeerRequest, PeerStats, PublishTerm, PublishedLines, Ready, RecordedAgent, TopicMessage,
 };
 pub use rebuild::{FactsDifference, REBUILD_SUFFIX, RebuildInfo, RebuildOf, RebuildRequest};
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 pub use session::{AbortRequest, Once, Proof, SessionOpened, SessionRequest};
 pub use socket::{PathTooLong, SOCKET_NAME, socket_path};
@@ -50,14 +53,14 @@ pub use space::{
     TicketRequest, VotersRequest, implied_default, no_default, recovery_words,
 };
 use std::collections::BTreeMap;
-use synod_core::term::text::{self, Dialect};
+use synod_term::text::{self, Dialect};
 pub use visitor::{Scope, Visitor};
 
 /// The maximum number of concurrent proposals in a stream of `POST /v1/propose`.
 pub const MAX_IN_FLIGHT: usize = 1024;
 
 /// A term to broadcast.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct BroadcastRequest {
     /// The term as Prolog text.
@@ -88,7 +91,7 @@ impl BroadcastRequest {
 }
 
 /// The outcome of a proposal.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(tag = "outcome", rename_all = "snake_case")]
 pub enum Outcome {
     /// Applied, at this index.
@@ -109,7 +112,7 @@ pub enum Outcome {
 }
 
 /// A predicate that is visible to a program.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
 pub struct PredicateInfo {
     /// Its name.
     pub name: String,
@@ -120,7 +123,7 @@ pub struct PredicateInfo {
 }
 
 /// An event in the stream of a space's changes.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(tag = "event", rename_all = "snake_case")]
 pub enum ChangeEvent {
     /// A fact was added.
@@ -135,7 +138,7 @@ pub enum ChangeEvent {
 }
 
 /// A change of one fact.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct FactChange {
     /// The index of the command that made it.
     pub index: u64,
@@ -148,7 +151,7 @@ pub struct FactChange {
 }
 
 /// A program to run as an agent.
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct RunRequest {
     /// Absolute path of the program.
@@ -171,7 +174,7 @@ pub struct RunRequest {
 }
 
 /// The result of reloading an agent's program.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct Reloaded {
     /// The agent.
     pub agent: String,
@@ -185,7 +188,7 @@ pub struct Reloaded {
 }
 
 /// An event that an agent could not handle.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct LetterInfo {
     /// The event's position, `INDEX.N`.
     pub position: String,
@@ -200,7 +203,7 @@ pub struct LetterInfo {
 }
 
 /// A selection of an agent's letters: one of the two fields.
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct LettersRequest {
     /// The positions of their events, `INDEX.N`.
@@ -212,7 +215,7 @@ pub struct LettersRequest {
 }
 
 /// The outcome of handling a letter again.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct RetriedLetter {
     /// The position of its event, `INDEX.N`.
     pub position: String,
@@ -226,7 +229,7 @@ pub struct RetriedLetter {
 }
 
 /// A line of an agent's log.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct LogLine {
     /// Microseconds since 1970 (UTC).
     pub time: u64,
@@ -237,7 +240,7 @@ pub struct LogLine {
 }
 
 /// The state of a node, for `status`.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct Status {
     /// The node's name.
     pub node: String,
@@ -275,7 +278,7 @@ pub struct Status {
 }
 
 /// The state of a space, for `status`.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct SpaceInfo {
     /// Its name on this node.
     pub name: String,
@@ -346,7 +349,7 @@ pub struct SpaceInfo {
 }
 
 /// How long writes took, since the node was started.
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct WriteTimes {
     /// The number of writes that took at most so many seconds.
     pub up_to: Vec<(f64, u64)>,
@@ -357,7 +360,7 @@ pub struct WriteTimes {
 }
 
 /// How an observer follows a space.
-#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct ObservedInfo {
     /// The time since the observer was last up to date with the voters, in milliseconds.
     pub age_ms: u64,
@@ -376,7 +379,7 @@ pub struct ObservedInfo {
 }
 
 /// All results of a goal, for clients that do not use the stream.
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct Answers {
     /// The answers.
     pub answers: Vec<Answer>,
@@ -401,7 +404,7 @@ pub struct Answers {
 }
 
 /// A module to publish in a space.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct PublishRequest {
     /// The module's name.
@@ -417,7 +420,7 @@ pub struct PublishRequest {
 }
 
 /// The result of publishing a module.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct Published {
     /// The index from which on it is part of the space.
     pub index: u64,
@@ -430,7 +433,7 @@ pub struct Published {
 }
 
 /// A version of a module, without its text.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct ModuleVersionInfo {
     /// Its number, from 1.
     pub version: u64,
@@ -449,7 +452,7 @@ pub struct ModuleVersionInfo {
 }
 
 /// A module of a space, without its text.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct ModuleInfo {
     /// Its name.
     pub name: String,
@@ -458,7 +461,7 @@ pub struct ModuleInfo {
 }
 
 /// A module of a space.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct ModuleText {
     /// Its name.
     pub name: String,

@@ -1,12 +1,13 @@
 //! Entries of a space's log.
 
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 /// The maximum number of handled events that a line names.
 const MAX_NAMED: usize = 3;
 
 /// A command in a space's log.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct LogEntry {
     /// Its index.
     pub index: u64,
@@ -54,7 +55,7 @@ pub struct LogEntry {
 }
 
 /// One effect of a command.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct LogEffect {
     /// The number of the operation in the command.
     pub n: u32,
@@ -69,7 +70,7 @@ pub struct LogEffect {
 }
 
 /// A fact that exists at one of two points and not at the other.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct FactDiff {
     /// `assert` if it exists at the later point, `retract` if at the earlier one.
     pub what: String,
@@ -80,7 +81,7 @@ pub struct FactDiff {
 }
 
 /// An event that a command handled.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct HandledEvent {
     /// Its position, `INDEX.N`.
     pub at: String,
@@ -93,7 +94,7 @@ pub struct HandledEvent {
 }
 
 /// What ran a handler.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Handler {
     /// The agent.
     pub agent: String,
@@ -104,7 +105,7 @@ pub struct Handler {
 }
 
 /// A position in a space's log.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct LogPlace {
     /// The index; 0 before the first command.
     pub index: u64,
@@ -115,7 +116,7 @@ pub struct LogPlace {
 }
 
 /// The result of an import.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Imported {
     /// The space's name on this node.
     pub space: String,

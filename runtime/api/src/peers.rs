@@ -1,10 +1,11 @@
 //! The network, its peers, and gossip.
 
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
 /// The identity of this node in the network.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct MeInfo {
     /// Its peer id.
     pub peer: String,
@@ -18,7 +19,7 @@ pub struct MeInfo {
 }
 
 /// The state of a node in the network, for `status`.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct NetInfo {
     /// Its peer id.
     pub peer: String,
@@ -38,7 +39,7 @@ pub struct NetInfo {
 }
 
 /// Counters since the start of the node.
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
 pub struct PeerStats {
     /// Counters, by name.
     pub counters: BTreeMap<String, u64>,
@@ -47,7 +48,7 @@ pub struct PeerStats {
 }
 
 /// A peer in the address book.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct KnownPeer {
     /// Its peer id; none for an address whose peer is not known yet.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -64,7 +65,7 @@ pub struct KnownPeer {
 }
 
 /// An address, with the results of dialing it.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct KnownAddress {
     /// The address.
     pub address: String,
@@ -78,7 +79,7 @@ pub struct KnownAddress {
 }
 
 /// A connection.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct ConnectionInfo {
     /// The peer id.
     pub peer: String,
@@ -104,7 +105,7 @@ pub struct ConnectionInfo {
 }
 
 /// A peer that speaks libp2p and is no node.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct GuestInfo {
     /// What it calls its program.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -117,7 +118,7 @@ pub struct GuestInfo {
 }
 
 /// An address to dial or to add.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct AddressRequest {
     /// An address such as `/ip4/192.0.2.1/tcp/4001`, followed by `/p2p/ID` if the peer id is known.
@@ -125,7 +126,7 @@ pub struct AddressRequest {
 }
 
 /// A selection of a peer.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct PeerRequest {
     /// The peer id, its node's name, or (for removal) an address.
@@ -133,7 +134,7 @@ pub struct PeerRequest {
 }
 
 /// The selected peer.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct PeerAnswer {
     /// Its peer id, if known.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -141,7 +142,7 @@ pub struct PeerAnswer {
 }
 
 /// A term to publish.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct PublishTerm {
     /// The topic.
@@ -154,14 +155,14 @@ pub struct PublishTerm {
 }
 
 /// The result of publishing terms.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct PublishedLines {
     /// The number of published terms.
     pub published: u64,
 }
 
 /// An event in the stream of a topic.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(tag = "event", rename_all = "snake_case")]
 pub enum TopicMessage {
     /// A message.
@@ -183,7 +184,7 @@ pub enum TopicMessage {
 }
 
 /// A node's entry in the directory.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct NodeRecord {
     /// Its peer id.
     pub peer: String,
@@ -203,7 +204,7 @@ pub struct NodeRecord {
 }
 
 /// An agent of a node.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct RecordedAgent {
     /// Its name.
     pub name: String,
@@ -216,7 +217,7 @@ pub struct RecordedAgent {
 
 /// Whether a node is ready: each of its spaces has a leader, it has applied everything that was acknowledged before the
 /// request, and each of its agents runs or is a standby.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct Ready {
     /// Whether the node is ready.
     pub ready: bool,
@@ -226,7 +227,7 @@ pub struct Ready {
 }
 
 /// A listener of the node.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct ListenerInfo {
     /// The address that was asked for, or that of the relay.
     pub asked: String,
@@ -240,7 +241,7 @@ pub struct ListenerInfo {
 }
 
 /// Why a node has a listener.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum ListenerOrigin {
     /// The node was started without `--listen`.
@@ -254,7 +255,7 @@ pub enum ListenerOrigin {
 }
 
 /// An address of this node.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct OwnAddress {
     /// The address, with the node's id at its end.
     pub address: String,
@@ -265,7 +266,7 @@ pub struct OwnAddress {
 }
 
 /// An event of `synod peer log`.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(tag = "event", rename_all = "snake_case")]
 pub enum PeerEvent {
     /// A connection began.
@@ -284,7 +285,7 @@ pub enum PeerEvent {
 }
 
 /// When something happened with which peer, and why.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct PeerLogEntry {
     /// When, by RFC 3339.
     pub time: String,

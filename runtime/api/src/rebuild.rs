@@ -1,13 +1,14 @@
 //! Rebuilds: a changed program handles the history of an agent beside the old one, on facts of its own.
 
 use crate::AgentInfo;
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 /// What an agent's name is followed by while it is rebuilt.
 pub const REBUILD_SUFFIX: &str = ".rebuild";
 
 /// A request to rebuild an agent.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct RebuildRequest {
     /// Absolute path of the changed program.
@@ -18,7 +19,7 @@ pub struct RebuildRequest {
 }
 
 /// The agent whose history is handled again.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct RebuildOf {
     /// Its name.
     pub agent: String,
@@ -27,7 +28,7 @@ pub struct RebuildOf {
 }
 
 /// How far a rebuild is, and how its facts differ from those of the agent.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct RebuildInfo {
     /// The agent.
     pub agent: String,
@@ -74,7 +75,7 @@ pub struct RebuildInfo {
 }
 
 /// How the facts of a predicate differ.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct FactsDifference {
     /// `name/arity`.
     pub predicate: String,

@@ -1,10 +1,11 @@
 //! Sessions, in which clients number their transactions.
 
 use crate::hex::{fixed, hex};
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 /// The number of a transaction in a client's session.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Once {
     /// The session, from `POST /v1/session`.
@@ -20,7 +21,7 @@ pub struct Once {
 }
 
 /// A request to keep a write from being committed, unless it is.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct AbortRequest {
     /// The number of the write.
@@ -31,7 +32,7 @@ pub struct AbortRequest {
 }
 
 /// A request to open a session.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct SessionRequest {
     /// The name of the client; events contain it as their `From`.
@@ -42,7 +43,7 @@ pub struct SessionRequest {
 }
 
 /// A session that was opened.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct SessionOpened {
     /// Its number.
     pub session: u64,
@@ -52,9 +53,9 @@ pub struct SessionOpened {
 }
 
 /// A secret that only the client has that opened a session.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(try_from = "String", into = "String")]
-pub struct Proof(pub [u8; 16]);
+pub struct Proof(#[schemars(with = "String")] pub [u8; 16]);
 
 impl TryFrom<String> for Proof {
     type Error = &'static str;

@@ -1,7 +1,7 @@
 //! What comes of a goal whose answers are wanted as terms.
 
 use crate::ErrorBody;
-use synod_core::term::Term;
+use synod_term::Term;
 
 /// What comes of a goal. Nodes and their capabilities use it; clients get [`GoalEvent`](crate::GoalEvent).
 #[derive(Clone, Debug)]

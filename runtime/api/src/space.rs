@@ -1,9 +1,10 @@
 //! Spaces with several members.
 
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 /// The members of a space.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct Members {
     /// The space's name on this node.
     pub space: String,
@@ -40,7 +41,7 @@ pub struct Members {
 }
 
 /// The recovery of a space by hand.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct Recovered {
     /// The index of the command that records it.
     pub index: u64,
@@ -53,7 +54,7 @@ pub struct Recovered {
 }
 
 /// A request to continue with a space alone, after most of its voters were lost for good.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct RecoverSpace {
     /// The confirmation: `recover NAME and lose what others have`.
@@ -66,7 +67,7 @@ pub fn recovery_words(space: &str) -> String {
 }
 
 /// A member of a space.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct MemberInfo {
     /// Its Raft id.
     pub id: u64,
@@ -88,7 +89,7 @@ pub struct MemberInfo {
 }
 
 /// An observer of a space.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct ObserverInfo {
     /// Its node's name.
     pub node: String,
@@ -111,7 +112,7 @@ pub struct ObserverInfo {
 }
 
 /// A request to found a space.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct CreateSpace {
     /// Its name on this node and in its tickets.
@@ -122,7 +123,7 @@ pub struct CreateSpace {
 }
 
 /// A request to join a space.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct JoinSpace {
     /// A ticket for the space.
@@ -136,7 +137,7 @@ pub struct JoinSpace {
 }
 
 /// A request for a ticket.
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct TicketRequest {
     /// The number of nodes that it admits; 100 by default.
@@ -148,7 +149,7 @@ pub struct TicketRequest {
 }
 
 /// A ticket, which admits everyone who has it.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct TicketInfo {
     /// The ticket, one word.
     pub ticket: String,
@@ -161,7 +162,7 @@ pub struct TicketInfo {
 }
 
 /// A selection of a member.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct MemberRequest {
     /// Its Raft id or its node's name.
@@ -169,14 +170,14 @@ pub struct MemberRequest {
 }
 
 /// The result of leaving a space.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct LeftSpace {
     /// The folder with this node's data of the space.
     pub aside: String,
 }
 
 /// A request to change the retention of a space on this node.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct RetainRequest {
     /// `everything`, a size like `64MiB`, or an age like `30d`.
@@ -184,7 +185,7 @@ pub struct RetainRequest {
 }
 
 /// The request of `POST /v1/spaces/{name}/voters`.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct VotersRequest {
     /// How many members vote.
@@ -192,7 +193,7 @@ pub struct VotersRequest {
 }
 
 /// The retention of a space.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct Retained {
     /// The space.
     pub space: String,
@@ -204,7 +205,7 @@ pub struct Retained {
 }
 
 /// An agent that is behind the log of its space.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct AgentBehind {
     /// The agent.
     pub agent: String,
@@ -213,7 +214,7 @@ pub struct AgentBehind {
 }
 
 /// A space in the list of a node's spaces.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct ListedSpace {
     /// Its state.
     #[serde(flatten)]

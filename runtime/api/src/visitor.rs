@@ -11,6 +11,18 @@ pub struct Visitor {
     pub scope: Option<Scope>,
 }
 
+impl Visitor {
+    /// The agent that it is kept to.
+    pub fn agent(&self) -> Option<&str> {
+        self.scope.as_ref()?.agent.as_deref()
+    }
+
+    /// Returns the node's name for a goal of its own. One that is kept to a space can so go on with no other's.
+    pub fn own_step(&self, name: &str) -> String {
+        self.scope.as_ref().map_or_else(|| name.to_owned(), |_| format!("{}-{name}", self.name))
+    }
+}
+
 /// One space, or one agent of it.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Scope {

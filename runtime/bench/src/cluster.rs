@@ -11,7 +11,7 @@ use clap::Args;
 use std::time::{Duration, Instant};
 use synod_api::{BroadcastRequest, Outcome};
 use synod_cli::{Failure, say, units};
-use synod_core::term::Term;
+use synod_term::Term;
 use tokio::time::sleep;
 
 /// Single writes to Synod and to etcd alternate, so that other load affects both.

@@ -6,7 +6,7 @@ use super::report::Report;
 use super::stream::{Stream, event};
 use std::time::{Duration, Instant};
 use synod_cli::Failure;
-use synod_core::term::Term;
+use synod_term::Term;
 use tokio::time::{MissedTickBehavior, interval};
 
 const PROGRAM: &str = include_str!("each.pl");

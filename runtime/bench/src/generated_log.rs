@@ -10,7 +10,7 @@ use synod_core::apply::{Chain, link};
 use synod_core::command::{Command, Op, Origin, Transaction};
 use synod_core::export::{Item, Parser, Writer};
 use synod_core::kb::{End, Indicator};
-use synod_core::term::Term;
+use synod_term::Term;
 
 /// The id of the generated space.
 const SPACE: [u8; 32] = [7; 32];

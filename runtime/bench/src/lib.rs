@@ -5,6 +5,7 @@
 //! for the same work without Synod. On a machine with other load, the ratio to the floor says more than the figure.
 
 mod call;
+mod capabilities;
 mod cluster;
 mod contended;
 mod etcd;
@@ -31,6 +32,7 @@ mod update;
 mod web;
 mod write;
 
+pub use capabilities::CAPABILITY_BENCHES;
 use clap::Subcommand;
 pub use hosts::Hosts;
 pub use latency::Latencies;
@@ -41,7 +43,7 @@ pub use rivals::{Processes, is_installed};
 use synod_cli::client::block_on;
 use synod_cli::{Failure, Global, Signals, Verb, Verdict};
 
-/// The verb `bench`. Capabilities register their own benches below it.
+/// The verb `bench`.
 pub const BENCH: Verb = Verb {
     path: &["bench"],
     command: || Bench::augment_subcommands(Verb::with_subcommands("bench")),

@@ -5,7 +5,7 @@ use super::report::Report;
 use super::stream::{Stream, event};
 use std::time::{Duration, Instant};
 use synod_cli::Failure;
-use synod_core::term::Term;
+use synod_term::Term;
 use tokio::time::{MissedTickBehavior, interval};
 
 const IN_FLIGHT: usize = 256;

@@ -9,7 +9,7 @@ use clap::{Args, ValueEnum};
 use std::fmt::Write as _;
 use std::time::{Duration, Instant};
 use synod_cli::{Failure, units};
-use synod_core::term::Term;
+use synod_term::Term;
 use tokio::time::sleep;
 
 const PROGRAM: &str = include_str!("items.pl");

@@ -9,7 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 use std::time::{Duration, Instant};
 use synod_cli::{Failure, units};
-use synod_core::term::Term;
+use synod_term::Term;
 
 /// The program, to which the clauses are appended.
 const PROGRAM: &str = include_str!("reach.pl");

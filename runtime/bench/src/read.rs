@@ -14,7 +14,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Instant;
 use synod_api::{Facts, FactsRequest};
 use synod_cli::{Client, Failure, say, units};
-use synod_core::term::Term;
+use synod_term::Term;
 use tokio::task::JoinSet;
 
 /// Synod and etcd alternate, so that other load affects both.

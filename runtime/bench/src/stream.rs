@@ -8,11 +8,11 @@ use std::collections::VecDeque;
 use std::time::{Duration, Instant};
 use synod_api::MAX_IN_FLIGHT;
 use synod_cli::{Client, Failure, growing_body};
-use synod_core::cbor::{Error, ErrorKind, Head, Reader, Writer};
 use synod_core::command::Op;
 use synod_core::kb::End;
-use synod_core::term::Term;
 use synod_core::transaction::Draft;
+use synod_term::Term;
+use synod_term::cbor::{Error, ErrorKind, Head, Reader, Writer};
 use tokio::sync::mpsc::{UnboundedSender, unbounded_channel};
 use tokio::time::sleep_until;
 

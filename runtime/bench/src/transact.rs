@@ -6,7 +6,7 @@ use super::node::{BenchNode, Folder};
 use super::report::Report;
 use clap::Args;
 use synod_cli::{Failure, units};
-use synod_core::term::Term;
+use synod_term::Term;
 
 const PROGRAM: &str = include_str!("total.pl");
 /// Number of appends for the floor.

@@ -13,7 +13,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Instant;
 use synod_api::{BroadcastRequest, Outcome};
 use synod_cli::{Client, Failure, units};
-use synod_core::term::Term;
+use synod_term::Term;
 use tokio::task::JoinSet;
 
 /// Single writes and bare appends alternate, so that other load affects both.

@@ -1,11 +1,16 @@
 //! JSON request bodies, with limits on size and time.
 
 use super::error::{ApiError, innermost};
+use aide::OperationInput;
+use aide::generate::GenContext;
+use aide::openapi::Operation;
 use axum::Json;
 use axum::extract::{FromRequest, Request};
 use http_body_util::{BodyExt, LengthLimitError, Limited};
+use schemars::JsonSchema;
 use serde::de::DeserializeOwned;
 use std::time::Duration;
+use synod_api::Code;
 
 /// Maximum size of a JSON body. Larger terms and goals are sent through `/v1/propose`.
 pub const MAX_BODY_BYTES: usize = 1 << 20;
@@ -29,18 +34,18 @@ impl<S: Sync, T: DeserializeOwned> FromRequest<S> for JsonBody<T> {
                     "the body did not arrive within {} s: send it again",
                     BODY_TIMEOUT.as_secs()
                 );
-                return Err(ApiError::new("slow", why));
+                return Err(ApiError::new(Code::Slow, why));
             }
             Ok(Err(error)) if error.is::<LengthLimitError>() => {
                 let why = format!(
                     "the body is larger than {} KiB; what is larger goes through /v1/propose",
                     MAX_BODY_BYTES >> 10
                 );
-                return Err(ApiError::new("too_large", why));
+                return Err(ApiError::new(Code::TooLarge, why));
             }
             Ok(Err(error)) => {
                 return Err(ApiError::new(
-                    "bad_request",
+                    Code::BadRequest,
                     format!("the body broke off: {error}; send it again"),
                 ));
             }
@@ -49,8 +54,14 @@ impl<S: Sync, T: DeserializeOwned> FromRequest<S> for JsonBody<T> {
         match Json::from_bytes(&bytes) {
             Ok(Json(value)) => Ok(Self(value)),
             Err(rejection) => {
-                Err(ApiError::new("bad_request", format!("the body: {}", innermost(&rejection))))
+                Err(ApiError::new(Code::BadRequest, format!("the body: {}", innermost(&rejection))))
             }
         }
+    }
+}
+
+impl<T: JsonSchema> OperationInput for JsonBody<T> {
+    fn operation_input(context: &mut GenContext, operation: &mut Operation) {
+        Json::<T>::operation_input(context, operation);
     }
 }

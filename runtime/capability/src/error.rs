@@ -4,7 +4,7 @@ use axum::Json;
 use axum::extract::rejection::{PathRejection, QueryRejection};
 use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
-use synod_api::{CODES, ErrorBody, error};
+use synod_api::{Code, ErrorBody, error};
 
 /// An error reply.
 #[derive(Debug)]
@@ -14,8 +14,8 @@ pub struct ApiError(
 );
 
 impl ApiError {
-    /// Returns an error with one of the [codes](CODES).
-    pub fn new(code: &str, message: impl Into<String>) -> Self {
+    /// Returns an error.
+    pub fn new(code: Code, message: impl Into<String>) -> Self {
         Self(error(code, message))
     }
 }
@@ -28,19 +28,20 @@ impl From<ErrorBody> for ApiError {
 
 impl From<QueryRejection> for ApiError {
     fn from(rejection: QueryRejection) -> Self {
-        Self::new("bad_request", format!("after the `?`: {}", innermost(&rejection)))
+        Self::new(Code::BadRequest, format!("after the `?`: {}", innermost(&rejection)))
     }
 }
 
 impl From<PathRejection> for ApiError {
     fn from(rejection: PathRejection) -> Self {
-        Self::new("bad_request", format!("in the path: {}", innermost(&rejection)))
+        Self::new(Code::BadRequest, format!("in the path: {}", innermost(&rejection)))
     }
 }
 
 impl IntoResponse for ApiError {
     fn into_response(self) -> Response {
-        (status_of(&self.0.code), Json(self.0)).into_response()
+        let status = StatusCode::from_u16(self.0.code.status());
+        (status.unwrap_or(StatusCode::INTERNAL_SERVER_ERROR), Json(self.0)).into_response()
     }
 }
 
@@ -54,9 +55,6 @@ pub fn innermost(error: &dyn std::error::Error) -> String {
     error.to_string()
 }
 
-fn status_of(code: &str) -> StatusCode {
-    let known = CODES.iter().find(|(known, _)| *known == code);
-    known
-        .and_then(|(_, status)| StatusCode::from_u16(*status).ok())
-        .unwrap_or(StatusCode::INTERNAL_SERVER_ERROR)
+impl aide::OperationOutput for ApiError {
+    type Inner = ErrorBody;
 }

@@ -12,27 +12,28 @@ mod flags;
 mod in_space;
 mod listening;
 mod metrics;
+mod routes;
 pub mod site;
 mod term;
 mod threads;
 
 pub use arrival::ARRIVAL_TIME;
-use axum::Router;
 pub use body::{BODY_TIMEOUT, JsonBody, MAX_BODY_BYTES};
 pub use connection::{HEAD_TIMEOUT, MAX_HEAD_BYTES, serve_connection};
 pub use error::{ApiError, innermost};
 pub use flags::{Flag, Settings};
 use futures_util::future::BoxFuture;
-pub use in_space::{JsonInSpace, NamesSpace};
+pub use in_space::{JsonInSpace, NamesSpace, QueryInSpace};
 pub use listening::{Listening, mark_listening};
 pub use metrics::{Kind, Metric, Metrics};
+pub use routes::{Access, AccessTable, Reach, Role, Routes};
 use std::path::Path;
 use std::sync::Arc;
 use synod_api::{ErrorBody, Finding, GoalRequest, Members, RunRequest, Solved};
 use synod_cli::{Client, Failure, Verb};
-use synod_core::term::Term;
 use synod_net::{Net, Service};
 use synod_space::Space;
+use synod_term::Term;
 use synod_udp_shim::network::monitor::Monitor;
 pub use term::{read_text, text_of};
 pub use threads::{blocking, lock};
@@ -81,7 +82,7 @@ pub trait Part: Service {
     }
 
     /// Called with the whole control API and all tabs of the console, for a part that serves them elsewhere, too.
-    fn serve_api(self: Arc<Self>, _api: Router, _tabs: Vec<Tab>) {}
+    fn serve_api(self: Arc<Self>, _api: Routes, _tabs: Vec<Tab>) {}
 
     /// Called when the node has started. Resumes what ran when the node stopped.
     fn resume(self: Arc<Self>, _host: Arc<dyn Host>) -> BoxFuture<'static, ()> {
@@ -89,8 +90,8 @@ pub trait Part: Service {
     }
 
     /// Returns its routes of the control API.
-    fn routes(self: Arc<Self>, _host: Arc<dyn Host>) -> Router {
-        Router::new()
+    fn routes(self: Arc<Self>, _host: Arc<dyn Host>) -> Routes {
+        Routes::new()
     }
 
     /// The names of the goals that it solves for programs.

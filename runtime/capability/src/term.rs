@@ -1,16 +1,16 @@
 //! Terms in requests.
 
 use super::ApiError;
-use synod_api::Problem;
-use synod_core::term::Term;
-use synod_core::term::text::{self, Dialect};
+use synod_api::{Code, Problem};
+use synod_term::Term;
+use synod_term::text::{self, Dialect};
 
 /// Parses a Prolog term. The error has the place of a syntax error.
 pub fn read_text(text: &str) -> Result<Term, ApiError> {
     text::read(text, Dialect::Scryer).map_err(|error| {
         let what = format!("syntax error: {}", error.what);
         let at = format!("line {}, column {}", error.line, error.column);
-        let mut refusal = ApiError::new("syntax", format!("{at}: {what}"));
+        let mut refusal = ApiError::new(Code::Syntax, format!("{at}: {what}"));
         refusal.0.problems.push(Problem {
             severity: "error".to_owned(),
             file: String::new(),

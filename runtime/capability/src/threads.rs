@@ -1,7 +1,7 @@
 //! Work and data that threads share.
 
 use std::sync::{Mutex, MutexGuard, PoisonError};
-use synod_api::{ErrorBody, error};
+use synod_api::{Code, ErrorBody, error};
 
 /// Locks a mutex, also after a panic of a thread that held it. So no update under it may be left half done.
 pub fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
@@ -12,5 +12,5 @@ pub fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
 pub async fn blocking<T: Send + 'static>(
     work: impl FnOnce() -> Result<T, ErrorBody> + Send + 'static,
 ) -> Result<T, ErrorBody> {
-    tokio::task::spawn_blocking(work).await.map_err(|e| error("internal", e.to_string()))?
+    tokio::task::spawn_blocking(work).await.map_err(|e| error(Code::Internal, e.to_string()))?
 }

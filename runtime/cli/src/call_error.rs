@@ -2,7 +2,7 @@
 
 use crate::stderr::say;
 use crate::{Failure, Verdict};
-use synod_api::ErrorBody;
+use synod_api::{Code, ErrorBody};
 
 /// The reason why a request failed.
 #[derive(Debug)]
@@ -19,7 +19,7 @@ impl CallError {
     /// Converts `not_found` to exit status 1, and all other errors to failures.
     pub fn into_verdict(self) -> Result<Verdict, Failure> {
         match self {
-            Self::ErrorReply(error) if error.code == "not_found" => {
+            Self::ErrorReply(error) if error.code == Code::NotFound => {
                 say(format_args!("synod: {}", error.message));
                 Ok(Verdict::No)
             }

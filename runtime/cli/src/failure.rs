@@ -3,7 +3,7 @@
 use crate::stderr::say;
 use std::io;
 use std::process::ExitCode;
-use synod_api::{ErrorBody, Problem};
+use synod_api::{Code, ErrorBody, Problem};
 
 /// Characters of a source line that are shown around an error.
 const MAX_EXCERPT: usize = 120;
@@ -120,7 +120,7 @@ fn line_of(error: &ErrorBody) -> String {
     let ErrorBody { code, message, id, .. } = error;
     match id {
         Some(id) => format!("unknown: {message}{OUTCOME_HINT}{id}"),
-        None if code == "threw" => format!("the goal threw {message}"),
+        None if *code == Code::Threw => format!("the goal threw {message}"),
         None => message.clone(),
     }
 }
@@ -188,7 +188,7 @@ mod tests {
     #[test]
     fn a_problem_in_the_program_is_not_shown_in_the_goal() {
         let problems = vec![Problem { file: "a.pl".into(), ..problem(1, 2) }];
-        let error = ErrorBody { problems, ..synod_api::error("program", "a.pl:1:2: no") };
+        let error = ErrorBody { problems, ..synod_api::error(Code::Program, "a.pl:1:2: no") };
         let Failure::Error { line, details } = Failure::in_text(error, "today(X)") else {
             panic!("no error")
         };
@@ -205,7 +205,7 @@ mod tests {
 
     #[test]
     fn an_outcome_that_is_unknown_can_be_asked_for() {
-        let (code, message) = ("unknown".into(), "the node went away".into());
+        let (code, message) = (Code::Unknown, "the node went away".into());
         let error = ErrorBody { code, message, problems: Vec::new(), id: Some("4-1".into()) };
         let line = |failure| match failure {
             Failure::Error { line, .. } => line,

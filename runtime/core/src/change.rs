@@ -1,9 +1,9 @@
 //! The changes of the knowledge base by a command, and their encoding, which engines receive.
 
-use crate::cbor::{Error, Reader, Writer};
 use crate::command::codec;
 use crate::kb::{Fact, Indicator, Kb, MAX_ORDER, Position};
 use bytes::Bytes;
+use synod_term::cbor::{Error, Reader, Writer};
 
 /// The effects of a transaction, which replicas apply and agents are notified of.
 #[derive(Clone, Debug, PartialEq, Eq)]

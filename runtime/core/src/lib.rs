@@ -1,8 +1,7 @@
-//! Synod's core: terms, the knowledge base, transactions, and the two state machines of a space, *order* (Raft) and
+//! Synod's core: the knowledge base, transactions, and the two state machines of a space, *order* (Raft) and
 //! *apply*. It uses no clock, thread, socket or file; time, randomness and identity are arguments.
 
 pub mod apply;
-pub mod cbor;
 mod change;
 pub mod command;
 pub mod datagrams;
@@ -17,9 +16,12 @@ pub mod order;
 pub mod plain_text;
 pub mod readers;
 pub mod retention;
+#[cfg(test)]
+#[allow(dead_code, reason = "the tests of terms use the rest")]
+#[path = "../../term/src/samples.rs"]
+mod samples;
 pub mod similar;
 pub mod snapshot;
 pub mod subject;
-pub mod term;
 pub mod time;
 pub mod transaction;

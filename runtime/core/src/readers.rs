@@ -6,9 +6,9 @@
 use crate::apply::{Change, Effect};
 use crate::kb::Indicator;
 use crate::kb::key::{Key, KeyHash, Keyer};
-use crate::term::shape;
 use crate::transaction::Reading;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
+use synod_term::shape;
 
 /// What each of some readers has read.
 #[derive(Clone, Debug)]
@@ -119,8 +119,8 @@ impl<T> PredicateReaders<T> {
 mod tests {
     use super::*;
     use crate::kb::Kb;
-    use crate::term::Term;
     use crate::transaction::View;
+    use synod_term::Term;
 
     fn fact(args: [i64; 2]) -> Vec<u8> {
         Term::structure("p", args.map(Term::Integer)).encode().unwrap()

@@ -38,24 +38,8 @@ pub fn similar(name: &str, arity: u32, names: &[(String, u32)]) -> Vec<String> {
 /// Returns how many letters are wrong, missing, superfluous or swapped with the next (the optimal string alignment
 /// distance), if they are at most `most`.
 fn distance(a: &str, b: &str, most: usize) -> Option<usize> {
-    let (a, b): (Vec<char>, Vec<char>) = (a.chars().collect(), b.chars().collect());
-    if a.len().abs_diff(b.len()) > most {
-        return None;
-    }
-    let mut before = vec![0; b.len() + 1];
-    let mut last: Vec<usize> = (0..=b.len()).collect();
-    for i in 1..=a.len() {
-        let mut row = vec![i; b.len() + 1];
-        for j in 1..=b.len() {
-            let wrong = usize::from(a[i - 1] != b[j - 1]);
-            row[j] = (last[j] + 1).min(row[j - 1] + 1).min(last[j - 1] + wrong);
-            if i > 1 && j > 1 && a[i - 1] == b[j - 2] && a[i - 2] == b[j - 1] {
-                row[j] = row[j].min(before[j - 2] + 1);
-            }
-        }
-        before = std::mem::replace(&mut last, row);
-    }
-    last.last().copied().filter(|distance| *distance <= most)
+    let is_near = a.chars().count().abs_diff(b.chars().count()) <= most;
+    is_near.then(|| strsim::osa_distance(a, b)).filter(|distance| *distance <= most)
 }
 
 #[cfg(test)]

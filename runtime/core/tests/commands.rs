@@ -2,12 +2,12 @@
 
 #![expect(clippy::unwrap_used, reason = "a broken file fails the test")]
 
+#[path = "../../term/tests/cddl/mod.rs"]
 mod cddl;
 
 use bytes::Bytes;
 use cddl::Schema;
 use synod_core::apply::{Change, Outcome, Refusal, Restore, State};
-use synod_core::cbor::{Reader, Writer};
 use synod_core::command::{
     Admit, Checkpoint, Configure, IssueTicket, KeptAnswer, OnCommit, Recover, Reservation,
     Signature, Tag, Wanted,
@@ -19,13 +19,14 @@ use synod_core::command::{
 use synod_core::datagrams::{Datagram, Endpoint};
 use synod_core::group::Mark;
 use synod_core::kb::{End, Indicator, Position};
-use synod_core::term::Term;
 use synod_core::transaction::Draft;
+use synod_term::Term;
+use synod_term::cbor::{Reader, Writer};
 
 const GOLDEN: &str = include_str!("golden/commands.txt");
 
 fn schema() -> Schema {
-    Schema::parse(concat!(include_str!("../commands.cddl"), include_str!("../term.cddl")))
+    Schema::parse(concat!(include_str!("../commands.cddl"), include_str!("../../term/term.cddl")))
 }
 
 fn hex(bytes: &[u8]) -> String {

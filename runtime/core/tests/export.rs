@@ -2,6 +2,7 @@
 
 #![expect(clippy::unwrap_used, reason = "a broken file fails the test")]
 
+#[path = "../../term/tests/cddl/mod.rs"]
 mod cddl;
 
 use bytes::Bytes;
@@ -10,14 +11,14 @@ use proptest::prelude::*;
 use std::io::Write as _;
 use std::process::{Command as Process, Stdio};
 use synod_core::apply::Chain;
-use synod_core::cbor::{self, Head};
 use synod_core::command::{Command, Op, Origin, Transaction};
 use synod_core::export::{
     Envelope, EnvelopeWriter, Envelopes, ExportError, Flaw, Header, Item, MAX_ITEM, Parser, Reader,
     VERSION, Void, Writer,
 };
 use synod_core::kb::End;
-use synod_core::term::Term;
+use synod_term::Term;
+use synod_term::cbor::{self, Head};
 
 const GOLDEN: &str = include_str!("golden/export-v4.txt");
 const GOLDEN_V2: &str = include_str!("golden/export-v2.txt");
@@ -130,7 +131,7 @@ fn every_item_is_what_the_grammar_says_and_nothing_else() {
     let schema = Schema::parse(concat!(
         include_str!("../export.cddl"),
         include_str!("../commands.cddl"),
-        include_str!("../term.cddl")
+        include_str!("../../term/term.cddl")
     ));
     let rules = ["export-header", "envelope", "export-end"];
     let (bytes, ends) = export_of(&commands(20));

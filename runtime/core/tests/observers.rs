@@ -1,5 +1,6 @@
 //! The protocol between voters and observers: the CDDL describes all messages, and little else.
 
+#[path = "../../term/tests/cddl/mod.rs"]
 mod cddl;
 
 use bytes::Bytes;

@@ -15,7 +15,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
-use synod_core::cbor::{Error, ErrorKind, Reader, Writer};
+use synod_term::cbor::{Error, ErrorKind, Reader, Writer};
 
 /// The gossip topic of records.
 pub(crate) const TOPIC: &str = "synod/directory/1";

@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
-use synod_api::{ErrorBody, ListenerInfo, ListenerOrigin, error};
+use synod_api::{Code, ErrorBody, ListenerInfo, ListenerOrigin, error};
 use synod_bridge::book::split_peer_id;
 use synod_bridge::{Bridge, Listener, Multiaddr, Origin};
 use synod_store::folder::replace_file;
@@ -106,7 +106,7 @@ impl Listeners {
         let (file, kept) = (self.file.clone(), KeptFile { listeners: listeners.clone() });
         let write = move || replace_file(&file, &synod_store::json::encode(&kept)?);
         let written = tokio::task::spawn_blocking(write).await.map_err(|_| stopping())?;
-        written.map_err(|e| error("disk", format!("{}: {e}", self.file.display())))?;
+        written.map_err(|e| error(Code::Disk, format!("{}: {e}", self.file.display())))?;
         *self.kept() = listeners;
         Ok(())
     }
@@ -123,10 +123,10 @@ impl Listeners {
             let why = format!(
                 "{MAX_KEPT} listeners were added already: end one with `synod peer listen --stop`"
             );
-            return Err(error("busy", why));
+            return Err(error(Code::Busy, why));
         }
         let opened = bridge.listen(asked.clone()).await;
-        let listener = opened.map_err(|e| error("address", e.to_string()))?;
+        let listener = opened.map_err(|e| error(Code::Address, e.to_string()))?;
         kept.push(Kept { asked, address: listener.with_port(), problem: None });
         if let Err(e) = self.save(kept).await {
             bridge.stop_listening(&listener).await;
@@ -150,7 +150,7 @@ impl Listeners {
                 Some(_) => "comes with the node's start: start it with another --listen",
                 None => "was not added by `synod peer listen`: `synod peer servers` lists those",
             };
-            return Err(error("not_found", format!("a listener on {address} {why}")));
+            return Err(error(Code::NotFound, format!("a listener on {address} {why}")));
         }
         self.save(kept).await?;
         for listener in open.iter().filter(|open| open.origin == Origin::Added) {

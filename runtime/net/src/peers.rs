@@ -7,8 +7,8 @@ use std::net::{IpAddr, Ipv4Addr};
 use std::time::Duration;
 use synod_api::hex::hex;
 use synod_api::{
-    ConnectionInfo, ErrorBody, GuestInfo, KnownAddress, KnownPeer, MeInfo, NetInfo, NodeRecord,
-    OwnAddress, PeerStats, RecordedAgent, error, rfc3339,
+    Code, ConnectionInfo, ErrorBody, GuestInfo, KnownAddress, KnownPeer, MeInfo, NetInfo,
+    NodeRecord, OwnAddress, PeerStats, RecordedAgent, error, rfc3339,
 };
 use synod_bridge::book::{AddError, Known, Tries, split_peer_id};
 use synod_bridge::{Bridge, Connection, Guest, Multiaddr, PeerId, host, is_loopback};
@@ -183,7 +183,7 @@ impl Net {
         let address = read_address(text)?;
         let bridge = self.bridge().ok_or_else(stopping)?;
         let peer = bridge.connect(address).await;
-        peer.map(|peer| peer.to_string()).map_err(|e| error("unreachable", e.to_string()))
+        peer.map(|peer| peer.to_string()).map_err(|e| error(Code::Unreachable, e.to_string()))
     }
 
     /// Ends all connections with a peer.
@@ -191,7 +191,7 @@ impl Net {
         let peer = self.peer(text)?;
         match self.bridge().ok_or_else(stopping)?.disconnect(peer).await {
             true => Ok(peer.to_string()),
-            false => Err(error("not_found", format!("there is no connection with {text}"))),
+            false => Err(error(Code::NotFound, format!("there is no connection with {text}"))),
         }
     }
 
@@ -203,9 +203,9 @@ impl Net {
             Ok(peer) => Ok(peer.map(|peer| peer.to_string())),
             Err(AddError::Ended) => Err(stopping()),
             Err(AddError::Full) => {
-                Err(error("busy", "the address book is full: remove some with `synod peer rm`"))
+                Err(error(Code::Busy, "the address book is full: remove some with `synod peer rm`"))
             }
-            Err(e) => Err(error("address", e.to_string())),
+            Err(e) => Err(error(Code::Address, e.to_string())),
         }
     }
 
@@ -220,7 +220,7 @@ impl Net {
         };
         match was_known {
             true => Ok(peer),
-            false => Err(error("not_found", format!("{text} is not in the address book"))),
+            false => Err(error(Code::NotFound, format!("{text} is not in the address book"))),
         }
     }
 
@@ -234,7 +234,7 @@ impl Net {
             .map(|(peer, _)| peer.to_vec());
         match named.and_then(|peer| PeerId::from_bytes(&peer).ok()) {
             Some(peer) => Ok(peer),
-            None => peer_id(text).map_err(|e| error("address", e.to_string())),
+            None => peer_id(text).map_err(|e| error(Code::Address, e.to_string())),
         }
     }
 
@@ -293,9 +293,9 @@ pub fn printable(text: &str) -> String {
 }
 
 pub(super) fn read_address(text: &str) -> Result<Multiaddr, ErrorBody> {
-    address(text).map_err(|e| error("address", e.to_string()))
+    address(text).map_err(|e| error(Code::Address, e.to_string()))
 }
 
 pub(super) fn stopping() -> ErrorBody {
-    error("stopping", "the node is going down: ask again when it is up")
+    error(Code::Stopping, "the node is going down: ask again when it is up")
 }

@@ -6,7 +6,7 @@
 //! ```
 
 use data_encoding::BASE32_NOPAD;
-use synod_core::cbor::{Error, Reader, Writer};
+use synod_term::cbor::{Error, Reader, Writer};
 
 const PREFIX: &str = "synod-ticket:";
 const VERSION: u64 = 1;

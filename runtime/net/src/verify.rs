@@ -79,7 +79,7 @@ pub enum VerifyError {
         /// The index of the first command that cannot be read.
         index: u64,
         /// The error of the decoder.
-        why: synod_core::cbor::Error,
+        why: synod_term::cbor::Error,
     },
     /// A signature in the log is not valid.
     #[error("{0}: the log was changed by somebody without the voters' keys")]

@@ -13,8 +13,8 @@ use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 use synod::api::{AgentInfo, ErrorBody, LogLine, Reloaded, RunRequest, SpaceInfo};
 use synod::node::{JOINING, Node};
-use synod_api::SOCKET_NAME;
 use synod_api::clock::unix_micros;
+use synod_api::{Code, SOCKET_NAME};
 use synod_cli::{CallError, Client, Failure, Global, Signals, Verdict, client, encode, say, units};
 use synod_udp_shim::network::monitor::Monitor;
 use synod_verbs::{SpaceArg, down, lines};
@@ -23,12 +23,6 @@ use tracing::level_filters::LevelFilter;
 
 /// All lines that a program has printed before its log is followed.
 const MAX_EARLIER_LINES: usize = usize::MAX;
-/// The error code if the claim of an agent was not committed.
-const NOT_CLAIMED: &str = "not_claimed";
-/// The error code if the space has no quorum.
-const NO_QUORUM: &str = "no_quorum";
-/// The error code if an agent of that name runs already.
-const EXISTS: &str = "exists";
 const CLAIM_RETRY_INTERVAL: Duration = Duration::from_secs(1);
 /// The interval at which is checked whether a space has been rejoined.
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
@@ -168,7 +162,7 @@ async fn run_detached(
     let ran = async {
         setup.apply(client, &mut request).await?;
         let ran = client.post::<AgentInfo>("/v1/run", &request).await;
-        runs_already = matches!(&ran, Err(CallError::ErrorReply(why)) if why.code == EXISTS);
+        runs_already = matches!(&ran, Err(CallError::ErrorReply(why)) if why.code == Code::Exists);
         Ok::<_, Failure>(ran?)
     };
     let ran = ran.await;
@@ -348,7 +342,7 @@ async fn run_here(
     let AgentInfo { name, space, state, .. } = loop {
         match run_agent(&node, &request).await {
             // This may be the first node of a cluster that is being restarted.
-            Err(why) if why.code == NO_QUORUM => {
+            Err(why) if why.code == Code::NoQuorum => {
                 if !std::mem::replace(&mut is_reported, true) {
                     say(format_args!(
                         "[node] the agent waits until most voters of its space are there; Ctrl-C ends both"
@@ -360,7 +354,7 @@ async fn run_here(
                 }
             }
             // The node's advice needs a node, and this one ends with the command.
-            Err(why) if why.code == EXISTS => {
+            Err(why) if why.code == Code::Exists => {
                 return Err(Failure::error(
                     "an agent of this name was detached, and starts with the node: start both with `synod up`, \
                      or give this one another --agent",
@@ -410,7 +404,7 @@ async fn run_agent(node: &Node, request: &RunRequest) -> Result<AgentInfo, Error
     loop {
         let before = member(node, space).await;
         let ran = node.run_agent(request.clone()).await;
-        if !ran.as_ref().is_err_and(|why| why.code == NOT_CLAIMED) {
+        if !ran.as_ref().is_err_and(|why| why.code == Code::NotClaimed) {
             return ran;
         }
         while space.is_some_and(|space| node.is_rejoining(space)) {

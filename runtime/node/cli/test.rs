@@ -9,7 +9,7 @@ use std::path::{Path, PathBuf};
 use std::time::Instant;
 use synod::scratch::Files;
 use synod_agents::sources;
-use synod_api::{AgentInfo, AgentOptions, Answers, GoalRequest, PublishRequest, RunRequest};
+use synod_api::{AgentInfo, AgentOptions, Answers, Code, GoalRequest, PublishRequest, RunRequest};
 use synod_cli::{CallError, Client, Failure, Global, Signals, Verdict, client};
 use synod_verbs::{down, lines};
 
@@ -101,7 +101,7 @@ impl Test {
             let (why, output) = match ask(client, format!("synod_test:tested({n}, X)")).await {
                 Ok((why, output)) => (why.as_str().unwrap_or_default().to_owned(), output),
                 // A test that loops ends its engine. The next one gets another.
-                Err(CallError::ErrorReply(e)) if matches!(&*e.code, "engine" | "halted") => {
+                Err(CallError::ErrorReply(e)) if matches!(e.code, Code::Engine | Code::Halted) => {
                     (e.message, String::new())
                 }
                 Err(error) => return Err(error.into()),

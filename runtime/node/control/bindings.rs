@@ -2,9 +2,9 @@
 
 use bytes::Bytes;
 use std::collections::BTreeMap;
-use synod_api::{Binding, GoalRequest};
+use synod_api::{Binding, Code, GoalRequest};
 use synod_capability::{ApiError, read_text};
-use synod_core::term::text;
+use synod_term::text;
 
 /// Puts the bindings of a request in the place of its variables.
 pub(super) fn bound(text: &str, bindings: &BTreeMap<String, Binding>) -> Result<String, ApiError> {
@@ -17,7 +17,7 @@ pub(super) fn bound(text: &str, bindings: &BTreeMap<String, Binding>) -> Result<
         Ok((name.clone(), value.term().ok_or_else(too_large)?))
     });
     let bound = terms.collect::<Result<_, String>>().and_then(|terms| text::bind(text, &terms));
-    bound.map_err(|why| ApiError::new("bad_request", why))
+    bound.map_err(|why| ApiError::new(Code::BadRequest, why))
 }
 
 /// The same, for a goal.
@@ -29,5 +29,5 @@ pub(super) fn with_bindings(mut goal: GoalRequest) -> Result<GoalRequest, ApiErr
 /// Parses a Prolog term and encodes it.
 pub(super) fn read_term(text: &str) -> Result<Bytes, ApiError> {
     let encoded = read_text(text)?.encode();
-    Ok(encoded.map_err(|error| ApiError::new("too_large", error.to_string()))?.into())
+    Ok(encoded.map_err(|error| ApiError::new(Code::TooLarge, error.to_string()))?.into())
 }

@@ -7,8 +7,9 @@ use axum::http::{HeaderMap, HeaderValue, header};
 use axum::middleware::Next;
 use axum::response::Response;
 use serde_json::Value;
+use synod_api::Code;
 use synod_capability::ApiError;
-use synod_core::cbor::Writer;
+use synod_term::cbor::Writer;
 
 const CBOR: &str = "application/cbor";
 
@@ -35,7 +36,7 @@ pub(super) async fn negotiate(request: Request, next: Next) -> Result<Response, 
     let (mut parts, body) = response.into_parts();
     let internal = |error: String| {
         ApiError::new(
-            "internal",
+            Code::Internal,
             format!("the answer cannot be converted to CBOR: {error}; ask for JSON"),
         )
     };

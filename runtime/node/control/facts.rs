@@ -5,15 +5,15 @@ use super::limits::mark_listening;
 use super::marks::following;
 use super::streaming::{ending_with, sse, until_stopped};
 use crate::node::Node;
+use axum::Json;
 use axum::extract::State;
 use axum::response::{IntoResponse, Response};
-use axum::routing::post;
-use axum::{Json, Router};
-use synod_api::{FactsRequest, error};
-use synod_capability::{ApiError, JsonInSpace, read_text};
+use synod_api::{Code, Facts, FactsRequest, error};
+use synod_capability::Role::Read;
+use synod_capability::{ApiError, JsonInSpace, Routes, read_text};
 
-pub(super) fn router() -> Router<Node> {
-    Router::new().route("/v1/facts", post(facts))
+pub(super) fn router() -> Routes<Node> {
+    Routes::new().post("/v1/facts", Read.in_space(), facts).answers::<Facts>().streams::<Facts>()
 }
 
 async fn facts(
@@ -24,7 +24,7 @@ async fn facts(
     Ok(match request.all {
         true => {
             let parts = until_stopped(stopping(&node), node.all_facts(request, pattern).await?);
-            let slow = error("slow", "the client read nothing while others waited: ask again");
+            let slow = error(Code::Slow, "the client read nothing while others waited: ask again");
             let parts =
                 ending_with(parts, |part| !part.as_ref().is_ok_and(|it| it.more), Err(slow));
             following(None, mark_listening(sse(parts)))

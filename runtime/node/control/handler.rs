@@ -1,25 +1,33 @@
 //! What the handlers of routes take from a request, and what they return.
 
 use crate::node::Node;
+use aide::OperationInput;
 use axum::extract::rejection::{PathRejection, QueryRejection};
-use axum::extract::{Path, Query};
+use axum::extract::{FromRequestParts, Path, Query};
+use axum::http::request::Parts;
 use axum::{Extension, Json};
+use schemars::JsonSchema;
 use serde::Deserialize;
-use synod_api::{GoalRequest, Visitor};
-use synod_capability::ApiError;
+use synod_api::Visitor;
+use synod_capability::{ApiError, names_space};
 
 pub(super) type InPath = Result<Path<String>, PathRejection>;
 
 pub(super) type InQuery<T> = Result<Query<T>, QueryRejection>;
 
+/// Who asks, if it is not the node's own user.
+pub(super) type By = Option<Extension<Visitor>>;
+
 pub(super) type Reply<T> = Result<Json<T>, ApiError>;
 
 /// The query `space=`.
-#[derive(Debug, Default, Deserialize)]
+#[derive(Debug, Default, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub(super) struct InSpace {
     pub(crate) space: Option<String>,
 }
+
+names_space!(InSpace);
 
 /// Resolves when the node is to stop.
 pub(super) fn stopping(node: &Node) -> impl Future<Output = ()> + Send + 'static {
@@ -27,7 +35,19 @@ pub(super) fn stopping(node: &Node) -> impl Future<Output = ()> + Send + 'static
     async move { node.stop_requested().await }
 }
 
-/// Notes who asks.
-pub(super) fn by(visitor: Option<Extension<Visitor>>, goal: GoalRequest) -> GoalRequest {
-    GoalRequest { visitor: visitor.map(|Extension(visitor)| visitor), ..goal }
+/// The agent that a path names, which must be within what the client is kept to.
+pub(super) struct AgentName(pub(super) String);
+
+impl OperationInput for AgentName {}
+
+impl FromRequestParts<Node> for AgentName {
+    type Rejection = ApiError;
+
+    async fn from_request_parts(parts: &mut Parts, node: &Node) -> Result<Self, ApiError> {
+        let Path(name) = Path::<String>::from_request_parts(parts, node).await?;
+        if let Some(Visitor { scope: Some(scope), .. }) = parts.extensions.get() {
+            node.agents_here().check_scope(&name, scope)?;
+        }
+        Ok(Self(name))
+    }
 }

@@ -10,6 +10,7 @@ use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll};
 use std::time::Duration;
+use synod_api::Code;
 pub(super) use synod_capability::mark_listening;
 use synod_capability::{ApiError, Listening};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
@@ -56,14 +57,14 @@ pub(super) async fn admit(
 ) -> Result<Response, ApiError> {
     let mut slot = slots.requests.try_acquire_owned().map_err(|_| {
         let why = format!("{MAX_REQUESTS} requests are under way: try again in a moment");
-        ApiError::new("busy", why)
+        ApiError::new(Code::Busy, why)
     })?;
     let mut response = next.run(request).await;
     if response.extensions_mut().remove::<Listening>().is_some() {
         slot = slots.listening.try_acquire_owned().map_err(|_| {
             let max = slots.max_listening;
             let why = format!("{max} clients listen already: try again when one has gone");
-            ApiError::new("busy", why)
+            ApiError::new(Code::Busy, why)
         })?;
     }
     Ok(response.map(|body| Body::new(SlotBody { body, _slot: slot })))

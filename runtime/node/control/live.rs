@@ -7,22 +7,19 @@ use super::streaming::events_response;
 use crate::node::Node;
 use axum::extract::State;
 use axum::response::Response;
-use axum::routing::post;
-use axum::{Extension, Router};
-use synod_api::{LiveRequest, Visitor};
-use synod_capability::{ApiError, JsonInSpace};
+use synod_api::{LiveEvent, LiveRequest};
+use synod_capability::Role::Ask;
+use synod_capability::{ApiError, JsonInSpace, Routes};
 
-pub(super) fn router() -> Router<Node> {
-    Router::new().route("/v1/live", post(live))
+pub(super) fn router() -> Routes<Node> {
+    Routes::new().post("/v1/live", Ask.in_agent(), live).streams::<LiveEvent>()
 }
 
 async fn live(
     State(node): State<Node>,
-    visitor: Option<Extension<Visitor>>,
     JsonInSpace(request): JsonInSpace<LiveRequest>,
 ) -> Result<Response, ApiError> {
     let goal = bound(&request.goal, &request.bindings)?;
-    let visitor = visitor.map(|Extension(visitor)| visitor);
-    let changes = node.live(LiveRequest { goal, visitor, ..request }).await?;
+    let changes = node.live(LiveRequest { goal, ..request }).await?;
     Ok(following(None, events_response(changes, stopping(&node))))
 }

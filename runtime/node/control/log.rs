@@ -2,28 +2,46 @@
 //! accepts `application/cbor-seq`.
 
 use super::cbor::accepts;
-use super::handler::{InQuery, InSpace, stopping};
+use super::handler::{InSpace, stopping};
 use super::limits::mark_listening;
 use super::marks::following;
 use super::streaming::{results_response, until_stopped};
 use crate::node::Node;
 use axum::Json;
 use axum::body::Body;
-use axum::extract::{Query, State};
+use axum::extract::State;
 use axum::http::HeaderMap;
 use axum::http::header::CONTENT_TYPE;
 use axum::response::{IntoResponse, Response};
 use futures_util::stream::StreamExt;
+use schemars::JsonSchema;
 use serde::Deserialize;
-use synod_api::{FactDiff, Imported, LogEntry, LogPlace};
-use synod_capability::ApiError;
+use synod_api::{Code, FactDiff, Imported, LogEntry, LogPlace};
+use synod_capability::Role::{Admin, Read};
+use synod_capability::{ApiError, QueryInSpace, Routes, names_space};
 use synod_core::export::MEDIA_TYPE;
 use synod_store::past::{At, Filter, Span, filter};
 
+pub(super) fn router() -> Routes<Node> {
+    Routes::new()
+        .get("/v1/log", Read.in_space(), log)
+        .streams::<LogEntry>()
+        .answers::<Vec<LogEntry>>()
+        .gives(MEDIA_TYPE)
+        .get("/v1/log/place", Read.in_space(), place)
+        .get("/v1/log/diff", Read.in_space(), diff)
+        .streams::<FactDiff>()
+        .answers::<Vec<FactDiff>>()
+        .post("/v1/log/import", Admin, import)
+        .takes(MEDIA_TYPE)
+}
+
+names_space!(LogQuery, PlaceQuery, DiffQuery);
+
 /// The query that selects commands.
-#[derive(Debug, Default, Deserialize)]
+#[derive(Debug, Default, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub(super) struct LogQuery {
+struct LogQuery {
     space: Option<String>,
     /// The first and the last index.
     from: Option<u64>,
@@ -48,7 +66,7 @@ impl LogQuery {
             None => Ok(None),
             Some(text) => filter::time(text)
                 .map(Some)
-                .map_err(|why| ApiError::new("bad_request", format!("{field}: {why}"))),
+                .map_err(|why| ApiError::new(Code::BadRequest, format!("{field}: {why}"))),
         };
         let (since, until) = (time("since", &self.since)?, time("until", &self.until)?);
         Ok(Span { from: self.from, to: self.to, since, until, ..Span::default() })
@@ -56,18 +74,17 @@ impl LogQuery {
 
     fn filter(&self) -> Result<Filter, ApiError> {
         let functor = self.functor.as_deref().map(filter::functor).transpose();
-        let functor = functor.map_err(|why| ApiError::new("bad_request", why))?;
+        let functor = functor.map_err(|why| ApiError::new(Code::BadRequest, why))?;
         let (agent, fact, effects) = (self.agent.clone(), self.fact.clone(), self.effects);
         Ok(Filter { agent, functor, fact, effects })
     }
 }
 
-pub(super) async fn log(
+async fn log(
     State(node): State<Node>,
     headers: HeaderMap,
-    query: InQuery<LogQuery>,
+    QueryInSpace(query): QueryInSpace<LogQuery>,
 ) -> Result<Response, ApiError> {
-    let Query(query) = query?;
     let (span, filter) = (query.span()?, query.filter()?);
     let (space, follow) = (query.space.as_deref(), query.follow);
     let followed = node.followed_log(space)?;
@@ -83,7 +100,7 @@ pub(super) async fn log(
     }
     if filter != Filter::default() {
         let why = "an export has all commands of a span: leave out agent, functor and fact";
-        return Err(ApiError::new("bad_request", why));
+        return Err(ApiError::new(Code::BadRequest, why));
     }
     let chunks = node.export(space, span, follow).await?;
     // After an error the export lacks its last item, so the client sees that it is incomplete.
@@ -93,39 +110,39 @@ pub(super) async fn log(
 }
 
 /// The query that selects a place in the log by index or time.
-#[derive(Debug, Default, Deserialize)]
+#[derive(Debug, Default, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub(super) struct PlaceQuery {
+struct PlaceQuery {
     space: Option<String>,
     at: String,
 }
 
-pub(super) async fn place(
+async fn place(
     State(node): State<Node>,
-    place: InQuery<PlaceQuery>,
+    place: QueryInSpace<PlaceQuery>,
 ) -> Result<Json<LogPlace>, ApiError> {
-    let Query(PlaceQuery { space, at }) = place?;
-    let at: At = at.parse().map_err(|why| ApiError::new("bad_request", format!("at: {why}")))?;
+    let QueryInSpace(PlaceQuery { space, at }) = place;
+    let at: At = at.parse().map_err(|why| ApiError::new(Code::BadRequest, format!("at: {why}")))?;
     Ok(Json(node.log_place(space.as_deref(), at).await?))
 }
 
 /// The query that names two points, each an index or a time, and facts.
-#[derive(Debug, Default, Deserialize)]
+#[derive(Debug, Default, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub(super) struct DiffQuery {
+struct DiffQuery {
     space: Option<String>,
     from: String,
     to: String,
     fact: Option<String>,
 }
 
-pub(super) async fn diff(
+async fn diff(
     State(node): State<Node>,
     headers: HeaderMap,
-    query: InQuery<DiffQuery>,
+    query: QueryInSpace<DiffQuery>,
 ) -> Result<Response, ApiError> {
-    let Query(DiffQuery { space, from, to, fact }) = query?;
-    let wrong = |name: &str, why: String| ApiError::new("bad_request", format!("{name}: {why}"));
+    let QueryInSpace(DiffQuery { space, from, to, fact }) = query;
+    let wrong = |name: &str, why: String| ApiError::new(Code::BadRequest, format!("{name}: {why}"));
     let from: At = from.parse().map_err(|why| wrong("from", why))?;
     let to: At = to.parse().map_err(|why| wrong("to", why))?;
     let goal = fact.as_deref().map(filter::fact).transpose().map_err(|why| wrong("fact", why))?;
@@ -134,11 +151,10 @@ pub(super) async fn diff(
     results_response(&headers, changes, size, stopping(&node)).await
 }
 
-pub(super) async fn import(
+async fn import(
     State(node): State<Node>,
-    query: InQuery<InSpace>,
+    QueryInSpace(InSpace { space }): QueryInSpace<InSpace>,
     export: Body,
 ) -> Result<Json<Imported>, ApiError> {
-    let Query(InSpace { space }) = query?;
     Ok(Json(node.import(space.as_deref(), export.into_data_stream()).await?))
 }

@@ -13,10 +13,10 @@ use std::error::Error;
 use std::iter::successors;
 use std::time::Duration;
 use synod_api::mark::{HEARTBEAT, MARKS, Mark, has_marks};
-use synod_api::{ErrorBody, error};
+use synod_api::{Code, ErrorBody, error};
 use synod_capability::Listening;
-use synod_core::cbor::Writer;
 use synod_core::export::MEDIA_TYPE;
+use synod_term::cbor::Writer;
 use tokio::time::{Instant, Interval, MissedTickBehavior, interval_at};
 
 const EVENTS: &str = "text/event-stream";
@@ -172,5 +172,5 @@ impl Marked {
 fn reason(why: &(dyn Error + 'static)) -> ErrorBody {
     let known =
         successors(Some(why), |&it| it.source()).find_map(|it| it.downcast_ref::<ErrorBody>());
-    known.cloned().unwrap_or_else(|| error("internal", why.to_string()))
+    known.cloned().unwrap_or_else(|| error(Code::Internal, why.to_string()))
 }

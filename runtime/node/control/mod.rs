@@ -8,6 +8,7 @@
 //! The socket has mode 0600, and a client that can open it may do everything. The [`limits`] protect the node from
 //! faulty clients, not from attackers.
 
+mod agents;
 mod bindings;
 mod cbor;
 mod facts;
@@ -18,6 +19,7 @@ mod live;
 mod log;
 mod marks;
 mod metrics;
+mod narrowing;
 mod peers;
 pub mod propose;
 mod publishing;
@@ -59,7 +61,7 @@ impl Control {
 
     /// Serves requests until the node has stopped.
     pub async fn serve(self, node: Node) {
-        let router = routes::router(node.clone(), Slots::new(MAX_LISTENING));
+        let router = routes::router(node.clone(), Slots::new(MAX_LISTENING)).into_router();
         let elsewhere = routes::router(node.clone(), Slots::new(MAX_LISTENING_ELSEWHERE));
         let tabs: Vec<Tab> = node.parts().iter().flat_map(|part| part.tabs()).copied().collect();
         for part in node.parts() {

@@ -1,44 +1,51 @@
 //! Routes for peers, gossip and calls of other nodes' agents.
 
 use super::bindings::with_bindings;
-use super::handler::{InQuery, Reply, by, stopping};
+use super::handler::{InQuery, Reply, stopping};
 use super::publishing;
 use super::streaming::{events_response, goal_response};
 use crate::node::Node;
+use axum::Json;
 use axum::extract::{Query, State};
 use axum::http::HeaderMap;
 use axum::response::Response;
-use axum::routing::{get, post};
-use axum::{Extension, Json, Router};
+use schemars::JsonSchema;
 use serde::Deserialize;
 use serde_json::{Value, json};
 use synod_api::{
-    AddressRequest, ConnectionInfo, GoalRequest, KnownPeer, ListenerInfo, MeInfo, NodeRecord,
-    OwnAddress, PeerAnswer, PeerRequest, PeerStats, Ready, Visitor,
+    AddressRequest, Answers, Code, ConnectionInfo, GoalEvent, GoalRequest, KnownPeer, ListenerInfo,
+    MeInfo, NodeRecord, OwnAddress, PeerAnswer, PeerEvent, PeerRequest, PeerStats, Ready,
+    TopicMessage,
 };
-use synod_capability::{ApiError, JsonBody, JsonInSpace};
+use synod_capability::Role::{Admin, Read, Write};
+use synod_capability::{ApiError, JsonBody, JsonInSpace, Routes};
 
-pub(super) fn router() -> Router<Node> {
-    Router::new()
-        .route("/v1/peers/id", get(id))
-        .route("/v1/peers/own", get(own))
-        .route("/v1/peers/servers", get(servers))
-        .route("/v1/peers/listen", post(listen))
-        .route("/v1/peers/listen/stop", post(stop_listening))
-        .route("/v1/peers/log", get(log))
-        .route("/v1/peers/known", get(known))
-        .route("/v1/peers/connections", get(connections))
-        .route("/v1/peers/stats", get(stats))
-        .route("/v1/peers/directory", get(directory))
-        .route("/v1/peers/connect", post(connect))
-        .route("/v1/peers/disconnect", post(disconnect))
-        .route("/v1/peers/add", post(add))
-        .route("/v1/peers/remove", post(remove))
-        .route("/v1/publish", post(publishing::publish))
-        .route("/v1/publish/lines", post(publishing::lines))
-        .route("/v1/subscribe", get(subscribe))
-        .route("/v1/call", post(call))
-        .route("/v1/ready", get(ready))
+pub(super) fn router() -> Routes<Node> {
+    Routes::new()
+        .get("/v1/peers/id", Read, id)
+        .get("/v1/peers/own", Read, own)
+        .get("/v1/peers/servers", Read, servers)
+        .post("/v1/peers/listen", Admin, listen)
+        .post("/v1/peers/listen/stop", Admin, stop_listening)
+        .get("/v1/peers/log", Read, log)
+        .streams::<PeerEvent>()
+        .get("/v1/peers/known", Read, known)
+        .get("/v1/peers/connections", Read, connections)
+        .get("/v1/peers/stats", Read, stats)
+        .get("/v1/peers/directory", Read, directory)
+        .post("/v1/peers/connect", Admin, connect)
+        .post("/v1/peers/disconnect", Admin, disconnect)
+        .post("/v1/peers/add", Admin, add)
+        .post("/v1/peers/remove", Admin, remove)
+        .post("/v1/publish", Write, publishing::publish)
+        .post("/v1/publish/lines", Write, publishing::lines)
+        .takes("text/plain")
+        .get("/v1/subscribe", Read, subscribe)
+        .streams::<TopicMessage>()
+        .post("/v1/call", Write, call)
+        .streams::<GoalEvent>()
+        .answers::<Answers>()
+        .get("/v1/ready", Read, ready)
 }
 
 async fn id(State(node): State<Node>) -> Reply<MeInfo> {
@@ -71,7 +78,7 @@ async fn stop_listening(
     Ok(Json(json!({})))
 }
 
-#[derive(Debug, Deserialize)]
+#[derive(Debug, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 struct LogQuery {
     #[serde(default)]
@@ -129,7 +136,7 @@ async fn remove(
     Ok(Json(PeerAnswer { peer: node.forget_peer(&request.peer).await? }))
 }
 
-#[derive(Debug, Deserialize)]
+#[derive(Debug, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 struct TopicQuery {
     topic: String,
@@ -146,13 +153,12 @@ async fn subscribe(
 async fn call(
     State(node): State<Node>,
     headers: HeaderMap,
-    visitor: Option<Extension<Visitor>>,
     JsonInSpace(goal): JsonInSpace<GoalRequest>,
 ) -> Result<Response, ApiError> {
     if goal.agent.is_none() {
-        return Err(ApiError::new("bad_request", "which agent? a call names its `agent`"));
+        return Err(ApiError::new(Code::BadRequest, "which agent? a call names its `agent`"));
     }
-    goal_response(&headers, None, node.call(with_bindings(by(visitor, goal))?).await?).await
+    goal_response(&headers, None, node.call(with_bindings(goal)?).await?).await
 }
 
 async fn ready(State(node): State<Node>) -> Json<Ready> {

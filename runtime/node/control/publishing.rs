@@ -8,10 +8,11 @@ use axum::body::Body;
 use axum::extract::{Query, State};
 use bytes::{Bytes, BytesMut};
 use http_body_util::BodyExt;
+use schemars::JsonSchema;
 use serde::Deserialize;
 use serde_json::{Value, json};
 use std::time::Duration;
-use synod_api::{PublishTerm, PublishedLines};
+use synod_api::{Code, PublishTerm, PublishedLines};
 use synod_capability::{ApiError, JsonBody, MAX_BODY_BYTES};
 use tokio::sync::Semaphore;
 use tokio::time::{Instant, sleep};
@@ -34,7 +35,7 @@ pub(super) async fn publish(
     Ok(Json(json!({})))
 }
 
-#[derive(Debug, Deserialize)]
+#[derive(Debug, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub(super) struct PublishQuery {
     topic: String,
@@ -52,7 +53,7 @@ pub(super) async fn lines(
     let _permit = CLIENTS.try_acquire().map_err(|_| {
         let why =
             format!("{MAX_CLIENTS} clients publish lines already: try again when one is done");
-        ApiError::new("busy", why)
+        ApiError::new(Code::Busy, why)
     })?;
     let from = from.as_deref().unwrap_or(DEFAULT_SENDER);
     let (mut lines, mut published) = (Lines::default(), 0);
@@ -61,7 +62,7 @@ pub(super) async fn lines(
             Some(Ok(frame)) => frame.into_data().ok(),
             Some(Err(e)) => {
                 let why = format!("the body broke off after {published} terms: {e}");
-                return Err(ApiError::new("bad_request", why));
+                return Err(ApiError::new(Code::BadRequest, why));
             }
             None => None,
         };
@@ -81,7 +82,7 @@ pub(super) async fn lines(
 
 fn term(line: &[u8]) -> Result<Option<Bytes>, ApiError> {
     let text = std::str::from_utf8(line);
-    let text = text.map_err(|e| ApiError::new("bad_request", format!("no UTF-8: {e}")))?;
+    let text = text.map_err(|e| ApiError::new(Code::BadRequest, format!("no UTF-8: {e}")))?;
     // A file from an editor may begin with a byte order mark.
     let text = text.trim_start_matches('\u{feff}').trim();
     if text.is_empty() { Ok(None) } else { read_term(text).map(Some) }
@@ -96,7 +97,7 @@ async fn publish_with_retry(
     let deadline = Instant::now() + QUEUE_TIMEOUT;
     loop {
         match node.publish(topic, from, term) {
-            Err(full) if full.code == "busy" && Instant::now() < deadline => {
+            Err(full) if full.code == Code::Busy && Instant::now() < deadline => {
                 sleep(RETRY_INTERVAL).await;
             }
             ended => return ended.map_err(ApiError::from),
@@ -133,7 +134,7 @@ impl Lines {
             None if is_last && !self.buffer.is_empty() => self.buffer.len(),
             None if self.buffer.len() > MAX_BODY_BYTES => {
                 let why = format!("line {} is longer than {MAX_BODY_BYTES} bytes", self.number + 1);
-                return Err(ApiError::new("too_large", why));
+                return Err(ApiError::new(Code::TooLarge, why));
             }
             None => {
                 self.scanned = self.buffer.len();

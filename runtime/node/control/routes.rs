@@ -1,102 +1,92 @@
 //! The routes of the control API, and the handlers of those that have no file of their own.
 
 use super::bindings::{bound, read_term, with_bindings};
-use super::handler::{InPath, InQuery, InSpace, Reply, by, stopping};
-use super::limits::{MAX_TAIL, Slots, admit, mark_listening};
+use super::handler::{By, InPath, InSpace, Reply, stopping};
+use super::limits::{Slots, admit};
 use super::lingering::linger;
 use super::marks::{self, following};
-use super::streaming::{events_response, goal_response, lines_response};
-use super::{cbor, facts, live, log, metrics, peers, propose, rebuild, spaces};
+use super::streaming::{events_response, goal_response};
+use super::{agents, cbor, facts, live, log, metrics, narrowing, peers, propose, rebuild, spaces};
 use crate::node::{Node, SolveKind};
-use axum::extract::{Path, Query, Request, State};
+use axum::Json;
+use axum::extract::{Path, Request, State};
 use axum::http::{HeaderMap, Method, Uri};
 use axum::middleware::{Next, from_fn, from_fn_with_state};
 use axum::response::Response;
-use axum::routing::{get, post};
-use axum::{Extension, Json, Router};
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use std::sync::Arc;
 use synod_api::{
-    AbortRequest, AgentInfo, BroadcastRequest, GoalRequest, LetterInfo, LettersRequest, ModuleInfo,
-    ModuleText, ModuleVersionInfo, MoveRequest, Once, Outcome, PlaceRequest, Placed, PredicateInfo,
-    Proof, PublishRequest, Published, Reloaded, RetriedLetter, RunRequest, SessionOpened,
+    AbortRequest, Answers, BroadcastRequest, ChangeEvent, Code, GoalEvent, GoalRequest, ModuleInfo,
+    ModuleText, ModuleVersionInfo, Once, Outcome, Proof, PublishRequest, Published, SessionOpened,
     SessionRequest, Status, Visitor,
 };
-use synod_capability::{ApiError, JsonBody, JsonInSpace};
+use synod_capability::Role::{Admin, Ask, Read, Write};
+use synod_capability::{ApiError, JsonInSpace, QueryInSpace, Routes, names_space};
+use synod_core::export::MEDIA_TYPE;
 use synod_core::kb::Indicator;
-use synod_core::term::shape::is_ground;
-use synod_core::term::text::{self, Dialect};
+use synod_term::shape::is_ground;
+use synod_term::text::{self, Dialect};
+
+names_space!(ChangesQuery, OutcomeQuery);
 
 /// Returns all routes, for as many clients as there are slots.
-pub(super) fn router(node: Node, slots: Slots) -> Router {
-    let bounded = Router::new()
-        .route("/v1/session", post(open_session))
-        .route("/v1/broadcast", post(broadcast))
-        .route("/v1/query", post(query))
-        .route("/v1/transact", post(transact))
-        .route("/v1/goals/{name}/more", post(more))
-        .route("/v1/changes", get(changes))
-        .route("/v1/outcome/{id}", get(outcome))
-        .route("/v1/abort", post(abort))
-        .route("/v1/run", post(run))
-        .route("/v1/agents", get(agents))
-        .route("/v1/agents/place", post(place))
-        .route("/v1/agents/{name}/move", post(move_agent))
-        .route("/v1/agents/{name}/stop", post(stop_agent))
-        .route("/v1/agents/{name}/restart", post(restart_agent))
-        .route("/v1/agents/{name}/reload", post(reload_agent))
-        .route("/v1/agents/{name}/letters", get(letters))
-        .route("/v1/agents/{name}/letters/retry", post(retry_letters))
-        .route("/v1/agents/{name}/letters/drop", post(drop_letters))
-        .route("/v1/agents/{name}/logs", get(logs))
-        .route("/v1/log", get(log::log))
-        .route("/v1/log/place", get(log::place))
-        .route("/v1/log/diff", get(log::diff))
-        .route("/v1/log/import", post(log::import))
-        .route("/v1/agents/{name}/predicates", get(predicates))
-        .route("/v1/modules", get(modules).post(publish))
-        .route("/v1/modules/{name}", get(module))
-        .route("/v1/modules/{name}/versions", get(module_versions))
-        .route("/v1/propose", post(propose::propose))
+pub(super) fn router(node: Node, slots: Slots) -> Routes {
+    let bounded = Routes::new()
+        .post("/v1/session", Write.in_agent(), open_session)
+        .post("/v1/broadcast", Write.in_space(), broadcast)
+        .post("/v1/query", Ask.in_agent(), query)
+        .streams::<GoalEvent>()
+        .answers::<Answers>()
+        .post("/v1/transact", Write.in_agent(), transact)
+        .streams::<GoalEvent>()
+        .answers::<Answers>()
+        .post("/v1/goals/{name}/more", Ask.in_agent(), more)
+        .get("/v1/changes", Read.in_space(), changes)
+        .streams::<ChangeEvent>()
+        .get("/v1/outcome/{id}", Read.in_agent(), outcome)
+        .post("/v1/abort", Write.in_agent(), abort)
+        .get("/v1/modules", Read.in_space(), modules)
+        .post("/v1/modules", Admin, publish)
+        .get("/v1/modules/{name}", Read.in_space(), module)
+        .get("/v1/modules/{name}/versions", Read.in_space(), module_versions)
+        .post("/v1/propose", Admin, propose::propose)
+        .takes(MEDIA_TYPE)
+        .gives(MEDIA_TYPE)
+        .merge(agents::router())
+        .merge(log::router())
         .merge(facts::router())
         .merge(live::router())
         .merge(rebuild::router())
         .merge(spaces::router())
         .merge(peers::router())
-        .route_layer(from_fn_with_state(node.clone(), keep_to_scope))
         .with_state(node.clone());
     let with_parts = node
         .parts()
         .iter()
         .fold(bounded, |routes, part| routes.merge(Arc::clone(part).routes(node.host())));
-    let marked = with_parts.layer(from_fn_with_state(node.clone(), marks::add));
-    let bounded = marked.layer(from_fn_with_state(slots, admit));
-    Router::new()
-        .route("/v1/status", get(status))
-        .route("/metrics", get(prometheus))
-        .route("/v1/shutdown", post(shutdown))
+    let bounded = with_parts.wrap(|router| {
+        router
+            .layer(from_fn_with_state(node.clone(), marks::add))
+            .layer(from_fn_with_state(slots, admit))
+    });
+    Routes::new()
+        .get("/v1/status", Read.in_agent(), status)
+        .get("/metrics", Read, prometheus)
+        .gives("text/plain")
+        .post("/v1/shutdown", Admin, shutdown)
         .with_state(node)
         .merge(bounded)
-        .fallback(no_such_path)
-        .method_not_allowed_fallback(no_such_method)
-        .layer(from_fn(keep_ports_closed))
-        .layer(from_fn(cbor::negotiate))
-        .layer(from_fn(linger))
-}
-
-/// Refuses a request about an agent outside of what its client is kept to.
-async fn keep_to_scope(
-    State(node): State<Node>,
-    name: InPath,
-    request: Request,
-    next: Next,
-) -> Result<Response, ApiError> {
-    let scope = request.extensions().get::<Visitor>().and_then(|visitor| visitor.scope.as_ref());
-    if let Some(scope) = scope.filter(|_| request.uri().path().starts_with("/v1/agents/")) {
-        node.agents_here().check_scope(&name?, scope)?;
-    }
-    Ok(next.run(request).await)
+        .with_document()
+        .wrap(|router| {
+            router
+                .fallback(no_such_path)
+                .method_not_allowed_fallback(no_such_method)
+                .layer(from_fn(keep_ports_closed))
+                .layer(from_fn(cbor::negotiate))
+                .layer(from_fn(linger))
+        })
 }
 
 /// Lets no request of a visitor make the node join the network, which would open ports.
@@ -107,8 +97,8 @@ async fn keep_ports_closed(request: Request, next: Next) -> Response {
     }
 }
 
-async fn status(State(node): State<Node>) -> Json<Status> {
-    Json(node.status().await)
+async fn status(State(node): State<Node>, by: By) -> Json<Status> {
+    Json(narrowing::status(&by, node.status().await))
 }
 
 async fn prometheus(State(node): State<Node>) -> Response {
@@ -132,13 +122,13 @@ async fn open_session(
 fn require_proof(is_visitor: bool, once: Option<Once>) -> Result<(), ApiError> {
     if is_visitor && once.is_some_and(|once| once.proof.is_none()) {
         let why = "with this token, `once` takes the `proof` that POST /v1/session has given";
-        return Err(ApiError::new("forbidden", why));
+        return Err(ApiError::new(Code::Forbidden, why));
     }
     Ok(())
 }
 
 /// The answer to an event.
-#[derive(Serialize)]
+#[derive(Serialize, JsonSchema)]
 struct Broadcast {
     #[serde(flatten)]
     outcome: Outcome,
@@ -148,7 +138,7 @@ struct Broadcast {
 
 async fn broadcast(
     State(node): State<Node>,
-    visitor: Option<Extension<Visitor>>,
+    visitor: By,
     JsonInSpace(request): JsonInSpace<BroadcastRequest>,
 ) -> Reply<Broadcast> {
     require_proof(visitor.is_some(), request.once)?;
@@ -161,35 +151,33 @@ async fn broadcast(
 async fn query(
     State(node): State<Node>,
     headers: HeaderMap,
-    visitor: Option<Extension<Visitor>>,
     JsonInSpace(goal): JsonInSpace<GoalRequest>,
 ) -> Result<Response, ApiError> {
-    let goal = with_bindings(by(visitor, goal))?;
+    let goal = with_bindings(goal)?;
     goal_response(&headers, None, node.solve(SolveKind::Query, goal).await?).await
 }
 
 async fn transact(
     State(node): State<Node>,
     headers: HeaderMap,
-    visitor: Option<Extension<Visitor>>,
     JsonInSpace(goal): JsonInSpace<GoalRequest>,
 ) -> Result<Response, ApiError> {
-    require_proof(visitor.is_some(), goal.once)?;
+    require_proof(goal.visitor.is_some(), goal.once)?;
     if goal.as_of.is_some() || goal.limit == Some(0) {
         let why = "a transaction reads the newest facts and has one answer: leave out `as_of` and `limit`";
-        return Err(ApiError::new("bad_request", why));
+        return Err(ApiError::new(Code::BadRequest, why));
     }
-    let (once, goal) = (goal.once, with_bindings(by(visitor, goal))?);
+    let (once, goal) = (goal.once, with_bindings(goal)?);
     goal_response(&headers, once, node.solve(SolveKind::Transact, goal).await?).await
 }
 
-async fn more(State(node): State<Node>, name: InPath) -> Reply<Value> {
+async fn more(State(node): State<Node>, by: By, name: InPath) -> Reply<Value> {
     let Path(name) = name?;
-    node.next_answer(&name)?;
+    node.next_answer(&by.map_or(name.clone(), |visitor| visitor.own_step(&name)))?;
     Ok(Json(json!({})))
 }
 
-#[derive(Debug, Deserialize)]
+#[derive(Debug, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 struct ChangesQuery {
     space: Option<String>,
@@ -199,9 +187,9 @@ struct ChangesQuery {
 
 async fn changes(
     State(node): State<Node>,
-    watched: InQuery<ChangesQuery>,
+    watched: QueryInSpace<ChangesQuery>,
 ) -> Result<Response, ApiError> {
-    let Query(ChangesQuery { space, predicate, after }) = watched?;
+    let QueryInSpace(ChangesQuery { space, predicate, after }) = watched;
     let predicate = predicate.map(|text| indicator(&text)).transpose()?;
     let followed = node.followed_log(space.as_deref())?;
     let changes = node.changes(space.as_deref(), predicate, after)?;
@@ -212,7 +200,7 @@ async fn changes(
 fn indicator(text: &str) -> Result<Indicator, ApiError> {
     let bad = || {
         let why = format!("`{text}` is no predicate: those are NAME/ARITY, as in account/2");
-        ApiError::new("bad_request", why)
+        ApiError::new(Code::BadRequest, why)
     };
     let (name, arity) = text.rsplit_once('/').ok_or_else(bad)?;
     let arity = arity.parse::<u32>().map_err(|_| bad())?;
@@ -225,12 +213,7 @@ fn indicator(text: &str) -> Result<Indicator, ApiError> {
     }
 }
 
-async fn predicates(State(node): State<Node>, name: InPath) -> Reply<Vec<PredicateInfo>> {
-    let Path(name) = name?;
-    Ok(Json(node.predicates(&name).await?))
-}
-
-#[derive(Debug, Deserialize)]
+#[derive(Debug, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 struct OutcomeQuery {
     space: Option<String>,
@@ -240,15 +223,15 @@ struct OutcomeQuery {
 async fn outcome(
     State(node): State<Node>,
     id: InPath,
-    query: InQuery<OutcomeQuery>,
+    query: QueryInSpace<OutcomeQuery>,
 ) -> Reply<Outcome> {
-    let (Path(id), Query(OutcomeQuery { space, proof })) = (id?, query?);
+    let (Path(id), QueryInSpace(OutcomeQuery { space, proof })) = (id?, query);
     let numbers = id
         .split_once('-')
         .and_then(|(session, seq)| Some((session.parse::<u64>().ok()?, seq.parse::<u64>().ok()?)));
     let Some((session, seq)) = numbers else {
         let why = format!("`{id}` is no proposal's id: those are SESSION-NUMBER, as in 12-1");
-        return Err(ApiError::new("bad_request", why));
+        return Err(ApiError::new(Code::BadRequest, why));
     };
     match node.outcome(space.as_deref(), session, seq, proof).await? {
         Some(outcome) => Ok(Json(outcome)),
@@ -257,111 +240,18 @@ async fn outcome(
                 "{id} is not committed so far, or was so long ago that it is no longer known. If a network or a \
                  disk holds it up, it can still be committed: ask again when they work, before you repeat it"
             );
-            Err(ApiError::new("not_found", why))
+            Err(ApiError::new(Code::NotFound, why))
         }
     }
 }
 
 async fn abort(
     State(node): State<Node>,
-    visitor: Option<Extension<Visitor>>,
+    visitor: By,
     JsonInSpace(AbortRequest { once, space }): JsonInSpace<AbortRequest>,
 ) -> Reply<Outcome> {
     require_proof(visitor.is_some(), Some(once))?;
     Ok(Json(node.abort(space.as_deref(), once).await?))
-}
-
-async fn run(
-    State(node): State<Node>,
-    JsonInSpace(request): JsonInSpace<RunRequest>,
-) -> Reply<AgentInfo> {
-    if request.options.rebuild.is_some() {
-        let why = "options: rebuild is for the node to set: POST /v1/agents/{name}/rebuild";
-        return Err(ApiError::new("bad_request", why));
-    }
-    Ok(Json(node.run_agent(request).await?))
-}
-
-async fn agents(State(node): State<Node>) -> Json<Vec<AgentInfo>> {
-    Json(node.agents().await)
-}
-
-async fn stop_agent(State(node): State<Node>, name: InPath) -> Reply<Value> {
-    let Path(name) = name?;
-    node.stop_agent(&name).await?;
-    Ok(Json(json!({})))
-}
-
-async fn restart_agent(State(node): State<Node>, name: InPath) -> Reply<Reloaded> {
-    let Path(name) = name?;
-    Ok(Json(node.restart_agent(&name).await?))
-}
-
-async fn reload_agent(State(node): State<Node>, name: InPath) -> Reply<Reloaded> {
-    let Path(name) = name?;
-    Ok(Json(node.reload_agent(&name).await?))
-}
-
-async fn letters(State(node): State<Node>, name: InPath) -> Reply<Vec<LetterInfo>> {
-    let Path(name) = name?;
-    Ok(Json(node.letters(&name).await?))
-}
-
-async fn retry_letters(
-    State(node): State<Node>,
-    name: InPath,
-    JsonBody(which): JsonBody<LettersRequest>,
-) -> Reply<Vec<RetriedLetter>> {
-    let Path(name) = name?;
-    Ok(Json(node.retry_letters(&name, &which).await?))
-}
-
-async fn drop_letters(
-    State(node): State<Node>,
-    name: InPath,
-    JsonBody(which): JsonBody<LettersRequest>,
-) -> Reply<Vec<LetterInfo>> {
-    let Path(name) = name?;
-    Ok(Json(node.drop_letters(&name, &which).await?))
-}
-
-#[derive(Debug, Deserialize)]
-#[serde(deny_unknown_fields)]
-struct LogsQuery {
-    #[serde(default)]
-    tail: usize,
-    #[serde(default)]
-    follow: bool,
-}
-
-async fn logs(
-    State(node): State<Node>,
-    headers: HeaderMap,
-    name: InPath,
-    lines: InQuery<LogsQuery>,
-) -> Result<Response, ApiError> {
-    let (Path(name), Query(LogsQuery { tail, follow })) = (name?, lines?);
-    // An answer that ends may be held in memory.
-    let lines = node.logs(&name, if follow { tail } else { tail.min(MAX_TAIL) }, follow).await?;
-    let followed = node.followed_agent(&name)?;
-    let response = lines_response(&headers, lines).await?;
-    Ok(if follow { following(Some(followed), mark_listening(response)) } else { response })
-}
-
-async fn place(
-    State(node): State<Node>,
-    JsonInSpace(request): JsonInSpace<PlaceRequest>,
-) -> Reply<Placed> {
-    Ok(Json(node.place_agent(request).await?))
-}
-
-async fn move_agent(
-    State(node): State<Node>,
-    name: InPath,
-    JsonBody(request): JsonBody<MoveRequest>,
-) -> Reply<AgentInfo> {
-    let Path(name) = name?;
-    Ok(Json(node.move_agent(&name, request).await?))
 }
 
 async fn publish(
@@ -371,8 +261,8 @@ async fn publish(
     Ok(Json(node.publish_module(request).await?))
 }
 
-async fn modules(State(node): State<Node>, query: InQuery<InSpace>) -> Reply<Vec<ModuleInfo>> {
-    let modules = node.modules(query?.space.as_deref()).await?;
+async fn modules(State(node): State<Node>, query: QueryInSpace<InSpace>) -> Reply<Vec<ModuleInfo>> {
+    let modules = node.modules(query.0.space.as_deref()).await?;
     let info = |(name, text): (String, String)| ModuleInfo { name, bytes: text.len() as u64 };
     Ok(Json(modules.into_iter().map(info).collect()))
 }
@@ -380,9 +270,9 @@ async fn modules(State(node): State<Node>, query: InQuery<InSpace>) -> Reply<Vec
 async fn module(
     State(node): State<Node>,
     name: InPath,
-    query: InQuery<InSpace>,
+    query: QueryInSpace<InSpace>,
 ) -> Reply<ModuleText> {
-    let (Path(name), Query(InSpace { space })) = (name?, query?);
+    let (Path(name), QueryInSpace(InSpace { space })) = (name?, query);
     let text = node.module(space.as_deref(), &name).await?;
     Ok(Json(ModuleText { name, text }))
 }
@@ -390,22 +280,22 @@ async fn module(
 async fn module_versions(
     State(node): State<Node>,
     name: InPath,
-    query: InQuery<InSpace>,
+    query: QueryInSpace<InSpace>,
 ) -> Reply<Vec<ModuleVersionInfo>> {
-    let (Path(name), Query(InSpace { space })) = (name?, query?);
+    let (Path(name), QueryInSpace(InSpace { space })) = (name?, query);
     Ok(Json(node.module_versions(space.as_deref(), &name).await?))
 }
 
 async fn no_such_path(uri: Uri) -> ApiError {
     ApiError::new(
-        "not_found",
+        Code::NotFound,
         format!("there is no {} here: docs/api.md names the requests that there are", uri.path()),
     )
 }
 
 async fn no_such_method(method: Method, uri: Uri) -> ApiError {
     ApiError::new(
-        "bad_method",
+        Code::BadMethod,
         format!("{} does not take {method}: docs/api.md names what it takes", uri.path()),
     )
 }

@@ -1,35 +1,36 @@
 //! Routes for spaces and their members.
 
-use super::handler::{InPath, InQuery, InSpace, Reply};
+use super::handler::{By, InPath, InSpace, Reply};
 use crate::node::Node;
-use axum::extract::{Path, Query, State};
-use axum::routing::{get, post};
-use axum::{Json, Router};
+use axum::Json;
+use axum::extract::{Path, State};
 use serde_json::{Value, json};
 use synod_api::{
-    CreateSpace, JoinSpace, LeftSpace, ListedSpace, LogPlace, MemberRequest, Members, RecoverSpace,
-    RetainRequest, Retained, SpaceInfo, TicketInfo, TicketRequest, VotersRequest,
+    Code, CreateSpace, JoinSpace, LeftSpace, ListedSpace, LogPlace, MemberRequest, Members,
+    RecoverSpace, RetainRequest, Retained, SpaceInfo, TicketInfo, TicketRequest, VotersRequest,
 };
-use synod_capability::{ApiError, JsonBody};
+use synod_capability::Role::{Admin, Read};
+use synod_capability::{ApiError, JsonBody, QueryInSpace, Routes};
 
-pub(super) fn router() -> Router<Node> {
-    Router::new()
-        .route("/v1/spaces", get(list).post(create))
-        .route("/v1/spaces/join", post(join))
-        .route("/v1/spaces/tickets", post(ticket))
-        .route("/v1/spaces/tickets/revoke", post(revoke))
-        .route("/v1/spaces/members", get(members))
-        .route("/v1/spaces/members/{what}", post(change))
-        .route("/v1/spaces/{name}/default", post(set_default))
-        .route("/v1/spaces/{name}/leave", post(leave))
-        .route("/v1/spaces/{name}/retain", post(retain))
-        .route("/v1/spaces/{name}/voters", post(voters))
-        .route("/v1/spaces/{name}/correct-time", post(correct_time))
-        .route("/v1/spaces/{name}/recover", post(recover))
+pub(super) fn router() -> Routes<Node> {
+    Routes::new()
+        .get("/v1/spaces", Read.in_agent(), list)
+        .post("/v1/spaces", Admin, create)
+        .post("/v1/spaces/join", Admin, join)
+        .post("/v1/spaces/tickets", Admin, ticket)
+        .post("/v1/spaces/tickets/revoke", Admin, revoke)
+        .get("/v1/spaces/members", Read.in_space(), members)
+        .post("/v1/spaces/members/{what}", Admin, change)
+        .post("/v1/spaces/{name}/default", Admin, set_default)
+        .post("/v1/spaces/{name}/leave", Admin, leave)
+        .post("/v1/spaces/{name}/retain", Admin, retain)
+        .post("/v1/spaces/{name}/voters", Admin, voters)
+        .post("/v1/spaces/{name}/correct-time", Admin, correct_time)
+        .post("/v1/spaces/{name}/recover", Admin, recover)
 }
 
-async fn list(State(node): State<Node>) -> Json<Vec<ListedSpace>> {
-    let status = node.status().await;
+async fn list(State(node): State<Node>, by: By) -> Json<Vec<ListedSpace>> {
+    let status = super::narrowing::status(&by, node.status().await);
     let default = status.default_space.unwrap_or_default();
     let listed = |info: SpaceInfo| ListedSpace { default: info.name == default, info };
     Json(status.spaces.into_iter().map(listed).collect())
@@ -58,34 +59,37 @@ async fn join(State(node): State<Node>, JsonBody(request): JsonBody<JoinSpace>) 
 
 async fn ticket(
     State(node): State<Node>,
-    query: InQuery<InSpace>,
+    QueryInSpace(InSpace { space }): QueryInSpace<InSpace>,
     JsonBody(request): JsonBody<TicketRequest>,
 ) -> Reply<TicketInfo> {
-    let Query(InSpace { space }) = query?;
     Ok(Json(node.issue_ticket(space.as_deref(), request.uses, request.seconds).await?))
 }
 
-async fn revoke(State(node): State<Node>, query: InQuery<InSpace>) -> Reply<Value> {
-    let Query(InSpace { space }) = query?;
+async fn revoke(
+    State(node): State<Node>,
+    QueryInSpace(InSpace { space }): QueryInSpace<InSpace>,
+) -> Reply<Value> {
     node.revoke_tickets(space.as_deref()).await?;
     Ok(Json(json!({})))
 }
 
-async fn members(State(node): State<Node>, query: InQuery<InSpace>) -> Reply<Members> {
-    let Query(InSpace { space }) = query?;
+async fn members(
+    State(node): State<Node>,
+    QueryInSpace(InSpace { space }): QueryInSpace<InSpace>,
+) -> Reply<Members> {
     Ok(Json(node.members(space.as_deref()).await?))
 }
 
 async fn change(
     State(node): State<Node>,
     what: InPath,
-    query: InQuery<InSpace>,
+    query: QueryInSpace<InSpace>,
     JsonBody(request): JsonBody<MemberRequest>,
 ) -> Reply<Members> {
-    let (Path(what), Query(InSpace { space })) = (what?, query?);
+    let (Path(what), QueryInSpace(InSpace { space })) = (what?, query);
     if !["promote", "remove", "transfer"].contains(&&*what) {
         let text = format!("a member is not {what}d: promote, remove or transfer");
-        return Err(ApiError::new("not_found", text));
+        return Err(ApiError::new(Code::NotFound, text));
     }
     Ok(Json(node.change_member(space.as_deref(), &what, &request.member).await?))
 }

@@ -11,7 +11,7 @@ use axum::response::{IntoResponse, Response};
 use futures_util::stream::{self, Stream, StreamExt};
 use serde::Serialize;
 use std::task::Poll;
-use synod_api::{Answers, ErrorBody, GoalEvent, LogLine, Once};
+use synod_api::{Answers, Code, ErrorBody, GoalEvent, LogLine, Once};
 use synod_capability::ApiError;
 use tokio::sync::mpsc::Receiver;
 
@@ -181,7 +181,7 @@ fn too_large() -> ApiError {
         "there is more than {} MiB: set a limit, or accept text/event-stream",
         MAX_COLLECTED_BYTES >> 20
     );
-    ApiError::new("too_large", why)
+    ApiError::new(Code::TooLarge, why)
 }
 
 /// Returns the error if a goal's events end without the last one, so that its result is unknown.
@@ -189,7 +189,7 @@ fn incomplete(once: Option<Once>) -> ApiError {
     let error = stopping_error();
     ApiError(match once {
         Some(Once { session, seq, .. }) => {
-            ErrorBody { code: "unknown".to_owned(), id: Some(format!("{session}-{seq}")), ..error }
+            ErrorBody { code: Code::Unknown, id: Some(format!("{session}-{seq}")), ..error }
         }
         None => error,
     })
@@ -255,7 +255,7 @@ mod tests {
     #[tokio::test]
     async fn an_error_before_the_first_answer_is_the_status() {
         for headers in [HeaderMap::new(), accept("application/json")] {
-            let ApiError(syntax) = ApiError::new("syntax", "here");
+            let ApiError(syntax) = ApiError::new(Code::Syntax, "here");
             let goal = events(vec![GoalEvent::Error(syntax)]);
             let response = goal_response(&headers, None, goal).await.unwrap_err().into_response();
             assert_eq!(response.status(), StatusCode::BAD_REQUEST);
@@ -269,14 +269,14 @@ mod tests {
         let none = || events(vec![]);
         let cut = || events(vec![answer("X = 1")]);
         let json = accept("application/json");
-        assert_eq!(code(goal_response(&HeaderMap::new(), None, none()).await), "stopping");
-        assert_eq!(code(goal_response(&json, None, cut()).await), "stopping");
+        assert_eq!(code(goal_response(&HeaderMap::new(), None, none()).await), Code::Stopping);
+        assert_eq!(code(goal_response(&json, None, cut()).await), Code::Stopping);
         let once = Some(Once { session: 12, seq: 3, acked: 0, proof: None });
         let streamed = text(goal_response(&HeaderMap::new(), once, cut()).await.unwrap()).await;
         assert!(streamed.ends_with("\"id\":\"12-3\"}\n\n"), "{streamed}");
         for goal in [none(), cut()] {
             let ApiError(error) = goal_response(&json, once, goal).await.unwrap_err();
-            assert_eq!((error.code.as_str(), error.id.as_deref()), ("unknown", Some("12-3")));
+            assert_eq!((error.code, error.id.as_deref()), (Code::Unknown, Some("12-3")));
         }
     }
 
@@ -285,6 +285,6 @@ mod tests {
         let huge = "x".repeat(MAX_COLLECTED_BYTES);
         let goal = events(vec![answer(&huge), END]);
         let error = goal_response(&accept("application/json"), None, goal).await.unwrap_err();
-        assert_eq!(error.0.code, "too_large");
+        assert_eq!(error.0.code, Code::TooLarge);
     }
 }

@@ -4,7 +4,7 @@ use super::Node;
 use std::collections::BTreeMap;
 use std::sync::{MutexGuard, PoisonError};
 use synod_api::hex::hex;
-use synod_api::{ErrorBody, SpaceInfo, error};
+use synod_api::{Code, ErrorBody, SpaceInfo, error};
 use synod_core::log::OpenError;
 use synod_core::log::disk::Disk;
 use synod_space::{OpenSpaceError, Space, Unavailable};
@@ -110,7 +110,7 @@ impl Node {
 impl Closed {
     /// Returns the error for requests about the space.
     pub(super) fn error(&self, name: &str) -> ErrorBody {
-        error("damaged", format!("the space {name} is closed on this node: {}", self.why))
+        error(Code::Damaged, format!("the space {name} is closed on this node: {}", self.why))
     }
 
     fn info(self, name: String, free_bytes: u64, min_free_bytes: u64) -> SpaceInfo {

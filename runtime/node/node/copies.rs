@@ -7,7 +7,7 @@ use bytes::Bytes;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Weak};
 use synod_api::hex::{fixed, unhex};
-use synod_api::{ErrorBody, error};
+use synod_api::{Code, ErrorBody, error};
 use synod_net::Net;
 use synod_space::LocalMember;
 use synod_store::folder::{Folder, FolderError, MemberFile};
@@ -53,7 +53,7 @@ impl Node {
     }
 
     pub(super) fn check_identity(&self) -> Result<(), ErrorBody> {
-        self.why_offline().map_or(Ok(()), |why| Err(error("net", why)))
+        self.why_offline().map_or(Ok(()), |why| Err(error(Code::Net, why)))
     }
 
     /// Closes a space in which another node has this one's identity.

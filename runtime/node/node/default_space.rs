@@ -6,7 +6,7 @@ use super::opening::disk_error;
 use super::{LOCAL, Node};
 use std::collections::BTreeSet;
 use std::sync::{Mutex, PoisonError};
-use synod_api::{ErrorBody, error, implied_default, no_default};
+use synod_api::{Code, ErrorBody, error, implied_default, no_default};
 use synod_capability::lock;
 use synod_space::Space;
 use synod_store::folder::{Folder, stored_default};
@@ -20,7 +20,7 @@ pub(super) struct DefaultSpace {
 
 impl DefaultSpace {
     pub(super) fn of(folder: &Folder) -> Self {
-        let stored = stored_default(folder.root()).map_err(|e| error("damaged", e.to_string()));
+        let stored = stored_default(folder.root()).map_err(|e| error(Code::Damaged, e.to_string()));
         Self { stored: Mutex::new(stored), coming: Mutex::default() }
     }
 }
@@ -52,11 +52,12 @@ impl Node {
         let known = self.spaces().into_keys().collect::<Vec<_>>().join(", ");
         Err(match name {
             Some(name) => {
-                error("not_found", format!("this node has no space {name}; it has {known}"))
+                error(Code::NotFound, format!("this node has no space {name}; it has {known}"))
             }
-            None => self
-                .why_coming()
-                .map_or_else(|| error("not_found", no_default(wanted)), |why| error("busy", why)),
+            None => self.why_coming().map_or_else(
+                || error(Code::NotFound, no_default(wanted)),
+                |why| error(Code::Busy, why),
+            ),
         })
     }
 
@@ -69,7 +70,7 @@ impl Node {
         if space.name() == LOCAL {
             let text = "the space local is this node's alone: found one for several nodes with \
                         `synod space create NAME`";
-            return Err(error("local", text));
+            return Err(error(Code::Local, text));
         }
         Ok(space)
     }

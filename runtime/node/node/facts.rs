@@ -3,10 +3,10 @@
 use super::{Node, stopping_error};
 use std::sync::Arc;
 use std::time::Duration;
-use synod_api::{ErrorBody, FactInfo, Facts, FactsRequest, error, json};
+use synod_api::{Code, ErrorBody, FactInfo, Facts, FactsRequest, error, json};
 use synod_core::apply::{self, Goal, ReadError, State};
-use synod_core::term::Term;
 use synod_space::{LocalRead, Reading, Space};
+use synod_term::Term;
 use tokio::sync::Semaphore;
 use tokio::sync::mpsc::{self, Receiver, Sender};
 use tokio::task::spawn_blocking;
@@ -32,8 +32,8 @@ impl Node {
         let read = move |state: &mut State, goal| state.read(&goal, max, MAX_BYTES);
         let (found, _, stale_ms) = self.read_facts(&request, pattern, read).await?;
         let found = found.map_err(|e| match e {
-            ReadError::Scan(_) => error("too_large", e.to_string()),
-            e => error("bad_request", e.to_string()),
+            ReadError::Scan(_) => error(Code::TooLarge, e.to_string()),
+            e => error(Code::BadRequest, e.to_string()),
         })?;
         match found.facts.len() {
             0..=MAX_INLINE => Ok(reply(found, stale_ms)),
@@ -48,7 +48,10 @@ impl Node {
         pattern: Term,
     ) -> Result<Receiver<Facts>, ErrorBody> {
         let permit = Arc::clone(&self.0.fact_streams).try_acquire_owned().map_err(|_| {
-            error("busy", format!("{MAX_STREAMS} clients are reading all facts: try again later"))
+            error(
+                Code::Busy,
+                format!("{MAX_STREAMS} clients are reading all facts: try again later"),
+            )
         })?;
         let (mut selection, space, stale_ms) =
             self.read_facts(&request, pattern, State::select).await?;
@@ -77,7 +80,7 @@ impl Node {
         read: impl FnOnce(&mut State, Goal) -> T + Send + 'static,
     ) -> Result<(T, Space, Option<u64>), ErrorBody> {
         let space = self.space(request.space.as_deref())?;
-        let goal = Goal::new(pattern).map_err(|e| error("bad_request", e.to_string()))?;
+        let goal = Goal::new(pattern).map_err(|e| error(Code::BadRequest, e.to_string()))?;
         let reading = if request.local { Reading::Own } else { Reading::Newest };
         space.check_reads(reading).map_err(|why| why.body())?;
         let local = reach(&space, request.min_index, request.local).await?;
@@ -127,7 +130,7 @@ async fn reach(
         let text = "no leader has answered in time, so that others may have written what this node has not \
                     seen: `synod space members` shows who is connected; with local (--local) it answers \
                     from what it has";
-        return Err(error("no_quorum", text));
+        return Err(error(Code::NoQuorum, text));
     }
     if !space.wait_for_index(min_index).await {
         let index = space.feed().applied();
@@ -138,7 +141,7 @@ async fn reach(
                  for it until its file is removed: cli/ID.index in the data folder, with the space's id",
             );
         }
-        return Err(error("behind", text));
+        return Err(error(Code::Behind, text));
     }
     Ok(local)
 }

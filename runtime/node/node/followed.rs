@@ -3,7 +3,7 @@
 use super::Node;
 use std::sync::{Arc, Weak};
 use synod_agents::is_cut_off;
-use synod_api::{ErrorBody, GoalRequest, error};
+use synod_api::{Code, ErrorBody, GoalRequest, error};
 use synod_space::{Feed, Space};
 
 /// Where the events of an endless stream come from.
@@ -41,7 +41,7 @@ impl Node {
                 let is_same = |space: &&Space| Arc::as_ptr(space.feed()) == feed.as_ptr();
                 let closed = || {
                     error(
-                        "stopping",
+                        Code::Stopping,
                         format!("the node has left the space {name}, or opened it anew"),
                     )
                 };
@@ -56,6 +56,6 @@ impl Node {
             }
         };
         let text = "the node follows no leader (`synod status` says why): it may not hear of what happens until it does";
-        Ok(is_alone.then(|| error("no_quorum", text)))
+        Ok(is_alone.then(|| error(Code::NoQuorum, text)))
     }
 }

@@ -11,7 +11,7 @@ use std::path::PathBuf;
 use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
 use synod_api::hex::hex;
-use synod_api::{ErrorBody, error};
+use synod_api::{Code, ErrorBody, error};
 use synod_net::Net;
 use synod_space::Space;
 use synod_store::files::UNCONFIRMED;
@@ -45,7 +45,7 @@ impl Node {
             "{why}, so no second one is created: {}. For another space of that name: `synod space create {name} --separate`",
             self.how_to_join(name)
         );
-        Err(error("exists", text))
+        Err(error(Code::Exists, text))
     }
 
     fn has_fixed_port(&self) -> bool {
@@ -56,7 +56,7 @@ impl Node {
     pub(super) fn mark_unconfirmed(&self, name: &str, why: &str) -> Result<(), ErrorBody> {
         let file = self.unconfirmed_file(name);
         replace_file(&file, why.as_bytes())
-            .map_err(|e| error("disk", format!("{}: {e}", file.display())))
+            .map_err(|e| error(Code::Disk, format!("{}: {e}", file.display())))
     }
 
     /// Closes a space that was found to be a second one before this start. Returns whether it was.

@@ -4,7 +4,7 @@ use super::{Inner, Node, stopping_error};
 use std::collections::BTreeMap;
 use std::sync::Weak;
 use std::time::Duration;
-use synod_api::{ErrorBody, error};
+use synod_api::{Code, ErrorBody, error};
 use synod_core::apply::State;
 use synod_core::kb::Indicator;
 use synod_core::subject::{FORGOTTEN, KEYS, KeyId, number_in};
@@ -32,7 +32,7 @@ impl Node {
         done.map_err(|_| stopping_error())?.map_err(|e| {
             let text = format!("the key of a forgotten subject is still on the disk: {e}");
             tracing::error!("{text}");
-            error("disk", text)
+            error(Code::Disk, text)
         })
     }
 }

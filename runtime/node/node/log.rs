@@ -8,7 +8,7 @@ use futures_util::{Stream, StreamExt};
 use std::pin::pin;
 use std::sync::PoisonError;
 use synod_api::hex::hex;
-use synod_api::{ErrorBody, FactDiff, Imported, LogEntry, LogPlace, error};
+use synod_api::{Code, ErrorBody, FactDiff, Imported, LogEntry, LogPlace, error};
 use synod_space::{LocalMember, Space};
 use synod_store::past::export::Exporter;
 use synod_store::past::import::{Import, ImportError};
@@ -110,7 +110,7 @@ impl Node {
         let space = self.space(space)?;
         if follow && filter.fact.is_some() {
             let why = "changes of facts are not followed here: GET /v1/changes does that";
-            return Err(error("bad_request", why));
+            return Err(error(Code::BadRequest, why));
         }
         let last = space.feed().applied();
         if follow {
@@ -124,7 +124,7 @@ impl Node {
         }
         let reader = self.0.log_readers.take().await?;
         if let Some(fact) = &filter.fact {
-            let goal = filter::fact(fact).map_err(|why| error("bad_request", why))?;
+            let goal = filter::fact(fact).map_err(|why| error(Code::BadRequest, why))?;
             let open = move |past: &Past| {
                 Ok(Changes(FactChanges::open(past, span, &goal, |_| {})?, filter))
             };
@@ -210,7 +210,10 @@ impl Node {
         let old = self.space(space)?;
         let name = old.name().to_owned();
         let Ok(_guard) = self.0.space_changes.try_lock() else {
-            return Err(error("busy", "another import is under way: try again when it is done"));
+            return Err(error(
+                Code::Busy,
+                "another import is under way: try again when it is done",
+            ));
         };
         self.check_is_empty(&old).await?;
         let (root, of) = (self.0.folder.root().to_path_buf(), name.clone());
@@ -225,7 +228,7 @@ impl Node {
         let mut export = pin!(export);
         while let Some(chunk) = export.next().await {
             let chunk =
-                chunk.map_err(|e| error("bad_request", format!("the body broke off: {e}")))?;
+                chunk.map_err(|e| error(Code::BadRequest, format!("the body broke off: {e}")))?;
             // The writer has failed and returns the error below.
             if chunks.send(chunk).await.is_err() {
                 break;
@@ -259,7 +262,7 @@ impl Node {
                     "the agent {} belongs to the space {name}: import into a fresh data folder, and run it then",
                     agent.name
                 );
-                Err(error("exists", text))
+                Err(error(Code::Exists, text))
             }
             None => Ok(()),
         }
@@ -268,7 +271,7 @@ impl Node {
     /// Opens a space again after its folder may have been replaced. Blocks.
     fn reopen(&self, name: &str) -> Result<(), ErrorBody> {
         let failed = |e: &dyn std::fmt::Display| {
-            error("disk", format!("the space {name} cannot be opened: {e}"))
+            error(Code::Disk, format!("the space {name} cannot be opened: {e}"))
         };
         let open = self.unlinked_options(name, LocalMember::alone()).map_err(|e| failed(&e))?;
         let space = open.open().map_err(|e| failed(&e))?;
@@ -358,9 +361,9 @@ fn read_error(space: &Space, e: &PastError) -> ErrorBody {
 
 fn import_error(e: &ImportError) -> ErrorBody {
     let code = match e {
-        ImportError::Export(_) | ImportError::Partial(_) => "bad_request",
-        ImportError::NotEmpty { .. } => "exists",
-        _ => "disk",
+        ImportError::Export(_) | ImportError::Partial(_) => Code::BadRequest,
+        ImportError::NotEmpty { .. } => Code::Exists,
+        _ => Code::Disk,
     };
     error(code, e.to_string())
 }

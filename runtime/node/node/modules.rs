@@ -4,7 +4,9 @@ use super::{Node, committed, stopping_error};
 use std::sync::Arc;
 use synod_agents::versions::{self, ModuleVersion};
 use synod_agents::{Committed, check};
-use synod_api::{ErrorBody, ModuleVersionInfo, Problem, PublishRequest, Published, error, rfc3339};
+use synod_api::{
+    Code, ErrorBody, ModuleVersionInfo, Problem, PublishRequest, Published, error, rfc3339,
+};
 use synod_core::apply::{Outcome, Refusal, State};
 use synod_core::command::{Command, MAX_NAME_BYTES};
 use synod_space::{Ended, Space};
@@ -20,7 +22,7 @@ impl Node {
         check_name(&name)?;
         if text.trim().is_empty() {
             let why = format!("the module {name} has no text: give it some");
-            return Err(error("bad_request", why));
+            return Err(error(Code::BadRequest, why));
         }
         let space = self.space(space.as_deref())?;
         space.check_writes().map_err(|why| why.body())?;
@@ -97,7 +99,7 @@ impl Node {
             let why = format!(
                 "there is no version {pin} of the module {module}: `synod module history {module}` lists them"
             );
-            error("not_found", why)
+            error(Code::NotFound, why)
         })
     }
 
@@ -111,7 +113,7 @@ impl Node {
         let checked = spawn_blocking(move || check::module(&template, &of, &text, &others)).await;
         let problems = checked.map_err(|_| stopping_error())?.map_err(|e| {
             error(
-                "engine",
+                Code::Engine,
                 format!("the module {name} cannot be checked: {e}; nothing is published"),
             )
         })?;
@@ -121,7 +123,7 @@ impl Node {
             None => Ok(()),
             Some(Problem { file, line, column, text, .. }) => {
                 let text = format!("{file}:{line}:{column}: {text}; nothing is published");
-                Err(ErrorBody { problems, ..error("program", text) })
+                Err(ErrorBody { problems, ..error(Code::Program, text) })
             }
         }
     }
@@ -141,7 +143,7 @@ fn check_name(name: &str) -> Result<(), ErrorBody> {
             "{name:?} is no name for a module: give it letters, digits, _ and -, up to \
              {MAX_NAME_BYTES} bytes"
         );
-        return Err(error("name", text));
+        return Err(error(Code::Name, text));
     }
     Ok(())
 }
@@ -159,7 +161,7 @@ async fn commit(space: &Space, name: &str, text: &str) -> Result<u64, ErrorBody>
         }
     }
     let text = format!("{name} is being published by others at the same time: try again");
-    Err(error("busy", text))
+    Err(error(Code::Busy, text))
 }
 
 /// Records a version. The module itself is published whatever comes of it.
@@ -174,7 +176,7 @@ async fn record(space: &Space, name: &str, version: &ModuleVersion) -> Result<()
     let text = format!(
         "the module {name} is published, at index {index}, but its history does not have it: {why}"
     );
-    Err(error("unknown", text))
+    Err(error(Code::Unknown, text))
 }
 
 fn info(number: u64, version: &ModuleVersion, current: Option<u64>) -> ModuleVersionInfo {
@@ -195,5 +197,5 @@ fn no_module(space: &Space, name: &str) -> ErrorBody {
     let why = format!(
         "no module `{name}` was published in the space {space}: `synod module list` shows those that were"
     );
-    error("not_found", why)
+    error(Code::NotFound, why)
 }

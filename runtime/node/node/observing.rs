@@ -9,7 +9,7 @@ use std::path::PathBuf;
 use std::sync::{Arc, PoisonError, Weak};
 use std::time::Duration;
 use synod_api::hex::{fixed, hex, unhex};
-use synod_api::{ErrorBody, Members, ObserverInfo, error};
+use synod_api::{Code, ErrorBody, Members, ObserverInfo, error};
 use synod_core::apply::MemberRole;
 use synod_core::group::observer::Anchor;
 use synod_net::Net;
@@ -84,8 +84,8 @@ impl Node {
         ticket: &str,
         name: Option<&str>,
     ) -> Result<Members, ErrorBody> {
-        let ticket =
-            Ticket::parse(ticket).map_err(|why| error("ticket", format!("the ticket: {why}")))?;
+        let ticket = Ticket::parse(ticket)
+            .map_err(|why| error(Code::Ticket, format!("the ticket: {why}")))?;
         let name = name.unwrap_or(&ticket.name).to_owned();
         check_name(&name)?;
         let _guard = self.0.space_changes.lock().await;
@@ -95,7 +95,7 @@ impl Node {
                     "this node is a member of the space, as {}, and has all that an observer has",
                     known.name()
                 );
-                return Err(error("exists", text));
+                return Err(error(Code::Exists, text));
             }
             let known = known.name().to_owned();
             return self.members(Some(&known)).await;
@@ -105,7 +105,7 @@ impl Node {
         let _adding = self.begin_adding(&name)?;
         let net = self.net().await?;
         let followed = synod_net::follow(&net, &ticket, &self.name()).await;
-        let followed = followed.map_err(|e| error("join", e.to_string()))?;
+        let followed = followed.map_err(|e| error(Code::Join, e.to_string()))?;
         let observer = ObserverFile {
             key: hex(&followed.key),
             at: PlaceText::of(&followed.anchor.place),
@@ -222,7 +222,7 @@ pub(super) fn observer_error(space: &Space) -> ErrorBody {
     let text = format!(
         "this node observes the space, as {name}: `synod space leave {name}` first, then join it"
     );
-    error("observer", text)
+    error(Code::Observer, text)
 }
 
 /// Returns the error message for a change of an observer as if it were a member.

@@ -3,7 +3,7 @@
 use super::{LOCAL, Node};
 use std::sync::Arc;
 use std::time::Duration;
-use synod_api::{ErrorBody, error};
+use synod_api::{Code, ErrorBody, error};
 use synod_core::command::MAX_NAME_BYTES;
 use synod_space::{LocalMember, MarkSchedule, NoLinks, OpenSpace, Space};
 use synod_store::folder::{FolderError, is_in_space_names, random};
@@ -15,18 +15,18 @@ pub(super) const JOIN_TIMEOUT: Duration = Duration::from_secs(30);
 pub(super) async fn open_blocking(open: OpenSpace) -> Result<Space, ErrorBody> {
     let name = open.name.clone();
     let opened = spawn_blocking(move || open.open()).await;
-    let opened = opened.map_err(|e| error("disk", e.to_string()))?;
-    opened.map_err(|why| error("disk", format!("the space {name} cannot be opened: {why}")))
+    let opened = opened.map_err(|e| error(Code::Disk, e.to_string()))?;
+    opened.map_err(|why| error(Code::Disk, format!("the space {name} cannot be opened: {why}")))
 }
 
 pub(super) fn check_name(name: &str) -> Result<(), ErrorBody> {
     if name.is_empty() || name.len() > MAX_NAME_BYTES || !name.chars().all(is_in_space_names) {
         let text = format!("{name:?} is no name for a space: give it letters, digits, _ and -");
-        return Err(error("name", text));
+        return Err(error(Code::Name, text));
     }
     if name == LOCAL {
         return Err(error(
-            "name",
+            Code::Name,
             "local is the space that every node has for itself: choose another name",
         ));
     }
@@ -34,7 +34,7 @@ pub(super) fn check_name(name: &str) -> Result<(), ErrorBody> {
 }
 
 pub(super) fn disk_error(e: &FolderError) -> ErrorBody {
-    error("disk", e.to_string())
+    error(Code::Disk, e.to_string())
 }
 
 impl Node {

@@ -1,6 +1,6 @@
 //! The outcome of a proposal as a result for clients.
 
-use synod_api::{ErrorBody, error};
+use synod_api::{Code, ErrorBody, error};
 use synod_core::apply::Outcome;
 use synod_space::{Ended, Space, proposal_error, unknown_outcome};
 
@@ -8,7 +8,9 @@ use synod_space::{Ended, Space, proposal_error, unknown_outcome};
 pub(super) fn committed(ended: Option<Ended>) -> Result<u64, ErrorBody> {
     match ended {
         Some(Ended::Applied(Outcome::Committed(index))) => Ok(index),
-        Some(Ended::Applied(Outcome::Refused(_, why))) => Err(error("refused", why.to_string())),
+        Some(Ended::Applied(Outcome::Refused(_, why))) => {
+            Err(error(Code::Refused, why.to_string()))
+        }
         Some(Ended::NotProposed(why)) => Err(proposal_error(&why)),
         None => Err(unknown_outcome()),
     }
@@ -30,7 +32,7 @@ pub(super) async fn applied(
 }
 
 pub(crate) fn stopping_error() -> ErrorBody {
-    error("stopping", "the node is going down: ask again when it is up")
+    error(Code::Stopping, "the node is going down: ask again when it is up")
 }
 
 #[cfg(test)]
@@ -40,9 +42,9 @@ mod tests {
 
     #[test]
     fn a_proposal_without_an_outcome_is_unknown() {
-        assert_eq!(committed(None).unwrap_err().code, "unknown");
+        assert_eq!(committed(None).unwrap_err().code, Code::Unknown);
         assert_eq!(committed(Some(Ended::Applied(Outcome::Committed(3)))), Ok(3));
         let stopping = Some(Ended::NotProposed(NotProposed::Stopping));
-        assert_eq!(committed(stopping).unwrap_err().code, "stopping");
+        assert_eq!(committed(stopping).unwrap_err().code, Code::Stopping);
     }
 }

@@ -6,11 +6,11 @@ use futures_util::future::{BoxFuture, join_all};
 use std::path::Path;
 use std::sync::{Arc, Weak};
 use synod_agents::{Capabilities, Solving, TermGoal};
-use synod_api::{ErrorBody, GoalRequest, Members, MonitorInfo, RunRequest, Solved, error};
+use synod_api::{Code, ErrorBody, GoalRequest, Members, MonitorInfo, RunRequest, Solved, error};
 use synod_capability::{Call, Host, Part, PrepareSpace, SolveResult, SolvedGoal};
-use synod_core::term::Term;
 use synod_net::Net;
 use synod_space::Space;
+use synod_term::Term;
 use synod_udp_shim::network::monitor::Monitor;
 
 /// Creates the parts of a node.
@@ -74,8 +74,9 @@ impl Capabilities for Handle {
         Box::pin(async move {
             let (node, name) = (node?, call.goal.predicate().map_or("", |(name, _)| name));
             let part = node.parts().iter().find(|part| part.predicates().contains(&name));
-            let missing =
-                || error("not_found", format!("{name}: this build of Synod lacks its capability"));
+            let missing = || {
+                error(Code::NotFound, format!("{name}: this build of Synod lacks its capability"))
+            };
             Arc::clone(part.ok_or_else(missing)?).solve(node.host(), call).await
         })
     }

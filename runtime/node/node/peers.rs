@@ -5,8 +5,8 @@ use super::{Inner, LOCAL, Node, copies, namesakes};
 use std::sync::Arc;
 use std::time::Duration;
 use synod_api::{
-    ConnectionInfo, ErrorBody, GoalEvent, GoalRequest, KnownPeer, ListenerInfo, MeInfo, NetInfo,
-    NodeRecord, PeerEvent, PeerStats, Ready, SpaceInfo, TopicMessage, error,
+    Code, ConnectionInfo, ErrorBody, GoalEvent, GoalRequest, KnownPeer, ListenerInfo, MeInfo,
+    NetInfo, NodeRecord, PeerEvent, PeerStats, Ready, SpaceInfo, TopicMessage, error,
 };
 use synod_core::apply::{Member, MemberRole};
 use synod_net::{Net, NetError, Service};
@@ -35,7 +35,7 @@ impl Node {
         if !self.0.net.initialized() && STAYS_OUT.try_with(|()| ()).is_ok() {
             let text = "this node has not joined the network, and only its administrator can have it \
                         join, as by `synod peer id`";
-            return Err(error("forbidden", text));
+            return Err(error(Code::Forbidden, text));
         }
         let Inner { folder, net_config, agents, parts, .. } = &*self.0;
         let start = || async {
@@ -47,7 +47,7 @@ impl Node {
             Ok::<_, NetError>(net)
         };
         let net = self.0.net.get_or_try_init(start).await;
-        net.cloned().map_err(|e| error("net", e.to_string()))
+        net.cloned().map_err(|e| error(Code::Net, e.to_string()))
     }
 
     /// Returns this node's identity in the network, and joins it.

@@ -3,7 +3,7 @@
 use super::opening::{check_name, disk_error, open_blocking};
 use super::{Node, stopping_error};
 use std::time::Duration;
-use synod_api::{ErrorBody, Members, error};
+use synod_api::{Code, ErrorBody, Members, error};
 use synod_capability::{PrepareSpace, SoleMember};
 use synod_store::folder::{MemberFile, genesis_id};
 use tokio::task::spawn_blocking;
@@ -43,7 +43,7 @@ impl Node {
         let id = genesis_id(&folder).map_err(|e| disk_error(&e))?;
         let member = self.0.folder.membership(name).map_err(|e| disk_error(&e))?;
         let member: MemberFile =
-            member.ok_or_else(|| error("damaged", format!("{name} has no members")))?;
+            member.ok_or_else(|| error(Code::Damaged, format!("{name} has no members")))?;
         let open =
             self.space_options(name, id, folder, &member, &net).map_err(|e| disk_error(&e))?;
         let space = open_blocking(open).await?;

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 use std::time::Duration;
-use synod_api::{ErrorBody, error};
+use synod_api::{Code, ErrorBody, error};
 use tokio::runtime::Handle;
 use tokio::sync::mpsc::Sender;
 use tokio::sync::mpsc::error::TrySendError;
@@ -58,7 +58,7 @@ impl Readers {
         };
         let permit = permit.ok_or_else(|| {
             let text = format!("{MAX_READERS} logs are being read already: try again in a moment");
-            error("busy", text)
+            error(Code::Busy, text)
         })?;
         Ok(Reader { _permit: permit, waiting, stall_timeout: self.stall_timeout })
     }
@@ -96,7 +96,7 @@ impl Reader {
             };
             tokio::select! {
                 sent = to.send(item) => Ok(sent.is_ok()),
-                () = stalled => Err(error("slow", "the client read nothing while others waited: ask again from there")),
+                () = stalled => Err(error(Code::Slow, "the client read nothing while others waited: ask again from there")),
             }
         })
     }
@@ -125,7 +125,7 @@ mod tests {
             std::mem::forget(readers.take().await.unwrap());
         }
         for reader in stalled {
-            assert_eq!(reader.await.unwrap().unwrap_err().code, "slow");
+            assert_eq!(reader.await.unwrap().unwrap_err().code, Code::Slow);
         }
         // The client itself is still there.
         assert_eq!(receiver.recv().await, Some(1));

@@ -5,7 +5,7 @@ use super::{Inner, Node};
 use futures_util::future::join_all;
 use std::sync::Weak;
 use std::time::{Duration, Instant};
-use synod_api::{ErrorBody, Members, error, recovery_words};
+use synod_api::{Code, ErrorBody, Members, error, recovery_words};
 use synod_bridge::PeerId;
 use synod_core::apply::{Member, MemberRole};
 use synod_core::log::OpenError;
@@ -37,7 +37,7 @@ impl Node {
     pub async fn recover_space(&self, name: &str, understood: &str) -> Result<Members, ErrorBody> {
         let space = self.shared_space(Some(name))?;
         if space.is_observed() {
-            return Err(error("observer", OBSERVER_ERROR));
+            return Err(error(Code::Observer, OBSERVER_ERROR));
         }
         let words = recovery_words(name);
         if understood != words {
@@ -45,7 +45,7 @@ impl Node {
                 "it gives up whatever the other members have and this node has not: to say that this is \
                  understood, say `{words}`"
             );
-            return Err(error("understood", text));
+            return Err(error(Code::Understood, text));
         }
         if let Some(generation) = space.superseded_by() {
             return Err(Unavailable::Superseded(generation).body());
@@ -60,10 +60,10 @@ impl Node {
                  until then: {damage}. Recover it on another member. If none is left, save the facts while this node \
                  runs (`synod facts PATTERN --local --space {name}`), and create the space anew, or `--from` a backup"
             );
-            return Err(error("refused", text));
+            return Err(error(Code::Refused, text));
         }
         check_nobody_has_more(&space, &net).await?;
-        space.recover(words).await.map_err(|why| error("refused", why))?;
+        space.recover(words).await.map_err(|why| error(Code::Refused, why))?;
         self.0.folder.forget_last_index(&space.id());
         net.renew_tokens();
         let mut applied = space.feed().follow();
@@ -71,7 +71,10 @@ impl Node {
         let is_applied = || space.membership().generation() >= generation;
         let begun = applied.wait_for(|_| is_applied());
         if tokio::time::timeout(JOIN_TIMEOUT, begun).await.is_err() {
-            return Err(error("unknown", format!("the space {name} was recovered, and is slow")));
+            return Err(error(
+                Code::Unknown,
+                format!("the space {name} was recovered, and is slow"),
+            ));
         }
         // Otherwise a node that loses its log would ask the former members to let it in.
         self.save_members_at_once(&space);
@@ -122,7 +125,7 @@ impl Node {
                     "this node has nothing of {name}, or is a member no longer: recover it on a node \
                      that was a voter or a learner"
                 );
-                return Err(error("refused", text));
+                return Err(error(Code::Refused, text));
             }
         }
         let voters = membership.members().iter().filter(|(_, m)| m.part == MemberRole::Voter);
@@ -145,7 +148,7 @@ impl Node {
                 there.len() + gone.len(),
                 names(&there)
             );
-            return Err(error("quorum", text));
+            return Err(error(Code::Quorum, text));
         }
         Ok(())
     }
@@ -169,7 +172,7 @@ async fn check_nobody_has_more(space: &Space, net: &Net) -> Result<(), ErrorBody
                  node first",
                 space.name()
             );
-            Err(error("refused", text))
+            Err(error(Code::Refused, text))
         }
         _ => Ok(()),
     }

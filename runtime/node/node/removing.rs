@@ -5,7 +5,7 @@ use super::silence::absent_members;
 use std::time::Duration;
 use synod_api::clock::unix_micros;
 use synod_api::quorum::{needed, successors};
-use synod_api::{ErrorBody, MemberInfo, Members, error};
+use synod_api::{Code, ErrorBody, MemberInfo, Members, error};
 use synod_core::group::LeaderRequest;
 use synod_space::Space;
 
@@ -25,7 +25,7 @@ impl Node {
         if let Err(why) = space.ask(LeaderRequest::Remove(id)).await
             && (!was_member || is_member())
         {
-            return Err(error("refused", why));
+            return Err(error(Code::Refused, why));
         }
         // The leader has applied it. This node may lag behind.
         let mut applied = space.feed().follow();

@@ -7,7 +7,7 @@
 use super::Node;
 use super::outcome::{applied, committed, stopping_error};
 use synod_agents::{Committed, commit_draft};
-use synod_api::{ErrorBody, GoalRequest, Once, Outcome, Proof, SessionOpened, error};
+use synod_api::{Code, ErrorBody, GoalRequest, Once, Outcome, Proof, SessionOpened, error};
 use synod_core::apply::Refusal;
 use synod_core::command::{Command, MAX_NAME_BYTES};
 use synod_core::datagrams::SESSION_PREFIX;
@@ -87,9 +87,9 @@ impl Node {
         let draft = Draft { version: u64::MAX, reads: Vec::new(), ops: Vec::new() };
         match commit_draft(&space, &[once], draft).await {
             Committed::At(index) => Ok(Outcome::Committed { index }),
-            Committed::Refused(why) => {
-                applied(&space, once.session, once.seq).await?.ok_or_else(|| error("refused", why))
-            }
+            Committed::Refused(why) => applied(&space, once.session, once.seq)
+                .await?
+                .ok_or_else(|| error(Code::Refused, why)),
             Committed::NotProposed(why) => Err(proposal_error(&why)),
             Committed::Conflict(_) | Committed::Unknown(_) => Err(unknown_outcome()),
         }
@@ -109,7 +109,7 @@ impl Node {
 pub(super) async fn open(space: &Space, label: &str) -> Result<SessionOpened, ErrorBody> {
     if label.is_empty() || label.len() > MAX_NAME_BYTES {
         return Err(error(
-            "name",
+            Code::Name,
             format!(
                 "a session's label has 1 to {MAX_NAME_BYTES} bytes, and this has {}",
                 label.len()
@@ -119,11 +119,11 @@ pub(super) async fn open(space: &Space, label: &str) -> Result<SessionOpened, Er
     if label.starts_with(SESSION_PREFIX) {
         let text =
             format!("a session's label does not begin with {SESSION_PREFIX}: tunnels have those");
-        return Err(error("name", text));
+        return Err(error(Code::Name, text));
     }
     let proof = random()
         .map(Proof)
-        .map_err(|e| error("internal", format!("no random number for the session: {e}")))?;
+        .map_err(|e| error(Code::Internal, format!("no random number for the session: {e}")))?;
     let command = Command::OpenSession { label: label.to_owned(), nonce: nonce_of(proof) };
     Ok(SessionOpened { session: committed(space.commit(&command).await)?, proof: Some(proof) })
 }
@@ -133,7 +133,7 @@ async fn check(space: &Space, once: Option<Once>) -> Result<(), ErrorBody> {
     let Some(Once { session, proof: Some(proof), .. }) = once else { return Ok(()) };
     match is_open(space, session, proof).await? {
         true => Ok(()),
-        false => Err(error("refused", Refusal::NoSession.to_string())),
+        false => Err(error(Code::Refused, Refusal::NoSession.to_string())),
     }
 }
 
@@ -150,7 +150,7 @@ pub(super) async fn is_open(space: &Space, session: u64, proof: Proof) -> Result
 /// again in another session. `question` ends the message of the error.
 pub(super) async fn catch_up(space: &Space, question: &str) -> Result<(), ErrorBody> {
     space.check_reads(Reading::Newest).map_err(|why| why.body())?;
-    let no_quorum = || error("no_quorum", format!("no leader has answered in time {question}"));
+    let no_quorum = || error(Code::NoQuorum, format!("no leader has answered in time {question}"));
     space.read_index().await.map(drop).ok_or_else(no_quorum)
 }
 

@@ -12,7 +12,9 @@ use bytes::Bytes;
 use std::sync::{Arc, PoisonError};
 use std::time::Duration;
 use synod_api::hex::{fixed, hex, unhex};
-use synod_api::{ErrorBody, MemberInfo, Members, Recovered, Retained, TicketInfo, error, rfc3339};
+use synod_api::{
+    Code, ErrorBody, MemberInfo, Members, Recovered, Retained, TicketInfo, error, rfc3339,
+};
 use synod_core::apply::{MemberRole, Outcome};
 use synod_core::command::{Admit, Command, IssueTicket};
 use synod_core::group::LeaderRequest;
@@ -142,7 +144,7 @@ impl Node {
         net: &Arc<Net>,
     ) -> Result<(), ErrorBody> {
         let key = fixed(&member.key);
-        let key = key.ok_or_else(|| error("damaged", "the space's key is none"))?;
+        let key = key.ok_or_else(|| error(Code::Damaged, "the space's key is none"))?;
         net.add_space(space.clone(), key);
         tokio::spawn(renew_engines(Arc::downgrade(&self.0), space.clone()));
         if member.member == FOUNDER {
@@ -250,8 +252,8 @@ impl Node {
 
     /// Joins the space of a ticket, by default under the name that it has on the node that issued the ticket.
     pub async fn join_space(&self, ticket: &str, name: Option<&str>) -> Result<Members, ErrorBody> {
-        let ticket =
-            Ticket::parse(ticket).map_err(|why| error("ticket", format!("the ticket: {why}")))?;
+        let ticket = Ticket::parse(ticket)
+            .map_err(|why| error(Code::Ticket, format!("the ticket: {why}")))?;
         let name = name.unwrap_or(&ticket.name).to_owned();
         check_name(&name)?;
         let _guard = self.0.space_changes.lock().await;
@@ -267,7 +269,7 @@ impl Node {
                     "this node is a member of the space already, as {name}, and {two}: if the ticket is of the \
                      other, `synod space leave {name}` first, then join it"
                 );
-                return Err(error("exists", text));
+                return Err(error(Code::Exists, text));
             }
             known.check_requests().map_err(|why| why.body())?;
             // Joining twice is no error, so that `synod run --join` can be repeated.
@@ -283,7 +285,7 @@ impl Node {
         let net = self.net().await?;
         let nonce = self.0.folder.join_nonce(ticket.space).map_err(|e| disk_error(&e))?;
         let joined = synod_net::join(&net, &ticket, &self.name(), nonce).await;
-        let joined = joined.map_err(|e| error("join", e.to_string()))?;
+        let joined = joined.map_err(|e| error(Code::Join, e.to_string()))?;
         let member = member_file(&joined, &nonce);
         let folder = self.0.folder.join_space(&name, ticket.space, &member);
         let folder = folder.map_err(|e| disk_error(&e))?;
@@ -326,7 +328,7 @@ impl Node {
         for (&id, _) in others {
             match space.ask(LeaderRequest::Transfer(id)).await {
                 Ok(()) => return Ok(()),
-                Err(why) => refused = Err(error("refused", why)),
+                Err(why) => refused = Err(error(Code::Refused, why)),
             }
         }
         refused
@@ -341,7 +343,7 @@ impl Node {
             // A task that rejoins the space could open it.
             let _guard = self.0.space_changes.lock().await;
             if self.mark_open(name) {
-                self.0.agents.disable_autostart_in(name).map_err(|why| error("disk", why))?;
+                self.0.agents.disable_autostart_in(name).map_err(|why| error(Code::Disk, why))?;
                 let aside = match self.0.folder.has_space(name) {
                     true => self.0.folder.archive_space(name),
                     false => self.0.folder.unmark_opened(name).map(|()| Default::default()),
@@ -374,8 +376,8 @@ impl Node {
             }
             if others {
                 let refused = |why| match space.leaderless_for() {
-                    Some(_) => error("refused", format!("{why}; {IF_RECOVERED}")),
-                    None => error("refused", why),
+                    Some(_) => error(Code::Refused, format!("{why}; {IF_RECOVERED}")),
+                    None => error(Code::Refused, why),
                 };
                 space.ask(LeaderRequest::Remove(me)).await.map_err(refused)?;
             }
@@ -400,14 +402,14 @@ impl Node {
     pub async fn retain(&self, name: &str, retain: &str) -> Result<Retained, ErrorBody> {
         let space = self.space(Some(name))?;
         let retention: Retention =
-            retain.parse().map_err(|e: RetentionError| error("bad_request", e.to_string()))?;
+            retain.parse().map_err(|e: RetentionError| error(Code::BadRequest, e.to_string()))?;
         let behind = match retention {
             Retention::Everything => Vec::new(),
             _ => synod_agents::agents_behind(&space).await,
         };
         let done = spawn_blocking(move || space.retain(retention)).await;
-        let done = done.map_err(|e| error("disk", e.to_string()))?;
-        done.map_err(|e| error("disk", e.to_string()))?;
+        let done = done.map_err(|e| error(Code::Disk, e.to_string()))?;
+        done.map_err(|e| error(Code::Disk, e.to_string()))?;
         Ok(Retained { space: name.to_owned(), retain: retention.to_string(), behind })
     }
 
@@ -499,7 +501,7 @@ impl Node {
     ) -> Result<Members, ErrorBody> {
         let found = self.shared_space(space)?;
         if found.is_observed() {
-            return Err(error("observer", OBSERVER_ERROR));
+            return Err(error(Code::Observer, OBSERVER_ERROR));
         }
         let membership = found.membership();
         let by_name = membership.members().iter().rev().find(|(_, m)| m.node == member);
@@ -508,18 +510,18 @@ impl Node {
             let observers = self.net().await?.observers_of(&found.id());
             if observers.iter().any(|(node, ..)| node == member) {
                 let text = observing::not_a_member(action, member, found.name());
-                return Err(error("observer", text));
+                return Err(error(Code::Observer, text));
             }
             let text =
                 format!("{member} is no member's node or id: `synod space members` lists them");
-            return Err(error("not_found", text));
+            return Err(error(Code::NotFound, text));
         };
         let ask = match action {
             "promote" => LeaderRequest::Promote(id),
             "remove" => return self.remove_member(&found, id).await,
             _ => LeaderRequest::Transfer(id),
         };
-        found.ask(ask).await.map_err(|why| error("refused", why))?;
+        found.ask(ask).await.map_err(|why| error(Code::Refused, why))?;
         self.members(space).await
     }
 
@@ -529,11 +531,11 @@ impl Node {
 
     pub(super) fn check_name_is_free(&self, name: &str) -> Result<(), ErrorBody> {
         if let Some(closed) = self.closed().get(name) {
-            return Err(error("exists", closed.error(name).message));
+            return Err(error(Code::Exists, closed.error(name).message));
         }
         if self.spaces().contains_key(name) || self.0.folder.has_space(name) {
             let text = format!("there is a space {name} on this node: choose another name");
-            return Err(error("exists", text));
+            return Err(error(Code::Exists, text));
         }
         Ok(())
     }

@@ -1,8 +1,8 @@
 //! Errors of a space that does not serve requests, for each reason and each kind of request.
 
 use super::*;
-use synod_core::term::Term;
 use synod_space::Restrictions;
+use synod_term::Term;
 
 const AGENT: &str = "shown";
 
@@ -34,7 +34,7 @@ fn some(why: &str) -> Option<String> {
 
 /// Returns the error code of each kind of request, or `-` if it is accepted.
 async fn codes(node: &Node) -> Vec<(&'static str, String)> {
-    let code = |e: Option<ErrorBody>| e.map_or_else(|| "-".to_owned(), |e| e.code);
+    let code = |e: Option<ErrorBody>| e.map_or_else(|| "-".to_owned(), |e| e.code.to_string());
     let facts = async |local: bool| {
         let pattern = Term::structure("p", [Term::Var(0)]);
         let (space, limit, min_index) = (None, None, 0);

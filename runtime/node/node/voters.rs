@@ -2,7 +2,7 @@
 
 use super::Node;
 use std::time::Duration;
-use synod_api::{ErrorBody, MemberInfo, Members, error};
+use synod_api::{Code, ErrorBody, MemberInfo, Members, error};
 use synod_core::group::{LeaderRequest, TARGET_VOTERS};
 use synod_core::order::MAX_VOTERS;
 use synod_space::{OBSERVER_ERROR, Space};
@@ -18,27 +18,28 @@ impl Node {
     pub async fn set_voters(&self, name: &str, voters: usize) -> Result<Members, ErrorBody> {
         let space = self.shared_space(Some(name))?;
         if space.is_observed() {
-            return Err(error("observer", OBSERVER_ERROR));
+            return Err(error(Code::Observer, OBSERVER_ERROR));
         }
         if !(1..=MAX_VOTERS).contains(&voters) {
             let text = format!("a space has 1 to {MAX_VOTERS} voters, not {voters}");
-            return Err(error("bad_request", text));
+            return Err(error(Code::BadRequest, text));
         }
         let members = self.members(Some(name)).await?.members;
         let Some(me) = members.iter().find(|member| member.is_here && member.part == "voter")
         else {
             let text = "this node does not vote: run this on one that is to go on voting, or `synod space promote` \
                         this one first";
-            return Err(error("refused", text));
+            return Err(error(Code::Refused, text));
         };
         // Another leader would promote the demoted again.
         if surplus(&members, voters).is_some() {
             let led = space.ask(LeaderRequest::Transfer(me.id)).await;
-            led.map_err(|why| error("refused", why))?;
+            led.map_err(|why| error(Code::Refused, why))?;
         }
         let setting = space.clone();
         let set = spawn_blocking(move || setting.set_target_voters(voters)).await;
-        set.map_err(|e| error("disk", e.to_string()))?.map_err(|e| error("disk", e.to_string()))?;
+        set.map_err(|e| error(Code::Disk, e.to_string()))?
+            .map_err(|e| error(Code::Disk, e.to_string()))?;
         let mut members = self.demote_surplus(&space, voters).await?;
         if ![1, TARGET_VOTERS].contains(&voters) {
             members.remarks.push(format!(
@@ -55,7 +56,7 @@ impl Node {
             let Some(id) = surplus(&members.members, voters) else { return Ok(members) };
             if let Err(why) = space.ask(LeaderRequest::Demote(id)).await {
                 if Instant::now() >= deadline {
-                    return Err(error("refused", format!("member {id} still votes: {why}")));
+                    return Err(error(Code::Refused, format!("member {id} still votes: {why}")));
                 }
                 sleep(RETRY_DELAY).await;
             }

@@ -3,7 +3,7 @@
 //! This node's own state can be read as long as it is a state of the space, however old. Writes, and reads that must
 //! see all acknowledged writes, also need members that accept messages of this node.
 
-use synod_api::ErrorBody;
+use synod_api::{Code, ErrorBody};
 
 /// What a read has to see.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -59,17 +59,17 @@ pub enum Unavailable {
 
 impl Unavailable {
     /// The error code of the control API.
-    pub fn code(&self) -> &'static str {
+    pub fn code(&self) -> Code {
         match self {
-            Self::Observed => "observer",
-            Self::Removed(_) | Self::Restored(_) => "removed",
-            Self::Superseded(_) => "recovered",
-            Self::Shortened(_) => "damaged",
-            Self::Rebuilding(_) => "rebuilding",
-            Self::DiskFull(_) => "full",
-            Self::Level(_) => "refused",
+            Self::Observed => Code::Observer,
+            Self::Removed(_) | Self::Restored(_) => Code::Removed,
+            Self::Superseded(_) => Code::Recovered,
+            Self::Shortened(_) => Code::Damaged,
+            Self::Rebuilding(_) => Code::Rebuilding,
+            Self::DiskFull(_) => Code::Full,
+            Self::Level(_) => Code::Refused,
             // They come from another member.
-            Self::NoKeys(_) => "no_quorum",
+            Self::NoKeys(_) => Code::NoQuorum,
         }
     }
 
@@ -176,7 +176,7 @@ mod tests {
                 results.iter().map(|(c, result)| if result.is_err() { *c } else { '-' }).collect();
             assert_eq!(refused, expected, "{code}");
             for why in results.into_iter().filter_map(|(_, result)| result.err()) {
-                assert_eq!(why.code(), code);
+                assert_eq!(why.code().as_str(), code);
             }
         }
         let fine = Restrictions::default();

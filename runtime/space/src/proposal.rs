@@ -3,7 +3,7 @@
 use super::availability::Unavailable;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
-use synod_api::{ErrorBody, error};
+use synod_api::{Code, ErrorBody, error};
 use synod_core::apply::Outcome;
 use tokio::sync::{mpsc, oneshot};
 
@@ -126,7 +126,7 @@ pub enum NotProposed {
 /// The error of a proposal whose outcome is unknown: it may be in the log, or get there later.
 pub fn unknown_outcome() -> ErrorBody {
     error(
-        "unknown",
+        Code::Unknown,
         "the outcome is unknown: this node has not seen the command in the log in time, and it may still get there; \
          check whether it did before you send it again",
     )

@@ -6,7 +6,7 @@ use super::{Ended, NotProposed, Reply, Space, Unavailable};
 use bytes::Bytes;
 use std::sync::mpsc::SendError;
 use std::time::Instant;
-use synod_api::{ErrorBody, error};
+use synod_api::{Code, ErrorBody, error};
 use synod_core::command::Command;
 use synod_core::member::Input;
 use synod_core::subject::SealError;
@@ -78,11 +78,11 @@ impl Space {
 /// The error for the control API of a command that did not enter the log.
 pub fn proposal_error(why: &NotProposed) -> ErrorBody {
     let code = match why {
-        NotProposed::Busy => "busy",
-        NotProposed::TooLarge => "too_large",
-        NotProposed::NoQuorum => "no_quorum",
+        NotProposed::Busy => Code::Busy,
+        NotProposed::TooLarge => Code::TooLarge,
+        NotProposed::NoQuorum => Code::NoQuorum,
         NotProposed::Unavailable(why) => why.code(),
-        NotProposed::Stopping => "stopping",
+        NotProposed::Stopping => Code::Stopping,
     };
     error(code, why.to_string())
 }

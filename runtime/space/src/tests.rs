@@ -6,7 +6,7 @@ use super::*;
 use std::path::Path;
 use synod_core::apply::Outcome;
 use synod_core::command::{Command, Op, Origin, Transaction};
-use synod_core::term::Term;
+use synod_term::Term;
 
 fn open(folder: &Path) -> Space {
     let open = OpenSpace {

@@ -19,7 +19,6 @@ use std::thread::JoinHandle;
 use std::time::Instant;
 use superfluous::remove_superfluous;
 use synod_core::apply::{Chain, Restore, RestoreError, State};
-use synod_core::cbor;
 use synod_core::group::Place;
 use synod_core::log::Position;
 use synod_core::log::disk::{Disk, DiskError, Why};
@@ -27,6 +26,7 @@ use synod_core::order::{self, Members};
 use synod_core::retention::KeptSnapshot;
 use synod_core::snapshot::SnapshotError as FileError;
 use synod_core::snapshot::{self, Meta, Reader, Writer};
+use synod_term::cbor;
 use tokio::sync::watch;
 
 /// The number of bytes of commands after which a snapshot is taken.

@@ -15,7 +15,7 @@ use std::collections::BTreeMap;
 use synod_api::{AgentInfo, Binding, BroadcastRequest, Once, Outcome};
 use synod_cli::{CallError, Client, Failure, Global, Out, Verdict, say};
 use synod_core::similar::similar;
-use synod_core::term::text::{self, Dialect};
+use synod_term::text::{self, Dialect};
 
 /// Put an event in a space's order: every agent of the space handles it, in the same order
 #[derive(Debug, Args)]

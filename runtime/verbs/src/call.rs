@@ -5,7 +5,7 @@ use super::last_index::LastIndex;
 use super::space_arg::space_running;
 use super::text_args::TextArgs;
 use clap::Args;
-use synod_api::GoalRequest;
+use synod_api::{Code, GoalRequest};
 use synod_cli::{CallError, Failure, Global, Verdict, say};
 
 /// Print the answers of a goal, solved by an agent on the node where it runs, whichever that is
@@ -50,7 +50,7 @@ impl Call {
         };
         let events = client.post_events("/v1/call", &request).await;
         if let Err(CallError::ErrorReply(error)) = &events
-            && error.code == "not_found"
+            && error.code == Code::NotFound
         {
             say(format_args!("synod: {}", error.message));
             return Ok(Verdict::No);

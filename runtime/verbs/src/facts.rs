@@ -3,7 +3,7 @@
 use super::last_index::LastIndex;
 use super::space_arg::SpaceArg;
 use clap::Args;
-use synod_api::{Facts as Found, FactsRequest};
+use synod_api::{Code, Facts as Found, FactsRequest};
 use synod_cli::{CallError, Client, Events, Failure, Global, Verdict, say, units};
 
 /// Print the facts of a space that match a pattern: no agent is asked, and no program needed
@@ -91,7 +91,7 @@ async fn read(
             return Ok((found, None));
         }
         Ok(_) => {}
-        Err(CallError::ErrorReply(error)) if error.code == "too_large" => {}
+        Err(CallError::ErrorReply(error)) if error.code == Code::TooLarge => {}
         Err(error) => return Err(error),
     }
     let all = FactsRequest { all: true, ..request.clone() };

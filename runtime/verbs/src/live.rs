@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::iter::repeat_n;
 use std::time::Duration;
-use synod_api::{Answer, LiveEvent, LiveRequest};
+use synod_api::{Answer, Code, LiveEvent, LiveRequest};
 use synod_cli::{CallError, Client, Events, Failure, Global, Verdict, say};
 use tokio::time::sleep;
 
@@ -72,7 +72,7 @@ async fn again(client: &Client, request: &LiveRequest) -> Result<Events<LiveEven
         match client.post_events("/v1/live", request).await {
             // The token was revoked.
             Err(CallError::ErrorReply(error))
-                if matches!(&*error.code, "unauthorized" | "forbidden") =>
+                if matches!(error.code, Code::Unauthorized | Code::Forbidden) =>
             {
                 return Err(error.into());
             }

@@ -6,7 +6,7 @@ use super::live;
 use super::space_arg::SpaceArg;
 use super::text_args::TextArgs;
 use clap::Args;
-use synod_api::{GoalRequest, LiveRequest};
+use synod_api::{Code, GoalRequest, LiveRequest};
 use synod_cli::{CallError, Failure, Global, Verdict, say, units};
 use synod_store::past::At;
 
@@ -79,7 +79,7 @@ impl Query {
         if let Err(CallError::ErrorReply(error)) = &events
             && request.agent.is_some()
             && as_of.is_none()
-            && error.code == "not_found"
+            && error.code == Code::NotFound
         {
             say(format_args!("synod: {}", error.message));
             return Ok(Verdict::No);

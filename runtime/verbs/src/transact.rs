@@ -5,7 +5,7 @@ use super::last_index::LastIndex;
 use super::space_arg::SpaceArg;
 use super::text_args::TextArgs;
 use clap::Args;
-use synod_api::{GoalRequest, Once, SessionOpened, SessionRequest};
+use synod_api::{Code, GoalRequest, Once, SessionOpened, SessionRequest};
 use synod_cli::{CallError, Client, Failure, Global, Verdict, say};
 
 /// The number of the only proposal in the session of a verb.
@@ -38,7 +38,7 @@ pub(crate) async fn open_session(
             Failure::error(format!("{why}; nothing was written: send it again"))
         }
         // The outcome of opening the session is unknown; nothing has been proposed in it.
-        CallError::ErrorReply(error) if error.code == "unknown" => Failure::error(
+        CallError::ErrorReply(error) if error.code == Code::Unknown => Failure::error(
             "the space did not take it in time, and nothing was written: `synod status` shows why",
         ),
         error => error.into(),
@@ -87,7 +87,7 @@ impl Transact {
         let events = client.post_events("/v1/transact", &request).await;
         if let Err(CallError::ErrorReply(error)) = &events
             && request.agent.is_some()
-            && error.code == "not_found"
+            && error.code == Code::NotFound
         {
             say(format_args!("synod: {}", error.message));
             return Ok(Verdict::No);

@@ -24,7 +24,7 @@ use std::collections::BTreeMap;
 use std::rc::Rc;
 use synod_core::command::Declaration;
 use synod_core::kb::{End, Indicator, Position};
-use synod_core::term::Term;
+use synod_term::Term;
 pub use unify::unifies;
 pub use verdict::{Reason, Verdict};
 

@@ -1,7 +1,7 @@
 //! Random facts and goals. They are made of few predicates and few arguments, so that goals often match facts.
 
 use proptest::prelude::*;
-use synod_core::term::{BigInt, Term};
+use synod_term::{BigInt, Term};
 
 /// The names and arities of the predicates.
 pub const PREDICATES: &[(&str, usize)] =

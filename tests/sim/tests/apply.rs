@@ -14,7 +14,6 @@ use proptest::sample::Index;
 use std::collections::{BTreeMap, BTreeSet};
 use steps::{Act, Script, Step, Who};
 use synod_core::apply::{Applied, Change, Member, MemberRole, Outcome, Restore, State, Ticket};
-use synod_core::cbor::{Reader, Writer};
 use synod_core::command::{
     Checkpoint, Claim, ClientNumber, Command, Letter, Origin, Recover, Signature, Transaction,
 };
@@ -25,6 +24,7 @@ use synod_sim::reference::{
     Attempt, Call, Facts, Goal, Issued, Joining, Space, Verdict, Write, indicator,
 };
 use synod_sim::terms;
+use synod_term::cbor::{Reader, Writer};
 
 const SPACE: [u8; 32] = [7; 32];
 

@@ -13,10 +13,10 @@ use bytes::Bytes;
 use cddl::Grammar;
 use std::path::{Path, PathBuf};
 use support::{LIMITS, LOG, SPACE, Segment, segment_name};
-use synod_core::cbor::Reader;
 use synod_core::log::{self, Entry, HardState, Log, Position};
 use synod_core::snapshot::{self, Chunk, Meta};
 use synod_sim::disk::SimDisk;
+use synod_term::cbor::Reader;
 
 const CDDL: &str = include_str!("../../../runtime/core/log.cddl");
 

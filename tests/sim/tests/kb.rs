@@ -6,10 +6,10 @@
 use proptest::prelude::*;
 use proptest::sample::Index;
 use synod_core::kb::{End, Fact, Kb, Pattern, Position};
-use synod_core::term::Term;
 use synod_core::transaction::{Cursor, Found, View};
 use synod_sim::reference::{self, Facts, Goal, Write, indicator, unifies};
 use synod_sim::terms;
+use synod_term::Term;
 
 /// A step of a goal.
 #[derive(Clone, Debug)]

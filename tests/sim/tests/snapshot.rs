@@ -128,7 +128,7 @@ fn a_chunk_that_was_swapped_or_left_out_is_refused() {
     let disk = disk();
     let path = write(&disk, &meta(2));
     let whole = disk.contents(&path).unwrap();
-    let mut r = synod_core::cbor::Reader::new(&whole);
+    let mut r = synod_term::cbor::Reader::new(&whole);
     let mut items = Vec::new();
     while !r.is_at_end() {
         items.push(r.item().unwrap());

@@ -11,7 +11,7 @@ use crate::interface::Interfaces;
 use crate::sys;
 use std::io;
 use std::net::{IpAddr, Ipv4Addr};
-use std::os::fd::OwnedFd;
+use std::os::fd::{AsFd, OwnedFd};
 use std::path::Path;
 use std::thread;
 
@@ -95,7 +95,7 @@ impl DeviceSpec {
                 return Err(io::Error::new(io::ErrorKind::AddrInUse, text));
             }
         }
-        let (file, joins_udp) = sys::open_tun(&self.name)?;
+        let device = open_tun(&self.name)?;
         let index = Interfaces::index_of(&self.name)?;
         netlink::set_up(index, DEVICE_MTU)?;
         for address in &self.addresses {
@@ -106,8 +106,27 @@ impl DeviceSpec {
             // It may take long to answer, and nobody has to wait for names.
             thread::Builder::new().spawn(move || tell_resolved(&name, &resolver))?;
         }
-        Ok(OpenDevice { file, joins_udp })
+        Ok(device)
     }
+}
+
+/// Creates a device of the kernel's `tun` driver, whose packets come behind a `virtio_net_hdr`.
+fn open_tun(name: &str) -> io::Result<OpenDevice> {
+    // The library would create the driver's file, and attach to a persistent device of somebody else.
+    std::fs::File::options().read(true).write(true).open("/dev/net/tun").map_err(|e| {
+        let how = "load it by `sudo modprobe tun`; a container needs --device /dev/net/tun";
+        io::Error::new(e.kind(), format!("/dev/net/tun: {e}: {how}"))
+    })?;
+    if Interfaces::index_of(name).is_ok() {
+        return Err(rustix::io::Errno::BUSY.into());
+    }
+    let device = tun_rs::DeviceBuilder::new()
+        .name(name)
+        .offload(true)
+        .inherit_enable_state()
+        .build_sync()?;
+    device.set_nonblocking(true)?;
+    Ok(OpenDevice { file: device.as_fd().try_clone_to_owned()?, joins_udp: device.udp_gso() })
 }
 
 /// Whether an interface is the device of a private network.

@@ -1,5 +1,6 @@
 //! A range of addresses, as a network and the length of its prefix.
 
+use ipnet::IpNet;
 use std::fmt;
 use std::net::IpAddr;
 use std::str::FromStr;
@@ -16,38 +17,26 @@ pub struct Prefix {
 impl Prefix {
     /// The range that has only this address.
     pub fn of(address: IpAddr) -> Self {
-        Self { address, bits: width(address) }
+        Self { address, bits: IpNet::from(address).prefix_len() }
+    }
+
+    fn net(&self) -> IpNet {
+        IpNet::new(self.address, self.bits).unwrap_or_else(|_| self.address.into())
     }
 
     /// Whether the ranges have an address in common.
     pub fn overlaps(&self, other: &Self) -> bool {
-        let bits = u32::from(self.bits.min(other.bits));
-        let (a, b, width) = match (self.address, other.address) {
-            (IpAddr::V4(a), IpAddr::V4(b)) => (a.to_bits().into(), b.to_bits().into(), 32),
-            (IpAddr::V6(a), IpAddr::V6(b)) => (a.to_bits(), b.to_bits(), 128),
-            _ => return false,
-        };
-        bits == 0 || (a ^ b) >> (width - bits) == 0u128
+        self.contains(other.address) || other.contains(self.address)
     }
 
     /// Whether an address is in the range.
     pub fn contains(&self, address: IpAddr) -> bool {
-        self.overlaps(&Self::of(address))
+        self.net().contains(&address)
     }
 
     /// The range without what follows its bits: 10.10.10.0/24 for 10.10.10.1/24.
     pub fn masked(self) -> Self {
-        let address = match self.address {
-            IpAddr::V4(ip) => {
-                let hosts = u32::MAX.checked_shr(self.bits.into()).unwrap_or(0);
-                IpAddr::from((ip.to_bits() & !hosts).to_be_bytes())
-            }
-            IpAddr::V6(ip) => {
-                let hosts = u128::MAX.checked_shr(self.bits.into()).unwrap_or(0);
-                IpAddr::from((ip.to_bits() & !hosts).to_be_bytes())
-            }
-        };
-        Self { address, ..self }
+        Self { address: self.net().network(), ..self }
     }
 
     /// Whether a private network may lead there: a range of IPv4 for private use.
@@ -57,10 +46,7 @@ impl Prefix {
 
     /// Whether all its addresses are for private use (RFC 1918, RFC 4193, RFC 6598).
     pub fn is_private(&self) -> bool {
-        let within = |range: &str| {
-            let range: Result<Self, _> = range.parse();
-            range.is_ok_and(|range| range.bits <= self.bits && range.overlaps(self))
-        };
+        let within = |range: &str| range.parse().is_ok_and(|it: IpNet| it.contains(&self.net()));
         ["10.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16", "100.64.0.0/10", "fc00::/7"]
             .into_iter()
             .any(within)
@@ -80,15 +66,9 @@ impl FromStr for Prefix {
         let (address, bits) = text.split_once('/').ok_or(ParsePrefixError)?;
         let address: IpAddr = address.parse().map_err(|_| ParsePrefixError)?;
         let bits: u8 = bits.parse().map_err(|_| ParsePrefixError)?;
-        if bits > width(address) {
-            return Err(ParsePrefixError);
-        }
+        IpNet::new(address, bits).map_err(|_| ParsePrefixError)?;
         Ok(Self { address, bits })
     }
-}
-
-fn width(address: IpAddr) -> u8 {
-    if address.is_ipv4() { 32 } else { 128 }
 }
 
 /// The text is not a range of addresses.

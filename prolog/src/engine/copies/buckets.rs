@@ -2,7 +2,7 @@
 
 use std::collections::HashMap;
 use synod_core::kb::Predicate;
-use synod_core::term::shape;
+use synod_term::shape;
 
 /// The most facts whose first arguments the machine's index cannot distinguish.
 pub(super) const MAX_ALIKE: usize = 1024;

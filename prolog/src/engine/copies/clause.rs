@@ -15,7 +15,7 @@
 
 use bytes::Bytes;
 use synod_core::kb::Indicator;
-use synod_core::term::Term;
+use synod_term::Term;
 
 /// The most characters of a string or an atom that is a key; also in `synod_copies.pl`.
 const MAX_TEXT_CHARS: usize = 256;

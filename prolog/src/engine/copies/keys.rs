@@ -6,7 +6,7 @@ use super::{Copies, FACTS_PER_LOOKUP, MAX_COPIED_FACTS, MAX_DOUBLINGS, Update, c
 use bytes::Bytes;
 use std::collections::{BTreeMap, BTreeSet};
 use synod_core::kb::{Indicator, Reads};
-use synod_core::term::{Term, shape};
+use synod_term::{Term, shape};
 
 /// The most keys whose look-ups are counted. Beyond this all counts are halved, and keys without any are forgotten.
 const MAX_COUNTED_KEYS: usize = 8192;

@@ -24,7 +24,7 @@ use clause::Kind;
 use keys::Keys;
 use std::collections::{BTreeMap, VecDeque};
 use synod_core::kb::{End, Indicator, Predicate};
-use synod_core::term::Term;
+use synod_term::Term;
 
 /// The most facts in all copies of an engine.
 const MAX_COPIED_FACTS: usize = 50_000;

@@ -4,7 +4,7 @@ use super::Beyond;
 use super::program::Builtin;
 use super::store::{Cell, EMPTY, Store};
 use std::cmp::Ordering;
-use synod_core::term::MAX_ARITY;
+use synod_term::MAX_ARITY;
 
 /// Items of a list that is sorted or measured here.
 const MAX_ITEMS: usize = 1 << 20;

@@ -4,7 +4,7 @@ use super::Beyond;
 use super::program::{Builtin, Clause, Comparison, Instruction, Program, Shape};
 use super::store::{Cell, EMPTY, Store};
 use synod_core::kb::End;
-use synod_core::term::Term;
+use synod_term::Term;
 
 /// Levels of a clause's terms. Shapes are read recursively.
 const MAX_LEVELS: usize = 200;

@@ -25,8 +25,8 @@ use run::Run;
 use std::collections::{HashMap, HashSet, VecDeque};
 use store::{Cell, Symbol};
 use synod_core::kb::{End, Indicator};
-use synod_core::term::Term;
-use synod_core::term::text::{Dialect, read};
+use synod_term::Term;
+use synod_term::text::{Dialect, read};
 
 /// Instructions that are few enough to be run again by the machine. What needs the machine later is not tried again.
 const FEW_STEPS: u64 = 2000;

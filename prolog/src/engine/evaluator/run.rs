@@ -9,7 +9,7 @@ use super::program::{Clause, Instruction, Key, Program, Shape};
 use super::store::{Cell, EMPTY, Level, Store};
 use super::{Answers, Beyond, Facts, World};
 use lookups::Lookups;
-use synod_core::term::Term;
+use synod_term::Term;
 
 /// The most calls that wait for others, and the most alternatives.
 const MAX_FRAMES: usize = 1 << 21;

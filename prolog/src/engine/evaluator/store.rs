@@ -4,7 +4,7 @@ use super::Beyond;
 use std::cmp::Ordering;
 use std::collections::HashMap;
 use std::sync::Arc;
-use synod_core::term::Term;
+use synod_term::Term;
 
 /// The most cells, which take 16 bytes each.
 const MAX_CELLS: usize = 4 << 20;

@@ -1,5 +1,5 @@
 use super::*;
-use synod_core::term::text::read_with_terms;
+use synod_term::text::read_with_terms;
 
 /// Facts in a list, without a knowledge base.
 #[derive(Default)]
@@ -16,8 +16,7 @@ impl Listed {
         let facts = self.facts.iter().map(|fact| Bytes::from(fact.encode().unwrap()));
         facts
             .filter(|fact| {
-                synod_core::term::shape::predicate(fact) == goal.predicate()
-                    && pattern.matches(fact)
+                synod_term::shape::predicate(fact) == goal.predicate() && pattern.matches(fact)
             })
             .collect()
     }

@@ -7,7 +7,7 @@ use crate::engine::errors::{self, Ball};
 use crate::engine::run::unexpected;
 use crate::engine::{exit, near, plain};
 use crate::frame::{self, Binding, End, FromEngine, MAX_FRAME, Renewal, Role, ToEngine};
-use synod_core::term::Term;
+use synod_term::Term;
 
 /// Bytes of a goal's output in one frame.
 const MAX_OUTPUT_BYTES: usize = 512 << 10;

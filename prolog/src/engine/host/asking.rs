@@ -6,7 +6,7 @@ use crate::engine::ask::ask_node;
 use crate::engine::errors::Ball;
 use crate::engine::facts::encoded;
 use crate::frame::Ask;
-use synod_core::term::Term;
+use synod_term::Term;
 
 impl Host {
     pub(super) fn ask(&mut self, ask: Ask) -> Result<Term, Ball> {

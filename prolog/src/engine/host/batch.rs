@@ -17,7 +17,7 @@ use crate::engine::run::{CONFLICT_TIMEOUT, Mark, Phase, Proposed, conflict, unex
 use crate::engine::{diagnostics, exit, trigger};
 use crate::frame::{Effect, Failed, FromEngine, Run, ToEngine, Trigger};
 use std::time::{Duration, Instant};
-use synod_core::term::Term;
+use synod_term::Term;
 
 /// The most handlers that are committed together.
 const MAX_LIST: usize = 256;

@@ -9,7 +9,7 @@ use crate::engine::values::Shape;
 use crate::frame::{CallResult, Called, FromEngine, ToEngine, Wanted};
 use std::collections::VecDeque;
 use std::io::Write;
-use synod_core::term::Term;
+use synod_term::Term;
 
 /// The most variables in one answer of a call. More would clash with those of the next answer.
 const VARIABLES_PER_ANSWER: u32 = 1 << 20;

@@ -9,7 +9,7 @@ use crate::engine::run::Phase;
 use crate::frame::Role;
 use bytes::Bytes;
 use synod_core::kb::End;
-use synod_core::term::Term;
+use synod_term::Term;
 
 /// The most clauses of a program that are kept here. One with more runs in the machine alone.
 const MAX_CLAUSES: usize = 50_000;

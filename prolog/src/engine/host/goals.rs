@@ -15,8 +15,8 @@ use crate::frame::{Answer, Caller, End, FromEngine, GoalKind, GoalText, Problem,
 use std::fs::File;
 use std::io::{self, Read, Seek, SeekFrom, Write};
 use std::os::fd::AsRawFd;
-use synod_core::term::Term;
-use synod_core::term::text::{self, Dialect, read_named};
+use synod_term::Term;
+use synod_term::text::{self, Dialect, read_named};
 
 /// Bytes of a typed goal that may be solved without the machine.
 const MAX_READ_BYTES: usize = 64 << 10;

@@ -6,7 +6,7 @@ use crate::engine::evaluator::Evaluator;
 use crate::engine::exports::CallLimits;
 use crate::engine::values::of_variables;
 use crate::frame::{FromEngine, GroupGoal, GroupResult, Run};
-use synod_core::term::Term;
+use synod_term::Term;
 
 impl Host {
     /// Runs goals as one transaction, and sends what came of each. Those that need the machine or call an agent are left out.

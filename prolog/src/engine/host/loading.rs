@@ -17,8 +17,8 @@ use std::io::Write;
 use std::ops::Range;
 use std::path::Path;
 use synod_core::kb::Indicator;
-use synod_core::term::Term;
-use synod_core::term::text;
+use synod_term::Term;
+use synod_term::text;
 
 /// The most problems that are reported.
 const MAX_PROBLEMS: usize = 200;

@@ -2,7 +2,7 @@
 
 use crate::engine::arguments::{chars, indicators};
 use crate::engine::near;
-use synod_core::term::Term;
+use synod_term::Term;
 
 /// Returns whether a problem is a syntax error.
 pub(super) fn is_syntax(what: &Term) -> bool {

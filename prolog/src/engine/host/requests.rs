@@ -14,7 +14,7 @@ use crate::frame::{
 };
 use std::time::UNIX_EPOCH;
 use synod_core::kb::{End, Indicator};
-use synod_core::term::Term;
+use synod_term::Term;
 
 impl Host {
     pub(in crate::engine) fn request(&mut self, request: Term) -> Result<Reply, Ball> {

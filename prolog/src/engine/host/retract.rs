@@ -5,7 +5,7 @@ use crate::engine::arguments::{signed, unknown};
 use crate::engine::errors::Ball;
 use crate::engine::facts::ToRetract;
 use synod_core::kb::Indicator;
-use synod_core::term::Term;
+use synod_term::Term;
 
 impl Host {
     /// Retracts the next fact of an enumeration, and replies it.

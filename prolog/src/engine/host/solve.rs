@@ -6,7 +6,7 @@ use crate::engine::evaluator::Evaluator;
 use crate::engine::exports::CallLimits;
 use crate::engine::values::{Shape, of_variables};
 use crate::frame::{Answer, FromEngine, GoalKind, GoalText, SolveGoal, Solved};
-use synod_core::term::Term;
+use synod_term::Term;
 
 /// Instructions that one of many goals may take, since the others wait for it: about a millisecond.
 const MAX_STEPS: u64 = 10_000;

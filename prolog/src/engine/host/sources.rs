@@ -12,7 +12,7 @@ use crate::frame::{Ask, MAX_FRAME, Role, SourceFile};
 use std::ops::Range;
 use std::path::Path;
 use synod_core::plain_text::TextError;
-use synod_core::term::Term;
+use synod_term::Term;
 
 /// The most bytes of files that an engine notes. They have to fit into a frame.
 const MAX_NOTED_BYTES: usize = MAX_FRAME / 4 * 3;

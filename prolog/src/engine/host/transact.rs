@@ -7,7 +7,7 @@ use crate::engine::run::{Phase, Proposed, conflict, unexpected};
 use crate::engine::subject_keys::subject_keys;
 use crate::frame::{Ask, FromEngine, Run, ToEngine};
 use std::path::PathBuf;
-use synod_core::term::Term;
+use synod_term::Term;
 
 impl Host {
     /// Begins a transaction: a savepoint inside of another, else one of its own, on the newest version if `is_fresh`.

@@ -6,7 +6,7 @@ use crate::engine::facts::Facts;
 use crate::engine::recorded;
 use crate::engine::run::{Phase, Proposed, conflict};
 use crate::frame::{Effect, FromEngine, Role, Run};
-use synod_core::term::Term;
+use synod_term::Term;
 
 impl Host {
     /// As [`Host::write_facts`], for a write without a result.

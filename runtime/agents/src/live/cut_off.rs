@@ -1,7 +1,7 @@
 //! Tells a client of a live goal that its node is cut off. Otherwise that looks like facts that do not change.
 
 use std::time::Duration;
-use synod_api::{ErrorBody, LiveEvent, error};
+use synod_api::{Code, ErrorBody, LiveEvent, error};
 use synod_space::Space;
 
 /// How long a node may follow no leader before clients are told. An election takes less.
@@ -23,7 +23,7 @@ pub(super) async fn catch_up(space: &Space) -> Result<(), ErrorBody> {
     }
     let text = "no leader has answered in time, so this node may have older answers than others: `synod space members` \
                 shows who is connected";
-    Err(error("no_quorum", text))
+    Err(error(Code::NoQuorum, text))
 }
 
 /// What a client was told.
@@ -54,7 +54,7 @@ impl Told {
             return None;
         }
         let text = "the node follows no leader (`synod status` says why): the answers may be stale until it does";
-        let why = if is_cut_off { Some(error("no_quorum", text)) } else { self.error.clone() };
+        let why = if is_cut_off { Some(error(Code::NoQuorum, text)) } else { self.error.clone() };
         let (index, added, removed) = (self.index, Vec::new(), Vec::new());
         Some(why.map_or(LiveEvent::Change { index, added, removed, agent: None }, LiveEvent::Error))
     }

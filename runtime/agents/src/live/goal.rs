@@ -12,7 +12,7 @@ use futures_util::FutureExt;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
-use synod_api::{ErrorBody, Scope, error};
+use synod_api::{Code, ErrorBody, Scope, error};
 use synod_core::kb::Indicator;
 use synod_core::transaction::Reading;
 use synod_net::Rights;
@@ -164,7 +164,10 @@ impl LiveGoal {
         let index = goals.space.feed().applied();
         let failed = |why| Solution { answers: Err(why), readings: None, index };
         let Some(agent) = self.agent(context) else {
-            return failed(error("stopped", format!("the agent {} does not run", self.name.agent)));
+            return failed(error(
+                Code::Stopped,
+                format!("the agent {} does not run", self.name.agent),
+            ));
         };
         let SolveGoal { goal: text, caller } = self.to_solve();
         let goal = Goal {
@@ -190,7 +193,7 @@ impl LiveGoal {
                 Some(SideEvent::Output(_) | SideEvent::More) => continue,
                 Some(SideEvent::Threw { text, .. }) => {
                     return Solution {
-                        answers: Err(error("threw", text)),
+                        answers: Err(error(Code::Threw, text)),
                         readings: readings(),
                         index,
                     };
@@ -210,7 +213,7 @@ impl LiveGoal {
                     "a live goal has at most {MAX_ANSWERS} answers, of {} MiB: ask for fewer",
                     MAX_BYTES >> 20
                 );
-                return failed(error("too_large", text));
+                return failed(error(Code::TooLarge, text));
             }
             if let Some(index) = end {
                 return Solution { answers: Ok(answers), readings: readings(), index };

@@ -6,9 +6,9 @@ use crate::subscriptions::answers::{Found, News};
 use crate::subscriptions::goal::Asked;
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use synod_api::{ErrorBody, error};
-use synod_core::term::Term;
+use synod_api::{Code, ErrorBody, error};
 use synod_prolog::frame::Trigger;
+use synod_term::Term;
 use tokio::task::AbortHandle;
 
 /// The maximum number of goals that an agent watches.
@@ -39,7 +39,7 @@ impl WatchedGoals {
             return Ok(());
         }
         if self.0.len() >= MAX_WATCHED {
-            return Err(error("busy", format!("an agent watches at most {MAX_WATCHED} goals")));
+            return Err(error(Code::Busy, format!("an agent watches at most {MAX_WATCHED} goals")));
         }
         let mut answers = subscribe(context, agent, Asked::Term(goal.clone()), false, None)?;
         // The handle would keep the agent's log open for ever.

@@ -15,11 +15,11 @@ use std::collections::HashMap;
 use std::sync::{Arc, Mutex, PoisonError, Weak};
 use std::time::Duration;
 use synod_bridge::{PeerId, Stream};
-use synod_core::cbor::{Error, ErrorKind, Reader, Writer};
-use synod_core::term::Term;
 use synod_net::framing::write_message;
 use synod_net::{Net, name};
 use synod_prolog::frame::MAX_SENT_BYTES;
+use synod_term::Term;
+use synod_term::cbor::{Error, ErrorKind, Reader, Writer};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc};
 use tokio::time::timeout;
 

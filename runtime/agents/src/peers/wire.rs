@@ -24,9 +24,9 @@
 //! the goal calls and sends to.
 
 use crate::goal::SideEvent;
-use synod_api::{ErrorBody, Once, error};
-use synod_core::cbor::{Error, ErrorKind, Reader, Writer};
+use synod_api::{Code, ErrorBody, Once, error};
 use synod_prolog::frame::{Answer, Binding, GoalKind, GoalText};
+use synod_term::cbor::{Error, ErrorKind, Reader, Writer};
 
 const VERSION: u64 = 1;
 /// Bytes of one request or event, at most.
@@ -270,7 +270,7 @@ fn encode_one(event: &SideEvent) -> Vec<u8> {
             write_optional_bytes(&mut w, term.as_deref());
         }
         SideEvent::Failed(ErrorBody { code, message, id, .. }) => {
-            w.array(4).uint(5).text(code).text(message);
+            w.array(4).uint(5).text(code.as_str()).text(message);
             match id {
                 Some(id) => w.text(id),
                 None => w.null(),
@@ -310,8 +310,7 @@ pub(crate) fn decode(bytes: &[u8]) -> Result<SideEvent, Error> {
             let (code, message) = (r.text()?, r.text()?.to_owned());
             let id = if r.null() { None } else { Some(r.text()?.to_owned()) };
             // A code that this node does not know is replaced by a known one.
-            let known = synod_api::CODES.iter().any(|(known, _)| *known == code);
-            let code = if known { code } else { "engine" };
+            let code = Code::named(code).unwrap_or(Code::Engine);
             let mut body = error(code, message);
             body.id = id;
             SideEvent::Failed(body)
@@ -409,7 +408,7 @@ mod tests {
                 stale_ms: Some(300),
             },
             SideEvent::Threw { text: "a".into(), term: Some(vec![2]) },
-            SideEvent::Failed(error("busy", "later")),
+            SideEvent::Failed(error(Code::Busy, "later")),
         ]
     }
 
@@ -452,10 +451,10 @@ mod tests {
 
     #[test]
     fn a_code_that_is_not_known_here_stands_for_a_failure() {
-        let news = ErrorBody { code: "news".into(), ..error("busy", "later") };
+        let news = ErrorBody { code: Code::Other("news".into()), ..error(Code::Busy, "later") };
         let bytes = encode(&SideEvent::Failed(news), true).concat();
         let SideEvent::Failed(body) = decode(&bytes).unwrap() else { panic!("{bytes:?}") };
-        assert_eq!((&*body.code, &*body.message), ("engine", "later"));
+        assert_eq!((body.code, &*body.message), (Code::Engine, "later"));
     }
 
     #[test]

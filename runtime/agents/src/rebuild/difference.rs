@@ -12,8 +12,8 @@ use synod_api::{ErrorBody, FactsDifference, REBUILD_SUFFIX};
 use synod_core::apply::State;
 use synod_core::kb::Indicator;
 use synod_core::subject::{FORGOTTEN, KeyRing, Opened};
-use synod_core::term::shape;
 use synod_space::Space;
+use synod_term::shape;
 use tokio::task::spawn_blocking;
 
 /// Examples for each predicate, at most.

@@ -13,7 +13,7 @@ use serde::{Deserialize, Serialize};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 use synod_api::hex::hex;
-use synod_api::{AgentOptions, ErrorBody, REBUILD_SUFFIX, error};
+use synod_api::{AgentOptions, Code, ErrorBody, REBUILD_SUFFIX, error};
 use synod_core::apply::Outcome;
 use synod_core::command::{Command, Exchange};
 use synod_core::transaction::Draft;
@@ -69,7 +69,7 @@ impl Agents {
         });
         let (old, new, draft) = look.await.flatten().ok_or_else(stopping)?;
         if !super::written(commit_draft(space, &[], draft).await)? {
-            return Err(error("busy", "others write the facts of the rebuild: try again"));
+            return Err(error(Code::Busy, "others write the facts of the rebuild: try again"));
         }
         let with = |handle: &AgentHandle, epoch| (Definition::clone(&handle.definition), epoch);
         let begun = Begun {
@@ -108,16 +108,16 @@ impl Agents {
         // The agent and its rebuild both come here when the node starts.
         let _alone = self.context.exchanging.lock().await;
         let Ok(begun) = std::fs::read(&file) else { return Ok(()) };
-        let damaged = |e| error("damaged", format!("{}: {e}; remove it", file.display()));
+        let damaged = |e| error(Code::Damaged, format!("{}: {e}; remove it", file.display()));
         let begun: Begun = serde_json::from_slice(&begun).map_err(damaged)?;
         let decided = self.decide(space, &begun).await?;
         if decided.is_ok() {
             write_bare_json(&file.with_file_name(PREVIOUS_FILES), &begun.files)
-                .map_err(|e| error("disk", e.to_string()))?;
+                .map_err(|e| error(Code::Disk, e.to_string()))?;
             self.exchange_programs(&begun.agent.0, &begun.rebuild.0)?;
         }
         std::fs::remove_file(&file)
-            .map_err(|e| error("disk", format!("{}: {e}", file.display())))?;
+            .map_err(|e| error(Code::Disk, format!("{}: {e}", file.display())))?;
         decided
     }
 
@@ -147,7 +147,7 @@ impl Agents {
                     return Ok(if is_done {
                         Ok(())
                     } else {
-                        Err(error("refused", why.to_string()))
+                        Err(error(Code::Refused, why.to_string()))
                     });
                 }
                 Some(Ended::NotProposed(why @ NotProposed::Stopping)) => {
@@ -173,9 +173,9 @@ impl Agents {
         }
         if self.has_autostart(&agent.name) {
             let definition = Definition { program: rebuild.program.clone(), ..agent.clone() };
-            self.enable_autostart(&definition).map_err(|why| error("disk", why))?;
+            self.enable_autostart(&definition).map_err(|why| error(Code::Disk, why))?;
         }
-        self.disable_autostart(&rebuild.name).map_err(|why| error("disk", why))?;
+        self.disable_autostart(&rebuild.name).map_err(|why| error(Code::Disk, why))?;
         self.context.unregister(&rebuild.name);
         Ok(())
     }
@@ -191,5 +191,5 @@ impl Agents {
 }
 
 fn save(file: &Path, content: &impl Serialize) -> Result<(), ErrorBody> {
-    write_json(file, content).map(drop).map_err(|e| error("disk", e.to_string()))
+    write_json(file, content).map(drop).map_err(|e| error(Code::Disk, e.to_string()))
 }

@@ -2,7 +2,7 @@
 
 use crate::beginning::{self, BEGINNING};
 use crate::stopping;
-use synod_api::{ErrorBody, REBUILD_SUFFIX, error};
+use synod_api::{Code, ErrorBody, REBUILD_SUFFIX, error};
 use synod_core::command::Command;
 use synod_space::Space;
 use synod_store::past::{At, Past, PastError};
@@ -15,7 +15,7 @@ pub(super) async fn beginning_of(space: &Space, agent: &str) -> Result<String, E
             "the log begins at index {first}, so the new facts would lack what came of earlier events: if that is \
              meant, say `--from beginning`"
         );
-        return Err(error("refused", text));
+        return Err(error(Code::Refused, text));
     }
     Ok(start_of(space, agent).await?.unwrap_or(first).to_string())
 }

@@ -34,8 +34,8 @@ pub use difference::was_forgotten;
 use std::sync::Arc;
 use std::time::Duration;
 use synod_api::{
-    AgentInfo, AgentOptions, ErrorBody, REBUILD_SUFFIX, RebuildInfo, RebuildOf, RebuildRequest,
-    RunRequest, error,
+    AgentInfo, AgentOptions, Code, ErrorBody, REBUILD_SUFFIX, RebuildInfo, RebuildOf,
+    RebuildRequest, RunRequest, error,
 };
 use synod_core::command::{Command, Op};
 use synod_core::transaction::Draft;
@@ -64,7 +64,7 @@ impl Agents {
                 "{name} is being rebuilt already: `synod rebuild accept {name}` has the new program take its place, \
                  `synod rebuild drop {name}` gives it up"
             );
-            return Err(error("exists", text));
+            return Err(error(Code::Exists, text));
         }
         self.check_no_other_rebuild(&agent.space, name).await?;
         let from = match request.from {
@@ -224,7 +224,7 @@ impl Agents {
             }
             if Instant::now() >= end {
                 let text = format!("{late} is still being started: try again when it runs");
-                return Err(error("stopped", text));
+                return Err(error(Code::Stopped, text));
             }
             sleep(START_INTERVAL).await;
         }
@@ -237,7 +237,7 @@ impl Agents {
         let agent = self.agent(name)?;
         if agent.definition.options.rebuild.is_some() {
             let text = format!("{name} is itself a rebuild: name the agent that it is of");
-            return Err(error("refused", text));
+            return Err(error(Code::Refused, text));
         }
         match agent.status.held_even_if_paused() {
             Some((known, _)) if known == name => Ok(agent),
@@ -246,7 +246,7 @@ impl Agents {
                     "each node runs an instance of {name} (`:- agent(each)`), on facts that they share: such an agent \
                      cannot be rebuilt"
                 );
-                Err(error("refused", text))
+                Err(error(Code::Refused, text))
             }
             None => {
                 let why = agent.status.why_not_running().or(agent.status.run_state().why);
@@ -258,7 +258,10 @@ impl Agents {
                     ),
                     _ => String::new(),
                 };
-                Err(error("stopped", format!("{name} does not run on this node: {why}{advice}")))
+                Err(error(
+                    Code::Stopped,
+                    format!("{name} does not run on this node: {why}{advice}"),
+                ))
             }
         }
     }
@@ -304,7 +307,7 @@ fn written(committed: Committed) -> Result<bool, ErrorBody> {
     match committed {
         Committed::At(_) => Ok(true),
         Committed::Conflict(_) => Ok(false),
-        Committed::Refused(why) => Err(error("refused", why)),
+        Committed::Refused(why) => Err(error(Code::Refused, why)),
         Committed::NotProposed(why) => Err(synod_space::proposal_error(&why)),
         Committed::Unknown(_) => Err(synod_space::unknown_outcome()),
     }
@@ -313,5 +316,5 @@ fn written(committed: Committed) -> Result<bool, ErrorBody> {
 fn not_rebuilt(name: &str) -> ErrorBody {
     let text =
         format!("{name} is not being rebuilt on this node: `synod rebuild {name} FILE` begins it");
-    error("not_found", text)
+    error(Code::NotFound, text)
 }

@@ -4,7 +4,7 @@
 use super::written;
 use crate::draft::commit_draft;
 use crate::{Agents, rebuilder, stopping};
-use synod_api::{ErrorBody, REBUILD_SUFFIX, error};
+use synod_api::{Code, ErrorBody, REBUILD_SUFFIX, error};
 use synod_core::transaction::Draft;
 use synod_space::Space;
 
@@ -21,7 +21,7 @@ impl Agents {
                     "{name} is being rebuilt on node {node}: accept that there, while {name} runs there, or \
                      `synod rebuild drop {name}` there"
                 );
-                Err(error("refused", text))
+                Err(error(Code::Refused, text))
             }
             _ => Ok(()),
         }
@@ -44,7 +44,7 @@ impl Agents {
         space: &Space,
         name: &str,
     ) -> Result<(), ErrorBody> {
-        self.why_overtaken(space, name).await?.map_or(Ok(()), |why| Err(error("refused", why)))
+        self.why_overtaken(space, name).await?.map_or(Ok(()), |why| Err(error(Code::Refused, why)))
     }
 
     /// Tells the other nodes that the facts of an agent's rebuild are this node's from here on.
@@ -60,7 +60,7 @@ impl Agents {
         });
         let Some(draft) = look.await.ok_or_else(stopping)? else { return Ok(()) };
         if !written(commit_draft(space, &[], draft).await)? {
-            return Err(error("busy", format!("another node rebuilds {name}, too: try again")));
+            return Err(error(Code::Busy, format!("another node rebuilds {name}, too: try again")));
         }
         Ok(())
     }

@@ -8,7 +8,7 @@ use crate::program::Loaded;
 use crate::stopping;
 use crate::subjects::subjects_of;
 use std::collections::BTreeSet;
-use synod_api::{ErrorBody, error};
+use synod_api::{Code, ErrorBody, error};
 use synod_core::kb::Indicator;
 
 /// Returns an error if the new program seems to have given a sealed predicate another name or arity, and no subject.
@@ -45,5 +45,5 @@ pub(super) async fn check(
         "the new program no longer declares {gone}, which the space seals, and would write {clear} to the log in clear \
          text, for good: say by `+subject(N)` which argument names a subject, or, if none does, declare {gone} as well"
     );
-    Err(error("refused", text))
+    Err(error(Code::Refused, text))
 }

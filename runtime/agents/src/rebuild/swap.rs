@@ -15,7 +15,7 @@ use crate::request::{Release, TaskRequest};
 use crate::{Agents, StartReason, rebuilt, stopping};
 use std::time::Duration;
 use synod_api::{
-    AgentInfo, ErrorBody, FactsDifference, Problem, REBUILD_SUFFIX, RunRequest, error,
+    AgentInfo, Code, ErrorBody, FactsDifference, Problem, REBUILD_SUFFIX, RunRequest, error,
 };
 use synod_core::apply::Outcome;
 use synod_core::command::{Command, Origin, Record, Transaction};
@@ -51,7 +51,7 @@ impl Agents {
                 "there is no program from before for {name} to go back to: only the node of the exchange keeps it, and \
                  no backup does; `synod rebuild {name} FILE` with that program makes its facts anew"
             );
-            error("not_found", text)
+            error(Code::NotFound, text)
         })?;
         self.check_no_other_rebuild(&agent.space, name).await?;
         self.check_not_overtaken(&agent.space, name).await?;
@@ -61,7 +61,7 @@ impl Agents {
             Some(rebuild) => rebuild,
             None => {
                 let previous: Definition = serde_json::from_slice(&previous)
-                    .map_err(|e| error("damaged", format!("{PREVIOUS_FILE}: {e}")))?;
+                    .map_err(|e| error(Code::Damaged, format!("{PREVIOUS_FILE}: {e}")))?;
                 let files = std::fs::read(folder.join(PREVIOUS_FILES)).unwrap_or_default();
                 let files = synod_store::json::decode(&files).unwrap_or_default();
                 check_way_back(&agent.space, name, &previous, files).await?;
@@ -91,7 +91,7 @@ impl Agents {
             }
             if !rebuild.status.is_running() {
                 let why = rebuild.status.run_state().why.unwrap_or_default();
-                return Err(error("stopped", format!("the rebuild does not run: {why}")));
+                return Err(error(Code::Stopped, format!("the rebuild does not run: {why}")));
             }
         }
     }
@@ -101,7 +101,7 @@ impl Agents {
         let lag = agent.space.feed().applied().saturating_sub(rebuild.status.handled_index());
         if lag > MAX_LAG {
             let text = format!("the rebuild is {lag} commands behind: wait until it has caught up");
-            return Err(error("behind", text));
+            return Err(error(Code::Behind, text));
         }
         let missed = rebuild.status.missed();
         if missed > 0 {
@@ -110,7 +110,7 @@ impl Agents {
                  these: `synod rebuild drop {}` gives it up",
                 agent.definition.name
             );
-            return Err(error("refused", text));
+            return Err(error(Code::Refused, text));
         }
         // This reads all facts, so it is done while both still run.
         let shared = shared_by(&rebuild.definition);
@@ -134,7 +134,8 @@ impl Agents {
         rebuild: &AgentHandle,
     ) -> Result<AgentInfo, ErrorBody> {
         let (space, name) = (&agent.space, &agent.definition.name);
-        let too_long = || error("busy", "the events before the exchange take too long: try again");
+        let too_long =
+            || error(Code::Busy, "the events before the exchange take too long: try again");
         let stopped = timeout(STOP_TIMEOUT, stop_together(agent, rebuild)).await;
         let (old, new) =
             (self.run_request(&agent.definition), self.run_request(&rebuild.definition));
@@ -213,7 +214,7 @@ async fn check_way_back(
                  what came of the events between: to go on with the facts as they are and the program from before, \
                  `synod agent stop {name}` and run that program"
             );
-            return Err(error("refused", text));
+            return Err(error(Code::Refused, text));
         }
         Err(e) => return Err(e.body()),
     }
@@ -222,7 +223,7 @@ async fn check_way_back(
         let text = format!(
             "{file} no longer has the program from before, and the node keeps no copy: put that text there again"
         );
-        return Err(error("refused", text));
+        return Err(error(Code::Refused, text));
     }
     Ok(())
 }
@@ -264,7 +265,7 @@ async fn check_all_repeated(agent: &AgentHandle, rebuild: &AgentHandle) -> Resul
         "nothing has changed, since the facts from before may lack {why}: see synod rebuild diff {name}. To go back all \
          the same: synod rebuild accept {name}"
     );
-    Err(error("refused", text))
+    Err(error(Code::Refused, text))
 }
 
 /// Has both handle the events up to the same one, so that the new program does nothing again and misses nothing. Returns
@@ -307,7 +308,9 @@ async fn pass_handled_changes(
 async fn commit(space: &Space, command: &Command) -> Result<(), ErrorBody> {
     match space.commit(command).await {
         Some(Ended::Applied(Outcome::Committed(_))) => Ok(()),
-        Some(Ended::Applied(Outcome::Refused(_, why))) => Err(error("refused", why.to_string())),
+        Some(Ended::Applied(Outcome::Refused(_, why))) => {
+            Err(error(Code::Refused, why.to_string()))
+        }
         Some(Ended::NotProposed(why)) => Err(proposal_error(&why)),
         None => Err(unknown_outcome()),
     }
@@ -316,7 +319,7 @@ async fn commit(space: &Space, command: &Command) -> Result<(), ErrorBody> {
 async fn stop_after(agent: &AgentHandle, index: u64) -> Result<(), ErrorBody> {
     let (done, known) = oneshot::channel();
     let sent = agent.requests.send(TaskRequest::StopAfter { index, done }).await;
-    sent.map_err(|_| error("stopped", format!("{} does not run", agent.definition.name)))?;
+    sent.map_err(|_| error(Code::Stopped, format!("{} does not run", agent.definition.name)))?;
     drop(known.await);
     Ok(())
 }

@@ -5,7 +5,7 @@ use super::exchange::has_previous;
 use super::letters::{names, only_in};
 use crate::context::AgentHandle;
 use crate::{Agents, rebuilt, stopping};
-use synod_api::{ErrorBody, error};
+use synod_api::{Code, ErrorBody, error};
 
 impl Agents {
     /// Describes such events, if there are any.
@@ -51,7 +51,7 @@ impl Agents {
              back all the same: synod rebuild accept {name}",
             unsent.join(", and ")
         );
-        Err(error("refused", text))
+        Err(error(Code::Refused, text))
     }
 }
 

@@ -9,7 +9,7 @@ use crate::peers::wire;
 use std::io;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
-use synod_api::{ErrorBody, Once, error};
+use synod_api::{Code, ErrorBody, Once, error};
 use synod_net::{Net, Place};
 use synod_prolog::frame::{Caller, GoalKind};
 use synod_space::Space;
@@ -99,7 +99,7 @@ struct Call<'a> {
 
 impl Call<'_> {
     async fn solve_at_first(&self, locations: &[Location]) -> Result<(), Failed> {
-        let why = error("not_found", format!("no agent {} is known", self.remote.agent));
+        let why = error(Code::NotFound, format!("no agent {} is known", self.remote.agent));
         let mut failed = Failed::NotBegun(why);
         for location in locations {
             match self.solve_at(location).await {
@@ -126,11 +126,12 @@ impl Call<'_> {
         let text = format!("the connection with node {} broke: {e}", place.node);
         let why = match self.remote.goal.transaction_number() {
             Some(Once { session, seq, .. }) => {
-                ErrorBody { id: Some(format!("{session}-{seq}")), ..error("unknown", text) }
+                ErrorBody { id: Some(format!("{session}-{seq}")), ..error(Code::Unknown, text) }
             }
-            None => {
-                error("unreachable", format!("{text}; `synod peer connections` shows who is there"))
-            }
+            None => error(
+                Code::Unreachable,
+                format!("{text}; `synod peer connections` shows who is there"),
+            ),
         };
         Failed::Interrupted { why, has_answered }
     }
@@ -141,7 +142,7 @@ impl Call<'_> {
         let mut stream = opened.map_err(|why| {
             let text =
                 format!("node {}, which has the agent, cannot be reached: {why}", place.node);
-            Failed::NotBegun(error("unreachable", text))
+            Failed::NotBegun(error(Code::Unreachable, text))
         })?;
         let request = self.request(place, *space, stream.is_lasting)?;
         let broken = |e: io::Error| self.interrupted(place, &e, false);
@@ -238,7 +239,7 @@ impl Call<'_> {
         let request = request.encode();
         if request.len() > wire::MAX_BYTES {
             let text = format!("a goal for another node has {} bytes at most", wire::MAX_BYTES);
-            return Err(Failed::NotBegun(error("too_large", text)));
+            return Err(Failed::NotBegun(error(Code::TooLarge, text)));
         }
         Ok(request)
     }
@@ -250,7 +251,7 @@ pub(crate) fn out_of_reach(agent: &str, node: &str) -> ErrorBody {
         "no agent {agent} runs in a space that this node is a member of; node {node} has one, which the members of \
          its space may call: `synod space join` makes this node one"
     );
-    error("not_found", text)
+    error(Code::NotFound, text)
 }
 
 /// The error for goals in a space that this node only observes.
@@ -260,13 +261,13 @@ pub fn only_observed(space: &Space) -> ErrorBody {
         "this node only observes {name}, and runs no agents of it: ask for a goal on a member of {name}; here, \
          `synod facts PATTERN --space {name}` gives its facts"
     );
-    error("observer", text)
+    error(Code::Observer, text)
 }
 
 fn is_refusal(body: &ErrorBody) -> bool {
-    matches!(&*body.code, "not_found" | "refused")
+    matches!(body.code, Code::NotFound | Code::Refused)
 }
 
 fn can_try_next(body: &ErrorBody) -> bool {
-    matches!(&*body.code, "not_found" | "stopping")
+    matches!(body.code, Code::NotFound | Code::Stopping)
 }

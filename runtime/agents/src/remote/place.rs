@@ -14,13 +14,13 @@ use std::io;
 use std::path::Path;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
-use synod_api::{AgentInfo, AgentOptions, ErrorBody, Placed, RunRequest, error, rfc3339};
+use synod_api::{AgentInfo, AgentOptions, Code, ErrorBody, Placed, RunRequest, error, rfc3339};
 use synod_bridge::{PeerId, Stream};
 use synod_core::apply::MemberRole;
-use synod_core::cbor::Writer;
 use synod_net::framing::{read_message, write_message};
 use synod_net::{Net, Place};
 use synod_space::Space;
+use synod_term::cbor::Writer;
 use tokio::time::timeout;
 
 /// The protocol of the stream.
@@ -64,7 +64,7 @@ impl Agents {
                 let first = self.start_at_first(&program, others.values(), &mut refused).await;
                 first.ok_or_else(|| {
                     let text = format!("the space {} has no other member", space.name());
-                    refused.pop().unwrap_or_else(|| error("not_found", text))
+                    refused.pop().unwrap_or_else(|| error(Code::NotFound, text))
                 })?
             }
             Some(node) => {
@@ -95,7 +95,7 @@ impl Agents {
                 program.agent,
                 copies.len()
             );
-            return Err(error("refused", text));
+            return Err(error(Code::Refused, text));
         }
         Ok(Placed { node, agent: info, standby: copies })
     }
@@ -113,7 +113,7 @@ impl Agents {
         let here = &self.context.node;
         if !agent.status.is_running() {
             let text = format!("{name} does not run on {here}: move it from the node that has it");
-            return Err(error("stopped", text));
+            return Err(error(Code::Stopped, text));
         }
         let run = self.run_request(&agent.definition);
         drop(agent);
@@ -140,7 +140,7 @@ impl Agents {
             let text = format!(
                 "{name} has left {here}, and {node} has not taken it over yet: `synod agent list` on {node} says why"
             );
-            return Err(error("unreachable", text));
+            return Err(error(Code::Unreachable, text));
         }
         if stood_by {
             self.run_here(&space, &run).await?;
@@ -161,7 +161,7 @@ impl Agents {
         check_options(&run.options)?;
         let owned = path.to_owned();
         let text = tokio::task::spawn_blocking(move || sources::bundle(&owned)).await;
-        let text = text.map_err(|e| error("internal", e.to_string()))??;
+        let text = text.map_err(|e| error(Code::Internal, e.to_string()))??;
         let index = self.record(space, &agent, &text, author).await?;
         Ok(Program { space: space.clone(), agent, index, options: run.options.clone() })
     }
@@ -203,7 +203,7 @@ impl Agents {
                 w.array(3).uint(0).text(&info).bool(was_there);
             }
             Err(ErrorBody { code, message, .. }) => {
-                w.array(3).uint(1).text(&code).text(&message);
+                w.array(3).uint(1).text(code.as_str()).text(&message);
             }
         }
         write_message(&mut stream, w.as_slice()).await
@@ -224,23 +224,23 @@ impl Agents {
         });
         let Some(space) = space else {
             let text = format!("node {here} shares no such space with the one that asks");
-            return Err(error("refused", text));
+            return Err(error(Code::Refused, text));
         };
         if !self.context.accepts_programs.load(Ordering::Relaxed) {
             let text = format!(
                 "node {here} accepts no programs: its owner lets members start agents there with `synod up --accept \
                  members`"
             );
-            return Err(error("refused", text));
+            return Err(error(Code::Refused, text));
         }
         check_options(&options)?;
         if !space.wait_for_index(index).await {
             let text = format!("node {here} has not got the program yet: try again");
-            return Err(error("behind", text));
+            return Err(error(Code::Behind, text));
         }
         let known = versions::versions(&space, &format!("{PROGRAM}{agent}")).await;
         let version = known.unwrap_or_default().pop().ok_or_else(|| {
-            error("not_found", format!("the space {} has no program of {agent}", space.name()))
+            error(Code::NotFound, format!("the space {} has no program of {agent}", space.name()))
         })?;
         // It may stand by here already.
         let known = self.context.agent(&agent).filter(|known| known.status.is_alive());
@@ -251,15 +251,16 @@ impl Agents {
                 let text = format!(
                     "node {here} has {agent} already, with another program: `synod agent stop {agent}` there, and ask again"
                 );
-                return Err(error("exists", text));
+                return Err(error(Code::Exists, text));
             }
             return Ok((self.info(&known).await, true));
         }
         let (folder, name) = (self.context.folder_of(&agent).join("placed"), agent.clone());
         let written =
             tokio::task::spawn_blocking(move || write_files(&folder, &name, &version.text)).await;
-        let written = written.map_err(|e| error("internal", e.to_string()))?;
-        let program = written.map_err(|e| error("disk", format!("the program of {agent}: {e}")))?;
+        let written = written.map_err(|e| error(Code::Internal, e.to_string()))?;
+        let program =
+            written.map_err(|e| error(Code::Disk, format!("the program of {agent}: {e}")))?;
         let run = RunRequest {
             program: program.to_string_lossy().into_owned(),
             name: Some(agent),
@@ -280,7 +281,7 @@ impl Agents {
     ) -> Result<(AgentInfo, bool), ErrorBody> {
         let Program { space, agent, index, options } = program;
         let unreachable = |why: String| {
-            error("unreachable", format!("node {} cannot be reached: {why}", place.node))
+            error(Code::Unreachable, format!("node {} cannot be reached: {why}", place.node))
         };
         let net =
             self.context.net().ok_or_else(|| unreachable("the network is down".to_owned()))?;
@@ -324,7 +325,10 @@ impl Agents {
             Committed::NotProposed(why) => why.to_string(),
             Committed::Conflict(_) | Committed::Unknown(_) => "no quorum has answered".to_owned(),
         };
-        Err(error("refused", format!("the program of {agent} cannot be put into the log: {why}")))
+        Err(error(
+            Code::Refused,
+            format!("the program of {agent} cannot be put into the log: {why}"),
+        ))
     }
 
     /// Returns the other members of a space, by name.
@@ -349,7 +353,7 @@ fn no_member(space: &Space, node: &str, others: &BTreeMap<String, Place>) -> Err
             names.join(", ")
         ),
     };
-    error("not_found", text)
+    error(Code::NotFound, text)
 }
 
 /// Fails for options that only the owner of a node can grant.
@@ -365,7 +369,7 @@ fn check_options(options: &AgentOptions) -> Result<(), ErrorBody> {
     }
     let text = "an agent gets files, sockets and multicast groups only from the owner of its node: start it there with \
                 `synod run`";
-    Err(error("refused", text))
+    Err(error(Code::Refused, text))
 }
 
 #[cfg(test)]
@@ -381,7 +385,7 @@ mod tests {
             AgentOptions { allow_read: vec!["/".to_owned()], ..AgentOptions::default() },
             AgentOptions { multicast: vec!["239.0.0.2:1".to_owned()], ..AgentOptions::default() },
         ] {
-            assert_eq!(check_options(&options).unwrap_err().code, "refused");
+            assert_eq!(check_options(&options).unwrap_err().code, Code::Refused);
         }
     }
 }

@@ -5,8 +5,8 @@
 //! reply   = [0, tstr (JSON of the agent), bool (whether it was there before)] / [1, code, message]
 //! ```
 
-use synod_api::{AgentInfo, AgentOptions, ErrorBody, error};
-use synod_core::cbor::{Error, Reader, Writer};
+use synod_api::{AgentInfo, AgentOptions, Code, ErrorBody, error};
+use synod_term::cbor::{Error, Reader, Writer};
 
 const VERSION: u64 = 1;
 
@@ -58,8 +58,7 @@ pub(super) fn read_reply(bytes: &[u8]) -> Result<Result<(AgentInfo, bool), Error
         }
         1 => {
             let (code, message) = (r.text()?, r.text()?.to_owned());
-            let known = synod_api::CODES.iter().any(|(known, _)| *known == code);
-            Err(error(if known { code } else { "engine" }, message))
+            Err(error(Code::named(code).unwrap_or(Code::Engine), message))
         }
         _ => return Err(r.invalid("no such reply")),
     };

@@ -10,7 +10,7 @@ use crate::rebuild_calls::CallingRebuild;
 use std::io;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
-use synod_api::{ErrorBody, Scope, error};
+use synod_api::{Code, ErrorBody, Scope, error};
 use synod_bridge::{PeerId, Stream};
 use synod_core::apply::MemberRole;
 use synod_net::{Net, Rights};
@@ -64,7 +64,7 @@ impl Agents {
         let Some(rights) = rights else {
             let text =
                 "the node that was asked shares no space with this one: only members may call";
-            return stream.send(&refusal(error("refused", text))).await;
+            return stream.send(&refusal(error(Code::Refused, text))).await;
         };
         let is_requested =
             |agent: &AgentHandle| request.space.is_none_or(|space| space == agent.space.id());
@@ -79,7 +79,7 @@ impl Agents {
             let text = format!(
                 "no agent {name} runs on node {node} in a space that the node which asks is a member of"
             );
-            return stream.send(&refusal(error("not_found", text))).await;
+            return stream.send(&refusal(error(Code::NotFound, text))).await;
         };
         let caller = Caller {
             agent: request.caller.clone(),
@@ -119,7 +119,7 @@ impl Agents {
                     }
                     Control::More if !is_open && !rights.cover(&agent.space) => {
                         let text = "the node that asks is no member of the agent's space any more";
-                        return stream.send(&refusal(error("refused", text))).await;
+                        return stream.send(&refusal(error(Code::Refused, text))).await;
                     }
                     Control::More => {
                         if let Some(step) = &step {
@@ -137,7 +137,7 @@ impl Agents {
             if let Some(large) = messages.iter().position(|message| message.len() > MAX_BYTES) {
                 messages.truncate(large);
                 let text = format!("an answer is over the bound of {MAX_BYTES} bytes");
-                messages.append(&mut refusal(error("too_large", text)));
+                messages.append(&mut refusal(error(Code::TooLarge, text)));
             }
             if stream.is_lasting {
                 messages.splice(..0, new_remarks().into_iter().map(|it| it.encode().to_vec()));
@@ -163,10 +163,10 @@ impl Agents {
         let is_local = space == Some(here);
         if !is_local && (once.is_some() || as_of.is_some()) {
             let text = "the agent is of another space than the request: say which with --space";
-            return Err(error("bad_request", text));
+            return Err(error(Code::BadRequest, text));
         }
         if depth > crate::goal::MAX_CALL_DEPTH {
-            return Err(error("refused", "too many nested calls between agents"));
+            return Err(error(Code::Refused, "too many nested calls between agents"));
         }
         Ok(Goal {
             kind,

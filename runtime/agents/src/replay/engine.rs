@@ -15,16 +15,16 @@ use std::process::Stdio;
 use std::sync::Arc;
 use std::time::Duration;
 use synod_core::apply::{Change, Effect as Changed};
-use synod_core::cbor::Writer;
 use synod_core::kb::{Indicator, Kb};
 use synod_core::subject::Subjects;
-use synod_core::term::Term;
 use synod_core::transaction::Draft;
 use synod_prolog::frame::{
     Ask, Changes, Declaration, Effect, Failed, Frame, FrameError, FromEngine, Limits, Outcome,
     Problem, Role, Run, Sandbox, Severity, Start, ToEngine, Trigger, VERSION,
 };
 use synod_prolog::{Death, Process, Spawned, spawn};
+use synod_term::Term;
+use synod_term::cbor::Writer;
 
 /// Bytes of facts in one frame, unless a single fact is larger.
 const MAX_FACTS_BYTES: usize = 1 << 20;

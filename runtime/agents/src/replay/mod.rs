@@ -24,8 +24,8 @@ use synod_core::apply::{Change, Effect, Outcome, State};
 use synod_core::command::{Command, Exchange, Origin, Record};
 use synod_core::kb::{Indicator, Kb, Position};
 use synod_core::subject::{FORGOTTEN, KeyId, Opened, find_keys, number_in};
-use synod_core::term::Term;
 use synod_prolog::frame::Trigger;
+use synod_term::Term;
 
 /// Bytes of events that the agent has not handled yet, at most: it may have been stopped for long.
 const MAX_WAITING_BYTES: usize = 1 << 30;
@@ -84,7 +84,7 @@ pub enum ReplayError {
         /// The command's index.
         index: u64,
         /// What is wrong with it.
-        why: synod_core::cbor::Error,
+        why: synod_term::cbor::Error,
     },
     /// Too many events wait for the agent.
     #[error(

@@ -16,13 +16,13 @@ use crate::rebuild_calls;
 use bytes::Bytes;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
-use synod_api::{ErrorBody, Once, error};
+use synod_api::{Code, ErrorBody, Once, error};
 use synod_core::command::OnCommit;
-use synod_core::term::Term;
 use synod_core::transaction::Draft;
 use synod_prolog::Death;
 use synod_prolog::frame::{self, Answer, Ask, Effect, End, FromEngine, GoalKind, ToEngine};
 use synod_space::{proposal_error, unknown_outcome};
+use synod_term::Term;
 use tokio::sync::{mpsc, watch};
 
 /// The goal's number: an engine solves one at a time.
@@ -125,11 +125,11 @@ impl<'a> GoalRun<'a> {
         if let Some(id) = self.unknown.clone() {
             let text =
                 format!("a write of the goal was not confirmed, and may yet be committed; {text}");
-            return ErrorBody { id: Some(id), ..error("unknown", text) };
+            return ErrorBody { id: Some(id), ..error(Code::Unknown, text) };
         }
         self.lost_answer(&text)
             .or_else(|| self.failure.clone())
-            .unwrap_or_else(|| error("engine", text))
+            .unwrap_or_else(|| error(Code::Engine, text))
     }
 
     /// Notes that the goal would change something, and returns the error, if a rebuild has called it.
@@ -146,7 +146,7 @@ impl<'a> GoalRun<'a> {
         let index = self.committed?;
         let text = format!("it is committed, at index {index}, and its answer is lost: {why}");
         let id = self.goal.once.map(|Once { session, seq, .. }| format!("{session}-{seq}"));
-        Some(ErrorBody { id, ..error("unknown", text) })
+        Some(ErrorBody { id, ..error(Code::Unknown, text) })
     }
 
     /// The index at which its transaction was committed.
@@ -203,7 +203,7 @@ impl<'a> GoalRun<'a> {
                     Some(_) => rebuild_calls::WHY,
                     None => "the goal may only read, and would send something",
                 };
-                self.send(SideEvent::Failed(error("refused", text))).await;
+                self.send(SideEvent::Failed(error(Code::Refused, text))).await;
                 return Ok(false);
             }
             if is_call && may_act(&frame) {
@@ -294,11 +294,14 @@ impl<'a> GoalRun<'a> {
                                 Some(p) => format!("{}:{}: {}", p.line, p.column, p.text),
                                 None => "the goal cannot be read".to_owned(),
                             };
-                            SideEvent::Failed(ErrorBody { problems, ..error("syntax", message) })
+                            SideEvent::Failed(ErrorBody {
+                                problems,
+                                ..error(Code::Syntax, message)
+                            })
                         }
                         End::Error { text, term } => {
                             let lost = self.lost_answer(&format!("the goal threw {text}"));
-                            let refused = self.refused.take().map(|why| error("refused", why));
+                            let refused = self.refused.take().map(|why| error(Code::Refused, why));
                             let failure = self.failure.take().or_else(|| {
                                 unavailable::thrown(
                                     self.context,

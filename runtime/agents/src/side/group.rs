@@ -13,7 +13,7 @@ use crate::goal::{Goal, SideEvent};
 use crate::group_member::{Member, Number, may_join};
 use std::sync::Arc;
 use std::time::Duration;
-use synod_api::{ErrorBody, Once};
+use synod_api::{Code, ErrorBody, Once};
 use synod_net::{CLIENTS_SINCE, Rights};
 use synod_prolog::frame::{FromEngine, GoalKind, GoalText, GroupGoal, GroupResult, Run, ToEngine};
 use synod_space::Space;
@@ -154,7 +154,7 @@ async fn run(agent: &AgentHandle, context: &Arc<Context>, members: &[Member]) ->
     match ended {
         _ if of_group.is_unknown() => lost("the space has not said whether it is committed"),
         // Alone, each would wait as long again.
-        _ if of_group.failure().is_some_and(|why| why.code == "no_quorum") => {
+        _ if of_group.failure().is_some_and(|why| why.code == Code::NoQuorum) => {
             failed(of_group.failure()?)
         }
         Ok(Some((results, at))) => {

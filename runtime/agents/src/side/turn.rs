@@ -8,7 +8,7 @@ use std::sync::atomic::Ordering;
 use std::sync::{Arc, MutexGuard, OnceLock, Weak};
 use std::thread::available_parallelism;
 use std::time::Duration;
-use synod_api::{ErrorBody, error};
+use synod_api::{Code, ErrorBody, error};
 use tokio::time::{Instant, sleep};
 
 /// Side engines of one agent at once, at most.
@@ -159,13 +159,13 @@ fn most_warm() -> usize {
 
 /// The error for a goal that has to wait for too many others.
 pub(super) fn busy(goals: usize) -> ErrorBody {
-    error("busy", format!("{goals} goals are being solved already: try again later"))
+    error(Code::Busy, format!("{goals} goals are being solved already: try again later"))
 }
 
 /// Keeps the paths and the text of a program that does not load from a visitor, whose token is for one space or agent.
 pub(super) fn without_program(why: ErrorBody, goal: &Goal) -> ErrorBody {
-    match why.code == "program" && goal.rights.scope().is_some() {
-        true => error("program", "the agent's program cannot be loaded at present"),
+    match why.code == Code::Program && goal.rights.scope().is_some() {
+        true => error(Code::Program, "the agent's program cannot be loaded at present"),
         false => why,
     }
 }
@@ -199,5 +199,5 @@ async fn start_engine(agent: &AgentHandle, context: &Arc<Context>) -> Result<Eng
         "the program declares a key that it did not have when {name} was started: \
          `synod agent restart {name}` takes it over"
     );
-    Err(error("program", text))
+    Err(error(Code::Program, text))
 }

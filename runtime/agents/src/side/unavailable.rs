@@ -4,7 +4,7 @@
 use crate::context::Context;
 use crate::errors::is_of_space;
 use crate::goal::Goal;
-use synod_api::ErrorBody;
+use synod_api::{Code, ErrorBody};
 use synod_prolog::frame::GoalKind;
 use synod_space::{NotProposed, Space, proposal_error};
 
@@ -36,7 +36,7 @@ pub(super) fn thrown(
 /// Returns the error for a goal that was not solved. Engines do not start on a full disk, and end with their node.
 pub(super) fn failed(context: &Context, space: &Space, goal: &Goal, why: ErrorBody) -> ErrorBody {
     match goal.kind {
-        GoalKind::Transact if why.code == "engine" => known(context, space).unwrap_or(why),
+        GoalKind::Transact if why.code == Code::Engine => known(context, space).unwrap_or(why),
         _ => why,
     }
 }

@@ -120,6 +120,7 @@ pub(crate) fn difference(before: &[Found], now: &[Found]) -> (Vec<Found>, Vec<Fo
 #[cfg(test)]
 mod tests {
     use super::*;
+    use synod_api::Code;
     use synod_api::error;
 
     fn answers(texts: &[&str]) -> Vec<Found> {
@@ -158,7 +159,7 @@ mod tests {
         let mut subscription = Subscription::new(receiver);
         let solved = |index, texts: &[&str], why: Option<&str>| Solved {
             answers: Some(Arc::new(Answers { index, all: answers(texts) })),
-            error: why.map(|why| error("threw", why)),
+            error: why.map(|why| error(Code::Threw, why)),
         };
         let mut told = |now: Solved| {
             sender.send_replace(now.clone());

@@ -7,7 +7,7 @@ use crate::versions;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 use std::thread::available_parallelism;
-use synod_api::{ErrorBody, error};
+use synod_api::{Code, ErrorBody, error};
 use synod_core::readers::Readers;
 use synod_core::transaction::Reading;
 use synod_space::Space;
@@ -50,7 +50,7 @@ impl Live {
             return Ok(goal.join(space.feed().applied()));
         }
         if known.all.len() >= MAX_GOALS {
-            return Err(error("busy", format!("a space has at most {MAX_GOALS} live goals")));
+            return Err(error(Code::Busy, format!("a space has at most {MAX_GOALS} live goals")));
         }
         let goal = Arc::new(LiveGoal::new(name.clone()));
         let subscription = Subscription::new(goal.solved.subscribe());

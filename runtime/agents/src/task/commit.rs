@@ -17,11 +17,11 @@ use synod_core::command::{
 };
 use synod_core::kb::Position;
 use synod_core::subject::Subjects;
-use synod_core::term::Term;
 use synod_core::transaction::Draft;
 use synod_prolog::frame::{self, Effect, Failed, Run, Trigger};
 use synod_prolog::trigger_term;
 use synod_space::{Ended, NotProposed, Unavailable};
+use synod_term::Term;
 use tokio::time::sleep;
 
 /// Delay before a command that could not be proposed is proposed again.

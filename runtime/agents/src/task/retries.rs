@@ -8,8 +8,8 @@ use crate::request::Retry;
 use crate::triggers::Item;
 use synod_core::apply::{DeadLetter, MAX_LETTERS};
 use synod_core::kb::Position;
-use synod_core::term::Term;
 use synod_prolog::frame::{self, Run, Trigger};
+use synod_term::Term;
 use tokio::sync::mpsc;
 
 /// Letters of one agent that may wait to be retried.

@@ -11,7 +11,7 @@ use crate::report::Report;
 use crate::stream::{Stream, event};
 use std::time::{Duration, Instant};
 use synod_cli::Failure;
-use synod_core::term::Term;
+use synod_term::Term;
 use tokio::sync::mpsc::{UnboundedReceiver, unbounded_channel};
 use tokio::task::JoinSet;
 use tokio::time::timeout;

@@ -10,7 +10,7 @@ use futures_util::stream::try_unfold;
 use std::io::{self, ErrorKind};
 use std::os::unix::fs::MetadataExt;
 use std::path::{Component, Path, PathBuf};
-use synod_api::{ErrorBody, error};
+use synod_api::{Code, ErrorBody, error};
 use tokio::fs::File;
 use tokio::io::AsyncReadExt;
 
@@ -28,7 +28,8 @@ pub struct Files<'a> {
 
 /// Finds the folder that a flag names.
 pub fn find_folder(flag: &str, name: &str) -> Result<PathBuf, ErrorBody> {
-    let wrong = |why: &dyn std::fmt::Display| error("bad_request", format!("{flag} {name}: {why}"));
+    let wrong =
+        |why: &dyn std::fmt::Display| error(Code::BadRequest, format!("{flag} {name}: {why}"));
     let folder = Path::new(name).canonicalize().map_err(|e| wrong(&e))?;
     if !folder.is_dir() {
         return Err(wrong(&"it is no folder"));
@@ -39,7 +40,7 @@ pub fn find_folder(flag: &str, name: &str) -> Result<PathBuf, ErrorBody> {
 impl Files<'_> {
     /// Answers a request for the file of a name.
     pub async fn get(self, name: &str, request: &Parts) -> Result<Response, ApiError> {
-        let missing = || ApiError::new("not_found", format!("the folder has no file {name:?}"));
+        let missing = || ApiError::new(Code::NotFound, format!("the folder has no file {name:?}"));
         let mut path = self.find(name).await.ok_or_else(missing)?;
         if path.is_dir() {
             // Relative links of its page would lead elsewhere.
@@ -107,7 +108,7 @@ async fn chunk<R: AsyncReadExt + Unpin>(mut file: R) -> io::Result<Option<(Bytes
 }
 
 fn unreadable(name: &str, e: &io::Error) -> ApiError {
-    let code = if e.kind() == ErrorKind::PermissionDenied { "forbidden" } else { "disk" };
+    let code = if e.kind() == ErrorKind::PermissionDenied { Code::Forbidden } else { Code::Disk };
     ApiError::new(code, format!("{name}: {e}"))
 }
 

@@ -2,7 +2,7 @@
 
 use axum::http::{HeaderMap, header};
 use std::net::IpAddr;
-use synod_api::{ErrorBody, error};
+use synod_api::{Code, ErrorBody, error};
 
 /// What the listener is.
 #[derive(Clone, Debug)]
@@ -31,7 +31,7 @@ impl Door {
                 let text = format!(
                     "{flag} {origin}: it is no page's origin, as in https://app.example.org"
                 );
-                error("address", text)
+                error(Code::Address, text)
             })?;
             names.push(host);
             *origin = as_sent;
@@ -49,7 +49,7 @@ impl Door {
                 "{host:?} is no name of this node: ask by its address, or name the page with {}",
                 self.flag
             );
-            return Err(error("misdirected", text));
+            return Err(error(Code::Misdirected, text));
         }
         let Some(origin) = headers.get(header::ORIGIN) else { return Ok(None) };
         let origin = origin.to_str().unwrap_or_default();
@@ -60,7 +60,7 @@ impl Door {
             true => Ok(Some(origin.to_owned())),
             false => {
                 let text = format!("pages of {origin:?} may not ask: {} allows them", self.flag);
-                Err(error("forbidden", text))
+                Err(error(Code::Forbidden, text))
             }
         }
     }
@@ -145,7 +145,7 @@ mod tests {
             assert_eq!(admit(host, None), Ok(None), "{host}");
         }
         for host in ["evil.example:7600", "", "alpha.evil.example", "1.2.3.4.evil.example"] {
-            assert_eq!(admit(host, None), Err("misdirected".to_owned()), "{host}");
+            assert_eq!(admit(host, None), Err(Code::Misdirected), "{host}");
         }
         let host = "127.0.0.1:7600";
         assert_eq!(admit(host, Some("http://127.0.0.1:7600")), Ok(None));
@@ -154,7 +154,7 @@ mod tests {
             Ok(Some("https://app.example.org".to_owned()))
         );
         for origin in ["http://127.0.0.1:7601", "https://127.0.0.1:7600", "null", "http://evil"] {
-            assert_eq!(admit(host, Some(origin)), Err("forbidden".to_owned()), "{origin}");
+            assert_eq!(admit(host, Some(origin)), Err(Code::Forbidden), "{origin}");
         }
     }
 }

@@ -3,7 +3,7 @@
 use axum::http::HeaderMap;
 use axum::http::header::{AUTHORIZATION, COOKIE, HOST, HeaderName, ORIGIN, SEC_WEBSOCKET_PROTOCOL};
 use data_encoding::BASE64;
-use synod_api::{ErrorBody, error};
+use synod_api::{Code, ErrorBody, error};
 
 /// What precedes a token among the protocols of a WebSocket, for which browsers set no other header.
 const PROTOCOL: &str = "synod-token.";
@@ -11,8 +11,9 @@ const PROTOCOL: &str = "synod-token.";
 /// Returns the token of a request.
 pub fn secret_of(headers: &HeaderMap) -> Result<String, ErrorBody> {
     let text = |name: HeaderName| headers.get(name).and_then(|value| value.to_str().ok());
-    let missing =
-        || error("unauthorized", "this takes a token, which `Authorization: Bearer TOKEN` carries");
+    let missing = || {
+        error(Code::Unauthorized, "this takes a token, which `Authorization: Bearer TOKEN` carries")
+    };
     let mut protocols = text(SEC_WEBSOCKET_PROTOCOL).unwrap_or_default().split(',');
     if let Some(token) = protocols.find_map(|protocol| protocol.trim().strip_prefix(PROTOCOL)) {
         return Ok(token.to_owned());
@@ -24,7 +25,10 @@ pub fn secret_of(headers: &HeaderMap) -> Result<String, ErrorBody> {
     }
     // A browser that knows a password sends it with the requests of other pages, too.
     if headers.contains_key(ORIGIN) || headers.contains_key("sec-fetch-site") {
-        return Err(error("unauthorized", "pages carry a token by `Authorization: Bearer TOKEN`"));
+        return Err(error(
+            Code::Unauthorized,
+            "pages carry a token by `Authorization: Bearer TOKEN`",
+        ));
     }
     let decoded =
         BASE64.decode(value.trim().as_bytes()).ok().and_then(|it| String::from_utf8(it).ok());
@@ -63,7 +67,7 @@ mod tests {
             secret_of(&headers).map_err(|why| why.code)
         };
         let basic = format!("Basic {}", BASE64.encode(b"x:synod_1"));
-        let refused = Err("unauthorized".to_owned());
+        let refused = Err(Code::Unauthorized);
         assert_eq!(secret(&[("authorization", "Bearer synod_1")]), Ok("synod_1".to_owned()));
         assert_eq!(secret(&[("authorization", &basic)]), Ok("synod_1".to_owned()));
         assert_eq!(secret(&[("authorization", &basic), ("origin", "http://a")]), refused);

@@ -4,8 +4,8 @@
 //! that follows it, and taken so, the times of a log ascend again, as questions by time need.
 
 use super::Chain;
-use crate::cbor::{Error, Reader, Writer};
 use crate::command::codec::array_up_to;
+use synod_term::cbor::{Error, Reader, Writer};
 
 /// The maximum number of corrections that are remembered.
 const MAX_CORRECTIONS: usize = 1024;

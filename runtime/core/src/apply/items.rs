@@ -5,13 +5,13 @@ use super::agents::{Agent, DeadLetter};
 use super::membership::{write_member, write_removed, write_ticket};
 use super::sessions::Session;
 use super::{Module, Outcome, Queued, State};
-use crate::cbor::{Error, Reader, Writer};
 use crate::command::{Mode, Reservation, codec};
 use crate::kb::key::Keyer;
 use crate::kb::{Indicator, MAX_ORDER};
 use crate::level::Level;
 use bytes::Bytes;
 use std::collections::BTreeMap;
+use synod_term::cbor::{Error, Reader, Writer};
 
 /// The maximum number of entries in an item.
 pub(super) const MAX_ITEM_ENTRIES: usize = 1024;

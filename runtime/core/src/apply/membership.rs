@@ -5,12 +5,12 @@
 
 use super::outcome::bound;
 use super::{Corrections, Outcome, Refusal, State};
-use crate::cbor::{Error, Reader, Writer};
 use crate::command::MAX_ADMITTED;
 use crate::command::{Admit, Checkpoint, Configure, IssueTicket, Recover, Signature, codec};
 use crate::level::Level;
 use bytes::Bytes;
 use std::collections::BTreeMap;
+use synod_term::cbor::{Error, Reader, Writer};
 
 /// The maximum number of open tickets.
 pub const MAX_TICKETS: usize = 1024;

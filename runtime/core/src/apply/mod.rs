@@ -36,7 +36,6 @@ use crate::command::{Claim, ClientNumber, Command, Declaration, Letter, Op, Orig
 use crate::kb::key::Keyer;
 use crate::kb::{Fact, Indicator, Kb, MAX_KEYS, MAX_PREDICATES, Position};
 use crate::subject::FORGOTTEN;
-use crate::term::shape;
 pub use agents::{Agent, DeadLetter, MAX_AGENTS, MAX_LETTER_BYTES};
 pub use answers::MAX_TOTAL_ANSWER_BYTES;
 use bytes::Bytes;
@@ -54,6 +53,7 @@ use sessions::Admission;
 pub use sessions::{MAX_IDLE_COMMANDS, MAX_IN_FLIGHT, MAX_SESSIONS, Session};
 pub use snapshot::SnapshotJob;
 use std::collections::{BTreeMap, BTreeSet};
+use synod_term::shape;
 
 /// The maximum number of modules in a space.
 pub const MAX_MODULES: usize = 1024;

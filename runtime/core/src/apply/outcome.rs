@@ -1,6 +1,6 @@
 //! The outcomes of commands, and their encoding. They are part of the state, and so of snapshots.
 
-use crate::cbor::{Error, Reader, Writer};
+use synod_term::cbor::{Error, Reader, Writer};
 
 /// The outcome of a command.
 #[derive(Clone, Debug, PartialEq, Eq)]

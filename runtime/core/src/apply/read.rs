@@ -4,10 +4,10 @@ use super::State;
 use crate::kb::{Indicator, Pattern, Plan, Predicate};
 use crate::similar::similar;
 use crate::subject::{Opened, Subjects};
-use crate::term::{MAX_ARITY, Term, TermError};
 use bytes::Bytes;
 use std::collections::VecDeque;
 use std::sync::Arc;
+use synod_term::{MAX_ARITY, Term, TermError};
 
 /// The maximum number of facts that a read may check. Without a suitable index, this includes facts that do not match.
 pub const MAX_SCANNED_FACTS: usize = 16_384;

@@ -3,13 +3,13 @@
 use super::items::{self, kind};
 use super::key_versions::{KeyVersions, MAX_KEY_VERSIONS};
 use super::{Chain, Corrections, State};
-use crate::cbor::{Error, Reader};
 use crate::kb::{Fact, Indicator, Kb, Position};
 use crate::level::{Level, TooNew};
 use crate::subject::{Opened, Subjects};
-use crate::term::shape;
 use bytes::Bytes;
 use std::collections::BTreeSet;
+use synod_term::cbor::{Error, Reader};
+use synod_term::shape;
 
 /// The reason why a state cannot be restored.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]

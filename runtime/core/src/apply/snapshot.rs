@@ -13,10 +13,10 @@
 
 use super::State;
 use super::items::{self, ITEM_BYTES, MAX_ITEM_ENTRIES, kind};
-use crate::cbor::Writer;
 use crate::kb::{Fact, Indicator, Kb};
 use bytes::Bytes;
 use std::collections::{BTreeSet, VecDeque};
+use synod_term::cbor::Writer;
 
 /// A snapshot in progress.
 #[derive(Clone, Debug)]

@@ -11,8 +11,8 @@ use crate::command::Draft;
 use crate::command::{Declaration, Mode};
 use crate::kb::End;
 use crate::kb::key::{self, Key};
-use crate::term::Term;
 use crate::transaction::View;
+use synod_term::Term;
 
 /// A state with an open session.
 struct Space {

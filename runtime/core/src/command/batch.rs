@@ -2,10 +2,10 @@
 
 use super::Command;
 use super::codec::array_up_to;
-use crate::cbor::{Error, Reader, Writer};
 use crate::level::TooNew;
 use bytes::Bytes;
 use std::ops::Range;
+use synod_term::cbor::{Error, Reader, Writer};
 
 /// The maximum number of tags in a batch.
 pub const MAX_TAGS: usize = 4096;

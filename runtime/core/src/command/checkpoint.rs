@@ -1,9 +1,9 @@
 //! Checkpoints: what most voters agree that the log leads to.
 
 use super::codec::{array_up_to, read_bytes, read_peer};
-use crate::cbor::{Error, Reader, Writer};
 use crate::order::MAX_VOTERS;
 use bytes::Bytes;
+use synod_term::cbor::{Error, Reader, Writer};
 
 /// The maximum length of a signature, in bytes.
 pub const MAX_SIGNATURE_BYTES: usize = 128;

@@ -5,11 +5,11 @@ use super::{Claim, Command, Declaration, Letter, MAX_DECLARATIONS, MAX_MODULE_BY
 use super::{MAX_ADMITTED, MAX_LETTERS, MAX_NAME_BYTES, MAX_REASON_BYTES};
 use super::{Mode, OnCommit, Op, Origin, Reservation, Transaction};
 use super::{Recover, Rewind};
-use crate::cbor::{Error, ErrorKind, Reader, Writer};
 use crate::kb::{Indicator, MAX_KEYS, Position};
 use crate::level::Level;
 use bytes::Bytes;
 use std::collections::{BTreeMap, BTreeSet};
+use synod_term::cbor::{Error, ErrorKind, Reader, Writer};
 
 /// The maximum length of an encoded command, in bytes. With the head of a batch it fits into one log entry.
 pub const MAX_COMMAND_BYTES: usize = crate::order::MAX_ENTRY_BYTES - 4096;
@@ -239,25 +239,25 @@ impl Command {
 
     /// Checks that all facts and events are terms in canonical form. A node does so before it proposes commands from
     /// outside.
-    pub fn check_terms(&self) -> Result<(), crate::term::DecodeError> {
+    pub fn check_terms(&self) -> Result<(), synod_term::DecodeError> {
         match self {
             Self::Transact(transaction) => {
                 if let Origin::Agent { record, .. } = &transaction.origin {
                     for term in record.triggers.iter().chain(&record.sent) {
-                        crate::term::Term::decode(term)?;
+                        synod_term::Term::decode(term)?;
                     }
                 }
                 for op in &transaction.ops {
                     match op {
                         Op::Assert { fact: term, .. } | Op::Emit { event: term } => {
-                            crate::term::Term::decode(term)?;
+                            synod_term::Term::decode(term)?;
                         }
                         Op::Retract { .. } => {}
                     }
                 }
                 Ok(())
             }
-            Self::Letter(letter) => crate::term::Term::decode(&letter.event).map(drop),
+            Self::Letter(letter) => synod_term::Term::decode(&letter.event).map(drop),
             Self::OpenSession { .. }
             | Self::Reserve(_)
             | Self::Unreserve { .. }

@@ -3,8 +3,8 @@
 use super::MAX_DECLARATIONS;
 use super::codec::{array_up_to, read_indicator, read_name, read_position};
 use super::codec::{write_indicator, write_position};
-use crate::cbor::{Error, Reader, Writer};
 use crate::kb::{Indicator, Position};
+use synod_term::cbor::{Error, Reader, Writer};
 
 /// Moves an agent's cursor back, so that it handles the events from there on.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -2,9 +2,9 @@
 
 use super::codec::{RAISE, TRANSACT};
 use super::{Command, OnCommit};
-use crate::cbor::Reader;
 use crate::level::{Level, TooNew};
 use bytes::Bytes;
+use synod_term::cbor::Reader;
 
 impl Command {
     /// The level that a space must have for this command. Below it, the command is refused as malformed, as it is by a

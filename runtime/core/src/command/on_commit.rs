@@ -2,8 +2,8 @@
 
 use super::MAX_TOGETHER;
 use super::codec::{array_up_to, read_bytes};
-use crate::cbor::{Error, Reader, Writer};
 use bytes::Bytes;
+use synod_term::cbor::{Error, Reader, Writer};
 
 /// The maximum size of an answer that is kept, in bytes.
 pub const MAX_ANSWER_BYTES: usize = 64 << 10;

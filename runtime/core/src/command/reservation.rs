@@ -1,8 +1,8 @@
 //! Reservations: places in a queue, by which those who want the same keys take turns.
 
 use super::codec::{array_up_to, read_name};
-use crate::cbor::{Error, Reader, Writer};
 use std::collections::BTreeSet;
+use synod_term::cbor::{Error, Reader, Writer};
 
 /// The maximum number of keys that a reservation reads, and of those that it writes.
 pub const MAX_RESERVED_KEYS: usize = 4096;

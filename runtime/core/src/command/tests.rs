@@ -2,14 +2,14 @@ use super::batch::{Batch, Tag};
 use super::draft::Draft;
 use super::*;
 use crate::apply::{Change, Effect, MAX_LETTERS, Outcome, Refusal};
-use crate::cbor::{ErrorKind, Reader, Writer};
 use crate::group::Mark;
 use crate::kb::{MAX_KEYS, MAX_ORDER, MAX_PREDICATES};
-use crate::term::Term;
-use crate::term::samples::{name, term};
+use crate::samples::{name, term};
 use proptest::collection::{btree_set, vec};
 use proptest::prelude::*;
 use std::collections::BTreeSet;
+use synod_term::Term;
+use synod_term::cbor::{ErrorKind, Reader, Writer};
 
 fn label() -> impl Strategy<Value = String> {
     prop_oneof![8 => "[a-zé]{0,6}", 1 => Just("x".repeat(MAX_NAME_BYTES))]

@@ -4,10 +4,10 @@ use super::codec::{TRANSACT, array_up_to, write_indicator, write_position};
 use super::codec::{read_indicator, read_name, read_position, read_term};
 use super::draft::Draft;
 use super::{ClientNumber, MAX_RECORD_TERMS, MAX_TOGETHER, Op, Origin, Record, Transaction};
-use crate::cbor::{Error, ErrorKind, Reader, Writer};
 use crate::kb::{End, Indicator, MAX_PREDICATES};
 use bytes::Bytes;
 use std::collections::{BTreeMap, BTreeSet};
+use synod_term::cbor::{Error, ErrorKind, Reader, Writer};
 
 const ASSERTZ: u64 = 0;
 const ASSERTA: u64 = 1;

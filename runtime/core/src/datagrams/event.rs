@@ -1,8 +1,8 @@
 //! Datagrams as events: `datagram(Tunnel, Node, Group:Port, From, bytes(Bytes))`.
 
-use crate::term::{Term, TermError, shape};
 use bytes::Bytes;
 use std::fmt;
+use synod_term::{Term, TermError, shape};
 
 /// The prefix of the labels of tunnels' sessions. Clients' sessions must not use it, so that their events are never
 /// taken for datagrams.

@@ -1,10 +1,10 @@
 use super::*;
 use crate::apply::{Effect, State};
 use crate::command::Command;
-use crate::term::Term;
 use crate::time::Time;
 use bytes::Bytes;
 use proptest::prelude::*;
+use synod_term::Term;
 
 const GROUP: Endpoint = Endpoint { ip: [239, 0, 0, 2], port: 20_005 };
 
@@ -51,10 +51,10 @@ fn a_datagram_is_an_event_that_people_can_read_and_comes_back_exactly() {
     }
     let event = datagram(b"a\xff".to_vec()).event().unwrap();
     let mut text = String::new();
-    crate::term::text::write_encoded(&event, &mut text, "_").unwrap();
+    synod_term::text::write_encoded(&event, &mut text, "_").unwrap();
     let expected =
         "datagram(prices,n0,:(ip(239,0,0,2),20005),:(ip(127,64,1,2),5000),bytes(['a','\u{ff}']))";
-    let read = |text| crate::term::text::read(text, crate::term::text::Dialect::Scryer).unwrap();
+    let read = |text| synod_term::text::read(text, synod_term::text::Dialect::Scryer).unwrap();
     assert_eq!(read(&text), read(expected));
 }
 
@@ -75,7 +75,7 @@ fn what_a_tunnel_has_not_emitted_is_no_datagram() {
         format!("datagram(prices,n0,:({ip},1),:({ip},2),bytes(\"\u{100}\"))"),
         format!("datagram(prices,n0,:({ip},1),:({ip},2),bytes([1,2]))"),
     ] {
-        let term = crate::term::text::read(&text, crate::term::text::Dialect::Scryer).unwrap();
+        let term = synod_term::text::read(&text, synod_term::text::Dialect::Scryer).unwrap();
         assert_eq!(Datagram::read("tunnel:prices", &term.encode().unwrap()), None, "{text}");
     }
     assert_eq!(Datagram::read("tunnel:prices", &[0xff]), None);

@@ -1,9 +1,9 @@
 //! Errors in exports, with their positions.
 
 use super::{MAX_ITEM, OLDEST_VERSION, VERSION};
-use crate::cbor;
 use crate::level::TooNew;
 use std::fmt;
+use synod_term::cbor;
 
 /// Why an export is rejected.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]

@@ -2,10 +2,10 @@
 
 use super::{CHECK_BYTES, END, End, ExportError, Flaw, HEADER_ITEMS, Header, Void};
 use super::{MAGIC, MAX_ITEM, OLDEST_VERSION, VERSION};
-use crate::cbor::{Error, ErrorKind, Reader};
 use crate::command::{MAX_COMMAND_BYTES, MAX_NAME_BYTES};
 use crate::log::SELF_DESCRIBED;
 use bytes::{Bytes, BytesMut};
+use synod_term::cbor::{Error, ErrorKind, Reader};
 
 /// A command in an export.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -2,7 +2,7 @@
 
 use super::CHECK_BYTES;
 use crate::apply::Outcome;
-use crate::cbor::{Error, Reader, Writer};
+use synod_term::cbor::{Error, Reader, Writer};
 
 /// The maximum length of a reason, in bytes.
 pub(super) const MAX_REASON: usize = 255;

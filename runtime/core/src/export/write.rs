@@ -3,10 +3,10 @@
 use super::void::{check, encoded};
 use super::{CHECK_BYTES, END, HEADER_ITEMS, Header, MAGIC, Void, version_for};
 use crate::apply::{Chain, time_after};
-use crate::cbor;
 use crate::level::Level;
 use crate::log::SELF_DESCRIBED;
 use std::ops::Range;
+use synod_term::cbor;
 
 /// The length of a check's head, in bytes.
 const CHECK_HEAD: usize = 1;

@@ -5,13 +5,13 @@
 //! until the last one is upgraded, and never between its word and the command.
 
 use crate::apply::Membership;
-use crate::cbor::{Error, Reader, Writer};
 use crate::command::MAX_ADMITTED;
 use crate::command::codec::array_up_to;
 use crate::level::Level;
 use crate::time::Time;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
+use synod_term::cbor::{Error, Reader, Writer};
 
 /// How often a member repeats its status.
 pub const STATUS_INTERVAL: Duration = Duration::from_secs(2);

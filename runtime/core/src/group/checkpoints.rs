@@ -7,11 +7,11 @@
 //! since all have the same chain, so the state can be rebuilt from it.
 
 use crate::apply::{MemberRole, Membership, State};
-use crate::cbor::Writer;
 use crate::command::Mark;
 use crate::command::{Batch, Checkpoint, Command, Signature};
 use bytes::Bytes;
 use std::collections::{BTreeMap, VecDeque};
+use synod_term::cbor::Writer;
 
 /// The number of commands between two marks.
 pub const MARK_EVERY: u64 = 65_536;

@@ -28,10 +28,10 @@
 //! ignored. The transport encrypts the token.
 
 use super::{Mark, Status};
-use crate::cbor::{Error, ErrorKind, Reader, Writer};
 use crate::command::MAX_SIGNATURE_BYTES;
 use crate::order::{MAX_MESSAGE_BYTES, Position};
 use bytes::Bytes;
+use synod_term::cbor::{Error, ErrorKind, Reader, Writer};
 
 /// The version of the frames. Other versions are rejected.
 const VERSION: u64 = 2;

@@ -10,11 +10,11 @@
 //! that others replay is recognised.
 
 use crate::apply::Chain;
-use crate::cbor::{Error, Reader, Writer};
 use crate::command::MAX_SIGNATURE_BYTES;
 use crate::level::Level;
 use crate::log::Position;
 use bytes::Bytes;
+use synod_term::cbor::{Error, Reader, Writer};
 
 /// The beginning of every signed statement, so that a signature for another purpose is never valid here.
 const PURPOSE: &str = "synod head 1";

@@ -1,8 +1,8 @@
 //! Exchanging the facts of two predicates.
 
 use super::{Fact, Indicator, Kb, Predicate};
-use crate::term::shape;
 use bytes::Bytes;
+use synod_term::shape;
 
 impl Kb {
     /// Gives the facts of two predicates of the same arity to each other. They keep their ids and their order. This takes
@@ -44,8 +44,8 @@ impl Kb {
 mod tests {
     use super::super::{End, Position};
     use super::*;
-    use crate::term::Term;
-    use crate::term::text::{Dialect, read};
+    use synod_term::Term;
+    use synod_term::text::{Dialect, read};
 
     fn add(kb: &mut Kb, text: &str, end: End, index: u64) {
         let bytes: Bytes = read(text, Dialect::Scryer).unwrap().encode().unwrap().into();

@@ -19,8 +19,8 @@
 //! already kept stamps of that argument at the time of the call.
 
 use super::Indicator;
-use crate::term::shape;
 use std::hash::{BuildHasher, Hasher};
+use synod_term::shape;
 
 /// A key: the hash of a predicate, of one of its arguments, or of a value of that argument.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -221,7 +221,7 @@ impl Hasher for KeyHash {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::term::Term;
+    use synod_term::Term;
 
     fn keyer() -> Keyer {
         Keyer::new(&Indicator::new("p", 2), 1)

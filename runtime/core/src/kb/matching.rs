@@ -4,7 +4,7 @@
 //! the last word for readers that have no engine.
 
 use super::unify::unifies;
-use crate::term::{Term, shape};
+use synod_term::{Term, shape};
 
 /// A goal that facts are compared with.
 #[derive(Clone, Debug)]

@@ -17,7 +17,6 @@ mod matching;
 mod predicate;
 mod unify;
 
-use crate::term::shape;
 use bytes::Bytes;
 pub use digest::SetDigest;
 use key::Key;
@@ -26,6 +25,7 @@ pub use predicate::{Plan, Predicate, Reads};
 use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::Arc;
+use synod_term::shape;
 
 /// The maximum number of predicates, each of which takes memory on every replica.
 pub const MAX_PREDICATES: usize = 65_536;

@@ -1,9 +1,9 @@
 use super::key::{Keys, whole};
 use super::*;
-use crate::term::Term;
-use crate::term::samples::term;
+use crate::samples::term;
 use proptest::collection::vec;
 use proptest::prelude::*;
+use synod_term::Term;
 
 fn p(args: &[Term]) -> Bytes {
     let term =

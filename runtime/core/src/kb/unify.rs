@@ -1,7 +1,7 @@
 //! Unification of a goal with a fact, without its result. As in Scryer, there is no occurs check.
 
-use crate::term::{BigInt, Rational, Term};
 use std::collections::BTreeMap;
+use synod_term::{BigInt, Rational, Term};
 
 /// The number of comparisons after which compounds are linked as variables are. That ends the unification of cyclic terms, and
 /// takes time that small terms need not spend.
@@ -164,7 +164,7 @@ impl<'a> Unifier<'a> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::term::text::{self, Dialect};
+    use synod_term::text::{self, Dialect};
 
     fn read(text: &str) -> Term {
         text::read(text, Dialect::Scryer).unwrap()

@@ -6,8 +6,8 @@
 //! recovery can distinguish damage from a write that a crash has interrupted.
 
 use super::{Entry, HardState, MAX_KIND, MAX_PAYLOAD, Position, SpaceId};
-use crate::cbor::{self, Head, Reader, Writer};
 use std::ops::Range;
+use synod_term::cbor::{self, Head, Reader, Writer};
 
 /// The version of the format; no other can be read.
 pub const VERSION: u64 = 4;

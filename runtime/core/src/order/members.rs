@@ -5,11 +5,11 @@
 //! agree, and which Raft ends by itself.
 
 use super::{Entry, EntryKind};
-use crate::cbor::{Error, Reader, Writer};
 use bytes::Bytes;
 use raft::eraftpb::{ConfChangeSingle, ConfChangeType, ConfChangeV2, ConfState};
 use std::collections::BTreeSet;
 use std::fmt;
+use synod_term::cbor::{Error, Reader, Writer};
 
 /// The maximum number of voters. More than seven would cost more than they add.
 pub const MAX_VOTERS: usize = 7;

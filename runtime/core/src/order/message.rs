@@ -23,9 +23,9 @@
 use super::store::{self, snapshot_from_raft, snapshot_to_raft};
 use super::types::{Entry, EntryKind, Position, SnapshotMeta};
 use super::{MAX_ENTRY_BYTES, Members};
-use crate::cbor::{Error, Reader, Writer};
 use bytes::Bytes;
 use raft::eraftpb::{self, Message, MessageType};
+use synod_term::cbor::{Error, Reader, Writer};
 
 /// The version of this format. Messages of other versions are rejected.
 const VERSION: u64 = 1;

@@ -1,8 +1,8 @@
 //! The inputs and outputs of [`Order`](super::Order). They do not depend on the `raft` crate.
 
 use super::members::{MemberChange, Members};
-use crate::cbor;
 use bytes::Bytes;
+use synod_term::cbor;
 
 /// The part of Raft's state that must survive a restart.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

@@ -2,11 +2,11 @@
 //! segment's number.
 
 use super::{MAX_CHUNK, MAX_MEMBERS, Meta, VERSION};
-use crate::cbor::{Head, Reader, Writer};
 use crate::log::Position;
 use crate::log::record::{self, Flaw, HeaderFlaw, SELF_DESCRIBED};
 use bytes::Bytes;
 use std::ops::Range;
+use synod_term::cbor::{Head, Reader, Writer};
 
 const MAGIC: &str = "synod-snapshot";
 const HEADER_ITEMS: usize = 9;

@@ -2,13 +2,13 @@
 
 use super::format::{self, Content, Item, MAX_HEADER, MAX_ITEM};
 use super::{Meta, SnapshotError};
-use crate::cbor;
 use crate::log::SpaceId;
 use crate::log::disk::{Disk, DiskError, File, Why};
 use crate::log::record::{Flaw, HeaderFlaw};
 use crate::log::scan::{Scan, Step};
 use bytes::Bytes;
 use std::path::{Path, PathBuf};
+use synod_term::cbor;
 
 /// A part of a state.
 #[derive(Clone, Debug, PartialEq, Eq)]

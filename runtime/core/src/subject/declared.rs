@@ -2,8 +2,8 @@
 
 use crate::change::Effect;
 use crate::kb::{Indicator, Kb};
-use crate::term::Term;
 use std::collections::BTreeMap;
+use synod_term::Term;
 
 /// The functor of `$subject(Name, Arity, Arguments)`: these arguments of a predicate, or of an event, name subjects.
 pub const DECLARED: &str = "$subject";

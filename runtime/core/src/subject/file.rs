@@ -3,7 +3,7 @@
 use super::declared::Declared;
 use super::ring::KeyRing;
 use super::seal::Subjects;
-use crate::cbor::{Error, Reader, Writer};
+use synod_term::cbor::{Error, Reader, Writer};
 
 impl Subjects {
     /// Returns the content of the file.

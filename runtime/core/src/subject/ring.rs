@@ -5,9 +5,9 @@
 //! children, and no way leads back (Goldreich, Goldwasser and Micali, J. ACM 33(4), 1986). At first only the root's secret
 //! is kept. To destroy the key of a leaf, the secrets on the way to it are replaced by those of the branches that turn off.
 
-use crate::cbor::{Error, Reader, Writer};
 use data_encoding::BASE64URL_NOPAD;
 use std::collections::BTreeMap;
+use synod_term::cbor::{Error, Reader, Writer};
 
 const MAGIC: &str = "synod-keys";
 const VERSION: u64 = 1;

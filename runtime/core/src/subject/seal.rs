@@ -4,13 +4,13 @@ use super::declared::{Declared, forgotten};
 use super::ring::{KeyId, KeyRing};
 use crate::change::{Change, Effect};
 use crate::kb::Indicator;
-use crate::term::{Term, TermError};
 use aes_siv::aead::{Aead, KeyInit};
 use aes_siv::{Aes128SivAead, Nonce};
 use bytes::Bytes;
 use data_encoding::BASE64URL_NOPAD;
 use std::collections::BTreeSet;
 use std::convert::Infallible;
+use synod_term::{Term, TermError};
 
 /// The functor of a sealed argument.
 const SEALED: &str = "$sealed";

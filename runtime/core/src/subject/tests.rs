@@ -1,9 +1,10 @@
 use super::*;
 use crate::command::{Command, Letter, Op, Origin, Transaction};
 use crate::kb::{End, Indicator, Position};
-use crate::term::{Term, samples};
+use crate::samples;
 use proptest::prelude::*;
 use std::collections::BTreeSet;
+use synod_term::Term;
 
 const NAME: &str = "Erika Mustermann";
 
@@ -19,7 +20,7 @@ fn subjects() -> Subjects {
 }
 
 fn term(text: &str) -> Vec<u8> {
-    let read = crate::term::text::read(text, crate::term::text::Dialect::Scryer);
+    let read = synod_term::text::read(text, synod_term::text::Dialect::Scryer);
     read.unwrap().encode().unwrap()
 }
 

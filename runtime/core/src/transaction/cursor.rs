@@ -3,10 +3,10 @@
 use super::View;
 use crate::kb::key::Binding;
 use crate::kb::{Indicator, Kb, Plan, argument_of};
-use crate::term::shape;
 use bytes::Bytes;
 use std::collections::{BTreeMap, VecDeque};
 use std::ops::{Bound, Range};
+use synod_term::shape;
 
 /// The position of a call in its facts.
 #[derive(Clone, Debug)]

@@ -1,7 +1,7 @@
 use super::*;
 use crate::command::{Command, MAX_COMMAND_BYTES, Origin, Transaction};
 use crate::kb::{Fact, Position};
-use crate::term::Term;
+use synod_term::Term;
 
 fn fact(name: &str, args: &[i64]) -> Vec<u8> {
     let args: Vec<Term> = args.iter().map(|&n| n.into()).collect();

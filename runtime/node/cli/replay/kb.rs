@@ -12,8 +12,8 @@ use synod_cli::{Failure, Global, Out, Progress, Verdict};
 use synod_core::apply::State;
 use synod_core::export::MEDIA_TYPE;
 use synod_core::subject::{Opened, Subjects};
-use synod_core::term::Term;
-use synod_core::term::text::{WriteOptions, write};
+use synod_term::Term;
+use synod_term::text::{WriteOptions, write};
 use synod_verbs::answers::print_event;
 use synod_verbs::log::{Source, chunks, past, path};
 
@@ -107,7 +107,7 @@ fn print_facts(
             let opened = subjects.map_or(Opened::Same, |of| of.open(&fact.bytes));
             let Some(opened) = opened.of(&fact.bytes) else { continue };
             left -= 1;
-            let failed = |e: synod_core::cbor::Error| Failure::error(format!("{indicator}: {e}"));
+            let failed = |e: synod_term::cbor::Error| Failure::error(format!("{indicator}: {e}"));
             let term = Term::decode(&opened).map_err(failed)?;
             let mut text = String::new();
             write(&term, &mut text, WriteOptions::PRETTY);

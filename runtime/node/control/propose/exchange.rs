@@ -11,9 +11,9 @@ use std::convert::Infallible;
 use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll};
-use synod_api::ErrorBody;
-use synod_core::cbor::Writer;
+use synod_api::{Code, ErrorBody};
 use synod_space::{Ended, NotProposed};
+use synod_term::cbor::Writer;
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
 
 /// Initial capacity of the buffer for answers.
@@ -84,7 +84,7 @@ impl Exchange {
         }
         if unknown {
             let text = "what was not answered is unknown: send it again on another stream";
-            self.end("unknown", text);
+            self.end(Code::Unknown, text);
         }
     }
 
@@ -115,7 +115,7 @@ impl Exchange {
                             return;
                         }
                     }
-                    Err(error) => self.end("bad_request", error.to_string()),
+                    Err(error) => self.end(Code::BadRequest, error.to_string()),
                     Ok(None) => match Pin::new(&mut self.requests).poll_frame(cx) {
                         Poll::Pending => return,
                         Poll::Ready(Some(Ok(frame))) => {
@@ -124,9 +124,11 @@ impl Exchange {
                                 self.inbox.push(chunk);
                             }
                         }
-                        Poll::Ready(Some(Err(error))) => self.end("bad_request", error.to_string()),
+                        Poll::Ready(Some(Err(error))) => {
+                            self.end(Code::BadRequest, error.to_string())
+                        }
                         Poll::Ready(None) if self.inbox.is_inside_item() => {
-                            self.end("bad_request", "the sequence ends inside an item");
+                            self.end(Code::BadRequest, "the sequence ends inside an item");
                         }
                         Poll::Ready(None) => self.state = State::Ending(None),
                     },
@@ -148,10 +150,10 @@ impl Exchange {
                 return self.propose(session, proposal);
             }
             (State::New, Item::Proposal(_)) => {
-                self.end("bad_request", "the first item is a hello: [label] or [session]");
+                self.end(Code::BadRequest, "the first item is a hello: [label] or [session]");
             }
             (_, Item::Hello(_) | Item::Resume(_) | Item::Proposal(_)) => {
-                self.end("bad_request", "a stream has one hello, its first item");
+                self.end(Code::BadRequest, "a stream has one hello, its first item");
             }
         }
         true
@@ -191,8 +193,8 @@ impl Exchange {
         self.state = State::Open(session);
     }
 
-    fn end(&mut self, code: impl Into<String>, text: impl Into<String>) {
-        self.state = State::Ending(Some((code.into(), text.into())));
+    fn end(&mut self, code: Code, text: impl Into<String>) {
+        self.state = State::Ending(Some((code.to_string(), text.into())));
     }
 }
 

@@ -49,6 +49,7 @@ use axum::extract::{Query, State};
 use axum::http::header::CONTENT_TYPE;
 use axum::response::{IntoResponse, Response};
 use exchange::Exchange;
+use schemars::JsonSchema;
 use serde::Deserialize;
 pub use synod_api::MAX_IN_FLIGHT;
 use synod_api::{Once, Proof};
@@ -57,7 +58,7 @@ use synod_capability::ApiError;
 /// Maximum size of a proposal's draft.
 pub const MAX_DRAFT_BYTES: usize = synod_core::command::MAX_COMMAND_BYTES;
 
-#[derive(Deserialize)]
+#[derive(Deserialize, JsonSchema)]
 pub(super) struct ProposeQuery {
     space: Option<String>,
     /// A session that has to be open, and its proof.

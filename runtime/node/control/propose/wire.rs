@@ -3,10 +3,10 @@
 use super::MAX_DRAFT_BYTES;
 use bytes::{Bytes, BytesMut};
 use synod_core::apply::{Outcome, Refusal};
-use synod_core::cbor::{Error, ErrorKind, Head, Reader, Writer};
 use synod_core::command::MAX_NAME_BYTES;
 use synod_core::transaction::Draft;
 use synod_space::Ended;
+use synod_term::cbor::{Error, ErrorKind, Head, Reader, Writer};
 
 const COMMITTED: u64 = 0;
 const REFUSED: u64 = 1;
@@ -222,8 +222,8 @@ mod tests {
     use super::*;
     use proptest::prelude::*;
     use synod_core::command::Op;
-    use synod_core::term::Term;
     use synod_space::Unavailable;
+    use synod_term::Term;
 
     fn draft(event: &Term) -> Draft {
         let ops = vec![Op::Emit { event: event.encode().unwrap().into() }];

@@ -7,7 +7,7 @@ use bytes::Bytes;
 use std::collections::BTreeMap;
 use synod_api::FactDiff;
 use synod_core::kb::Indicator;
-use synod_core::term::{Term, shape};
+use synod_term::{Term, shape};
 
 /// How often each fact exists: a predicate may have equal ones.
 type Facts = BTreeMap<Bytes, usize>;

@@ -10,7 +10,7 @@ use synod_core::apply::{Applied, Effect, Outcome, State};
 use synod_core::command::{Command, Mode, Origin};
 use synod_core::kb::Indicator;
 use synod_core::subject::Subjects;
-use synod_core::term::shape;
+use synod_term::shape;
 
 /// Applies commands and describes them.
 #[derive(Debug)]

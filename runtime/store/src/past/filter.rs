@@ -6,8 +6,8 @@ use synod_api::clock::unix_micros;
 use synod_api::{LogEffect, LogEntry, moment};
 use synod_core::apply::{Chain, Corrections};
 use synod_core::kb::Indicator;
-use synod_core::term::Term;
-use synod_core::term::text::{self, Dialect};
+use synod_term::Term;
+use synod_term::text::{self, Dialect};
 
 /// A range of commands. Both ends are included, and may be an index or a time.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

@@ -34,7 +34,7 @@ use std::ops::Range;
 use std::path::Path;
 use std::str::FromStr;
 use std::sync::{Arc, OnceLock};
-use synod_api::{ErrorBody, error, moment};
+use synod_api::{Code, ErrorBody, error, moment};
 use synod_core::apply::{Chain, Corrections, State, time_after};
 use synod_core::command::{Batch, Command};
 use synod_core::level::TooNew;
@@ -123,9 +123,9 @@ impl PastError {
     /// Converts the error for the API.
     pub fn body(&self) -> ErrorBody {
         let code = match self {
-            Self::Ahead { .. } | Self::Gone { .. } => "not_found",
-            Self::Closed => "stopping",
-            _ => "disk",
+            Self::Ahead { .. } | Self::Gone { .. } => Code::NotFound,
+            Self::Closed => Code::Stopping,
+            _ => Code::Disk,
         };
         error(code, self.to_string())
     }

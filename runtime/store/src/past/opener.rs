@@ -5,7 +5,7 @@ use bytes::Bytes;
 use std::path::Path;
 use std::sync::Arc;
 use synod_core::subject::{Opened, Subjects};
-use synod_core::term::Term;
+use synod_term::Term;
 
 /// What stands for a term about a subject whose key is destroyed.
 pub const FORGOTTEN: &str = "forgotten";

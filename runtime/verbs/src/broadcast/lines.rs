@@ -21,7 +21,7 @@ use std::str::FromStr;
 use std::time::Duration;
 use synod_api::{Once, Proof};
 use synod_cli::{Client, Failure, Global, Progress, Signals, Verdict, say, units};
-use synod_core::term::Term;
+use synod_term::Term;
 
 /// The maximum number of events in a group.
 const GROUP: usize = 256;

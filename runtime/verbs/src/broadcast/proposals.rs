@@ -4,11 +4,11 @@ use super::super::space_arg::SpaceArg;
 use bytes::{Buf, Bytes, BytesMut};
 use http_body_util::BodyExt;
 use hyper::body::Incoming;
-use synod_api::Proof;
+use synod_api::{Code, Proof};
 use synod_cli::{CallError, Client, Failure, growing_body};
-use synod_core::cbor::{Error, ErrorKind, Reader, Writer};
 use synod_core::command::Op;
 use synod_core::transaction::Draft;
+use synod_term::cbor::{Error, ErrorKind, Reader, Writer};
 use tokio::sync::mpsc::{UnboundedSender, unbounded_channel};
 
 /// How a transaction ended.
@@ -51,7 +51,7 @@ impl Proposals {
             path += &format!("{between}session={session}&proof={}", String::from(proof));
         }
         let reply = match client.post_stream(&path, growing_body(body)).await {
-            Err(CallError::ErrorReply(error)) if error.code == "refused" => return Ok(None),
+            Err(CallError::ErrorReply(error)) if error.code == Code::Refused => return Ok(None),
             reply => reply?,
         };
         let mut opened = Self { requests, answers: reply.into_body(), received: BytesMut::new() };

@@ -5,7 +5,7 @@ use clap::Args;
 use std::fs::File;
 use std::io::Read;
 use std::path::{Path, PathBuf};
-use synod_api::Imported;
+use synod_api::{Code, Imported};
 use synod_cli::client::parse_json;
 use synod_cli::{CallError, Client, Failure, Global, Progress, Verdict, say, upload};
 use synod_store::files::SUBJECT_KEYS;
@@ -72,7 +72,7 @@ impl Import {
         let body = match client.post_stream(&path, body).await {
             Ok(reply) => reply.into_body(),
             Err(CallError::ErrorReply(mut error)) => {
-                if error.code == "bad_request" {
+                if error.code == Code::BadRequest {
                     error.message = in_file(&self.file, &error.message);
                 }
                 return Err(error.into());

@@ -6,8 +6,8 @@ use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 use synod_api::{AgentInfo, AgentOptions, Answers, GoalRequest, Reloaded, RunRequest};
 use synod_cli::{CallError, Client, Failure, format_problem, lock, say};
-use synod_core::term::Term;
-use synod_core::term::text::{self, Dialect};
+use synod_term::Term;
+use synod_term::text::{self, Dialect};
 
 /// The name of the agent. If it is taken, a number follows.
 const AGENT: &str = "repl";

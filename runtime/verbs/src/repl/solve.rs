@@ -8,9 +8,9 @@ use serde_json::Value;
 use std::collections::VecDeque;
 use std::sync::atomic::{AtomicBool, Ordering};
 use synod_api::clock::unix_time;
-use synod_api::{Answer, ErrorBody, GoalEvent, GoalRequest};
+use synod_api::{Answer, Code, ErrorBody, GoalEvent, GoalRequest};
 use synod_cli::{CallError, Client, Events, Failure, Out, Verdict, encode, eprint};
-use synod_core::term::text::{self, Dialect};
+use synod_term::text::{self, Dialect};
 use tokio::signal::unix::Signal;
 
 /// The key `f` shows answers up to a multiple of this number.
@@ -217,7 +217,7 @@ impl Goal<'_> {
         self.is_mid_line.store(false, Ordering::Relaxed);
         if self.is_terminal() {
             self.out.end_line()?;
-            if error.code == "threw" {
+            if error.code == Code::Threw {
                 let (prefix, ball) = (prefix(count), &error.message);
                 if is_error(ball) {
                     self.out.line(format_args!("{prefix}{ball}."))?;

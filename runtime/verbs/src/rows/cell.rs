@@ -1,8 +1,8 @@
 //! The values of cells, and their text in CSV.
 
 use super::template::{Kind, is_number};
-use synod_core::term::Term;
-use synod_core::term::text::{self, Dialect};
+use synod_term::Term;
+use synod_term::text::{self, Dialect};
 
 /// Characters at the beginning of a cell that make spreadsheets take it for a formula, in both widths.
 const FORMULA: [char; 11] = ['=', '+', '-', '@', '\t', '\r', '\n', '=', '+', '-', '@'];

@@ -3,7 +3,7 @@
 use super::TERM;
 use super::cell::{Cell, parse_term};
 use super::template::{Kind, Template, is_number};
-use synod_core::term::Term;
+use synod_term::Term;
 
 /// What a row is made into.
 #[derive(Clone, Copy, Debug)]

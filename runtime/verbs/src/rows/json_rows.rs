@@ -10,7 +10,7 @@ use serde_json::Value;
 use serde_json::value::RawValue;
 use std::fmt;
 use synod_api::json;
-use synod_core::term::Term;
+use synod_term::Term;
 
 /// Integers up to this size are exact in whatever wrote the JSON: 2^53.
 const MAX_EXACT: f64 = 9_007_199_254_740_992.0;

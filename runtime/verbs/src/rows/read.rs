@@ -5,8 +5,8 @@ use super::csv_rows::Layout;
 use super::decode::decode;
 use super::row::Row;
 use super::{Format, TERM, Template, cell, json_rows};
-use synod_core::term::Term;
 use synod_store::past::FORGOTTEN;
+use synod_term::Term;
 
 /// What is wrong in a line.
 #[derive(Clone, Debug, PartialEq, Eq)]

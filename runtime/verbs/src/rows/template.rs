@@ -1,7 +1,7 @@
 //! Templates of events: `deposit(Name, Amount)`. Each variable is a column.
 
-use synod_core::term::Term;
-use synod_core::term::text::{self, Dialect};
+use synod_term::Term;
+use synod_term::text::{self, Dialect};
 
 /// The type of a column.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

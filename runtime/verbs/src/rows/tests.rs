@@ -1,7 +1,7 @@
 use super::*;
 use proptest::prelude::*;
-use synod_core::term::Term;
-use synod_core::term::text::{self, Dialect};
+use synod_term::Term;
+use synod_term::text::{self, Dialect};
 
 fn term(text: &str) -> Term {
     text::read(text, Dialect::Scryer).unwrap()

@@ -5,8 +5,8 @@ use super::{Format, TERM, Template};
 use csv::{QuoteStyle, Terminator, WriterBuilder};
 use serde_json::{Map, Value, json as value};
 use synod_api::{LogEffect, LogEntry, json, rfc3339};
-use synod_core::term::Term;
-use synod_core::term::text::{self, Dialect};
+use synod_term::Term;
+use synod_term::text::{self, Dialect};
 
 /// The columns that each event has, before those of a template.
 const COLUMNS: [&str; 6] = ["space", "index", "n", "time", "by", TERM];

@@ -4,7 +4,7 @@ use super::{Fact, Facts, indicator};
 use std::rc::Rc;
 use synod_core::command::Op;
 use synod_core::kb::{End, Indicator, Position};
-use synod_core::term::Term;
+use synod_term::Term;
 
 /// A goal that runs as a transaction.
 #[derive(Clone, Debug)]

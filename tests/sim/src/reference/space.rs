@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use std::rc::Rc;
 use synod_core::command::{Claim, ClientNumber, Command, Letter, Origin};
 use synod_core::kb::{Indicator, Position};
-use synod_core::term::Term;
+use synod_term::Term;
 
 /// A space.
 #[derive(Clone, Debug)]

@@ -4,7 +4,7 @@
 
 use std::collections::BTreeMap;
 use std::rc::Rc;
-use synod_core::term::Term;
+use synod_term::Term;
 
 /// Whether a goal and a fact unify. Their variables are distinct.
 pub fn unifies(goal: &Term, fact: &Term) -> bool {

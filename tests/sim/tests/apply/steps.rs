@@ -5,9 +5,9 @@ use proptest::sample::Index;
 use std::collections::BTreeSet;
 use synod_core::command::{Admit, Claim, Command, Configure, Declaration, IssueTicket, Mode};
 use synod_core::kb::{End, Indicator, Position};
-use synod_core::term::Term;
 use synod_sim::reference::indicator;
 use synod_sim::terms;
+use synod_term::Term;
 
 /// A step of the test.
 #[derive(Clone, Debug)]

@@ -10,8 +10,8 @@ use synod_core::command::{Command, Op, Origin, Transaction};
 use synod_core::kb::key::Keyer;
 use synod_core::kb::{End, Indicator};
 use synod_core::member::Input;
-use synod_core::term::Term;
 use synod_sim::linear::{Action, Operation};
+use synod_term::Term;
 
 pub(crate) const REGISTERS: i64 = 3;
 pub(crate) const ACCOUNTS: i64 = 5;

@@ -7,12 +7,12 @@ use super::world::{CALM, Event, World};
 use bytes::Bytes;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
-use synod_core::cbor::Reader;
 use synod_core::command::{Admit, Command};
 use synod_core::group::Frame;
 use synod_core::log::disk::Disk as _;
 use synod_core::order::Role;
 use synod_sim::disk::SimDisk;
+use synod_term::cbor::Reader;
 
 /// The file that marks a log as having lost entries.
 pub(crate) const SHORTENED: &str = "shortened";

@@ -2,13 +2,13 @@
 
 use std::path::{Path, PathBuf};
 use synod_core::apply::{Restore, State};
-use synod_core::cbor;
 use synod_core::log;
 use synod_core::log::disk::Disk as _;
 use synod_core::order::{Members, Position, SnapshotMeta};
 use synod_core::retention::KeptSnapshot;
 use synod_core::snapshot::{self, Meta, Reader, SnapshotError, Writer};
 use synod_sim::disk::SimDisk;
+use synod_term::cbor;
 
 pub(crate) const SPACE: [u8; 32] = [7; 32];
 /// How many snapshots are kept.

@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 use std::iter::Peekable;
-use synod_core::cbor::{Head, Reader};
+use synod_term::cbor::{Head, Reader};
 
 pub(crate) struct Grammar {
     rules: BTreeMap<String, Type>,

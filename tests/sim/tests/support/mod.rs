@@ -3,9 +3,9 @@
 #![allow(dead_code, reason = "each test file uses its part")]
 
 use std::path::Path;
-use synod_core::cbor::{Reader, Writer};
 use synod_core::log::{Entry, Limits, Log, OpenError, Position, Recovered, SpaceId};
 use synod_sim::disk::SimDisk;
+use synod_term::cbor::{Reader, Writer};
 
 pub(crate) const SPACE: SpaceId = [5; 32];
 pub(crate) const LOG: &str = "space/log";

@@ -4,7 +4,7 @@ use super::{Alternative, Run};
 use crate::engine::evaluator::program::{Program, Shape};
 use crate::engine::evaluator::store::{Cell, Symbol};
 use crate::engine::evaluator::{Answers, Beyond, Facts, World};
-use synod_core::term::Term;
+use synod_term::Term;
 
 impl Run {
     /// Returns a term that is to be a fact.

@@ -21,7 +21,7 @@ use std::ffi::OsStr;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 use synod_cli::{Failure, say};
-use synod_core::term::Term;
+use synod_term::Term;
 use tokio::task::JoinSet;
 
 const PROGRAM: &str = include_str!("transfer.pl");

@@ -18,9 +18,9 @@
 //! the members' key and does not reveal it.
 
 use super::super::head::Head;
-use crate::cbor::{Error, ErrorKind, Reader, Writer};
 use crate::log::{Entry, MAX_KIND, MAX_PAYLOAD};
 use bytes::Bytes;
+use synod_term::cbor::{Error, ErrorKind, Reader, Writer};
 
 /// The version of all messages. Other versions are rejected.
 const VERSION: u64 = 1;

@@ -144,10 +144,10 @@ proptest! {
 
     #[test]
     fn members_come_back(members in members()) {
-        let mut w = crate::cbor::Writer::new();
+        let mut w = synod_term::cbor::Writer::new();
         members.encode_into(&mut w);
         let bytes = w.into_vec();
-        let mut r = crate::cbor::Reader::new(&bytes);
+        let mut r = synod_term::cbor::Reader::new(&bytes);
         prop_assert_eq!(Members::decode_from(&mut r), Ok(members));
         prop_assert_eq!(r.end(), Ok(()));
     }

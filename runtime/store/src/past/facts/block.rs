@@ -3,11 +3,11 @@
 use bytes::Bytes;
 use std::collections::BTreeMap;
 use synod_core::apply::{Chain, Outcome, State};
-use synod_core::cbor::{Error, Reader, Writer};
 use synod_core::command::{Command, Op};
 use synod_core::kb::key::{Key, Keyer, whole};
 use synod_core::kb::{End, Indicator, Kb};
-use synod_core::term::shape;
+use synod_term::cbor::{Error, Reader, Writer};
+use synod_term::shape;
 
 /// The maximum number of commands in a block. To find a change, all commands of its block are read.
 pub(super) const BLOCK: u32 = 256;

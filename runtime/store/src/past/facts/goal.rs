@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use synod_core::kb::{Indicator, Pattern};
-use synod_core::term::Term;
+use synod_term::Term;
 
 /// Why a goal has no facts.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]

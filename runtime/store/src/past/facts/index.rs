@@ -13,7 +13,7 @@ use std::io::{self, Read, Seek, SeekFrom, Write};
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use synod_core::apply::State;
-use synod_core::cbor::Reader;
+use synod_term::cbor::Reader;
 
 /// The file begins with this. The number is the version of the format; other versions are made anew.
 const MAGIC: &[u8] = b"synod-facts 2\n";

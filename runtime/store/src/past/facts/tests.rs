@@ -8,7 +8,7 @@ use synod_core::apply::Chain;
 use synod_core::command::{Command, Op, Origin, Transaction};
 use synod_core::export::Writer;
 use synod_core::kb::{End, Indicator};
-use synod_core::term::Term;
+use synod_term::Term;
 
 /// A generator of numbers (Marsaglia's xorshift64).
 struct Numbers(u64);

@@ -1,0 +1,338 @@
+//! Forgetting a subject: its facts are retracted, and the command that says so has each node destroy the key.
+
+use super::letters::Letters;
+use super::unsealed::{Plain, is_blank_before};
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use synod_agents::{Committed, agents_behind, commit_draft, is_of_rebuild, was_forgotten};
+use synod_api::{Code, ErrorBody, Forgotten, Unsealed, error};
+use synod_capability::Host;
+use synod_core::apply::State;
+use synod_core::command::Op;
+use synod_core::kb::{End, Indicator};
+use synod_core::subject::{DECLARED, FORGOTTEN, KEYS, KeyId, Subjects, forgotten};
+use synod_core::transaction::Draft;
+use synod_space::{Reading, Space, proposal_error};
+use synod_term::{Term, shape};
+use tokio::task::spawn_blocking;
+
+/// Facts that one command retracts, at most.
+const MAX_RETRACTED: usize = 50_000;
+/// How often this is tried while others write the same facts.
+const MAX_ATTEMPTS: usize = 100;
+
+/// Forgets a subject in a space. Afterwards this node has destroyed the key, and the others do so as soon as they have come
+/// to this place of the log.
+pub(crate) async fn forget(
+    host: &dyn Host,
+    space: &Space,
+    subject: Term,
+) -> Result<Forgotten, ErrorBody> {
+    // A node that is behind may lack facts and declarations, or take a key that is destroyed already for the subject's.
+    space.check_reads(Reading::Newest).map_err(|why| why.body())?;
+    if space.read_index().await.is_none() {
+        let text = "nothing was forgotten, since no leader has answered in time: `synod space members` shows who is \
+                    connected";
+        return Err(error(Code::NoQuorum, text));
+    }
+    let subjects = space.subjects().get();
+    if subjects.declared.is_empty() {
+        let text = format!(
+            "the space {} seals nothing: a program has to say which arguments name subjects, as in \
+             `:- replicated(person/3+subject(1))`",
+            space.name()
+        );
+        return Err(error(Code::NotFound, text));
+    }
+    if !subject.is_ground() {
+        return Err(error(
+            Code::BadRequest,
+            "a subject has no variables: forget one after another",
+        ));
+    }
+    if !space.subjects().has_keys() {
+        return Err(error(
+            Code::NoQuorum,
+            "this node does not have the keys of the space's subjects yet",
+        ));
+    }
+    let subject = subject_of(subject, space, &subjects).await?;
+    check_type(&subject, space, &subjects).await?;
+    let (id, sealed) =
+        subjects.subject(&subject).map_err(|e| error(Code::BadRequest, e.to_string()))?;
+    let traces = Traces::new(&subject, &sealed, &subjects)?;
+    let (mut facts, behind) = (BTreeMap::new(), agents_behind(space).await);
+    // Facts that are written meanwhile are sealed by the same key until it is destroyed.
+    traces.retract(space, None, &mut facts).await?;
+    let index = traces.retract(space, Some(id), &mut facts).await?;
+    traces.retract(space, None, &mut facts).await?;
+    let keys = Arc::clone(space.subjects());
+    let flushed = spawn_blocking(move || keys.flush()).await.map_err(|_| stopping())?;
+    flushed
+        .map_err(|e| error(Code::Disk, format!("the subject's key is still on the disk: {e}")))?;
+    host.destroy_left_keys(space.clone()).await?;
+    // They have members and facts of their own, so forgetting there is a decision of its own.
+    let key = subjects.keys.only([id]);
+    let with_key = host.spaces().into_iter().filter(|it| it.subjects().keys_of([id]) == key);
+    let other_spaces = with_key.map(|it| it.name().to_owned()).collect();
+    let plain = Plain { term: subject, bytes: traces.plain.clone() };
+    let (left, subject) = (space.subjects().get(), plain.clone());
+    let found = space.read_state(move |state| Letters::find(state, &left, &subject)).await;
+    let found = found.ok_or_else(stopping)?;
+    let letters = found.drop_from(space).await?;
+    let unsealed = search_log(space, plain.clone()).await?;
+    let mut envelopes =
+        search_log(space, Plain { term: sealed, bytes: traces.sealed.clone() }).await?;
+    let is_declared =
+        |functor: &str| subjects.declared.all().any(|(of, _)| of.to_string() == functor);
+    envelopes.retain(|found| found.kind == "event" && !is_declared(&found.functor));
+    let described =
+        space.read_state(move |state| (sealed_since(state), traces.others(state, &plain))).await;
+    let (sealed_since, others) = described.ok_or_else(stopping)?;
+    let sealed_since = if is_first(space, sealed_since).await { 1 } else { sealed_since };
+    Ok(Forgotten {
+        index,
+        facts,
+        letters,
+        sealed_since,
+        others,
+        unsealed,
+        envelopes,
+        other_letters: found.others,
+        behind,
+        other_spaces,
+    })
+}
+
+/// Whether it is certain that nothing was written before an index.
+async fn is_first(space: &Space, index: u64) -> bool {
+    let Ok(past) = space.past().await else { return false };
+    matches!(spawn_blocking(move || is_blank_before(&past, index)).await, Ok(Ok(true)))
+}
+
+/// Returns where the log has a subject as it is given.
+async fn search_log(space: &Space, subject: Plain) -> Result<Vec<Unsealed>, ErrorBody> {
+    let past = space.past().await.map_err(|e| e.body())?;
+    let found = spawn_blocking(move || subject.search(&past)).await.map_err(|_| stopping())?;
+    found.map_err(|e| {
+        error(
+            Code::Disk,
+            format!("the subject is forgotten, but the log was not searched for it: {e}"),
+        )
+    })
+}
+
+/// Returns the subject that is meant: `person(erika)` is erika if the space has a predicate `person` that names subjects.
+/// Forgetting cannot be undone, so that reading is not taken where the term has another one.
+async fn subject_of(
+    given: Term,
+    space: &Space,
+    subjects: &Arc<Subjects>,
+) -> Result<Term, ErrorBody> {
+    let Term::Compound(name, args) = &given else { return Ok(given) };
+    let named: Vec<_> = subjects.declared.all().filter(|(of, _)| *of.name == **name).collect();
+    if named.is_empty() || is_subject(&given, space, subjects).await? {
+        return Ok(given);
+    }
+    let [inner] = args.as_slice() else {
+        let text = "nothing was forgotten: that is a whole fact or event. Name the subject alone, as it stands in the \
+                    argument that `+subject(N)` declares";
+        return Err(error(Code::BadRequest, text));
+    };
+    for (of, _) in named.into_iter().filter(|(_, arguments)| !arguments.contains(&1)) {
+        if is_first_argument(inner, of, space, subjects).await? {
+            let text = format!(
+                "nothing was forgotten: a fact of {of} has this as its first argument, which is not its subject. Name the \
+                 subject alone, as it stands in the argument that `+subject(N)` declares; to remove one fact, retract it"
+            );
+            return Err(error(Code::BadRequest, text));
+        }
+    }
+    Ok(inner.clone())
+}
+
+/// Refuses a term that is no subject if one of another type with the same characters is: a shell takes quotes away, and
+/// the request would count as done.
+async fn check_type(given: &Term, space: &Space, subjects: &Subjects) -> Result<(), ErrorBody> {
+    let text = match given {
+        Term::Atom(text) | Term::String(text) => text.to_string(),
+        Term::Integer(number) => number.to_string(),
+        _ => return Ok(()),
+    };
+    if is_subject(given, space, subjects).await? {
+        return Ok(());
+    }
+    let number = text.parse().ok().map(Term::Integer);
+    let alike = [Term::atom(&*text), Term::string(&*text)].into_iter().chain(number);
+    for other in alike.filter(|other| other != given) {
+        if is_subject(&other, space, subjects).await? {
+            let text = format!(
+                "nothing was forgotten: {given} is no subject, but {other} is. Name it so, and keep its quotes from the shell"
+            );
+            return Err(error(Code::NotFound, text));
+        }
+    }
+    Ok(())
+}
+
+/// Whether a term is a subject in the facts or in the log, or was one until it was forgotten.
+async fn is_subject(term: &Term, space: &Space, subjects: &Subjects) -> Result<bool, ErrorBody> {
+    let (_, sealed) = subjects.subject(term).map_err(|e| error(Code::BadRequest, e.to_string()))?;
+    let traces = Traces::new(term, &sealed, subjects)?;
+    if was_forgotten(&subjects.keys, &traces.plain) {
+        return Ok(true);
+    }
+    let in_log = Plain { term: sealed, bytes: traces.sealed.clone() };
+    let facts = space.read_state(move |state| traces.find(state)).await.ok_or_else(stopping)?;
+    if !facts.is_empty() {
+        return Ok(true);
+    }
+    let past = space.past().await.map_err(|e| e.body())?;
+    let found = spawn_blocking(move || in_log.search(&past)).await.map_err(|_| stopping())?;
+    found.map(|found| !found.is_empty()).map_err(|e| {
+        error(Code::Disk, format!("nothing was forgotten: name the subject alone, since the log cannot be searched: {e}"))
+    })
+}
+
+/// Whether a fact of a sealed predicate has a term as its first argument.
+async fn is_first_argument(
+    term: &Term,
+    of: &Indicator,
+    space: &Space,
+    subjects: &Arc<Subjects>,
+) -> Result<bool, ErrorBody> {
+    let wanted = term.encode().map_err(|e| error(Code::BadRequest, e.to_string()))?;
+    let (of, subjects) = (of.clone(), Arc::clone(subjects));
+    let look = space.read_state(move |state| {
+        let facts = state.kb().predicate(&of).into_iter().flat_map(|of| of.facts_after(None));
+        facts.map(|(_, fact)| fact.bytes.clone()).collect::<Vec<_>>()
+    });
+    let facts = look.await.ok_or_else(stopping)?;
+    // Opening takes too long for the thread that applies commands.
+    let found = spawn_blocking(move || {
+        let firsts = facts.iter().filter_map(|it| Some(it.slice_ref(shape::argument(it, 1)?)));
+        firsts.filter_map(|first| subjects.open(&first).of(&first)).any(|first| first == wanted)
+    });
+    found.await.map_err(|_| stopping())
+}
+
+/// How a subject stands in facts.
+#[derive(Clone)]
+struct Traces {
+    sealed: Vec<u8>,
+    /// As it was written before the space sealed it.
+    plain: Vec<u8>,
+    predicates: Vec<(Indicator, Vec<u32>)>,
+}
+
+impl Traces {
+    fn new(subject: &Term, sealed: &Term, subjects: &Subjects) -> Result<Self, ErrorBody> {
+        let encoded =
+            |term: &Term| term.encode().map_err(|e| error(Code::BadRequest, e.to_string()));
+        let predicates = subjects.declared.all().map(|(of, args)| (of.clone(), args.to_vec()));
+        let (sealed, plain) = (encoded(sealed)?, encoded(subject)?);
+        Ok(Self { sealed, plain, predicates: predicates.collect() })
+    }
+
+    /// Retracts all facts of the subject, and has the key destroyed if it is given. Returns the last index.
+    async fn retract(
+        &self,
+        space: &Space,
+        destroy: Option<KeyId>,
+        retracted: &mut BTreeMap<String, u64>,
+    ) -> Result<u64, ErrorBody> {
+        let mut last = 0;
+        for _ in 0..MAX_ATTEMPTS {
+            let traces = self.clone();
+            let found = space.read_state(move |state| (state.index(), traces.find(state))).await;
+            let (version, found) = found.ok_or_else(stopping)?;
+            let is_last = found.len() < MAX_RETRACTED;
+            let mut ops: Vec<Op> = found
+                .iter()
+                .map(|(predicate, order)| Op::Retract {
+                    predicate: predicate.clone(),
+                    order: *order,
+                })
+                .collect();
+            if let Some(id) = destroy.filter(|_| is_last) {
+                let fact = forgotten(id).encode();
+                let fact = fact.map_err(|e| error(Code::Internal, e.to_string()))?.into();
+                ops.push(Op::Assert { end: End::Last, fact });
+            }
+            if ops.is_empty() {
+                return Ok(last);
+            }
+            let draft = Draft { version, reads: Vec::new(), ops };
+            match commit_draft(space, &[], draft).await {
+                Committed::At(index) => {
+                    last = index;
+                    for (predicate, _) in found {
+                        *retracted.entry(predicate.to_string()).or_default() += 1;
+                    }
+                    // The next look must see this.
+                    space.wait_for_index(index).await;
+                    if is_last {
+                        return Ok(last);
+                    }
+                }
+                // Somebody else has retracted one of them.
+                Committed::Conflict(_) => {}
+                Committed::Refused(why) => return Err(error(Code::Refused, why)),
+                Committed::NotProposed(why) => return Err(proposal_error(&why)),
+                Committed::Unknown(id) => {
+                    let text = "it is not known whether the subject is forgotten: do it again";
+                    return Err(ErrorBody { id: Some(id), ..error(Code::Unknown, text) });
+                }
+            }
+        }
+        Err(error(
+            Code::Busy,
+            "others write about the subject all the time: stop them, and do it again",
+        ))
+    }
+
+    fn find(&self, state: &State) -> Vec<(Indicator, i64)> {
+        let mut found = Vec::new();
+        for (predicate, arguments) in &self.predicates {
+            let facts =
+                state.kb().predicate(predicate).into_iter().flat_map(|of| of.facts_after(None));
+            let of_subject = facts.filter(|(_, fact)| {
+                arguments.iter().any(|n| {
+                    let argument = shape::argument(&fact.bytes, *n as usize);
+                    argument.is_some_and(|arg| arg == self.sealed || arg == self.plain)
+                })
+            });
+            let left = MAX_RETRACTED - found.len();
+            found.extend(of_subject.take(left).map(|(order, _)| (predicate.clone(), order)));
+        }
+        found
+    }
+
+    /// Returns the predicates that name no subjects and have this one in a fact.
+    fn others(&self, state: &State, subject: &Plain) -> Vec<String> {
+        let declared: BTreeSet<&Indicator> = self.predicates.iter().map(|(of, _)| of).collect();
+        let others = state.kb().predicates().filter(|(of, _)| !declared.contains(of));
+        let others = others.filter(|(of, _)| !matches!(&*of.name, DECLARED | FORGOTTEN | KEYS));
+        let with_subject = others.filter(|(_, facts)| {
+            let mut facts = facts.facts_after(None);
+            facts.any(|(_, fact)| subject.is_in(&fact.bytes))
+        });
+        with_subject.map(|(of, _)| of.to_string()).collect()
+    }
+}
+
+/// Returns the index since when the space seals what it says of subjects.
+fn sealed_since(state: &State) -> u64 {
+    let declared = state.kb().predicate(&Indicator::new(DECLARED, 3));
+    let facts = declared.into_iter().flat_map(|facts| facts.facts_after(None));
+    // A rebuild's facts are sealed from its beginning.
+    let facts = facts.filter(|(_, fact)| {
+        let name = shape::argument(&fact.bytes, 1).map(Term::decode);
+        !matches!(name, Some(Ok(Term::Atom(name))) if is_of_rebuild(&name))
+    });
+    facts.map(|(_, fact)| fact.id.index).max().unwrap_or(0)
+}
+
+fn stopping() -> ErrorBody {
+    error(Code::Stopping, "the node is going down: ask again when it is up")
+}

@@ -1,0 +1,43 @@
+//! The registration with the node.
+
+use super::{routes, verb};
+use std::sync::{Arc, OnceLock};
+use synod_capability::{Capability, Checks, Host, Part, Routes};
+use synod_net::Service;
+use synod_space::Space;
+
+/// Erasure, for the node's list of capabilities.
+pub const CAPABILITY: Capability = Capability {
+    part: |_, _| Arc::new(Erasure::default()),
+    flags: &[],
+    verbs: &[verb::FORGET],
+    checks: Checks::NONE,
+};
+
+#[derive(Default)]
+struct Erasure {
+    host: OnceLock<Arc<dyn Host>>,
+}
+
+impl Service for Erasure {}
+
+impl Part for Erasure {
+    fn routes(self: Arc<Self>, host: Arc<dyn Host>) -> Routes {
+        routes::router(Arc::clone(self.host.get_or_init(|| host)))
+    }
+
+    fn warnings(&self) -> Vec<String> {
+        let spaces = self.host.get().map(|host| host.spaces()).unwrap_or_default();
+        let lacking = spaces.iter().filter(|space| space.subjects().lacks_keys());
+        lacking.map(missing_keys).collect()
+    }
+}
+
+fn missing_keys(space: &Space) -> String {
+    format!(
+        "the space {} has subjects, and this node not their keys: what it says of them cannot be read here, and agents that \
+         would meet it wait, until another member is connected, or the node is started with subjects.keys back in the \
+         space's folder",
+        space.name()
+    )
+}

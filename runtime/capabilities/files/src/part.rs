@@ -1,0 +1,96 @@
+//! The registration with the node.
+
+use crate::files::{Files, blobs, find};
+use crate::types::{Audience, Offer};
+use crate::{cli, routes, sweep, wire};
+use futures_util::future::BoxFuture;
+use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
+use std::time::Instant;
+use synod_api::ErrorBody;
+use synod_bridge::{PeerId, Stream};
+use synod_capability::{
+    Call, Capability, Checks, Host, Metrics, Part, Routes, Settings, Tab, lock,
+};
+use synod_net::{Net, Record, Service, Serving};
+use synod_term::Term;
+
+/// Files, for the node's list of capabilities.
+pub const CAPABILITY: Capability = Capability {
+    part: |folder, _| Arc::new(Files::new(folder)),
+    flags: &[],
+    verbs: &[cli::FILE],
+    checks: Checks::NONE,
+};
+
+impl Service for Files {
+    fn start(&self, net: &Arc<Net>) {
+        *lock(&self.net) = Arc::downgrade(net);
+        self.joined_at.get_or_init(Instant::now);
+    }
+
+    fn protocols(&self) -> &'static [&'static str] {
+        &[wire::STREAM]
+    }
+
+    fn serve(self: Arc<Self>, net: Arc<Net>, peer: PeerId, _: &str, stream: Stream) -> Serving {
+        Box::pin(async move { self.answer(net, peer, stream).await })
+    }
+
+    fn describe(&self, record: &mut Record) {
+        if self.store.is_used() {
+            record.tunnels.push(find::MARK.to_owned());
+        }
+    }
+}
+
+impl Part for Files {
+    fn configure(&self, _: &Settings) -> Result<(), ErrorBody> {
+        self.store.load()
+    }
+
+    fn needs_network(&self) -> bool {
+        // A shared space brings the network by itself, and `local` needs none.
+        let is_for_others = |offer: &Offer| !matches!(offer.audience, Audience::Space(_));
+        !self.store.select(None, 1, is_for_others).is_empty()
+    }
+
+    fn resume(self: Arc<Self>, host: Arc<dyn Host>) -> BoxFuture<'static, ()> {
+        Box::pin(async move {
+            if let Some(space) = host.spaces().first()
+                && let Some(info) = space.info().await
+            {
+                self.store.room.min_free.store(info.min_free_bytes, Relaxed);
+            }
+            tokio::spawn(sweep::run(Arc::downgrade(&self), host));
+        })
+    }
+
+    fn tabs(&self) -> &'static [Tab] {
+        &[Tab { id: "files", title: "Files", module: include_str!("../console/files.js") }]
+    }
+
+    fn routes(self: Arc<Self>, host: Arc<dyn Host>) -> Routes {
+        routes::router(self, host)
+    }
+
+    fn predicates(&self) -> &'static [&'static str] {
+        blobs::PREDICATES
+    }
+
+    fn solve(
+        self: Arc<Self>,
+        host: Arc<dyn Host>,
+        call: Call,
+    ) -> BoxFuture<'static, Result<Term, ErrorBody>> {
+        Box::pin(self.solve_blob(host, call))
+    }
+
+    fn write_metrics(&self, metrics: &mut Metrics) {
+        self.counters.write(metrics, self.store.room.used());
+    }
+
+    fn shut_down(&self) -> BoxFuture<'_, ()> {
+        Box::pin(self.jobs.stop_all())
+    }
+}

@@ -1,0 +1,81 @@
+//! The registration with the node.
+
+use super::networks::Networks;
+use super::running::streams;
+use super::{doctor, metrics, rotation, routes, verbs};
+use futures_util::future::BoxFuture;
+use std::io;
+use std::sync::Arc;
+use synod_bridge::{PeerId, Stream};
+use synod_capability::{Capability, Host, Metrics, Part, Routes, Tab};
+use synod_net::{Net, Service, Serving};
+
+/// Private networks, for the node's list of capabilities.
+pub const CAPABILITY: Capability = Capability {
+    part: |folder, monitor| Arc::new(Networks::new(folder, monitor)),
+    flags: &[],
+    verbs: &[verbs::NET],
+    checks: doctor::CHECKS,
+};
+
+impl Service for Networks {
+    fn protocols(&self) -> &'static [&'static str] {
+        &[rotation::STREAM, streams::STREAM]
+    }
+
+    fn serve(
+        self: Arc<Self>,
+        net: Arc<Net>,
+        peer: PeerId,
+        protocol: &'static str,
+        stream: Stream,
+    ) -> Serving {
+        Box::pin(async move {
+            let find = |space, network: &str| {
+                let found = self.open_ones(Some(network)).pop();
+                let found = found.filter(|running| running.space == space);
+                found.ok_or_else(|| io::Error::other("it is no network of this node"))
+            };
+            match protocol {
+                streams::STREAM => streams::serve(&net, peer, stream, find).await,
+                _ => rotation::serve(&net, peer, stream, find).await,
+            }
+        })
+    }
+}
+
+impl Part for Networks {
+    fn needs_network(&self) -> bool {
+        self.are_configured()
+    }
+
+    fn resume(self: Arc<Self>, host: Arc<dyn Host>) -> BoxFuture<'static, ()> {
+        Box::pin(async move {
+            if self.are_configured()
+                && let Ok(net) = host.net().await
+            {
+                Self::resume(&self, &net, &host).await;
+            }
+        })
+    }
+
+    fn tabs(&self) -> &'static [Tab] {
+        &[Tab { id: "networks", title: "Networks", module: include_str!("../console/networks.js") }]
+    }
+
+    fn routes(self: Arc<Self>, host: Arc<dyn Host>) -> Routes {
+        routes::router(self, host)
+    }
+
+    fn warnings(&self) -> Vec<String> {
+        Self::warnings(self)
+    }
+
+    fn write_metrics(&self, metrics: &mut Metrics) {
+        metrics::write(metrics, &self.list());
+    }
+
+    fn shut_down(&self) -> BoxFuture<'_, ()> {
+        Box::pin(Self::shut_down(self))
+    }
+}

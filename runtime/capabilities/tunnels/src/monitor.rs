@@ -1,0 +1,95 @@
+//! Tunnels of a node whose [monitor](Monitor) holds the privileges, in a process of its own. If the monitor ends before
+//! the node, all tunnels are closed, and the next start undoes the monitor's changes to the kernel.
+
+use super::Tunnels;
+use rustix::event::{PollFd, PollFlags, poll};
+use std::io;
+use std::os::fd::OwnedFd;
+use std::path::Path;
+use std::sync::{Arc, Weak};
+use synod_api::{Code, ErrorBody, error};
+use synod_udp_shim::network::monitor::{Monitor, Restored};
+use synod_udp_shim::network::{Mode, Network, NetworkSpec};
+use tokio::sync::oneshot;
+
+impl Tunnels {
+    /// Starts a task that closes all tunnels when the monitor ends.
+    pub(super) fn watch_monitor(self: &Arc<Self>) {
+        let Some(monitor) = &self.monitor else { return };
+        let task = wait_for_end(Arc::downgrade(self), monitor.end());
+        // It cannot fail: this is called once.
+        drop(self.monitor_watch.set(tokio::spawn(task).abort_handle()));
+    }
+
+    /// Closes all tunnels with an error.
+    async fn fail_all(&self, why: &str) {
+        let _changing = self.changing.lock().await;
+        let mut open = Vec::new();
+        for running in self.lock().values_mut() {
+            open.extend(std::mem::replace(&mut running.open, Err(why.to_owned())).ok());
+        }
+        self.close(open).await;
+    }
+}
+
+/// Undoes the changes that a killed node of this data folder has left in the kernel. Returns the result for each state
+/// file.
+pub(super) fn restore(root: &Path, monitor: Option<&Arc<Monitor>>) -> Vec<Restored> {
+    let Some(monitor) = monitor else { return super::restore(root) };
+    // This saves a request to the monitor.
+    if super::state_files(root).next().is_none() {
+        return Vec::new();
+    }
+    monitor.restore().unwrap_or_else(|why| vec![(root.display().to_string(), Err(why))])
+}
+
+/// Opens a tunnel's sockets and makes its changes to the kernel, by the monitor if there is one.
+pub(super) fn open(
+    spec: &NetworkSpec,
+    monitor: Option<&Arc<Monitor>>,
+) -> Result<Network, ErrorBody> {
+    let refused = |why: String| error(Code::Multicast, why);
+    let Some(monitor) = monitor else {
+        return Network::open(spec).map_err(|e| refused(e.to_string()));
+    };
+    match monitor.ended() {
+        // Capturing by `join` takes no privileges.
+        Some(_) if spec.capture == Some(Mode::Join) => {
+            Network::open(spec).map_err(|e| refused(e.to_string()))
+        }
+        Some(why) => Err(refused(monitor_ended(&why))),
+        None => monitor.open(spec).map_err(|e| {
+            refused(monitor.ended().map_or_else(|| e.to_string(), |why| monitor_ended(&why)))
+        }),
+    }
+}
+
+fn monitor_ended(why: &str) -> String {
+    format!(
+        "the process that held this node's privileges has ended: {why}; its changes to the kernel remain, and \
+         applications here may not receive what is sent to its groups. Start the node again (synod down, synod up): \
+         that undoes the changes, and opens the tunnels"
+    )
+}
+
+async fn wait_for_end(tunnels: Weak<Tunnels>, end: io::Result<OwnedFd>) {
+    let (sender, ended) = oneshot::channel();
+    // This takes a thread of its own: tokio waits for other descriptors than sockets only with unsafe code.
+    let wait = move || {
+        drop(sender.send(end.and_then(|end| {
+            Ok(rustix::io::retry_on_intr(|| poll(&mut [PollFd::new(&end, PollFlags::IN)], None))?)
+        })))
+    };
+    let ended = match std::thread::Builder::new().name("monitor-end".into()).spawn(wait) {
+        Ok(_) => ended.await.unwrap_or_else(|e| Err(io::Error::other(e))),
+        Err(e) => Err(e),
+    };
+    if let Err(e) = ended {
+        return tracing::error!("whether the node's privileges are held cannot be seen: {e}");
+    }
+    let Some(tunnels) = tunnels.upgrade() else { return };
+    let why = tunnels.monitor.as_ref().and_then(|monitor| monitor.ended());
+    let why = monitor_ended(&why.unwrap_or_else(|| "it has ended".to_owned()));
+    tracing::error!("tunnels: {why}");
+    tunnels.fail_all(&why).await;
+}

@@ -1,0 +1,55 @@
+//! The registration of the tunnels with the node.
+
+use super::{Tunnels, doctor, metrics, routes, verbs};
+use futures_util::future::BoxFuture;
+use std::sync::Arc;
+use synod_capability::{Capability, Host, Metrics, Part, Routes, Tab};
+
+/// The tunnels, for the node's list of capabilities.
+pub const CAPABILITY: Capability = Capability {
+    part: |folder, monitor| Arc::new(Tunnels::new(folder, monitor)),
+    flags: &[],
+    verbs: &[verbs::TUNNEL],
+    checks: doctor::CHECKS,
+};
+
+impl Part for Tunnels {
+    fn needs_network(&self) -> bool {
+        self.are_configured()
+    }
+
+    fn resume(self: Arc<Self>, host: Arc<dyn Host>) -> BoxFuture<'static, ()> {
+        Box::pin(async move {
+            self.watch_monitor();
+            if let Err(e) = self.read() {
+                tracing::error!("no tunnel is opened: {}", e.message);
+            }
+            if self.are_configured()
+                && let Ok(net) = host.net().await
+            {
+                self.open_configured(&net, &host).await;
+            }
+            self.is_resumed.send_replace(true);
+        })
+    }
+
+    fn tabs(&self) -> &'static [Tab] {
+        &[Tab { id: "tunnels", title: "Tunnels", module: include_str!("../console/tunnels.js") }]
+    }
+
+    fn routes(self: Arc<Self>, host: Arc<dyn Host>) -> Routes {
+        routes::router(self, host)
+    }
+
+    fn warnings(&self) -> Vec<String> {
+        self.warnings()
+    }
+
+    fn write_metrics(&self, metrics: &mut Metrics) {
+        metrics::write(metrics, &self.list());
+    }
+
+    fn shut_down(&self) -> BoxFuture<'_, ()> {
+        Box::pin(self.shut_down())
+    }
+}

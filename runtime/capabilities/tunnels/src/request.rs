@@ -1,0 +1,81 @@
+//! Validation of the options of a tunnel.
+
+use super::transport::Transport;
+use crate::types::TunnelRequest;
+use std::time::Duration;
+use synod_api::hex::hex;
+use synod_api::{Code, ErrorBody, error};
+use synod_udp_shim::tunnel::{Groups, IDLE, MAX_IDLE, MAX_NAME_BYTES, MIN_IDLE, Ports};
+
+/// The maximum number of ports and ranges of ports for TCP.
+const MAX_TCP_PORTS: usize = 64;
+
+/// Checks the options of a tunnel. Returns the groups and ports that it carries.
+pub(super) fn check(request: &TunnelRequest) -> Result<Groups, ErrorBody> {
+    let name = &request.name;
+    let is_plain = |c: char| c.is_ascii_alphanumeric() || matches!(c, '_' | '-');
+    if name.is_empty() || name.len() > MAX_NAME_BYTES || !name.chars().all(is_plain) {
+        let text = format!(
+            "{name:?} is not a tunnel's name: use letters, digits, _ and -, up to {MAX_NAME_BYTES}"
+        );
+        return Err(error(Code::Name, text));
+    }
+    let wrong = |e: String| error(Code::BadRequest, e);
+    let ports = read_ports(&request.ports)?;
+    tcp_ports(request)?;
+    if !(MIN_IDLE..=MAX_IDLE).contains(&idle_timeout(request)) {
+        let text =
+            "--idle: a source may be silent for no less than 1s, and no more than 30 days (720h)";
+        return Err(wrong(text.to_owned()));
+    }
+    let groups = Groups::new(request.groups.clone(), ports).map_err(|e| wrong(e.to_string()))?;
+    match groups.groups().iter().find(|group| group.is_ipv6()) {
+        Some(group) if request.order.is_some() => Err(wrong(format!(
+            "--order works with groups of IPv4 alone: put {group} into a tunnel of its own"
+        ))),
+        _ => Ok(groups),
+    }
+}
+
+/// The ports at which a tunnel carries TCP.
+pub(super) fn tcp_ports(request: &TunnelRequest) -> Result<Vec<Ports>, ErrorBody> {
+    let ports = read_ports(&request.tcp)?;
+    match ports.len() > MAX_TCP_PORTS {
+        true => Err(error(
+            Code::BadRequest,
+            format!("--tcp: there are {MAX_TCP_PORTS} ports and ranges of ports at most"),
+        )),
+        false => Ok(ports),
+    }
+}
+
+fn read_ports(texts: &[String]) -> Result<Vec<Ports>, ErrorBody> {
+    let ports = texts.iter().map(|text| text.parse::<Ports>());
+    ports.collect::<Result<_, _>>().map_err(|e| error(Code::BadRequest, e.to_string()))
+}
+
+/// How a tunnel sends its frames.
+pub(super) fn transport(request: &TunnelRequest) -> Result<Transport, ErrorBody> {
+    let wrong = |e: String| error(Code::BadRequest, e);
+    let transport = request.carry.as_deref().map(str::parse).transpose().map_err(wrong)?;
+    let transport = transport.unwrap_or_default();
+    match transport {
+        _ if request.peers.is_empty() => Ok(transport),
+        // Gossip reaches all subscribers of the topic, not only the named peers.
+        Transport::Gossip => Err(wrong(
+            "gossip goes to all that have the tunnel: carry by streams to the peers that are named, or name none"
+                .to_owned(),
+        )),
+        Transport::Auto | Transport::Streams => Ok(Transport::Streams),
+    }
+}
+
+/// How long a source may be silent before it is forgotten.
+pub(super) fn idle_timeout(request: &TunnelRequest) -> Duration {
+    request.idle_ms.map_or(IDLE, Duration::from_millis)
+}
+
+/// A short hash of a tunnel's name, for the names of firewall rules, whose length is limited.
+pub(super) fn short_hash(name: &str) -> String {
+    hex(&blake3::hash(name.as_bytes()).as_bytes()[..4])
+}

@@ -1,0 +1,42 @@
+//! The control API's routes for tunnels.
+
+use super::Tunnels;
+use super::types::{TunnelInfo, TunnelRequest};
+use axum::Json;
+use axum::extract::rejection::PathRejection;
+use axum::extract::{Path, State};
+use serde_json::{Value, json};
+use std::sync::Arc;
+use synod_capability::Role::{Admin, Read};
+use synod_capability::{ApiError, Host, JsonBody, Routes};
+
+type Answer<T> = Result<Json<T>, ApiError>;
+type Node = (Arc<Tunnels>, Arc<dyn Host>);
+
+pub(super) fn router(tunnels: Arc<Tunnels>, host: Arc<dyn Host>) -> Routes {
+    Routes::new()
+        .get("/v1/tunnels", Read, list)
+        .post("/v1/tunnels", Admin, add)
+        .post("/v1/tunnels/{name}/remove", Admin, remove)
+        .with_state((tunnels, host))
+}
+
+async fn list(State((tunnels, _)): State<Node>) -> Json<Vec<TunnelInfo>> {
+    Json(tunnels.list())
+}
+
+async fn add(
+    State((tunnels, host)): State<Node>,
+    JsonBody(request): JsonBody<TunnelRequest>,
+) -> Answer<TunnelInfo> {
+    let net = host.net().await?;
+    Ok(Json(tunnels.add(&net, &host, request).await?))
+}
+
+async fn remove(
+    State((tunnels, _)): State<Node>,
+    name: Result<Path<String>, PathRejection>,
+) -> Answer<Value> {
+    let remarks = tunnels.remove(&name?.0).await?;
+    Ok(Json(if remarks.is_empty() { json!({}) } else { json!({ "remarks": remarks }) }))
+}

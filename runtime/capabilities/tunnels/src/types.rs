@@ -1,0 +1,137 @@
+//! The types of tunnels in the control API.
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+use std::net::{IpAddr, Ipv4Addr};
+
+/// The options of a tunnel.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct TunnelRequest {
+    /// The name. Tunnels of the same name on different nodes are connected.
+    pub name: String,
+    /// The multicast groups.
+    pub groups: Vec<IpAddr>,
+    /// The ports of each group: `20005`, or `5004-5007`.
+    pub ports: Vec<String>,
+    /// `mirror`, `redirect` or `join`. By default, the first of them that is possible.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub capture: Option<String>,
+    /// The time-to-live of datagrams that are delivered here. With 0 they cannot leave the host; some applications
+    /// require another value.
+    #[serde(default)]
+    pub ttl: u8,
+    /// How long a source may be silent, in milliseconds, before it is forgotten and its stand-ins are closed. By
+    /// default, an hour.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub idle_ms: Option<u64>,
+    /// The ids of the only peers that may take part. By default, all that have a tunnel of this name.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub peers: Vec<String>,
+    /// How frames are sent: `streams`, `gossip`, or `auto`, the default: streams to few peers, and gossip to many.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub carry: Option<String>,
+    /// The space in which captured datagrams also become events. By default, none.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub order: Option<String>,
+    /// The ports at which TCP is carried between hosts that do not reach each other: `8200`, or `9000-9010`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub tcp: Vec<String>,
+}
+
+/// The state of a tunnel.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct TunnelInfo {
+    /// The name.
+    pub name: String,
+    /// The multicast groups.
+    pub groups: Vec<IpAddr>,
+    /// The ports of each group.
+    pub ports: Vec<String>,
+    /// The ports at which TCP is carried.
+    #[serde(default)]
+    pub tcp: Vec<String>,
+    /// How datagrams are captured: `mirror`, `redirect`, `join`, or `none` if the tunnel could not be opened.
+    pub capture: String,
+    /// Whether frames are sent by gossip, not over a stream to each peer.
+    #[serde(default)]
+    pub by_gossip: bool,
+    /// The time-to-live of datagrams that are delivered here.
+    pub ttl: u8,
+    /// How long a source may be silent before it is forgotten, in milliseconds.
+    #[serde(default)]
+    pub idle_ms: u64,
+    /// This node's virtual address on its peers' hosts.
+    pub address: Ipv4Addr,
+    /// The peers that take part.
+    pub peers: Vec<TunnelPeer>,
+    /// Datagrams that were captured here.
+    pub captured: TunnelTraffic,
+    /// Datagrams of peers that were accepted.
+    pub received: TunnelTraffic,
+    /// The numbers of dropped datagrams, by reason.
+    pub drops: BTreeMap<String, u64>,
+    /// The number of stand-ins, which are sockets that represent sources on other hosts.
+    pub stand_ins: u64,
+    /// The number of sources on this host that can receive replies.
+    pub sources: u64,
+    /// The median time from the capture of a datagram until it was written to a peer, in microseconds.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub p50_us: Option<u64>,
+    /// The 99th percentile of this time.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub p99_us: Option<u64>,
+    /// The datagrams that have become events of a space, if the tunnel has the option `order`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub order: Option<TunnelOrder>,
+    /// Remarks for the user.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub remarks: Vec<String>,
+}
+
+/// The datagrams of a tunnel that become events of a space. Those that do not are counted in [`TunnelInfo::drops`].
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct TunnelOrder {
+    /// The space's name.
+    pub space: String,
+    /// Datagrams of this host that have become events since the tunnel was opened.
+    pub datagrams: u64,
+    /// The bytes in them.
+    pub bytes: u64,
+    /// Datagrams that are not events yet.
+    pub waiting: u64,
+    /// Why no datagrams become events, if none do.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub trouble: Option<String>,
+}
+
+/// A peer of a tunnel.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct TunnelPeer {
+    /// The peer's id in the network.
+    pub peer: String,
+    /// The node's name.
+    pub node: String,
+    /// Its virtual address here, which its sources' stand-ins have.
+    pub address: Ipv4Addr,
+    /// Whether datagrams can be sent to it now.
+    pub open: bool,
+    /// Whether its tunnel is for other nodes only.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub refuses: bool,
+    /// Whether it is on the same network segment, so that it receives captured datagrams without the tunnel.
+    pub near: bool,
+    /// With `mirror`, if its host is reached: whether unicast answers go there directly, and not through the tunnel.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub direct: Option<bool>,
+}
+
+/// The number of datagrams and of the bytes in them.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct TunnelTraffic {
+    /// Datagrams.
+    pub datagrams: u64,
+    /// Bytes.
+    pub bytes: u64,
+}

@@ -1,0 +1,63 @@
+//! Accepts connections from the network.
+
+use super::certificate::Certificate;
+use super::guard::{Gate, guard};
+use super::permissions::SOCKET;
+use super::settings::Opened;
+use super::socket;
+use super::tokens::Tokens;
+use super::{console, files};
+use axum::Router;
+use axum::middleware::from_fn_with_state;
+use axum::routing::get;
+use std::sync::Arc;
+use synod_capability::site::{Accepted, accept};
+use synod_capability::{HEAD_TIMEOUT, Routes, Tab, serve_connection};
+use tokio::net::TcpListener;
+use tokio::sync::watch;
+use tokio::time::timeout;
+use tokio_rustls::TlsAcceptor;
+
+/// Serves the control API until the node stops.
+pub(crate) async fn serve(
+    opened: Opened,
+    tokens: Arc<Tokens>,
+    api: Routes,
+    tabs: Vec<Tab>,
+    stopping: watch::Receiver<bool>,
+) {
+    tracing::info!("the API is served at {}", opened.url());
+    let Opened { listener, door, tls, folder } = opened;
+    let listener = match TcpListener::from_std(listener) {
+        Ok(listener) => listener,
+        Err(e) => return tracing::error!("the API is not served over the network: {e}"),
+    };
+    let (table, api) = (Arc::new(api.access()), api.into_router());
+    let socket = get(socket::open).with_state(api.clone()).post_service(api.clone());
+    let router = console::router(tabs)
+        .merge(files::router(folder))
+        .route(SOCKET, socket)
+        .fallback_service(api)
+        .layer(from_fn_with_state(
+            Arc::new(Gate { door, tokens, table, last_refusal: Default::default() }),
+            guard,
+        ));
+    let tls = tls.map(Certificate::follow);
+    let newest = || tls.as_ref().map(|tls| tls.borrow().clone());
+    let answer = |stream| answer(stream, newest(), router.clone(), stopping.clone());
+    accept(listener, stopping.clone(), answer).await;
+}
+
+async fn answer(
+    stream: Accepted,
+    tls: Option<TlsAcceptor>,
+    router: Router,
+    stopping: watch::Receiver<bool>,
+) {
+    let Some(tls) = tls else { return serve_connection(stream, router, stopping).await };
+    match timeout(HEAD_TIMEOUT, tls.accept(stream)).await {
+        Ok(Ok(stream)) => serve_connection(stream, router, stopping).await,
+        Ok(Err(e)) => tracing::debug!("web: {e}"),
+        Err(_) => tracing::debug!("web: a client is silent"),
+    }
+}

@@ -1,0 +1,72 @@
+//! The registration with the node.
+
+use super::settings::{FLAGS, Opened, open};
+use super::tokens::Tokens;
+use super::{listener, routes, verbs};
+use futures_util::future::BoxFuture;
+use std::path::Path;
+use std::sync::{Arc, Mutex, OnceLock, PoisonError};
+use synod_api::ErrorBody;
+use synod_capability::{Capability, Checks, Host, Part, Routes, Settings, Tab};
+use synod_net::Service;
+use tokio::sync::watch;
+
+/// The API over the network, for the node's list of capabilities.
+pub const CAPABILITY: Capability = Capability {
+    part: |folder, _| Arc::new(Web::new(folder)),
+    flags: FLAGS,
+    verbs: &[verbs::WEB],
+    checks: Checks::NONE,
+};
+
+struct Web {
+    tokens: Arc<Tokens>,
+    /// Where the API is served, if it is.
+    url: Arc<OnceLock<String>>,
+    /// The listener, until the API is there.
+    opened: Mutex<Option<Opened>>,
+    is_stopping: watch::Sender<bool>,
+}
+
+impl Web {
+    fn new(data: &Path) -> Self {
+        let (url, opened, is_stopping) = Default::default();
+        Self { tokens: Arc::new(Tokens::of(data)), url, opened, is_stopping }
+    }
+}
+
+impl Service for Web {}
+
+impl Part for Web {
+    fn configure(&self, settings: &Settings) -> Result<(), ErrorBody> {
+        let opened = open(settings)?;
+        if let Some(opened) = &opened {
+            // It is set once, since a node is configured once.
+            drop(self.url.set(opened.url()));
+        }
+        *self.opened.lock().unwrap_or_else(PoisonError::into_inner) = opened;
+        Ok(())
+    }
+
+    fn serve_api(self: Arc<Self>, api: Routes, tabs: Vec<Tab>) {
+        let opened = self.opened.lock().unwrap_or_else(PoisonError::into_inner).take();
+        if let Some(opened) = opened {
+            let stopping = self.is_stopping.subscribe();
+            tokio::spawn(listener::serve(opened, Arc::clone(&self.tokens), api, tabs, stopping));
+        }
+    }
+
+    fn routes(self: Arc<Self>, host: Arc<dyn Host>) -> Routes {
+        self.tokens.set_host(host);
+        routes::router(Arc::clone(&self.tokens), Arc::clone(&self.url))
+    }
+
+    fn warnings(&self) -> Vec<String> {
+        self.tokens.trouble().into_iter().collect()
+    }
+
+    fn shut_down(&self) -> BoxFuture<'_, ()> {
+        self.is_stopping.send_replace(true);
+        Box::pin(async {})
+    }
+}

@@ -1,0 +1,146 @@
+//! The flags of the listener.
+
+use super::certificate::Certificate;
+use std::io::ErrorKind;
+use std::net::{SocketAddr, TcpListener, ToSocketAddrs};
+use std::path::{Path, PathBuf};
+use synod_api::{Code, ErrorBody, error};
+use synod_capability::site::{Door, find_folder, reachable};
+use synod_capability::{Flag, Settings};
+
+pub(crate) const FLAGS: &[Flag] = &[
+    Flag {
+        name: "web",
+        env: "SYNOD_WEB",
+        value: Some("ADDR"),
+        missing: Some("127.0.0.1:7600"),
+        about: "Serve the control API over the network to clients with a token (synod web token) [without ADDR: \
+                127.0.0.1:7600]",
+    },
+    Flag {
+        name: "web-cert",
+        env: "SYNOD_WEB_CERT",
+        value: Some("FILE"),
+        missing: None,
+        about: "The certificates for --web as PEM, its own first: then it is HTTPS",
+    },
+    Flag {
+        name: "web-key",
+        env: "SYNOD_WEB_KEY",
+        value: Some("FILE"),
+        missing: None,
+        about: "The private key of the certificate as PEM",
+    },
+    Flag {
+        name: "web-plain",
+        env: "SYNOD_WEB_PLAIN",
+        value: None,
+        missing: None,
+        about: "Allow --web without a certificate on an address that others reach, who could read tokens on their way",
+    },
+    Flag {
+        name: "web-origin",
+        env: "SYNOD_WEB_ORIGIN",
+        value: Some("URL"),
+        missing: None,
+        about: "Pages from here may ask, too, and the node has this name: https://app.example.org; may be repeated",
+    },
+    Flag {
+        name: "web-files",
+        env: "SYNOD_WEB_FILES",
+        value: Some("FOLDER"),
+        missing: None,
+        about: "Serve the files of a folder at /files/ of --web, to everyone who reaches it: pages that use the API",
+    },
+];
+
+/// A listener that is open, and what it is.
+pub(crate) struct Opened {
+    pub(crate) listener: TcpListener,
+    pub(crate) door: Door,
+    pub(crate) tls: Option<Certificate>,
+    /// The folder of the user's pages.
+    pub(crate) folder: Option<PathBuf>,
+}
+
+impl Opened {
+    /// The address for clients.
+    pub(crate) fn url(&self) -> String {
+        let at = self.listener.local_addr().map(|at| reachable(at).to_string()).unwrap_or_default();
+        format!("{}://{at}", self.door.scheme)
+    }
+}
+
+/// Opens the listener that the flags ask for, if they do. Blocks.
+pub(crate) fn open(settings: &Settings) -> Result<Option<Opened>, ErrorBody> {
+    let one = |name: &str| settings.get(name).and_then(|values| values.last()).map(String::as_str);
+    let Some(address) = one("web") else {
+        let other = settings.keys().find(|name| name.starts_with("web-"));
+        return match other {
+            Some(name) => {
+                Err(error(Code::BadRequest, format!("--{name} is for --web, which is not there")))
+            }
+            None => Ok(None),
+        };
+    };
+    let refused =
+        |why: &dyn std::fmt::Display| error(Code::Address, format!("--web {address}: {why}"));
+    let at: SocketAddr = address
+        .to_socket_addrs()
+        .map_err(|_| refused(&"it is no address with a port, as in 127.0.0.1:7600"))?
+        .next()
+        .ok_or_else(|| refused(&"the name has no address"))?;
+    let tls = match (one("web-cert"), one("web-key")) {
+        (Some(cert), Some(key)) => Some(Certificate::read(Path::new(cert), Path::new(key))?),
+        (None, None) if at.ip().is_loopback() || settings.contains_key("web-plain") => None,
+        (None, None) => {
+            let text = "others reach it, and could read tokens on their way: give --web-cert and --web-key, or say \
+                        --web-plain if something else encrypts";
+            return Err(refused(&text));
+        }
+        _ => return Err(refused(&"--web-cert and --web-key belong together")),
+    };
+    let folder = one("web-files").map(|name| find_folder("--web-files", name)).transpose()?;
+    let listener = TcpListener::bind(at).map_err(|e| match e.kind() {
+        ErrorKind::AddrInUse => {
+            let next = SocketAddr::new(at.ip(), at.port().saturating_add(1));
+            refused(&format!("another program has this port: choose one, as in --web {next}"))
+        }
+        ErrorKind::PermissionDenied => refused(&format!(
+            "{e}: a node gives up the right to ports below 1024, also as root: choose a higher one"
+        )),
+        _ => refused(&e),
+    })?;
+    listener.set_nonblocking(true).map_err(|e| refused(&e))?;
+    let origins = settings.get("web-origin").cloned().unwrap_or_default();
+    let scheme = if tls.is_some() { "https" } else { "http" };
+    let door = Door::new(scheme, origins, "--web-origin")?;
+    Ok(Some(Opened { listener, door, tls, folder }))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn it_is_closed_unless_asked_for_and_no_token_travels_in_the_clear_by_mistake() {
+        let open = |all: &[(&'static str, &str)]| {
+            let settings = all.iter().map(|(name, value)| (*name, vec![(*value).to_owned()]));
+            open(&settings.collect()).map(|opened| opened.is_some()).map_err(|why| why.message)
+        };
+        assert_eq!(open(&[]), Ok(false));
+        assert_eq!(open(&[("web", "127.0.0.1:0")]), Ok(true));
+        assert!(open(&[("web", "0.0.0.0:0")]).unwrap_err().contains("--web-cert"));
+        assert_eq!(open(&[("web", "0.0.0.0:0"), ("web-plain", "")]), Ok(true));
+        assert!(open(&[("web", "nonsense")]).unwrap_err().contains("127.0.0.1:7600"));
+        assert!(open(&[("web-plain", "")]).unwrap_err().contains("for --web"));
+        let cert = [("web", "127.0.0.1:0"), ("web-cert", "/none")];
+        assert!(open(&cert).unwrap_err().contains("belong together"));
+        let both = [("web", "127.0.0.1:0"), ("web-cert", "/none"), ("web-key", "/none")];
+        assert!(open(&both).unwrap_err().starts_with("/none: "));
+        let origin = [("web", "127.0.0.1:0"), ("web-origin", "app.example.org")];
+        assert!(open(&origin).unwrap_err().contains("https://app.example.org"));
+        let files = [("web", "127.0.0.1:0"), ("web-files", "/none")];
+        assert!(open(&files).unwrap_err().starts_with("--web-files /none: "));
+    }
+}

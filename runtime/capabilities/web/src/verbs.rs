@@ -1,0 +1,174 @@
+//! `synod web`.
+
+use super::routes::{TokenInfo, WebInfo};
+use super::tokens::TokenRequest;
+use clap::{Args, Subcommand};
+use serde_json::{Value, json};
+use synod_api::AgentInfo;
+use synod_capability::Role;
+use synod_capability::site::browse;
+use synod_cli::client::block_on;
+use synod_cli::{Client, Failure, Global, Table, Verb, Verdict, encode, say, units};
+
+pub(crate) const WEB: Verb = Verb {
+    path: &["web"],
+    command: || Web::augment_subcommands(Verb::with_subcommands("web").about(ABOUT)),
+    run: |given, global| block_on(run(Verb::parse::<Web>(given)?, global)),
+    examples: &[
+        ("web token", &["synod web token --role ask", "synod web token --role write --valid 30d"]),
+        ("web open", &["synod web open", "synod web open --role read"]),
+        ("web list", &["synod web list"]),
+        ("web revoke", &["synod web revoke 1f0a93c2"]),
+        ("web url", &["synod web url"]),
+    ],
+    summary: "web token, ...     let other programs ask over the network",
+};
+
+/// How long the token of a console is valid.
+const CONSOLE_VALID_MS: u64 = 12 * 3600 * 1000;
+const ABOUT: &str = "Tokens for clients that ask over the network (synod up --web)";
+
+#[derive(Debug, Subcommand)]
+enum Web {
+    Token(MakeToken),
+    /// List the tokens that are valid
+    List,
+    Revoke(Revoke),
+    Open(Open),
+    /// Print where the node serves its API over the network
+    Url,
+}
+
+/// Make a token, and print it. It is shown only now
+#[derive(Debug, Args)]
+struct MakeToken {
+    /// read: facts and the log; ask: also goals that change nothing; write: also events and transactions;
+    /// admin: everything
+    #[arg(long, env = "SYNOD_ROLE", value_enum, hide_env = true)]
+    role: Role,
+    /// Only for this space
+    #[arg(long, env = "SYNOD_SPACE", value_name = "NAME", hide_env = true)]
+    space: Option<String>,
+    /// Only for goals in this agent's program
+    #[arg(long, env = "SYNOD_AGENT", value_name = "NAME", hide_env = true)]
+    agent: Option<String>,
+    /// How long it is valid, as in 30d [default: until it is revoked]
+    #[arg(long, env = "SYNOD_VALID", value_name = "TIME", hide_env = true,
+          value_parser = units::milliseconds_with_unit)]
+    valid: Option<u64>,
+}
+
+/// Open the console in a browser, and print its link, with a token for half a day
+#[derive(Debug, Args)]
+struct Open {
+    /// What the token lets one do there
+    #[arg(long, env = "SYNOD_ROLE", value_enum, default_value = "admin", hide_env = true)]
+    role: Role,
+}
+
+/// End a token at once
+#[derive(Debug, Args)]
+struct Revoke {
+    /// Its id, from `synod web list`
+    id: String,
+}
+
+async fn run(verb: Web, global: &Global) -> Result<Verdict, Failure> {
+    let client = global.client()?;
+    let mut out = global.out();
+    match verb {
+        Web::Token(MakeToken { role, space, agent, valid }) => {
+            let space = match (&agent, space) {
+                (Some(agent), None) => Some(space_of(&client, agent).await?),
+                (_, space) => space,
+            };
+            let request = TokenRequest { role, space, agent, valid_ms: valid };
+            let made: TokenInfo = client.post("/v1/web/tokens", &request).await?;
+            // The token is made, and has to be shown in any case.
+            if let Ok(Some(remark)) = unknown_names(&client, &request).await {
+                say(format_args!("synod: {remark}"));
+            }
+            if out.is_json() {
+                out.json(&made)?;
+            } else {
+                out.line(made.token.as_deref().unwrap_or_default())?;
+                say(format_args!(
+                    "synod: it is shown only now; `synod web revoke {}` ends it",
+                    made.id
+                ));
+            }
+        }
+        Web::List => {
+            let all: Vec<TokenInfo> = client.get("/v1/web/tokens").await?;
+            if out.is_json() {
+                all.iter().try_for_each(|token| out.json(token))?;
+            } else {
+                let mut table = Table::new(["ID", "ROLE", "SPACE", "AGENT", "UNTIL"]);
+                let text = |value: Option<String>| value.unwrap_or_else(|| "-".to_owned());
+                for TokenInfo { id, role, space, agent, until, .. } in all {
+                    table.row([id, role.name().to_owned(), text(space), text(agent), text(until)]);
+                }
+                table.print(&mut out)?;
+            }
+        }
+        Web::Open(Open { role }) => {
+            let Some(url) = url_of(&client).await? else { return Ok(Verdict::No) };
+            let valid_ms = Some(CONSOLE_VALID_MS);
+            let request = TokenRequest { role, space: None, agent: None, valid_ms };
+            let made: TokenInfo = client.post("/v1/web/tokens", &request).await?;
+            // What is behind the # stays in the browser.
+            let link = format!("{url}/#{}", made.token.unwrap_or_default());
+            if out.is_json() {
+                out.json(&json!({ "link": link }))?
+            } else {
+                out.line(&link)?
+            }
+            browse(&link);
+        }
+        Web::Url => {
+            let Some(url) = url_of(&client).await? else { return Ok(Verdict::No) };
+            if out.is_json() { out.json(&json!({ "url": url }))? } else { out.line(url)? }
+        }
+        Web::Revoke(Revoke { id }) => {
+            let path = format!("/v1/web/tokens/{}/revoke", encode(&id));
+            let _: Value = client.post(&path, &json!({})).await?;
+        }
+    }
+    Ok(Verdict::Yes)
+}
+
+/// Returns the space of an agent of the node.
+async fn space_of(client: &Client, agent: &str) -> Result<String, Failure> {
+    let agents: Vec<AgentInfo> = client.get("/v1/agents").await?;
+    let found = agents.into_iter().find(|known| known.name == agent);
+    found.map(|found| found.space).ok_or_else(|| {
+        Failure::error(format!(
+            "no agent {agent} runs here: say in which space it is, with --space"
+        ))
+    })
+}
+
+/// Returns a remark on a space or agent that the node does not have. It may get them later.
+async fn unknown_names(client: &Client, request: &TokenRequest) -> Result<Option<String>, Failure> {
+    let Some(space) = &request.space else { return Ok(None) };
+    let spaces: Vec<Value> = client.get("/v1/spaces").await?;
+    if !spaces.iter().any(|known| known["name"] == **space) {
+        return Ok(Some(format!(
+            "this node has no space {space} yet: `synod space list` shows those that it has"
+        )));
+    }
+    let Some(agent) = &request.agent else { return Ok(None) };
+    let agents: Vec<AgentInfo> = client.get("/v1/agents").await?;
+    let is_known = agents.iter().any(|known| known.name == *agent && known.space == *space);
+    Ok((!is_known).then(|| format!("this node has no agent {agent} in {space} yet: `synod agent list` shows those that it has")))
+}
+
+async fn url_of(client: &Client) -> Result<Option<String>, Failure> {
+    let WebInfo { url } = client.get("/v1/web").await?;
+    if url.is_none() {
+        say(format_args!(
+            "synod: the node does not serve it: `synod down`, and then `synod up --web --detach`"
+        ));
+    }
+    Ok(url)
+}
