@@ -57,7 +57,7 @@ class Result(NamedTuple):
 def libraries() -> dict[str, str]:
     """Returns the indicators that each library exports."""
     found = {"builtins": BUILTINS, "functions": "", "cbor": "cbor_term/2"}
-    found |= re.findall(r"^(\w+): (.*(?:\n  .*)*)", (LIB / "libraries.txt").read_text(), re.M)
+    found |= re.findall(r"^(\w+): (.*(?:\n  .*)*)", (LIB / "libraries.txt").read_text(), re.MULTILINE)
     for name, replaced in REPLACED.items():
         text = (LIB / name / "module.pl").read_text()
         exports = text.split(f":- module({name}, [")[1].split("\n]).")[0]
@@ -74,7 +74,7 @@ def cases(library: str, indicators: str) -> Iterator[tuple[str, str]]:
             quoted = name.replace("\\", "\\\\")
             if name not in LEFT_OUT and int(arity) <= 6:
                 yield name, f"{kind}(('{quoted}'), {arity})"
-    for sample in re.findall(rf"^{library}: (.*)", (HERE / "samples.txt").read_text(), re.M):
+    for sample in re.findall(rf"^{library}: (.*)", (HERE / "samples.txt").read_text(), re.MULTILINE):
         yield sample.split("(")[0], f"sample(({sample}))"
 
 
@@ -94,7 +94,8 @@ class Node:
 
     def run(self, *arguments: str) -> subprocess.CompletedProcess[str]:
         return subprocess.run(
-            [self.synod, *arguments], env=self.env, stdin=subprocess.DEVNULL, capture_output=True, errors="replace"
+            [self.synod, *arguments], env=self.env, stdin=subprocess.DEVNULL,
+            capture_output=True, errors="replace", check=False,
         )
 
     def load(self, library: str) -> None:

@@ -57,7 +57,7 @@ fn round(seed: u64, count: usize, time: Duration) {
     eprintln!("CONTRACT_SEED={seed} CONTRACT_NODES={count} CONTRACT_SECONDS={}", time.as_secs());
     let cluster = match Cluster::new("contract", count) {
         Ok(cluster) => cluster,
-        Err(why) => return support::skip(TEST, &why),
+        Err(why) => return support::cannot_run(TEST, &why),
     };
     let plan = Plan::new(seed, count);
     cluster.share();

@@ -1,6 +1,6 @@
 //! Fetches that are broken off: by a crash, a signal, a limit, or a full disk.
 
-use crate::support::skip;
+use crate::support::cannot_run;
 use crate::world::{Process, RunOutput, World, wait_for};
 use crate::{MIB, Peer, noise};
 use rustix::process::Signal;
@@ -91,7 +91,7 @@ fn a_full_disk_ends_a_fetch_and_leaves_room_for_the_log() {
     if std::env::var_os(INSIDE).is_none() {
         let trial = unshare().args(["mount", "-t", "tmpfs", "none", "/mnt"]).output();
         if !trial.is_ok_and(|trial| trial.status.success()) {
-            return skip(TEST, "this user may mount nothing");
+            return cannot_run(TEST, "this user may mount nothing");
         }
         let mut inside = unshare();
         inside.arg(std::env::current_exe().unwrap()).env(INSIDE, "1");

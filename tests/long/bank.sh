@@ -1,4 +1,5 @@
 # Nodes that run examples/bank.pl, and customers who all use one account. To be sourced in a network namespace.
+# shellcheck shell=bash
 set -euo pipefail
 ip link set lo up
 scratch=$(mktemp -d)

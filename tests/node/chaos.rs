@@ -79,7 +79,7 @@ fn nodes_keep_their_word_whatever_befalls_them() {
     let count: usize = setting("CHAOS_NODES", 3);
     let cluster = match Cluster::new("chaos", count) {
         Ok(cluster) => cluster,
-        Err(why) => return support::skip(TEST, &why),
+        Err(why) => return support::cannot_run(TEST, &why),
     };
     let now = std::time::SystemTime::now().duration_since(std::time::UNIX_EPOCH).unwrap();
     let seed: u64 = setting("CHAOS_SEED", now.as_secs());

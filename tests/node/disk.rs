@@ -1,6 +1,6 @@
 //! Tests of the data folder: on a full disk, damaged, in use, without permissions, and of another version.
 
-use crate::support::{installed, skip};
+use crate::support::{cannot_run, installed, skip};
 use crate::world::{Node, Process, RunOutput, World, ask, wait_for};
 use serde_json::{Value, json};
 use std::fs;
@@ -34,7 +34,7 @@ pub(crate) fn with_mounts(test: &str, body: impl FnOnce()) {
     };
     let trial = unshare().args(["mount", "-t", "tmpfs", "none", "/mnt"]).output().unwrap();
     if !trial.status.success() {
-        return skip(test, "this user may mount nothing");
+        return cannot_run(test, "this user may mount nothing");
     }
     let mut inside = unshare();
     inside.arg(std::env::current_exe().unwrap()).env(INSIDE, "1");

@@ -2,7 +2,7 @@
 
 pub(crate) mod sites;
 
-use crate::support::{installed, skip};
+use crate::support::{cannot_run, installed, skip};
 use crate::world::{Node, Process, SYNOD, TIMEOUT, World, wait_for};
 use serde_json::{Value, json};
 use sites::Sites;
@@ -49,7 +49,7 @@ pub(crate) fn hosts_on(
     let sites = match make(count) {
         Ok(sites) => sites,
         Err(why) => {
-            skip(test, &why);
+            cannot_run(test, &why);
             return None;
         }
     };

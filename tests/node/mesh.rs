@@ -1,7 +1,7 @@
 //! Tests of private networks between simulated hosts.
 
 use crate::hosts::{GROUP, Hosts, hosts, receive};
-use crate::support::{installed, skip};
+use crate::support::{cannot_run, installed, skip};
 use crate::world::{Process, wait_for};
 use serde_json::{Value, json};
 use std::fs::OpenOptions;
@@ -12,7 +12,7 @@ use std::time::Duration;
 /// Whether network devices can be made. Skips the test if not.
 pub(crate) fn has_tun(test: &str) -> bool {
     let tun = OpenOptions::new().read(true).write(true).open("/dev/net/tun");
-    tun.inspect_err(|e| skip(test, &format!("/dev/net/tun: {e}"))).is_ok()
+    tun.inspect_err(|e| cannot_run(test, &format!("/dev/net/tun: {e}"))).is_ok()
 }
 
 impl Hosts {

@@ -2,7 +2,7 @@
 
 use crate::hosts::sites::Sites;
 use crate::hosts::{GROUP, Hosts, TO, hosts, output_of, receive};
-use crate::support::{installed, skip};
+use crate::support::{cannot_run, installed, skip};
 use crate::world::{Node, SYNOD, World, is_running, kill, monitor, wait_for, wait_monitor};
 use rustix::fs::StatVfsMountFlags;
 use rustix::net::{
@@ -227,7 +227,7 @@ fn a_node_may_be_a_user_who_may_nothing() {
     let Ok(passwd) = std::fs::read_to_string("/etc/passwd") else { return skip(test, "no users") };
     let nobody = passwd.lines().find_map(|line| line.strip_prefix("nobody:")?.split(':').nth(1));
     let Some(nobody) = nobody.and_then(|uid| uid.parse::<u32>().ok()) else {
-        return skip(test, "there is no user nobody");
+        return cannot_run(test, "there is no user nobody");
     };
     let before = hosts.sites.kernel(0);
     let (world, synod) = open_world();
@@ -296,7 +296,10 @@ fn a_node_whose_file_gives_privileges_gives_them_up() {
     let is_ignored =
         rustix::fs::statvfs(&synod).unwrap().f_flag.contains(StatVfsMountFlags::NOSUID);
     if !given.is_ok_and(|given| given.success()) || is_ignored || !installed("setpriv") {
-        return skip(test, "there is no `setcap` or `setpriv`, or no file gives privileges here");
+        return cannot_run(
+            test,
+            "there is no `setcap` or `setpriv`, or no file gives privileges here",
+        );
     }
     let program = world.program("a.pl", ":- use_module(library(synod)).\nyes.\n");
     let homes = world.path().join("homes");
@@ -377,7 +380,7 @@ fn a_node_that_lies_gets_no_rules_but_a_tunnels_and_no_file_elsewhere() {
     }
     let sites = match Sites::new(1) {
         Ok(sites) => sites,
-        Err(why) => return skip(test, &why),
+        Err(why) => return cannot_run(test, &why),
     };
     let before = sites.kernel(0);
     let world = World::new();

@@ -4,7 +4,7 @@
 //! stores something (`make-COMMIT`), the script that looks for all of it (`check-COMMIT`), and the release's
 //! verbs and flags (`surface`).
 
-use crate::support::{installed, skip};
+use crate::support::{cannot_run, installed, skip};
 use crate::world::SYNOD;
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -42,7 +42,10 @@ fn all_that_a_release_stored_is_there() {
         check.env("PATIENCE", "120");
         let check = check.arg(SYNOD).arg(folder.path().join("synod-released")).output().unwrap();
         if check.status.code() == Some(CANNOT_RUN) {
-            skip(&format!("what {release} stored"), String::from_utf8_lossy(&check.stderr).trim());
+            cannot_run(
+                &format!("what {release} stored"),
+                String::from_utf8_lossy(&check.stderr).trim(),
+            );
             continue;
         }
         let message = String::from_utf8_lossy(&check.stdout);

@@ -4,7 +4,7 @@ use crate::hosts::sites::Sites;
 use crate::hosts::{
     GROUP, Hosts, LARGEST, TO, hosts, hosts_on, is_silent, output_of, pattern, receive, two_hosts,
 };
-use crate::support::{installed, skip};
+use crate::support::{cannot_run, installed, skip};
 use crate::world::{Node, World, wait_for};
 use serde_json::json;
 use std::net::UdpSocket;
@@ -429,7 +429,7 @@ fn a_burst_crosses_whole_and_so_do_many_sources() {
         let member = hosts.member(1);
         let room = rustix::net::sockopt::set_socket_recv_buffer_size_force(&member, 16 << 20);
         if let Err(why) = room {
-            return skip(test, &format!("no receive buffer of that size: {why}"));
+            return cannot_run(test, &format!("no receive buffer of that size: {why}"));
         }
         let private = hosts.socket(0, "0.0.0.0:0");
         for n in 0..2000_u32 {

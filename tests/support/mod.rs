@@ -15,8 +15,14 @@ const SKIPPED_FILE: &str = "SYNOD_TESTS_SKIPPED";
 /// The environment variable that holds a test's name inside its namespace.
 const INSIDE: &str = "SYNOD_TEST_NAMESPACE";
 
-/// Reports that a test is skipped. The caller must return.
+/// Reports that a test is skipped for something that can be installed. With `CI=true` it fails. The caller must return.
 pub(crate) fn skip(test: &str, why: &str) {
+    assert!(!std::env::var("CI").is_ok_and(|it| it == "true"), "CI skips nothing: {why}");
+    cannot_run(test, why);
+}
+
+/// Reports that a test is skipped for privileges or features that this machine lacks. The caller must return.
+pub(crate) fn cannot_run(test: &str, why: &str) {
     let line = format!("skipped {test}: {why}\n");
     // The handle, unlike eprintln!, is not captured by the test runner.
     let _ = std::io::stderr().write_all(line.as_bytes());
@@ -47,7 +53,7 @@ pub(crate) fn in_namespace(test: &str, setup: &str, body: impl FnOnce()) {
         }
     }
     if !unshare(["true"]).stderr(Stdio::null()).status().unwrap().success() {
-        return skip(test, "this user may make no network namespace");
+        return cannot_run(test, "this user may make no network namespace");
     }
     let script = format!("set -e; ip link set lo up; {setup}\nexec \"$0\" \"$@\"");
     let binary = std::env::current_exe().unwrap();

@@ -387,6 +387,7 @@ proptest! {
 /// Reports a skipped test. Writes to stderr directly, because the test runner captures `eprintln!`.
 fn skip(why: &str) {
     use std::io::Write;
+    assert!(std::env::var_os("CI").is_none_or(|it| it != "true"), "CI skips nothing: {why}");
     let line = format!("skipped: {why}\n");
     let _ = std::io::stderr().write_all(line.as_bytes());
 }

@@ -173,6 +173,7 @@ pub(crate) fn renumbered(term: &Term) -> Term {
 /// Reports a skipped part of a test. Writes to stderr directly, because the test runner captures `eprintln!`.
 pub(crate) fn skip(why: &str) {
     use std::io::Write;
+    assert!(std::env::var_os("CI").is_none_or(|it| it != "true"), "CI skips nothing: {why}");
     let line = format!("skipped: {why}\n");
     let _ = std::io::stderr().write_all(line.as_bytes());
 }
