@@ -192,6 +192,11 @@ fn a_folder_is_served_with_what_pages_import_and_nothing_beside_it() {
     let (status, head, module) = get("/client/agent.js");
     assert!(status == 200 && head.contains("text/javascript") && module.contains("runAgent"));
     assert_eq!(get("/client/agent/none.js").0, 404);
+    for file in std::fs::read_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/clients/js/synod")).unwrap()
+    {
+        let path = format!("/client/synod/{}", file.unwrap().file_name().to_string_lossy());
+        assert_eq!(get(&path).0, 200, "{path}");
+    }
 }
 
 #[test]

@@ -1,6 +1,5 @@
 import assert from 'node:assert/strict';
 import { existsSync } from 'node:fs';
-import { readFile } from 'node:fs/promises';
 import { test } from 'node:test';
 import { account, balance, client, missing, required, token, url } from './help.js';
 
@@ -9,8 +8,8 @@ const executablePath = process.env.CHROMIUM ?? '/usr/bin/chromium';
 const skip = chromium ? !existsSync(executablePath) && 'name a Chromium in CHROMIUM' : missing('playwright-core');
 
 /** What the page does. */
-async function follow({ source, token, bindings }) {
-  const { Synod } = await import(URL.createObjectURL(new Blob([source], { type: 'text/javascript' })));
+async function follow({ token, bindings }) {
+  const { Synod } = await import(`${location.origin}/client/synod.js`);
   const synod = new Synod(location.origin, token);
   const options = { agent: 'bank', bindings };
   const streams = [1, 2, 3, 4, 5, 6, 7, 8].map(() => synod.live('account(Name, X)', options));
@@ -34,8 +33,7 @@ test('a page follows more than a browser has connections, by one WebSocket', { s
   // Any answer of the node gives the page its origin.
   await page.goto(`${url}/v1/status`);
   const { bindings } = await account(client(t), 1);
-  const source = await readFile(new URL('../synod.js', import.meta.url), 'utf8');
-  assert.deepEqual(await page.evaluate(follow, { source, token, bindings }), [[8], Array(8).fill(8)]);
+  assert.deepEqual(await page.evaluate(follow, { token, bindings }), [[8], Array(8).fill(8)]);
   assert.equal(sockets, 1);
   assert.equal(await balance(client(t), { bindings }), 8);
 });

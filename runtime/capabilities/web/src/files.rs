@@ -30,7 +30,7 @@ macro_rules! module {
 }
 
 /// What pages import from `/client/NAME`.
-const MODULES: &[(&str, &str)] = &[
+pub(crate) const MODULES: &[(&str, &str)] = &[
     module!("agent.js"),
     module!("agent/library.js"),
     module!("agent/outbox.js"),
@@ -43,6 +43,19 @@ const MODULES: &[(&str, &str)] = &[
     module!("agent/worker.js"),
     module!("gossip.js"),
     module!("synod.js"),
+    module!("synod/errors.js"),
+    module!("synod/goals.js"),
+    module!("synod/http.js"),
+    module!("synod/log.js"),
+    module!("synod/requests.js"),
+    module!("synod/socket.js"),
+    module!("synod/streams.js"),
+    module!("synod/tasks.js"),
+    module!("synod/terms.js"),
+    module!("synod/time.js"),
+    module!("synod/warnings.js"),
+    module!("synod/write.js"),
+    module!("synod/writer.js"),
 ];
 
 /// Whether a path is that of a page or of a module.

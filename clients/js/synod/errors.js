@@ -1,0 +1,75 @@
+/** The errors of the client, and what they say about trying again. */
+
+/** @import { Once, Problem } from '../synod.d.ts' */
+
+/** Codes of the client itself and of the node after which a write may have been done, or may be done later. */
+const UNSETTLED = new Set([
+  'unreachable', 'unknown', 'busy', 'stopping', 'no_quorum', 'behind', 'rebuilding', 'slow', 'internal',
+]);
+/** Statuses that another attempt would get, too. */
+export const FINAL = new Set([400, 401, 403, 405, 410, 413, 421]);
+export const NO_ANSWER = 'the node does not answer';
+
+/** An error of the API, or `unreachable`, `closed`, `unknown` or `other_log` from the client itself. */
+export class SynodError extends Error {
+  /**
+   * @param {{ code: string, message: string, problems?: Problem[], id?: string, once?: Once }} body
+   * @param {{ status?: number, cause?: unknown }} [more]
+   */
+  constructor(body, { status, cause } = {}) {
+    super(body.message, cause === undefined ? undefined : { cause });
+    this.name = 'SynodError';
+    /** What programs should look at; docs/api.md lists the codes. */
+    this.code = body.code;
+    /** What is wrong in a text. @type {Problem[]} */
+    this.problems = body.problems ?? [];
+    /** The HTTP status, if the node has answered. */
+    this.status = status;
+    /** The transaction whose outcome is unknown, for `outcome`. */
+    this.id = body.id;
+    /** Its number, to send it again. */
+    this.once = body.once;
+  }
+}
+
+/**
+ * @param {string} text
+ * @param {number} status
+ */
+export function refusal(text, status) {
+  try {
+    const body = JSON.parse(text);
+    if (typeof body.code === 'string') return new SynodError(body, { status });
+  } catch {
+    // Something between the client and the node has answered.
+  }
+  const code = status >= 500 ? 'unreachable' : 'http';
+  return new SynodError({ code, message: `HTTP status ${status}: ${text.slice(0, 200)}` }, { status });
+}
+
+/**
+ * @param {string} message
+ * @param {unknown} [cause]
+ */
+export function unreachable(message, cause) {
+  return new SynodError({ code: 'unreachable', message }, { cause });
+}
+
+export function closed() {
+  return new SynodError({ code: 'closed', message: 'the client was closed' });
+}
+
+/** @param {unknown} error */
+export function isUnsettled(error) {
+  return UNSETTLED.has(codeOf(error));
+}
+
+/** @param {unknown} error */
+export function isSilence(error) {
+  return error instanceof SynodError && error.message === NO_ANSWER;
+}
+
+/** @param {unknown} error */
+export function codeOf(error) {
+  return error instanceof SynodError ? error.code : '';
+}

@@ -1,0 +1,165 @@
+/** Chooses the connections of streams, and continues them after a break. */
+
+import { FINAL, NO_ANSWER, SynodError, codeOf, isSilence, isUnsettled, unreachable } from './errors.js';
+import { Socket } from './socket.js';
+import { waitFor } from './tasks.js';
+import { SHORTEST_PAUSE, inTime, longer, sleep } from './time.js';
+/** @import { Options, Request } from '../synod.d.ts' */
+/** @import { Http } from './http.js' */
+/** @import { Warn } from './warnings.js' */
+
+/** Characters of a request that surely fit into a message. The node refuses one of more than 1 MiB. */
+const MAX_ASKED = 300_000;
+const NO_SOCKETS = 'the node answers, but not by WebSocket: have the proxy before it pass WebSockets on, '
+  + 'or give the client the option {WebSocket: null}';
+
+export class Streams {
+  #http;
+  #WebSocket;
+  #patience;
+  /** @type {Set<Socket>} */
+  #sockets = new Set();
+  #hadSocket = false;
+
+  /**
+   * @param {Http} http
+   * @param {Options['WebSocket']} WebSocket
+   * @param {number} patience
+   */
+  constructor(http, WebSocket, patience) {
+    this.#http = http;
+    this.#WebSocket = WebSocket;
+    this.#patience = patience;
+  }
+
+  /**
+   * Follows a stream beyond the ends of its connections. What cannot be had at first fails.
+   *
+   * @param {() => Request} ask
+   * @param {AbortSignal} signal
+   * @param {Warn} warn
+   * @param {object} [how]
+   * @param {(error: SynodError) => boolean} [how.isFinal]
+   * @param {boolean} [how.tellsFailures] Whether the event `failure` tells each new reason why it cannot go on.
+   * @param {boolean} [how.isPatient] Whether it waits for its beginning. What begins where the log ends would hide a gap by that.
+   * @param {(signal: AbortSignal) => Promise<void>} [how.prepare] What is done before each request.
+   * @param {(event: any) => any} [how.complete] Adds what an event lacks. A break in it is one of the stream.
+   * @returns {AsyncGenerator<any, void, void>}
+   */
+  async *follow(ask, signal, warn, { isFinal = endsStream, tellsFailures = false, isPatient = false, prepare, complete } = {}) {
+    const task = this.#http.tasks.begin(signal);
+    const mayBegin = isPatient ? patiently(this.#patience) : () => false;
+    let [isOpen, isFirst, pause, told] = [false, true, SHORTEST_PAUSE, ''];
+    let wasSilent = false;
+    try {
+      for (;;) {
+        let hasWorked = false;
+        try {
+          // A request that is lost now would pass for a slow one when the node is back.
+          if (wasSilent && !(await this.#isThere(task.signal))) throw unreachable(NO_ANSWER);
+          wasSilent = false;
+          await prepare?.(task.signal);
+          const request = ask();
+          const carrier = this.#WebSocket && JSON.stringify(request).length <= MAX_ASKED ? this : this.#http;
+          for await (const event of carrier.events(request, task.signal, warn, () => void (isOpen = true))) {
+            const whole = complete ? await complete(event) : event;
+            [isFirst, hasWorked, pause, told] = [false, true, SHORTEST_PAUSE, ''];
+            yield whole;
+          }
+        } catch (error) {
+          if (task.signal.aborted || !(error instanceof SynodError) || isFinal(error)) throw error;
+          wasSilent = isSilence(error);
+          if (isFirst && (!isOpen || error.status)) {
+            if (!mayBegin(error, pause)) throw error;
+            await sleep(pause, task.signal);
+            [isOpen, pause] = [false, longer(pause)];
+            continue;
+          }
+          // The next attempt may mend a break at once, but after silence the answers are old already.
+          if (tellsFailures && (!hasWorked || wasSilent) && told !== error.code) {
+            told = error.code;
+            yield { event: 'failure', error };
+          }
+        }
+        isFirst = false;
+        await sleep(pause, task.signal);
+        pause = longer(pause);
+      }
+    } catch (error) {
+      if (codeOf(error) !== 'closed') throw error;
+    } finally {
+      task.abort();
+    }
+  }
+
+  /**
+   * Sends a request once, by a WebSocket that has room: see `Socket.events`.
+   *
+   * @param {Request | null} request
+   * @param {AbortSignal} signal
+   * @param {Warn} warn
+   * @param {() => void} [opened]
+   */
+  async *events(request, signal, warn, opened) {
+    // The socket would wait for a signal that has come.
+    signal.throwIfAborted();
+    const socket = this.#socket();
+    try {
+      return yield* socket.events(request, signal, warn, opened);
+    } catch (error) {
+      if (!signal.aborted && !socket.wasOpen) await this.#checkRefusal(signal);
+      throw error;
+    }
+  }
+
+  /**
+   * Fails with the reason why a WebSocket was refused, if a request finds one. The WebSocket does not tell it.
+   *
+   * @param {AbortSignal} signal
+   */
+  async #checkRefusal(signal) {
+    const agents = await inTime((signal) => this.#http.request('GET', '/v1/agents', undefined, { signal }), signal).catch((error) => {
+      if (error.status === 401 || error.status === 421) throw error;
+    });
+    if (agents && !this.#hadSocket) throw unreachable(NO_SOCKETS);
+  }
+
+  /** Browsers open few connections, so that all streams share one. */
+  #socket() {
+    for (const socket of this.#sockets) if (socket.hasRoom) return socket;
+    const socket = new Socket(this.#http.upgrade(this.#WebSocket), () => this.#sockets.delete(socket));
+    socket.opened.then(() => (this.#hadSocket = true));
+    this.#sockets.add(socket);
+    return socket;
+  }
+
+  /** @param {AbortSignal} signal */
+  #isThere(signal) {
+    return this.#http.tasks.within(signal, (signal) => waitFor(this.#http.isThere(), signal));
+  }
+}
+
+/**
+ * Returns what says whether a stream that has not begun is asked for again, after a pause. A page may load while its node restarts.
+ *
+ * @param {number} patience
+ * @returns {(error: SynodError, pause: number) => boolean}
+ */
+function patiently(patience) {
+  const until = Date.now() + patience;
+  let [wasAway, refusals] = [false, 0];
+  return (error, pause) => {
+    if (Date.now() + pause > until) return false;
+    // Once it may be a node that has come back just after the WebSocket was refused.
+    if (error.message === NO_SOCKETS && ++refusals > 1) return false;
+    wasAway ||= isUnsettled(error);
+    // An agent starts after its node.
+    return isUnsettled(error) || error.code === 'stopped' || (wasAway && error.code === 'not_found');
+  };
+}
+
+/** @param {SynodError} error */
+function endsStream({ code, status = 0 }) {
+  // Some proxies answer 404 while their node is away.
+  return (status === 404 && code !== 'http') || FINAL.has(status);
+}
