@@ -127,3 +127,50 @@ test('asking writes nothing, and a transaction all or nothing', async (t) => {
   await ask.click();
   await page.locator('.notice.bad').filter({ hasText: 'later' }).waitFor();
 });
+
+test('a transaction whose answer is lost is committed once, and none is sent to a node that is away', async (t) => {
+  await node.broadcast('set(lost, 0)');
+  await answered('account(lost, 0)');
+  const page = await openTab(t, 'Ask');
+  const run = async (/** @type {string} */ goal, /** @type {string} */ told) => {
+    await parts(page).goal.fill(goal);
+    await page.getByRole('button', { name: 'Run as transaction' }).click();
+    await page.getByRole('button', { name: 'Commit its writes?' }).click();
+    await page.getByText(told).waitFor();
+  };
+  await run('write(hello), X = shown', 'Committed · at index');
+  assert.equal(await page.getByLabel('Output').textContent(), 'hello');
+  assert.deepEqual(await page.getByRole('cell').allTextContents(), ['shown']);
+  await page.route('**/v1/transact', (route) => route.fetch().then(() => route.abort()), { times: 1 });
+  await run('pay(lost, 1)', 'Committed · at index');
+  await node.kill();
+  try {
+    await page.getByRole('button', { name: 'Try now' }).waitFor();
+    await run('pay(lost, 1)', 'Nothing was written.');
+  } finally {
+    await node.start();
+  }
+  assert.equal((await node.ask('/v1/facts', { pattern: 'account(lost, _)' })).facts[0].args[1], 1);
+});
+
+test('the page says that the node is cut off as long as a stream does', async (t) => {
+  const page = await openTab(t, 'Ask');
+  let tell = (/** @type {object | null} */ why) => void why;
+  await page.routeWebSocket('**/v1/live', (socket) => socket.onMessage((message) => {
+    const { id, path } = JSON.parse(String(message));
+    if (path !== '/v1/live') return;
+    tell = (why) => void socket.send(JSON.stringify({ id, cut_off: why }));
+    tell({ code: 'no_quorum', message: 'why' });
+  }));
+  await page.reload();
+  const { goal, ask, stop } = parts(page);
+  const banner = page.getByText('The node is cut off');
+  await goal.fill('true');
+  await page.getByLabel('Live').check();
+  for (const end of [() => tell(null), () => stop.click()]) {
+    await ask.click();
+    await banner.waitFor();
+    await end();
+    await banner.waitFor({ state: 'hidden' });
+  }
+});

@@ -2,7 +2,7 @@
 /** Opens pages in Chromium, each as if in a browser of its own. */
 
 import assert from 'node:assert/strict';
-import { accessSync, constants, readFileSync } from 'node:fs';
+import { accessSync, constants, existsSync, readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { delimiter, join } from 'node:path';
 
@@ -61,11 +61,15 @@ export async function open(t, browser, url, options, expected) {
   return page;
 }
 
-/** Serves the console's files as they are now, so that one need not build for each change. @param {Page} page */
+/** Serves the files of the console and the client as they are now, so that one need not build for each change. @param {Page} page */
 async function serveFiles(page) {
-  await page.route('**/console/**', (route) => {
+  await page.route(/\/(console|client)\/.*\.(js|css)$/, (route) => {
     const { pathname } = new URL(route.request().url());
-    const body = readFileSync(new URL(`../../runtime/capabilities/web${pathname}`, import.meta.url), 'utf8');
+    const path = pathname.replace(/^\/console/, 'runtime/capabilities/web/console').replace(/^\/client/, 'clients/js');
+    const file = new URL(`../../${path}`, import.meta.url);
+    // The tabs of capabilities are in other folders.
+    if (!existsSync(file)) return route.continue();
+    const body = readFileSync(file, 'utf8');
     const contentType = pathname.endsWith('.css') ? 'text/css' : 'text/javascript';
     return route.fulfill({ body, contentType });
   });

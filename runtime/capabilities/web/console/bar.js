@@ -10,7 +10,7 @@ import { TABS } from './tabs/list.js';
 const RETRY = 1000;
 
 /**
- * @param {import('./api.js').Api} api
+ * @param {import('./link.js').Link} api
  * @returns {{bar: HTMLElement, panels: HTMLElement}}
  */
 export function tabs(api) {

@@ -1,7 +1,7 @@
 // @ts-check
 /** The facts of a space at a place in its log. */
 
-import { Failure } from './api.js';
+import { SynodError } from '/client/synod/errors.js';
 import { h, sync } from './dom.js';
 import { number } from './format.js';
 import { notice } from './parts.js';
@@ -11,7 +11,7 @@ const AGAIN = 1000;
 
 /** @typedef {{space: string, at: number, isNow: boolean}} Place */
 
-/** @param {import('./api.js').Api} api */
+/** @param {import('./link.js').Link} api */
 export function facts(api) {
   const error = notice();
   const about = h('span', { class: 'muted' });
@@ -70,7 +70,7 @@ export function facts(api) {
     } catch (why) {
       if (isStale) return;
       error.fail(why);
-      if (why instanceof Failure && why.code === 'away') {
+      if (why instanceof SynodError && why.code === 'away') {
         // What was read stays until the node is back.
         setTimeout(() => isStale || void load(), AGAIN);
         return;

@@ -7,7 +7,7 @@ import { carefulButton, notice } from './parts.js';
 
 const MOST = 100;
 
-/** @param {import('./api.js').Api} api */
+/** @param {import('./link.js').Link} api */
 export function letters(api) {
   const result = notice();
   const count = h('span', { class: 'muted' });

@@ -1,12 +1,12 @@
 // @ts-check
 /** Signs in, and shows the tabs and whether the node answers. */
 
-import { Api } from './api.js';
 import { tabs } from './bar.js';
 import { fill, h } from './dom.js';
+import { Link } from './link.js';
 import { base, forgetToken, keepToken, takeToken, token } from './session.js';
 
-/** @type {Api | null} */
+/** @type {Link | null} */
 let api = null;
 
 function start() {
@@ -17,7 +17,13 @@ function start() {
   }
   const link = h('span', { class: 'link', role: 'status' });
   const banner = h('div', { class: 'banner', role: 'alert', hidden: true });
-  api = new Api(base, known, (changed) => showState(changed, link, banner));
+  try {
+    api = new Link(base, known);
+  } catch {
+    refuse();
+    return;
+  }
+  api.addEventListener('change', () => api && showState(api, link, banner));
   showState(api, link, banner);
   const { bar, panels } = tabs(api);
   const leave = h('button', { type: 'button', class: 'quiet', onclick: () => {
@@ -28,16 +34,14 @@ function start() {
 }
 
 /**
- * @param {Api} changed
+ * @param {Link} changed
  * @param {HTMLElement} link
  * @param {HTMLElement} banner
  */
 function showState(changed, link, banner) {
   const { state } = changed;
   if (state === 'refused') {
-    changed.close();
-    forgetToken();
-    signIn('The node does not know this token. It may have ended or been revoked.');
+    refuse();
     return;
   }
   link.className = `link ${state}`;
@@ -50,6 +54,11 @@ function showState(changed, link, banner) {
   }
   const again = h('button', { type: 'button', onclick: () => changed.connect() }, 'Try now');
   fill(banner, h('span', {}, 'The node does not answer. What you see is from before. The page connects again by itself.'), again);
+}
+
+function refuse() {
+  forgetToken();
+  signIn('The node does not know this token. It may have ended or been revoked.');
 }
 
 /** @param {string} why */

@@ -1,7 +1,7 @@
 // @ts-check
 /** Parts that several tabs use. */
 
-import { Failure } from './api.js';
+import { SynodError } from '/client/synod/errors.js';
 import { fill, h } from './dom.js';
 
 /** A line for what has gone wrong, or was done. It is read out when it changes. */
@@ -27,7 +27,7 @@ export function notice() {
 /** @param {unknown} error */
 export function words(error) {
   const text = error instanceof Error ? error.message : String(error);
-  if (!(error instanceof Failure)) return text;
+  if (!(error instanceof SynodError)) return text;
   if (error.code === 'away') return '';
   return error.code === 'forbidden' ? `Your token does not allow this: ${text}` : text;
 }

@@ -25,7 +25,7 @@ const MOST_KEPT = 2000;
  */
 
 /**
- * @param {import('./api.js').Api} api
+ * @param {import('./link.js').Link} api
  * @param {(index: number) => void} chosen
  * @param {(why: unknown) => void} failed
  * @param {(command: Command) => void} came a command was read

@@ -29,7 +29,6 @@ const INDEX: &str = include_str!("../console/index.html");
 /// The other files, at `/console/NAME`.
 const FILES: &[(&str, &str)] = &[
     file!("answers.js"),
-    file!("api.js"),
     file!("bar.js"),
     file!("chart.js"),
     file!("cluster.js"),
@@ -40,6 +39,7 @@ const FILES: &[(&str, &str)] = &[
     file!("format.js"),
     file!("letters.js"),
     file!("lines.js"),
+    file!("link.js"),
     file!("main.js"),
     file!("parts.js"),
     file!("past.js"),
@@ -52,7 +52,6 @@ const FILES: &[(&str, &str)] = &[
     file!("tabs/log.js"),
     file!("tabs/overview.js"),
     file!("timeline.js"),
-    file!("transact.js"),
 ];
 
 /// Whether a path is that of one of the files.
@@ -101,6 +100,7 @@ fn page(name: &str, text: impl Into<Body>) -> Response {
 
 #[cfg(test)]
 mod tests {
+    use super::super::files::MODULES;
     use super::*;
     use std::path::{Component, Path};
 
@@ -127,7 +127,8 @@ mod tests {
             let imports = text.lines().filter(|line| line.starts_with("import "));
             for import in imports.filter_map(|line| line.split('\'').nth(1)) {
                 let path = resolve(folder, import);
-                assert!(is_served(&path), "{name} imports {path}");
+                let is_client = |(known, _): &(&str, &str)| import == format!("/client/{known}");
+                assert!(is_served(&path) || MODULES.iter().any(is_client), "{name} imports {path}");
             }
         }
         let added = Tab { id: "more", title: "\"More\"", module: "" };

@@ -1,17 +1,17 @@
 // @ts-check
 /** Asks goals, once or live. Asking only reads: a goal writes by a button of its own, as one transaction. */
 
+import { Synod, SynodError } from '/client/synod.js';
 import { answers } from '../answers.js';
-import { Failure } from '../api.js';
 import { completion } from '../complete.js';
 import { fill, h } from '../dom.js';
 import { counted, number } from '../format.js';
 import { carefulButton, choice, notice } from '../parts.js';
 import { past } from '../past.js';
-import { transact } from '../transact.js';
 
 const PAGE = 100;
 const ALIVE = ['running', 'starting', 'standby', 'waiting'];
+const NOT_TAKEN = 'The node has not taken the transaction. Nothing was written.';
 /** How the node refuses a goal that only a transaction may run. */
 const WOULD_WRITE = /permission_error\((modify,read_only|(modify,facts|call),outside_transaction|call,agent_of_other_node)|may only read/;
 
@@ -122,7 +122,7 @@ export function create(panel, api) {
       event(event) {
         display(event);
         if (event.event === 'error') {
-          refuse(new Failure(event));
+          refuse(new SynodError(event));
         } else if (event.event === 'end') {
           const count = found.count();
           const took = `${number(Math.round(performance.now() - began))} ms`;
@@ -134,7 +134,7 @@ export function create(panel, api) {
     }, false);
   }
 
-  /** @param {Failure} why */
+  /** @param {SynodError} why */
   function refuse(why) {
     const hint = 'Asking only reads, and nothing was changed. To let the goal write, press “Run as transaction”.';
     fail(WOULD_WRITE.test(why.message) ? new Error(`${hint} ${why.message}`) : why);
@@ -158,13 +158,18 @@ export function create(panel, api) {
     // Stopping would not take it back, and the next goal would hide its outcome.
     stopButton.disabled = start.disabled = commit.disabled = true;
     state.textContent = 'Running …';
+    const space = spaces.get(agent.select.value);
     try {
-      const events = await transact(api, { goal, ...target(), space: spaces.get(agent.select.value) });
-      events.forEach(display);
-      const { succeeded, index } = events.at(-1);
+      if (api.state === 'away') throw new Error(NOT_TAKEN);
+      // A new client opens a session first, so a node that cannot write fails before the outcome is in doubt.
+      const result = await new Synod(api.base, api.token, { label: 'console' }).transact(goal, { ...target(), space });
+      for (const answer of result.answers) found.add(answer, false);
+      if (result.output) display({ event: 'output', text: result.output });
+      display(result);
+      const { succeeded, index = 0 } = result;
       finish(succeeded ? `Committed · at index ${number(index)}` : 'false · nothing was written');
     } catch (why) {
-      fail(why);
+      fail(explained(why, space));
     } finally {
       start.disabled = commit.disabled = false;
     }
@@ -221,4 +226,12 @@ export function create(panel, api) {
     await learn();
   }
   return { show };
+}
+
+/** Says whether a transaction that has failed may be repeated. @param {any} why @param {string} [space] */
+function explained(why, space) {
+  if (!['unknown', 'stopping', 'unreachable'].includes(why.code)) return why;
+  if (!why.once) return new Error(NOT_TAKEN);
+  const command = `synod outcome ${why.id}${space ? ` --space ${space}` : ''}`;
+  return new Error(`It is not known whether the transaction was committed. Before you repeat it, ask: ${command}`);
 }

@@ -4,7 +4,7 @@
 import * as overview from './overview.js';
 
 /** @typedef {{show?: () => void, hide?: () => void}} Tab */
-/** @typedef {{create: (panel: HTMLElement, api: import('../api.js').Api) => Tab}} TabModule */
+/** @typedef {{create: (panel: HTMLElement, api: import('../link.js').Link) => Tab}} TabModule */
 /** @typedef {{id: string, title: string, load: () => Promise<TabModule>}} Entry */
 
 /** Those that the node's capabilities add, as its page says. @type {{id: string, title: string}[]} */

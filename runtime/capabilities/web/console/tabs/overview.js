@@ -62,7 +62,7 @@ export function create(panel, api) {
 }
 
 /**
- * @param {import('../api.js').Api} api
+ * @param {import('../link.js').Link} api
  * @param {any} space
  * @param {string} here
  * @returns {Promise<import('../cluster.js').Member[]>}
