@@ -20,9 +20,9 @@ function answered(t, body, type = MARKED) {
 
 /** @param {AsyncIterable<unknown>} stream */
 async function count(stream) {
-  let items = 0;
-  for await (const _ of stream) items += 1;
-  return items;
+  const items = [];
+  for await (const item of stream) items.push(item);
+  return items.length;
 }
 
 test('a stream is whole only with its end, if the node has promised one', async (t) => {
