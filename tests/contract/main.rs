@@ -1,7 +1,7 @@
 //! Test of what users are promised: generated programs run on real nodes during generated bursts of events and faults.
 //! At the end, each agent has handled each committed event exactly once and in order, or has it as a dead letter.
 //!
-//! `CONTRACT_SEED` repeats the programs, events and faults. `CONTRACT_SECONDS` sets the duration (45), `CONTRACT_NODES`
+//! `CONTRACT_SEED` repeats the programs, events and faults. `CONTRACT_SECONDS` sets the duration (30), `CONTRACT_NODES`
 //! the number of nodes (3). A long run has rounds, each with new nodes and the next seed.
 #![allow(clippy::panic, clippy::unwrap_used, reason = "a test that cannot go on has failed")]
 
@@ -21,8 +21,6 @@ use judge::{Agent, At, Event};
 use nodes::{Cluster, Nemesis};
 use program::{Plan, Program};
 use serde_json::{Value, json};
-use std::fmt::Debug;
-use std::str::FromStr;
 use std::sync::atomic::AtomicBool;
 use std::time::{Duration, Instant};
 use world::{POLL_INTERVAL, SetOnDrop};
@@ -39,15 +37,11 @@ const ROUND_SECONDS: u64 = 120;
 /// How many violations are printed at most.
 const MAX_SHOWN: usize = 20;
 
-fn setting<T: FromStr<Err: Debug>>(name: &str, usual: T) -> T {
-    std::env::var(name).map_or(usual, |text| text.parse().unwrap())
-}
-
 #[test]
 fn each_committed_event_is_handled_once_in_order_or_is_a_letter() {
-    let count: usize = setting("CONTRACT_NODES", 3);
-    let seed: u64 = setting("CONTRACT_SEED", 1);
-    let seconds: u64 = setting("CONTRACT_SECONDS", 45);
+    let count: usize = support::setting("CONTRACT_NODES", 3);
+    let seed: u64 = support::setting("CONTRACT_SEED", 1);
+    let seconds: u64 = support::setting("CONTRACT_SECONDS", 30);
     for (seed, begin) in (seed..).zip((0..seconds).step_by(ROUND_SECONDS as usize)) {
         round(seed, count, Duration::from_secs(ROUND_SECONDS.min(seconds - begin)));
     }

@@ -1,7 +1,7 @@
 //! Chaos test: nodes are killed, stopped, cut off and starved, and the result is compared with what their clients were
 //! told.
 //!
-//! `CHAOS_SECONDS` sets the duration (40), `CHAOS_SEED` the seed, and `CHAOS_NODES` the number of nodes (3).
+//! `CHAOS_SECONDS` sets the duration (30), `CHAOS_SEED` the seed, and `CHAOS_NODES` the number of nodes (3).
 
 mod linear;
 mod watch;
@@ -11,8 +11,6 @@ use crate::nodes::{Cluster, Nemesis};
 use crate::support;
 use crate::world::{SetOnDrop, wait_for};
 use serde_json::{Value, json};
-use std::fmt::Debug;
-use std::str::FromStr;
 use std::sync::atomic::AtomicBool;
 use std::time::{Duration, Instant};
 use watch::Watcher;
@@ -70,20 +68,16 @@ fn check_times(cluster: &Cluster) -> Vec<String> {
     wrong
 }
 
-fn setting<T: FromStr<Err: Debug>>(name: &str, usual: T) -> T {
-    std::env::var(name).map_or(usual, |text| text.parse().unwrap())
-}
-
 #[test]
 fn nodes_keep_their_word_whatever_befalls_them() {
-    let count: usize = setting("CHAOS_NODES", 3);
+    let count: usize = support::setting("CHAOS_NODES", 3);
     let cluster = match Cluster::new("chaos", count) {
         Ok(cluster) => cluster,
         Err(why) => return support::cannot_run(TEST, &why),
     };
     let now = std::time::SystemTime::now().duration_since(std::time::UNIX_EPOCH).unwrap();
-    let seed: u64 = setting("CHAOS_SEED", now.as_secs());
-    let time = Duration::from_secs(setting("CHAOS_SECONDS", 40));
+    let seed: u64 = support::setting("CHAOS_SEED", now.as_secs());
+    let time = Duration::from_secs(support::setting("CHAOS_SECONDS", 30));
     eprintln!("CHAOS_SEED={seed} CHAOS_NODES={count} CHAOS_SECONDS={}", time.as_secs());
     let history = History::default();
     begin(&cluster);

@@ -10,8 +10,8 @@ use std::thread;
 use synod_sim::rng::Rng;
 use synod_term::Term;
 
-/// How often the node is killed.
-const KILLS: usize = 100;
+/// How often the node is killed, unless `NODE_TEST_KILLS` says.
+const KILLS: usize = 20;
 /// How many events a client sends at most between two kills.
 const EVENTS: u64 = 250;
 /// How many proposals the stream has in progress at most.
@@ -124,7 +124,7 @@ impl Client {
 }
 
 #[test]
-fn a_node_killed_a_hundred_times_keeps_what_it_acknowledged() {
+fn a_node_killed_many_times_keeps_what_it_acknowledged() {
     let world = World::new();
     let program = world.program("seen.pl", SEEN);
     let mut random = Rng::new(7);
@@ -132,7 +132,7 @@ fn a_node_killed_a_hundred_times_keeps_what_it_acknowledged() {
     node.run_kept(&program, "seen", json!({"max_time_ms": 60_000}));
     let mut one = Client::new(&node, 1);
     let mut many = Client::new(&node, 2);
-    for round in 0..KILLS {
+    for round in 0..crate::support::setting("NODE_TEST_KILLS", KILLS) {
         let count = AtomicUsize::new(0);
         // Every fifth time the agent is handling events, too.
         let wants_agent = round % 5 == 0;

@@ -11,7 +11,7 @@ use std::time::Duration;
 use synod_sim::rng::Rng;
 
 /// The number of engines that the test kills, unless this variable sets it.
-const DEATHS: usize = 60;
+const DEATHS: usize = 24;
 const DEATHS_VARIABLE: &str = "NODE_TEST_DEATHS";
 
 const COUNTER: &str = r#"
@@ -298,7 +298,7 @@ on(event(_, _, e(K))) :-
 /// deaths on one event would make it a dead letter. Sometimes it also kills an engine that is loading.
 #[test]
 fn engines_killed_at_any_moment_lose_nothing_and_double_nothing() {
-    let kills = std::env::var(DEATHS_VARIABLE).ok().and_then(|n| n.parse().ok()).unwrap_or(DEATHS);
+    let kills = crate::support::setting(DEATHS_VARIABLE, DEATHS);
     let world = World::new();
     let node = world.up(&[]);
     let path = world.program("seen.pl", SEEN);

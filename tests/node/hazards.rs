@@ -251,9 +251,9 @@ fn a_firewall_that_shuts_the_loopback_is_told_of() {
     assert!(added["remarks"][0].as_str().unwrap().contains("firewall"), "{added}");
 }
 
-/// The numbers of datagrams and of their sources.
-const DATAGRAMS: usize = 100_000;
-const SOURCES: usize = 10_000;
+/// The number of datagrams of each source, and that of sources unless `NODE_TEST_SOURCES` says.
+const DATAGRAMS: usize = 10;
+const SOURCES: usize = 3_000;
 
 #[test]
 fn datagrams_of_any_bytes_from_any_number_of_sources_leave_nothing_behind() {
@@ -270,10 +270,10 @@ fn datagrams_of_any_bytes_from_any_number_of_sources_leave_nothing_behind() {
     let before = [files(0), files(1)];
     let (mut most, mut memory) = ([0; 2], [[0; 2]; 2]);
     for half in &mut memory {
-        for source in 0..SOURCES / 2 {
+        for source in 0..crate::support::setting("NODE_TEST_SOURCES", SOURCES) / 2 {
             let from = usize::from(random.below(4) == 0);
             let socket = hosts.socket(from, "0.0.0.0:0");
-            for _ in 0..DATAGRAMS / SOURCES {
+            for _ in 0..DATAGRAMS {
                 let len = match random.below(100) {
                     0 => random.below(65_508),
                     n if n < 10 => random.below(3),

@@ -32,6 +32,11 @@ pub(crate) fn cannot_run(test: &str, why: &str) {
     }
 }
 
+/// Returns what an environment variable says, by which `tests/long` makes a test longer.
+pub(crate) fn setting<T: std::str::FromStr<Err: std::fmt::Debug>>(name: &str, usual: T) -> T {
+    std::env::var(name).map_or(usual, |text| text.parse().unwrap())
+}
+
 /// Whether a program is on the path.
 pub(crate) fn installed(program: &str) -> bool {
     let path = std::env::var_os("PATH").unwrap_or_default();
