@@ -25,7 +25,8 @@ impl File {
     }
 
     pub(crate) fn is_test(&self) -> bool {
-        self.path.ends_with("/tests.rs") || self.path.contains("/tests/")
+        ["/tests.rs", "/samples.rs"].iter().any(|name| self.path.ends_with(name))
+            || self.path.contains("/tests/")
     }
 }
 

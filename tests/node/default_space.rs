@@ -63,3 +63,16 @@ fn a_first_space_says_that_facts_stay_behind_in_local() {
     let ran = world.run(["space", "create", "s"]);
     assert!(ran.code == 0 && ran.stderr.contains("the default space is now s"), "{ran:?}");
 }
+
+#[test]
+fn an_agent_of_a_space_that_was_left_says_so() {
+    let world = World::on_loopback();
+    let _node = world.up(&[]);
+    world.run_ok(["space", "create", "s"]);
+    world.run_ok(["run", &world.program("a.pl", ":- use_module(library(synod)).\n"), "--detach"]);
+    world.run_ok(["space", "leave", "s"]);
+    for words in [["agent", "letters", "a"], ["rebuild", "diff", "a"], ["rebuild", "drop", "a"]] {
+        let ran = world.run(words);
+        assert!(ran.stderr.contains("has left or closed the space s"), "{ran:?}");
+    }
+}

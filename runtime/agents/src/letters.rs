@@ -28,7 +28,7 @@ type Letters = (String, BTreeMap<Position, DeadLetter>);
 impl Agents {
     /// Returns the letters of an agent.
     pub async fn letters(&self, name: &str) -> Result<Vec<LetterInfo>, ErrorBody> {
-        let (_, letters) = self.letters_of(&self.agent(name)?).await?;
+        let (_, letters) = self.letters_of(&self.agent_in_open_space(name)?).await?;
         Ok(letters.iter().map(letter_info).collect())
     }
 
@@ -39,7 +39,7 @@ impl Agents {
         which: &LettersRequest,
     ) -> Result<Vec<RetriedLetter>, ErrorBody> {
         self.wait_for_start(name).await?;
-        let agent = self.agent(name)?;
+        let agent = self.agent_in_open_space(name)?;
         let (_, letters) = self.letters_of(&agent).await?;
         let chosen = choose(name, letters, which)?;
         let not_running = || {
@@ -101,7 +101,7 @@ impl Agents {
         name: &str,
         which: &LettersRequest,
     ) -> Result<Vec<LetterInfo>, ErrorBody> {
-        let agent = self.agent(name)?;
+        let agent = self.agent_in_open_space(name)?;
         let (known, letters) = self.letters_of(&agent).await?;
         let chosen = choose(name, letters, which)?;
         if chosen.is_empty() {

@@ -451,6 +451,19 @@ impl Agents {
         };
         self.context.agent(name).ok_or_else(unknown)
     }
+
+    /// The same for a request that reads the agent's space. An agent stays listed when the node has left that.
+    fn agent_in_open_space(&self, name: &str) -> Result<AgentHandle, ErrorBody> {
+        let agent = self.agent(name)?;
+        if agent.space.is_closed() && !self.context.is_stopping() {
+            let space = agent.space.name();
+            let text = format!(
+                "{name} is stopped, since this node has left or closed the space {space}: `synod run` it again"
+            );
+            return Err(error(Code::NotFound, text));
+        }
+        Ok(agent)
+    }
 }
 
 fn warn(agent: &AgentHandle, warnings: Vec<synod_api::Problem>) {

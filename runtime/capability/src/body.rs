@@ -51,6 +51,10 @@ impl<S: Sync, T: DeserializeOwned> FromRequest<S> for JsonBody<T> {
             }
             Ok(Ok(body)) => body.to_bytes(),
         };
+        // serde would take the items of a list for the fields, in their order.
+        if bytes.trim_ascii_start().starts_with(b"[") {
+            return Err(ApiError::new(Code::BadRequest, "the body is a list: send an object"));
+        }
         match Json::from_bytes(&bytes) {
             Ok(Json(value)) => Ok(Self(value)),
             Err(rejection) => {

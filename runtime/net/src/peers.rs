@@ -181,6 +181,12 @@ impl Net {
     /// Connects to an address. Returns the id of the peer there.
     pub async fn connect(&self, text: &str) -> Result<String, ErrorBody> {
         let address = read_address(text)?;
+        if address.is_empty() {
+            return Err(error(
+                Code::Address,
+                "the address is empty: give one such as /ip4/192.0.2.7/tcp/4001",
+            ));
+        }
         let bridge = self.bridge().ok_or_else(stopping)?;
         let peer = bridge.connect(address).await;
         peer.map(|peer| peer.to_string()).map_err(|e| error(Code::Unreachable, e.to_string()))

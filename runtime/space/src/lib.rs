@@ -141,6 +141,11 @@ struct Inner {
 }
 
 impl Space {
+    /// Whether it was closed, or is being closed.
+    pub fn is_closed(&self) -> bool {
+        self.inner.shared.is_closing()
+    }
+
     /// The space's name on this node.
     pub fn name(&self) -> &str {
         &self.inner.name

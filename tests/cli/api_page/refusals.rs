@@ -169,6 +169,7 @@ pub(super) const REFUSALS: &[Refusal] = &[
     ("POST /v1/peers/listen/stop", "", r#"{"address": "/ip4/127.0.0.1/tcp/1"}"#, "not_found"),
     ("GET /v1/peers/registered", "", "", "not_found"),
     ("GET /v1/peers/registered", "/v1/peers/registered?limit=10001", "", "bad_request"),
+    ("POST /v1/peers/connect", "", r#"{"address": ""}"#, "address"),
     ("POST /v1/peers/connect", "", r#"{"address": "x"}"#, "address"),
     ("POST /v1/peers/connect", "", r#"{"address": "/ip4/127.0.0.1/tcp/1"}"#, "unreachable"),
     ("POST /v1/peers/disconnect", "", r#"{"peer": "x"}"#, "address"),
@@ -270,6 +271,7 @@ pub(super) const REFUSALS: &[Refusal] = &[
     ("POST /v1/files/fetch", "", r#"{"file": "x"}"#, "not_found"),
     ("GET /v1/files/content/{hash}", "/v1/files/content/x", "", "bad_request"),
     ("POST /v1/files/remove", "", r#"{"file": "x"}"#, "not_found"),
+    ("POST /v1/files/limits", "", "[null, null]", "bad_request"),
     ("POST /v1/files/limits", "", r#"{"rate": 1}"#, "bad_request"),
 ];
 

@@ -1,7 +1,6 @@
 //! Tests of all routes that the OpenAPI document names, against the role and the reach that each declares.
 
 use super::{Door, PROGRAM};
-use crate::world::wait_for;
 use serde_json::{Value, json};
 
 fn operations(door: &Door) -> Vec<(String, Value)> {
@@ -79,21 +78,14 @@ fn no_route_lets_a_token_for_one_space_into_another() {
 }
 
 #[test]
-fn a_token_for_an_agent_is_not_told_what_the_agent_has_failed_at() {
+fn a_token_for_an_agent_is_not_told_the_warnings_about_its_program() {
     let door = Door::open();
-    let text = ":- use_module(library(synod)).\non(event(_, _, go(X))) :- throw(X).\n";
-    door.world.run_ok([
-        "run",
-        &door.world.program("app.pl", text),
-        "--pause-after",
-        "1",
-        "--detach",
-    ]);
-    door.node.broadcast("go(secret)");
-    wait_for("the pause", || door.node.get("/v1/agents").to_string().contains("secret"));
+    let text = ":- use_module(library(synod)).\non(event(_, _, go)) :- secret_step.\n";
+    door.world.run_ok(["run", &door.world.program("app.pl", text), "--detach"]);
+    assert!(door.node.get("/v1/agents").to_string().contains("secret"));
     let token = door.token(&["--role", "ask", "--space", "local", "--agent", "app"]);
     for route in ["GET /v1/agents", "GET /v1/status"] {
         let told = door.ask(&token, route, &json!({})).1.to_string();
-        assert!(told.contains("paused") && !told.contains("secret"), "{told}");
+        assert!(told.contains("running") && !told.contains("secret"), "{told}");
     }
 }

@@ -114,7 +114,7 @@ impl Agents {
     /// Returns how far a rebuild is, and how its facts differ from the agent's.
     pub async fn rebuild_info(&self, name: &str) -> Result<RebuildInfo, ErrorBody> {
         self.wait_for_start(name).await?;
-        let agent = self.agent(name)?;
+        let agent = self.agent_in_open_space(name)?;
         let rebuild = self.rebuild_of(name);
         let shared = match &rebuild {
             Some(rebuild) => predicates::shared_by(&rebuild.definition),
@@ -185,7 +185,10 @@ impl Agents {
     pub async fn drop_rebuild(&self, name: &str) -> Result<(), ErrorBody> {
         let rebuild = format!("{name}{REBUILD_SUFFIX}");
         // The agent may have moved to another node.
-        let space = self.agent(name).or_else(|e| self.context.agent(&rebuild).ok_or(e))?.space;
+        let space = self
+            .agent_in_open_space(name)
+            .or_else(|e| self.context.agent(&rebuild).ok_or(e))?
+            .space;
         let was_here = self.rebuild_of(name).is_some() || self.is_starting(&rebuild);
         if was_here {
             self.stop(&rebuild).await?;
@@ -234,7 +237,7 @@ impl Agents {
     /// Returns an agent that runs or is paused here, and on no other node.
     async fn rebuildable(&self, name: &str) -> Result<AgentHandle, ErrorBody> {
         self.wait_for_start(name).await?;
-        let agent = self.agent(name)?;
+        let agent = self.agent_in_open_space(name)?;
         if agent.definition.options.rebuild.is_some() {
             let text = format!("{name} is itself a rebuild: name the agent that it is of");
             return Err(error(Code::Refused, text));
