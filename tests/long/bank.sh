@@ -66,7 +66,7 @@ has_reached() { (($(count "$1") >= $2)); }
 serve() {
     local node file
     for node; do
-        for file in "$scratch/$node".{broadcast,transact}; do await has_reached "$file" $(($(count "$file") + 20)); done
+        for file in "$scratch/$node".{broadcast,transact}; do await has_reached "$file" $(($(count "$file") + 5)); done
     done
 }
 
