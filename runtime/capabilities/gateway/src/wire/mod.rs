@@ -14,7 +14,7 @@ pub(crate) use target::Target;
 
 /// The most data of a message or a frame.
 pub(crate) const MAX_DATA: usize = 1 << 20;
-/// The first message to a page: "not started". All dialects read it so, and answer with [`Request::Start`].
+/// The first message to a page: "not started". All dialects read it so, and answer with a request to start.
 pub const HELLO: [u8; 2] = [0, 0];
 
 /// A version of the protocol.
