@@ -34,7 +34,7 @@ fn a_body_that_is_wrong_is_refused_by_its_field() {
         ("/v1/broadcast", b"{\"term\": \"a\"} x", "trailing"),
         ("/v1/broadcast", deep.as_bytes(), "term"),
         ("/v1/broadcast", b"", "EOF"),
-        ("/v1/query", b"[]", "line 1"),
+        ("/v1/query", b"[]", "the body is a list: send an object"),
         ("/v1/query", b"{\"goal\": \"a\", \"limit\": \"x\"}", "limit"),
         ("/v1/run", b"{\"program\": \"/x.pl\", \"options\": {\"max_time\": 1}}", "max_time"),
         ("/v1/session", b"null", "null"),
