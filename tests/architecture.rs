@@ -147,28 +147,6 @@ fn every_dependency_is_used() {
 }
 
 #[test]
-fn the_lists_of_triggers_agree() {
-    let read = |path| fs::read_to_string(root().join(path)).unwrap();
-    let indicator = |term: &str| match term.split_once('(') {
-        Some((name, arguments)) => format!("{name}/{}", arguments.split(',').count()),
-        None => format!("{term}/0"),
-    };
-    let page = read("prolog/lib/synod/module.pl");
-    let rows = page.lines().skip_while(|line| !line.starts_with("| `on(Trigger)`")).skip(2);
-    let documented: BTreeSet<_> =
-        rows.map_while(|row| row.split('`').nth(1)).map(indicator).collect();
-    let check = read("prolog/lib/synod_unknown.pl");
-    let known =
-        check.lines().filter_map(|line| line.strip_prefix("is_trigger(")?.strip_suffix(")."));
-    assert_eq!(known.map(indicator).collect::<BTreeSet<_>>(), documented, "is_trigger/1");
-    let near = read("prolog/src/engine/near.rs");
-    let list = near.split("const TRIGGERS").nth(1).unwrap().split_once('=').unwrap().1;
-    let parts: Vec<_> = words(list.split(';').next().unwrap()).collect();
-    let suggested: BTreeSet<_> = parts.chunks(2).map(|pair| pair.join("/")).collect();
-    assert_eq!(suggested, documented, "TRIGGERS");
-}
-
-#[test]
 fn every_member_of_the_workspace_has_its_arrows() {
     let manifest = fs::read_to_string(root().join("Cargo.toml")).unwrap();
     let members = manifest.split("members = [").nth(1).unwrap().split(']').next().unwrap();

@@ -72,8 +72,9 @@ is_loaded(Module) :-
 % If the program calls on/1 itself, its clauses are not only for triggers.
 report_triggers :-
     (   synod_calls:called(_, _, _, _, on, 1, _) -> true
-    ;   synod_calls:handles(File, From, To, Event),
-        \+ is_trigger(Event),
+    ;   host(triggers, Triggers),
+        synod_calls:handles(File, From, To, Event),
+        \+ ( member(Name/Arity, Triggers), functor(Event, Name, Arity) ),
         (   callable(Event) -> functor(Event, Name, Arity)
         ;   Name = Event, Arity = 0
         ),
@@ -85,18 +86,3 @@ report_triggers :-
         fail
     ;   true
     ).
-
-is_trigger(start).
-is_trigger(engine).
-is_trigger(event(_, _, _)).
-is_trigger(changed(_)).
-is_trigger(live(_, _)).
-is_trigger(timer(_)).
-is_trigger(message(_, _, _)).
-is_trigger(sent(_, _)).
-is_trigger(udp(_, _, _)).
-is_trigger(datagram(_, _, _)).
-is_trigger(udp(_, _, _, _)).
-is_trigger(datagram(_, _, _, _)).
-is_trigger(gap(_, _)).
-is_trigger(group(_, _)).

@@ -13,7 +13,8 @@ mod process;
 mod spawn;
 mod template;
 
-pub use engine::{decoded_source, trigger_term};
+pub use engine::decoded_source;
+pub use frame::trigger_term;
 pub use process::Process;
 pub use spawn::{Death, Spawned, spawn};
 pub use template::Template;

@@ -1,24 +1,8 @@
 //! Conversion and checks of the arguments of host calls.
 
 use super::errors::{self, Ball};
+pub(super) use crate::frame::renumber_variables;
 use synod_term::Term;
-
-/// Adds `first` to the numbers of a term's variables.
-pub(super) fn renumber_variables(mut term: Term, first: u32) -> Term {
-    let mut pending = vec![&mut term];
-    while let Some(term) = pending.pop() {
-        match term {
-            Term::Var(n) => *n = n.wrapping_add(first),
-            Term::List(items) | Term::Compound(_, items) => pending.extend(items),
-            Term::Partial(items, tail) => {
-                pending.extend(items);
-                pending.push(tail);
-            }
-            _ => {}
-        }
-    }
-    term
-}
 
 pub(super) fn decoded(bytes: &[u8]) -> Result<Term, Ball> {
     Term::decode(bytes).map_err(|error| errors::system(format!("no term from the node: {error}")))

@@ -54,7 +54,6 @@ mod syntax;
 mod tables;
 mod template;
 mod text;
-mod trigger;
 mod values;
 mod visitors;
 mod watchdog;
@@ -71,7 +70,6 @@ use std::os::fd::{AsFd, BorrowedFd, OwnedFd, RawFd};
 use std::os::unix::net::UnixStream;
 use std::process::ExitCode;
 use std::thread;
-pub use trigger::term as trigger_term;
 use watchdog::Watchdog;
 
 /// The stack size of the machine's thread, most of which is never resident. The machine reads and copies terms

@@ -1,25 +1,8 @@
 //! Messages about unknown names: what may have been meant, and where in the text the name is.
 
 use super::libraries;
+use crate::frame::Trigger;
 use synod_core::similar::similar;
-
-/// The triggers of `on/1`.
-const TRIGGERS: [(&str, u32); 14] = [
-    ("start", 0),
-    ("engine", 0),
-    ("event", 3),
-    ("changed", 1),
-    ("live", 2),
-    ("timer", 1),
-    ("message", 3),
-    ("sent", 2),
-    ("udp", 3),
-    ("datagram", 3),
-    ("udp", 4),
-    ("datagram", 4),
-    ("gap", 2),
-    ("group", 2),
-];
 
 /// The message for a call of an unknown procedure.
 pub(super) fn unknown(name: &str, arity: u32, names: &[(String, u32)]) -> String {
@@ -118,8 +101,8 @@ pub(super) fn unshared(name: &str, arity: u32) -> String {
 /// The message for a clause of `on/1` whose argument is no trigger.
 pub(super) fn no_trigger(name: &str, arity: u32) -> String {
     let message = format!("this clause of on/1 is never called: no trigger is {name}/{arity}");
-    let all = TRIGGERS.map(|(name, arity)| format!("{name}/{arity}")).join(", ");
-    let triggers = TRIGGERS.map(|(name, arity)| (name.to_owned(), arity));
+    let triggers: Vec<_> = Trigger::indicators().map(|(name, n)| (name.to_owned(), n)).collect();
+    let all = triggers.iter().map(|(name, n)| format!("{name}/{n}")).collect::<Vec<_>>().join(", ");
     suggest(&message, &format!("; there are {all}"), name, arity, &triggers)
 }
 

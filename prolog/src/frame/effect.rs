@@ -3,6 +3,7 @@
 use super::Trigger;
 use super::shared::Level;
 use super::wire::wire_enum;
+use synod_term::Term;
 
 wire_enum! {
     /// A side effect of a run.
@@ -104,6 +105,19 @@ wire_enum! {
 }
 
 impl Effect {
+    /// Returns what it sends as an encoded `publish(Topic, Term)`, `send(Agent, Term)` or `udp_send(Scope, Term)`. The
+    /// inner `None` is a term that cannot be encoded.
+    pub fn sent_term(&self) -> Option<Option<Vec<u8>>> {
+        let (name, to, term) = match self {
+            Self::Publish { topic, term } => ("publish", topic, term),
+            Self::Send { agent, term } => ("send", agent, term),
+            Self::UdpSend { scope, term } => ("udp_send", scope, term),
+            _ => return None,
+        };
+        let sent = Term::decode(term).map(|term| Term::structure(name, [Term::atom(&**to), term]));
+        Some(sent.ok().and_then(|sent| sent.encode().ok()))
+    }
+
     /// Whether it takes back a trigger without a position that waits.
     pub fn cancels(&self, trigger: &Trigger) -> bool {
         match (self, trigger) {

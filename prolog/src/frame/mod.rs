@@ -26,6 +26,8 @@ mod effect;
 mod from_engine;
 mod shared;
 mod to_engine;
+mod trigger;
+mod value;
 mod wire;
 
 pub use effect::Effect;
@@ -36,8 +38,10 @@ pub use from_engine::{
 pub use shared::{Changes, GoalText, Level, Position, SourceFile};
 pub use to_engine::{
     Alias, CallResult, Caller, GoalKind, GroupGoal, Limits, Outcome, Predicate, Role, Sandbox,
-    SealedFacts, SolveGoal, Start, ToEngine, Trigger, What,
+    SealedFacts, SolveGoal, Start, ToEngine,
 };
+pub use trigger::{Source, Trigger, What, trigger_term};
+pub(crate) use value::{Value, renumber_variables};
 
 use std::io::{self, Read, Write};
 use synod_term::cbor::{self, Reader, Writer};

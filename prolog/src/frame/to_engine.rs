@@ -1,6 +1,7 @@
 //! Frames from the node to an engine.
 
-use super::shared::{Changes, GoalText, Position};
+use super::shared::{Changes, GoalText};
+use super::trigger::Trigger;
 use super::wire::{wire_enum, wire_struct};
 
 wire_enum! {
@@ -280,126 +281,6 @@ wire_struct! {
     }
 }
 
-wire_enum! {
-    /// A call of an agent's `on/1`.
-    pub enum Trigger {
-        /// `start`: in the first engine of an epoch.
-        0 => Start,
-        /// `engine`: in each new engine. It may not write.
-        1 => Engine,
-        /// `event(Index-N, From, Term)`.
-        2 => Event {
-            /// Its position.
-            position: Position,
-            /// The agent or client that has broadcast it.
-            from: String,
-            /// The encoded term.
-            term: Vec<u8>,
-        },
-        /// `changed(What)`, of a watched predicate.
-        3 => Changed {
-            /// The position of the change.
-            position: Position,
-            /// The kind of change.
-            what: What,
-            /// The encoded fact.
-            fact: Vec<u8>,
-        },
-        /// `message(Topic, From, Term)`.
-        4 => Message {
-            /// The topic.
-            topic: String,
-            /// The agent or node that published it.
-            from: String,
-            /// The encoded term.
-            term: Vec<u8>,
-        },
-        /// `sent(From, Term)`.
-        5 => Sent {
-            /// The agent that sent it.
-            from: String,
-            /// The encoded term.
-            term: Vec<u8>,
-        },
-        /// `timer(Term)`.
-        6 => Timer {
-            /// The encoded term.
-            term: Vec<u8>,
-        },
-        /// `datagram(Group:Port, From, bytes(Bytes))`.
-        7 => Datagram {
-            /// The group's address.
-            group: String,
-            /// The port.
-            port: u16,
-            /// The source as `Address:Port` text.
-            from: String,
-            /// Its contents.
-            bytes: Vec<u8>,
-        },
-        /// `udp(Scope, From, Term)`: SWI-Prolog's udp_broadcast.
-        8 => Udp {
-            /// The scope.
-            scope: String,
-            /// The source as `Address:Port` text.
-            from: String,
-            /// The encoded term.
-            term: Vec<u8>,
-        },
-        /// `gap(From, To)`: the log between was removed before the agent had handled it.
-        9 => Gap {
-            /// The first removed index.
-            from: u64,
-            /// The last removed index.
-            to: u64,
-        },
-        /// A recorded trigger, for a replay.
-        10 => Recorded {
-            /// The argument of `on/1`, encoded.
-            term: Vec<u8>,
-        },
-        /// `datagram(Position, Group:Port, From, bytes(Bytes))`: a datagram that a tunnel has put into the order of the
-        /// space.
-        11 => OrderedDatagram {
-            /// Its position.
-            position: Position,
-            /// The group's address.
-            group: String,
-            /// The port.
-            port: u16,
-            /// The source as `Address:Port` text.
-            from: String,
-            /// Its contents.
-            bytes: Vec<u8>,
-        },
-        /// `udp(Position, Scope, From, Term)`: the same for SWI-Prolog's udp_broadcast.
-        12 => OrderedUdp {
-            /// Its position.
-            position: Position,
-            /// The scope.
-            scope: String,
-            /// The source as `Address:Port` text.
-            from: String,
-            /// The encoded term.
-            term: Vec<u8>,
-        },
-        /// `live(Goal, added(Answer))` or `live(Goal, removed(Answer))`.
-        13 => Live {
-            /// The encoded goal.
-            goal: Vec<u8>,
-            /// Whether the answer has come.
-            is_added: bool,
-            /// The goal with the values of the answer, encoded.
-            answer: Vec<u8>,
-        },
-        /// What a capability of the node tells, such as `group(Name, Change)`.
-        14 => Capability {
-            /// The argument of `on/1`, encoded.
-            term: Vec<u8>,
-        },
-    }
-}
-
 wire_struct! {
     /// A predicate of facts.
     pub struct Predicate {
@@ -407,18 +288,6 @@ wire_struct! {
         pub name: String,
         /// Its arity.
         pub arity: u32,
-    }
-}
-
-wire_enum! {
-    /// How a watched predicate has changed.
-    pub enum What {
-        /// A fact was added at the end.
-        0 => Assertz,
-        /// A fact was added at the front.
-        1 => Asserta,
-        /// A fact was removed.
-        2 => Retract,
     }
 }
 
@@ -468,54 +337,5 @@ wire_enum! {
         3 => Terms,
         /// As a query that may write nothing, and tells what it has read.
         4 => Live,
-    }
-}
-
-impl Trigger {
-    /// Returns the position of the log's entry that it stands for. A gap stands for several.
-    pub fn position(&self) -> Option<&Position> {
-        match self {
-            Self::Event { position, .. }
-            | Self::Changed { position, .. }
-            | Self::OrderedDatagram { position, .. }
-            | Self::OrderedUdp { position, .. } => Some(position),
-            Self::Start
-            | Self::Engine
-            | Self::Message { .. }
-            | Self::Sent { .. }
-            | Self::Timer { .. }
-            | Self::Datagram { .. }
-            | Self::Udp { .. }
-            | Self::Gap { .. }
-            | Self::Recorded { .. }
-            | Self::Live { .. }
-            | Self::Capability { .. } => None,
-        }
-    }
-
-    /// Whether it has a place in the log, so that handling it moves the agent's cursor.
-    pub(crate) fn has_position(&self) -> bool {
-        self.position().is_some() || matches!(self, Self::Gap { .. })
-    }
-
-    /// Whether it becomes a letter if its handler throws or fails, in a program that wants letters.
-    pub(crate) fn makes_letter(&self) -> bool {
-        match self {
-            Self::Event { .. }
-            | Self::Changed { .. }
-            | Self::Timer { .. }
-            | Self::OrderedDatagram { .. }
-            | Self::OrderedUdp { .. } => true,
-            Self::Start
-            | Self::Engine
-            | Self::Message { .. }
-            | Self::Sent { .. }
-            | Self::Datagram { .. }
-            | Self::Udp { .. }
-            | Self::Gap { .. }
-            | Self::Recorded { .. }
-            | Self::Live { .. }
-            | Self::Capability { .. } => false,
-        }
     }
 }

@@ -12,6 +12,7 @@ crate::tests! {
     the_examples_of_library_synod_are_true
     the_programs_of_library_synod_start
     the_examples_of_library_cbor_are_true
+    the_manual_lists_the_triggers_of_the_table
 }
 
 const PROGRAM: &str = "
@@ -170,4 +171,16 @@ fn the_examples_of_library_cbor_are_true() {
     assert!(super::node::error_of(&end).starts_with("error(syntax_error(cbor("), "{end:?}");
     let (_, end) = node.query("cbor_term(B, T)");
     assert_eq!(super::node::error_of(&end), "error(instantiation_error,cbor_term/2)");
+}
+
+fn the_manual_lists_the_triggers_of_the_table() {
+    let indicator = |term: &'static str| match term.split_once('(') {
+        Some((name, arguments)) => (name, arguments.split(',').count() as u32),
+        None => (term, 0),
+    };
+    let lines = synod_prolog::engine::LIBRARY_SYNOD.lines();
+    let rows = lines.skip_while(|line| !line.starts_with("| `on(Trigger)`")).skip(2);
+    let documented: std::collections::BTreeSet<_> =
+        rows.map_while(|row| row.split('`').nth(1)).map(indicator).collect();
+    assert_eq!(documented, Trigger::indicators().collect());
 }

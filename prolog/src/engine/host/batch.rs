@@ -14,7 +14,7 @@ use crate::engine::descriptors::{Descriptors, Left};
 use crate::engine::errors::{self, Ball};
 use crate::engine::evaluator::Handled;
 use crate::engine::run::{CONFLICT_TIMEOUT, Mark, Phase, Proposed, conflict, unexpected};
-use crate::engine::{diagnostics, exit, trigger};
+use crate::engine::{diagnostics, exit, text};
 use crate::frame::{Effect, Failed, FromEngine, Run, ToEngine, Trigger};
 use std::time::{Duration, Instant};
 use synod_term::Term;
@@ -282,9 +282,7 @@ impl Host {
         let left = batch.items.len() - batch.first;
         let max = batch.max_len.unwrap_or(MAX_LIST).min(self.loading.max_batch.unwrap_or(MAX_LIST));
         batch.len = left.min(max);
-        // `on(engine)` may not write, and `on(start)` must not be undone because of later handlers.
-        let is_alone =
-            |t: &Trigger| matches!(t, Trigger::Engine | Trigger::Start) || batch.callers.has(t);
+        let is_alone = |t: &Trigger| t.properties().is_alone || batch.callers.has(t);
         let list = &batch.items[batch.first..batch.first + batch.len];
         if let Some(at) = list.iter().position(is_alone) {
             batch.len = at.max(1);
@@ -312,11 +310,12 @@ impl Host {
         batch.len = batch.len.min(batch.ended + MAX_MACHINES);
         let left = &batch.items[batch.first + batch.ended..batch.first + batch.len];
         self.reply.push('[');
+        let mut parts = 0;
         for (n, item) in (0..).zip(left) {
             if n > 0 {
                 self.reply.push(',');
             }
-            if !trigger::write(item, n, &mut self.reply) {
+            if text::write_value(&item.value(), &mut parts, &mut self.reply).is_none() {
                 exit::fail(exit::SETUP, "a trigger is no term");
             }
         }
@@ -328,7 +327,8 @@ impl Host {
         let Some(mut evaluator) = self.evaluator.take() else { return };
         while self.run.phase == Phase::Handler && self.batch.ended < self.batch.len {
             let trigger = &self.batch.items[self.batch.first + self.batch.ended];
-            let Some(trigger) = trigger::as_term(trigger) else { break };
+            let term = trigger.properties().is_frequent.then(|| trigger.value().decode());
+            let Some(trigger) = term.flatten() else { break };
             self.asked.begin(true);
             let handled = evaluator.handle(&trigger, self);
             self.asked.is_noted = false;

@@ -76,14 +76,5 @@ impl Callers {
 
 /// Returns the name and arity of a trigger's term, if it has one.
 fn kind_of(trigger: &Trigger) -> Option<Indicator> {
-    match trigger {
-        Trigger::Event { term, .. }
-        | Trigger::Changed { fact: term, .. }
-        | Trigger::Message { term, .. }
-        | Trigger::Sent { term, .. }
-        | Trigger::Timer { term }
-        | Trigger::Udp { term, .. }
-        | Trigger::OrderedUdp { term, .. } => Indicator::of(term),
-        _ => None,
-    }
+    Indicator::of(trigger.properties().about?)
 }

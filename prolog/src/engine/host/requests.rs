@@ -10,7 +10,8 @@ use crate::engine::evaluator::Evaluator;
 use crate::engine::facts::encoded;
 use crate::engine::{cbor, descriptors, exit, libraries};
 use crate::frame::{
-    Ask, Effect, Export, FromEngine, Level, MAX_PUBLISHED_BYTES, MAX_SENT_BYTES, MAX_UDP_BYTES, Run,
+    Ask, Effect, Export, FromEngine, Level, MAX_PUBLISHED_BYTES, MAX_SENT_BYTES, MAX_UDP_BYTES,
+    Run, Trigger,
 };
 use std::time::UNIX_EPOCH;
 use synod_core::kb::{End, Indicator};
@@ -85,6 +86,10 @@ impl Host {
                     Some(_) => Ok(Reply::Done),
                     None => self.ask(Ask::FailedOutside).map(|_| Reply::Done),
                 }
+            }
+            "triggers" => {
+                let term = |(name, n)| Term::structure("/", [Term::atom(name), Term::integer(n)]);
+                Ok(Reply::Term(Term::List(Trigger::indicators().map(term).collect())))
             }
             "lacks_files" => Ok(descriptors::are_used_up().into()),
             "hold_answer" => Ok(self.hold_answer()),
