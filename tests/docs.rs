@@ -11,25 +11,6 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use synod_term::cbor::Reader;
 
-/// The files of `library(synod)`, in the order in which the engine loads them.
-const SYNOD: [&str; 15] = [
-    "synod/module",
-    "synod/declarations",
-    "synod/exports",
-    "synod/facts",
-    "synod/transactions",
-    "synod/outside",
-    "synod/events",
-    "synod/remote",
-    "synod/udp",
-    "synod/timers",
-    "synod/places",
-    "synod/networks",
-    "synod/groups",
-    "synod/blobs",
-    "synod/hooks",
-];
-
 fn root() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).to_owned()
 }
@@ -56,15 +37,13 @@ fn the_language_reference_is_what_the_libraries_say() {
          determinisms mean is as in SWI-Prolog's manual.\n",
     );
     page.push_str("\n## library(synod)\n");
-    for part in SYNOD {
-        page.push_str(&documented(&read(&format!("prolog/lib/{part}.pl"))));
-    }
+    page.push_str(&documented(synod_prolog::library::SYNOD));
     page.push_str("\n## library(cbor)\n");
     page.push_str(&documented(&read("prolog/lib/cbor.pl")));
     page.push_str("\n## library(synod_test)\n");
-    page.push_str(&documented(&read("prolog/lib/synod_test.pl")));
+    page.push_str(&documented(&read("prolog/lib/scryer/synod_test.pl")));
     page.push_str("\n## library(swi)\n");
-    let swi = documented(&read("prolog/lib/swi/module.pl"));
+    let swi = documented(&read("prolog/lib/scryer/swi/module.pl"));
     page.push_str(swi.split("\n####").next().unwrap());
     page.push_str("\n### What differs from SWI-Prolog\n\n| goal | here |\n|---|---|\n");
     for line in read("prolog/tests/swi/differs.txt").lines() {

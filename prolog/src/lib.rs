@@ -9,6 +9,7 @@
 
 pub mod engine;
 pub mod frame;
+pub mod library;
 mod process;
 mod spawn;
 mod template;

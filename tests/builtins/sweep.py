@@ -57,9 +57,9 @@ class Result(NamedTuple):
 def libraries() -> dict[str, str]:
     """Returns the indicators that each library exports."""
     found = {"builtins": BUILTINS, "functions": "", "cbor": "cbor_term/2"}
-    found |= re.findall(r"^(\w+): (.*(?:\n  .*)*)", (LIB / "libraries.txt").read_text(), re.MULTILINE)
+    found |= re.findall(r"^(\w+): (.*(?:\n  .*)*)", (LIB / "scryer/libraries.txt").read_text(), re.MULTILINE)
     for name, replaced in REPLACED.items():
-        text = (LIB / name / "module.pl").read_text()
+        text = next(LIB.glob(f"**/{name}/module.pl")).read_text()
         exports = text.split(f":- module({name}, [")[1].split("\n]).")[0]
         found[name] = " ".join(re.findall(r"[^\s,']+/\d", re.sub(r"%.*|[()]", "", exports))) + " " + replaced
     return found

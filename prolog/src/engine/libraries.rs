@@ -2,36 +2,11 @@
 
 use super::arguments::{chars, indicators};
 use super::clauses::code;
+use crate::library::{EXPORTS, ON_DEMAND, SWI};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::LazyLock;
 use synod_term::Term;
 use synod_term::text::{self, Dialect};
-
-/// The libraries of the engine and their exports.
-const TEXT: &str = include_str!("../../lib/libraries.txt");
-/// The text of `library(swi)`.
-const SWI: &str = concat!(
-    include_str!("../../lib/swi/module.pl"),
-    include_str!("../../lib/swi/lists.pl"),
-    include_str!("../../lib/swi/apply.pl"),
-    include_str!("../../lib/swi/text.pl"),
-    include_str!("../../lib/swi/chars.pl"),
-    include_str!("../../lib/swi/format.pl"),
-    include_str!("../../lib/swi/write.pl"),
-    include_str!("../../lib/swi/terms.pl"),
-    include_str!("../../lib/swi/listing.pl"),
-    include_str!("../../lib/swi/expand.pl"),
-);
-
-/// The libraries that are loaded when a program needs them.
-pub(super) const TEXTS: [(&str, &str); 6] = [
-    ("swi", SWI),
-    ("dcg_basics", include_str!("../../lib/dcg_basics.pl")),
-    ("synod_listing", include_str!("../../lib/synod_listing.pl")),
-    ("synod_negation", include_str!("../../lib/synod_negation.pl")),
-    ("synod_tabling", include_str!("../../lib/synod_tabling.pl")),
-    ("synod_test", include_str!("../../lib/synod_test.pl")),
-];
 
 #[derive(Debug)]
 struct Library {
@@ -50,7 +25,7 @@ impl Library {
 static LIBRARIES: LazyLock<Vec<Library>> = LazyLock::new(|| {
     let mut libraries: Vec<Library> = Vec::new();
     let mut is_automatic = true;
-    for line in TEXT.lines().filter(|line| !line.is_empty() && !line.starts_with('#')) {
+    for line in EXPORTS.lines().filter(|line| !line.is_empty() && !line.starts_with('#')) {
         if line.starts_with('[') {
             is_automatic = line == "[automatic]";
             continue;
@@ -118,7 +93,7 @@ fn imported_from(
 /// Returns the predicates and operators that a library of ours exports.
 pub(super) fn exports(library: &Term) -> Term {
     let name = chars(library);
-    let found = TEXTS.iter().find(|(known, _)| *known == name);
+    let found = ON_DEMAND.iter().find(|(known, _)| *known == name);
     found.map_or(Term::EMPTY, |(_, text)| export_list(text))
 }
 
@@ -150,23 +125,3 @@ pub(super) fn named_in(text: &str) -> Term {
 fn indicator((name, arity): (String, u32)) -> Term {
     Term::structure("/", [Term::atom(name), Term::integer(arity)])
 }
-
-/// The text of `library(synod)`. It is one module in several files, because a module of Scryer's cannot re-export.
-pub const SYNOD: &str = concat!(
-    include_str!("../../lib/synod/module.pl"),
-    include_str!("../../lib/synod/declarations.pl"),
-    include_str!("../../lib/synod/exports.pl"),
-    include_str!("../../lib/synod/facts.pl"),
-    include_str!("../../lib/synod/transactions.pl"),
-    include_str!("../../lib/synod/outside.pl"),
-    include_str!("../../lib/synod/events.pl"),
-    include_str!("../../lib/synod/remote.pl"),
-    include_str!("../../lib/synod/sources.pl"),
-    include_str!("../../lib/synod/udp.pl"),
-    include_str!("../../lib/synod/timers.pl"),
-    include_str!("../../lib/synod/places.pl"),
-    include_str!("../../lib/synod/networks.pl"),
-    include_str!("../../lib/synod/groups.pl"),
-    include_str!("../../lib/synod/blobs.pl"),
-    include_str!("../../lib/synod/hooks.pl"),
-);

@@ -1,51 +1,10 @@
 //! The Scryer machine: its streams, its libraries and the one query that it runs.
 
 use super::host::Host;
-use super::libraries::SYNOD;
 use super::{exit, output};
+use crate::library::AT_BOOT;
 use scryer_prolog::{LeafAnswer, MachineBuilder, OutputStreamConfig, StreamConfig};
 use std::io::{Read, Write};
-
-/// Synod's libraries, each after those that it uses, since `use_module(library(N))` finds a module that was loaded
-/// under that name. The first and the last two hook into the loader.
-const LIBRARIES: &[(&str, &str)] = &[
-    ("synod_normal", include_str!("../../lib/synod_normal.pl")),
-    ("synod_terms", include_str!("../../lib/synod_terms.pl")),
-    ("synod_host", include_str!("../../lib/synod_host.pl")),
-    ("synod_copies", include_str!("../../lib/synod_copies.pl")),
-    // Modules for copies of facts. They define nothing else that a fact's name could clash with.
-    ("synod_copy", ":- module(synod_copy, [])."),
-    ("synod_single", ":- module(synod_single, [])."),
-    ("synod_keyed", ":- module(synod_keyed, [])."),
-    ("synod_text", ":- module(synod_text, [])."),
-    ("cbor", include_str!("../../lib/cbor.pl")),
-    ("synod_directives", include_str!("../../lib/synod_directives.pl")),
-    ("synod_dialect", include_str!("../../lib/synod_dialect.pl")),
-    ("synod_calls", include_str!("../../lib/synod_calls.pl")),
-    ("synod_operators", include_str!("../../lib/synod_operators.pl")),
-    ("synod_imports", include_str!("../../lib/synod_imports.pl")),
-    ("synod_source", include_str!("../../lib/synod_source.pl")),
-    ("synod_control", include_str!("../../lib/synod_control.pl")),
-    ("synod_conditional", include_str!("../../lib/synod_conditional.pl")),
-    ("synod_changes", include_str!("../../lib/synod_changes.pl")),
-    ("synod_clauses", include_str!("../../lib/synod_clauses.pl")),
-    ("synod_check", include_str!("../../lib/synod_check.pl")),
-    ("synod_culprit", include_str!("../../lib/synod_culprit.pl")),
-    ("synod_writes", include_str!("../../lib/synod_writes.pl")),
-    ("synod_unknown", include_str!("../../lib/synod_unknown.pl")),
-    ("synod_warnings", include_str!("../../lib/synod_warnings.pl")),
-    ("synod_tables", include_str!("../../lib/synod_tables.pl")),
-    ("synod_engine", include_str!("../../lib/synod_engine.pl")),
-    ("synod_names", include_str!("../../lib/synod_names.pl")),
-    ("synod_numbers", include_str!("../../lib/synod_numbers.pl")),
-    ("synod_rules", include_str!("../../lib/synod_rules.pl")),
-    ("synod_dynamic", include_str!("../../lib/synod_dynamic.pl")),
-    ("synod_numerals", include_str!("../../lib/synod_numerals.pl")),
-    (REPAIRS, include_str!("../../lib/synod_repairs.pl")),
-    ("synod_guards", include_str!("../../lib/synod_guards.pl")),
-    ("synod", SYNOD),
-    ("synod_loader", include_str!("../../lib/synod_loader.pl")),
-];
 
 /// The library that replaces predicates of the machine's own libraries. The machine prints a warning for each.
 const REPAIRS: &str = "synod_repairs";
@@ -96,7 +55,7 @@ pub(super) fn run(host: impl FnOnce() -> Host + 'static) {
         .with_user_output(OutputStreamConfig::stdout())
         .with_user_error(user_error);
     let mut machine = MachineBuilder::default().with_streams(streams).build();
-    for &(name, text) in LIBRARIES {
+    for &(name, text) in AT_BOOT {
         let mut load = || machine.load_module_string(name, text.replace("@KEY@", &key));
         if name != REPAIRS {
             load();

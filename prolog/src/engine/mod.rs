@@ -61,7 +61,6 @@ mod watched;
 
 use crate::frame::{self, Frame, Start, ToEngine};
 use host::Host;
-pub use libraries::SYNOD as LIBRARY_SYNOD;
 use link::Link;
 use output::Output;
 pub use source_text::decoded as decoded_source;

@@ -139,7 +139,8 @@ fn the_library_of_the_normal_form_is_in_normal_form() {
 changed(Normal) :-
     open('normal.pl', read, S), repeat, read(S, Clause),
     ( Clause == end_of_file -> !, fail ; synod_normal:normal_clause(Clause, Normal), Normal \\== Clause ).";
-    let files = vec![("normal.pl", include_str!("../../lib/synod_normal.pl").into())];
+    let files =
+        vec![("normal.pl", include_str!("../../lib/scryer/workarounds/synod_normal.pl").into())];
     let mut node = Node::start(program, Options { files, ..Options::side() });
     assert_eq!(node.query("findall(C, changed(C), L)").0, ["L = []"]);
 }

@@ -137,11 +137,11 @@ fn the_examples_of_library_synod_are_true() {
         ]),
         answers(4, &[], Some(no_scope)),
     ]);
-    check(&mut node, synod_prolog::engine::LIBRARY_SYNOD, 25);
+    check(&mut node, synod_prolog::library::SYNOD, 25);
 }
 
 fn the_programs_of_library_synod_start() {
-    let programs = programs(synod_prolog::engine::LIBRARY_SYNOD);
+    let programs = programs(synod_prolog::library::SYNOD);
     assert_eq!(programs.len(), 14, "{programs:?}");
     for program in programs {
         let program = format!("{PROGRAM}{program}");
@@ -178,7 +178,7 @@ fn the_manual_lists_the_triggers_of_the_table() {
         Some((name, arguments)) => (name, arguments.split(',').count() as u32),
         None => (term, 0),
     };
-    let lines = synod_prolog::engine::LIBRARY_SYNOD.lines();
+    let lines = synod_prolog::library::SYNOD.lines();
     let rows = lines.skip_while(|line| !line.starts_with("| `on(Trigger)`")).skip(2);
     let documented: std::collections::BTreeSet<_> =
         rows.map_while(|row| row.split('`').nth(1)).map(indicator).collect();

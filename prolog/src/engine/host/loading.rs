@@ -394,7 +394,7 @@ pub(super) fn program_output(output: &[u8]) -> Vec<u8> {
     let is_of_library = |line: &[u8]| {
         let rest = std::str::from_utf8(line.strip_prefix(b"% Warning: overwriting ")?).ok()?;
         let export = format!("\n    {}", rest.split_once(" because")?.0);
-        let library = crate::engine::libraries::SYNOD;
+        let library = crate::library::SYNOD;
         Some([',', ' '].iter().any(|end| library.contains(&format!("{export}{end}"))))
     };
     let lines = output.split_inclusive(|byte| *byte == b'\n');

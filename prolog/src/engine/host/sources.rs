@@ -5,10 +5,10 @@ use super::goals::text_file;
 use crate::engine::arguments::chars;
 use crate::engine::errors::{self, Ball};
 use crate::engine::includes::{Spliced, spliced};
-use crate::engine::libraries::TEXTS;
 use crate::engine::run::Phase;
 use crate::engine::source_text::{blank, converted_file, decoded};
 use crate::frame::{Ask, MAX_FRAME, Role, SourceFile};
+use crate::library::ON_DEMAND;
 use std::ops::Range;
 use std::path::Path;
 use synod_core::plain_text::TextError;
@@ -135,7 +135,7 @@ impl Host {
     /// Returns the path of a library's text, for the machine to load; an empty string if the machine has it.
     pub(super) fn library(&mut self, library: &Term) -> Result<Term, Ball> {
         let name = chars(library);
-        let found = TEXTS.iter().find(|(known, _)| *known == name);
+        let found = ON_DEMAND.iter().find(|(known, _)| *known == name);
         found.map_or(Ok(Term::EMPTY), |(_, text)| self.file_of(text))
     }
 

@@ -1,0 +1,81 @@
+//! The Prolog texts of `prolog/lib`. What is below `scryer` there is for Scryer alone, and the rest for any engine.
+
+/// Joins the texts of files, given by folder.
+macro_rules! text {
+    ($($folder:literal: $($name:literal)+);+) => {
+        concat!($($(include_str!(concat!("../lib/", $folder, "/", $name, ".pl"))),+),+)
+    };
+}
+
+/// The name and the text of a module that is one file.
+macro_rules! module {
+    ($folder:literal, $name:literal) => {
+        ($name, text!($folder: $name))
+    };
+}
+
+/// The text of `library(synod)`: one module, whose portable files are followed by Scryer's.
+pub const SYNOD: &str = text!(
+    "synod": "module" "declarations" "exports" "transactions" "outside" "events" "remote" "udp"
+        "timers" "places" "networks" "groups" "blobs";
+    "scryer/synod": "facts" "sources" "hooks"
+);
+
+/// The text of `library(swi)`.
+pub(crate) const SWI: &str = text!(
+    "scryer/swi": "module" "lists" "apply" "text" "chars" "format" "write" "terms" "listing" "expand"
+);
+
+/// Synod's libraries, each after those that it uses, since `use_module(library(N))` finds a module that was loaded
+/// under that name. The first and the last two hook into the loader.
+pub(crate) const AT_BOOT: &[(&str, &str)] = &[
+    module!("scryer/workarounds", "synod_normal"),
+    module!("scryer/workarounds", "synod_terms"),
+    module!("scryer", "synod_host"),
+    module!("scryer", "synod_copies"),
+    // Modules for copies of facts. They define nothing else that a fact's name could clash with.
+    ("synod_copy", ":- module(synod_copy, [])."),
+    ("synod_single", ":- module(synod_single, [])."),
+    ("synod_keyed", ":- module(synod_keyed, [])."),
+    ("synod_text", ":- module(synod_text, [])."),
+    module!(".", "cbor"),
+    module!("scryer/check", "synod_directives"),
+    module!("scryer/check", "synod_dialect"),
+    module!("scryer/check", "synod_calls"),
+    module!("scryer/check", "synod_operators"),
+    module!("scryer/check", "synod_imports"),
+    module!("scryer/check", "synod_source"),
+    module!("scryer/workarounds", "synod_control"),
+    module!("scryer/check", "synod_conditional"),
+    module!("scryer/check", "synod_changes"),
+    module!("scryer/check", "synod_clauses"),
+    module!("scryer/check", "synod_check"),
+    module!("scryer/check", "synod_culprit"),
+    module!("scryer/check", "synod_writes"),
+    module!("scryer/check", "synod_unknown"),
+    module!("scryer/check", "synod_warnings"),
+    module!("scryer/workarounds", "synod_tables"),
+    module!("scryer", "synod_engine"),
+    module!("scryer", "synod_names"),
+    module!("scryer/workarounds", "synod_numbers"),
+    module!("scryer/workarounds", "synod_rules"),
+    module!("scryer/workarounds", "synod_dynamic"),
+    module!("scryer", "synod_numerals"),
+    module!("scryer/workarounds", "synod_repairs"),
+    module!("scryer/workarounds", "synod_guards"),
+    ("synod", SYNOD),
+    module!("scryer/workarounds", "synod_loader"),
+];
+
+/// The libraries that are loaded when a program needs them.
+pub(crate) const ON_DEMAND: &[(&str, &str)] = &[
+    ("swi", SWI),
+    module!("scryer", "dcg_basics"),
+    module!("scryer", "synod_listing"),
+    module!("scryer/workarounds", "synod_negation"),
+    module!("scryer/workarounds", "synod_tabling"),
+    module!("scryer", "synod_test"),
+];
+
+/// The libraries of the engine and their exports.
+pub(crate) const EXPORTS: &str = include_str!("../lib/scryer/libraries.txt");
