@@ -13,7 +13,7 @@ use std::fmt::Debug;
 #[path = "../../prolog/src/frame/mod.rs"]
 #[allow(dead_code, unused_imports)]
 mod frame;
-#[path = "../../runtime/agents/src/messages.rs"]
+#[path = "../../runtime/agents/src/peers/messages.rs"]
 #[allow(dead_code)]
 mod messages;
 #[path = "../../runtime/node/control/propose/wire.rs"]
@@ -26,9 +26,9 @@ mod peers {
     pub mod wire;
 }
 
-#[path = "../../runtime/agents/src/remote"]
+#[path = "../../runtime/agents/src/service"]
 #[allow(dead_code)]
-mod remote {
+mod service {
     mod place_wire;
 
     use crate::peers::wire;
@@ -54,7 +54,7 @@ mod remote {
     }
 }
 
-/// What `peers` needs of `agents/src/goal.rs`, which would bring the agents with it.
+/// What `peers` needs of `agents/src/goal/mod.rs`, which would bring the agents with it.
 mod goal {
     use crate::frame::Answer;
 
@@ -74,7 +74,7 @@ const MAX_DRAFT_BYTES: usize = 1024;
 fuzz_target!(|bytes: &[u8]| {
     check_frame::<frame::ToEngine>(bytes);
     check_frame::<frame::FromEngine>(bytes);
-    remote::check(bytes);
+    service::check(bytes);
     if let Ok(message) = messages::Message::decode(bytes) {
         assert_eq!(message.encode(), bytes);
     }

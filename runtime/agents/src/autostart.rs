@@ -1,32 +1,22 @@
 //! Agents that start with the node. Their definitions are in the data folder. A start that fails is repeated, since
 //! what was missing may appear: another agent, a quorum, a network interface, the program's file.
 
-use super::context::AgentHandle;
-use super::definition::{DEFINITION_FILE, Definition};
-use super::log::AgentLog;
-use super::{Agents, MAX_TASK_REQUESTS, StartReason};
+use crate::context::AgentHandle;
+use crate::context::folders::read_definition;
+use crate::log::AgentLog;
+use crate::program::definition::Definition;
+use crate::{Agents, MAX_TASK_REQUESTS, StartReason};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use std::time::{Duration, SystemTime};
+use std::time::Duration;
 use synod_api::{AgentOptions, RunRequest};
 use synod_space::Space;
-use synod_store::folder::{LOCAL, write_json};
+use synod_store::folder::LOCAL;
 use tokio::sync::mpsc;
 use tokio::time::sleep;
 
 /// The shortest and the longest delay before a failed start is repeated.
 const RETRY_DELAY: (Duration, Duration) = (Duration::from_millis(500), Duration::from_secs(30));
-
-/// Returns the agents of a data folder that were made to start with its node since a time.
-pub fn detached_since(data: &Path, begun: SystemTime) -> Vec<String> {
-    let folders = std::fs::read_dir(data.join("agents")).into_iter().flatten().flatten();
-    let is_since = |folder: &std::fs::DirEntry| {
-        let file = std::fs::metadata(folder.path().join(DEFINITION_FILE));
-        file.and_then(|file| file.modified()).is_ok_and(|written| written >= begun)
-    };
-    let names = folders.filter(is_since).map(|folder| folder.file_name());
-    names.map(|name| name.to_string_lossy().into_owned()).collect()
-}
 
 impl Agents {
     /// Starts the agents that start with the node, in the background, as many at a time as there are processors.
@@ -36,7 +26,7 @@ impl Agents {
         space_of: impl Fn(&str) -> Option<Space>,
         is_closed: impl Fn(&str) -> bool,
     ) {
-        for (folder, definition) in self.definitions() {
+        for (folder, definition) in self.context.folders.definitions() {
             let definition = match definition {
                 Ok(definition) => definition,
                 Err(why) => {
@@ -63,7 +53,12 @@ impl Agents {
     /// Starts such agents of a space that was closed until now, unless they run.
     pub fn autostart_in(&self, space: &Space) {
         // Definitions that cannot be read were reported when the node started.
-        let readable = self.definitions().into_iter().filter_map(|(_, definition)| definition.ok());
+        let readable = self
+            .context
+            .folders
+            .definitions()
+            .into_iter()
+            .filter_map(|(_, definition)| definition.ok());
         for definition in readable.filter(|definition| definition.space == space.name()) {
             self.start_in_background(space.clone(), definition);
         }
@@ -71,15 +66,25 @@ impl Agents {
 
     /// Returns the names of the spaces that have such agents.
     pub fn autostart_spaces(&self) -> Vec<String> {
-        let readable = self.definitions().into_iter().filter_map(|(_, definition)| definition.ok());
+        let readable = self
+            .context
+            .folders
+            .definitions()
+            .into_iter()
+            .filter_map(|(_, definition)| definition.ok());
         readable.map(|definition| definition.space).collect()
     }
 
     /// Makes the agents of a closed space no longer start with the node.
     pub fn disable_autostart_in(&self, space: &str) -> Result<(), String> {
-        let readable = self.definitions().into_iter().filter_map(|(_, definition)| definition.ok());
+        let readable = self
+            .context
+            .folders
+            .definitions()
+            .into_iter()
+            .filter_map(|(_, definition)| definition.ok());
         for Definition { name, .. } in readable.filter(|definition| definition.space == space) {
-            self.disable_autostart(&name)?;
+            self.context.folders.disable_autostart(&name)?;
             tracing::warn!("the agent {name} no longer starts with the node: {space} was left");
         }
         Ok(())
@@ -91,48 +96,14 @@ impl Agents {
             let full = || agent.space.why_disk_is_low().filter(|_| agent.status.is_alive());
             let (name, why) =
                 (&agent.definition.name, agent.status.why_not_running().or_else(full)?);
-            self.has_autostart(name).then(|| format!("the agent {name}: {why}"))
+            self.context.folders.has_autostart(name).then(|| format!("the agent {name}: {why}"))
         };
         self.context.agents().into_iter().filter_map(missing).collect()
     }
 
-    /// Whether an agent starts with the node.
-    pub(super) fn has_autostart(&self, name: &str) -> bool {
-        self.context.folder_of(name).join(DEFINITION_FILE).exists()
-    }
-
-    /// Makes an agent start with the node.
-    pub(super) fn enable_autostart(&self, definition: &Definition) -> Result<(), String> {
-        let folder = self.context.folder_of(&definition.name);
-        // The time of the file says since when.
-        if matches!(read_definition(&folder), Some(Ok(there)) if there == *definition) {
-            return Ok(());
-        }
-        write_json(&folder.join(DEFINITION_FILE), definition).map(drop).map_err(|e| e.to_string())
-    }
-
-    /// Makes an agent no longer start with the node.
-    pub(super) fn disable_autostart(&self, name: &str) -> Result<(), String> {
-        let path = self.context.folder_of(name).join(DEFINITION_FILE);
-        match std::fs::remove_file(&path) {
-            Err(e) if e.kind() != std::io::ErrorKind::NotFound => {
-                Err(format!("{}: {e}", path.display()))
-            }
-            _ => Ok(()),
-        }
-    }
-
-    /// Returns each definition and its folder, or why it cannot be read.
-    fn definitions(&self) -> Vec<(PathBuf, Result<Definition, String>)> {
-        let folders = std::fs::read_dir(&self.context.folder).into_iter().flatten().flatten();
-        let read =
-            |folder: PathBuf| read_definition(&folder).map(|definition| (folder, definition));
-        folders.filter_map(|entry| read(entry.path())).collect()
-    }
-
     /// Lists an agent, and starts it in its turn. An agent that runs already goes on.
     fn start_in_background(&self, space: Space, definition: Definition) {
-        let log = AgentLog::open(&self.context.folder_of(&definition.name));
+        let log = AgentLog::open(&self.context.folders.of(&definition.name));
         let (requests, _) = mpsc::channel(MAX_TASK_REQUESTS);
         let listed = Arc::new(definition.clone());
         let handle = AgentHandle::new(&self.context, listed, space.clone(), log, requests);
@@ -160,7 +131,7 @@ impl Agents {
                 }
             }
             // An exchange changes it.
-            let saved = read_definition(&self.context.folder_of(name)).and_then(Result::ok);
+            let saved = read_definition(&self.context.folders.of(name)).and_then(Result::ok);
             let definition = saved.as_ref().unwrap_or(definition);
             // Programs that load at the same time slow each other down.
             let Ok(permit) = Arc::clone(&self.context.load_permits).acquire_owned().await else {
@@ -168,7 +139,8 @@ impl Agents {
             };
             // The agent may have been stopped or started meanwhile. If its space was closed, it starts when that is
             // opened.
-            let is_over = !self.has_autostart(name) || runs() || self.context.is_stopping();
+            let is_over =
+                !self.context.folders.has_autostart(name) || runs() || self.context.is_stopping();
             if is_over || space.read_state(|_| ()).await.is_none() {
                 return;
             }
@@ -203,13 +175,4 @@ impl Agents {
         // Nothing runs under this name yet: the node is starting.
         drop(self.context.register(&handle));
     }
-}
-
-/// Returns the definition in an agent's folder, if it has one, or why that cannot be read.
-fn read_definition(folder: &Path) -> Option<Result<Definition, String>> {
-    let path = folder.join(DEFINITION_FILE);
-    Some(serde_json::from_slice(&std::fs::read(&path).ok()?).map_err(|e| {
-        let path = path.display();
-        format!("{path} cannot be read, and its agent is not started: {e}; run the agent again")
-    }))
 }

@@ -51,3 +51,11 @@ pub(crate) fn is_of_space(ball: &[u8], resource: &str) -> bool {
         && *formal == Term::structure("resource_error", [Term::atom(resource)])
         && context.predicate() == Some(("synod", 1))
 }
+
+/// Returns the error for a goal that is not solved outside, and has no answer from before.
+pub(crate) fn no_outside(key: &[u8]) -> Term {
+    existence_error("answer", Term::decode(key).unwrap_or(Term::EMPTY))
+}
+
+/// How the error of [`no_outside`] begins in the reason of a letter.
+pub(crate) const NO_OUTSIDE: &str = "existence_error(answer,";

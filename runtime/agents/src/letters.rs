@@ -4,10 +4,10 @@
 //! So it is handled once, whatever fails meanwhile. If the handler does not succeed, or the engine dies again, the
 //! letter stays.
 
-use super::context::AgentHandle;
-use super::record::UNRECORDED;
-use super::request::{Retry, TaskRequest};
-use super::{Agents, stopping};
+use crate::agent::record::UNRECORDED;
+use crate::agent::request::{Retry, TaskRequest};
+use crate::context::AgentHandle;
+use crate::{Agents, stopping};
 use bytes::Bytes;
 use std::collections::BTreeMap;
 use synod_api::json::text_of as term_text;
@@ -133,7 +133,7 @@ impl Agents {
 }
 
 /// Returns letters as they were written, without those about subjects that are forgotten.
-pub(super) fn opened(
+pub(crate) fn opened(
     space: &Space,
     letters: BTreeMap<Position, DeadLetter>,
 ) -> BTreeMap<Position, DeadLetter> {
@@ -208,7 +208,7 @@ fn event_text(trigger: &[u8]) -> String {
 }
 
 /// Returns a trigger as a letter keeps it, or `None` if it cannot become a letter.
-pub(super) fn letter_content(trigger: &Trigger) -> Option<Bytes> {
+pub(crate) fn letter_content(trigger: &Trigger) -> Option<Bytes> {
     let fits =
         |term: &Vec<u8>| term.len() + MAX_REASON_BYTES + 2 * MAX_NAME_BYTES <= MAX_COMMAND_BYTES;
     match trigger {

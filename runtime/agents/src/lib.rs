@@ -3,86 +3,52 @@
 //! Each agent is a task that owns an engine process. Other code reaches it through its `AgentHandle` in the
 //! context: a bounded mailbox, a log, a status, and side engines.
 
-mod alias;
+mod agent;
 mod ask;
 mod autostart;
-mod beginning;
-mod calls;
-mod capabilities;
-mod capability_calls;
-pub mod check;
-mod claim;
-mod contention;
+mod clients;
 mod context;
-mod definition;
 mod draft;
+mod effects;
 mod engine;
 mod errors;
-mod frames;
-mod gather;
 mod goal;
-mod goals;
-mod group_member;
-mod info;
 mod letters;
-mod listeners;
+mod lifecycle;
 mod live;
 mod load;
 mod log;
-mod mailbox;
-mod messages;
-mod missed;
-mod modules;
-mod multicast;
 mod offline;
-mod open_call;
-mod outside;
-mod outside_lock;
 mod peers;
-mod predicates;
 mod program;
 mod rebuild;
-mod rebuild_calls;
-mod rebuilder;
-mod rebuilt;
-mod record;
 mod remote;
-pub mod replay;
-mod request;
-mod retention;
-pub mod scratch;
 mod service;
 mod side;
-mod side_engines;
-pub mod sources;
-mod status;
-mod step;
-mod subjects;
 mod subscriptions;
 mod task;
-mod term_goal;
-mod together;
-mod topics;
-mod triggers;
-mod udp;
-mod udp_group;
-pub mod versions;
 
-pub use alias::is_of_rebuild;
-pub use autostart::detached_since;
-pub use capabilities::{Capabilities, Solving};
+pub use agent::missed::FILE as MISSED_FILE;
+use agent::request::{LoadReason, Release, TaskRequest};
+use agent::{missed, multicast};
+pub use clients::term_goal::TermGoal;
+use clients::udp;
+pub use context::capabilities::{Capabilities, Solving};
+pub use context::folders::detached_since;
 use context::{AgentHandle, Context};
-use definition::{Definition, definition_of};
 pub use draft::{Committed, commit_draft};
-pub use info::resident;
+pub use lifecycle::info::resident;
+pub use lifecycle::retention::{agents_behind, overtaken_warnings};
 pub use live::is_cut_off;
+use load::beginning;
 use log::AgentLog;
-pub use missed::FILE as MISSED_FILE;
+pub use offline::{check, replay, scratch};
+pub use program::alias::is_of_rebuild;
+use program::definition::{Definition, definition_of};
 use program::{LoadError, describe};
+pub use program::{sources, versions};
 pub use rebuild::was_forgotten;
 pub use remote::only_observed;
-use request::{LoadReason, Release, TaskRequest};
-pub use retention::{agents_behind, overtaken_warnings};
 use std::path::PathBuf;
 use std::sync::Arc;
 use synod_api::{AgentInfo, Code, ErrorBody, LogLine, Reloaded, RunRequest, error};
@@ -92,7 +58,6 @@ use synod_store::folder::LOCAL;
 use synod_udp_shim::Join;
 use synod_udp_shim::network::monitor::Monitor;
 use task::HALTED;
-pub use term_goal::TermGoal;
 use tokio::sync::{OwnedSemaphorePermit, mpsc, oneshot};
 use tokio::task::spawn_blocking;
 
@@ -160,7 +125,7 @@ impl Agents {
             }
             None => None,
         };
-        let folder = self.make_folder(&name)?;
+        let folder = self.context.folders.make(&name)?;
         let captures = self.groups_of(&definition.options.multicast).await?;
         let (requests, receiver) = mpsc::channel(MAX_TASK_REQUESTS);
         let log = AgentLog::open_in(&folder, &space);
@@ -170,7 +135,7 @@ impl Agents {
         if let Err(known) = self.context.register(&handle) {
             return Err(already_runs(&name, &known));
         }
-        let has_autostart = self.has_autostart(&name);
+        let has_autostart = self.context.folders.has_autostart(&name);
         if matches!(reason, StartReason::Autostart(_)) && !has_autostart {
             handle.status.set_stopped("stopped");
             return Ok(self.info(&handle).await);
@@ -228,14 +193,6 @@ impl Agents {
         }
     }
 
-    /// Returns the folder of an agent, which need not have run here.
-    fn make_folder(&self, name: &str) -> Result<PathBuf, ErrorBody> {
-        let folder = self.context.folder_of(name);
-        std::fs::create_dir_all(folder.join("modules"))
-            .map_err(|e| error(Code::Disk, format!("cannot create {}: {e}", folder.display())))?;
-        Ok(folder)
-    }
-
     /// Joins an agent's multicast groups.
     async fn groups_of(&self, specs: &[String]) -> Result<Vec<Join>, ErrorBody> {
         if specs.is_empty() {
@@ -274,7 +231,7 @@ impl Agents {
         self.agent(name)?;
         // A start with the node may be under way. It registers the agent and then looks for this, so either it gives up or
         // its agent is the one that ends here. That may save its definition once more, and an error is told below.
-        drop(self.disable_autostart(name));
+        drop(self.context.folders.disable_autostart(name));
         let agent = self.agent(name)?;
         self.end(&agent, release).await;
         if agent.status.is_starting() {
@@ -283,7 +240,7 @@ impl Agents {
         if agent.definition.options.toplevel {
             self.context.unregister(name);
         }
-        self.disable_autostart(name).map_err(|why| {
+        self.context.folders.disable_autostart(name).map_err(|why| {
             error(Code::Disk, format!("{name} is stopped, but starts again with the node: {why}"))
         })
     }
@@ -421,7 +378,7 @@ impl Agents {
             name: Some(definition.name.clone()),
             space: Some(definition.space.clone()),
             options: definition.options.clone(),
-            keep: self.has_autostart(&definition.name),
+            keep: self.context.folders.has_autostart(&definition.name),
             from: None,
         }
     }

@@ -5,7 +5,7 @@
 //! again, one at a time. A trigger on which three engines die becomes a letter.
 
 mod commit;
-pub(super) mod dispatch;
+pub(crate) mod dispatch;
 mod due;
 mod effects;
 mod failures;
@@ -21,16 +21,16 @@ mod start;
 mod takeover;
 mod timers;
 
-use super::ask;
-use super::context::{AgentHandle, Context};
-use super::definition::Definition;
-use super::engine::{Engine, EngineError};
-use super::live::WatchedGoals;
-use super::log::Seal;
-use super::program::Loaded;
-use super::request::{LoadReason, Release, Retry, TaskRequest};
-use super::status::Status;
-use super::triggers::{Item, Scan, Watches};
+use crate::agent::request::{LoadReason, Release, Retry, TaskRequest};
+use crate::agent::status::Status;
+use crate::agent::triggers::{Item, Scan, Watches};
+use crate::ask;
+use crate::context::{AgentHandle, Context};
+use crate::engine::{Engine, EngineError};
+use crate::live::WatchedGoals;
+use crate::log::Seal;
+use crate::program::Loaded;
+use crate::program::definition::Definition;
 use failures::Failures;
 use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
@@ -46,7 +46,7 @@ use tokio::sync::{mpsc, oneshot};
 use tokio::time::{Instant, sleep_until};
 
 /// The line in the log of an agent that has ended itself.
-pub(super) const HALTED: &str = "the program called halt: the agent is stopped";
+pub(crate) const HALTED: &str = "the program called halt: the agent is stopped";
 /// The shortest and the longest delay before an engine that died is replaced.
 const BACK_OFF: (Duration, Duration) = (Duration::from_millis(20), Duration::from_secs(5));
 /// Longer than any pause of an agent: a year.

@@ -9,17 +9,17 @@ mod goal;
 mod together;
 mod watches;
 
-use super::Agents;
-use super::goals::scope_of;
-use super::subscriptions::answers::{Found, News};
-use super::subscriptions::goal::Asked;
+use crate::Agents;
+use crate::clients::goals::scope_of;
+use crate::subscriptions::answers::{Found, News};
+use crate::subscriptions::goal::Asked;
 pub use cut_off::is_cut_off;
 use cut_off::{CHECK_INTERVAL, Told, catch_up};
 use goal::subscribe;
 use synod_api::{ErrorBody, LiveEvent, LiveRequest};
 use tokio::sync::mpsc;
 use tokio::time::sleep;
-pub(super) use watches::WatchedGoals;
+pub(crate) use watches::WatchedGoals;
 
 impl Agents {
     /// Returns the answers of a goal, and then how they change. What changes while the client is busy is told as one

@@ -2,10 +2,10 @@
 
 use crate::ask;
 use crate::context::{AgentHandle, Context};
+use crate::engine::side_engines::SolvedAt;
 use crate::engine::{Engine, EngineError};
 use crate::goal::Goal;
 use crate::side::turn::ready_engine;
-use crate::side_engines::SolvedAt;
 use std::sync::Arc;
 use synod_net::Rights;
 use synod_prolog::frame::{FromEngine, SolveGoal, Solved, ToEngine};

@@ -3,9 +3,9 @@
 use super::letters::{MAX_NAMED, only_in};
 use super::{events, history};
 use crate::Agents;
-use crate::beginning::{self, BEGINNING};
 use crate::context::AgentHandle;
-use crate::offline::NO_OUTSIDE;
+use crate::errors::NO_OUTSIDE;
+use crate::load::beginning::{self, BEGINNING};
 use std::time::Duration;
 use synod_api::{ErrorBody, FactsDifference};
 use tokio::time::timeout;

@@ -4,9 +4,10 @@
 use super::loaded_files::LoadedFiles;
 use super::predicates::{pairs, shared_by};
 use crate::context::AgentHandle;
-use crate::definition::Definition;
 use crate::draft::commit_draft;
-use crate::rebuilt::Rebuilt;
+use crate::load::subjects::declare_subjects;
+use crate::program::definition::Definition;
+use crate::program::rebuilt::Rebuilt;
 use crate::task::last_files;
 use crate::{Agents, stopping};
 use serde::{Deserialize, Serialize};
@@ -96,7 +97,7 @@ impl Agents {
             Some(Declaration { name: stored.name.to_string(), arity: stored.arity, keys })
         });
         let sealed: Vec<Declaration> = sealed.collect();
-        self.context.declare_subjects(space, &sealed).await.map(drop).map_err(|e| e.body())
+        declare_subjects(&self.context, space, &sealed).await.map(drop).map_err(|e| e.body())
     }
 
     /// Finishes the exchange of an agent, if one has begun. It waits for a quorum.
@@ -167,15 +168,21 @@ impl Agents {
             ..agent.options.clone()
         };
         let previous = Definition { program: agent.program.clone(), options, ..rebuild.clone() };
-        save(&self.context.folder_of(&rebuild.name).join(PREVIOUS_FILE), &previous)?;
+        save(&self.context.folders.of(&rebuild.name).join(PREVIOUS_FILE), &previous)?;
         for name in [&agent.name, &rebuild.name] {
-            last_files::forget(&self.context.folder_of(name));
+            last_files::forget(&self.context.folders.of(name));
         }
-        if self.has_autostart(&agent.name) {
+        if self.context.folders.has_autostart(&agent.name) {
             let definition = Definition { program: rebuild.program.clone(), ..agent.clone() };
-            self.enable_autostart(&definition).map_err(|why| error(Code::Disk, why))?;
+            self.context
+                .folders
+                .enable_autostart(&definition)
+                .map_err(|why| error(Code::Disk, why))?;
         }
-        self.disable_autostart(&rebuild.name).map_err(|why| error(Code::Disk, why))?;
+        self.context
+            .folders
+            .disable_autostart(&rebuild.name)
+            .map_err(|why| error(Code::Disk, why))?;
         self.context.unregister(&rebuild.name);
         Ok(())
     }
@@ -186,7 +193,7 @@ impl Agents {
     }
 
     fn begun_file(&self, agent: &str) -> PathBuf {
-        self.context.folder_of(&format!("{agent}{REBUILD_SUFFIX}")).join(BEGUN_FILE)
+        self.context.folders.of(&format!("{agent}{REBUILD_SUFFIX}")).join(BEGUN_FILE)
     }
 }
 

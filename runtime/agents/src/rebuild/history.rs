@@ -1,6 +1,6 @@
 //! Where an agent's history begins: the same program makes the same facts from there.
 
-use crate::beginning::{self, BEGINNING};
+use crate::load::beginning::{self, BEGINNING};
 use crate::stopping;
 use synod_api::{Code, ErrorBody, REBUILD_SUFFIX, error};
 use synod_core::command::Command;

@@ -2,7 +2,7 @@
 //! log.
 //!
 //! The rebuild is an agent of its own, `NAME.rebuild`. Its facts are in the space by other names than the program knows
-//! ([`alias`](crate::alias)), so the old agent and everybody who reads its facts go on undisturbed. What it would send outside is held
+//! ([`alias`](crate::program::alias)), so the old agent and everybody who reads its facts go on undisturbed. What it would send outside is held
 //! back. When it has caught up, both stop at the same index, and one command exchanges their facts, cursors and letters.
 //! What was there before is then the rebuild's, so the same exchange leads back.
 
@@ -22,13 +22,15 @@ mod transactions;
 mod unsent;
 mod warnings;
 
-use super::alias::prefix;
-use super::context::AgentHandle;
-use super::definition::definition_of;
-use super::draft::{Committed, commit_draft};
-use super::log::AgentLog;
-use super::program::warning;
-use super::{Agents, StartReason, beginning, stopping};
+use crate::context::AgentHandle;
+use crate::draft::{Committed, commit_draft};
+use crate::load::beginning;
+use crate::load::load_as;
+use crate::log::AgentLog;
+use crate::program::alias::prefix;
+use crate::program::definition::definition_of;
+use crate::program::warning;
+use crate::{Agents, StartReason, stopping};
 use difference::Difference;
 pub use difference::was_forgotten;
 use std::sync::Arc;
@@ -99,13 +101,13 @@ impl Agents {
             beginning::find(space, from).await?;
         }
         let definition = definition_of(space, run)?;
-        let folder = self.make_folder(&definition.name)?;
+        let folder = self.context.folders.make(&definition.name)?;
         let (requests, _) = mpsc::channel(1);
         let (log, definition) = (AgentLog::open_in(&folder, space), Arc::new(definition));
         let handle =
             AgentHandle::new(&self.context, Arc::clone(&definition), space.clone(), log, requests);
         let role = Role::Side { agent: definition.name.clone(), lasting: false };
-        let loaded = self.context.load_as(&definition, space, &handle, role, None).await;
+        let loaded = load_as(&self.context, &handle, role, None).await;
         handle.log.close();
         let (_, loaded) = loaded.map_err(|e| e.body())?;
         sealing::check(agent, &definition, &loaded).await
@@ -194,7 +196,7 @@ impl Agents {
             self.stop(&rebuild).await?;
         }
         self.release_rebuild(&space, name).await;
-        let folder = self.context.folder_of(&rebuild);
+        let folder = self.context.folders.of(&rebuild);
         if (was_here || exchange::has_previous(&folder))
             && self.why_overtaken(&space, name).await?.is_some()
         {
@@ -273,7 +275,7 @@ impl Agents {
     async fn forget_rebuild(&self, space: &Space, name: &str) -> Result<(), ErrorBody> {
         self.become_rebuilder(space, name).await?;
         let rebuild = format!("{name}{REBUILD_SUFFIX}");
-        exchange::forget_previous(&self.context.folder_of(&rebuild));
+        exchange::forget_previous(&self.context.folders.of(&rebuild));
         let of = rebuild.clone();
         let look = space.read_state(move |state| {
             let letters = state.agents().get(&of).map(|known| known.letters.keys().copied());

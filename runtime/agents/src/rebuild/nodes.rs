@@ -3,7 +3,8 @@
 
 use super::written;
 use crate::draft::commit_draft;
-use crate::{Agents, rebuilder, stopping};
+use crate::program::rebuilder;
+use crate::{Agents, stopping};
 use synod_api::{Code, ErrorBody, REBUILD_SUFFIX, error};
 use synod_core::transaction::Draft;
 use synod_space::Space;

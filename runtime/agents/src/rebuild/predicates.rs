@@ -1,8 +1,9 @@
 //! The predicates whose facts an agent and its rebuild exchange, and those that they leave to others.
 
-use crate::alias::prefix;
-use crate::definition::Definition;
-use crate::{outside, stopping};
+use crate::ask::outside;
+use crate::program::alias::prefix;
+use crate::program::definition::Definition;
+use crate::stopping;
 use std::collections::BTreeSet;
 use synod_api::{ErrorBody, REBUILD_SUFFIX};
 use synod_core::apply::State;

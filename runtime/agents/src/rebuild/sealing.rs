@@ -1,12 +1,12 @@
 //! Refuses a rebuild that would write in clear text what its agent seals. The log would keep that for good.
 
 use super::predicates::declared;
-use crate::alias::prefix;
 use crate::context::AgentHandle;
-use crate::definition::Definition;
+use crate::load::subjects::subjects_of;
 use crate::program::Loaded;
+use crate::program::alias::prefix;
+use crate::program::definition::Definition;
 use crate::stopping;
-use crate::subjects::subjects_of;
 use std::collections::BTreeSet;
 use synod_api::{Code, ErrorBody, error};
 use synod_core::kb::Indicator;

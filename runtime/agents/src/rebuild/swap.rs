@@ -6,13 +6,14 @@ use super::loaded_files::LoadedFiles;
 use super::predicates::shared_by;
 use super::warnings::{has_changed, of_difference, of_doubts, of_held_back};
 use super::{difference, doubts, events, not_rebuilt, transactions};
+use crate::agent::request::{Release, TaskRequest};
 use crate::context::AgentHandle;
-use crate::definition::Definition;
+use crate::errors::NO_OUTSIDE;
 use crate::letters::opened;
-use crate::offline::NO_OUTSIDE;
+use crate::program::definition::Definition;
+use crate::program::rebuilt;
 use crate::program::warning;
-use crate::request::{Release, TaskRequest};
-use crate::{Agents, StartReason, rebuilt, stopping};
+use crate::{Agents, StartReason, stopping};
 use std::time::Duration;
 use synod_api::{
     AgentInfo, Code, ErrorBody, FactsDifference, Problem, REBUILD_SUFFIX, RunRequest, error,
@@ -45,7 +46,7 @@ impl Agents {
     pub async fn take_rebuild_back(&self, name: &str) -> Result<AgentInfo, ErrorBody> {
         let agent = self.rebuildable(name).await?;
         // A rebuild that runs without this file is a new one, and no way back.
-        let folder = self.context.folder_of(&format!("{name}{REBUILD_SUFFIX}"));
+        let folder = self.context.folders.of(&format!("{name}{REBUILD_SUFFIX}"));
         let previous = std::fs::read(folder.join(PREVIOUS_FILE)).map_err(|_| {
             let text = format!(
                 "there is no program from before for {name} to go back to: only the node of the exchange keeps it, and \

@@ -2,8 +2,8 @@
 //! repeats neither.
 
 use super::history::all_commands;
-use crate::alias::prefix;
 use crate::context::AgentHandle;
+use crate::program::alias::prefix;
 use crate::program::warning;
 use std::collections::BTreeMap;
 use synod_api::{ErrorBody, FactsDifference, Problem, REBUILD_SUFFIX};

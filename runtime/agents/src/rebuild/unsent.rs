@@ -4,7 +4,8 @@
 use super::exchange::has_previous;
 use super::letters::{names, only_in};
 use crate::context::AgentHandle;
-use crate::{Agents, rebuilt, stopping};
+use crate::program::rebuilt;
+use crate::{Agents, stopping};
 use synod_api::{Code, ErrorBody, error};
 
 impl Agents {
@@ -22,7 +23,7 @@ impl Agents {
             (rebuilt::stopped_at(state, &of), state.agents().get(&of).map(|it| it.cursor.index))
         });
         let (exchanged_at, next) = look.await.ok_or_else(stopping)?;
-        if has_previous(&self.context.folder_of(&rebuild.definition.name)) {
+        if has_previous(&self.context.folders.of(&rebuild.definition.name)) {
             // The program from before was the agent for the events of older letters, and has sent what was due.
             old.retain(|letter| letter.index > exchanged_at.unwrap_or(0));
         }

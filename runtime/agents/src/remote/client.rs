@@ -1,7 +1,7 @@
 //! The side that asks: it has the first node that can solve a goal, and forwards its events.
 
-use super::super::context::Context;
 use super::with_timeout;
+use crate::context::Context;
 use crate::goal::{Goal, SideEvent};
 use crate::peers::lookup::{self, Location};
 use crate::peers::stream::{Control, IdleStreams};

@@ -6,13 +6,13 @@ use super::unavailable;
 use crate::ask;
 use crate::context::{AgentHandle, Context};
 use crate::draft::{Committed, commit_or_find};
+use crate::effects;
 use crate::engine::{Engine, EngineError};
 use crate::errors::resource_error;
-use crate::frames::{halted, past_error, problems, read_only_error};
+use crate::goal::frames::reply;
+use crate::goal::frames::{halted, past_error, problems, read_only_error};
+use crate::goal::rebuild_calls;
 use crate::goal::{Goal, SideEvent};
-use crate::log::level_name;
-use crate::offline::reply;
-use crate::rebuild_calls;
 use bytes::Bytes;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
@@ -445,37 +445,11 @@ impl<'a> GoalRun<'a> {
     }
 
     pub(super) async fn perform(&self, effects: Vec<Effect>) {
-        let name = &self.agent.definition.name;
         for effect in effects {
             match effect {
                 Effect::Output { bytes } => self.send(SideEvent::Output(bytes)).await,
-                Effect::Publish { topic, term } => {
-                    if let Err(why) = self.context.publish(&topic, name, &term) {
-                        self.agent.log.line("error", &format!("nothing was published: {why}"));
-                    }
-                }
-                Effect::UdpSend { scope, term } => {
-                    if let Err(why) = self.agent.udp_send(&scope, &term).await {
-                        self.agent.log.line("error", &why);
-                    }
-                }
-                Effect::Send { agent, term } => {
-                    let rights = &self.goal.rights;
-                    let sent = self.context.send_anywhere(&agent, name, &term, rights);
-                    if let Err(why) = sent.await {
-                        self.agent.log.line("warning", &why);
-                    }
-                }
-                Effect::Capability { goal } => {
-                    self.context.perform_by_capability(name, &self.agent.space, &goal).await
-                }
-                Effect::Log { level, text } => self.agent.log.line(level_name(level), &text),
-                of_agent => {
-                    // The engine of a goal refuses these itself.
-                    debug_assert!(of_agent.is_of_agent());
-                    let text = "a goal's engine asked for a timer, watch or subscription, which are the \
-                                agent's own: it was passed over";
-                    self.agent.log.line("warning", text);
+                effect => {
+                    effects::perform(self.context, self.agent, &self.goal.rights, effect).await
                 }
             }
         }

@@ -2,8 +2,9 @@
 
 use crate::context::{AgentHandle, Context};
 use crate::engine::Engine;
+use crate::engine::side_engines::SideEngines;
 use crate::goal::Goal;
-use crate::side_engines::SideEngines;
+use crate::load::load_side;
 use std::sync::atomic::Ordering;
 use std::sync::{Arc, MutexGuard, OnceLock, Weak};
 use std::thread::available_parallelism;
@@ -187,7 +188,7 @@ pub(crate) async fn ready_engine(
 
 async fn start_engine(agent: &AgentHandle, context: &Arc<Context>) -> Result<Engine, ErrorBody> {
     let name = &agent.definition.name;
-    let (engine, loaded) = context.load_side(agent).await.map_err(|e| e.body())?;
+    let (engine, loaded) = load_side(context, agent).await.map_err(|e| e.body())?;
     let facts = loaded.declared.iter().map(|of| &of.predicate);
     agent.space.subjects().check_readable(facts).map_err(|why| why.body())?;
     // The space must know all keys that the engine reads by: otherwise none of its transactions is valid.

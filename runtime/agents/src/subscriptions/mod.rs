@@ -1,6 +1,6 @@
 //! Which live goals there are, what they have read, and who is told of their answers. `live` solves them.
 
-pub(super) mod answers;
-pub(super) mod goal;
-pub(super) mod readers;
+pub(crate) mod answers;
+pub(crate) mod goal;
+pub(crate) mod readers;
 mod turns;

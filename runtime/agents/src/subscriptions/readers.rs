@@ -3,7 +3,7 @@
 use super::answers::Subscription;
 use super::goal::{LiveGoal, Name};
 use super::turns::Turns;
-use crate::versions;
+use crate::program::versions;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 use std::thread::available_parallelism;

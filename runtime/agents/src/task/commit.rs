@@ -1,12 +1,12 @@
 //! Commits an agent's runs. Each is a command of the agent's epoch, which also moves its cursor.
 
 use super::{Exit, Task};
-use crate::claim::claim_after;
+use crate::agent::claim::claim_after;
+use crate::agent::record::{UNRECORDED, sent_term};
+use crate::agent::request::{LoadReason, Release, TaskRequest};
+use crate::agent::triggers::Item;
 use crate::engine::{Engine, EngineError};
 use crate::errors::resource_error;
-use crate::record::{UNRECORDED, sent_term};
-use crate::request::{LoadReason, Release, TaskRequest};
-use crate::triggers::Item;
 use bytes::Bytes;
 use std::sync::Arc;
 use std::time::Duration;
@@ -259,8 +259,8 @@ impl Task {
             let item = current.items.get(failure.item as usize);
             if let Some(Trigger::Gap { from, to }) = item.map(|item| &item.trigger) {
                 self.handle.status.add_missed(to.saturating_sub(*from) + 1);
-                let folder = self.context.folder_of(&self.definition.name);
-                crate::missed::save(&folder, self.handle.status.missed());
+                let folder = self.context.folders.of(&self.definition.name);
+                crate::agent::missed::save(&folder, self.handle.status.missed());
             }
         }
         let is_skipped = |failure: &&Failed| {

@@ -1,9 +1,9 @@
 //! Selects the triggers that an agent's engine handles next, and decides what becomes of them if the engine dies.
 
 use super::Task;
+use crate::agent::triggers::has_event_from;
+use crate::agent::triggers::{Filter, Item, Scan};
 use crate::letters::letter_content;
-use crate::triggers::has_event_from;
-use crate::triggers::{Filter, Item, Scan};
 use bytes::Bytes;
 use std::collections::VecDeque;
 use std::sync::Arc;

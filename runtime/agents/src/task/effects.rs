@@ -2,7 +2,7 @@
 
 use super::Task;
 use super::timers::MAX_TIMERS;
-use crate::log::level_name;
+use crate::effects;
 use std::time::Duration;
 use synod_core::kb::Indicator;
 use synod_net::Rights;
@@ -15,10 +15,6 @@ impl Task {
         for effect in effects {
             let Some(effect) = self.hold_back(effect) else { continue };
             match effect {
-                Effect::Output { bytes } => self.handle.log.output(&bytes),
-                Effect::Log { level, text } => {
-                    self.handle.log.line(level_name(level), &text);
-                }
                 Effect::After { micros, term } => self.arm(micros, false, term),
                 Effect::Every { micros, term } => self.arm(micros, true, term),
                 Effect::Cancel { ref term } => {
@@ -53,28 +49,8 @@ impl Task {
                     self.handle.unsubscribe(topic);
                     self.drop_waiting(&effect);
                 }
-                Effect::Capability { goal } => {
-                    self.context
-                        .perform_by_capability(&self.definition.name, &self.space, &goal)
-                        .await;
-                }
-                Effect::Publish { topic, term } => {
-                    let from = &self.definition.name;
-                    if let Err(why) = self.context.publish(&topic, from, &term) {
-                        self.log("error", &format!("nothing was published: {why}"));
-                    }
-                }
-                Effect::UdpSend { scope, term } => {
-                    if let Err(why) = self.handle.udp_send(&scope, &term).await {
-                        self.log("error", &why);
-                    }
-                }
-                Effect::Send { agent, term } => {
-                    let from = &self.definition.name;
-                    let sent = self.context.send_anywhere(&agent, from, &term, &Rights::Own);
-                    if let Err(why) = sent.await {
-                        self.log("warning", &why);
-                    }
+                outward => {
+                    effects::perform(&self.context, &self.handle, &Rights::Own, outward).await
                 }
             }
         }

@@ -1,6 +1,6 @@
 //! Counts the events in a row whose handlers did not succeed, after which an agent pauses.
 
-use crate::triggers::Item;
+use crate::agent::triggers::Item;
 use synod_api::AgentOptions;
 use synod_prolog::frame::{Failed, Trigger};
 

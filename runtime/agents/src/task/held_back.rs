@@ -1,9 +1,9 @@
 //! What a rebuild would do outside of its own facts is held back for good: the old agent did it long ago.
 
 use super::Task;
-use crate::alias::prefix;
-use crate::record::sent_term;
-use crate::triggers::Item;
+use crate::agent::record::sent_term;
+use crate::agent::triggers::Item;
+use crate::program::alias::prefix;
 use std::collections::BTreeMap;
 use synod_api::json::text_of;
 use synod_core::command::Op;
@@ -55,7 +55,7 @@ impl Task {
                 Op::Emit { .. } => None,
             };
             // The agent has removed the answers that were due.
-            let shared = shared.filter(|of| *of != crate::outside::predicate());
+            let shared = shared.filter(|of| *of != crate::ask::outside::predicate());
             self.status().doubts().unwritten.extend(shared.map(|of| of.to_string()));
             let what = match op {
                 Op::Assert { fact, .. } => format!("assertz({})", text_of(&fact)),

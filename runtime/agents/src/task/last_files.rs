@@ -51,7 +51,7 @@ impl Task {
     }
 
     fn last_files(&self) -> PathBuf {
-        self.context.folder_of(&self.definition.name).join(FILE)
+        self.context.folders.of(&self.definition.name).join(FILE)
     }
 }
 

@@ -2,9 +2,9 @@
 //! handles what is before it, and a fresh one what comes after.
 
 use super::Task;
+use crate::agent::request::LoadReason;
+use crate::agent::triggers::Item;
 use crate::engine::Engine;
-use crate::request::LoadReason;
-use crate::triggers::Item;
 
 impl Task {
     /// Returns the next batch for an engine with its modules. `None` if nothing waits, or if it is for a fresh

@@ -4,8 +4,8 @@
 
 use super::{Exit, Task};
 use crate::Agents;
-use crate::claim::claim_command;
-use crate::request::TaskRequest;
+use crate::agent::claim::claim_command;
+use crate::agent::request::TaskRequest;
 use std::collections::BTreeMap;
 use synod_core::apply::{Agent, Outcome, Refusal};
 use synod_core::command::{Command, Mode, Origin};

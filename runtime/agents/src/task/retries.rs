@@ -1,11 +1,11 @@
 //! Hands dead letters to the agent's handler again.
 
 use super::Task;
+use crate::agent::record::UNRECORDED;
+use crate::agent::request::Retry;
+use crate::agent::triggers::Item;
 use crate::errors::resource_error;
 use crate::letters::opened;
-use crate::record::UNRECORDED;
-use crate::request::Retry;
-use crate::triggers::Item;
 use synod_core::apply::{DeadLetter, MAX_LETTERS};
 use synod_core::kb::Position;
 use synod_prolog::frame::{self, Run, Trigger};

@@ -22,7 +22,7 @@ pub(super) struct SharedProgram {
 
 impl SharedProgram {
     pub(super) fn read(context: &Context, space: &Space, agent: &str) -> Self {
-        let path = (!space.is_alone()).then(|| context.folder_of(agent).join(FILE));
+        let path = (!space.is_alone()).then(|| context.folders.of(agent).join(FILE));
         let text = path.as_ref().and_then(|path| std::fs::read_to_string(path).ok());
         Self { path, hash: text.and_then(|text| fixed(text.trim())) }
     }

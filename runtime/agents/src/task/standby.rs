@@ -7,14 +7,15 @@
 
 use super::takeover::{NextEngine, send_result};
 use super::{Task, next_request};
-use crate::claim::claim_after;
+use crate::agent::claim::claim_after;
+use crate::agent::request::{LoadReply, Release, TaskRequest};
 use crate::context::Context;
 use crate::engine::Engine;
 use crate::load::hash_of;
+use crate::load::load;
+use crate::program::rebuilder::overtaken;
+use crate::program::rebuilt::is_outdated;
 use crate::program::{LoadError, Loaded};
-use crate::rebuilder::overtaken;
-use crate::rebuilt::is_outdated;
-use crate::request::{LoadReply, Release, TaskRequest};
 use std::time::{Duration, Instant};
 use synod_api::Reloaded;
 use synod_core::command::Mode;
@@ -220,7 +221,7 @@ impl Task {
         self.reset();
         loop {
             let known = Some(self.claimed.program);
-            let load = self.context.load(&self.handle, 0, self.claimed.mode, known).await;
+            let load = load(&self.context, &self.handle, 0, self.claimed.mode, known).await;
             match load {
                 Ok((engine, loaded)) => {
                     self.accept(loaded);
@@ -276,7 +277,7 @@ impl Task {
 
     async fn reload_standby(&mut self, engine: &mut Engine, done: Option<LoadReply>) {
         let known = done.is_none().then_some(self.claimed.program);
-        let load = self.context.load(&self.handle, 0, self.claimed.mode, known).await;
+        let load = load(&self.context, &self.handle, 0, self.claimed.mode, known).await;
         let result = match load {
             Ok((fresh, loaded)) => {
                 let warnings = loaded.warnings.clone();

@@ -4,14 +4,17 @@ use super::Task;
 use super::failures::Failures;
 use super::shared_program::SharedProgram;
 use super::standby::{self, Holder};
-use crate::claim::claim_after;
+use crate::agent::claim::claim_after;
+use crate::agent::request::TaskRequest;
+use crate::agent::triggers::{Scan, Watches};
 use crate::context::AgentHandle;
-use crate::definition::{Definition, too_long};
 use crate::engine::Engine;
+use crate::load::beginning;
+use crate::load::declare_subjects_of;
+use crate::load::load_agent;
+use crate::program::definition::{Definition, too_long};
 use crate::program::{LoadError, Loaded};
-use crate::request::TaskRequest;
-use crate::triggers::{Scan, Watches};
-use crate::{Agents, StartReason, beginning};
+use crate::{Agents, StartReason};
 use std::sync::Arc;
 use synod_api::Problem;
 use synod_core::command::{MAX_NAME_BYTES, Mode};
@@ -45,7 +48,7 @@ impl Agents {
         };
         handle.status.set_next_index(match begins_at {
             Some(first) => first.index,
-            None => self.context.cursor_index(&definition.name, space).await,
+            None => beginning::cursor_index(&self.context.node, &definition.name, space).await,
         });
         let is_new = begins_at.is_some() && definition.options.rebuild.is_none();
         let mut shared_program = SharedProgram::read(&self.context, space, &definition.name);
@@ -58,7 +61,7 @@ impl Agents {
         };
         // The next agent may load its program.
         drop(permit);
-        let is_autostart = self.has_autostart(&definition.name);
+        let is_autostart = self.context.folders.has_autostart(&definition.name);
         let mut refused: Option<(u64, LoadError)> = None;
         let was_mended = loaded.letters && has_other_program(space, &agent, loaded.program).await;
         let twin = beginning::warning_of_twin(space, definition, &loaded).await;
@@ -150,7 +153,7 @@ impl Agents {
             }
         }
         // Done before the task can be stopped, which undoes it.
-        if keep && let Err(why) = self.enable_autostart(definition) {
+        if keep && let Err(why) = self.context.folders.enable_autostart(definition) {
             tracing::error!("{} will not start with the node: {why}", definition.name);
         }
         let (context, name) = (Arc::clone(&self.context), definition.name.clone());
@@ -173,8 +176,7 @@ impl Agents {
     ) -> Result<(Engine, Loaded, String), LoadError> {
         let (definition, space) = (&handle.definition, &handle.space);
         loop {
-            let (engine, loaded) =
-                self.context.load_agent(definition, space, handle, 0, None).await?;
+            let (engine, loaded) = load_agent(&self.context, handle, 0, None).await?;
             let agent = match loaded.mode {
                 Mode::One => definition.name.clone(),
                 Mode::Each => format!("{}@{}", definition.name, self.context.node),
@@ -186,7 +188,7 @@ impl Agents {
             if wish.is_new && matches!(holder, Holder::Free { .. }) {
                 beginning::check_own_facts(space, &definition.name, &loaded).await?;
             }
-            if !self.context.declare_subjects_of(handle, &loaded).await? {
+            if !declare_subjects_of(&self.context, handle, &loaded).await? {
                 return Ok((engine, loaded, agent));
             }
         }

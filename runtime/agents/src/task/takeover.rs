@@ -13,12 +13,13 @@
 use super::Task;
 use super::failures::Failures;
 use super::timers::Timers;
-use crate::claim::claim;
+use crate::agent::claim::claim;
+use crate::agent::request::{LoadReason, LoadReply};
+use crate::agent::triggers::{Scan, Watches};
 use crate::engine::Engine;
 use crate::live::WatchedGoals;
+use crate::load::load;
 use crate::program::{LoadError, Loaded, describe, warning};
-use crate::request::{LoadReason, LoadReply};
-use crate::triggers::{Scan, Watches};
 use std::sync::Arc;
 use synod_api::{ErrorBody, Reloaded};
 use synod_prolog::frame::Trigger;
@@ -61,7 +62,7 @@ impl Task {
         let reason = reason.max(before);
         let known = self.known_program(reason);
         tokio::spawn(async move {
-            let loaded = context.load(&handle, epoch, mode, known).await;
+            let loaded = load(&context, &handle, epoch, mode, known).await;
             // If there is no receiver, the engine is dropped, which ends its process.
             drop(sender.send(loaded));
         });
@@ -93,7 +94,7 @@ impl Task {
     ) -> Result<(Engine, Reloaded), LoadError> {
         self.update_next_index();
         let (epoch, known) = (self.epoch, self.known_program(reason));
-        let loaded = self.context.load(&self.handle, epoch, self.claimed.mode, known).await;
+        let loaded = load(&self.context, &self.handle, epoch, self.claimed.mode, known).await;
         self.adopt(loaded, reason).await
     }
 

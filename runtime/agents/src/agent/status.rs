@@ -1,0 +1,355 @@
+//! An agent's status: its state and counters. Its task updates them.
+
+use crate::goal::rebuild_calls::Doubts;
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
+use std::time::Instant;
+use synod_api::{CatchingUp, ExportInfo, Problem};
+use synod_prolog::frame::Export;
+use synod_space::rates::Meter;
+use tokio::sync::watch;
+
+/// The state of an agent that waits for its turn to start. Another one may be started under its name.
+const STARTING: &str = "starting";
+
+/// The status of an agent on this node.
+#[derive(Debug, Default)]
+pub(crate) struct Status {
+    state: Mutex<RunState>,
+    handled: AtomicU64,
+    failed: AtomicU64,
+    /// Events whose handlers failed or threw, and that are no letters.
+    skipped: AtomicU64,
+    /// Since when it has not caught up with the space.
+    behind_since: Mutex<Option<Instant>>,
+    deaths: AtomicU64,
+    /// Commands that the log no longer had when the agent should have handled them, and whose `on(gap(..))` failed.
+    missed: AtomicU64,
+    /// Engines that have run the agent, including the first.
+    engines: AtomicU64,
+    meter: Meter,
+    /// The index up to which the agent has handled its triggers.
+    handled_index: watch::Sender<u64>,
+    /// Warnings from loading the program.
+    warnings: Mutex<Vec<Problem>>,
+    /// The events that the program has clauses for, if these are all.
+    events: Mutex<Option<Vec<String>>>,
+    exports: Mutex<Vec<ExportInfo>>,
+    /// The agent's name in the space, and the epoch in which this node holds it.
+    held: Mutex<Option<(String, u64)>>,
+    /// The index of the agent's next event; 0 if none waits.
+    next_index: AtomicU64,
+    /// The index at which it began to handle the past, and when.
+    catches_up: Mutex<Option<(u64, Instant)>>,
+    /// What a rebuild would have sent, published or broadcast.
+    held_back: AtomicU64,
+    /// The index at which it is exchanged with its rebuild, once that is known.
+    last_index: OnceLock<u64>,
+    pub(crate) doubts: Arc<Mutex<Doubts>>,
+    /// The last index for which a goal has waited in vain.
+    overdue_index: AtomicU64,
+    /// Whether the program was mended, and has its letters to handle before anything else.
+    begins_with_letters: AtomicBool,
+}
+
+/// The part of a status that changes as a whole.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct RunState {
+    pub(crate) state: &'static str,
+    pub(crate) why: Option<String>,
+    pub(crate) pid: Option<u32>,
+}
+
+impl Status {
+    pub(crate) fn run_state(&self) -> RunState {
+        self.lock().clone()
+    }
+
+    pub(crate) fn is_running(&self) -> bool {
+        matches!(self.lock().state, "running" | "waiting")
+    }
+
+    /// Whether the agent runs, or is being started.
+    pub(crate) fn is_alive(&self) -> bool {
+        matches!(self.lock().state, "" | "running" | "standby" | "waiting" | "paused")
+    }
+
+    pub(crate) fn set_starting(&self) {
+        *self.lock() = RunState { state: STARTING, why: None, pid: None };
+    }
+
+    /// Whether it is being started, or waits for its turn.
+    pub(crate) fn is_starting(&self) -> bool {
+        matches!(self.lock().state, "" | STARTING)
+    }
+
+    /// Returns why the agent does not run, unless it was stopped.
+    pub(crate) fn why_not_running(&self) -> Option<String> {
+        let run_state = self.run_state();
+        match run_state.state {
+            "" | STARTING => Some("it is being started".to_owned()),
+            "waiting" | "paused" | "failed" => Some(run_state.why.unwrap_or_default()),
+            _ => None,
+        }
+    }
+
+    pub(crate) fn set_running(&self, pid: u32) {
+        *self.lock() = RunState { state: "running", why: None, pid: Some(pid) };
+    }
+
+    pub(crate) fn set_held(&self, agent: &str, epoch: u64) {
+        let held = Some((agent.to_owned(), epoch));
+        *self.held.lock().unwrap_or_else(PoisonError::into_inner) = held;
+    }
+
+    /// Returns the agent's name in the space and its epoch, while it runs.
+    pub(crate) fn held(&self) -> Option<(String, u64)> {
+        self.held_even_if_paused().filter(|_| self.is_running())
+    }
+
+    /// The same, also while it is paused.
+    pub(crate) fn held_even_if_paused(&self) -> Option<(String, u64)> {
+        let held = || self.held.lock().unwrap_or_else(PoisonError::into_inner).clone();
+        (self.is_running() || self.is_paused()).then(held).flatten()
+    }
+
+    pub(crate) fn is_paused(&self) -> bool {
+        self.lock().state == "paused"
+    }
+
+    pub(crate) fn set_standby(&self, node: &str, pid: u32) {
+        let why = Some(format!("runs on node {node}"));
+        *self.lock() = RunState { state: "standby", why, pid: Some(pid) };
+    }
+
+    pub(crate) fn set_waiting(&self, why: &str) {
+        *self.lock() = RunState { state: "waiting", why: Some(why.to_owned()), pid: None };
+    }
+
+    pub(crate) fn set_paused(&self, why: &str) {
+        *self.lock() = RunState { state: "paused", why: Some(why.to_owned()), pid: None };
+    }
+
+    pub(crate) fn set_failed(&self, why: &str) {
+        *self.lock() = RunState { state: "failed", why: Some(why.to_owned()), pid: None };
+    }
+
+    pub(crate) fn set_stopped(&self, why: &str) {
+        *self.lock() = RunState { state: "stopped", why: Some(why.to_owned()), pid: None };
+    }
+
+    pub(crate) fn engine_died(&self, why: &str) {
+        self.deaths.fetch_add(1, Ordering::Relaxed);
+        self.set_waiting(why);
+    }
+
+    pub(crate) fn add_handled(&self, handled: u64, failed: u64) {
+        self.handled.fetch_add(handled, Ordering::Relaxed);
+        self.failed.fetch_add(failed, Ordering::Relaxed);
+    }
+
+    pub(crate) fn add_skipped(&self, events: u64) {
+        self.skipped.fetch_add(events, Ordering::Relaxed);
+    }
+
+    pub(crate) fn skipped(&self) -> u64 {
+        self.skipped.load(Ordering::Relaxed)
+    }
+
+    /// Returns for how long the agent has not caught up with `last`, as far as this was asked for. A standby has nothing
+    /// to catch up with.
+    pub(crate) fn lag_seconds(&self, last: u64, now: Instant) -> f64 {
+        let stands_by = self.run_state().state == "standby";
+        let mut since = self.behind_since.lock().unwrap_or_else(PoisonError::into_inner);
+        if stands_by || self.handled_index() >= last {
+            *since = None;
+            return 0.0;
+        }
+        now.duration_since(*since.get_or_insert(now)).as_secs_f64()
+    }
+
+    pub(crate) fn add_missed(&self, commands: u64) {
+        self.missed.fetch_add(commands, Ordering::Relaxed);
+    }
+
+    pub(crate) fn missed(&self) -> u64 {
+        self.missed.load(Ordering::Relaxed)
+    }
+
+    pub(crate) fn set_events(&self, events: Option<Vec<String>>) {
+        *self.events.lock().unwrap_or_else(PoisonError::into_inner) = events;
+    }
+
+    pub(crate) fn events(&self) -> Option<Vec<String>> {
+        self.events.lock().unwrap_or_else(PoisonError::into_inner).clone()
+    }
+
+    pub(crate) fn set_exports(&self, exports: Vec<Export>) {
+        let exports = exports.into_iter().map(|Export { predicate, about, to }| ExportInfo {
+            predicate,
+            about,
+            to,
+        });
+        *self.exports.lock().unwrap_or_else(PoisonError::into_inner) = exports.collect();
+    }
+
+    /// Whether nodes that share no space with this one may call some predicates.
+    pub(crate) fn is_open_to_anyone(&self) -> bool {
+        let exports = self.exports.lock().unwrap_or_else(PoisonError::into_inner);
+        exports.iter().any(|export| export.to.iter().any(|to| to == "anyone"))
+    }
+
+    pub(crate) fn exports(&self) -> Vec<ExportInfo> {
+        self.exports.lock().unwrap_or_else(PoisonError::into_inner).clone()
+    }
+
+    pub(crate) fn set_warnings(&self, warnings: Vec<Problem>) {
+        *self.warnings.lock().unwrap_or_else(PoisonError::into_inner) = warnings;
+    }
+
+    pub(crate) fn warnings(&self) -> Vec<Problem> {
+        self.warnings.lock().unwrap_or_else(PoisonError::into_inner).clone()
+    }
+
+    /// Counts a term that is held back, and returns how many there are.
+    pub(crate) fn add_held_back(&self) -> u64 {
+        self.held_back.fetch_add(1, Ordering::Relaxed) + 1
+    }
+
+    pub(crate) fn held_back(&self) -> u64 {
+        self.held_back.load(Ordering::Relaxed)
+    }
+
+    pub(crate) fn doubts(&self) -> MutexGuard<'_, Doubts> {
+        self.doubts.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    pub(crate) fn set_begins_with_letters(&self, is_so: bool) {
+        self.begins_with_letters.store(is_so, Ordering::Relaxed);
+    }
+
+    pub(crate) fn begins_with_letters(&self) -> bool {
+        self.begins_with_letters.load(Ordering::Relaxed)
+    }
+
+    pub(crate) fn set_overdue_index(&self, index: u64) {
+        self.overdue_index.fetch_max(index, Ordering::Relaxed);
+    }
+
+    pub(crate) fn overdue_index(&self) -> u64 {
+        self.overdue_index.load(Ordering::Relaxed)
+    }
+
+    /// Notes that the agent handles the past from an index on.
+    pub(crate) fn begin_catch_up(&self, from: u64) {
+        let begun = Some((from, Instant::now()));
+        *self.catches_up.lock().unwrap_or_else(PoisonError::into_inner) = begun;
+    }
+
+    /// Returns how far the agent has come, unless it has caught up with `last`.
+    pub(crate) fn catching_up(&self, last: u64) -> Option<CatchingUp> {
+        let mut catches_up = self.catches_up.lock().unwrap_or_else(PoisonError::into_inner);
+        let (from, since) = (*catches_up)?;
+        let at = self.handled_index();
+        if at >= last {
+            *catches_up = None;
+            return None;
+        }
+        drop(catches_up);
+        Some(progress(from, at.max(from), last, since.elapsed().as_secs_f64()))
+    }
+
+    pub(crate) fn set_next_index(&self, index: u64) {
+        self.next_index.store(index, Ordering::Relaxed);
+    }
+
+    pub(crate) fn next_index(&self) -> u64 {
+        self.next_index.load(Ordering::Relaxed)
+    }
+
+    pub(crate) fn set_handled_index(&self, index: u64) {
+        self.handled_index.send_if_modified(|index_now| {
+            let is_later = *index_now < index;
+            *index_now = index.max(*index_now);
+            is_later
+        });
+    }
+
+    pub(crate) fn handled_index(&self) -> u64 {
+        *self.handled_index.borrow()
+    }
+
+    pub(crate) fn set_last_index(&self, index: u64) {
+        self.last_index.get_or_init(|| index);
+    }
+
+    /// Whether it has handled all triggers up to an index that it ever will.
+    pub(crate) fn is_through(&self, index: u64) -> bool {
+        let index = self.last_index.get().map_or(index, |last| index.min(*last));
+        !self.is_running() || self.handled_index() >= index
+    }
+
+    /// Waits until the agent has handled its triggers up to an index.
+    pub(crate) async fn wait_until_handled(&self, index: u64) {
+        // The sender is in `self`, so the wait cannot fail.
+        drop(self.handled_index.subscribe().wait_for(|index_now| *index_now >= index).await);
+    }
+
+    pub(crate) fn set_engine(&self, pid: u32) {
+        self.engines.fetch_add(1, Ordering::Relaxed);
+        self.set_running(pid);
+    }
+
+    /// Returns how often an engine was replaced.
+    pub(crate) fn restarts(&self) -> u64 {
+        self.engines.load(Ordering::Relaxed).saturating_sub(1)
+    }
+
+    /// Samples the number of handled triggers, for the rate.
+    pub(crate) fn sample(&self, now: Instant) {
+        self.meter.sample(now, self.handled.load(Ordering::Relaxed));
+    }
+
+    /// Returns the triggers handled per second.
+    pub(crate) fn rate(&self) -> f64 {
+        self.meter.rate(Instant::now(), self.handled.load(Ordering::Relaxed))
+    }
+
+    /// Returns the numbers of triggers handled, of handlers that did not succeed, and of engines that died.
+    pub(crate) fn counts(&self) -> (u64, u64, u64) {
+        let read = |n: &AtomicU64| n.load(Ordering::Relaxed);
+        (read(&self.handled), read(&self.failed), read(&self.deaths))
+    }
+
+    fn lock(&self) -> MutexGuard<'_, RunState> {
+        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+fn progress(from: u64, at: u64, last: u64, seconds: f64) -> CatchingUp {
+    let (done, all) = ((at - from) as f64, (last + 1).saturating_sub(from).max(1) as f64);
+    let left = (done > 0.0).then(|| (seconds * (all - done) / done).ceil() as u64);
+    CatchingUp { done: done / all, seconds_left: left }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn what_is_left_takes_as_long_as_what_was_done() {
+        assert_eq!(progress(1, 251, 1000, 5.0), CatchingUp { done: 0.25, seconds_left: Some(15) });
+        assert_eq!(progress(7, 7, 1000, 5.0).seconds_left, None);
+    }
+
+    #[test]
+    fn who_has_caught_up_is_done_with_it() {
+        let status = Status::default();
+        assert_eq!(status.catching_up(10), None);
+        status.begin_catch_up(1);
+        assert!(status.catching_up(10).is_some_and(|progress| progress.done == 0.0));
+        status.set_handled_index(10);
+        assert_eq!(status.catching_up(10), None);
+        assert_eq!(status.catching_up(20), None, "what comes now is no past");
+    }
+}

@@ -1,0 +1,220 @@
+//! Answers what an engine requests in the middle of a run: of the space, its members, and other agents.
+
+mod calls;
+pub(crate) mod capability;
+mod gather;
+pub(crate) mod outside;
+
+use crate::context::Context;
+use crate::engine::{Engine, EngineError};
+use crate::errors::{error_term, existence_error, not_newest, system_error};
+use crate::goal::Goal;
+use crate::goal::frames::read_only_error;
+use crate::goal::frames::reply;
+use crate::program::modules::{module_text, write_version};
+use calls::{begin_call, open_call, open_udp_request, send_answers};
+use std::sync::Arc;
+use std::time::Duration;
+use synod_core::apply::{MemberRole, Outcome};
+use synod_core::subject::KeyId;
+use synod_prolog::frame::{Ask, FromEngine, ToEngine};
+use synod_space::Space;
+use synod_store::past::PastError;
+use synod_term::Term;
+
+/// Answers a frame with a request. Frames that have no meaning here are ignored.
+pub(crate) async fn answer(
+    context: &Arc<Context>,
+    space: &Space,
+    agent: &str,
+    engine: &mut Engine,
+    frame: FromEngine,
+) -> Result<(), EngineError> {
+    match frame {
+        FromEngine::Ask { ask } => {
+            let result = match ask {
+                Ask::Module { name } => match module_text(space, &name, engine.begins_at).await {
+                    Ok((text, known)) => {
+                        engine.add_module(name.clone(), known);
+                        module_file(context, agent, &name, text).await
+                    }
+                    Err(error) => Err(error),
+                },
+                Ask::Exports { agent: of } => Ok(gather::exports(context, engine, agent, of).await),
+                Ask::Instances { agent } => {
+                    Ok(gather::instances(space, context, agent, &engine.rights).await)
+                }
+                Ask::Outside { key } => {
+                    let known = outside::known(context, space, agent, &key).await;
+                    if known.is_err() {
+                        outside::note_unanswered(context, agent);
+                    }
+                    match (known, &engine.for_rebuild) {
+                        // Without an answer from before, the other system would be called next.
+                        (Ok(Term::Atom(_)), Some(rebuild)) => Err(rebuild.refuse(agent)),
+                        (Ok(Term::Atom(_)), None) if engine.is_read_only => Err(read_only_error()),
+                        (Ok(Term::Atom(_)), None) => {
+                            outside::begin(context, space, agent, &key, engine).await
+                        }
+                        (known, _) => known,
+                    }
+                }
+                Ask::OtherOutside => {
+                    outside::note_unanswered(context, agent);
+                    Ok(Term::atom("true"))
+                }
+                Ask::DoneOutside { key, goal } => {
+                    outside::keep(context, space, agent, &key, &goal, engine.outside.pop()).await
+                }
+                Ask::FailedOutside => {
+                    engine.outside.pop();
+                    Ok(Term::atom("true"))
+                }
+                Ask::Capability { goal, file } => {
+                    capability::solve(context, agent, space, &goal, file).await
+                }
+                ask => resolve(context, space, ask).await,
+            };
+            engine.send(&reply(result)).await
+        }
+        FromEngine::Call { call, agent: callee, goal, chunk, timeout_ms } => {
+            let goal = Goal::call(goal, chunk, engine.depth + 1);
+            let opened = open_call(context, engine, agent, callee, goal, timeout_ms).await;
+            begin_call(engine, call, opened).await
+        }
+        FromEngine::CallAll { calls, wanted, timeout_ms } => {
+            let results = gather::all(context, engine, agent, calls, &wanted, timeout_ms).await;
+            engine.send(&ToEngine::AllAnswers { results }).await
+        }
+        FromEngine::UdpRequest { call, scope, term, timeout_ms } => {
+            let time = Duration::from_millis(timeout_ms);
+            let opened = open_udp_request(context, engine, agent, scope, &term, time).await;
+            begin_call(engine, call, opened).await
+        }
+        FromEngine::Wants { predicates } => {
+            engine.set_declared(&predicates);
+            Ok(())
+        }
+        FromEngine::CallMore { call } => {
+            if let Some(open) = engine.calls.get_mut(&call) {
+                open.go_on();
+            }
+            send_answers(engine, call).await
+        }
+        FromEngine::CallClose { call } => {
+            engine.calls.remove(&call);
+            Ok(())
+        }
+        _ => {
+            tracing::warn!("an engine of {agent} sent a frame out of turn");
+            Ok(())
+        }
+    }
+}
+
+/// Returns whether the answer to a frame can change while the facts that the engine has read stay the same.
+pub(crate) fn is_for_others(frame: &FromEngine) -> bool {
+    match frame {
+        FromEngine::Call { .. } | FromEngine::CallAll { .. } => true,
+        FromEngine::Ask { ask } => {
+            matches!(ask, Ask::Members | Ask::Instances { .. } | Ask::Capability { .. })
+        }
+        _ => false,
+    }
+}
+
+async fn resolve(context: &Context, space: &Space, ask: Ask) -> Result<Term, Term> {
+    match ask {
+        Ask::ReadIndex => match space.read_index().await {
+            Some(index) => Ok(integer(index)),
+            None => Err(not_newest(space)),
+        },
+        Ask::AsOf { index } => match space.write_state_at(index).await {
+            Ok(path) => Ok(Term::string(&*path.to_string_lossy())),
+            Err(PastError::Gone { .. } | PastError::Ahead { .. }) => {
+                Err(existence_error("index", integer(index)))
+            }
+            Err(e) => Err(system_error(e.to_string())),
+        },
+        Ask::Fate { id } => fate(space, &id).await.ok_or_else(|| {
+            error_term(Term::structure("system_error", [Term::atom("node_stopping")]))
+        }),
+        Ask::Members => Ok(members_of(space, context)),
+        Ask::SubjectKeys { ids } => {
+            let subjects = Arc::clone(space.subjects());
+            let find = move || subjects.keys_of(ids.into_iter().map(KeyId)).to_text();
+            let found = tokio::task::spawn_blocking(find).await;
+            found.map(Term::string).map_err(|e| system_error(e.to_string()))
+        }
+        // Handled by `answer`, which knows the agent.
+        Ask::Exports { .. }
+        | Ask::Instances { .. }
+        | Ask::Outside { .. }
+        | Ask::OtherOutside
+        | Ask::FailedOutside
+        | Ask::DoneOutside { .. }
+        | Ask::Capability { .. } => Ok(Term::EMPTY),
+        Ask::Module { name } => Err(existence_error("module", Term::atom(name))),
+    }
+}
+
+/// Writes a module's text to a file that the engine may read, and returns the path.
+async fn module_file(
+    context: &Context,
+    agent: &str,
+    name: &str,
+    text: String,
+) -> Result<Term, Term> {
+    let (folder, module) = (context.folders.of(agent).join("modules"), name.to_owned());
+    let written = tokio::task::spawn_blocking(move || write_version(&folder, &module, &text)).await;
+    match written.unwrap_or_else(|e| Err(std::io::Error::other(e))) {
+        Ok(path) => Ok(Term::string(&*path.to_string_lossy())),
+        Err(e) if e.kind() == std::io::ErrorKind::InvalidInput => {
+            Err(existence_error("module", Term::atom(name)))
+        }
+        Err(e) => Err(system_error(format!("the module {name} cannot be written: {e}"))),
+    }
+}
+
+/// Returns `committed(Index)`, `refused`, or `unknown` for what was not applied or is no longer kept.
+async fn fate(space: &Space, id: &str) -> Option<Term> {
+    let unknown = || Term::atom("unknown");
+    let parsed = id
+        .split_once('-')
+        .and_then(|(session, seq)| Some((session.parse::<u64>().ok()?, seq.parse::<u64>().ok()?)));
+    let Some((session, seq)) = parsed else { return Some(unknown()) };
+    let outcome = space.read_state(move |state| state.outcome(session, seq).cloned()).await?;
+    Some(match outcome {
+        Some(Outcome::Committed(index)) => Term::structure("committed", [integer(index)]),
+        Some(Outcome::Refused(..)) => Term::atom("refused"),
+        None => unknown(),
+    })
+}
+
+fn integer(n: u64) -> Term {
+    Term::Integer(i64::try_from(n).unwrap_or(i64::MAX))
+}
+
+/// Returns the members of a space, by its log, and its observers, by the directory.
+fn members_of(space: &Space, context: &Context) -> Term {
+    let member = |node: &str, role| Term::structure("member", [Term::atom(node), Term::atom(role)]);
+    let membership = space.membership();
+    let mut all: Vec<Term> = membership
+        .members()
+        .values()
+        .filter_map(|known| match known.part {
+            MemberRole::Voter => Some(member(&known.node, "voter")),
+            MemberRole::Learner => Some(member(&known.node, "learner")),
+            // It has no role yet.
+            MemberRole::Admitted => None,
+        })
+        .collect();
+    if all.is_empty() {
+        // The space is this node's alone.
+        all.push(member(&context.node, "voter"));
+    }
+    let mut observers = context.net().map(|net| net.observers_of(&space.id())).unwrap_or_default();
+    observers.sort();
+    all.extend(observers.iter().map(|(node, ..)| member(node, "observer")));
+    Term::list(all)
+}

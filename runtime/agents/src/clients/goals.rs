@@ -1,0 +1,299 @@
+//! Goals of clients, solved by a side engine of an agent on this node or another one.
+
+use crate::context::AgentHandle;
+use crate::goal::frames::answer_of;
+use crate::goal::step::Step;
+use crate::goal::{Goal, SideEvent};
+use crate::remote::locate;
+use crate::remote::{self, RemoteGoal};
+use crate::{Agents, MAX_QUEUED_EVENTS, SolveKind};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use synod_api::{Answer, Code, ErrorBody, GoalEvent, GoalRequest, Scope, Visitor, error};
+use synod_net::Rights;
+use synod_prolog::frame::{Caller, GoalKind, GoalText};
+use synod_space::{LocalRead, Space};
+use tokio::sync::{Notify, mpsc};
+
+impl Agents {
+    /// Solves a goal in a side engine of an agent: of one on this node, else of one on another node. Dropping the
+    /// receiver ends the goal.
+    pub async fn solve(
+        &self,
+        kind: SolveKind,
+        request: GoalRequest,
+    ) -> Result<mpsc::Receiver<GoalEvent>, ErrorBody> {
+        let (name, space) = (request.agent.as_deref(), request.space.as_deref());
+        match self.agent_for_goal(name, space, scope_of(request.visitor.as_ref())) {
+            Ok(agent) => self.solve_locally(&agent, kind, request).await,
+            Err(unknown) => self.solve_remotely(kind, request, unknown).await,
+        }
+    }
+
+    /// Solves a goal where the agent runs, on this node or another one.
+    pub async fn call(&self, request: GoalRequest) -> Result<mpsc::Receiver<GoalEvent>, ErrorBody> {
+        let name = request.agent.clone().unwrap_or_default();
+        let here = self.context.running_agent(&name);
+        if let Some(agent) = here.filter(|agent| is_in(agent, request.space.as_deref())) {
+            return self.solve_locally(&agent, SolveKind::Query, request).await;
+        }
+        let unknown =
+            error(Code::NotFound, format!("no agent {name} runs on any node that is known"));
+        self.solve_remotely(SolveKind::Query, request, unknown).await
+    }
+
+    async fn solve_remotely(
+        &self,
+        kind: SolveKind,
+        request: GoalRequest,
+        unknown: ErrorBody,
+    ) -> Result<mpsc::Receiver<GoalEvent>, ErrorBody> {
+        let Some(agent) = request.agent.clone() else { return Err(unknown) };
+        check_elsewhere(&request)?;
+        let (space, rights) = (request.space.as_deref(), Rights::Own);
+        let Some((net, locations)) = locate(&self.context, &agent, space, &rights).await else {
+            let net = self.context.net().filter(|_| self.context.agent(&agent).is_none());
+            let net = net.filter(|_| scope_of(request.visitor.as_ref()).is_none());
+            let node = net.and_then(|net| net.node_running(&agent));
+            return Err(node.map_or(unknown, |node| remote::out_of_reach(&agent, &node)));
+        };
+        let request_space = request.space.clone();
+        let (step, goal) = self.prepare(kind, request)?;
+        let (resume, is_behind) = (Arc::new(Notify::new()), Arc::default());
+        let goal = Goal { agent_behind: Some(Arc::clone(&is_behind)), ..goal };
+        let remote = RemoteGoal { agent, space: request_space, goal };
+        let events = remote::solve(&self.context, net, locations, remote, Arc::clone(&resume));
+        Ok(forward(
+            events,
+            Some((step, resume)),
+            Circumstances { read: None, is_behind, has_written: Arc::default() },
+        ))
+    }
+
+    async fn solve_locally(
+        &self,
+        agent: &AgentHandle,
+        kind: SolveKind,
+        request: GoalRequest,
+    ) -> Result<mpsc::Receiver<GoalEvent>, ErrorBody> {
+        let (step, goal) = self.prepare(kind, request)?;
+        let read = match kind {
+            SolveKind::Query => Some(agent.space.begin_local_read().await),
+            SolveKind::Transact => None,
+        };
+        let is_behind = Arc::default();
+        let goal = Goal { step, agent_behind: Some(Arc::clone(&is_behind)), ..goal };
+        let has_written = Arc::clone(&goal.has_written);
+        let events = agent.solve(&self.context, goal)?;
+        Ok(forward(events, None, Circumstances { read, is_behind, has_written }))
+    }
+
+    pub(crate) fn prepare(
+        &self,
+        kind: SolveKind,
+        request: GoalRequest,
+    ) -> Result<(Option<Arc<Step>>, Goal), ErrorBody> {
+        let step = request.step.map(|name| self.context.steps.begin(name)).transpose()?;
+        // A toplevel asks for each answer.
+        let chunk = u32::from(step.is_some());
+        let goal = Goal {
+            kind: match kind {
+                SolveKind::Query => GoalKind::Query,
+                SolveKind::Transact => GoalKind::Transact,
+            },
+            text: GoalText::Text { text: request.goal },
+            chunk,
+            limit: request.limit,
+            at_least: request.min_index,
+            as_of: request.as_of.filter(|_| kind == SolveKind::Query),
+            once: request.once,
+            depth: 0,
+            is_read_only: request.read_only
+                || request.visitor.as_ref().is_some_and(|visitor| !visitor.may_write),
+            rights: Rights::Own.within(scope_of(request.visitor.as_ref()).cloned()),
+            caller: request.visitor.map(|visitor| caller_of(visitor.name)),
+            step: None,
+            reads: None,
+            for_rebuild: None,
+            agent_behind: None,
+            has_written: Arc::default(),
+        };
+        Ok((step.map(Arc::new), goal))
+    }
+
+    /// Fails unless an agent is within a scope. The error tells of no agent outside of it.
+    pub fn check_scope(&self, name: &str, scope: &Scope) -> Result<(), ErrorBody> {
+        let agent = self.context.agent(name).filter(|_| scope.has_agent(name));
+        if agent.is_some_and(|agent| is_in(&agent, Some(&scope.space))) {
+            return Ok(());
+        }
+        let space = &scope.space;
+        let text =
+            format!("no agent {name} runs here in the space {space}, which the token is for");
+        Err(error(Code::NotFound, text))
+    }
+
+    /// Returns the space of the agent of this node that would solve a goal.
+    pub fn space_for_goal(&self, request: &GoalRequest) -> Result<Space, ErrorBody> {
+        let (name, space) = (request.agent.as_deref(), request.space.as_deref());
+        Ok(self.agent_for_goal(name, space, scope_of(request.visitor.as_ref()))?.space.clone())
+    }
+
+    pub(crate) fn agent_for_goal(
+        &self,
+        name: Option<&str>,
+        space: Option<&str>,
+        scope: Option<&Scope>,
+    ) -> Result<AgentHandle, ErrorBody> {
+        if let Some(name) = name {
+            scope.map_or(Ok(()), |scope| self.check_scope(name, scope))?;
+            let agent = self.agent(name)?;
+            return match space {
+                Some(space) if !is_in(&agent, Some(space)) => {
+                    let its = &agent.definition.space;
+                    let text =
+                        format!("the agent {name} is in the space {its}, and not in {space}");
+                    Err(error(Code::NotFound, text))
+                }
+                _ => Ok(agent),
+            };
+        }
+        let mut running: Vec<_> = self
+            .context
+            .agents()
+            .into_iter()
+            .filter(|a| (a.status.is_alive() || a.status.is_starting()) && is_in(a, space))
+            // That of somebody's toplevel is not meant.
+            .filter(|a| !a.definition.options.toplevel)
+            .collect();
+        match (running.pop(), running.is_empty()) {
+            (Some(agent), true) => Ok(agent),
+            (Some(agent), false) => {
+                running.push(agent);
+                let names: Vec<_> = running.iter().map(|a| a.definition.name.clone()).collect();
+                let text =
+                    format!("several agents run: say which with --agent ({})", names.join(", "));
+                Err(error(Code::Ambiguous, text))
+            }
+            (None, _) => {
+                let text = "no agent runs here: start one with `synod run FILE`";
+                Err(error(Code::NotFound, text))
+            }
+        }
+    }
+}
+
+/// Refuses a goal of a client that may only read, if its agent runs on another node, which would let the goal write.
+pub(crate) fn check_elsewhere(request: &GoalRequest) -> Result<(), ErrorBody> {
+    match (&request.visitor, &request.agent) {
+        (Some(visitor), Some(agent)) if !visitor.may_write => {
+            let text =
+                format!("{agent} does not run on this node, where this client may only read");
+            Err(error(Code::Forbidden, text))
+        }
+        (_, Some(agent)) if request.read_only => {
+            let text =
+                format!("{agent} does not run on this node: ask a read-only goal where it does");
+            Err(error(Code::NotFound, text))
+        }
+        _ => Ok(()),
+    }
+}
+
+/// Returns what a client is kept to.
+pub(crate) fn scope_of(visitor: Option<&Visitor>) -> Option<&Scope> {
+    visitor?.scope.as_ref()
+}
+
+/// Returns the caller that a visitor is for programs.
+pub(crate) fn caller_of(visitor: String) -> Caller {
+    Caller { agent: String::new(), node: visitor, role: Caller::VISITOR.to_owned() }
+}
+
+/// Whether an agent is in the requested space, if there is one.
+fn is_in(agent: &AgentHandle, space: Option<&str>) -> bool {
+    space.is_none_or(|space| agent.definition.space == space)
+}
+
+/// How a goal on another node is resumed after each answer: when the client requests the next one, if it does that,
+/// else as soon as the answer is forwarded.
+type Resume = (Option<Arc<Step>>, Arc<Notify>);
+
+/// What a client has to know about a goal, beside its answers.
+struct Circumstances {
+    read: Option<LocalRead>,
+    is_behind: Arc<AtomicBool>,
+    has_written: Arc<AtomicBool>,
+}
+
+/// Forwards the events of a goal to a client.
+fn forward(
+    mut events: mpsc::Receiver<SideEvent>,
+    remote: Option<Resume>,
+    circumstances: Circumstances,
+) -> mpsc::Receiver<GoalEvent> {
+    let (sender, receiver) = mpsc::channel(MAX_QUEUED_EVENTS);
+    tokio::spawn(async move {
+        loop {
+            let event = tokio::select! {
+                event = events.recv() => event,
+                () = sender.closed() => return,
+            };
+            let Some(event) = event else { return };
+            if let (SideEvent::More, Some((step, resume))) = (&event, &remote) {
+                if let Some(step) = step {
+                    if sender.send(GoalEvent::More).await.is_err() {
+                        return;
+                    }
+                    tokio::select! {
+                        () = step.resumed() => {}
+                        () = sender.closed() => return,
+                    }
+                }
+                resume.notify_one();
+                continue;
+            }
+            for event in goal_events(event, &circumstances) {
+                if sender.send(event).await.is_err() {
+                    return;
+                }
+            }
+        }
+    });
+    receiver
+}
+
+fn goal_events(event: SideEvent, of: &Circumstances) -> Vec<GoalEvent> {
+    let agent_behind = of.is_behind.load(Ordering::Relaxed);
+    let has_written = of.has_written.load(Ordering::Relaxed);
+    let stale_here = of.read.as_ref().and_then(LocalRead::stale_ms);
+    let told = |answer, stale_ms| {
+        GoalEvent::Answer(Answer { stale_ms, agent_behind, ..answer_of(answer) })
+    };
+    let mut events = Vec::new();
+    let last = match event {
+        SideEvent::Answers(answers) => {
+            return answers.into_iter().map(|answer| told(answer, stale_here)).collect();
+        }
+        SideEvent::Output(bytes) => {
+            GoalEvent::Output { text: String::from_utf8_lossy(&bytes).into_owned() }
+        }
+        SideEvent::More => GoalEvent::More,
+        SideEvent::End { answers, succeeded, more, index, stale_ms } => {
+            let stale_ms = stale_here.or(stale_ms);
+            events.extend(answers.into_iter().map(|answer| told(answer, stale_ms)));
+            let has_written = has_written && !succeeded;
+            GoalEvent::End { succeeded, more, index, stale_ms, agent_behind, has_written }
+        }
+        SideEvent::Threw { text, .. } if has_written => {
+            let text = format!(
+                "{text}; what the goal had written is kept, since a query is no transaction"
+            );
+            GoalEvent::Error(error(Code::Threw, text))
+        }
+        SideEvent::Threw { text, .. } => GoalEvent::Error(error(Code::Threw, text)),
+        SideEvent::Failed(body) => GoalEvent::Error(body),
+    };
+    events.push(last);
+    events
+}

@@ -1,0 +1,6 @@
+//! Goals that clients have an agent solve.
+
+pub(crate) mod goals;
+pub(crate) mod predicates;
+pub(crate) mod term_goal;
+pub(crate) mod udp;

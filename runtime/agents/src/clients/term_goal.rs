@@ -1,0 +1,107 @@
+//! Goals whose answers are taken as terms, in chunks.
+
+use super::goals::{check_elsewhere, scope_of};
+use crate::context::Context;
+use crate::goal::open_call::Resume;
+use crate::goal::{Goal, SideEvent};
+use crate::remote::locate;
+use crate::remote::{self, RemoteGoal};
+use crate::{Agents, SolveKind};
+use std::collections::VecDeque;
+use std::sync::Arc;
+use synod_api::{Code, ErrorBody, GoalRequest, Solved, error};
+use synod_prolog::frame::{Answer, GoalKind};
+use synod_term::Term;
+use tokio::sync::{Notify, mpsc};
+
+/// A goal that is being solved. Dropping it ends the goal.
+pub struct TermGoal {
+    events: mpsc::Receiver<SideEvent>,
+    resume: Resume,
+    waiting: VecDeque<Solved>,
+}
+
+impl Agents {
+    /// Solves a query where its agent runs, on this node or another one. It waits after each `chunk` of answers.
+    pub async fn solve_in_chunks(
+        &self,
+        request: GoalRequest,
+        chunk: u32,
+    ) -> Result<TermGoal, ErrorBody> {
+        let (agent, space) = (request.agent.clone(), request.space.clone());
+        let scope = scope_of(request.visitor.as_ref());
+        let here = self.agent_for_goal(agent.as_deref(), space.as_deref(), scope);
+        if here.is_err() {
+            check_elsewhere(&request)?;
+        }
+        let (_, goal) = self.prepare(SolveKind::Query, request)?;
+        let goal = Goal { kind: GoalKind::Terms, chunk: chunk.max(1), ..goal };
+        let context: &Arc<Context> = &self.context;
+        let (events, resume) = match (here, agent) {
+            (Ok(here), _) => {
+                let step = Arc::new(context.steps.unnamed());
+                let goal = Goal { step: Some(Arc::clone(&step)), ..goal };
+                (here.solve(context, goal)?, Resume::Here(step))
+            }
+            (Err(unknown), None) => return Err(unknown),
+            (Err(unknown), Some(agent)) => {
+                let found = locate(context, &agent, space.as_deref(), &goal.rights).await;
+                let (net, locations) = found.ok_or(unknown)?;
+                let resume = Arc::new(Notify::new());
+                let remote = RemoteGoal { agent, space, goal };
+                let events = remote::solve(context, net, locations, remote, Arc::clone(&resume));
+                (events, Resume::Elsewhere(resume))
+            }
+        };
+        Ok(TermGoal { events, resume, waiting: VecDeque::new() })
+    }
+}
+
+impl TermGoal {
+    /// Returns what came next. `None` after the end.
+    pub async fn next(&mut self) -> Option<Solved> {
+        loop {
+            if let Some(term) = self.waiting.pop_front() {
+                return Some(term);
+            }
+            let last = match self.events.recv().await? {
+                SideEvent::Answers(answers) => {
+                    self.waiting.extend(answers.into_iter().map(answer_of));
+                    continue;
+                }
+                SideEvent::Output(bytes) => {
+                    Solved::Output(String::from_utf8_lossy(&bytes).into_owned())
+                }
+                SideEvent::More => Solved::More,
+                SideEvent::End { answers, .. } => {
+                    self.waiting.extend(answers.into_iter().map(answer_of));
+                    Solved::End
+                }
+                SideEvent::Threw { text, term } => {
+                    Solved::Threw { text, term: term.and_then(|term| Term::decode(&term).ok()) }
+                }
+                SideEvent::Failed(why) => Solved::Failed(why),
+            };
+            self.waiting.push_back(last);
+        }
+    }
+
+    /// Requests more answers.
+    pub fn more(&self) {
+        self.resume.request_more();
+    }
+}
+
+fn answer_of(answer: Answer) -> Solved {
+    let mut values = Vec::with_capacity(answer.bindings.len());
+    for binding in answer.bindings {
+        match binding.term.and_then(|term| Term::decode(&term).ok()) {
+            Some(term) => values.push((binding.name, term)),
+            None => {
+                let why = format!("the value of {} is cyclic or too large", binding.name);
+                return Solved::Failed(error(Code::TooLarge, why));
+            }
+        }
+    }
+    Solved::Answer(values)
+}

@@ -1,0 +1,187 @@
+//! SWI-Prolog's `library(udp_broadcast)` for agents. An agent has a socket of its own for each of its multicast
+//! groups. This opens them, delivers what they receive, and answers requests of others.
+
+use crate::agent::multicast;
+use crate::agent::udp_group::{Group, Groups, MAX_ANSWERING};
+use crate::context::{AgentHandle, Context};
+use crate::goal::{Goal, SideEvent};
+use std::net::SocketAddr;
+use std::sync::{Arc, Weak};
+use std::time::{Duration, Instant};
+use synod_term::Term;
+use synod_term::swi::{self, Asked, Swi};
+use synod_udp_shim::{Join, MAX_DATAGRAM_BYTES};
+use tokio::net::UdpSocket;
+
+/// How long requests are ignored after the program was found to have no clause that answers them.
+const NO_CLAUSE_TIMEOUT: Duration = Duration::from_secs(10);
+/// Replies to one request of others, at most.
+const MAX_REPLIES: usize = 1000;
+
+/// Opens an agent's sockets, and delivers what its groups receive until its mailbox is gone.
+pub(crate) fn start(captures: Vec<Join>, agent: &AgentHandle, context: &Arc<Context>) {
+    let mut groups = Vec::new();
+    for capture in captures {
+        let opened = capture.voice().map_err(|e| e.to_string());
+        let opened =
+            opened.and_then(|socket| UdpSocket::from_std(socket).map_err(|e| e.to_string()));
+        let group = match opened {
+            Ok(socket) => Some(Arc::new(Group::new(capture.spec().group(), socket))),
+            Err(e) => {
+                agent
+                    .log
+                    .line("error", &format!("{}: no socket to send from: {e}", capture.spec()));
+                None
+            }
+        };
+        let (name, weak) = (agent.definition.name.clone(), Arc::downgrade(context));
+        let answering = group.clone();
+        let on_request = move |from: SocketAddr, request: Asked, term: Term| {
+            if let Some(group) = &answering {
+                group.answer(&weak, &name, from, request, term);
+            }
+        };
+        multicast::deliver(capture, &agent.mailbox, &agent.log, on_request);
+        if let Some(group) = group {
+            let name = agent.definition.name.clone();
+            let receiving = receive(Arc::clone(&group), name, Arc::downgrade(context));
+            groups.push((group, tokio::spawn(receiving).abort_handle()));
+        }
+    }
+    agent.set_groups(Groups(groups));
+}
+
+/// Receives what is sent to an agent's own socket, as long as the agent is there.
+async fn receive(group: Arc<Group>, agent: String, context: Weak<Context>) {
+    let mut buffer = vec![0; MAX_DATAGRAM_BYTES];
+    loop {
+        // An error is about an earlier datagram, whose receiver is gone.
+        let Ok((len, from)) = group.socket.recv_from(&mut buffer).await else { continue };
+        let Some(handle) = context.upgrade().and_then(|context| context.agent(&agent)) else {
+            return;
+        };
+        match swi::read(&buffer[..len]) {
+            Ok(Swi::Reply { id: Term::Integer(id), term }) => group.receive_reply(id, term),
+            Ok(Swi::Reply { .. }) => {}
+            Ok(Swi::Request { term, .. }) => {
+                if let Ok(request) = Asked::read(&buffer[..len]) {
+                    group.answer(&context, &agent, from, request, term);
+                }
+            }
+            _ => {
+                let (from, bytes) = (from.to_string(), buffer[..len].to_vec());
+                handle.mailbox.put(multicast::trigger(&group.address, from, bytes, &handle.log));
+            }
+        }
+    }
+}
+
+impl Group {
+    /// Answers a request with each solution of `on(udp_request(Scope, From, Term), Reply)`.
+    fn answer(
+        self: &Arc<Self>,
+        context: &Weak<Context>,
+        agent: &str,
+        from: SocketAddr,
+        request: Asked,
+        term: Term,
+    ) {
+        let Some(context) = context.upgrade() else { return };
+        // A program without such a clause is not called for each request.
+        if self.no_clause_since().is_some_and(|since| since.elapsed() < NO_CLAUSE_TIMEOUT) {
+            return;
+        }
+        let Some(agent) = context.running_agent(agent) else { return };
+        let (group, goal) = (Arc::clone(self), goal(&self.scope(), from, term));
+        tokio::spawn(async move {
+            let Ok(_permit) = group.answering.try_acquire() else {
+                let text = format!("{from} is not answered: {MAX_ANSWERING} others are already");
+                return agent.log.line("warning", &text);
+            };
+            let Some(goal) = goal else { return };
+            let mut events = match agent.solve(&context, Goal::call(goal, 1, 1)) {
+                Ok(events) => events,
+                Err(why) => {
+                    let text = format!("{from} is not answered: {}", why.message);
+                    return agent.log.line("warning", &text);
+                }
+            };
+            let mut received = 0;
+            while let Some(event) = events.recv().await {
+                let (answers, mut failed) = match event {
+                    SideEvent::Answers(answers) | SideEvent::End { answers, .. } => (answers, None),
+                    SideEvent::Threw { text, .. } if is_without_clause(&text) => {
+                        *group.no_clause_since() = Some(Instant::now());
+                        return;
+                    }
+                    SideEvent::Threw { text, .. } => (Vec::new(), Some(text)),
+                    SideEvent::Failed(why) => (Vec::new(), Some(why.message)),
+                    SideEvent::Output(_) | SideEvent::More => continue,
+                };
+                for answer in answers {
+                    received += 1;
+                    if let Some(term) = reply_of(answer.term.as_deref())
+                        && let Err(why) = group.send_datagram(request.reply(term), from).await
+                    {
+                        failed = Some(why);
+                    }
+                }
+                if let Some(why) = failed {
+                    agent.log.line("warning", &format!("what {from} asked: {why}"));
+                }
+                if received >= MAX_REPLIES {
+                    return;
+                }
+            }
+        });
+    }
+}
+
+/// Whether an error says that the program has no `on/2`.
+fn is_without_clause(error: &str) -> bool {
+    error.contains("existence_error(procedure,") && error.contains("on/2")
+}
+
+/// Returns `on(udp_request(Scope, From, Term), Reply)`, encoded.
+fn goal(scope: &str, from: SocketAddr, term: Term) -> Option<Vec<u8>> {
+    let SocketAddr::V4(from) = from else { return None };
+    let [a, b, c, d] = from.ip().octets().map(Term::integer);
+    let from =
+        Term::structure(":", [Term::structure("ip", [a, b, c, d]), Term::integer(from.port())]);
+    // No variable of the request has this number.
+    let request = Term::structure("udp_request", [Term::atom(scope), from, term]);
+    Term::structure("on", [request, Term::Var(u32::MAX)]).encode().ok()
+}
+
+/// Returns the reply in `answer(on(_, Reply), Residuals)`.
+fn reply_of(answer: Option<&[u8]>) -> Option<Term> {
+    let argument = |term: Term, of: &str, nth: usize| match term {
+        Term::Compound(name, args) if *name == *of => args.into_iter().nth(nth),
+        _ => None,
+    };
+    let answer = Term::decode(answer?).ok()?;
+    argument(argument(answer, "answer", 0)?, "on", 1)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use synod_term::text::{self, Dialect};
+
+    fn term(text: &str) -> Term {
+        text::read(text, Dialect::Swi).unwrap()
+    }
+
+    #[test]
+    fn what_is_asked_is_a_goal_and_its_solution_a_reply() {
+        let from: SocketAddr = "10.0.0.1:4711".parse().unwrap();
+        let goal = goal("239.0.0.2:20005", from, term("f(X,Y,X)")).unwrap();
+        let expected = "on(udp_request('239.0.0.2:20005',:(ip(10,0,0,1),4711),f(X,Y,X)),R)";
+        assert_eq!(goal, term(expected).encode().unwrap());
+        let answer = term("answer(on(udp_request(s,f,n(_)),n(7)),[])").encode().unwrap();
+        assert_eq!(reply_of(Some(&answer)), Some(term("n(7)")));
+        for other in ["answer(x,[])", "answer(on(x),[])", "x"] {
+            assert_eq!(reply_of(Some(&term(other).encode().unwrap())), None);
+        }
+    }
+}

@@ -1,0 +1,265 @@
+//! What the agents of a node share, and the handles by which they reach each other.
+
+pub(crate) mod capabilities;
+pub(crate) mod folders;
+pub(crate) mod listeners;
+
+use crate::agent::mailbox::Mailbox;
+use crate::agent::request::TaskRequest;
+use crate::agent::status::Status;
+use crate::agent::udp_group::{Group, Groups};
+use crate::engine::outside_lock::OutsideLocks;
+use crate::engine::side_engines::SideEngines;
+use crate::goal::step::Steps;
+use crate::log::{AgentLog, level_name};
+use crate::peers::lookup::KnownLocations;
+use crate::peers::outbox::Outbox;
+use crate::peers::stream::IdleStreams;
+use crate::program::definition::Definition;
+use crate::subscriptions::readers::Live;
+use capabilities::Capabilities;
+use folders::Folders;
+use listeners::Listeners;
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::PathBuf;
+use std::sync::atomic::AtomicBool;
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError, Weak};
+use std::thread::available_parallelism;
+use synod_net::{Net, Rights};
+use synod_prolog::Template;
+use synod_prolog::frame::{Effect, Trigger};
+use synod_space::Space;
+use synod_udp_shim::network::monitor::Monitor;
+use tokio::sync::{Notify, Semaphore, mpsc, watch};
+
+/// Topics that one agent may subscribe to, at most.
+pub(crate) const MAX_TOPICS: usize = 4096;
+
+/// What all agents of a node share.
+pub(crate) struct Context {
+    /// The node's name.
+    pub(crate) node: String,
+    /// What engines are copied from.
+    pub(crate) template: Arc<Template>,
+    pub(crate) folders: Folders,
+    /// Opens sockets that this process may not.
+    pub(crate) monitor: Option<Arc<Monitor>>,
+    /// Permits to load a program, for agents that start with the node.
+    pub(crate) load_permits: Arc<Semaphore>,
+    /// Goals whose answers are requested one at a time.
+    pub(crate) steps: Steps,
+    /// Held while an agent is exchanged with its rebuild.
+    pub(crate) exchanging: tokio::sync::Mutex<()>,
+    pub(crate) outside_locks: OutsideLocks,
+    /// Clients that listen to topics.
+    pub(crate) listeners: Listeners,
+    /// Notified when the topics with listeners on this node change.
+    pub(crate) topics_changed: Arc<Notify>,
+    /// Messages to agents of other nodes.
+    pub(crate) outbox: Outbox,
+    /// Whether members of a space may start agents of it here.
+    pub(crate) accepts_programs: AtomicBool,
+    /// Streams to other nodes for the next calls.
+    pub(crate) call_streams: Arc<IdleStreams>,
+    /// Where agents of other nodes were found.
+    pub(crate) locations: Arc<KnownLocations>,
+    /// Goals whose answers are kept up to date.
+    pub(crate) live: Live,
+    /// The network, once this node takes part in it.
+    pub(crate) net: OnceLock<Weak<Net>>,
+    pub(crate) capabilities: OnceLock<Arc<dyn Capabilities>>,
+    agents: Mutex<BTreeMap<String, AgentHandle>>,
+    is_stopping: watch::Sender<bool>,
+}
+
+/// A handle to an agent, for other code. Cheap to clone.
+#[derive(Clone)]
+pub(crate) struct AgentHandle {
+    pub(crate) definition: Arc<Definition>,
+    pub(crate) space: Space,
+    pub(crate) log: Arc<AgentLog>,
+    pub(crate) mailbox: Arc<Mailbox>,
+    pub(crate) status: Arc<Status>,
+    pub(crate) side_engines: Arc<SideEngines>,
+    pub(crate) requests: mpsc::Sender<TaskRequest>,
+    topics: Arc<Mutex<BTreeSet<String>>>,
+    topics_changed: Arc<Notify>,
+    groups: Arc<OnceLock<Groups>>,
+}
+
+impl Context {
+    pub(crate) fn new(
+        node: String,
+        executable: PathBuf,
+        folder: PathBuf,
+        monitor: Option<Arc<Monitor>>,
+    ) -> Self {
+        let (agents, is_stopping) = (Mutex::default(), watch::Sender::new(false));
+        Self {
+            node,
+            template: Arc::new(Template::new(executable)),
+            folders: Folders(folder),
+            monitor,
+            load_permits: Arc::new(Semaphore::new(available_parallelism().map_or(1, usize::from))),
+            steps: Steps::default(),
+            outside_locks: OutsideLocks::default(),
+            exchanging: Default::default(),
+            listeners: Listeners::default(),
+            topics_changed: Arc::default(),
+            outbox: Outbox::default(),
+            accepts_programs: AtomicBool::new(false),
+            call_streams: Arc::default(),
+            locations: Arc::default(),
+            live: Live::default(),
+            net: OnceLock::new(),
+            capabilities: OnceLock::new(),
+            agents,
+            is_stopping,
+        }
+    }
+
+    pub(crate) fn is_stopping(&self) -> bool {
+        *self.is_stopping.borrow()
+    }
+
+    pub(crate) fn stop(&self) {
+        self.is_stopping.send_replace(true);
+    }
+
+    /// Waits until the node shuts down.
+    pub(crate) async fn wait_for_stop(&self) {
+        // The sender is in `self`, so the wait cannot fail.
+        drop(self.is_stopping.subscribe().wait_for(|is_stopping| *is_stopping).await);
+    }
+
+    /// Registers an agent. The error is a live agent that has its name.
+    pub(crate) fn register(&self, handle: &AgentHandle) -> Result<(), Box<AgentHandle>> {
+        let mut agents = self.lock();
+        let name = &handle.definition.name;
+        if let Some(known) = agents.get(name).filter(|known| known.status.is_alive()) {
+            return Err(Box::new(known.clone()));
+        }
+        agents.insert(name.clone(), handle.clone());
+        Ok(())
+    }
+
+    pub(crate) fn unregister(&self, agent: &str) {
+        self.lock().remove(agent);
+    }
+
+    pub(crate) fn agent(&self, name: &str) -> Option<AgentHandle> {
+        self.lock().get(name).cloned()
+    }
+
+    pub(crate) fn agents(&self) -> Vec<AgentHandle> {
+        self.lock().values().cloned().collect()
+    }
+
+    pub(crate) fn net(&self) -> Option<Arc<Net>> {
+        self.net.get().and_then(Weak::upgrade)
+    }
+
+    /// Returns an agent that runs here, by its name or by `NAME@NODE`.
+    pub(crate) fn running_agent(&self, name: &str) -> Option<AgentHandle> {
+        let own = name.strip_suffix(&*self.node).and_then(|name| name.strip_suffix('@'));
+        let found = self.agent(name).or_else(|| self.agent(own?));
+        found.filter(|agent| agent.status.is_running())
+    }
+
+    /// Returns an agent that runs here, if `rights` cover it.
+    pub(crate) fn running_agent_for(&self, name: &str, rights: &Rights) -> Option<AgentHandle> {
+        self.running_agent(name)
+            .filter(|agent| rights.cover(&agent.space) && rights.cover_agent(name))
+    }
+
+    /// Sends a term to an agent of this node. Returns false if none is in reach of `rights`.
+    pub(crate) fn send(&self, to: &str, from: &str, term: &[u8], rights: &Rights) -> bool {
+        let Some(agent) = self.running_agent_for(to, rights) else {
+            return false;
+        };
+        agent.mailbox.put(Trigger::Sent { from: from.to_owned(), term: term.to_vec() });
+        true
+    }
+
+    pub(crate) fn lock(&self) -> MutexGuard<'_, BTreeMap<String, AgentHandle>> {
+        self.agents.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl AgentHandle {
+    pub(crate) fn new(
+        context: &Context,
+        definition: Arc<Definition>,
+        space: Space,
+        log: AgentLog,
+        requests: mpsc::Sender<TaskRequest>,
+    ) -> Self {
+        Self {
+            definition,
+            space,
+            log: Arc::new(log),
+            mailbox: Arc::default(),
+            status: Arc::default(),
+            side_engines: Arc::default(),
+            requests,
+            topics: Arc::default(),
+            topics_changed: Arc::clone(&context.topics_changed),
+            groups: Arc::default(),
+        }
+    }
+
+    pub(crate) fn set_groups(&self, groups: Groups) {
+        // An agent is started once for each handle.
+        drop(self.groups.set(groups));
+    }
+
+    /// Returns a multicast group of the agent.
+    pub(crate) fn group(&self, scope: &str) -> Option<Arc<Group>> {
+        self.groups.get()?.of(scope).cloned()
+    }
+
+    pub(crate) fn subscribe(&self, topic: &str) {
+        let mut topics = self.topics();
+        if topics.len() < MAX_TOPICS {
+            if topics.insert(topic.to_owned()) {
+                self.topics_changed.notify_one();
+            }
+        } else {
+            drop(topics);
+            let text = format!("no subscription to {topic}: there are {MAX_TOPICS} already");
+            self.log.line("error", &text);
+        }
+    }
+
+    pub(crate) fn unsubscribe(&self, topic: &str) {
+        if self.topics().remove(topic) {
+            self.topics_changed.notify_one();
+        }
+    }
+
+    pub(crate) fn unsubscribe_all(&self) {
+        self.topics().clear();
+        self.topics_changed.notify_one();
+    }
+
+    pub(crate) fn subscribes(&self, topic: &str) -> bool {
+        self.topics().contains(topic)
+    }
+
+    pub(crate) fn topics(&self) -> MutexGuard<'_, BTreeSet<String>> {
+        self.topics.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl AgentHandle {
+    /// Logs what an engine printed and logged while it loaded its program. Other effects are ignored.
+    pub(crate) fn log_output(&self, effects: Vec<Effect>) {
+        for effect in effects {
+            match effect {
+                Effect::Output { bytes } => self.log.output(&bytes),
+                Effect::Log { level, text } => self.log.line(level_name(level), &text),
+                _ => self.log.line("warning", "a program may arm nothing while it is loaded"),
+            }
+        }
+    }
+}

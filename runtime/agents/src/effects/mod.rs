@@ -1,0 +1,73 @@
+//! Carries out the effects that leave an agent, whether a handler or a goal has caused them.
+
+pub(crate) mod topics;
+
+use crate::ask::capability::ask_capability;
+use crate::context::{AgentHandle, Context};
+use crate::log::level_name;
+use crate::remote::locate;
+use synod_net::Rights;
+use synod_prolog::frame::Effect;
+
+/// Carries out an effect of an agent with `rights`. Its run is over by now, so a failure goes to the agent's log.
+/// The agent's own effects are for its task.
+pub(crate) async fn perform(
+    context: &Context,
+    agent: &AgentHandle,
+    rights: &Rights,
+    effect: Effect,
+) {
+    let (from, log) = (&agent.definition.name, &agent.log);
+    match effect {
+        Effect::Output { bytes } => log.output(&bytes),
+        Effect::Log { level, text } => log.line(level_name(level), &text),
+        Effect::Publish { topic, term } => {
+            if let Err(why) = topics::publish(context, &topic, from, &term) {
+                log.line("error", &format!("nothing was published: {why}"));
+            }
+        }
+        Effect::Send { agent: to, term } => {
+            if let Err(why) = send(context, &to, from, &term, rights).await {
+                log.line("warning", &format!("nothing was sent to {to}: {why}"));
+            }
+        }
+        Effect::UdpSend { scope, term } => {
+            let sent = match agent.group(&scope) {
+                Some(group) => group.send(&term).await,
+                None => Err("the agent has no such group: `--multicast` gives it one".to_owned()),
+            };
+            if let Err(why) = sent {
+                log.line("error", &format!("nothing was sent to {scope}: {why}"));
+            }
+        }
+        Effect::Capability { goal } => {
+            if let Err(why) = ask_capability(context, from, &agent.space, &goal, None).await {
+                log.line("error", &why);
+            }
+        }
+        of_agent => {
+            // The engine of a goal refuses these itself.
+            debug_assert!(of_agent.is_of_agent());
+            let text = "a goal's engine asked for a timer, watch or subscription, which are the \
+                        agent's own: it was passed over";
+            log.line("warning", text);
+        }
+    }
+}
+
+/// Sends a term to an agent of this node or another one.
+async fn send(
+    context: &Context,
+    to: &str,
+    from: &str,
+    term: &[u8],
+    rights: &Rights,
+) -> Result<(), String> {
+    if context.send(to, from, term, rights) {
+        return Ok(());
+    }
+    let (net, locations) =
+        locate(context, to, None, rights).await.ok_or("no such agent is known")?;
+    // There is at least one.
+    locations.first().map_or(Ok(()), |location| context.outbox.send(&net, location, to, from, term))
+}

@@ -1,0 +1,364 @@
+//! The node's side of an engine: its process, its frames, and the changes for its replica.
+
+pub(crate) mod contention;
+pub(crate) mod outside_lock;
+pub(crate) mod side_engines;
+
+use crate::goal::Goal;
+use crate::goal::open_call::OpenCall;
+use crate::goal::rebuild_calls::CallingRebuild;
+use crate::log::AgentLog;
+use crate::program::versions::versions;
+use contention::Contention;
+use outside_lock::OutsideLock;
+use std::collections::{BTreeMap, BTreeSet};
+use std::io;
+use std::os::fd::OwnedFd;
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::{Duration, Instant};
+use synod_core::kb::Indicator;
+use synod_net::Rights;
+use synod_prolog::frame::{self, Changes, Declaration, Frame, FromEngine, Start, ToEngine};
+use synod_prolog::{Death, Process, Spawned, Template};
+use synod_space::Space;
+use synod_term::cbor::Writer;
+use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
+use tokio::net::unix::{OwnedReadHalf, OwnedWriteHalf};
+use tokio::sync::mpsc;
+
+/// Capacity of the queue of frames from an engine. When it is full, the engine waits.
+const MAX_QUEUED_FRAMES: usize = 16;
+/// Bytes of changes in one frame, unless a single change is larger.
+pub(crate) const MAX_CHANGES_BYTES: usize = 1 << 20;
+
+/// A running engine. Dropping it kills the process.
+pub(crate) struct Engine {
+    space: Space,
+    child: Arc<Mutex<Process>>,
+    pub(crate) pid: u32,
+    frames: mpsc::Receiver<FromEngine>,
+    /// Calls to other agents that may have more answers, by number.
+    pub(crate) calls: BTreeMap<u64, OpenCall>,
+    pub(crate) contention: Contention,
+    /// The keys of the goals of `once_outside/2` that it is within, the innermost last.
+    pub(crate) outside: Vec<OutsideLock>,
+    /// How many calls between agents led to its current goal.
+    pub(crate) depth: u32,
+    /// Whether what it runs may change nothing, also by other agents.
+    pub(crate) is_read_only: bool,
+    /// The agent that its program rebuilds.
+    pub(crate) rebuilds: Option<String>,
+    /// See [`Goal::for_rebuild`].
+    pub(crate) for_rebuild: Option<CallingRebuild>,
+    /// The rights with which it calls agents and sends messages.
+    pub(crate) rights: Rights,
+    socket: OwnedWriteHalf,
+    /// The predicates in its replica: all, until the program has declared its own.
+    declared: Option<BTreeSet<Indicator>>,
+    /// The version of its replica.
+    pub(crate) version: u64,
+    /// The fixed version of an engine that works on past facts.
+    fixed_version: Option<u64>,
+    /// The space's modules that it has loaded, each with an index at which its text was current.
+    modules: BTreeMap<String, u64>,
+    /// How often the space had changed which terms name subjects when the engine was started.
+    subject_changes: u64,
+    /// The index of the first event that it handles; 0 if none waits.
+    pub(crate) begins_at: u64,
+}
+
+/// Why an engine cannot go on.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum EngineError {
+    /// It has ended, or its socket has.
+    #[error("{0}")]
+    Dead(Death),
+    /// Its replica is older than the feed, so only a fresh engine can catch up.
+    #[error("it is too far behind the space to catch up")]
+    Behind,
+}
+
+impl Engine {
+    /// Whether it has ended and all its frames were received.
+    pub(crate) fn has_ended(&self) -> bool {
+        self.frames.is_closed() && self.frames.is_empty()
+    }
+
+    /// Starts a process and sends it `start`.
+    pub(crate) async fn start(
+        template: &Arc<Template>,
+        space: Space,
+        log: &Arc<AgentLog>,
+        start: Start,
+    ) -> io::Result<Self> {
+        let subject_changes = start.subjects.as_ref().map_or(0, |subjects| subjects.changes);
+        let (stderr, theirs) = io::pipe()?;
+        let template = Arc::clone(template);
+        let spawned = tokio::task::spawn_blocking(move || template.spawn(theirs.into())).await;
+        let Spawned { child, socket } = spawned.map_err(io::Error::other)??;
+        let pid = child.id();
+        follow_stderr(OwnedFd::from(stderr).into(), Arc::clone(log));
+        socket.set_nonblocking(true)?;
+        let (reading, writing) = tokio::net::UnixStream::from_std(socket)?.into_split();
+        let (sender, frames) = mpsc::channel(MAX_QUEUED_FRAMES);
+        tokio::spawn(read_frames(pid, reading, sender));
+        let mut engine = Self {
+            contention: Contention::new(space.clone()),
+            outside: Vec::new(),
+            space,
+            child: Arc::new(Mutex::new(child)),
+            pid,
+            frames,
+            calls: BTreeMap::new(),
+            depth: 0,
+            is_read_only: false,
+            rebuilds: start.alias.as_ref().map(|alias| alias.agent.clone()),
+            for_rebuild: None,
+            rights: Rights::Own,
+            socket: writing,
+            declared: None,
+            version: 0,
+            fixed_version: None,
+            modules: BTreeMap::new(),
+            subject_changes,
+            begins_at: 0,
+        };
+        // If the engine has died already, `receive` reports it.
+        drop(engine.send(&ToEngine::Start { start: Box::new(start) }).await);
+        Ok(engine)
+    }
+
+    /// Sets the predicates that the engine's program declares.
+    pub(crate) fn set_declared(&mut self, declared: &[Declaration]) {
+        let indicators = declared.iter().map(|d| Indicator::new(&d.name, d.arity));
+        self.contention.set_predicates(indicators.clone());
+        self.declared = Some(indicators.collect());
+    }
+
+    /// Fixes the replica at a version: the engine receives no later changes.
+    pub(crate) fn fix_version(&mut self, version: u64) {
+        self.fixed_version = Some(version);
+    }
+
+    /// Returns the next frame. Cancel safe.
+    pub(crate) async fn receive(&mut self) -> Result<FromEngine, EngineError> {
+        match self.frames.recv().await {
+            Some(frame) => {
+                self.contention.received(&frame);
+                let is_over = match &frame {
+                    FromEngine::Answers { end, .. } => *end != frame::End::Running,
+                    frame => matches!(frame, FromEngine::Next),
+                };
+                if is_over {
+                    // A limit on inferences ends a goal without a word.
+                    self.outside.clear();
+                }
+                Ok(frame)
+            }
+            None => Err(EngineError::Dead(self.end().await)),
+        }
+    }
+
+    /// Prepares it for the next goal.
+    pub(crate) fn serve(&mut self, goal: &Goal) {
+        // Its calls have the same numbers as those of the last goal.
+        self.calls.clear();
+        self.depth = goal.depth;
+        self.rights = goal.rights.clone();
+        self.is_read_only = goal.is_read_only;
+        self.for_rebuild.clone_from(&goal.for_rebuild);
+    }
+
+    /// Answers a `Propose`.
+    pub(crate) async fn send_outcome(
+        &mut self,
+        proposal: u64,
+        outcome: frame::Outcome,
+    ) -> Result<(), EngineError> {
+        let changes = self.changes()?;
+        self.send(&ToEngine::Outcome { proposal, outcome, changes }).await
+    }
+
+    /// Answers a `Pull`.
+    pub(crate) async fn answer_pull(&mut self, since: u64) -> Result<(), EngineError> {
+        self.version = since;
+        let changes = self.changes()?;
+        self.send(&ToEngine::Changes { changes }).await
+    }
+
+    pub(crate) async fn send(&mut self, frame: &ToEngine) -> Result<(), EngineError> {
+        self.contention.sent(frame);
+        let sent = match frame.encode() {
+            Ok(bytes) => self.socket.write_all(&bytes).await.is_ok(),
+            Err(e) => {
+                tracing::error!(
+                    "engine {}: a frame cannot be sent to it: {e}; it is ended",
+                    self.pid
+                );
+                self.kill();
+                false
+            }
+        };
+        if sent { Ok(()) } else { Err(EngineError::Dead(self.end().await)) }
+    }
+
+    /// Returns the changes that the engine's replica lacks, as many as fit into a frame.
+    pub(crate) fn changes(&mut self) -> Result<Changes, EngineError> {
+        if let Some(to) = self.fixed_version {
+            self.version = to;
+            return Ok(Changes { to, more: false, sequence: Vec::new() });
+        }
+        let feed = self.space.feed();
+        let behind =
+            feed.changes_after(self.version, MAX_CHANGES_BYTES).ok_or(EngineError::Behind)?;
+        let mut w = Writer::new();
+        for change in &behind.changes {
+            change.write_for(&mut w, |predicate| {
+                self.declared.as_ref().is_none_or(|declared| declared.contains(predicate))
+            });
+        }
+        self.version = behind.to;
+        Ok(Changes { to: behind.to, more: behind.more, sequence: w.into_vec() })
+    }
+
+    /// Returns those of its predicates that others watch for changes by this agent.
+    pub(crate) fn watched(&self, agent: &str) -> Vec<frame::Predicate> {
+        let Some(declared) = &self.declared else { return Vec::new() };
+        let watched = self.space.feed().watched().among(declared, agent);
+        let named = |of: Indicator| frame::Predicate { name: of.name.to_string(), arity: of.arity };
+        watched.into_iter().map(named).collect()
+    }
+
+    /// Records a module that the engine loads, and an index at which its text was current.
+    pub(crate) fn add_module(&mut self, name: String, known: u64) {
+        self.modules.insert(name, known);
+    }
+
+    /// Lets the engine go on with its modules until one of them is published again.
+    pub(crate) fn keep_modules(&mut self) {
+        let applied = self.space.feed().applied();
+        self.modules.values_mut().for_each(|known| *known = applied);
+    }
+
+    /// Returns the first index at which one of the engine's modules was published again.
+    pub(crate) async fn newer_module(&self) -> Option<u64> {
+        if self.modules.is_empty() {
+            return None;
+        }
+        let modules = self.modules.clone();
+        let look = self.space.read_state(move |state| {
+            let newer = modules.iter().filter_map(|(name, known)| {
+                let published = state.modules().get(name)?.index;
+                (published > *known).then(|| (name.clone(), *known, published))
+            });
+            newer.collect::<Vec<_>>()
+        });
+        let mut indexes = Vec::new();
+        for (name, known, last) in look.await? {
+            // The state has only the last publication, and an agent that is behind meets those before it, too.
+            let versions = versions(&self.space, &name).await.unwrap_or_default();
+            let next = versions.iter().map(|version| version.index).find(|index| *index > known);
+            indexes.push(next.unwrap_or(last));
+        }
+        indexes.into_iter().min()
+    }
+
+    /// Whether the engine does not know of all facts that are sealed. What it reads of them would not be noticed.
+    pub(crate) fn has_old_subjects(&self) -> bool {
+        self.space.subjects().changes() != self.subject_changes
+    }
+
+    /// Whether the feed no longer has the changes that the replica lacks, as after the exchange of a rebuild.
+    pub(crate) fn is_behind(&self) -> bool {
+        self.space.feed().changes_after(self.version, 0).is_none()
+    }
+
+    /// Whether the replica must be updated soon even if there are no triggers: see
+    /// [`synod_space::Feed::is_ageing`].
+    pub(crate) fn is_ageing(&self) -> bool {
+        self.space.feed().is_ageing(self.version)
+    }
+
+    pub(crate) fn kill(&self) {
+        self.child.lock().unwrap_or_else(PoisonError::into_inner).kill();
+    }
+
+    /// Waits until the process has ended. Kills it if only its socket was closed.
+    async fn end(&mut self) -> Death {
+        let child = Arc::clone(&self.child);
+        let ended = tokio::task::spawn_blocking(move || wait(&child)).await;
+        ended.unwrap_or(Death::Ended)
+    }
+}
+
+impl Drop for Engine {
+    fn drop(&mut self) {
+        self.kill();
+        let child = Arc::clone(&self.child);
+        // Reaped in the background. Without a runtime, this process is about to end.
+        if let Ok(runtime) = tokio::runtime::Handle::try_current() {
+            runtime.spawn_blocking(move || wait(&child));
+        }
+    }
+}
+
+/// How long an engine may take to exit after it has closed its socket.
+const EXIT_TIMEOUT: Duration = Duration::from_secs(2);
+
+fn wait(child: &Mutex<Process>) -> Death {
+    let started = Instant::now();
+    loop {
+        let mut locked = child.lock().unwrap_or_else(PoisonError::into_inner);
+        match locked.try_wait() {
+            Ok(Some(status)) => return status.into(),
+            Ok(None) if started.elapsed() > EXIT_TIMEOUT => locked.kill(),
+            Ok(None) => {}
+            Err(_) => return Death::Ended,
+        }
+        drop(locked);
+        // There is no wait with a timeout. This runs on a thread of its own.
+        std::thread::sleep(Duration::from_millis(2));
+    }
+}
+
+async fn read_frames(pid: u32, socket: OwnedReadHalf, frames: mpsc::Sender<FromEngine>) {
+    let mut socket = BufReader::new(socket);
+    loop {
+        let mut prefix = [0; frame::PREFIX];
+        if socket.read_exact(&mut prefix).await.is_err() {
+            return;
+        }
+        let mut bytes = match frame::length(prefix) {
+            Ok(length) => vec![0; length],
+            Err(e) => return tracing::error!("engine {pid} does not speak its protocol: {e}"),
+        };
+        if socket.read_exact(&mut bytes).await.is_err() {
+            return;
+        }
+        match FromEngine::decode(&bytes) {
+            Ok(frame) => {
+                if frames.send(frame).await.is_err() {
+                    return;
+                }
+            }
+            Err(e) => return tracing::error!("engine {pid} does not speak its protocol: {e}"),
+        }
+    }
+}
+
+/// A part of the warning of `warn_of_order/2` in library(synod_terms).
+const MISORDER: &str = "as all floats are before all integers";
+
+fn follow_stderr(stderr: std::process::ChildStderr, log: Arc<AgentLog>) {
+    let Ok(stderr) = tokio::process::ChildStderr::from_std(stderr) else { return };
+    tokio::spawn(async move {
+        let mut lines = BufReader::new(stderr).split(b'\n');
+        while let Ok(Some(line)) = lines.next_segment().await {
+            let line = String::from_utf8_lossy(&line);
+            if line.contains(MISORDER) {
+                log.set_misordered(true);
+            }
+            log.line("stderr", &line);
+        }
+    });
+}

@@ -1,0 +1,83 @@
+//! Converts what engines send into types of the control API.
+
+use crate::errors::error_term;
+use synod_api::{Code, ErrorBody, Problem, error, json};
+use synod_prolog::frame::ToEngine;
+use synod_prolog::frame::{self, Severity};
+use synod_term::Term;
+
+/// Converts an engine's problems.
+pub(crate) fn problems(found: Vec<frame::Problem>) -> Vec<Problem> {
+    let problem = |p: frame::Problem| Problem {
+        severity: match p.severity {
+            Severity::Warning => "warning".to_owned(),
+            Severity::Error => "error".to_owned(),
+        },
+        file: p.file,
+        line: p.line,
+        column: p.column,
+        text: p.text,
+    };
+    found.into_iter().map(problem).collect()
+}
+
+/// Converts an engine's answer.
+pub(crate) fn answer_of(answer: frame::Answer) -> synod_api::Answer {
+    let value = |binding: &frame::Binding| json::of_encoded(binding.term.as_deref(), &binding.text);
+    let bindings = answer.bindings.iter().map(|b| (b.name.clone(), value(b))).collect();
+    synod_api::Answer {
+        text: answer.text,
+        bindings,
+        residuals: answer.residuals,
+        ..Default::default()
+    }
+}
+
+/// Returns the error for writes to past facts.
+pub(crate) fn past_error() -> Term {
+    let formal = [Term::atom("modify"), Term::atom("past"), Term::atom("facts")];
+    error_term(Term::structure("permission_error", formal))
+}
+
+/// Returns the error for writes of a goal that may only read.
+pub(crate) fn read_only_error() -> Term {
+    let formal = [Term::atom("modify"), Term::atom("read_only"), Term::atom("goal")];
+    error_term(Term::structure("permission_error", formal))
+}
+
+/// Returns the error for a goal that has called `halt`.
+pub(crate) fn halted(status: i64) -> ErrorBody {
+    error(Code::Halted, format!("the goal called halt({status})"))
+}
+
+/// Returns the frame that answers a request of an engine.
+pub(crate) fn reply(result: Result<Term, Term>) -> ToEngine {
+    let (answer, error) = match result {
+        Ok(term) => (term.encode().ok(), None),
+        Err(term) => (None, term.encode().ok()),
+    };
+    ToEngine::Reply { answer, error }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use synod_api::json::MAX_LEVELS;
+
+    #[test]
+    fn what_is_nested_deeper_than_readers_read_is_text() {
+        let nested = |levels: usize| {
+            let term = (1..levels).fold(Term::atom("a"), |term, _| Term::structure("f", [term]));
+            let (term, text) = (Some(term.encode().unwrap()), "f(…)".to_owned());
+            let bindings = vec![frame::Binding { name: "X".to_owned(), text, term }];
+            let text = "X = f(…)".to_owned();
+            let answer = answer_of(frame::Answer { text, bindings, residuals: vec![], term: None });
+            serde_json::to_string(&synod_api::GoalEvent::Answer(answer)).unwrap()
+        };
+        let deepest = nested(MAX_LEVELS);
+        assert!(deepest.contains("functor"));
+        assert!(serde_json::from_str::<synod_api::GoalEvent>(&deepest).is_ok());
+        assert!(nested(MAX_LEVELS + 1).contains(r#""X":{"text":"f(…)"}"#));
+        assert!(nested(synod_term::MAX_DEPTH - 1).contains(r#""X":{"text":"f(…)"}"#));
+    }
+}

@@ -1,0 +1,130 @@
+//! A call to another agent that may have more answers.
+
+use super::SideEvent;
+use super::step::Step;
+use crate::errors::{existence_error, system_error};
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+use synod_api::{Code, ErrorBody};
+use synod_prolog::frame::ToEngine;
+use synod_term::Term;
+use tokio::sync::{Notify, mpsc};
+use tokio::time::timeout;
+
+/// Answers that follow each other faster than this are sent together.
+const GATHER_TIME: Duration = Duration::from_millis(1);
+/// Interval at which a call checks that the waiting engine is still there, which has a time limit of its own.
+const ENGINE_CHECK_INTERVAL: Duration = Duration::from_millis(200);
+
+/// A call to another agent that may have more answers.
+pub(crate) struct OpenCall {
+    events: mpsc::Receiver<SideEvent>,
+    timeout: Duration,
+    /// Requests more answers.
+    pub(crate) resume: Resume,
+    /// Whether the goal waits for such a request.
+    is_paused: bool,
+    /// Whether the next answers may be found while the program takes those that it has.
+    may_run_ahead: bool,
+    /// Whether they are. The first ones may be all that the program wants.
+    pub(crate) runs_ahead: bool,
+    /// The agent that is called.
+    callee: String,
+}
+
+impl OpenCall {
+    pub(crate) fn new(
+        events: mpsc::Receiver<SideEvent>,
+        timeout: Duration,
+        resume: Resume,
+        callee: String,
+        may_run_ahead: bool,
+    ) -> Self {
+        let (is_paused, runs_ahead) = (false, false);
+        Self { events, timeout, resume, is_paused, may_run_ahead, runs_ahead, callee }
+    }
+
+    /// Returns the error for a goal that was not solved.
+    pub(crate) fn failure(&self, why: ErrorBody) -> Term {
+        match why.code {
+            Code::NotFound => existence_error("agent", Term::atom(&*self.callee)),
+            _ => system_error(why.message),
+        }
+    }
+
+    /// Requests more answers if the goal waits after [`SideEvent::More`].
+    pub(crate) fn resume(&mut self) {
+        if std::mem::take(&mut self.is_paused) {
+            self.resume.request_more();
+        }
+    }
+
+    /// Requests more answers for a program that has taken the first ones.
+    pub(crate) fn go_on(&mut self) {
+        self.resume();
+        self.runs_ahead = self.may_run_ahead;
+    }
+
+    /// Gives up if the last answer has not come by then.
+    pub(crate) fn set_timeout(&mut self, timeout: Duration) {
+        self.timeout = timeout;
+    }
+
+    /// Returns the next event if it comes at once.
+    pub(crate) async fn next_at_once(&mut self) -> Option<Option<SideEvent>> {
+        let event = timeout(GATHER_TIME, self.events.recv()).await.ok()?;
+        self.is_paused = matches!(event, Some(SideEvent::More));
+        Some(event)
+    }
+
+    /// Waits for the next event. `has_ended` tells whether the engine that waits for it is gone.
+    pub(crate) async fn next(
+        &mut self,
+        has_ended: impl Fn() -> bool,
+    ) -> Result<Option<SideEvent>, TimedOut> {
+        let started = Instant::now();
+        loop {
+            let left = self.timeout.saturating_sub(started.elapsed());
+            match timeout(left.min(ENGINE_CHECK_INTERVAL), self.events.recv()).await {
+                Ok(event) => {
+                    self.is_paused = matches!(event, Some(SideEvent::More));
+                    return Ok(event);
+                }
+                Err(_) if left.is_zero() || has_ended() => return Err(TimedOut),
+                Err(_) => {}
+            }
+        }
+    }
+}
+
+/// The way to an engine that waits after a chunk of answers.
+pub(crate) enum Resume {
+    /// Answers come by themselves, each from another program, and nobody knows when there are no more.
+    Unneeded,
+    Here(Arc<Step>),
+    Elsewhere(Arc<Notify>),
+}
+
+impl Resume {
+    /// Requests more answers.
+    pub(crate) fn request_more(&self) {
+        match self {
+            Self::Here(step) => step.resume(),
+            Self::Elsewhere(notify) => notify.notify_one(),
+            Self::Unneeded => {}
+        }
+    }
+}
+
+/// No answer has arrived in time, or the waiting engine has ended.
+pub(crate) struct TimedOut;
+
+pub(crate) fn no_answers(call: u64, error: Option<Vec<u8>>) -> ToEngine {
+    let (answers, output) = (Vec::new(), Vec::new());
+    ToEngine::CallAnswers { call, answers, more: false, error, output }
+}
+
+/// Returns the encoded ball of a goal that threw.
+pub(crate) fn thrown(term: Option<Vec<u8>>, text: &str) -> Option<Vec<u8>> {
+    term.or_else(|| Term::string(text).encode().ok())
+}

@@ -1,0 +1,4 @@
+//! Starts, lists, reloads and stops agents.
+
+pub(crate) mod info;
+pub(crate) mod retention;

@@ -1,0 +1,402 @@
+//! Starts an engine and waits until it has loaded its program.
+
+pub(crate) mod beginning;
+pub(crate) mod subjects;
+
+use crate::ask;
+use crate::context::{AgentHandle, Context};
+use crate::engine::{Engine, EngineError};
+use crate::errors::resource_error;
+use crate::goal::frames::problems;
+use crate::program::alias::alias;
+use crate::program::definition::{COPY_AFTER, Definition};
+use crate::program::{LoadError, Loaded, hash, program_text, with_printed};
+use std::path::Path;
+use std::sync::Arc;
+use std::time::Duration;
+use subjects::{sealed_of, subjects_of};
+use synod_api::Letters;
+use synod_core::command::{Declaration, Mode};
+use synod_core::kb::Indicator;
+use synod_prolog::frame::{
+    self, FromEngine, Limits, Outcome, Role, Sandbox, SourceFile, Start, ToEngine,
+};
+use synod_space::Space;
+use tokio::time::{sleep, timeout};
+
+/// How long loading may take beyond the program's own time limit.
+const LOAD_TIMEOUT: Duration = Duration::from_secs(35);
+/// Delay before an engine's base is written again, after that has failed.
+const BASE_RETRY_INTERVAL: Duration = Duration::from_secs(1);
+/// Engines started for one load, at most. One that starts slowly can fall too far behind the space, and the program may
+/// be saved while it is loaded.
+const MAX_ATTEMPTS: usize = 3;
+/// How long a changed program must have been left alone before an engine takes it without being asked to. Whoever saves
+/// or copies a file may be in the middle of it, and half a program passes events over.
+const SAVE_TIME: Duration = Duration::from_millis(500);
+
+/// Starts a fresh engine for an agent that runs or stands by in a mode, and waits until it has loaded the program.
+/// `known` is the hash of the program that ran before, if nobody has asked for a new one.
+pub(crate) async fn load(
+    context: &Arc<Context>,
+    handle: &AgentHandle,
+    epoch: u64,
+    mode: Mode,
+    known: Option<[u8; 32]>,
+) -> Result<(Engine, Loaded), LoadError> {
+    loop {
+        let (engine, loaded) = load_agent(context, handle, epoch, known).await?;
+        if loaded.mode != mode {
+            return Err(LoadError::NotClaimed(
+                "agent/1 declares another mode now: stop the agent, and run it again".to_owned(),
+            ));
+        }
+        if !declare_subjects_of(context, handle, &loaded).await? {
+            return Ok((engine, loaded));
+        }
+    }
+}
+
+/// Declares the subjects of a program. That is for good, so whatever may refuse the program comes first. Returns whether
+/// it has to be loaded again: the replica of its engine must know what is sealed.
+pub(crate) async fn declare_subjects_of(
+    context: &Context,
+    handle: &AgentHandle,
+    loaded: &Loaded,
+) -> Result<bool, LoadError> {
+    let subjects = subjects_of(&handle.definition, loaded, &handle.space);
+    subjects::declare_subjects(context, &handle.space, &subjects).await
+}
+
+/// Starts an engine of an agent, and waits until it has loaded the program, whose subjects are still to be declared.
+pub(crate) async fn load_agent(
+    context: &Arc<Context>,
+    handle: &AgentHandle,
+    epoch: u64,
+    known: Option<[u8; 32]>,
+) -> Result<(Engine, Loaded), LoadError> {
+    let name = handle.definition.name.clone();
+    let has_autostart = context.folders.has_autostart(&name);
+    let role = Role::Agent { name, epoch, first: false };
+    loop {
+        match load_as(context, handle, role.clone(), known).await {
+            // An agent that starts with the node runs as soon as the disk has room.
+            Err(LoadError::NoBase(_)) if has_autostart && !context.is_stopping() => {
+                sleep(BASE_RETRY_INTERVAL).await;
+            }
+            loaded => return loaded,
+        }
+    }
+}
+
+/// Starts an engine in a role, and waits until it has loaded the program.
+pub(crate) async fn load_as(
+    context: &Arc<Context>,
+    handle: &AgentHandle,
+    role: Role,
+    known: Option<[u8; 32]>,
+) -> Result<(Engine, Loaded), LoadError> {
+    let (definition, space) = (&handle.definition, &handle.space);
+    // The sandbox lets a program read only folders that are there when it starts. Without it, blobs cannot be read.
+    let blobs = context.folders.blobs_of(space);
+    // On a disk that hangs, even the attempt to create a folder that exists would keep a query waiting.
+    if !blobs.is_dir() {
+        drop(std::fs::create_dir_all(blobs));
+    }
+    let mut attempts = 0;
+    loop {
+        attempts += 1;
+        let program = hash(&saved_text(&definition.program, known).await?);
+        let start = start_at_present(context, definition, space, role.clone()).await?;
+        let loaded = load_once(context, handle, start, program, None).await;
+        // The engine has read the file after this node did.
+        if hash_of(&definition.program).await? != program {
+            if attempts < MAX_ATTEMPTS {
+                continue;
+            }
+            return Err(LoadError::Changing(definition.program.clone()));
+        }
+        match loaded {
+            Err(LoadFailure::Behind) if attempts < MAX_ATTEMPTS => {}
+            Err(failure) => return Err(failure.into()),
+            Ok(loaded) => return Ok(loaded),
+        }
+    }
+}
+
+/// Starts an engine for goals.
+pub(crate) async fn load_side(
+    context: &Arc<Context>,
+    handle: &AgentHandle,
+) -> Result<(Engine, Loaded), LoadError> {
+    let (definition, space) = (&handle.definition, &handle.space);
+    let role = Role::Side { agent: definition.name.clone(), lasting: definition.options.toplevel };
+    if handle.side_engines.accepted().is_none() {
+        return load_as(context, handle, role, None).await;
+    }
+    let mut attempts = 0;
+    loop {
+        attempts += 1;
+        let start = start_at_present(context, definition, space, role.clone()).await?;
+        match load_accepted(context, handle, start, None).await {
+            Err(LoadFailure::Behind) if attempts < MAX_ATTEMPTS => {}
+            loaded => return Ok(loaded?),
+        }
+    }
+}
+
+/// Starts an engine for goals on the facts in `base`, which are those of `index`.
+pub(crate) async fn load_past(
+    context: &Arc<Context>,
+    handle: &AgentHandle,
+    base: &Path,
+    index: u64,
+) -> Result<Engine, LoadError> {
+    let (definition, space) = (&handle.definition, &handle.space);
+    let role = Role::Side { agent: definition.name.clone(), lasting: false };
+    let start = definition.start(role, context, space, Some(base), index);
+    Ok(load_accepted(context, handle, start, Some(index)).await?.0)
+}
+
+/// Starts an engine for goals with the program that the agent runs, whatever its files contain by now. Otherwise goals
+/// and handlers would write by different rules.
+async fn load_accepted(
+    context: &Arc<Context>,
+    handle: &AgentHandle,
+    start: Start,
+    fixed_version: Option<u64>,
+) -> Result<(Engine, Loaded), LoadFailure> {
+    let files = handle.side_engines.accepted().unwrap_or_default();
+    if let Some(path) = first_changed(Arc::clone(&files)).await {
+        let name = &handle.definition.name;
+        let text = format!(
+            "{path} has changed; goals are solved with the program from before until `synod agent reload {name}`"
+        );
+        handle.log.line("warning", &text);
+    }
+    let start = Start { files: files.to_vec(), ..start };
+    load_once(context, handle, start, [0; 32], fixed_version).await
+}
+
+/// Returns the first frame for an engine that begins with the facts as they are.
+async fn start_at_present(
+    context: &Context,
+    definition: &Definition,
+    space: &Space,
+    role: Role,
+) -> Result<Start, LoadError> {
+    let base = space.base_snapshot().await.map_err(LoadError::NoBase)?;
+    Ok(definition.start(role, context, space, base.as_deref(), space.feed().applied()))
+}
+
+async fn load_once(
+    context: &Arc<Context>,
+    handle: &AgentHandle,
+    start: Start,
+    program: [u8; 32],
+    fixed_version: Option<u64>,
+) -> Result<(Engine, Loaded), LoadFailure> {
+    let (definition, space) = (&handle.definition, &handle.space);
+    let begins_at = match start.role {
+        Role::Agent { .. } => handle.status.next_index(),
+        Role::Side { .. } | Role::Check => 0,
+    };
+    let engine = Engine::start(&context.template, space.clone(), &handle.log, start).await;
+    let mut engine = engine.map_err(|e| LoadFailure::Other(LoadError::Spawn(e)))?;
+    fixed_version.iter().for_each(|version| engine.fix_version(*version));
+    engine.begins_at = begins_at;
+    let limit = Duration::from_millis(definition.options.max_time_ms) + LOAD_TIMEOUT;
+    let exchange = async {
+        let mut printed = Vec::new();
+        loop {
+            match engine.receive().await? {
+                FromEngine::Pull { since } => engine.answer_pull(since).await?,
+                FromEngine::Loaded {
+                    declared,
+                    mode,
+                    records,
+                    letters,
+                    datagrams,
+                    subjects,
+                    events,
+                    written,
+                    impure,
+                    exports,
+                    files,
+                    warnings,
+                    output,
+                } => {
+                    handle.log.output(&output);
+                    engine.set_declared(&declared);
+                    let declared = declared.into_iter().map(declaration).collect();
+                    let (mode, warnings) = (mode_of(mode), problems(warnings));
+                    return Ok(Ok(Loaded {
+                        declared,
+                        mode,
+                        records,
+                        letters,
+                        datagrams,
+                        subjects,
+                        events,
+                        written,
+                        impure,
+                        exports,
+                        program,
+                        files: files.into(),
+                        warnings,
+                    }));
+                }
+                FromEngine::NotLoaded { problems: found, output } => {
+                    handle.log.output(&output);
+                    handle.log.end_line();
+                    let found = with_printed(problems(found), &definition.program, &output);
+                    return Ok(Err(LoadError::Program(found)));
+                }
+                FromEngine::Propose { proposal, .. } => {
+                    let why = "a program may not write while it is loaded: use on(start)";
+                    let outcome = Outcome::Refused { error: resource_error(why) };
+                    let changes = engine.changes()?;
+                    engine.send(&ToEngine::Outcome { proposal, outcome, changes }).await?;
+                }
+                FromEngine::Effects { effects, .. } => {
+                    if let Some(frame::Effect::Output { bytes }) = effects.last() {
+                        printed.clone_from(bytes);
+                    }
+                    handle.log_output(effects);
+                }
+                FromEngine::Halted { status: 0, warnings } => {
+                    return Ok(Err(LoadError::Halted(problems(warnings))));
+                }
+                FromEngine::Halted { status, warnings } => {
+                    let found = with_printed(problems(warnings), &definition.program, &printed);
+                    return Ok(Err(LoadError::HaltedWith(status, found)));
+                }
+                frame => {
+                    ask::answer(context, space, &definition.name, &mut engine, frame).await?;
+                }
+            }
+        }
+    };
+    match timeout(limit, exchange).await {
+        Err(_) => Err(LoadFailure::Other(LoadError::TooSlow(limit))),
+        Ok(Err(EngineError::Behind)) => Err(LoadFailure::Behind),
+        Ok(Err(EngineError::Dead(death))) => {
+            Err(LoadFailure::Other(LoadError::Died(death.to_string())))
+        }
+        Ok(Ok(Err(e))) => Err(LoadFailure::Other(e)),
+        Ok(Ok(Ok(loaded))) => Ok((engine, loaded)),
+    }
+}
+
+/// Returns a program's text. If its hash is not the known one, waits while the file may still be being saved.
+async fn saved_text(path: &Path, known: Option<[u8; 32]>) -> Result<String, LoadError> {
+    loop {
+        let text = text_of(path).await?;
+        // On a slow disk, a file is empty for long while it is saved. Such a program would pass over all events.
+        if text.is_empty() && known.is_some_and(|known| known != hash(&text)) {
+            return Err(LoadError::Changing(path.to_owned()));
+        }
+        let modified = tokio::fs::metadata(path).await.and_then(|file| file.modified());
+        // A time in the future says nothing.
+        let age = modified.ok().and_then(|modified| modified.elapsed().ok()).unwrap_or(SAVE_TIME);
+        if known.is_none_or(|known| known == hash(&text)) || age >= SAVE_TIME {
+            return Ok(text);
+        }
+        sleep(SAVE_TIME - age).await;
+    }
+}
+
+/// Returns the path of a file that is gone or has other contents now.
+async fn first_changed(files: Arc<[SourceFile]>) -> Option<String> {
+    let is_same = |file: &SourceFile| {
+        // Opening a named pipe would wait for its writer.
+        let has_size = std::fs::metadata(&file.path)
+            .is_ok_and(|it| it.is_file() && it.len() == file.bytes.len() as u64);
+        has_size && std::fs::read(&file.path).is_ok_and(|bytes| bytes == file.bytes)
+    };
+    let find = move || files.iter().find(|file| !is_same(file)).map(|file| file.path.clone());
+    tokio::task::spawn_blocking(find).await.ok()?
+}
+
+/// Returns the hash of a program's text.
+pub(crate) async fn hash_of(path: &Path) -> Result<[u8; 32], LoadError> {
+    Ok(hash(&text_of(path).await?))
+}
+
+async fn text_of(path: &Path) -> Result<String, LoadError> {
+    let path = path.to_path_buf();
+    let read = tokio::task::spawn_blocking(move || program_text(&path)).await;
+    read.map_err(|_| LoadError::Died("was given up".to_owned()))?
+}
+
+enum LoadFailure {
+    Behind,
+    Other(LoadError),
+}
+
+impl From<LoadFailure> for LoadError {
+    fn from(failure: LoadFailure) -> Self {
+        match failure {
+            LoadFailure::Behind => {
+                Self::Died("could not follow the space, which changes too fast,".to_owned())
+            }
+            LoadFailure::Other(e) => e,
+        }
+    }
+}
+
+fn declaration(declared: frame::Declaration) -> Declaration {
+    let predicate = Indicator::new(&declared.name, declared.arity);
+    Declaration { predicate, keys: declared.keys }
+}
+
+fn mode_of(mode: frame::Mode) -> Mode {
+    match mode {
+        frame::Mode::One => Mode::One,
+        frame::Mode::Each => Mode::Each,
+    }
+}
+
+impl Definition {
+    /// Returns the first frame for an engine of this agent.
+    pub(crate) fn start(
+        &self,
+        role: Role,
+        context: &Context,
+        space: &Space,
+        base: Option<&Path>,
+        at: u64,
+    ) -> Start {
+        let text = |path: &Path| path.to_string_lossy().into_owned();
+        let (options, folder) = (&self.options, context.folders.of(&self.name));
+        let of_space =
+            space.state_folders().into_iter().chain([text(&context.folders.blobs_of(space))]);
+        Start {
+            version: frame::VERSION,
+            role,
+            node: context.node.clone(),
+            space: self.space.clone(),
+            program: text(&self.program),
+            files: Vec::new(),
+            modules: text(&folder.join("modules")),
+            base: base.map(text),
+            at,
+            limits: Limits {
+                time_ms: options.max_time_ms,
+                memory_bytes: options.max_memory,
+                inferences: options.max_inferences,
+            },
+            copy_after: if options.copies { COPY_AFTER } else { 0 },
+            evaluates: options.copies,
+            letters: options.letters == Letters::Errors,
+            alias: options.rebuild.as_ref().map(alias),
+            subjects: sealed_of(space.subjects()),
+            sandbox: Sandbox {
+                on: options.sandbox,
+                read: options.allow_read.iter().cloned().chain(of_space).collect(),
+                write: options.allow_write.clone(),
+                net: options.allow_net,
+            },
+        }
+    }
+}

@@ -1,0 +1,213 @@
+//! Tells a space which facts and events of a program name subjects, before the program writes any of them.
+
+use super::beginning::check_members;
+use crate::context::Context;
+use crate::draft::{Committed, commit_draft};
+use crate::program::alias::prefix;
+use crate::program::definition::Definition;
+use crate::program::{LoadError, Loaded};
+use bytes::Bytes;
+use std::collections::BTreeSet;
+use std::time::Duration;
+use synod_core::apply::State;
+use synod_core::command::Op;
+use synod_core::kb::{End, Fact, Indicator, key};
+use synod_core::subject::{DECLARED, Declared, KEYS, KeyRing, SealError};
+use synod_core::transaction::Draft;
+use synod_prolog::frame::{self, SealedFacts};
+use synod_space::{NotProposed, Space, SpaceSubjects};
+use synod_store::folder::random_key;
+use synod_term::Term;
+use tokio::time::sleep;
+
+const RETRY_INTERVAL: Duration = Duration::from_millis(100);
+/// Facts that one command seals, at most, and their size in bytes.
+const MAX_SEALED: usize = 4096;
+const MAX_SEALED_BYTES: usize = 1 << 20;
+/// How often this is tried while others write to the space.
+const MAX_ATTEMPTS: usize = 50;
+
+/// Declares what names subjects, and seals the facts from before. Returns whether the space did not know it.
+pub(crate) async fn declare_subjects(
+    context: &Context,
+    space: &Space,
+    subjects: &[frame::Declaration],
+) -> Result<bool, LoadError> {
+    let is_known = |declared: &Declared, of: &frame::Declaration| {
+        let known = declared.arguments(&indicator(of)).unwrap_or_default();
+        of.keys.iter().all(|argument| known.contains(argument))
+    };
+    let mut new = BTreeSet::new();
+    for _ in 0..MAX_ATTEMPTS {
+        let known = space.subjects().declared();
+        let missing = subjects.iter().filter(|of| !is_known(&known, of));
+        let facts = missing.clone().map(|of| Declared::fact(&indicator(of), &of.keys));
+        let mut facts: Vec<Term> = facts.collect();
+        if facts.is_empty() {
+            // An earlier load may have been interrupted while it sealed them.
+            if !new.is_empty() || !space.subjects().lacks_keys() {
+                for of in subjects.iter().map(indicator) {
+                    seal_facts(space, &of, new.contains(&of)).await?;
+                }
+            }
+            return Ok(!new.is_empty());
+        }
+        if space.subjects().lacks_keys() {
+            // Another member has them.
+            sleep(RETRY_INTERVAL).await;
+            continue;
+        }
+        new.extend(missing.map(indicator));
+        let mut reads = Vec::new();
+        let version = space.feed().applied();
+        if !space.subjects().has_keys() {
+            let keys = create_keys(context, space).await?;
+            facts.push(Term::structure(KEYS, [Term::integer(keys.fingerprint())]));
+            // Another node may do the same now. Then its keys count.
+            reads.push(key::whole(&Indicator::new(KEYS, 1)).0);
+        }
+        let encoded = facts.iter().filter_map(|fact| fact.encode().ok());
+        let ops = encoded.map(|fact| Op::Assert { end: End::Last, fact: fact.into() }).collect();
+        match commit_draft(space, &[], Draft { version, reads, ops }).await {
+            Committed::At(index) => drop(space.wait_for_index(index).await),
+            Committed::Refused(why) => return Err(LoadError::NotClaimed(why)),
+            Committed::Conflict(_) | Committed::NotProposed(_) | Committed::Unknown(_) => {
+                sleep(RETRY_INTERVAL).await;
+            }
+        }
+    }
+    match space.subjects().lacks_keys() {
+        true => Err(LoadError::NotClaimed(SealError::NoKeys.to_string())),
+        false => Err(LoadError::NoQuorum),
+    }
+}
+
+/// Creates the keys of a space's subjects, and gives them to all members. Whoever would lack them could read nothing
+/// of what is sealed, and if all that have them were lost, nobody could.
+async fn create_keys(context: &Context, space: &Space) -> Result<KeyRing, LoadError> {
+    check_members(context, space).map_err(|e| LoadError::NotClaimed(e.message))?;
+    let secret = random_key().map_err(|e| LoadError::NotClaimed(e.to_string()))?;
+    let keys = KeyRing::new(secret);
+    let installed = space.install_keys(keys.clone()).await;
+    installed.map_err(|e| LoadError::NotClaimed(e.to_string()))?;
+    if let Some(net) = context.net() {
+        let missing = net.share_keys(space, &keys).await;
+        if !missing.is_empty() {
+            let text = format!(
+                "the keys of its subjects have to be on all members of the space {}, and {} have not taken them: start \
+                 them, or remove them",
+                space.name(),
+                missing.join(", ")
+            );
+            return Err(LoadError::NotClaimed(text));
+        }
+    }
+    Ok(keys)
+}
+
+/// Returns what names subjects in a program. The facts of a rebuild have other names, and must be sealed as its agent's are.
+pub(crate) fn subjects_of(
+    definition: &Definition,
+    loaded: &Loaded,
+    space: &Space,
+) -> Vec<frame::Declaration> {
+    let Some(of) = &definition.options.rebuild else { return loaded.subjects.clone() };
+    let (prefix, declared) = (prefix(&of.agent), space.subjects().declared());
+    let inherited = loaded.declared.iter().filter_map(|stored| {
+        let Indicator { name, arity } = &stored.predicate;
+        let keys = declared.arguments(&Indicator::new(name.strip_prefix(&*prefix)?, *arity))?;
+        Some(frame::Declaration { name: name.to_string(), arity: *arity, keys: keys.to_vec() })
+    });
+    loaded.subjects.iter().cloned().chain(inherited).collect()
+}
+
+fn indicator(of: &frame::Declaration) -> Indicator {
+    Indicator::new(&of.name, of.arity)
+}
+
+/// Seals the facts of a predicate that are older than its last declaration. Each is written anew, in the same order.
+async fn seal_facts(space: &Space, of: &Indicator, is_new: bool) -> Result<(), LoadError> {
+    let predicate = of.clone();
+    let last = space.read_state(move |state| match is_new {
+        // Writes that were under way may have followed the declaration.
+        true => state.index(),
+        false => declared_at(state, &predicate),
+    });
+    let last = last.await.ok_or(LoadError::NoQuorum)?;
+    let mut max = MAX_SEALED;
+    loop {
+        let predicate = of.clone();
+        let next = space
+            .read_state(move |state| (state.index(), facts_until(state, &predicate, last, max)));
+        let (version, facts) = next.await.ok_or(LoadError::NoQuorum)?;
+        if facts.is_empty() {
+            return Ok(());
+        }
+        let count = facts.len();
+        let ops = facts.into_iter().flat_map(|(order, stored)| {
+            // What is sealed would stay as it is, without the key of a further subject.
+            let fact = space.subjects().open_term(&stored).of(&stored).unwrap_or(stored);
+            [Op::Retract { predicate: of.clone(), order }, Op::Assert { end: End::Last, fact }]
+        });
+        let draft = Draft { version, reads: Vec::new(), ops: ops.collect() };
+        match commit_draft(space, &[], draft).await {
+            Committed::At(index) => {
+                space.wait_for_index(index).await;
+                max = MAX_SEALED.min(max * 2);
+            }
+            // Each argument grows by sealing.
+            Committed::NotProposed(NotProposed::TooLarge) if count > 1 => max = count / 2,
+            Committed::NotProposed(NotProposed::TooLarge) => {
+                return Err(LoadError::NotClaimed(format!(
+                    "the first fact of {of} is too large to be sealed: retract it, and try again"
+                )));
+            }
+            Committed::Refused(why) => return Err(LoadError::NotClaimed(why)),
+            Committed::Conflict(_) | Committed::NotProposed(_) | Committed::Unknown(_) => {
+                sleep(RETRY_INTERVAL).await;
+            }
+        }
+    }
+}
+
+/// Returns the index of the last declaration of a predicate's subjects.
+fn declared_at(state: &State, of: &Indicator) -> u64 {
+    let declared = state.kb().predicate(&Indicator::new(DECLARED, 3));
+    let facts = declared.into_iter().flat_map(|facts| facts.facts_after(None));
+    let named = [Term::atom(&*of.name), Term::integer(of.arity)];
+    let of_it = facts.filter(|(_, fact)| {
+        matches!(Term::decode(&fact.bytes), Ok(Term::Compound(_, args)) if args.starts_with(&named))
+    });
+    of_it.map(|(_, fact)| fact.id.index).max().unwrap_or(0)
+}
+
+/// Returns the first facts of a predicate that were written up to an index, with their clause order, for one command.
+fn facts_until(state: &State, of: &Indicator, last: u64, max: usize) -> Vec<(i64, Bytes)> {
+    let facts = state.kb().predicate(of).into_iter().flat_map(|facts| facts.facts_after(None));
+    // Later ones are at either end; those at the front have a negative order.
+    let facts = facts.skip_while(|(order, fact)| *order < 0 && fact.id.index > last);
+    let mut bytes = 0;
+    let fits = |(_, fact): &(i64, &Fact)| {
+        bytes += fact.bytes.len();
+        fact.id.index <= last && (bytes <= MAX_SEALED_BYTES || bytes == fact.bytes.len())
+    };
+    facts.take_while(fits).take(max).map(|(order, fact)| (order, fact.bytes.clone())).collect()
+}
+
+/// Returns what an engine has to know of the sealed facts in a base.
+pub(crate) fn sealed_of(subjects: &SpaceSubjects) -> Option<SealedFacts> {
+    if !subjects.is_used() {
+        return None;
+    }
+    // Read first, so that no later change is missed.
+    let changes = subjects.changes();
+    Some(sealed_facts(&subjects.declared(), changes))
+}
+
+/// The same, of a state that does not change any more.
+pub(crate) fn sealed_facts(declared: &Declared, changes: u64) -> SealedFacts {
+    let predicate =
+        |of: &Indicator| frame::Predicate { name: of.name.to_string(), arity: of.arity };
+    let predicates = declared.all().map(|(of, _)| predicate(of)).collect();
+    SealedFacts { predicates, changes }
+}

@@ -1,0 +1,88 @@
+//! Checks whether a text is a program, without running any of it: an engine reads the text, and is killed before it
+//! would load it.
+
+use super::scratch::{Files, PastGoalError, Process};
+use super::{Answer, no_module};
+use crate::goal::frames::problems;
+use crate::program::modules::write_files;
+use std::collections::BTreeMap;
+use std::fs::File;
+use std::path::Path;
+use std::time::Duration;
+use synod_api::Problem;
+use synod_prolog::Template;
+use synod_prolog::frame::{self, FromEngine, Limits, Role, Sandbox, Start, ToEngine};
+use synod_term::Term;
+
+/// How long reading may take, in milliseconds.
+const TIME_MS: u64 = 10_000;
+/// The engine ends itself when the time is up. This limit is for one that cannot.
+const READ_TIMEOUT: Duration = Duration::from_secs(20);
+/// Bytes of memory that the engine may use.
+const MEMORY_BYTES: u64 = 1 << 30;
+/// The name of the engine's node and space.
+const NAME: &str = "check";
+
+/// Returns the problems in the text of a module, which may load the others. Blocks.
+pub fn module(
+    template: &Template,
+    name: &str,
+    text: &str,
+    others: &BTreeMap<String, String>,
+) -> Result<Vec<Problem>, PastGoalError> {
+    let files = Files::create()?;
+    let program = write_files(files.path(), name, text);
+    let program = program.map_err(|e| PastGoalError::Io(files.path().join(name), e))?;
+    let other = |name: &str| match others.get(name) {
+        Some(text) => {
+            let path = write_files(&files.path().join("modules"), name, text);
+            path.map_or_else(|_| no_module(name), |path| Ok(Term::string(&*path.to_string_lossy())))
+        }
+        None => no_module(name),
+    };
+    let null = File::options().write(true).open("/dev/null").map_err(PastGoalError::Spawn)?;
+    let mut engine = Process(template.spawn(null.into()).map_err(PastGoalError::Spawn)?);
+    let path = |path: &Path| path.to_string_lossy().into_owned();
+    let start = Start {
+        version: frame::VERSION,
+        role: Role::Check,
+        node: NAME.to_owned(),
+        space: NAME.to_owned(),
+        program: path(&program),
+        files: Vec::new(),
+        modules: path(&files.path().join("modules")),
+        base: None,
+        at: 0,
+        limits: Limits { time_ms: TIME_MS, memory_bytes: MEMORY_BYTES, inferences: 0 },
+        sandbox: Sandbox { on: true, read: Vec::new(), write: Vec::new(), net: false },
+        copy_after: 0,
+        evaluates: false,
+        letters: false,
+        alias: None,
+        subjects: None,
+    };
+    engine.0.socket.set_read_timeout(Some(READ_TIMEOUT)).map_err(PastGoalError::Spawn)?;
+    engine.send(&ToEngine::Start { start: Box::new(start) })?;
+    loop {
+        match engine.receive()? {
+            FromEngine::NotLoaded { problems: found, .. } => {
+                let place = path(&program);
+                let mut found = problems(found);
+                found
+                    .iter_mut()
+                    .filter(|p| p.file == place)
+                    .for_each(|p| name.clone_into(&mut p.file));
+                return Ok(found);
+            }
+            // The engine has read everything, and would load the program next.
+            FromEngine::Wants { .. } | FromEngine::Pull { .. } | FromEngine::Loaded { .. } => {
+                return Ok(Vec::new());
+            }
+            frame => {
+                if let Answer::Frame(answer) = super::answer(frame, 0, other) {
+                    engine.send(&answer)?;
+                }
+            }
+        }
+    }
+}

@@ -1,0 +1,75 @@
+//! Answers engines that run without a node: on a past state, in a replay, or to check a program.
+
+pub mod check;
+pub mod replay;
+pub mod scratch;
+
+use crate::errors::existence_error;
+use crate::errors::no_outside;
+use crate::goal::frames::reply;
+use crate::goal::open_call::no_answers;
+use synod_core::subject::KeyRing;
+use synod_prolog::frame::{Ask, CallResult, Called, FromEngine, ToEngine};
+use synod_term::Term;
+
+/// The answer to a frame of an engine.
+pub(crate) enum Answer {
+    Frame(ToEngine),
+    NotNeeded,
+    /// The caller has to handle the frame.
+    Unhandled(FromEngine),
+}
+
+/// Answers a frame for a space that stays at `index`. `module` returns the path of a module, or an error.
+pub(crate) fn answer(
+    frame: FromEngine,
+    index: u64,
+    module: impl FnOnce(&str) -> Result<Term, Term>,
+) -> Answer {
+    Answer::Frame(match frame {
+        FromEngine::Ask { ask } => {
+            let result = match ask {
+                Ask::ReadIndex => Ok(Term::integer(index)),
+                Ask::AsOf { index } => Err(existence_error("index", Term::integer(index))),
+                Ask::Fate { .. } => Ok(Term::atom("unknown")),
+                Ask::Members => Ok(Term::list(Vec::new())),
+                Ask::SubjectKeys { .. } => Ok(Term::string(KeyRing::missing().to_text())),
+                Ask::Exports { .. } | Ask::Instances { .. } => Ok(Term::list(Vec::new())),
+                Ask::Capability { file: Some(file), .. } => {
+                    Err(existence_error("source_sink", Term::string(file)))
+                }
+                Ask::Capability { .. } | Ask::OtherOutside | Ask::FailedOutside => Ok(Term::EMPTY),
+                Ask::Module { name } => module(&name),
+                Ask::Outside { key } | Ask::DoneOutside { key, .. } => Err(no_outside(&key)),
+            };
+            reply(result)
+        }
+        FromEngine::Call { call, agent, .. } => {
+            let error = Some(encoded(&existence_error("agent", Term::atom(agent))));
+            no_answers(call, error)
+        }
+        FromEngine::CallAll { calls, .. } => {
+            let lost = |call: Called| {
+                let lost = Some(encoded(&existence_error("agent", Term::atom(call.agent))));
+                CallResult { answers: Vec::new(), thrown: None, lost, output: Vec::new() }
+            };
+            ToEngine::AllAnswers { results: calls.into_iter().map(lost).collect() }
+        }
+        FromEngine::CallMore { call } => no_answers(call, None),
+        // Effects outside the engine are ignored.
+        FromEngine::CallClose { .. } | FromEngine::Wants { .. } | FromEngine::Effects { .. } => {
+            return Answer::NotNeeded;
+        }
+        other => return Answer::Unhandled(other),
+    })
+}
+
+/// Returns the error for a module that does not exist.
+pub(crate) fn no_module(name: &str) -> Result<Term, Term> {
+    Err(existence_error("module", Term::atom(name)))
+}
+
+/// Encodes a term that is made here, which is small enough.
+pub(crate) fn encoded(term: &Term) -> Vec<u8> {
+    term.encode().unwrap_or_default()
+}

@@ -1,0 +1,443 @@
+//! The engine of a replay. It receives the frames that a node would send, one after another.
+
+use super::modules::Modules;
+use super::run::{Line, NewRun};
+use crate::agent::record::{UNRECORDED, sent_term};
+use crate::errors::existence_error;
+use crate::errors::no_outside;
+use crate::goal::frames::reply;
+use crate::offline::{self, Answer};
+use crate::program::definition::COPY_AFTER;
+use crate::program::modules::write_files;
+use bytes::Bytes;
+use std::collections::{BTreeMap, BTreeSet};
+use std::os::unix::net::UnixStream;
+use std::path::PathBuf;
+use std::process::Stdio;
+use std::sync::Arc;
+use std::time::Duration;
+use synod_core::apply::{Change, Effect as Changed};
+use synod_core::kb::{Indicator, Kb};
+use synod_core::subject::Subjects;
+use synod_core::transaction::Draft;
+use synod_prolog::frame::{
+    Ask, Changes, Declaration, Effect, Failed, Frame, FrameError, FromEngine, Limits, Outcome,
+    Problem, Role, Run, Sandbox, Severity, Start, ToEngine, Trigger, VERSION,
+};
+use synod_prolog::{Death, Process, Spawned, spawn};
+use synod_term::Term;
+use synod_term::cbor::Writer;
+
+/// Bytes of facts in one frame, unless a single fact is larger.
+const MAX_FACTS_BYTES: usize = 1 << 20;
+/// How long beyond its time limit an engine may send nothing.
+const SILENCE_TIMEOUT: Duration = Duration::from_secs(40);
+
+/// Returns what was answered to a goal that is solved outside only once, by its key.
+pub(super) type Outside<'a> = &'a mut dyn FnMut(&[u8]) -> Result<Term, Term>;
+
+/// The program of a replay, and its limits.
+#[derive(Clone, Debug)]
+pub struct Program {
+    /// This program's executable, from which engines are started as well.
+    pub executable: PathBuf,
+    /// The absolute path of the program's file.
+    pub file: PathBuf,
+    /// A folder for modules of the space.
+    pub modules: PathBuf,
+    /// The space's name.
+    pub space: String,
+    /// The subjects of the space, if this host has their keys.
+    pub subjects: Option<Arc<Subjects>>,
+    /// Milliseconds that one handler may take.
+    pub max_time_ms: u64,
+    /// Bytes of memory that the engine may use.
+    pub max_memory: u64,
+}
+
+/// Why an engine cannot start or go on.
+#[derive(Debug, thiserror::Error)]
+pub enum EngineFailure {
+    /// The program is wrong.
+    #[error("{}", error_text(.0))]
+    Program(Vec<Problem>),
+    /// The engine has ended.
+    #[error("the engine {0}")]
+    Died(String),
+    /// No process can be started.
+    #[error("an engine cannot be started: {0}; `ulimit -a` shows what this user may have")]
+    Spawn(#[from] std::io::Error),
+    /// The engine violates its protocol.
+    #[error("the engine cannot be understood: {0}")]
+    Frame(String),
+}
+
+fn error_text(problems: &[Problem]) -> String {
+    let errors = problems.iter().filter(|problem| problem.severity == Severity::Error);
+    let lines = errors.map(|p| format!("{}:{}:{}: {}", p.file, p.line, p.column, p.text));
+    lines.collect::<Vec<_>>().join("\n")
+}
+
+/// The result of a batch of triggers.
+pub(super) struct Handled {
+    pub(super) would: NewRun,
+    /// Predicates that the program has begun to watch, with `others`, or watches no longer.
+    pub(super) watches: Vec<(Indicator, Option<bool>)>,
+    /// Whether the engine must be replaced.
+    pub(super) is_over: bool,
+}
+
+/// A running engine, killed when dropped.
+pub(super) struct Engine {
+    child: Process,
+    socket: UnixStream,
+    declared: BTreeSet<Indicator>,
+    records: bool,
+    /// Changes that were not sent to it yet.
+    pending: Writer,
+    batches: u64,
+    /// Whether it has asked for triggers.
+    is_idle: bool,
+    /// The space's modules that it has loaded, each with the index at which it was published.
+    modules: BTreeMap<String, u64>,
+}
+
+impl Engine {
+    /// Starts an engine with the facts of `kb` at `version`, and loads the program.
+    pub(super) fn start(
+        program: &Program,
+        agent: &str,
+        modules: &Modules,
+        kb: &Kb,
+        version: u64,
+    ) -> Result<Self, EngineFailure> {
+        let Spawned { child, socket } = spawn(&program.executable, ["engine"], Stdio::inherit())?;
+        let timeout = match program.max_time_ms {
+            0 => None,
+            ms => Some(Duration::from_millis(ms) + SILENCE_TIMEOUT),
+        };
+        socket.set_read_timeout(timeout)?;
+        let mut engine = Self {
+            child,
+            socket,
+            declared: BTreeSet::new(),
+            records: false,
+            pending: Writer::new(),
+            batches: 0,
+            is_idle: false,
+            modules: BTreeMap::new(),
+        };
+        let text = |path: &PathBuf| path.to_string_lossy().into_owned();
+        let start = Start {
+            version: VERSION,
+            role: Role::Agent { name: agent.to_owned(), epoch: 1, first: true },
+            node: "replay".to_owned(),
+            space: program.space.clone(),
+            program: text(&program.file),
+            files: Vec::new(),
+            modules: text(&program.modules),
+            base: None,
+            at: version,
+            limits: Limits {
+                time_ms: program.max_time_ms,
+                memory_bytes: program.max_memory,
+                inferences: 0,
+            },
+            sandbox: Sandbox { on: true, read: vec![], write: vec![], net: false },
+            copy_after: COPY_AFTER,
+            evaluates: true,
+            letters: false,
+            alias: None,
+            subjects: None,
+        };
+        engine.send(&ToEngine::Start { start: Box::new(start) })?;
+        engine.load(program, modules, kb, version)?;
+        // Every fresh engine handles this first.
+        let mut outside = |key: &[u8]| Err(no_outside(key));
+        engine.handle(version, vec![Trigger::Engine], kb, modules, &mut outside)?;
+        Ok(engine)
+    }
+
+    /// Whether the program asks for a record of all that it sends.
+    pub(super) fn records(&self) -> bool {
+        self.records
+    }
+
+    /// Whether one of the engine's modules has another text now.
+    pub(super) fn has_other_modules(&self, modules: &Modules) -> bool {
+        let published = |name: &str| modules.get(name).map_or(0, |(index, _)| index);
+        self.modules.iter().any(|(name, loaded)| published(name) != *loaded)
+    }
+
+    /// Adds a change to those that are sent with the next triggers.
+    pub(super) fn add_change(&mut self, change: &Change) {
+        let declared = &self.declared;
+        change.write_for(&mut self.pending, |predicate| declared.contains(predicate));
+    }
+
+    fn load(
+        &mut self,
+        program: &Program,
+        modules: &Modules,
+        kb: &Kb,
+        version: u64,
+    ) -> Result<(), EngineFailure> {
+        loop {
+            match self.receive()? {
+                FromEngine::Wants { predicates } => self.set_declared(&predicates),
+                FromEngine::Pull { .. } => self.send_facts(kb, version)?,
+                FromEngine::Loaded { declared, records, .. } => {
+                    self.set_declared(&declared);
+                    self.records = records;
+                    return Ok(());
+                }
+                FromEngine::NotLoaded { problems, .. } => {
+                    return Err(EngineFailure::Program(problems));
+                }
+                FromEngine::Propose { proposal, .. } => {
+                    self.outcome(proposal, refused("load"), version)?;
+                }
+                FromEngine::Halted { .. } => {
+                    return Err(EngineFailure::Died("called halt while it loaded".to_owned()));
+                }
+                other => self.answer(other, modules, version, Some(program))?,
+            }
+        }
+    }
+
+    /// Has the program handle triggers, at a version of the facts.
+    pub(super) fn handle(
+        &mut self,
+        version: u64,
+        items: Vec<Trigger>,
+        kb: &Kb,
+        modules: &Modules,
+        outside: Outside<'_>,
+    ) -> Result<Handled, EngineFailure> {
+        let new = || Handled { would: NewRun::default(), watches: Vec::new(), is_over: false };
+        let mut before = new();
+        while !self.is_idle {
+            let frame = self.receive()?;
+            self.handle_frame(frame, version, (kb, modules), outside, &mut before)?;
+        }
+        self.is_idle = false;
+        let mut handled = new();
+        self.batches += 1;
+        let sequence = std::mem::take(&mut self.pending).into_vec();
+        let changes = Changes { to: version, more: false, sequence };
+        let (batch, watched) = (self.batches, Vec::new());
+        self.send(&ToEngine::Triggers { batch, changes, items, watched, is_fixed: true })?;
+        while !self.is_idle && !handled.is_over {
+            let frame = self.receive()?;
+            self.handle_frame(frame, version, (kb, modules), outside, &mut handled)?;
+        }
+        Ok(handled)
+    }
+
+    fn handle_frame(
+        &mut self,
+        frame: FromEngine,
+        version: u64,
+        (kb, modules): (&Kb, &Modules),
+        outside: Outside<'_>,
+        handled: &mut Handled,
+    ) -> Result<(), EngineFailure> {
+        match frame {
+            FromEngine::Next => self.is_idle = true,
+            FromEngine::Renew { .. } => handled.is_over = true,
+            FromEngine::Halted { status, .. } => {
+                handled.would.notes.push(format!("the program called halt({status})"));
+                handled.is_over = true;
+            }
+            FromEngine::Propose { proposal, run, draft, effects, .. } => {
+                let draft = Draft::read(&Bytes::from(draft));
+                let draft = draft.map_err(|e| EngineFailure::Frame(e.to_string()))?;
+                handled.would.lines.extend(draft.ops.iter().map(|op| Line::of_op(op, kb)));
+                handled.add_run(&run, effects);
+                // The program sees its writes as committed, but the facts stay those of the log.
+                self.outcome(proposal, Outcome::Committed { index: version }, version)?;
+            }
+            FromEngine::Effects { run, effects } => handled.add_run(&run, effects),
+            FromEngine::Pull { .. } => {
+                let changes = Changes { to: version, more: false, sequence: Vec::new() };
+                self.send(&ToEngine::Changes { changes })?;
+            }
+            FromEngine::Ask { ask: Ask::Outside { key } } => {
+                self.send(&reply(outside(&key)))?;
+            }
+            other => self.answer(other, modules, version, None)?,
+        }
+        Ok(())
+    }
+
+    /// Answers a frame as far as that is possible without a node.
+    fn answer(
+        &mut self,
+        frame: FromEngine,
+        modules: &Modules,
+        version: u64,
+        program: Option<&Program>,
+    ) -> Result<(), EngineFailure> {
+        if let FromEngine::Ask { ask: Ask::Module { name } } = &frame {
+            let published = modules.get(name).map_or(0, |(index, _)| index);
+            self.modules.insert(name.clone(), published);
+        }
+        let module = |name: &str| module(modules, program, name);
+        match offline::answer(frame, version, module) {
+            Answer::Frame(answer) => self.send(&answer),
+            Answer::NotNeeded => Ok(()),
+            Answer::Unhandled(other) => {
+                Err(EngineFailure::Frame(format!("unexpected frame {other:?}")))
+            }
+        }
+    }
+
+    fn outcome(
+        &mut self,
+        proposal: u64,
+        outcome: Outcome,
+        version: u64,
+    ) -> Result<(), EngineFailure> {
+        let changes = Changes { to: version, more: false, sequence: Vec::new() };
+        self.send(&ToEngine::Outcome { proposal, outcome, changes })
+    }
+
+    fn set_declared(&mut self, declared: &[Declaration]) {
+        self.declared = declared.iter().map(|d| Indicator::new(&d.name, d.arity)).collect();
+    }
+
+    /// Sends all facts of the predicates that the program declares, as one change in several frames.
+    fn send_facts(&mut self, kb: &Kb, version: u64) -> Result<(), EngineFailure> {
+        let mut effects = Vec::new();
+        let mut bytes = 0;
+        let mut frames = Vec::new();
+        for (predicate, facts) in kb.predicates().filter(|(name, _)| self.declared.contains(*name))
+        {
+            for (order, fact) in facts.facts_after(None) {
+                bytes += fact.bytes.len();
+                let (predicate, fact) = (predicate.clone(), fact.bytes.clone());
+                let n = u32::try_from(effects.len()).unwrap_or(u32::MAX);
+                effects.push((n, Changed::Asserted { predicate, order, fact }));
+                if bytes > MAX_FACTS_BYTES {
+                    frames.push(std::mem::take(&mut effects));
+                    bytes = 0;
+                }
+            }
+        }
+        frames.push(effects);
+        let last = frames.len() - 1;
+        for (n, effects) in frames.into_iter().enumerate() {
+            let mut w = Writer::new();
+            Change { index: version.max(1), by: String::new(), is_by_agent: false, effects }
+                .write(&mut w);
+            let (more, to) = (n < last, if n < last { 0 } else { version });
+            let changes = Changes { to, more, sequence: w.into_vec() };
+            self.send(&ToEngine::Changes { changes })?;
+            if more {
+                self.expect_pull()?;
+            }
+        }
+        Ok(())
+    }
+
+    fn expect_pull(&mut self) -> Result<(), EngineFailure> {
+        match self.receive()? {
+            FromEngine::Pull { .. } => Ok(()),
+            other => Err(EngineFailure::Frame(format!("unexpected frame {other:?}"))),
+        }
+    }
+
+    fn send(&mut self, frame: &ToEngine) -> Result<(), EngineFailure> {
+        match frame.write_to(&mut self.socket) {
+            Ok(()) => Ok(()),
+            Err(FrameError::Io(_)) => Err(self.death()),
+            Err(e) => Err(EngineFailure::Frame(e.to_string())),
+        }
+    }
+
+    fn receive(&mut self) -> Result<FromEngine, EngineFailure> {
+        match FromEngine::read_from(&mut self.socket) {
+            Ok(Some(frame)) => Ok(frame),
+            Ok(None) => Err(self.death()),
+            Err(FrameError::Io(e)) if e.kind() == std::io::ErrorKind::WouldBlock => {
+                self.child.kill();
+                Err(EngineFailure::Died("has been silent for too long".to_owned()))
+            }
+            Err(FrameError::Io(_)) => Err(self.death()),
+            Err(e) => Err(EngineFailure::Frame(e.to_string())),
+        }
+    }
+
+    fn death(&mut self) -> EngineFailure {
+        let death = self.child.wait().map_or(Death::Ended, Death::from);
+        EngineFailure::Died(death.to_string())
+    }
+}
+
+impl Handled {
+    fn add_run(&mut self, run: &Run, effects: Vec<Effect>) {
+        if let Run::Batch { failed, .. } = run {
+            let note = |f: &Failed| {
+                format!("the handler of trigger {} did not succeed: {}", f.item + 1, f.text)
+            };
+            self.would.notes.extend(failed.iter().map(note));
+        }
+        for effect in effects {
+            if let Some(term) = sent_term(&effect) {
+                let unrecorded = || Term::atom(UNRECORDED).encode().unwrap_or_default();
+                self.would.sent.push(Line::sent(&term.unwrap_or_else(unrecorded)));
+            }
+            match effect {
+                Effect::Watch { name, arity, others } => {
+                    self.watches.push((Indicator::new(&name, arity), Some(others)));
+                }
+                Effect::Unwatch { name, arity } => {
+                    self.watches.push((Indicator::new(&name, arity), None));
+                }
+                _ => {}
+            }
+        }
+    }
+}
+
+/// Writes a module's text to a file that the engine may read, and returns the path.
+fn module(modules: &Modules, program: Option<&Program>, name: &str) -> Result<Term, Term> {
+    let gone = || existence_error("module", Term::atom(name));
+    let ((_, text), program) = modules.get(name).zip(program).ok_or_else(gone)?;
+    let path = write_files(&program.modules, name, text).map_err(|_| gone())?;
+    Ok(Term::string(&*path.to_string_lossy()))
+}
+
+fn refused(what: &str) -> Outcome {
+    let culprit = [Term::atom("modify"), Term::atom("facts"), Term::atom(what)];
+    let error = [Term::structure("permission_error", culprit), Term::atom("replay")];
+    Outcome::Refused { error: Term::structure("error", error).encode().unwrap_or_default() }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn what_is_sent_to_a_multicast_group_is_compared() {
+        let mut handled = Handled { would: NewRun::default(), watches: Vec::new(), is_over: false };
+        let (scope, term) = ("g".to_owned(), Term::atom("a").encode().unwrap());
+        let run =
+            Run::Batch { batch: 1, first: 0, done: 1, failed: Vec::new(), skipped: Vec::new() };
+        handled.add_run(&run, vec![Effect::UdpSend { scope, term }]);
+        assert_eq!(handled.would.sent.first().unwrap().to_string(), "udp_send(g,a)");
+    }
+
+    #[test]
+    fn problems_are_told_with_their_places() {
+        let problem = |severity, line| Problem {
+            severity,
+            file: "a.pl".to_owned(),
+            line,
+            column: 2,
+            text: "x".to_owned(),
+        };
+        let problems = [problem(Severity::Warning, 1), problem(Severity::Error, 3)];
+        assert_eq!(error_text(&problems), "a.pl:3:2: x");
+    }
+}

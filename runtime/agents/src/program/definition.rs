@@ -1,0 +1,46 @@
+//! The definition of an agent: its program, space and options.
+
+use serde::{Deserialize, Serialize};
+use std::path::PathBuf;
+use synod_api::{AgentOptions, Code, ErrorBody, RunRequest, error};
+use synod_core::command::MAX_NAME_BYTES;
+use synod_space::Space;
+
+/// Look-ups of a predicate after which an engine copies it.
+pub(crate) const COPY_AFTER: u64 = 256;
+
+/// An agent's definition. The data folder has it if the agent starts with the node.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Definition {
+    pub(crate) name: String,
+    pub(crate) space: String,
+    pub(crate) program: PathBuf,
+    pub(crate) options: AgentOptions,
+}
+
+/// Returns the definition of an agent that is to run, which is named after its program unless it has another name.
+pub(crate) fn definition_of(space: &Space, run: &RunRequest) -> Result<Definition, ErrorBody> {
+    let program = PathBuf::from(&run.program);
+    let stem = program.file_stem().map(|stem| stem.to_string_lossy().into_owned());
+    let name = run.name.clone().or(stem).unwrap_or_default();
+    let is_plain = |c: char| c.is_alphanumeric() || matches!(c, '_' | '-' | '.');
+    if name.len() > MAX_NAME_BYTES {
+        return Err(error(Code::Name, too_long(&name)));
+    }
+    if name.is_empty() || !name.chars().all(is_plain) || name.starts_with('.') {
+        let text = format!(
+            "{name:?} is no name for an agent: give it letters, digits, _ - . with --agent"
+        );
+        return Err(error(Code::Name, text));
+    }
+    let space = space.name().to_owned();
+    Ok(Definition { name, space, program, options: run.options.clone() })
+}
+
+/// Says that an agent's name is too long. It may be that of an instance or of a rebuild.
+pub(crate) fn too_long(name: &str) -> String {
+    format!(
+        "{name} has {} bytes, and the name of an agent at most {MAX_NAME_BYTES}: give it a shorter one with --agent",
+        name.len()
+    )
+}

@@ -1,0 +1,189 @@
+//! An agent's program: its text, what it declares, and why it cannot be loaded.
+
+pub(crate) mod alias;
+pub(crate) mod definition;
+pub(crate) mod modules;
+pub(crate) mod rebuilder;
+pub(crate) mod rebuilt;
+pub mod sources;
+pub mod versions;
+
+use std::io::{self, Read};
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::time::Duration;
+use synod_api::{Code, ErrorBody, Problem, error};
+use synod_core::command::{Declaration, Mode};
+use synod_prolog::{decoded_source, frame};
+use synod_space::NotProposed;
+
+/// Bytes of a program's file, at most.
+const MAX_PROGRAM_BYTES: u64 = 16 << 20;
+
+/// What a program declares.
+#[derive(Clone, Debug)]
+pub(crate) struct Loaded {
+    pub(crate) declared: Vec<Declaration>,
+    pub(crate) mode: Mode,
+    /// Whether the log is to record all that the agent handles and sends.
+    pub(crate) records: bool,
+    /// Whether an event becomes a letter if its handler throws or fails.
+    pub(crate) letters: bool,
+    /// Whether the program may have a clause for ordered datagrams.
+    pub(crate) datagrams: bool,
+    /// The facts and events whose arguments name subjects.
+    pub(crate) subjects: Vec<frame::Declaration>,
+    /// The events that the program has clauses for, if these are all.
+    pub(crate) events: Option<Vec<String>>,
+    /// The predicates that its text asserts or retracts, each as `name/arity`.
+    pub(crate) written: Vec<String>,
+    /// The predicates for the time and for chance that it calls.
+    pub(crate) impure: Vec<String>,
+    pub(crate) exports: Vec<frame::Export>,
+    /// The files that its engine has read.
+    pub(crate) files: Arc<[frame::SourceFile]>,
+    /// BLAKE3 of the program's text.
+    pub(crate) program: [u8; 32],
+    pub(crate) warnings: Vec<Problem>,
+}
+
+impl Loaded {
+    /// Whether the claim of another program also describes this one.
+    pub(crate) fn is_same_as(&self, claimed: &Self) -> bool {
+        (self.program, self.mode, &self.declared)
+            == (claimed.program, claimed.mode, &claimed.declared)
+    }
+}
+
+/// Why no engine has loaded the program.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum LoadError {
+    /// The program is wrong.
+    #[error("{}", first_of(.0))]
+    Program(Vec<Problem>),
+    /// The program's file cannot be read.
+    #[error("{}: {why}", path.display())]
+    File { path: PathBuf, why: io::Error },
+    /// No process can be started.
+    #[error("an engine cannot be started: {0}; `ulimit -a` shows what this user may have")]
+    Spawn(io::Error),
+    /// The program's file was written to whenever an engine had loaded it.
+    #[error("{} changes while it is loaded: reload it when it is saved", .0.display())]
+    Changing(PathBuf),
+    /// There is no snapshot of the facts that it could start from.
+    #[error("no engine can be started, for the facts that it begins with cannot be written: {0}")]
+    NoBase(String),
+    /// The program is done: its directives have called halt(0). These are its warnings.
+    #[error("the program calls halt while it is loaded")]
+    Halted(Vec<Problem>),
+    /// Its directives have called halt with another status.
+    #[error("the engine called halt({0}) while it loaded the program")]
+    HaltedWith(i64, Vec<Problem>),
+    /// The engine ended while it loaded.
+    #[error("the engine {0} while it loaded the program")]
+    Died(String),
+    /// It took too long.
+    #[error(
+        "the program was not loaded within {0:?}: raise --max-time if that is how long it takes"
+    )]
+    TooSlow(Duration),
+    /// The agent's name is too long with that of its node.
+    #[error("{0}")]
+    Name(String),
+    /// The claim of the agent was refused.
+    #[error("the agent cannot be claimed: {0}")]
+    NotClaimed(String),
+    /// There is no quorum that could accept the claim.
+    #[error("the agent cannot be claimed: {}", NotProposed::NoQuorum)]
+    NoQuorum,
+}
+
+impl LoadError {
+    pub(crate) fn body(&self) -> ErrorBody {
+        let (code, problems) = match self {
+            Self::Program(problems) => (Code::Program, problems.clone()),
+            Self::HaltedWith(_, warnings) => (Code::Engine, warnings.clone()),
+            Self::File { .. } => (Code::NotFound, Vec::new()),
+            Self::Spawn(_)
+            | Self::NoBase(_)
+            | Self::Halted(_)
+            | Self::Died(_)
+            | Self::TooSlow(_) => (Code::Engine, Vec::new()),
+            Self::Changing(_) => (Code::Program, Vec::new()),
+            Self::Name(_) => (Code::Name, Vec::new()),
+            Self::NotClaimed(_) => (Code::NotClaimed, Vec::new()),
+            Self::NoQuorum => (Code::NoQuorum, Vec::new()),
+        };
+        ErrorBody { problems, ..error(code, self.to_string()) }
+    }
+}
+
+/// Returns the hash by which a space knows a program's text.
+pub(crate) fn hash(text: &str) -> [u8; 32] {
+    *blake3::hash(text.as_bytes()).as_bytes()
+}
+
+/// Reads a program's text.
+pub(crate) fn program_text(path: &Path) -> Result<String, LoadError> {
+    let failed = |why| LoadError::File { path: path.to_path_buf(), why };
+    let refused = |why: String| failed(io::Error::new(io::ErrorKind::InvalidInput, why));
+    // Opening a named pipe would wait for its writer.
+    let metadata = std::fs::metadata(path).map_err(failed)?;
+    if !metadata.is_file() {
+        return Err(refused("it is no file".to_owned()));
+    }
+    let mut text = Vec::new();
+    let file = std::fs::File::open(path).map_err(failed)?;
+    file.take(MAX_PROGRAM_BYTES + 1).read_to_end(&mut text).map_err(failed)?;
+    if text.len() as u64 > MAX_PROGRAM_BYTES {
+        let bound = MAX_PROGRAM_BYTES >> 20;
+        return Err(refused(format!("a program has {bound} MiB at most; put data into facts")));
+    }
+    String::from_utf8(text).or_else(|e| {
+        let (at, text) = (e.utf8_error().valid_up_to(), e.into_bytes());
+        if let Ok(decoded) = decoded_source(&text) {
+            return Ok(decoded.into_owned());
+        }
+        let line = text.iter().take(at).filter(|byte| **byte == b'\n').count() + 1;
+        Err(refused(format!("it is not UTF-8: byte {at}, in line {line}; save it as UTF-8")))
+    })
+}
+
+/// Adds the last lines that a program has printed to the problems of its failed load. Whoever has started it does not
+/// see its log.
+pub(crate) fn with_printed(
+    mut problems: Vec<Problem>,
+    program: &Path,
+    output: &[u8],
+) -> Vec<Problem> {
+    const MAX_BYTES: usize = 2048;
+    let last = String::from_utf8_lossy(&output[output.len().saturating_sub(MAX_BYTES)..]);
+    problems.extend(last.lines().map(|line| Problem {
+        severity: "warning".to_owned(),
+        file: program.display().to_string(),
+        line: 0,
+        column: 0,
+        text: format!("it printed: {line}"),
+    }));
+    problems
+}
+
+fn first_of(problems: &[Problem]) -> String {
+    match problems.iter().find(|problem| problem.severity == "error") {
+        Some(p) if p.line > 0 => format!("{}:{}:{}: {}", p.file, p.line, p.column, p.text),
+        Some(problem) => format!("{}: {}", problem.file, problem.text),
+        None => "the program cannot be loaded".to_owned(),
+    }
+}
+
+pub(crate) fn describe(problem: &Problem) -> String {
+    match problem.line {
+        0 => format!("{}: {}", problem.file, problem.text),
+        line => format!("{}:{line}:{}: {}", problem.file, problem.column, problem.text),
+    }
+}
+
+/// Returns a warning about a program as a whole.
+pub(crate) fn warning(file: &str, text: String) -> Problem {
+    Problem { severity: "warning".to_owned(), file: file.to_owned(), line: 0, column: 0, text }
+}

@@ -1,0 +1,44 @@
+//! The fact that says which node has last begun or dropped a rebuild of an agent: `'$rebuilder:NAME'(Node)`.
+//!
+//! The facts of a rebuild are the space's, and its program is one node's. Once another node has cleared them, that program
+//! would go on from the middle of the history, or on the facts of another program.
+
+use synod_core::apply::State;
+use synod_core::command::Op;
+use synod_core::kb::{End, Indicator};
+use synod_term::Term;
+
+fn predicate(agent: &str) -> Indicator {
+    Indicator::new(&format!("$rebuilder:{agent}"), 1)
+}
+
+fn fact(agent: &str, node: &str) -> Term {
+    Term::structure(&*predicate(agent).name, [Term::atom(node)])
+}
+
+/// Whether another node than `node` has last cleared the facts of an agent's rebuild.
+pub(crate) fn is_other(state: &State, agent: &str, node: &str) -> bool {
+    let Some(facts) = state.kb().predicate(&predicate(agent)) else { return false };
+    let own = fact(agent, node).encode().unwrap_or_default();
+    facts.facts_after(None).any(|(_, known)| known.bytes[..] != own[..])
+}
+
+/// Returns the operations that name `node`, or `None` if there is nobody to tell.
+pub(crate) fn write(state: &State, agent: &str, node: &str) -> Option<Vec<Op>> {
+    if state.membership().members().len() < 2 && !is_other(state, agent, node) {
+        return None;
+    }
+    let predicate = predicate(agent);
+    let old = state.kb().predicate(&predicate).into_iter().flat_map(|of| of.facts_after(None));
+    let retracts = old.map(|(order, _)| Op::Retract { predicate: predicate.clone(), order });
+    let fact = fact(agent, node).encode().ok()?.into();
+    Some(retracts.chain([Op::Assert { end: End::Last, fact }]).collect())
+}
+
+/// Says why the rebuild of this node is of no use.
+pub(crate) fn overtaken(agent: &str) -> String {
+    format!(
+        "another node has begun or dropped a rebuild of {agent}, so the facts of this node's are gone: \
+         `synod rebuild drop {agent}` gives it up"
+    )
+}

@@ -1,0 +1,148 @@
+//! The files that a program loads, found in its text without running it.
+
+use super::{hash, program_text};
+use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
+use synod_api::{Code, ErrorBody, error};
+use synod_core::module_text;
+
+/// Further files are ignored.
+const MAX_FILES: usize = 256;
+/// The part of each file that is searched.
+const MAX_BYTES: usize = 1 << 20;
+/// Directives that load a file.
+const LOADERS: [&str; 4] = ["use_module(", "ensure_loaded(", "consult(", "include("];
+
+/// Returns the hash by which a space knows an agent with this program, if the file can be read. Blocks.
+pub fn hash_of(program: &Path) -> Option<[u8; 32]> {
+    program_text(program).ok().map(|text| hash(&text))
+}
+
+/// Returns the program and all files that are loaded by path, directly or not. Calls in comments count too. Paths that
+/// the program computes are not found.
+pub fn find(program: &Path) -> BTreeSet<PathBuf> {
+    let mut found = BTreeSet::from([program.to_owned()]);
+    let mut left = vec![program.to_owned()];
+    while let Some(file) = left.pop() {
+        let Ok(text) = std::fs::read(&file) else { continue };
+        let bytes = &text[..text.len().min(MAX_BYTES)];
+        let text =
+            synod_prolog::decoded_source(bytes).unwrap_or_else(|_| String::from_utf8_lossy(bytes));
+        let folder = file.parent().unwrap_or(Path::new("."));
+        for name in loaded(&text) {
+            let candidates = [folder.join(&name), folder.join(format!("{name}.pl"))];
+            let path = candidates.into_iter().find(|path| path.is_file());
+            if let Some(path) = path.filter(|_| found.len() < MAX_FILES)
+                && found.insert(path.clone())
+            {
+                left.push(path);
+            }
+        }
+    }
+    found
+}
+
+/// Returns the modules of the space that programs use and that are in a folder as `NAME.pl`, each after those that it
+/// uses itself.
+pub fn modules_in(folder: &Path, programs: &[&Path]) -> Vec<(String, PathBuf)> {
+    let (mut seen, mut found) = (BTreeSet::new(), Vec::new());
+    programs.iter().for_each(|program| add_modules(folder, program, &mut seen, &mut found));
+    found
+}
+
+fn add_modules(
+    folder: &Path,
+    program: &Path,
+    seen: &mut BTreeSet<String>,
+    found: &mut Vec<(String, PathBuf)>,
+) {
+    let texts = find(program).into_iter().filter_map(|file| program_text(&file).ok());
+    for name in texts.flat_map(|text| module_names(&text)) {
+        let path = folder.join(format!("{name}.pl"));
+        if path.is_file() && seen.len() < MAX_FILES && seen.insert(name.clone()) {
+            add_modules(folder, &path, seen, found);
+            found.push((name, path));
+        }
+    }
+}
+
+/// Returns the names in `net(Name)` in the loading directives of a text, without their versions.
+fn module_names(text: &str) -> Vec<String> {
+    let names = arguments(text).filter_map(|argument| path(argument.strip_prefix("net(")?));
+    names.map(|name| name.split('@').next().unwrap_or_default().to_owned()).collect()
+}
+
+/// Returns the text of a program with the files that it loads from its own folder, as one text for another node.
+pub fn bundle(program: &Path) -> Result<String, ErrorBody> {
+    let read = |path: &Path| program_text(path).map_err(|e| e.body());
+    let mut files = Vec::new();
+    for path in find(program) {
+        if path == program {
+            continue;
+        }
+        let name = path.file_name().map(|name| name.to_string_lossy().into_owned());
+        let name = name.filter(|name| module_text::is_file_name(name));
+        let Some(name) = name.filter(|_| path.parent() == program.parent()) else {
+            let why = "only files in the program's own folder go with it to another node";
+            return Err(error(Code::BadRequest, format!("{}: {why}", path.display())));
+        };
+        files.push((name, read(&path)?));
+    }
+    Ok(module_text::join(&read(program)?, &files))
+}
+
+/// Returns the paths in the loading directives of a text: atoms and strings, not `library(Name)`.
+fn loaded(text: &str) -> Vec<String> {
+    arguments(text).filter_map(path).collect()
+}
+
+/// Returns the rest of a text from the argument of each loading directive on.
+fn arguments(text: &str) -> impl Iterator<Item = &str> {
+    LOADERS.iter().flat_map(|loader| {
+        text.match_indices(loader).map(|(at, call)| text[at + call.len()..].trim_start())
+    })
+}
+
+fn path(argument: &str) -> Option<String> {
+    let quote = argument.chars().next().filter(|c| matches!(c, '\'' | '"'));
+    if let Some(quote) = quote {
+        return argument[1..].split_once(quote).map(|(path, _)| path.to_owned());
+    }
+    let is_path = |c: char| c.is_alphanumeric() || matches!(c, '_' | '/' | '.');
+    let end = argument.find(|c| !is_path(c))?;
+    let (path, rest) = argument.split_at(end);
+    let is_call = rest.starts_with('(');
+    (!path.is_empty() && !is_call).then(|| path.to_owned())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn files_are_found_by_what_loads_them_and_libraries_are_not() {
+        let folder = tempfile::tempdir().unwrap();
+        let write = |name: &str, text: &str| {
+            let path = folder.path().join(name);
+            std::fs::create_dir_all(path.parent().unwrap()).unwrap();
+            std::fs::write(&path, text).unwrap();
+            path
+        };
+        let main = write(
+            "main.pl",
+            ":- use_module(library(lists)).\n:- use_module(rules, [p/1]).\n\
+             :- use_module('sub/deep').\n:- include(\"facts.pl\").\n:- consult(gone).\n:- use_module(X).\n",
+        );
+        let all = [
+            main.clone(),
+            write("rules.pl", ":- use_module(main).\n"),
+            write("sub/deep.pl", ":- ensure_loaded(deeper)."),
+            write("sub/deeper.pl", ""),
+            write("facts.pl", "use_module("),
+        ];
+        write("other.pl", "");
+        let utf_16 = ":- ensure_loaded(deeper).".encode_utf16().flat_map(u16::to_le_bytes);
+        std::fs::write(&all[2], utf_16.collect::<Vec<_>>()).unwrap();
+        assert_eq!(find(&main), all.into_iter().collect());
+    }
+}

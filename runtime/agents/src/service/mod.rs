@@ -1,0 +1,97 @@
+//! The agents' service for other nodes: calls, messages and topics.
+
+mod calls;
+mod inbox;
+pub(crate) mod place;
+mod place_wire;
+
+use crate::Agents;
+use crate::context::AgentHandle;
+use crate::effects::topics;
+use crate::peers::messages::{self, Message};
+use crate::peers::outbox::SEND;
+use crate::peers::stream::CALLS;
+use place::PLACE;
+use std::collections::BTreeSet;
+use std::sync::{Arc, Weak};
+use synod_bridge::{PeerId, Stream};
+use synod_net::{Agent, Net, Record, Service, Serving};
+
+impl Service for Agents {
+    fn start(&self, net: &Arc<Net>) {
+        // Set once: a node takes part in one network.
+        drop(self.context.net.set(Arc::downgrade(net)));
+        tokio::spawn(subscribe(Arc::downgrade(net), self.clone()));
+    }
+
+    fn protocols(&self) -> &'static [&'static str] {
+        &[CALLS[0], CALLS[1], PLACE, SEND]
+    }
+
+    fn serve(
+        self: Arc<Self>,
+        net: Arc<Net>,
+        peer: PeerId,
+        protocol: &'static str,
+        stream: Stream,
+    ) -> Serving {
+        Box::pin(async move {
+            match protocol {
+                SEND => self.receive_messages(&net, peer, stream).await,
+                PLACE => self.serve_place(&net, peer, stream).await,
+                _ => self.serve_calls(&net, peer, stream, protocol).await,
+            }
+        })
+    }
+
+    fn receive_gossip(&self, topic: &str, _: PeerId, bytes: &[u8]) -> Option<Result<(), String>> {
+        let topic = messages::from_network(topic)?;
+        Some(match Message::decode(bytes) {
+            Ok(Message { agent, node, term }) => {
+                topics::deliver(&self.context, topic, &agent, &node, &term);
+                Ok(())
+            }
+            Err(e) => Err(format!("it is not the CBOR [1, agent, node, bytes of a term]: {e}")),
+        })
+    }
+
+    fn describe(&self, record: &mut Record) {
+        let agent = |agent: &AgentHandle| {
+            let id = agent.space.id();
+            let space = record.spaces.iter().position(|known| known.id == id);
+            Agent { name: agent.definition.name.clone(), space, runs: agent.status.is_running() }
+        };
+        let agents = self.context.agents();
+        record.agents = agents.iter().filter(|a| a.status.is_alive()).map(agent).collect();
+    }
+}
+
+/// Keeps the bridge subscribed to the topics that agents or clients of this node listen to.
+async fn subscribe(net: Weak<Net>, agents: Agents) {
+    let changed = Arc::clone(&agents.context.topics_changed);
+    let mut followed = BTreeSet::new();
+    loop {
+        let notified = changed.notified();
+        let wanted = agents.topics();
+        {
+            let Some(net) = net.upgrade() else { return };
+            let Some(bridge) = net.bridge() else { return };
+            for topic in followed.difference(&wanted) {
+                bridge.unsubscribe(&messages::to_network(topic)).await;
+            }
+            let mut now = BTreeSet::new();
+            for topic in wanted {
+                if followed.contains(&topic) {
+                    now.insert(topic);
+                    continue;
+                }
+                match bridge.subscribe(&messages::to_network(&topic)).await {
+                    Ok(()) => drop(now.insert(topic)),
+                    Err(e) => tracing::warn!("{topic} receives messages of this node only: {e}"),
+                }
+            }
+            followed = now;
+        }
+        notified.await;
+    }
+}
