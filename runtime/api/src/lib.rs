@@ -278,7 +278,7 @@ pub struct Status {
 }
 
 /// The state of a space, for `status`.
-#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
 pub struct SpaceInfo {
     /// Its name on this node.
     pub name: String,

@@ -283,7 +283,7 @@ impl Foreground {
 
     /// Waits until a signal or a client requests the node to stop.
     pub(crate) async fn stop_requested(&mut self) {
-        let stopping = self.node.stop_requested();
+        let stopping = self.node.stop.requested();
         tokio::select! {
             kind = self.signals.next_kind() => {
                 self.is_interrupted = kind == SignalKind::interrupt();

@@ -370,10 +370,10 @@ async fn run_here(
             socket.display()
         ));
     }
-    let reload = || async { node.reload_agent(&name).await.map_err(Failure::from) };
+    let reload = || async { node.agents.reload(&name).await.map_err(Failure::from) };
     let mut reloading = pin!(reload_if(watch, reload));
     loop {
-        let lines = node.logs(&name, MAX_EARLIER_LINES, true).await?;
+        let lines = node.agents.logs(&name, MAX_EARLIER_LINES, true)?;
         let mut printed = print_in_thread(global, lines, begins);
         tokio::select! {
             failure = &mut reloading => return Err(failure),
@@ -384,13 +384,13 @@ async fn run_here(
         }
         begins = unix_micros();
         // The agent resumes once its space is rejoined.
-        while node.is_rejoining(&space) {
+        while node.spaces.is_rejoining(&space) {
             tokio::select! {
                 () = tokio::time::sleep(POLL_INTERVAL) => {}
                 () = foreground.stop_requested() => return Ok(Ended::Agent(Ok(Verdict::Yes))),
             }
         }
-        let agents = node.agents().await;
+        let agents = node.agents.list().await;
         if !is_there(&agents, &name) {
             return Ok(Ended::Agent(verdict(&agents, &name)));
         }
@@ -403,18 +403,18 @@ async fn run_agent(node: &Node, request: &RunRequest) -> Result<AgentInfo, Error
     let space = request.space.as_deref();
     loop {
         let before = member(node, space).await;
-        let ran = node.run_agent(request.clone()).await;
+        let ran = synod::node::run_agent(&node.spaces, &node.agents, request.clone()).await;
         if !ran.as_ref().is_err_and(|why| why.code == Code::NotClaimed) {
             return ran;
         }
-        while space.is_some_and(|space| node.is_rejoining(space)) {
+        while space.is_some_and(|space| node.spaces.is_rejoining(space)) {
             tokio::time::sleep(POLL_INTERVAL).await;
         }
         if member(node, space).await == before {
             return ran;
         }
         // If the claim was committed, the agent may have been restarted by now.
-        let agents = node.agents().await;
+        let agents = node.agents.list().await;
         if let Some(agent) =
             agents.into_iter().find(|agent| agent.program == request.program && is_alive(agent))
         {
@@ -425,7 +425,7 @@ async fn run_agent(node: &Node, request: &RunRequest) -> Result<AgentInfo, Error
 
 /// Returns this node's member id in a space.
 async fn member(node: &Node, space: Option<&str>) -> Option<u64> {
-    let members = node.members(space).await.ok()?.members;
+    let members = node.memberships.roster(space).await.ok()?.list().await.ok()?.members;
     members.iter().find(|member| member.is_here).map(|member| member.id)
 }
 

@@ -39,12 +39,12 @@ impl SpaceSetup {
         request: &mut RunRequest,
     ) -> Result<(), Failure> {
         if let (true, Some(name)) = (self.create, &request.space)
-            && !node.has_space(name)
+            && !node.spaces.is_open(name)
         {
-            node.create_space(name, false).await?;
+            node.memberships.create(name, false).await?;
         }
         if let Some(ticket) = self.join {
-            let joined = node.join_space(&ticket, request.space.as_deref()).await?;
+            let joined = node.memberships.join(&ticket, request.space.as_deref()).await?;
             request.space = Some(joined.space);
         }
         Ok(())

@@ -5,7 +5,9 @@ use super::limits::{MAX_TAIL, mark_listening};
 use super::marks::following;
 use super::narrowing;
 use super::streaming::lines_response;
-use crate::node::Node;
+use crate::node::requests::author;
+use crate::node::requests::followed::Followed;
+use crate::node::{Node, run_agent};
 use axum::Json;
 use axum::extract::{Query, State};
 use axum::http::HeaderMap;
@@ -46,28 +48,28 @@ async fn run(
         let why = "options: rebuild is for the node to set: POST /v1/agents/{name}/rebuild";
         return Err(ApiError::new(Code::BadRequest, why));
     }
-    Ok(Json(node.run_agent(request).await?))
+    Ok(Json(run_agent(&node.spaces, &node.agents, request).await?))
 }
 
 async fn agents(State(node): State<Node>, by: By) -> Json<Vec<AgentInfo>> {
-    Json(narrowing::agents(&by, node.agents().await))
+    Json(narrowing::agents(&by, node.agents.list().await))
 }
 
 async fn stop_agent(State(node): State<Node>, AgentName(name): AgentName) -> Reply<Value> {
-    node.stop_agent(&name).await?;
+    node.agents.stop(&name).await?;
     Ok(Json(json!({})))
 }
 
 async fn restart_agent(State(node): State<Node>, AgentName(name): AgentName) -> Reply<Reloaded> {
-    Ok(Json(node.restart_agent(&name).await?))
+    Ok(Json(node.agents.restart(&name).await?))
 }
 
 async fn reload_agent(State(node): State<Node>, AgentName(name): AgentName) -> Reply<Reloaded> {
-    Ok(Json(node.reload_agent(&name).await?))
+    Ok(Json(node.agents.reload(&name).await?))
 }
 
 async fn letters(State(node): State<Node>, AgentName(name): AgentName) -> Reply<Vec<LetterInfo>> {
-    Ok(Json(node.letters(&name).await?))
+    Ok(Json(node.agents.letters(&name).await?))
 }
 
 async fn retry_letters(
@@ -75,7 +77,7 @@ async fn retry_letters(
     AgentName(name): AgentName,
     JsonBody(which): JsonBody<LettersRequest>,
 ) -> Reply<Vec<RetriedLetter>> {
-    Ok(Json(node.retry_letters(&name, &which).await?))
+    Ok(Json(node.agents.retry_letters(&name, &which).await?))
 }
 
 async fn drop_letters(
@@ -83,7 +85,7 @@ async fn drop_letters(
     AgentName(name): AgentName,
     JsonBody(which): JsonBody<LettersRequest>,
 ) -> Reply<Vec<LetterInfo>> {
-    Ok(Json(node.drop_letters(&name, &which).await?))
+    Ok(Json(node.agents.drop_letters(&name, &which).await?))
 }
 
 #[derive(Debug, Deserialize, JsonSchema)]
@@ -103,8 +105,8 @@ async fn logs(
 ) -> Result<Response, ApiError> {
     let Query(LogsQuery { tail, follow }) = lines?;
     // An answer that ends may be held in memory.
-    let lines = node.logs(&name, if follow { tail } else { tail.min(MAX_TAIL) }, follow).await?;
-    let followed = node.followed_agent(&name)?;
+    let lines = node.agents.logs(&name, if follow { tail } else { tail.min(MAX_TAIL) }, follow)?;
+    let followed = Followed::agent(&node.agents, &name)?;
     let response = lines_response(&headers, lines).await?;
     Ok(if follow { following(Some(followed), mark_listening(response)) } else { response })
 }
@@ -113,7 +115,12 @@ async fn place(
     State(node): State<Node>,
     JsonInSpace(request): JsonInSpace<PlaceRequest>,
 ) -> Reply<Placed> {
-    Ok(Json(node.place_agent(request).await?))
+    let PlaceRequest { run, on, standby, author: user } = request;
+    let space = node.spaces.get(run.space.as_deref())?;
+    node.network.join().await?;
+    let standby = usize::try_from(standby).unwrap_or(usize::MAX);
+    let author = author(&node.spaces, user);
+    Ok(Json(node.agents.place(&space, run, on.as_deref(), standby, &author).await?))
 }
 
 async fn move_agent(
@@ -121,12 +128,14 @@ async fn move_agent(
     AgentName(name): AgentName,
     JsonBody(request): JsonBody<MoveRequest>,
 ) -> Reply<AgentInfo> {
-    Ok(Json(node.move_agent(&name, request).await?))
+    node.network.join().await?;
+    let author = author(&node.spaces, request.author);
+    Ok(Json(node.agents.hand_over(&name, &request.node, &author).await?))
 }
 
 async fn predicates(
     State(node): State<Node>,
     AgentName(name): AgentName,
 ) -> Reply<Vec<PredicateInfo>> {
-    Ok(Json(node.predicates(&name).await?))
+    Ok(Json(node.agents.predicates(&name).await?))
 }

@@ -21,14 +21,16 @@ async fn facts(
     JsonInSpace(request): JsonInSpace<FactsRequest>,
 ) -> Result<Response, ApiError> {
     let pattern = read_text(&request.pattern)?;
+    let space = node.spaces.get(request.space.as_deref())?;
     Ok(match request.all {
         true => {
-            let parts = until_stopped(stopping(&node), node.all_facts(request, pattern).await?);
+            let parts =
+                until_stopped(stopping(&node), node.facts.all(&space, request, pattern).await?);
             let slow = error(Code::Slow, "the client read nothing while others waited: ask again");
             let parts =
                 ending_with(parts, |part| !part.as_ref().is_ok_and(|it| it.more), Err(slow));
             following(None, mark_listening(sse(parts)))
         }
-        false => Json(node.facts(request, pattern).await?).into_response(),
+        false => Json(node.facts.first(&space, request, pattern).await?).into_response(),
     })
 }

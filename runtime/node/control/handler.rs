@@ -32,7 +32,7 @@ names_space!(InSpace);
 /// Resolves when the node is to stop.
 pub(super) fn stopping(node: &Node) -> impl Future<Output = ()> + Send + 'static {
     let node = node.clone();
-    async move { node.stop_requested().await }
+    async move { node.stop.requested().await }
 }
 
 /// The agent that a path names, which must be within what the client is kept to.
@@ -46,7 +46,7 @@ impl FromRequestParts<Node> for AgentName {
     async fn from_request_parts(parts: &mut Parts, node: &Node) -> Result<Self, ApiError> {
         let Path(name) = Path::<String>::from_request_parts(parts, node).await?;
         if let Some(Visitor { scope: Some(scope), .. }) = parts.extensions.get() {
-            node.agents_here().check_scope(&name, scope)?;
+            node.agents.check_scope(&name, scope)?;
         }
         Ok(Self(name))
     }

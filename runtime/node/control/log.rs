@@ -7,6 +7,8 @@ use super::limits::mark_listening;
 use super::marks::following;
 use super::streaming::{results_response, until_stopped};
 use crate::node::Node;
+use crate::node::log::{self, importing};
+use crate::node::requests::followed::Followed;
 use axum::Json;
 use axum::body::Body;
 use axum::extract::State;
@@ -86,14 +88,14 @@ async fn log(
     QueryInSpace(query): QueryInSpace<LogQuery>,
 ) -> Result<Response, ApiError> {
     let (span, filter) = (query.span()?, query.filter()?);
-    let (space, follow) = (query.space.as_deref(), query.follow);
-    let followed = node.followed_log(space)?;
+    let (space, follow) = (node.spaces.get(query.space.as_deref())?, query.follow);
+    let followed = Followed::log(&space);
     let noted = |response| match follow {
         true => following(Some(followed), mark_listening(response)),
         false => response,
     };
     if !accepts(&headers, MEDIA_TYPE) {
-        let entries = node.log_entries(space, span, filter, follow).await?;
+        let entries = node.logs.entries(space, span, filter, follow).await?;
         let size = |entry: &LogEntry| entry.line().len();
         let response = results_response(&headers, entries, size, stopping(&node)).await?;
         return Ok(noted(response));
@@ -102,7 +104,7 @@ async fn log(
         let why = "an export has all commands of a span: leave out agent, functor and fact";
         return Err(ApiError::new(Code::BadRequest, why));
     }
-    let chunks = node.export(space, span, follow).await?;
+    let chunks = log::export(space, span, follow).await?;
     // After an error the export lacks its last item, so the client sees that it is incomplete.
     let body = until_stopped(stopping(&node), chunks).map(Result::flatten);
     let response = ([(CONTENT_TYPE, MEDIA_TYPE)], Body::from_stream(body)).into_response();
@@ -123,7 +125,7 @@ async fn place(
 ) -> Result<Json<LogPlace>, ApiError> {
     let QueryInSpace(PlaceQuery { space, at }) = place;
     let at: At = at.parse().map_err(|why| ApiError::new(Code::BadRequest, format!("at: {why}")))?;
-    Ok(Json(node.log_place(space.as_deref(), at).await?))
+    Ok(Json(log::place(&node.spaces.get(space.as_deref())?, at).await?))
 }
 
 /// The query that names two points, each an index or a time, and facts.
@@ -146,7 +148,7 @@ async fn diff(
     let from: At = from.parse().map_err(|why| wrong("from", why))?;
     let to: At = to.parse().map_err(|why| wrong("to", why))?;
     let goal = fact.as_deref().map(filter::fact).transpose().map_err(|why| wrong("fact", why))?;
-    let changes = node.fact_diff(space.as_deref(), from, to, goal).await?;
+    let changes = node.logs.fact_diff(node.spaces.get(space.as_deref())?, from, to, goal).await?;
     let size = |change: &FactDiff| change.term.len();
     results_response(&headers, changes, size, stopping(&node)).await
 }
@@ -156,5 +158,6 @@ async fn import(
     QueryInSpace(InSpace { space }): QueryInSpace<InSpace>,
     export: Body,
 ) -> Result<Json<Imported>, ApiError> {
-    Ok(Json(node.import(space.as_deref(), export.into_data_stream()).await?))
+    let export = export.into_data_stream();
+    Ok(Json(importing::import(&node.spaces, &node.agents, space.as_deref(), export).await?))
 }

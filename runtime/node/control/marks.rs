@@ -1,6 +1,7 @@
 //! Puts [`Mark`]s into the streams of all routes: heartbeats, warnings, and how a stream has ended.
 
-use crate::node::{Followed, Node};
+use crate::node::Node;
+use crate::node::requests::followed::Followed;
 use axum::body::{Body, BodyDataStream};
 use axum::extract::{Request, State};
 use axum::http::header::{ACCEPT, CONTENT_TYPE, USER_AGENT};
@@ -156,7 +157,7 @@ impl Marked {
     }
 
     fn due(&mut self) -> Option<Mark> {
-        let checked = self.followed.as_ref().map_or(Ok(None), |it| self.node.check_followed(it));
+        let checked = self.followed.as_ref().map_or(Ok(None), |it| it.check(&self.node.spaces));
         let warning = match checked {
             Ok(warning) => warning,
             Err(why) => return Some(Mark::Broken(why)),

@@ -63,14 +63,14 @@ impl Control {
     pub async fn serve(self, node: Node) {
         let router = routes::router(node.clone(), Slots::new(MAX_LISTENING)).into_router();
         let elsewhere = routes::router(node.clone(), Slots::new(MAX_LISTENING_ELSEWHERE));
-        let tabs: Vec<Tab> = node.parts().iter().flat_map(|part| part.tabs()).copied().collect();
-        for part in node.parts() {
+        let tabs: Vec<Tab> = node.parts.iter().flat_map(|part| part.tabs()).copied().collect();
+        for part in &node.parts {
             Arc::clone(part).serve_api(elsewhere.clone(), tabs.clone());
         }
         let (stop, stopping) = watch::channel(false);
         let slots = Arc::new(Semaphore::new(MAX_CONNECTIONS));
         let mut connections = JoinSet::new();
-        let mut node_stops = pin!(node.stop_requested());
+        let mut node_stops = pin!(node.stop.requested());
         loop {
             // Further clients wait in the socket's backlog until a connection ends.
             let accepted = tokio::select! {

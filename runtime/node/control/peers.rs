@@ -4,7 +4,7 @@ use super::bindings::with_bindings;
 use super::handler::{InQuery, Reply, stopping};
 use super::publishing;
 use super::streaming::{events_response, goal_response};
-use crate::node::Node;
+use crate::node::{Node, status};
 use axum::Json;
 use axum::extract::{Query, State};
 use axum::http::HeaderMap;
@@ -49,15 +49,16 @@ pub(super) fn router() -> Routes<Node> {
 }
 
 async fn id(State(node): State<Node>) -> Reply<MeInfo> {
-    Ok(Json(node.peer_id().await?))
+    Ok(Json(node.network.join().await?.me_info().await))
 }
 
 async fn own(State(node): State<Node>) -> Reply<Vec<OwnAddress>> {
-    Ok(Json(node.net().await?.own_addresses().await))
+    Ok(Json(node.network.join().await?.own_addresses().await))
 }
 
 async fn servers(State(node): State<Node>) -> Json<Vec<ListenerInfo>> {
-    Json(node.listeners().await)
+    let Some(net) = node.network.joined() else { return Json::default() };
+    Json(net.listeners().await)
 }
 
 async fn listen(
@@ -66,7 +67,7 @@ async fn listen(
 ) -> Reply<ListenerInfo> {
     // Joining the network opens its ports.
     synod_net::check_address(&request.address)?;
-    Ok(Json(node.net().await?.listen(&request.address).await?))
+    Ok(Json(node.network.join().await?.listen(&request.address).await?))
 }
 
 async fn stop_listening(
@@ -74,7 +75,7 @@ async fn stop_listening(
     JsonBody(request): JsonBody<AddressRequest>,
 ) -> Reply<Value> {
     synod_net::check_address(&request.address)?;
-    node.net().await?.stop_listening(&request.address).await?;
+    node.network.join().await?.stop_listening(&request.address).await?;
     Ok(Json(json!({})))
 }
 
@@ -87,30 +88,32 @@ struct LogQuery {
 
 async fn log(State(node): State<Node>, query: InQuery<LogQuery>) -> Result<Response, ApiError> {
     let Query(LogQuery { follow }) = query?;
-    Ok(events_response(node.peer_log(follow), stopping(&node)))
+    Ok(events_response(node.network.peer_log(follow), stopping(&node)))
 }
 
 async fn known(State(node): State<Node>) -> Json<Vec<KnownPeer>> {
-    Json(node.known_peers().await)
+    let Some(net) = node.network.joined() else { return Json::default() };
+    Json(net.known_peers().await)
 }
 
 async fn connections(State(node): State<Node>) -> Json<Vec<ConnectionInfo>> {
-    Json(node.connections().await)
+    let Some(net) = node.network.joined() else { return Json::default() };
+    Json(net.connections().await)
 }
 
 async fn stats(State(node): State<Node>) -> Json<PeerStats> {
-    Json(node.peer_stats())
+    Json(node.network.joined().map(|net| net.stats()).unwrap_or_default())
 }
 
 async fn directory(State(node): State<Node>) -> Json<Vec<NodeRecord>> {
-    Json(node.directory())
+    Json(node.network.joined().map(|net| net.records()).unwrap_or_default())
 }
 
 async fn connect(
     State(node): State<Node>,
     JsonBody(request): JsonBody<AddressRequest>,
 ) -> Reply<PeerAnswer> {
-    let peer = node.connect_peer(&request.address).await?;
+    let peer = node.network.join().await?.connect(&request.address).await?;
     Ok(Json(PeerAnswer { peer: Some(peer) }))
 }
 
@@ -118,7 +121,7 @@ async fn disconnect(
     State(node): State<Node>,
     JsonBody(request): JsonBody<PeerRequest>,
 ) -> Reply<PeerAnswer> {
-    let peer = node.disconnect_peer(&request.peer).await?;
+    let peer = node.network.join().await?.disconnect(&request.peer).await?;
     Ok(Json(PeerAnswer { peer: Some(peer) }))
 }
 
@@ -126,14 +129,14 @@ async fn add(
     State(node): State<Node>,
     JsonBody(request): JsonBody<AddressRequest>,
 ) -> Reply<PeerAnswer> {
-    Ok(Json(PeerAnswer { peer: node.add_peer(&request.address).await? }))
+    Ok(Json(PeerAnswer { peer: node.network.join().await?.add(&request.address).await? }))
 }
 
 async fn remove(
     State(node): State<Node>,
     JsonBody(request): JsonBody<PeerRequest>,
 ) -> Reply<PeerAnswer> {
-    Ok(Json(PeerAnswer { peer: node.forget_peer(&request.peer).await? }))
+    Ok(Json(PeerAnswer { peer: node.network.join().await?.forget(&request.peer).await? }))
 }
 
 #[derive(Debug, Deserialize, JsonSchema)]
@@ -147,7 +150,7 @@ async fn subscribe(
     topic: InQuery<TopicQuery>,
 ) -> Result<Response, ApiError> {
     let Query(TopicQuery { topic }) = topic?;
-    Ok(events_response(node.subscribe(&topic)?, stopping(&node)))
+    Ok(events_response(node.agents.listen(&topic)?, stopping(&node)))
 }
 
 async fn call(
@@ -158,9 +161,9 @@ async fn call(
     if goal.agent.is_none() {
         return Err(ApiError::new(Code::BadRequest, "which agent? a call names its `agent`"));
     }
-    goal_response(&headers, None, node.call(with_bindings(goal)?).await?).await
+    goal_response(&headers, None, node.agents.call(with_bindings(goal)?).await?).await
 }
 
 async fn ready(State(node): State<Node>) -> Json<Ready> {
-    Json(node.ready().await)
+    Json(status::ready(&node.spaces, &node.agents).await)
 }

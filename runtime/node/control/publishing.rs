@@ -31,7 +31,8 @@ pub(super) async fn publish(
     JsonBody(request): JsonBody<PublishTerm>,
 ) -> Result<Json<Value>, ApiError> {
     let term = read_term(&request.term)?;
-    node.publish(&request.topic, request.from.as_deref().unwrap_or(DEFAULT_SENDER), &term)?;
+    let from = request.from.as_deref().unwrap_or(DEFAULT_SENDER);
+    node.agents.publish(&request.topic, from, &term)?;
     Ok(Json(json!({})))
 }
 
@@ -96,7 +97,7 @@ async fn publish_with_retry(
 ) -> Result<(), ApiError> {
     let deadline = Instant::now() + QUEUE_TIMEOUT;
     loop {
-        match node.publish(topic, from, term) {
+        match node.agents.publish(topic, from, term) {
             Err(full) if full.code == Code::Busy && Instant::now() < deadline => {
                 sleep(RETRY_INTERVAL).await;
             }

@@ -23,22 +23,22 @@ async fn begin(
     AgentName(name): AgentName,
     JsonBody(request): JsonBody<RebuildRequest>,
 ) -> Reply<AgentInfo> {
-    Ok(Json(node.agents_here().rebuild(&name, request).await?))
+    Ok(Json(node.agents.rebuild(&name, request).await?))
 }
 
 async fn info(State(node): State<Node>, AgentName(name): AgentName) -> Reply<RebuildInfo> {
-    Ok(Json(node.agents_here().rebuild_info(&name).await?))
+    Ok(Json(node.agents.rebuild_info(&name).await?))
 }
 
 async fn accept(State(node): State<Node>, AgentName(name): AgentName) -> Reply<AgentInfo> {
-    Ok(Json(node.agents_here().accept_rebuild(&name).await?))
+    Ok(Json(node.agents.accept_rebuild(&name).await?))
 }
 
 async fn back(State(node): State<Node>, AgentName(name): AgentName) -> Reply<AgentInfo> {
-    Ok(Json(node.agents_here().take_rebuild_back(&name).await?))
+    Ok(Json(node.agents.take_rebuild_back(&name).await?))
 }
 
 async fn drop_it(State(node): State<Node>, AgentName(name): AgentName) -> Reply<Value> {
-    node.agents_here().drop_rebuild(&name).await?;
+    node.agents.drop_rebuild(&name).await?;
     Ok(Json(json!({})))
 }

@@ -7,7 +7,9 @@ use super::lingering::linger;
 use super::marks::{self, following};
 use super::streaming::{events_response, goal_response};
 use super::{agents, cbor, facts, live, log, metrics, narrowing, peers, propose, rebuild, spaces};
-use crate::node::{Node, SolveKind};
+use crate::node::requests::followed::Followed;
+use crate::node::requests::{modules, sessions};
+use crate::node::{Node, network, parts, running, status};
 use axum::Json;
 use axum::extract::{Path, Request, State};
 use axum::http::{HeaderMap, Method, Uri};
@@ -17,6 +19,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use std::sync::Arc;
+use synod_agents::SolveKind;
 use synod_api::{
     AbortRequest, Answers, BroadcastRequest, ChangeEvent, Code, GoalEvent, GoalRequest, ModuleInfo,
     ModuleText, ModuleVersionInfo, Once, Outcome, Proof, PublishRequest, Published, SessionOpened,
@@ -63,9 +66,9 @@ pub(super) fn router(node: Node, slots: Slots) -> Routes {
         .merge(peers::router())
         .with_state(node.clone());
     let with_parts = node
-        .parts()
+        .parts
         .iter()
-        .fold(bounded, |routes, part| routes.merge(Arc::clone(part).routes(node.host())));
+        .fold(bounded, |routes, part| routes.merge(Arc::clone(part).routes(parts::host(&node))));
     let bounded = with_parts.wrap(|router| {
         router
             .layer(from_fn_with_state(node.clone(), marks::add))
@@ -92,21 +95,21 @@ pub(super) fn router(node: Node, slots: Slots) -> Routes {
 /// Lets no request of a visitor make the node join the network, which would open ports.
 async fn keep_ports_closed(request: Request, next: Next) -> Response {
     match request.extensions().get::<Visitor>() {
-        Some(_) => Node::without_joining(next.run(request)).await,
+        Some(_) => network::without_joining(next.run(request)).await,
         None => next.run(request).await,
     }
 }
 
 async fn status(State(node): State<Node>, by: By) -> Json<Status> {
-    Json(narrowing::status(&by, node.status().await))
+    Json(narrowing::status(&by, status::status(&node).await))
 }
 
 async fn prometheus(State(node): State<Node>) -> Response {
-    metrics::response(&node.status().await, node.parts())
+    metrics::response(&status::status(&node).await, &node.parts)
 }
 
 async fn shutdown(State(node): State<Node>) -> Json<Value> {
-    node.request_stop();
+    node.stop.request();
     node.shutdown().await;
     Json(json!({}))
 }
@@ -115,7 +118,7 @@ async fn open_session(
     State(node): State<Node>,
     JsonInSpace(request): JsonInSpace<SessionRequest>,
 ) -> Reply<SessionOpened> {
-    Ok(Json(node.open_session(request.space.as_deref(), &request.label).await?))
+    Ok(Json(sessions::open(&node.spaces.get(request.space.as_deref())?, &request.label).await?))
 }
 
 /// Keeps visitors to their own sessions. Administrators may use any.
@@ -144,7 +147,8 @@ async fn broadcast(
     require_proof(visitor.is_some(), request.once)?;
     let term = read_term(&bound(&request.term, &request.bindings)?)?;
     let warning = if is_ground(&term) { None } else { request.warning() };
-    let outcome = node.broadcast(request.space.as_deref(), term, request.once).await?;
+    let outcome =
+        sessions::broadcast(&node.spaces, request.space.as_deref(), term, request.once).await?;
     Ok(Json(Broadcast { outcome, warning }))
 }
 
@@ -154,7 +158,8 @@ async fn query(
     JsonInSpace(goal): JsonInSpace<GoalRequest>,
 ) -> Result<Response, ApiError> {
     let goal = with_bindings(goal)?;
-    goal_response(&headers, None, node.solve(SolveKind::Query, goal).await?).await
+    let events = running::solve(&node.spaces, &node.agents, SolveKind::Query, goal).await?;
+    goal_response(&headers, None, events).await
 }
 
 async fn transact(
@@ -168,12 +173,13 @@ async fn transact(
         return Err(ApiError::new(Code::BadRequest, why));
     }
     let (once, goal) = (goal.once, with_bindings(goal)?);
-    goal_response(&headers, once, node.solve(SolveKind::Transact, goal).await?).await
+    let events = running::solve(&node.spaces, &node.agents, SolveKind::Transact, goal).await?;
+    goal_response(&headers, once, events).await
 }
 
 async fn more(State(node): State<Node>, by: By, name: InPath) -> Reply<Value> {
     let Path(name) = name?;
-    node.next_answer(&by.map_or(name.clone(), |visitor| visitor.own_step(&name)))?;
+    node.agents.next_answer(&by.map_or(name.clone(), |visitor| visitor.own_step(&name)))?;
     Ok(Json(json!({})))
 }
 
@@ -191,8 +197,8 @@ async fn changes(
 ) -> Result<Response, ApiError> {
     let QueryInSpace(ChangesQuery { space, predicate, after }) = watched;
     let predicate = predicate.map(|text| indicator(&text)).transpose()?;
-    let followed = node.followed_log(space.as_deref())?;
-    let changes = node.changes(space.as_deref(), predicate, after)?;
+    let space = node.spaces.get(space.as_deref())?;
+    let (followed, changes) = (Followed::log(&space), space.watch(predicate, after));
     Ok(following(Some(followed), events_response(changes, stopping(&node))))
 }
 
@@ -233,7 +239,7 @@ async fn outcome(
         let why = format!("`{id}` is no proposal's id: those are SESSION-NUMBER, as in 12-1");
         return Err(ApiError::new(Code::BadRequest, why));
     };
-    match node.outcome(space.as_deref(), session, seq, proof).await? {
+    match sessions::outcome(&node.spaces, space.as_deref(), session, seq, proof).await? {
         Some(outcome) => Ok(Json(outcome)),
         None => {
             let why = format!(
@@ -251,18 +257,18 @@ async fn abort(
     JsonInSpace(AbortRequest { once, space }): JsonInSpace<AbortRequest>,
 ) -> Reply<Outcome> {
     require_proof(visitor.is_some(), Some(once))?;
-    Ok(Json(node.abort(space.as_deref(), once).await?))
+    Ok(Json(sessions::abort(&node.spaces, space.as_deref(), once).await?))
 }
 
 async fn publish(
     State(node): State<Node>,
     JsonInSpace(request): JsonInSpace<PublishRequest>,
 ) -> Reply<Published> {
-    Ok(Json(node.publish_module(request).await?))
+    Ok(Json(modules::publish(&node.spaces, &node.agents, request).await?))
 }
 
 async fn modules(State(node): State<Node>, query: QueryInSpace<InSpace>) -> Reply<Vec<ModuleInfo>> {
-    let modules = node.modules(query.0.space.as_deref()).await?;
+    let modules = modules::texts(&node.spaces.get(query.0.space.as_deref())?).await?;
     let info = |(name, text): (String, String)| ModuleInfo { name, bytes: text.len() as u64 };
     Ok(Json(modules.into_iter().map(info).collect()))
 }
@@ -273,7 +279,7 @@ async fn module(
     query: QueryInSpace<InSpace>,
 ) -> Reply<ModuleText> {
     let (Path(name), QueryInSpace(InSpace { space })) = (name?, query);
-    let text = node.module(space.as_deref(), &name).await?;
+    let text = modules::text_of(&node.spaces.get(space.as_deref())?, &name).await?;
     Ok(Json(ModuleText { name, text }))
 }
 
@@ -283,7 +289,7 @@ async fn module_versions(
     query: QueryInSpace<InSpace>,
 ) -> Reply<Vec<ModuleVersionInfo>> {
     let (Path(name), QueryInSpace(InSpace { space })) = (name?, query);
-    Ok(Json(node.module_versions(space.as_deref(), &name).await?))
+    Ok(Json(modules::versions_of(&node.spaces.get(space.as_deref())?, &name).await?))
 }
 
 async fn no_such_path(uri: Uri) -> ApiError {

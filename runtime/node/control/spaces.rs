@@ -1,7 +1,8 @@
 //! Routes for spaces and their members.
 
 use super::handler::{By, InPath, InSpace, Reply};
-use crate::node::Node;
+use crate::node::members::{changing, recovering, tickets, voters};
+use crate::node::{Node, log, status};
 use axum::Json;
 use axum::extract::{Path, State};
 use serde_json::{Value, json};
@@ -30,7 +31,7 @@ pub(super) fn router() -> Routes<Node> {
 }
 
 async fn list(State(node): State<Node>, by: By) -> Json<Vec<ListedSpace>> {
-    let status = super::narrowing::status(&by, node.status().await);
+    let status = super::narrowing::status(&by, status::status(&node).await);
     let default = status.default_space.unwrap_or_default();
     let listed = |info: SpaceInfo| ListedSpace { default: info.name == default, info };
     Json(status.spaces.into_iter().map(listed).collect())
@@ -38,7 +39,7 @@ async fn list(State(node): State<Node>, by: By) -> Json<Vec<ListedSpace>> {
 
 async fn set_default(State(node): State<Node>, name: InPath) -> Reply<Value> {
     let Path(name) = name?;
-    node.set_default_space(&name)?;
+    node.spaces.set_default(&name)?;
     Ok(Json(json!({ "space": name })))
 }
 
@@ -46,14 +47,14 @@ async fn create(
     State(node): State<Node>,
     JsonBody(request): JsonBody<CreateSpace>,
 ) -> Reply<Members> {
-    Ok(Json(node.create_space(&request.name, request.separate).await?))
+    Ok(Json(node.memberships.create(&request.name, request.separate).await?))
 }
 
 async fn join(State(node): State<Node>, JsonBody(request): JsonBody<JoinSpace>) -> Reply<Members> {
     let JoinSpace { ticket, name, observe } = request;
     Ok(Json(match observe {
-        true => node.observe_space(&ticket, name.as_deref()).await?,
-        false => node.join_space(&ticket, name.as_deref()).await?,
+        true => node.memberships.observe(&ticket, name.as_deref()).await?,
+        false => node.memberships.join(&ticket, name.as_deref()).await?,
     }))
 }
 
@@ -62,14 +63,15 @@ async fn ticket(
     QueryInSpace(InSpace { space }): QueryInSpace<InSpace>,
     JsonBody(request): JsonBody<TicketRequest>,
 ) -> Reply<TicketInfo> {
-    Ok(Json(node.issue_ticket(space.as_deref(), request.uses, request.seconds).await?))
+    let roster = node.memberships.roster(space.as_deref()).await?;
+    Ok(Json(tickets::issue(&roster, request.uses, request.seconds).await?))
 }
 
 async fn revoke(
     State(node): State<Node>,
     QueryInSpace(InSpace { space }): QueryInSpace<InSpace>,
 ) -> Reply<Value> {
-    node.revoke_tickets(space.as_deref()).await?;
+    tickets::revoke(&node.spaces.shared(space.as_deref())?).await?;
     Ok(Json(json!({})))
 }
 
@@ -77,7 +79,7 @@ async fn members(
     State(node): State<Node>,
     QueryInSpace(InSpace { space }): QueryInSpace<InSpace>,
 ) -> Reply<Members> {
-    Ok(Json(node.members(space.as_deref()).await?))
+    Ok(Json(node.memberships.roster(space.as_deref()).await?.list().await?))
 }
 
 async fn change(
@@ -91,12 +93,13 @@ async fn change(
         let text = format!("a member is not {what}d: promote, remove or transfer");
         return Err(ApiError::new(Code::NotFound, text));
     }
-    Ok(Json(node.change_member(space.as_deref(), &what, &request.member).await?))
+    let roster = node.memberships.roster(space.as_deref()).await?;
+    Ok(Json(changing::change_member(&roster, &what, &request.member).await?))
 }
 
 async fn leave(State(node): State<Node>, name: InPath) -> Reply<LeftSpace> {
     let Path(name) = name?;
-    Ok(Json(LeftSpace { aside: node.leave_space(&name).await? }))
+    Ok(Json(LeftSpace { aside: node.memberships.leave(&name).await? }))
 }
 
 async fn retain(
@@ -105,7 +108,7 @@ async fn retain(
     JsonBody(request): JsonBody<RetainRequest>,
 ) -> Reply<Retained> {
     let Path(name) = name?;
-    Ok(Json(node.retain(&name, &request.retain).await?))
+    Ok(Json(log::retain(node.spaces.get(Some(&name))?, &request.retain).await?))
 }
 
 async fn voters(
@@ -113,11 +116,12 @@ async fn voters(
     name: InPath,
     JsonBody(request): JsonBody<VotersRequest>,
 ) -> Reply<Members> {
-    Ok(Json(node.set_voters(&name?.0, request.voters).await?))
+    let roster = node.memberships.roster(Some(&name?.0)).await?;
+    Ok(Json(voters::set_voters(&roster, request.voters).await?))
 }
 
 async fn correct_time(State(node): State<Node>, name: InPath) -> Reply<LogPlace> {
-    Ok(Json(node.correct_time(&name?.0).await?))
+    Ok(Json(log::correct_time(&node.spaces.get(Some(&name?.0))?).await?))
 }
 
 async fn recover(
@@ -125,5 +129,6 @@ async fn recover(
     name: InPath,
     JsonBody(request): JsonBody<RecoverSpace>,
 ) -> Reply<Members> {
-    Ok(Json(node.recover_space(&name?.0, &request.understood).await?))
+    let roster = node.memberships.roster(Some(&name?.0)).await?;
+    Ok(Json(recovering::recover(&roster, &request.understood).await?))
 }

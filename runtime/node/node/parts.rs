@@ -1,12 +1,14 @@
 //! The capabilities of a node, and the interface that it offers them.
 
-use super::{Inner, Node, stopping_error};
+use super::outcome::stopping_error;
+use super::spaces::left_keys::destroy_left_keys;
+use super::{Jobs, Node};
 use crate::capabilities::CAPABILITIES;
 use futures_util::future::{BoxFuture, join_all};
 use std::path::Path;
 use std::sync::{Arc, Weak};
 use synod_agents::{Capabilities, Solving, TermGoal};
-use synod_api::{Code, ErrorBody, GoalRequest, Members, MonitorInfo, RunRequest, Solved, error};
+use synod_api::{Code, ErrorBody, GoalRequest, Members, RunRequest, Solved, error};
 use synod_capability::{Call, Host, Part, PrepareSpace, SolveResult, SolvedGoal};
 use synod_net::Net;
 use synod_space::Space;
@@ -18,30 +20,18 @@ pub(super) fn parts(folder: &Path, monitor: Option<&Arc<Monitor>>) -> Vec<Arc<dy
     CAPABILITIES.iter().map(|capability| (capability.part)(folder, monitor.cloned())).collect()
 }
 
-impl Node {
-    pub(crate) fn parts(&self) -> &[Arc<dyn Part>] {
-        &self.0.parts
-    }
-
-    /// Returns a handle for the parts, which does not keep the node alive.
-    pub(crate) fn host(&self) -> Arc<dyn Host> {
-        Arc::new(Handle(Arc::downgrade(&self.0)))
-    }
-
-    /// The process that holds the node's privileges, if there is one.
-    pub(super) fn monitor_info(&self) -> Option<MonitorInfo> {
-        let monitor = self.0.monitor.as_ref()?;
-        Some(MonitorInfo { pid: monitor.pid(), ended: monitor.ended() })
-    }
-
-    pub(super) async fn resume_parts(&self) {
-        self.0.agents.set_capabilities(Arc::new(Handle(Arc::downgrade(&self.0))));
-        let resumed = self.parts().iter().map(|part| Arc::clone(part).resume(self.host()));
-        join_all(resumed).await;
-    }
+/// Returns a handle for the parts, which does not keep the node alive.
+pub(crate) fn host(node: &Node) -> Arc<dyn Host> {
+    Arc::new(Handle(Arc::downgrade(&node.0)))
 }
 
-struct Handle(Weak<Inner>);
+pub(super) async fn resume(node: &Node) {
+    node.agents.set_capabilities(Arc::new(Handle(Arc::downgrade(&node.0))));
+    let resumed = node.parts.iter().map(|part| Arc::clone(part).resume(host(node)));
+    join_all(resumed).await;
+}
+
+struct Handle(Weak<Jobs>);
 
 struct Goal(TermGoal);
 
@@ -73,11 +63,11 @@ impl Capabilities for Handle {
             (self.node(), Call { goal, file, agent: agent.to_owned(), space: space.clone() });
         Box::pin(async move {
             let (node, name) = (node?, call.goal.predicate().map_or("", |(name, _)| name));
-            let part = node.parts().iter().find(|part| part.predicates().contains(&name));
+            let part = node.parts.iter().find(|part| part.predicates().contains(&name));
             let missing = || {
                 error(Code::NotFound, format!("{name}: this build of Synod lacks its capability"))
             };
-            Arc::clone(part.ok_or_else(missing)?).solve(node.host(), call).await
+            Arc::clone(part.ok_or_else(missing)?).solve(host(&node), call).await
         })
     }
 }
@@ -85,23 +75,23 @@ impl Capabilities for Handle {
 impl Host for Handle {
     fn net(&self) -> BoxFuture<'static, Result<Arc<Net>, ErrorBody>> {
         let node = self.node();
-        Box::pin(async move { node?.net().await })
+        Box::pin(async move { node?.network.join().await })
     }
 
     fn space(&self, name: &str) -> Result<Space, ErrorBody> {
-        self.node()?.space(Some(name))
+        self.node()?.spaces.get(Some(name))
     }
 
     fn default_space(&self) -> Result<Space, ErrorBody> {
-        self.node()?.space(None)
+        self.node()?.spaces.get(None)
     }
 
     fn shared_space(&self, name: Option<&str>) -> Result<Space, ErrorBody> {
-        self.node()?.shared_space(name)
+        self.node()?.spaces.shared(name)
     }
 
     fn spaces(&self) -> Vec<Space> {
-        self.node().map(|node| node.spaces().into_values().collect()).unwrap_or_default()
+        self.node().map(|node| node.spaces.all().into_values().collect()).unwrap_or_default()
     }
 
     fn add_space(
@@ -110,30 +100,30 @@ impl Host for Handle {
         prepare: PrepareSpace,
     ) -> BoxFuture<'static, Result<Members, ErrorBody>> {
         let node = self.node();
-        Box::pin(async move { node?.add_prepared_space(&name, prepare).await })
+        Box::pin(async move { node?.memberships.add_prepared(&name, prepare).await })
     }
 
     fn destroy_left_keys(&self, space: Space) -> BoxFuture<'static, Result<(), ErrorBody>> {
         let node = self.node();
-        Box::pin(async move { node?.destroy_left_keys(&space).await })
+        Box::pin(async move { destroy_left_keys(&node?.spaces, &space).await })
     }
 
     fn agents_of(&self, space: &str) -> Vec<RunRequest> {
-        self.node().map(|node| node.0.agents.run_requests_of(space)).unwrap_or_default()
+        self.node().map(|node| node.agents.run_requests_of(space)).unwrap_or_default()
     }
 
     fn run_of(&self, agent: &str) -> Option<u64> {
-        self.node().ok()?.0.agents.run_of(agent)
+        self.node().ok()?.agents.run_of(agent)
     }
 
     fn trigger(&self, agent: &str, run: u64, term: &Term) -> bool {
-        self.node().is_ok_and(|node| node.0.agents.trigger(agent, run, term))
+        self.node().is_ok_and(|node| node.agents.trigger(agent, run, term))
     }
 
     fn solve(&self, request: GoalRequest, chunk: u32) -> BoxFuture<'static, SolveResult> {
         let node = self.node();
         Box::pin(async move {
-            let goal = node?.0.agents.solve_in_chunks(request, chunk).await?;
+            let goal = node?.agents.solve_in_chunks(request, chunk).await?;
             Ok(Box::new(Goal(goal)) as Box<dyn SolvedGoal>)
         })
     }

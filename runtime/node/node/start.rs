@@ -1,6 +1,5 @@
 //! The configuration of a node, and the errors of its start.
 
-use super::Copied;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
@@ -37,6 +36,15 @@ pub struct NodeConfig {
     pub settings: Settings,
     /// The process that holds the node's privileges, if it has any.
     pub monitor: Option<Arc<Monitor>>,
+}
+
+/// Which of the two a node with a copied data folder is, as the user says.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Copied {
+    /// The copy, which gets a new identity.
+    Restored,
+    /// The original. The copy is down.
+    Original,
 }
 
 /// The reason why a node cannot start.

@@ -1,8 +1,17 @@
 //! Errors of a space that does not serve requests, for each reason and each kind of request.
 
 use super::*;
-use synod_space::Restrictions;
+use bytes::Bytes;
+use requests::{modules, sessions};
+use std::collections::BTreeMap;
+use synod_agents::SolveKind;
+use synod_api::{ErrorBody, GoalRequest};
+use synod_core::command::Op;
+use synod_core::transaction::Draft;
+use synod_net::NetConfig;
+use synod_space::{Restrictions, proposal_error};
 use synod_term::Term;
+use tokio::sync::mpsc;
 
 const AGENT: &str = "shown";
 
@@ -34,6 +43,8 @@ fn some(why: &str) -> Option<String> {
 
 /// Returns the error code of each kind of request, or `-` if it is accepted.
 async fn codes(node: &Node) -> Vec<(&'static str, String)> {
+    let Jobs { spaces, agents, .. } = &**node;
+    let own = spaces.get(None).unwrap();
     let code = |e: Option<ErrorBody>| e.map_or_else(|| "-".to_owned(), |e| e.code.to_string());
     let facts = async |local: bool| {
         let pattern = Term::structure("p", [Term::Var(0)]);
@@ -41,7 +52,7 @@ async fn codes(node: &Node) -> Vec<(&'static str, String)> {
         let text = "p(X)".to_owned();
         let request =
             synod_api::FactsRequest { pattern: text, space, limit, min_index, local, all: false };
-        code(node.facts(request, pattern).await.err())
+        code(node.facts.first(&own, request, pattern).await.err())
     };
     let solve = async |kind| {
         let goal = GoalRequest {
@@ -57,13 +68,13 @@ async fn codes(node: &Node) -> Vec<(&'static str, String)> {
             bindings: BTreeMap::new(),
             visitor: None,
         };
-        code(node.solve(kind, goal).await.err())
+        code(running::solve(spaces, agents, kind, goal).await.err())
     };
     let event = || Bytes::from(Term::atom("e").encode().unwrap());
     let (reply, _replies) = mpsc::unbounded_channel();
     let draft = Draft { version: 0, reads: Vec::new(), ops: vec![Op::Emit { event: event() }] };
-    let proposed = node.proposer(None).unwrap().propose(1, 1, 0, draft, &reply);
-    let read_index = match node.space(None).unwrap().read_index().await {
+    let proposed = sessions::propose(&own, 1, 1, 0, draft, &reply);
+    let read_index = match own.read_index().await {
         Some(_) => "-".to_owned(),
         None => "none".to_owned(),
     };
@@ -75,10 +86,10 @@ async fn codes(node: &Node) -> Vec<(&'static str, String)> {
         ("read index", read_index),
         ("query", solve(SolveKind::Query).await),
         ("transact", solve(SolveKind::Transact).await),
-        ("broadcast", code(node.broadcast(None, event(), None).await.err())),
+        ("broadcast", code(sessions::broadcast(spaces, None, event(), None).await.err())),
         ("propose", code(proposed.err().map(|why| proposal_error(&why)))),
-        ("session", code(node.open_session(None, "test").await.err())),
-        ("module", code(node.publish_module(module).await.err())),
+        ("session", code(sessions::open(&own, "test").await.err())),
+        ("module", code(modules::publish(spaces, agents, module).await.err())),
     ]
 }
 
@@ -86,7 +97,7 @@ async fn codes(node: &Node) -> Vec<(&'static str, String)> {
 async fn every_request_says_why_the_space_does_not_serve() {
     let folder = tempfile::tempdir().unwrap();
     let node = node(folder.path()).await;
-    let space = node.space(None).unwrap();
+    let space = node.spaces.get(None).unwrap();
     let mut wrong = Vec::new();
     let writes = ["broadcast", "propose", "session", "module"];
     let (newest, all) = (["facts", "read index"], ["facts", "local facts", "read index"]);
@@ -129,7 +140,8 @@ async fn every_request_says_why_the_space_does_not_serve() {
         }
         let read_only = space.info().await.unwrap().read_only;
         // The agent that cannot run is always among the reasons.
-        let ready = !node.ready().await.why.iter().any(|why| why.starts_with("the space "));
+        let ready = status::ready(&node.spaces, &node.agents).await;
+        let ready = !ready.why.iter().any(|why| why.starts_with("the space "));
         let (writes, reads) = (stopped.contains(&"propose"), stopped.contains(&"facts"));
         if (read_only.is_some(), ready) != (writes, !reads) {
             wrong.push(format!("{code}: shown as {read_only:?}, ready {ready}"));

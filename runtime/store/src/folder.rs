@@ -159,6 +159,12 @@ enum Genesis {
     Imported { name: String, imported: String },
 }
 
+impl From<FolderError> for synod_api::ErrorBody {
+    fn from(e: FolderError) -> Self {
+        synod_api::error(synod_api::Code::Disk, e.to_string())
+    }
+}
+
 impl Folder {
     /// Locks a data folder for this process, and creates it if necessary.
     pub fn open(root: &Path, name: Option<&str>) -> Result<Self, FolderError> {

@@ -3,16 +3,15 @@
 
 use super::MAX_IN_FLIGHT;
 use super::wire::{Inbox, Item, Proposal, write_ended, write_opened, write_outcome, write_refused};
-use crate::node::Proposer;
+use crate::node::requests::sessions;
 use axum::body::{Body, HttpBody};
 use bytes::Bytes;
 use hyper::body::Frame;
 use std::convert::Infallible;
 use std::pin::Pin;
-use std::sync::Arc;
 use std::task::{Context, Poll};
 use synod_api::{Code, ErrorBody};
-use synod_space::{Ended, NotProposed};
+use synod_space::{Ended, NotProposed, Space};
 use synod_term::cbor::Writer;
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
 
@@ -26,7 +25,7 @@ pub(super) struct Exchange {
     requests: Body,
     inbox: Inbox,
     state: State,
-    proposer: Arc<Proposer>,
+    space: Space,
     /// Bounded by [`MAX_IN_FLIGHT`], since each proposal has one outcome.
     outcomes: UnboundedReceiver<(u64, Option<Ended>)>,
     outcome_to: UnboundedSender<(u64, Option<Ended>)>,
@@ -51,13 +50,13 @@ enum State {
 }
 
 impl Exchange {
-    pub(super) fn new(requests: Body, proposer: Proposer) -> Self {
+    pub(super) fn new(requests: Body, space: Space) -> Self {
         let (outcome_to, outcomes) = unbounded_channel();
         Self {
             requests,
             inbox: Inbox::default(),
             state: State::New,
-            proposer: Arc::new(proposer),
+            space,
             outcomes,
             outcome_to,
             received: Vec::new(),
@@ -141,8 +140,8 @@ impl Exchange {
     fn handle(&mut self, item: Item) -> bool {
         match (&self.state, item) {
             (State::New, Item::Hello(label)) => {
-                let proposer = Arc::clone(&self.proposer);
-                let opening = async move { proposer.open_session(&label).await };
+                let space = self.space.clone();
+                let opening = async move { Ok(sessions::open(&space, &label).await?.session) };
                 self.state = State::Opening(Box::pin(opening));
             }
             (State::New, Item::Resume(session)) => self.open(session),
@@ -169,14 +168,14 @@ impl Exchange {
                 return true;
             }
         };
-        let space = self.proposer.space();
+        let space = &self.space;
         if self.giving_way.take().is_none() && space.may_have_to_wait(None, &draft) {
             let space = space.clone();
             self.giving_way = Some(Box::pin(async move { space.give_way(draft).await }));
             self.waiting = Some(proposal);
             return true;
         }
-        match self.proposer.propose(session, seq, acked, draft, &self.outcome_to) {
+        match sessions::propose(space, session, seq, acked, draft, &self.outcome_to) {
             Ok(()) => self.in_flight += 1,
             // Tried again after the next outcome of this stream. Without a pending proposal there would be none.
             Err(NotProposed::Busy) if self.in_flight > 0 => {

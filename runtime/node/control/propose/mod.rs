@@ -43,6 +43,7 @@ mod exchange;
 mod wire;
 
 use crate::node::Node;
+use crate::node::requests::sessions;
 use axum::body::Body;
 use axum::extract::rejection::QueryRejection;
 use axum::extract::{Query, State};
@@ -74,8 +75,8 @@ pub(super) async fn propose(
 ) -> Result<Response, ApiError> {
     let Query(ProposeQuery { space, session, proof }) = query?;
     let once = session.map(|session| Once { session, seq: 0, acked: 0, proof });
-    node.check_session(space.as_deref(), once).await?;
-    let proposer = node.proposer(space.as_deref())?;
-    let answers = Body::new(Exchange::new(requests, proposer));
+    let space = node.spaces.get(space.as_deref())?;
+    sessions::check(&space, once).await?;
+    let answers = Body::new(Exchange::new(requests, space));
     Ok(([(CONTENT_TYPE, "application/cbor-seq")], answers).into_response())
 }

@@ -1,0 +1,290 @@
+//! Reading and exporting the logs of spaces, and how much of them is kept.
+
+mod following;
+pub(crate) mod importing;
+pub(super) mod indexing;
+mod readers;
+mod tail;
+
+use super::outcome::{committed, stopping_error};
+use following::Follower;
+use readers::{Reader, Readers};
+use synod_api::hex::hex;
+use synod_api::{Code, ErrorBody, FactDiff, LogEntry, LogPlace, Retained, error};
+use synod_core::retention::{Retention, RetentionError};
+use synod_space::Space;
+use synod_store::past::export::Exporter;
+use synod_store::past::{
+    At, FactChanges, FactGoal, Filter, Past, PastError, Span, Told, diff, filter,
+};
+use tail::Tails;
+use tokio::sync::{mpsc, oneshot};
+use tokio::task::spawn_blocking;
+
+/// Entries that are read before the client has received them.
+const MAX_QUEUED_ENTRIES: usize = 256;
+/// Chunks of an export that are queued for a client or for the disk.
+const MAX_QUEUED_CHUNKS: usize = 4;
+
+/// A reader of the log that returns entries, or the chunks of an export. Only exports are followed by it.
+trait LogReader: Send + 'static {
+    type Item: Send + 'static;
+    fn next(&mut self) -> Result<Option<Self::Item>, PastError>;
+
+    fn renew(&mut self, _: &Past) -> Result<(), PastError> {
+        Ok(())
+    }
+
+    fn index(&self) -> u64 {
+        u64::MAX
+    }
+
+    fn is_over(&self) -> bool {
+        true
+    }
+
+    /// Returns the item after the last command, if there is one.
+    fn last(self) -> Result<Option<Self::Item>, PastError>
+    where
+        Self: Sized,
+    {
+        Ok(None)
+    }
+}
+
+impl LogReader for Told {
+    type Item = LogEntry;
+
+    fn next(&mut self) -> Result<Option<LogEntry>, PastError> {
+        self.next_entry()
+    }
+}
+
+/// The changes of facts that match a filter.
+struct Changes(FactChanges, Filter);
+
+impl LogReader for Changes {
+    type Item = LogEntry;
+
+    fn next(&mut self) -> Result<Option<LogEntry>, PastError> {
+        while let Some(entry) = self.0.next_entry()? {
+            if self.1.admits(&entry) {
+                return Ok(Some(self.1.cut(entry)));
+            }
+        }
+        Ok(None)
+    }
+}
+
+impl LogReader for Exporter {
+    type Item = Vec<u8>;
+
+    fn next(&mut self) -> Result<Option<Vec<u8>>, PastError> {
+        self.next_piece()
+    }
+
+    fn renew(&mut self, past: &Past) -> Result<(), PastError> {
+        Self::renew(self, past)
+    }
+
+    fn index(&self) -> u64 {
+        self.place().index
+    }
+
+    fn is_over(&self) -> bool {
+        Self::is_over(self)
+    }
+
+    fn last(self) -> Result<Option<Vec<u8>>, PastError> {
+        Ok(Some(self.finish()))
+    }
+}
+
+/// What the clients share that read logs.
+#[derive(Default)]
+pub(crate) struct Logs {
+    readers: Readers,
+    tails: Tails,
+}
+
+impl Logs {
+    /// Streams the commands of a span that match a filter, and later ones if `follow` is set. After an error the stream
+    /// is incomplete.
+    pub(crate) async fn entries(
+        &self,
+        space: Space,
+        mut span: Span,
+        filter: Filter,
+        follow: bool,
+    ) -> Result<mpsc::Receiver<Result<LogEntry, ErrorBody>>, ErrorBody> {
+        if follow && filter.fact.is_some() {
+            let why = "changes of facts are not followed here: GET /v1/changes does that";
+            return Err(error(Code::BadRequest, why));
+        }
+        let last = space.feed().applied();
+        if follow {
+            if span == Span::default() {
+                span.from = Some(last + 1);
+            }
+            let (tail, readers) = (self.tails.of(&space), self.readers.clone());
+            let (sender, receiver) = mpsc::channel(MAX_QUEUED_ENTRIES);
+            Follower { space, span, filter, tail, readers }.begin(sender).await?;
+            return Ok(receiver);
+        }
+        let reader = self.readers.take().await?;
+        if let Some(fact) = &filter.fact {
+            let goal = filter::fact(fact).map_err(|why| error(Code::BadRequest, why))?;
+            let open = move |past: &Past| {
+                Ok(Changes(FactChanges::open(past, span, &goal, |_| {})?, filter))
+            };
+            return stream(space, false, MAX_QUEUED_ENTRIES, open, Some(reader)).await;
+        }
+        if let Some(asked) = span.from.filter(|from| *from > last) {
+            return Err(PastError::Ahead { asked, last }.body());
+        }
+        let open = move |past: &Past| Told::open(past, span, filter);
+        stream(space, false, MAX_QUEUED_ENTRIES, open, Some(reader)).await
+    }
+
+    /// Streams the facts that exist at only one of two points.
+    pub(crate) async fn fact_diff(
+        &self,
+        space: Space,
+        from: At,
+        to: At,
+        goal: Option<FactGoal>,
+    ) -> Result<mpsc::Receiver<Result<FactDiff, ErrorBody>>, ErrorBody> {
+        let past = space.past().await.map_err(|e| e.body())?;
+        let reader = self.readers.take().await?;
+        let compare = move || diff(&past, from, to, goal.as_ref());
+        let changes = spawn_blocking(compare).await.map_err(|_| stopping_error())?;
+        let changes = changes.map_err(|e| e.body())?;
+        drop(reader);
+        let (sender, receiver) = mpsc::channel(MAX_QUEUED_ENTRIES);
+        tokio::spawn(async move {
+            for change in changes {
+                if sender.send(Ok(change)).await.is_err() {
+                    return;
+                }
+            }
+        });
+        Ok(receiver)
+    }
+}
+
+/// Streams an export of a span, and later commands if `follow` is set.
+pub(crate) async fn export(
+    space: Space,
+    span: Span,
+    follow: bool,
+) -> Result<mpsc::Receiver<Result<Vec<u8>, ErrorBody>>, ErrorBody> {
+    let open = if follow { Exporter::open_to_follow } else { Exporter::open };
+    stream(space, follow, MAX_QUEUED_CHUNKS, move |past| open(past, span), None).await
+}
+
+/// Returns the place of the last command up to an index or a time.
+pub(crate) async fn place(space: &Space, at: At) -> Result<LogPlace, ErrorBody> {
+    let past = space.past().await.map_err(|e| e.body())?;
+    let found = spawn_blocking(move || past.place_at(at)).await.map_err(|_| stopping_error())?;
+    let place = found.map_err(|e| e.body())?;
+    Ok(LogPlace { index: place.index, micros: place.time, chain: hex(&place.hash) })
+}
+
+/// Sets the time of a space's log to the present, and returns the place of that command.
+pub(crate) async fn correct_time(space: &Space) -> Result<LogPlace, ErrorBody> {
+    let index = committed(space.correct_time().await)?;
+    place(space, At::Index(index)).await
+}
+
+/// Sets how much of a space's log this node keeps.
+pub(crate) async fn retain(space: Space, retain: &str) -> Result<Retained, ErrorBody> {
+    let name = space.name().to_owned();
+    let retention: Retention =
+        retain.parse().map_err(|e: RetentionError| error(Code::BadRequest, e.to_string()))?;
+    let behind = match retention {
+        Retention::Everything => Vec::new(),
+        _ => synod_agents::agents_behind(&space).await,
+    };
+    let done = spawn_blocking(move || space.retain(retention)).await;
+    let done = done.map_err(|e| error(Code::Disk, e.to_string()))?;
+    done.map_err(|e| error(Code::Disk, e.to_string()))?;
+    Ok(Retained { space: name, retain: retention.to_string(), behind })
+}
+
+/// Streams the items of a reader, which runs in blocking tasks. Returns an error if the reader cannot be opened.
+/// `permit` is for those that keep a state in memory.
+async fn stream<P: LogReader>(
+    space: Space,
+    follow: bool,
+    queue: usize,
+    open: impl FnOnce(&Past) -> Result<P, PastError> + Send + 'static,
+    permit: Option<Reader>,
+) -> Result<mpsc::Receiver<Result<P::Item, ErrorBody>>, ErrorBody> {
+    let past = space.past().await.map_err(|e| e.body())?;
+    let (sender, receiver) = mpsc::channel(queue);
+    let (opened, is_open) = oneshot::channel();
+    tokio::spawn(async move {
+        let opening = spawn_blocking(move || open(&past)).await;
+        let reader = match opening {
+            Ok(Ok(reader)) => reader,
+            Ok(Err(e)) => return drop(opened.send(Err(read_error(&space, &e)))),
+            Err(_) => return,
+        };
+        if opened.send(Ok(())).is_ok()
+            && let Err(e) = send_all(reader, permit, &space, follow, &sender).await
+        {
+            drop(sender.send(Err(e)).await);
+        }
+    });
+    is_open.await.map_err(|_| stopping_error())??;
+    Ok(receiver)
+}
+
+async fn send_all<P: LogReader>(
+    mut reader: P,
+    mut permit: Option<Reader>,
+    space: &Space,
+    follow: bool,
+    sender: &mpsc::Sender<Result<P::Item, ErrorBody>>,
+) -> Result<(), ErrorBody> {
+    let mut applied = space.feed().follow();
+    loop {
+        let (to, of) = (sender.clone(), space.clone());
+        let read = spawn_blocking(move || {
+            while let Some(item) = reader.next().map_err(|e| read_error(&of, &e))? {
+                let is_there = match &mut permit {
+                    Some(permit) => permit.send(Ok(item), &to)?,
+                    None => to.blocking_send(Ok(item)).is_ok(),
+                };
+                if !is_there {
+                    return Ok(None);
+                }
+            }
+            Ok::<_, ErrorBody>(Some((reader, permit)))
+        });
+        let Some(read) = read.await.map_err(|_| stopping_error())?? else { return Ok(()) };
+        (reader, permit) = read;
+        if !follow || reader.is_over() {
+            break;
+        }
+        let index = reader.index();
+        tokio::select! {
+            more = applied.wait_for(|applied| *applied > index) => {
+                drop(more.map_err(|_| stopping_error())?);
+            }
+            () = sender.closed() => return Ok(()),
+        }
+        let past = space.past().await.map_err(|e| e.body())?;
+        reader.renew(&past).map_err(|e| e.body())?;
+    }
+    if let Some(last) = reader.last().map_err(|e| e.body())? {
+        drop(sender.send(Ok(last)).await);
+    }
+    Ok(())
+}
+
+/// A stream that breaks off cannot say why, so the node's status has to.
+fn read_error(space: &Space, e: &PastError) -> ErrorBody {
+    space.note_damage(e);
+    e.body()
+}

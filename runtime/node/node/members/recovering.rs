@@ -1,0 +1,163 @@
+//! Recovery of a space by a user after most of its voters are lost.
+
+use super::Roster;
+use super::tickets::open_tickets;
+use crate::node::spaces::Spaces;
+use crate::node::spaces::member_file::save_members_at_once;
+use crate::node::spaces::opening::{JOIN_TIMEOUT, POLL_INTERVAL, wait_for_leader};
+use futures_util::future::join_all;
+use std::time::{Duration, Instant};
+use synod_api::{Code, ErrorBody, Members, error, recovery_words};
+use synod_bridge::PeerId;
+use synod_core::apply::{Member, MemberRole};
+use synod_core::log::OpenError;
+use synod_net::Net;
+use synod_space::{Space, Unavailable};
+use synod_store::past::{Past, PastError};
+use tokio::task::spawn_blocking;
+
+/// How long most voters may take to elect a leader.
+const MAX_ELECTION: Duration = Duration::from_secs(15);
+
+/// Whether a leader confirms a read, now or within some time.
+async fn has_leader(space: &Space, patience: Duration) -> bool {
+    let until = Instant::now() + patience;
+    while space.leader().leader.is_none() || space.read_index().await.is_none() {
+        if Instant::now() >= until {
+            return false;
+        }
+        tokio::time::sleep(POLL_INTERVAL).await;
+    }
+    true
+}
+
+/// Makes this node the only member of a space, after most of its voters are lost for good.
+pub(crate) async fn recover(roster: &Roster<'_>, understood: &str) -> Result<Members, ErrorBody> {
+    let Roster { spaces, space, net } = roster;
+    let name = roster.space_to_change()?.name();
+    let words = recovery_words(name);
+    if understood != words {
+        let text = format!(
+            "it gives up whatever the other members have and this node has not: to say that this is \
+             understood, say `{words}`"
+        );
+        return Err(error(Code::Understood, text));
+    }
+    if let Some(generation) = space.superseded_by() {
+        return Err(Unavailable::Superseded(generation).body());
+    }
+    // Reading takes time, so it comes before the look at who can be reached.
+    let damage = find_damage(spaces, name).await;
+    check_recovery(roster).await?;
+    if let Some(damage) = damage {
+        let text = format!(
+            "the log of {name} is damaged here, so the space would not open again, and lose what is written \
+             until then: {damage}. Recover it on another member. If none is left, save the facts while this node \
+             runs (`synod facts PATTERN --local --space {name}`), and create the space anew, or `--from` a backup"
+        );
+        return Err(error(Code::Refused, text));
+    }
+    check_nobody_has_more(space, net).await?;
+    space.recover(words).await.map_err(|why| error(Code::Refused, why))?;
+    spaces.folder.forget_last_index(&space.id());
+    net.renew_tokens();
+    let mut applied = space.feed().follow();
+    let generation = space.generation();
+    let is_applied = || space.membership().generation() >= generation;
+    let begun = applied.wait_for(|_| is_applied());
+    if tokio::time::timeout(JOIN_TIMEOUT, begun).await.is_err() {
+        return Err(error(Code::Unknown, format!("the space {name} was recovered, and is slow")));
+    }
+    // Otherwise a node that loses its log would ask the former members to let it in.
+    save_members_at_once(spaces, space);
+    // This node elects itself in a moment.
+    wait_for_leader(space, JOIN_TIMEOUT).await;
+    let mut members = roster.list().await?;
+    members.remarks.extend(open_tickets(space, true));
+    let dropped = members.recovered.as_ref().map(|it| &it.dropped[..]).unwrap_or_default();
+    if dropped.len() > 1 {
+        members.remarks.push(format!(
+            "the former members go on trusting each other, also with files and private networks, until each has heard \
+             of this or has left. If one was stolen, run `synod space leave {name}` on the others at once"
+        ));
+    }
+    Ok(members)
+}
+
+/// Reads the log of a space as the next start will, and returns the damage that would keep it from opening.
+async fn find_damage(spaces: &Spaces, name: &str) -> Option<String> {
+    let (folder, _) = spaces.folder.existing_space(name).ok()?;
+    let find = move || match Past::of_folder(&folder) {
+        Err(PastError::Log(e @ (OpenError::Damaged(_) | OpenError::Missing(_)))) => {
+            Some(e.to_string())
+        }
+        Ok(past) if past.lacks_snapshot() => {
+            Some("no intact snapshot reaches its beginning".to_owned())
+        }
+        _ => None,
+    };
+    spawn_blocking(find).await.ok()?
+}
+
+/// Fails if a quorum can be reached, or if this node lacks the data of the space.
+async fn check_recovery(roster: &Roster<'_>) -> Result<(), ErrorBody> {
+    let Roster { space, net, .. } = roster;
+    let (name, membership) = (space.name(), space.membership());
+    let me = roster.own_id().and_then(|id| Some((id, membership.members().get(&id)?)));
+    match me {
+        Some((_, member)) if member.part != MemberRole::Admitted => {}
+        _ => {
+            let text = format!(
+                "this node has nothing of {name}, or is a member no longer: recover it on a node \
+                 that was a voter or a learner"
+            );
+            return Err(error(Code::Refused, text));
+        }
+    }
+    let voters = membership.members().iter().filter(|(_, m)| m.part == MemberRole::Voter);
+    let is_there =
+        |id: u64, peer: &[u8]| me.is_some_and(|(me, _)| me == id) || net.reaches(peer, &space.id());
+    let (there, gone): (Vec<_>, Vec<_>) =
+        voters.partition(|(id, member)| is_there(**id, &member.peer));
+    let names = |of: &[(&u64, &Member)]| {
+        of.iter().map(|(_, member)| member.node.as_str()).collect::<Vec<_>>().join(", ")
+    };
+    // A leader may have been lost a moment ago, so it has to answer. And while the voters change, most of them are not
+    // enough.
+    let patience = if there.len() > gone.len() { MAX_ELECTION } else { Duration::ZERO };
+    if has_leader(space, patience).await {
+        let text = format!(
+            "a quorum of {name} can be reached ({} of {}: {}), and nothing is lost: it goes on by \
+             itself; `synod space remove` drops members that will not come back",
+            there.len(),
+            there.len() + gone.len(),
+            names(&there)
+        );
+        return Err(error(Code::Quorum, text));
+    }
+    Ok(())
+}
+
+/// Fails if a member that can be reached would lose less by a recovery. One that does not answer counts as lost.
+async fn check_nobody_has_more(space: &Space, net: &Net) -> Result<(), ErrorBody> {
+    let membership = space.membership();
+    let there = membership.members().values().filter(|m| net.reaches(&m.peer, &space.id()));
+    let asked = there.map(|member| async move {
+        let peer = PeerId::from_bytes(&member.peer).ok()?;
+        let theirs = net.standing_of(space, peer).await.ok()??;
+        let end = theirs.log_end.filter(|_| theirs.generation == space.generation())?;
+        Some((end, &member.node))
+    });
+    let most = join_all(asked).await.into_iter().flatten().max();
+    match (most, space.log_end().await) {
+        (Some((end, node)), Some(own)) if end > (own.term, own.index) => {
+            let text = format!(
+                "{node} has more of {} than this node: recover it there. To give up what only {node} has, stop that \
+                 node first",
+                space.name()
+            );
+            Err(error(Code::Refused, text))
+        }
+        _ => Ok(()),
+    }
+}

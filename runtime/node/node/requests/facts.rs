@@ -1,0 +1,176 @@
+//! Reads facts from the state of a space, without an engine.
+
+use crate::node::outcome::stopping_error;
+use std::sync::Arc;
+use std::time::Duration;
+use synod_api::{Code, ErrorBody, FactInfo, Facts, FactsRequest, error, json};
+use synod_core::apply;
+use synod_core::apply::{Goal, ReadError, State};
+use synod_space::{LocalRead, Reading, Space};
+use synod_term::Term;
+use tokio::sync::mpsc::{Receiver, Sender};
+use tokio::sync::{Semaphore, mpsc};
+use tokio::task::spawn_blocking;
+use tokio::time::timeout;
+
+/// Maximum, and default, number of facts in a reply.
+const MAX_FACTS: usize = 10_000;
+/// Maximum encoded size of the facts in a reply. The first fact may be larger.
+const MAX_BYTES: usize = 4 << 20;
+/// Maximum number of concurrent reads, since each takes time of the thread that applies commands.
+const MAX_READERS: usize = 8;
+/// Maximum number of concurrent reads of all facts, each of which keeps a reference to every one.
+const MAX_STREAMS: usize = 8;
+/// How long such a read waits for a client that takes nothing, if no other can begin. Its last part then says that there is more.
+const STALL_TIMEOUT: Duration = Duration::from_secs(60);
+/// More facts are formatted in a blocking task.
+const MAX_INLINE: usize = 64;
+
+/// Bounds the reads of facts.
+pub(crate) struct FactReaders {
+    readers: Semaphore,
+    streams: Arc<Semaphore>,
+}
+
+impl FactReaders {
+    pub(crate) fn new() -> Self {
+        Self {
+            readers: Semaphore::new(MAX_READERS),
+            streams: Arc::new(Semaphore::new(MAX_STREAMS)),
+        }
+    }
+
+    /// Returns the facts that match a pattern, as far as they fit into one reply.
+    pub(crate) async fn first(
+        &self,
+        space: &Space,
+        request: FactsRequest,
+        pattern: Term,
+    ) -> Result<Facts, ErrorBody> {
+        let max = max_facts(&request);
+        let read = move |state: &mut State, goal| state.read(&goal, max, MAX_BYTES);
+        let (found, stale_ms) = self.read_facts(space, &request, pattern, read).await?;
+        let found = found.map_err(|e| match e {
+            ReadError::Scan(_) => error(Code::TooLarge, e.to_string()),
+            e => error(Code::BadRequest, e.to_string()),
+        })?;
+        match found.facts.len() {
+            0..=MAX_INLINE => Ok(reply(found, stale_ms)),
+            _ => spawn_blocking(move || reply(found, stale_ms)).await.map_err(|_| stopping_error()),
+        }
+    }
+
+    /// Returns all facts of one moment that match a pattern, in parts.
+    pub(crate) async fn all(
+        &self,
+        space: &Space,
+        request: FactsRequest,
+        pattern: Term,
+    ) -> Result<Receiver<Facts>, ErrorBody> {
+        let permit = Arc::clone(&self.streams).try_acquire_owned().map_err(|_| {
+            error(
+                Code::Busy,
+                format!("{MAX_STREAMS} clients are reading all facts: try again later"),
+            )
+        })?;
+        let (mut selection, stale_ms) =
+            self.read_facts(space, &request, pattern, State::select).await?;
+        let max = max_facts(&request).max(1);
+        let (subjects, (sender, parts)) = (Arc::clone(space.subjects()), mpsc::channel(1));
+        let (runtime, streams) = (tokio::runtime::Handle::current(), Arc::clone(&self.streams));
+        spawn_blocking(move || {
+            let _permit = permit;
+            loop {
+                let part = reply(selection.take(subjects.get(), max, MAX_BYTES), stale_ms);
+                let is_last = !part.more;
+                if !runtime.block_on(deliver(&sender, part, &streams)) || is_last {
+                    return;
+                }
+            }
+        });
+        Ok(parts)
+    }
+
+    /// Passes the state to `read` once it is recent enough for a request. Every read of facts for a client goes through
+    /// here: `Space::read_state` alone gives what this node has, however old, still sealed, and too little if keys are
+    /// missing. A read without a bound also needs a permit of `streams`.
+    async fn read_facts<T: Send + 'static>(
+        &self,
+        space: &Space,
+        request: &FactsRequest,
+        pattern: Term,
+        read: impl FnOnce(&mut State, Goal) -> T + Send + 'static,
+    ) -> Result<(T, Option<u64>), ErrorBody> {
+        let goal = Goal::new(pattern).map_err(|e| error(Code::BadRequest, e.to_string()))?;
+        let reading = if request.local { Reading::Own } else { Reading::Newest };
+        space.check_reads(reading).map_err(|why| why.body())?;
+        let local = reach(space, request.min_index, request.local).await?;
+        space.subjects().check_readable([goal.predicate()]).map_err(|why| why.body())?;
+        let _permit = self.readers.acquire().await.map_err(|_| stopping_error())?;
+        let subjects = Arc::clone(space.subjects());
+        let read = space.read_state_mut(move |state| {
+            // Keys and declarations change with the state, so they are taken together with it.
+            let goal = if subjects.is_used() { goal.opened_by(&subjects.get()) } else { goal };
+            read(state, goal)
+        });
+        let found = read.await.ok_or_else(stopping_error)?;
+        Ok((found, local.and_then(|read| read.stale_ms())))
+    }
+}
+
+/// Passes a part on. Returns false if the client is gone, or keeps others out.
+async fn deliver(sender: &Sender<Facts>, part: Facts, streams: &Semaphore) -> bool {
+    loop {
+        match timeout(STALL_TIMEOUT, sender.reserve()).await {
+            Ok(room) => return room.map(|room| room.send(part)).is_ok(),
+            Err(_) if streams.available_permits() == 0 => return false,
+            Err(_) => {}
+        }
+    }
+}
+
+fn max_facts(request: &FactsRequest) -> usize {
+    let wanted = request.limit.and_then(|limit| usize::try_from(limit).ok());
+    wanted.unwrap_or(MAX_FACTS).min(MAX_FACTS)
+}
+
+fn reply(found: apply::Facts, stale_ms: Option<u64>) -> Facts {
+    let apply::Facts { facts, more, is_known, similar, index } = found;
+    let facts = facts.iter().map(|fact| info(fact)).collect();
+    Facts { facts, more, is_known, similar, index, stale_ms }
+}
+
+/// Waits until the state is recent enough for a read.
+async fn reach(
+    space: &Space,
+    min_index: u64,
+    is_local: bool,
+) -> Result<Option<LocalRead>, ErrorBody> {
+    let local = if is_local { Some(space.begin_local_read().await) } else { None };
+    if !is_local && space.read_index().await.is_none() {
+        let text = "no leader has answered in time, so that others may have written what this node has not \
+                    seen: `synod space members` shows who is connected; with local (--local) it answers \
+                    from what it has";
+        return Err(error(Code::NoQuorum, text));
+    }
+    if !space.wait_for_index(min_index).await {
+        let index = space.feed().applied();
+        let mut text = format!("index {min_index} was asked for, and this node is at {index}");
+        if !is_local {
+            text.push_str(
+                ", as the leader is. If that index was acknowledged, the space has lost writes; the command line asks \
+                 for it until its file is removed: cli/ID.index in the data folder, with the space's id",
+            );
+        }
+        return Err(error(Code::Behind, text));
+    }
+    Ok(local)
+}
+
+fn info(fact: &[u8]) -> FactInfo {
+    let args = match Term::decode(fact) {
+        Ok(Term::Compound(_, args)) => args.iter().map(json::of).collect(),
+        _ => Vec::new(),
+    };
+    FactInfo { text: json::text_of(fact), args }
+}

@@ -1,0 +1,153 @@
+//! How a node is: its status, and whether it is ready.
+
+use super::Node;
+use super::members::histories::two_histories;
+use super::members::silence::{absent_members, is_reachable};
+use super::network::Network;
+use super::spaces::Spaces;
+use super::spaces::losses::{loss_warnings, lost_end};
+use futures_util::future::join_all;
+use std::collections::BTreeMap;
+use std::sync::atomic::Ordering;
+use synod_agents::Agents;
+use synod_api::{MonitorInfo, Ready, SpaceInfo, Status};
+use synod_core::apply::{Member, MemberRole};
+use synod_space::{Reading, Space};
+use synod_store::folder::LOCAL;
+
+/// Returns the status of the node, its spaces and its agents.
+pub(crate) async fn status(node: &Node) -> Status {
+    let mut spaces = Vec::new();
+    for space in node.spaces.all().values() {
+        let info = space.info().await;
+        spaces.extend(info.map(|info| with_members(&node.network, space, info)));
+    }
+    spaces.extend(node.spaces.closed_infos());
+    let agents = node.agents.list().await;
+    let mut warnings = once_each(&spaces, |space| space.read_only.as_slice());
+    warnings.extend(loss_warnings(&node.spaces));
+    warnings.extend(node.parts.iter().flat_map(|part| part.warnings()));
+    let near = |name: &str, near: &[String]| -> Vec<String> {
+        near.iter().map(|near| format!("{name}: {near}")).collect()
+    };
+    warnings.extend(node.network.joined().map(|net| net.warnings()).unwrap_or_default());
+    let open = node.spaces.all();
+    for name in open.keys() {
+        warnings.extend(lost_end(&node.spaces, name));
+        warnings.extend(two_histories(&node.spaces, name).map(|two| format!("{name}: {two}")));
+    }
+    for space in open.values() {
+        warnings.extend(synod_agents::overtaken_warnings(space).await);
+    }
+    let of_spaces = |why: fn(&Space) -> Option<String>| {
+        open.values().filter_map(move |s| Some(format!("{}: {}", s.name(), why(s)?)))
+    };
+    warnings.extend(of_spaces(Space::divergence_warning).chain(of_spaces(Space::rebuild_reason)));
+    warnings.extend(once_each(&spaces, |space| space.near.as_slice()));
+    warnings.extend(agents.iter().flat_map(|a| near(&a.name, &a.near)));
+    for agent in &agents {
+        if let ("failed" | "waiting" | "paused", Some(why)) = (&*agent.state, &agent.why) {
+            warnings.push(format!("{}: {why}", agent.name));
+        }
+        if agent.is_misordered {
+            warnings.push(format!(
+                "{}: it has ordered a float before a smaller integer, as the standard says; with \
+                 `:- use_module(library(swi)).` numbers are ordered by value",
+                agent.name
+            ));
+        }
+        if agent.letters > 0 {
+            let (name, letters) = (&agent.name, agent.letters);
+            let noun = if letters == 1 { "letter" } else { "letters" };
+            warnings.push(format!("{name}: {letters} {noun}: synod agent letters {name}"));
+        }
+    }
+    Status {
+        node: node.spaces.folder.name.clone(),
+        version: env!("CARGO_PKG_VERSION").to_owned(),
+        pid: std::process::id(),
+        data: node.spaces.folder.root().display().to_string(),
+        default_space: Some(node.spaces.default_name().unwrap_or_default()),
+        uptime_s: node.started.elapsed().as_secs(),
+        memory: synod_agents::resident(std::process::id()).unwrap_or(0),
+        refused_frames: node.network.joined().map_or(0, |net| net.refusals()),
+        rejoins: node.memberships.rejoins.load(Ordering::Relaxed),
+        spaces,
+        agents,
+        warnings,
+        net: node.network.joined().map(|net| net.info()),
+        monitor: node.monitor.as_ref().map(|it| MonitorInfo { pid: it.pid(), ended: it.ended() }),
+    }
+}
+
+/// Returns each warning of spaces once, after the names of all that have it: they share a disk.
+fn once_each(spaces: &[SpaceInfo], warnings: fn(&SpaceInfo) -> &[String]) -> Vec<String> {
+    let mut names = BTreeMap::<&str, Vec<&str>>::new();
+    for space in spaces {
+        for warning in warnings(space) {
+            names.entry(warning).or_default().push(&space.name);
+        }
+    }
+    names.iter().map(|(warning, names)| format!("{}: {warning}", names.join(", "))).collect()
+}
+
+/// Adds the leader and the number of reachable voters to the status of a space.
+fn with_members(network: &Network, space: &Space, info: SpaceInfo) -> SpaceInfo {
+    if space.name() == LOCAL {
+        return info;
+    }
+    let (membership, leader) = (space.membership(), space.leader().leader);
+    let Some(net) = network.joined() else { return info };
+    let me = net.me().to_bytes();
+    let voters: Vec<_> = membership
+        .members()
+        .iter()
+        .filter(|(_, member)| member.part == MemberRole::Voter)
+        .collect();
+    let absent = absent_members(space);
+    let is_there = |id: &u64, peer: &[u8]| {
+        peer == me || is_reachable(net, space, peer) && !absent.contains(id)
+    };
+    let reachable = voters.iter().filter(|(id, member)| is_there(id, &member.peer)).count();
+    let leader = leader.and_then(|id| membership.members().get(&id)).map(|m| m.node.clone());
+    let progress = space.member_progress();
+    let lag = |(id, member): (&u64, &Member)| Some((member.node.clone(), progress.get(id)?.lag));
+    let others = membership.members().iter().filter(|(_, member)| member.peer != me);
+    SpaceInfo {
+        followers: others.filter_map(lag).collect(),
+        leader,
+        voters: voters.len() as u64,
+        voters_reachable: reachable as u64,
+        ..info
+    }
+}
+
+/// Whether this node is ready: each space has a leader, this node has applied all writes that were acknowledged
+/// before the call, and each agent that it keeps runs or stands by.
+pub(crate) async fn ready(spaces: &Spaces, agents: &Agents) -> Ready {
+    let open = spaces.all();
+    let reasons = open.values().map(async |space: &Space| {
+        let name = space.name();
+        if let Err(why) = space.check_reads(Reading::Newest) {
+            return Some(format!("the space {name}: {why}"));
+        }
+        if let Some(follows) = space.observer_status() {
+            let is_there = space.read_index().await.is_some();
+            let why = "no voter has said how far the space is".to_owned();
+            let why = follows.trouble.or_else(|| (!is_there).then_some(why));
+            return why.map(|why| format!("the space {name}: {why}"));
+        }
+        if space.leader().leader.is_none() {
+            return Some(format!("the space {name} has no leader that this node knows"));
+        }
+        let caught_up = space.read_index().await.is_some();
+        (!caught_up).then(|| format!("this node has not caught up with the space {name}"))
+    });
+    let why = join_all(reasons).await.into_iter().flatten();
+    let closed = spaces.closed_infos().into_iter();
+    let closed =
+        closed.filter_map(|space| Some(format!("the space {}: {}", space.name, space.read_only?)));
+    let why = why.chain(spaces.default.why_coming());
+    let why: Vec<String> = why.chain(closed).chain(agents.failed_starts()).collect();
+    Ready { ready: why.is_empty(), why }
+}
