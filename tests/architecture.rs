@@ -179,6 +179,22 @@ fn only_order_names_the_consensus_library() {
 }
 
 #[test]
+fn only_scryers_part_of_the_engine_names_scryer() {
+    let is_neutral = |path: &str| {
+        path.strip_prefix("prolog/src/")
+            .is_some_and(|it| it != "lib.rs" && !it.starts_with("scryer/"))
+    };
+    let mut violations = Vec::new();
+    for file in rust().into_iter().filter(|file| is_neutral(&file.path) && !file.is_test()) {
+        for (number, line) in file.without_tests().lines().enumerate() {
+            let names = line.to_lowercase().contains("scryer") || line.contains("library::");
+            violations.extend(names.then(|| file.at(number)));
+        }
+    }
+    assert_none("Scryer in what any Prolog needs", &violations);
+}
+
+#[test]
 fn the_core_reaches_nothing() {
     let mut violations = Vec::new();
     for file in rust().into_iter().filter(|file| is_core(&file.path) && !file.is_test()) {

@@ -19,6 +19,9 @@ mod messages;
 #[path = "../../runtime/node/control/propose/wire.rs"]
 #[allow(dead_code)]
 mod propose;
+#[path = "../../prolog/src/terms/mod.rs"]
+#[allow(dead_code)]
+mod terms;
 
 #[path = "../../runtime/agents/src/peers"]
 #[allow(dead_code)]

@@ -1,10 +1,10 @@
 //! Asks the node, and waits for its reply.
 
-use super::arguments::decoded;
-use super::errors::Ball;
 use super::link::Link;
 use super::run::unexpected;
 use crate::frame::{Ask, FromEngine, ToEngine};
+use crate::terms::arguments::decoded;
+use crate::terms::errors::Ball;
 use synod_term::Term;
 
 /// Asks the node something, and waits for the answer.

@@ -1,6 +1,6 @@
 //! The host calls of `library(cbor)`: the codec for CBOR of other programs.
 
-use super::errors::{self, Ball};
+use crate::terms::errors::{self, Ball};
 use synod_term::{Term, data};
 
 /// Decodes bytes, which are a string of the characters 0 to 255.

@@ -1,9 +1,9 @@
 //! What a program exports: who may call which predicate, within which limits, and what the program says about it.
 
-use super::arguments::chars;
-use super::errors::{self, Ball};
 use super::visitors::Own;
 use crate::frame::Caller;
+use crate::terms::arguments::chars;
+use crate::terms::errors::{self, Ball};
 use synod_term::Term;
 
 /// The predicates that can be called from elsewhere. Without any, members of the space can call all.

@@ -1,18 +1,17 @@
 //! The program's calls and writes of facts: a view over the replica, and the enumerations that calls have begun.
 
-use super::copies::{Copies, KeyRead, MAX_KEY_BYTES, MAX_KEY_FACTS, key_goal, most_general};
 use super::earlier_reads::EarlierReads;
-use super::errors::{self, Ball};
 use super::exit;
+use super::mirror::Mirror;
 use super::replica::Replica;
 use super::watched::Watched;
 use crate::frame::{Changes, Reading};
-use bytes::Bytes;
+use crate::terms::errors::{self, Ball};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use synod_core::apply::Effect;
 use synod_core::kb::{End, Indicator, Kb, Pattern};
 use synod_core::transaction::{Cursor, Draft, Found, Savepoint, View};
-use synod_term::{Term, shape};
+use synod_term::Term;
 
 /// Facts in the first page of a call. Each further page has four times as many.
 const FIRST_PAGE_FACTS: usize = 8;
@@ -26,12 +25,12 @@ const MAX_ENUMERATIONS: usize = 1 << 16;
 
 /// Some facts of an enumeration.
 #[derive(Debug, Default)]
-pub(super) struct Page {
-    pub(super) facts: Vec<Found>,
+pub(crate) struct Page {
+    pub(crate) facts: Vec<Found>,
     /// The number of the enumeration; none after the last fact.
-    pub(super) more: Option<u64>,
+    pub(crate) more: Option<u64>,
     /// Whether the machine needs the clause orders, to retract single facts.
-    pub(super) are_handles: bool,
+    pub(crate) are_handles: bool,
 }
 
 /// A fact to retract.
@@ -49,10 +48,9 @@ impl From<ToRetract> for Page {
 }
 
 /// What the running goal sees.
-#[derive(Debug)]
-pub(super) struct Facts {
-    pub(super) replica: Replica,
-    pub(super) copies: Copies,
+pub(crate) struct Facts {
+    pub(crate) replica: Replica,
+    pub(crate) copies: Box<dyn Mirror>,
     pub(super) watched: Watched,
     view: View,
     enumerations: BTreeMap<u64, Enumeration>,
@@ -84,7 +82,7 @@ struct Enumeration {
 impl Facts {
     pub(super) fn new(replica: Replica) -> Self {
         let view = View::new(replica.version());
-        let (copies, watched) = (Copies::default(), Watched::default());
+        let (copies, watched) = (Box::new(()), Watched::default());
         let (enumerations, retracted) = (BTreeMap::new(), BTreeMap::new());
         Self {
             replica,
@@ -116,14 +114,7 @@ impl Facts {
             self.earlier_reads = Some(earlier);
         }
         self.view = View::new(self.replica.version());
-        self.copies.reset_own_writes();
-        drop(self.copies.take_dropped());
-        // Calls of copies do not reach the view, so each copy counts as read.
-        for indicator in self.copies.copied() {
-            if let Ok(goal) = most_general(indicator).encode() {
-                self.view.note(&self.replica.kb, &goal);
-            }
-        }
+        self.copies.begin_view(&self.replica.kb, &mut self.view);
     }
 
     /// Applies changes to the replica and its copies.
@@ -150,38 +141,10 @@ impl Facts {
         self.is_behind = changes.more;
     }
 
-    /// Updates the copies of keys to what the running goal is to see, and notes the reads of dropped copies. To be
-    /// called before the machine receives a reply.
-    pub(super) fn refresh_copies(&mut self) {
-        if self.is_past() {
-            return;
-        }
-        for (indicator, first) in self.copies.take_stale() {
-            let Ok(key) = Term::decode(&first) else { continue };
-            let Ok(goal) = key_goal(&indicator, key).encode() else { continue };
-            let reads = self.replica.kb.plan(&indicator, &goal).reads;
-            let facts = self.facts_of_key(&goal);
-            let read = KeyRead { indicator, goal: goal.into(), reads };
-            self.copies.set_key(read, first, facts);
-        }
-        for read in self.copies.take_dropped() {
-            self.view.record_reads(&read.indicator, read.reads, &read.goal);
-        }
-    }
-
-    /// Returns all facts of a key; none if there are too many, or if one is not ground.
-    fn facts_of_key(&mut self, goal: &[u8]) -> Option<Vec<Bytes>> {
-        let mut cursor = self.view.open(&mut self.replica.kb, goal).ok()?;
-        let chunk = self.view.next(&self.replica.kb, &mut cursor, MAX_KEY_FACTS, MAX_KEY_BYTES);
-        let bytes: usize = chunk.facts.iter().map(|found| found.fact.len()).sum();
-        let facts: Vec<Bytes> = chunk.facts.into_iter().map(|found| found.fact).collect();
-        let fits = chunk.is_last && bytes <= MAX_KEY_BYTES;
-        (fits && facts.iter().all(|fact| shape::is_ground(fact))).then_some(facts)
-    }
-
-    /// Returns the first facts of a predicate that is to be copied.
-    pub(super) fn copy(&mut self, indicator: &Indicator) -> Result<Page, Ball> {
-        self.find(most_general(indicator), false)
+    /// Takes the updates that the machine has to make to its copies before it receives a reply.
+    pub(crate) fn take_updates(&mut self) -> Option<Term> {
+        let present = self.past.is_none().then_some((&mut self.replica.kb, &mut self.view));
+        self.copies.updates(present)
     }
 
     /// Has enumerations read all that they are still to return, because the replica is about to change in the middle of
@@ -196,7 +159,7 @@ impl Facts {
     }
 
     /// Returns the first facts that match a goal.
-    pub(super) fn find(&mut self, goal: Term, are_handles: bool) -> Result<Page, Ball> {
+    pub(crate) fn find(&mut self, goal: Term, are_handles: bool) -> Result<Page, Ball> {
         let first = match &goal {
             Term::Compound(_, args) => args.first().filter(|first| !matches!(first, Term::Var(_))),
             _ => None,
@@ -332,7 +295,7 @@ impl Facts {
 
     /// Returns what the run has read.
     pub(super) fn readings(&mut self) -> Vec<Reading> {
-        self.note_copies();
+        self.copies.note_reads(&mut self.view);
         let reading = |of: synod_core::transaction::Reading| {
             let stored = self.replica.alias.stored(&of.predicate);
             // The space has other keys where it has another name.
@@ -342,16 +305,9 @@ impl Facts {
         self.view.readings().into_iter().map(reading).collect()
     }
 
-    /// Calls of copied keys are not observed, so each of them counts as read.
-    fn note_copies(&mut self) {
-        for read in self.copies.keys_read() {
-            self.view.record_reads(&read.indicator, read.reads, &read.goal);
-        }
-    }
-
     /// Returns what the run read and wrote.
     pub(super) fn finish(&mut self) -> Draft {
-        self.note_copies();
+        self.copies.note_reads(&mut self.view);
         self.view.finish()
     }
 
@@ -361,7 +317,7 @@ impl Facts {
 
     /// Switches to the facts of an older version.
     pub(super) fn enter_past(&mut self, (kb, version): (Kb, u64)) {
-        self.note_copies();
+        self.copies.note_reads(&mut self.view);
         self.copies.drop_all();
         self.past = Some(Box::new((kb, View::new(version))));
     }
@@ -467,9 +423,4 @@ impl Enumeration {
 
 fn unknown_enumeration(number: u64) -> Ball {
     errors::existence("enumeration", Term::integer(number))
-}
-
-/// Encodes a fact.
-pub(super) fn encoded(fact: &Term) -> Result<Bytes, Ball> {
-    fact.encode().map(Bytes::from).map_err(errors::unencodable)
 }

@@ -48,7 +48,7 @@ impl Output {
 }
 
 /// Does something, and discards what it prints.
-pub(super) fn discarded(action: impl FnOnce()) -> io::Result<()> {
+pub(crate) fn discarded(action: impl FnOnce()) -> io::Result<()> {
     io::stdout().flush()?;
     let kept = rustix::io::fcntl_dupfd_cloexec(rustix::stdio::stdout(), 3)?;
     rustix::stdio::dup2_stdout(File::options().write(true).open("/dev/null")?)?;

@@ -2,15 +2,8 @@
 
 use super::descriptors::Left;
 use crate::frame::Renewal;
-use std::collections::HashSet;
-use std::collections::hash_map::RandomState;
-use std::hash::BuildHasher;
 use std::time::Duration;
 
-/// New atoms after which an engine is renewed. The machine keeps each of them, and each slows down the next one.
-const MAX_NEW_ATOMS: usize = 20_000;
-/// Atoms of at most this many bytes need no entry in the machine's table.
-const INLINE_ATOM_BYTES: usize = 6;
 /// Handlers whose mean time is computed together.
 const WINDOW: u32 = 2_000;
 /// Handlers faster than this are never slow, in microseconds.
@@ -18,10 +11,9 @@ const SLOW_MICROS: u64 = 200;
 
 /// Decides whether the engine is to be renewed.
 #[derive(Debug, Default)]
-pub(super) struct RenewalPolicy {
-    /// Hashes of the atoms that the machine has received.
-    atoms: HashSet<u64>,
-    hasher: RandomState,
+pub(crate) struct RenewalPolicy {
+    /// A reason that only the machine knows.
+    pub(crate) of_machine: Option<Renewal>,
     /// The mean microseconds of a handler in the best window, and in the last one.
     best: Option<u64>,
     last: Option<u64>,
@@ -31,31 +23,6 @@ pub(super) struct RenewalPolicy {
 }
 
 impl RenewalPolicy {
-    /// Counts the atoms of a canonical text that are new to the machine.
-    pub(super) fn count_atoms(&mut self, text: &str) {
-        if self.atoms.len() > MAX_NEW_ATOMS {
-            return;
-        }
-        let bytes = text.as_bytes();
-        let mut at = 0;
-        while at < bytes.len() {
-            let quote = bytes[at];
-            at += 1;
-            if quote != b'\'' && quote != b'"' {
-                continue;
-            }
-            let from = at;
-            while at < bytes.len() && bytes[at] != quote {
-                at += if bytes[at] == b'\\' { 2 } else { 1 };
-            }
-            let name = &bytes[from..at.min(bytes.len())];
-            at += 1;
-            if quote == b'\'' && name.len() > INLINE_ATOM_BYTES {
-                self.atoms.insert(self.hasher.hash_one(name));
-            }
-        }
-    }
-
     /// Adds the processor time that some handlers have taken.
     pub(super) fn record(&mut self, handlers: u32, time: Duration) {
         self.handlers += handlers;
@@ -78,8 +45,8 @@ impl RenewalPolicy {
             Some(Renewal::Memory { bytes })
         } else if let Left::Half(open) = files {
             Some(Renewal::Files { open })
-        } else if self.atoms.len() > MAX_NEW_ATOMS {
-            Some(Renewal::Atoms { count: self.atoms.len() as u64 })
+        } else if self.of_machine.is_some() {
+            self.of_machine.take()
         } else {
             match (self.best, self.last) {
                 (Some(best), Some(last)) if last > SLOW_MICROS && last > 2 * best => {
@@ -114,18 +81,5 @@ mod tests {
         let mut policy = RenewalPolicy::default();
         assert_eq!(policy.reason(None, Left::Half(140)), Some(Renewal::Files { open: 140 }));
         assert_eq!(policy.reason(None, Left::Half(150)), None);
-    }
-
-    #[test]
-    fn long_atoms_are_counted_once_and_strings_not_at_all() {
-        let mut policy = RenewalPolicy::default();
-        policy.count_atoms(r"['account'('short',1),'account'('another atom',2)]");
-        policy.count_atoms(r#"['account'("a string with 'quoted words' inside",'it\'s long')]"#);
-        // account, another atom, it\'s long
-        assert_eq!(policy.atoms.len(), 3);
-        for n in 0..2 * MAX_NEW_ATOMS {
-            policy.count_atoms(&format!("['number {n}']"));
-        }
-        assert_eq!(policy.atoms.len(), MAX_NEW_ATOMS + 1);
     }
 }

@@ -1,8 +1,8 @@
 //! The engine's replica of the facts: a base file, which all engines map, and the changes since.
 
 use super::alias::Alias;
-use super::errors::{self, Ball};
 use crate::frame::{Changes, Declaration, SealedFacts};
+use crate::terms::errors::{self, Ball};
 use bytes::Bytes;
 use memmap2::Mmap;
 use std::collections::{BTreeMap, BTreeSet};
@@ -20,7 +20,7 @@ pub(super) type KeysOf<'a> = &'a mut dyn FnMut(BTreeSet<KeyId>) -> Result<KeyRin
 
 /// The facts of the predicates that the program declares, at one version.
 #[derive(Debug)]
-pub(super) struct Replica {
+pub(crate) struct Replica {
     pub(super) kb: Kb,
     version: u64,
     base: Option<PathBuf>,
@@ -64,7 +64,7 @@ impl Replica {
     }
 
     /// Returns the declared predicates, by their names in the program.
-    pub(super) fn predicates(&self) -> impl Iterator<Item = &Indicator> {
+    pub(crate) fn predicates(&self) -> impl Iterator<Item = &Indicator> {
         self.declared.keys()
     }
 

@@ -1,10 +1,10 @@
 //! What a run does beside facts (side effects and nested transactions), and how it commits.
 
-use super::errors::{self, Ball};
 use super::facts::Facts;
 use super::link::Link;
 use super::watchdog::Watchdog;
 use crate::frame::{Answer, Effect, FromEngine, MAX_RESERVED_RUNS, Outcome, Run, ToEngine};
+use crate::terms::errors::{self, Ball};
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 use synod_core::command::{MAX_ANSWER_BYTES, Op};

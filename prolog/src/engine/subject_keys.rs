@@ -1,10 +1,10 @@
 //! The keys by which the facts in a base are read that say something of subjects.
 
-use super::arguments::chars;
 use super::ask::ask_node;
-use super::errors::{self, Ball};
 use super::link::Link;
 use crate::frame::Ask;
+use crate::terms::arguments::chars;
+use crate::terms::errors::{self, Ball};
 use std::collections::BTreeSet;
 use synod_core::subject::{KeyId, KeyRing};
 

@@ -9,37 +9,33 @@ const MAX_VALUES: usize = 64;
 const MAX_LEVELS: usize = 16;
 
 /// Returns `v(…)` with these variables, or the atom `v` if there are none.
-pub(super) fn of_variables(variables: impl Iterator<Item = u32>) -> Term {
+pub(crate) fn of_variables(variables: impl Iterator<Item = u32>) -> Term {
     let variables = variables.map(Term::Var).collect();
     Term::compound("v", variables).unwrap_or_else(|_| Term::atom("v"))
 }
 
 /// A goal whose variables are arguments of compounds, in the order of their first occurrence.
 #[derive(Clone, Debug)]
-pub(super) struct Shape {
+pub(crate) struct Shape {
     goal: Term,
     variables: Vec<u32>,
 }
 
 impl Shape {
     /// Returns the shape of a goal; `None` if it has variables in lists, too many of them, or too many levels.
-    pub(super) fn of(goal: &Term) -> Option<Self> {
+    pub(crate) fn of(goal: &Term) -> Option<Self> {
         let mut variables = Vec::new();
         collect(goal, MAX_LEVELS, &mut variables)?;
         (variables.len() <= MAX_VALUES).then(|| Self { goal: goal.clone(), variables })
     }
 
     /// Returns `v(…)` with the variables of the goal, or the atom `v` if it has none.
-    pub(super) fn variables(&self) -> Term {
+    pub(crate) fn variables(&self) -> Term {
         of_variables(self.variables.iter().copied())
     }
 
     /// Returns the goal with these values, the arguments of `v(…)`.
-    pub(super) fn with(&self, values: &Term) -> Option<Term> {
-        let values = match values {
-            Term::Compound(_, values) => values.as_slice(),
-            _ => &[],
-        };
+    pub(crate) fn with(&self, values: &[Term]) -> Option<Term> {
         (values.len() == self.variables.len()).then(|| self.fill(&self.goal, values))
     }
 
@@ -59,7 +55,7 @@ impl Shape {
     }
 
     /// Returns the values of an answer to the goal as `v(…)`, or the atom `v` if there are none.
-    pub(super) fn values(&self, answer: &Term) -> Option<Term> {
+    pub(crate) fn values(&self, answer: &Term) -> Option<Term> {
         let mut values = vec![None; self.variables.len()];
         self.find(&self.goal, answer, &mut values)?;
         let values = values.into_iter().map(|value| value.cloned()).collect::<Option<Vec<_>>>()?;
@@ -135,7 +131,11 @@ mod tests {
             let shape = Shape::of(&term(goal)).unwrap();
             let found = shape.values(&term(answer)).unwrap();
             assert_eq!(found.to_string(), term(values).to_string(), "{goal}");
-            assert_eq!(shape.with(&found), Some(term(answer)), "{goal}");
+            assert_eq!(
+                shape.with(crate::terms::arguments::arguments(&found)),
+                Some(term(answer)),
+                "{goal}"
+            );
         }
     }
 

@@ -3,7 +3,7 @@
 //!
 //! A goal is judged by its text before it runs, so whatever it calls has to stand there.
 
-use super::errors::{self, Ball};
+use crate::terms::errors::{self, Ball};
 use std::collections::BTreeSet;
 use synod_term::Term;
 

@@ -1,8 +1,12 @@
 //! What a run does beside writing facts, and the node carries out.
 
-use super::Trigger;
 use super::shared::Level;
 use super::wire::wire_enum;
+use super::{MAX_PUBLISHED_BYTES, MAX_SENT_BYTES, MAX_UDP_BYTES, Trigger};
+use crate::terms::arguments::{
+    arity_of, chars, encoded, encoded_within, indicator, is_true, number, unknown,
+};
+use crate::terms::errors::Ball;
 use synod_term::Term;
 
 wire_enum! {
@@ -105,17 +109,76 @@ wire_enum! {
 }
 
 impl Effect {
+    /// Returns the effect that a host call requests.
+    pub(crate) fn requested(name: &str, arguments: &[Term]) -> Result<Self, Ball> {
+        let bytes = |term| encoded(term).map(Vec::from);
+        let sent = |term, max| encoded_within(term, max, "sent_term_bytes");
+        Ok(match (name, arguments) {
+            ("publish", [topic, term]) => {
+                let term = encoded_within(term, MAX_PUBLISHED_BYTES, "published_term_bytes")?;
+                Self::Publish { topic: chars(topic), term }
+            }
+            ("send", [agent, term]) => {
+                Self::Send { agent: chars(agent), term: sent(term, MAX_SENT_BYTES)? }
+            }
+            ("udp_send", [scope, term]) => {
+                Self::UdpSend { scope: chars(scope), term: sent(term, MAX_UDP_BYTES)? }
+            }
+            ("after", [time, term]) => Self::After { micros: number(time)?, term: bytes(term)? },
+            ("every", [time, term]) => Self::Every { micros: number(time)?, term: bytes(term)? },
+            ("cancel", [term]) => Self::Cancel { term: bytes(term)? },
+            ("watch", [name, arity, others]) => {
+                Self::Watch { name: chars(name), arity: arity_of(arity)?, others: is_true(others) }
+            }
+            ("unwatch", [name, arity]) => {
+                Self::Unwatch { name: chars(name), arity: arity_of(arity)? }
+            }
+            ("watch_goal", [goal]) => Self::WatchGoal { goal: bytes(goal)? },
+            ("unwatch_goal", [goal]) => Self::UnwatchGoal { goal: bytes(goal)? },
+            ("subscribe", [topic]) => Self::Subscribe { topic: chars(topic) },
+            ("unsubscribe", [topic]) => Self::Unsubscribe { topic: chars(topic) },
+            ("capability_later", [goal]) => Self::Capability { goal: bytes(goal)? },
+            ("log", [level, line]) => {
+                let level = match &*chars(level) {
+                    "debug" => Level::Debug,
+                    "info" => Level::Info,
+                    "warning" => Level::Warning,
+                    _ => Level::Error,
+                };
+                Self::Log { level, text: chars(line) }
+            }
+            _ => return Err(unknown(name)),
+        })
+    }
+
+    /// Returns the goal that has caused it; none for output and lines of the log.
+    pub(crate) fn goal(&self) -> Option<Term> {
+        let term = |bytes: &[u8]| Term::decode(bytes).ok();
+        let atom = |name: &String| Term::atom(name.as_str());
+        let (name, args) = match self {
+            Self::Publish { topic, term: bytes } => ("publish", vec![atom(topic), term(bytes)?]),
+            Self::Send { agent, term: bytes } => ("send", vec![atom(agent), term(bytes)?]),
+            Self::UdpSend { scope, term: bytes } => ("udp_send", vec![atom(scope), term(bytes)?]),
+            Self::After { micros, term: bytes } => ("after", vec![seconds(*micros), term(bytes)?]),
+            Self::Every { micros, term: bytes } => ("every", vec![seconds(*micros), term(bytes)?]),
+            Self::Cancel { term: bytes } => ("cancel", vec![term(bytes)?]),
+            Self::Watch { name, arity, .. } => ("watch", vec![indicator((&**name, *arity))]),
+            Self::Unwatch { name, arity } => ("unwatch", vec![indicator((&**name, *arity))]),
+            Self::WatchGoal { goal } => ("watch", vec![Term::structure("live", [term(goal)?])]),
+            Self::UnwatchGoal { goal } => ("unwatch", vec![Term::structure("live", [term(goal)?])]),
+            Self::Subscribe { topic } => ("subscribe", vec![atom(topic)]),
+            Self::Unsubscribe { topic } => ("unsubscribe", vec![atom(topic)]),
+            Self::Capability { goal } => return term(goal),
+            Self::Log { .. } | Self::Output { .. } => return None,
+        };
+        Some(Term::Compound(name.into(), args))
+    }
+
     /// Returns what it sends as an encoded `publish(Topic, Term)`, `send(Agent, Term)` or `udp_send(Scope, Term)`. The
     /// inner `None` is a term that cannot be encoded.
     pub fn sent_term(&self) -> Option<Option<Vec<u8>>> {
-        let (name, to, term) = match self {
-            Self::Publish { topic, term } => ("publish", topic, term),
-            Self::Send { agent, term } => ("send", agent, term),
-            Self::UdpSend { scope, term } => ("udp_send", scope, term),
-            _ => return None,
-        };
-        let sent = Term::decode(term).map(|term| Term::structure(name, [Term::atom(&**to), term]));
-        Some(sent.ok().and_then(|sent| sent.encode().ok()))
+        let sends = matches!(self, Self::Publish { .. } | Self::Send { .. } | Self::UdpSend { .. });
+        sends.then(|| self.goal()?.encode().ok())
     }
 
     /// Whether it takes back a trigger without a position that waits.
@@ -147,5 +210,13 @@ impl Effect {
             | Self::UdpSend { .. }
             | Self::Capability { .. } => false,
         }
+    }
+}
+
+/// A whole number of seconds is an integer, as people write it.
+fn seconds(micros: u64) -> Term {
+    match micros % 1_000_000 {
+        0 => Term::integer(micros / 1_000_000),
+        _ => Term::Float(micros as f64 / 1e6),
     }
 }

@@ -27,7 +27,6 @@ mod from_engine;
 mod shared;
 mod to_engine;
 mod trigger;
-mod value;
 mod wire;
 
 pub use effect::Effect;
@@ -41,14 +40,29 @@ pub use to_engine::{
     SealedFacts, SolveGoal, Start, ToEngine,
 };
 pub use trigger::{Source, Trigger, What, trigger_term};
-pub(crate) use value::{Value, renumber_variables};
 
 use std::io::{self, Read, Write};
 use synod_term::cbor::{self, Reader, Writer};
 use wire::Wire;
 
-/// The version of the protocol, which [`Start`] carries.
-pub const VERSION: u64 = 23;
+/// The version of the protocol, which [`Start`] carries: a hash (FNV-1a) of its declarations, so that no change can go
+/// unnoticed. Frames are never stored, and pass only between processes of one binary.
+pub const VERSION: u64 = {
+    let mut rest = concat!(
+        include_str!("effect.rs"),
+        include_str!("from_engine.rs"),
+        include_str!("shared.rs"),
+        include_str!("to_engine.rs"),
+        include_str!("trigger.rs"),
+        include_str!("wire.rs"),
+    )
+    .as_bytes();
+    let mut hash = 0xcbf2_9ce4_8422_2325_u64;
+    while let [byte, others @ ..] = rest {
+        (hash, rest) = ((hash ^ *byte as u64).wrapping_mul(0x100_0000_01b3), others);
+    }
+    hash
+};
 
 /// The most bytes of a frame, without its length. A term or a reply with changes has about 1 MiB at most. The rest is
 /// for transactions with many writes.

@@ -1,6 +1,5 @@
 use super::*;
 use proptest::prelude::*;
-use std::fmt::Write as _;
 
 /// One of each frame, and inside them one of each type and most variants.
 fn samples() -> (Vec<ToEngine>, Vec<FromEngine>) {
@@ -228,31 +227,6 @@ fn samples() -> (Vec<ToEngine>, Vec<FromEngine>) {
         },
     ];
     (to_engine, from_engine)
-}
-
-fn hex(bytes: &[u8]) -> String {
-    bytes.iter().fold(String::new(), |mut text, byte| {
-        let _ = write!(text, "{byte:02x}");
-        text
-    })
-}
-
-/// A change of these bytes is a change of [`VERSION`] and of the file.
-#[test]
-fn frames_have_the_bytes_of_the_golden_file() {
-    let (to_engine, from_engine) = samples();
-    let mut text = format!("frames of version {VERSION}\n");
-    for frame in &to_engine {
-        text += &format!("> {}\n", hex(&frame.encode().unwrap()));
-    }
-    for frame in &from_engine {
-        text += &format!("< {}\n", hex(&frame.encode().unwrap()));
-    }
-    let golden = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/frames.golden");
-    if std::env::var_os("SYNOD_REWRITE").is_some() {
-        std::fs::write(golden, &text).unwrap();
-    }
-    assert_eq!(text, std::fs::read_to_string(golden).unwrap());
 }
 
 #[test]

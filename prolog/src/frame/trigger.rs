@@ -2,8 +2,8 @@
 //! [`Properties`] in which it differs from the default. The name `_` stands for the only argument itself.
 
 use super::shared::Position;
-use super::value::Value::{self, Encoded};
 use super::wire::wire_enum;
+use crate::terms::value::Value::{self, Encoded};
 use Letter::{AtError, AtLimit};
 use std::any::Any;
 use std::net::Ipv4Addr;

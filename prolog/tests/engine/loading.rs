@@ -339,7 +339,8 @@ on(begin).
 on(_).
 ";
     let never = "this clause of on/1 is never called: no trigger is ";
-    let all = "start/0, engine/0, event/3, changed/1, live/2, timer/1, message/3, sent/2, udp/3, datagram/3, udp/4, datagram/4, gap/2, group/2";
+    let all: Vec<_> = Trigger::indicators().map(|(name, n)| format!("{name}/{n}")).collect();
+    let all = all.join(", ");
     assert_eq!(
         warnings(program),
         [

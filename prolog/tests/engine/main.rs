@@ -55,7 +55,7 @@ fn main() -> ExitCode {
     let args: Vec<String> = std::env::args().skip(1).collect();
     if args.first().is_some_and(|arg| arg == "engine") {
         args.get(1).into_iter().for_each(|kernel| sandbox::enter_kernel(kernel));
-        return synod_prolog::engine::main(0);
+        return synod_prolog::scryer::main(0);
     }
     if let [command, program, first] = args.as_slice()
         && command == "scryer"

@@ -2,11 +2,11 @@
 
 use super::goals::Variables;
 use super::{Host, Reply};
-use crate::engine::arguments::{chars, indicators};
-use crate::engine::errors::{self, Ball};
+use crate::engine::exit;
 use crate::engine::run::unexpected;
-use crate::engine::{exit, near, plain};
 use crate::frame::{self, Binding, End, FromEngine, MAX_FRAME, Renewal, Role, ToEngine};
+use crate::terms::arguments::{arguments, chars, items};
+use crate::terms::errors::{self, Ball};
 use synod_term::Term;
 
 /// Bytes of a goal's output in one frame.
@@ -23,8 +23,8 @@ impl Host {
         bindings: &Term,
         residuals: &Term,
     ) -> Result<Reply, Ball> {
-        let bindings = list(bindings).iter().map(binding).collect();
-        let residuals = list(residuals).iter().map(chars).collect();
+        let bindings = items(bindings).iter().map(binding).collect();
+        let residuals = items(residuals).iter().map(chars).collect();
         let answer = frame::Answer { text: chars(text), bindings, residuals, term: None };
         self.send_answer(is_open, answer)
     }
@@ -32,8 +32,7 @@ impl Host {
     /// Does the same for an answer without variables and constraints, whose text needs no knowledge of the machine. Replies
     /// `text` if it is another one.
     pub(super) fn answered_plainly(&mut self, is_open: bool, names: &Term) -> Result<Reply, Ball> {
-        let equations: Vec<_> = list(names).iter().filter_map(equation).collect();
-        let answer = self.plain_answer(equations.into_iter());
+        let answer = self.plain_answer(items(names).iter().filter_map(equation));
         self.answered_if(is_open, answer)
     }
 
@@ -53,8 +52,11 @@ impl Host {
         // A goal may have changed the operators.
         let is_unchanged =
             !self.goals.is_child && !matches!(self.start.role, Role::Side { lasting: true, .. });
-        let bindings =
-            is_unchanged.then(|| plain::bindings(equations, self.loading.operators())).flatten()?;
+        let binding = |(name, value): (String, &Term)| {
+            Some(Binding { name, text: self.notation.write(value)?, term: value.encode().ok() })
+        };
+        let bindings: Vec<_> =
+            is_unchanged.then(|| equations.map(binding).collect::<Option<_>>())??;
         let text = match &*bindings {
             [] => "true".to_owned(),
             _ => {
@@ -67,8 +69,7 @@ impl Host {
 
     /// Does the same for a client that wants terms: `names` is a list of `Name=Value`.
     pub(super) fn answered_terms(&mut self, is_open: bool, names: &Term) -> Result<Reply, Ball> {
-        let equations: Vec<_> = list(names).iter().filter_map(equation).collect();
-        self.send_answer(is_open, answer_of_terms(equations.into_iter()))
+        self.send_answer(is_open, answer_of_terms(items(names).iter().filter_map(equation)))
     }
 
     /// Sends an answer to another agent, and replies the same.
@@ -78,23 +79,23 @@ impl Host {
 
     /// Sends an answer by the values of the goal's variables, and replies the same. Replies `text` if the machine has to
     /// write it.
-    pub(super) fn answered_values(&mut self, is_open: bool, values: &Term) -> Result<Reply, Ball> {
+    pub(super) fn answered_values(
+        &mut self,
+        is_open: bool,
+        values: &[Term],
+    ) -> Result<Reply, Ball> {
         let answer = self.answer_of_values(values)?;
         self.answered_if(is_open, answer)
     }
 
     /// Returns an answer by the values of the goal's variables. `None` if the machine has to write it.
-    pub(super) fn answer_of_values(&self, values: &Term) -> Result<Option<frame::Answer>, Ball> {
+    pub(super) fn answer_of_values(&self, values: &[Term]) -> Result<Option<frame::Answer>, Ball> {
         match &self.goals.variables {
             Some(Variables::Of(shape)) => {
                 let goal = shape.with(values).ok_or_else(other_values)?;
                 answer_of_term(&Term::structure("answer", [goal, Term::EMPTY])).map(Some)
             }
             Some(Variables::Named { names, as_terms }) => {
-                let values = match values {
-                    Term::Compound(_, values) => values.as_slice(),
-                    _ => &[],
-                };
                 if values.len() != names.len() {
                     return Err(other_values());
                 }
@@ -110,10 +111,7 @@ impl Host {
 
     /// Notes the names of the variables in a goal that the machine has read for a client that wants terms.
     pub(super) fn named_goal(&mut self, names: &Term) {
-        let names = match names {
-            Term::Compound(_, names) => names.iter().map(chars).collect(),
-            _ => Vec::new(),
-        };
+        let names = arguments(names).iter().map(chars).collect();
         self.goals.variables = Some(Variables::Named { names, as_terms: true });
     }
 
@@ -128,14 +126,8 @@ impl Host {
     }
 
     /// Notes what the goal has thrown.
-    pub(super) fn goal_threw(&mut self, text: &Term, ball: Option<&Term>) -> Result<Reply, Ball> {
+    pub(crate) fn goal_threw(&mut self, mut text: String, ball: Option<&Term>) {
         let term = ball.and_then(|ball| ball.encode().ok());
-        let mut text = near::with_remedy(chars(text));
-        if let Some((name, arity)) = ball.and_then(unknown_procedure)
-            && let Some(hint) = near::hint(&name, arity, &self.loading.names)
-        {
-            text = format!("{text}; {hint}");
-        }
         if ball.is_some_and(|ball| {
             *ball == errors::permission("perform", "effect", Term::atom("goal"))
         }) {
@@ -144,21 +136,6 @@ impl Host {
             );
         }
         self.goals.end = Some(End::Error { text, term });
-        Ok(Reply::Done)
-    }
-
-    /// Ends the goal, unless its last answer has ended it.
-    pub(super) fn goal_ended(&mut self) -> Result<Reply, Ball> {
-        if self.goals.is_running {
-            self.end_goal();
-        }
-        Ok(Reply::Done)
-    }
-
-    /// Has the next answer proposed with the running transaction, and not sent.
-    pub(super) fn hold_answer(&mut self) -> Reply {
-        (self.goals.holds_answer, self.goals.held_answer) = (true, None);
-        Reply::Done
     }
 
     /// Sends that answer, after the commit. Replies `text` if there is none.
@@ -314,54 +291,21 @@ fn answer_of_term(term: &Term) -> Result<frame::Answer, Ball> {
     Ok(frame::Answer { text: String::new(), bindings: Vec::new(), residuals: Vec::new(), term })
 }
 
-/// Returns the procedure of an existence error.
-fn unknown_procedure(ball: &Term) -> Option<(String, u32)> {
-    let args = |term: &Term, name: &str| match term {
-        Term::Compound(of, args) if &**of == name => Some(args.clone()),
-        _ => None,
-    };
-    let error = args(ball, "error")?;
-    let existence = args(error.first()?, "existence_error")?;
-    match existence.as_slice() {
-        [kind, indicator] if chars(kind) == "procedure" => {
-            indicators(&Term::List(vec![indicator.clone()])).pop()
-        }
-        _ => None,
-    }
-}
-
 fn other_values() -> Ball {
     errors::system("an answer has other values".to_owned())
 }
 
 /// Returns the name and the value of `Name=Value`.
 fn equation(term: &Term) -> Option<(String, &Term)> {
-    let Term::Compound(_, args) = term else { return None };
-    let [name, value] = args.as_slice() else { return None };
+    let [name, value] = arguments(term) else { return None };
     Some((chars(name), value))
-}
-
-fn list(term: &Term) -> &[Term] {
-    match term {
-        Term::List(items) => items,
-        _ => &[],
-    }
 }
 
 /// `b(Name, Text, t(Value))`, or `cyclic` in place of the value.
 fn binding(term: &Term) -> Binding {
-    let Term::Compound(_, args) = term else {
-        exit::fail(exit::SETUP, "a binding is no binding");
+    let [name, text, value] = arguments(term) else {
+        exit::fail(exit::SETUP, "a binding is no binding")
     };
-    match args.as_slice() {
-        [name, text, value] => Binding {
-            name: chars(name),
-            text: chars(text),
-            term: match value {
-                Term::Compound(_, value) => value.first().and_then(|value| value.encode().ok()),
-                _ => None,
-            },
-        },
-        _ => exit::fail(exit::SETUP, "a binding is no binding"),
-    }
+    let term = arguments(value).first().and_then(|value| value.encode().ok());
+    Binding { name: chars(name), text: chars(text), term }
 }

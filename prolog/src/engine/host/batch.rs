@@ -11,11 +11,12 @@
 use super::callers::{Callers, Turn};
 use super::{Host, Reply};
 use crate::engine::descriptors::{Descriptors, Left};
-use crate::engine::errors::{self, Ball};
 use crate::engine::evaluator::Handled;
 use crate::engine::run::{CONFLICT_TIMEOUT, Mark, Phase, Proposed, conflict, unexpected};
-use crate::engine::{diagnostics, exit, text};
+use crate::engine::{diagnostics, exit};
 use crate::frame::{Effect, Failed, FromEngine, Run, ToEngine, Trigger};
+use crate::terms::errors::{self, Ball};
+use std::ops::Range;
 use std::time::{Duration, Instant};
 use synod_term::Term;
 
@@ -93,8 +94,9 @@ impl Host {
             self.evaluate_list();
             // The machine also has to follow the writes with its copies. An empty list has it ask again.
             if self.batch.ended < self.batch.len || self.facts.copies.has_updates() {
-                self.write_list();
-                return Ok(Reply::Text);
+                let batch = &mut self.batch;
+                batch.len = batch.len.min(batch.ended + MAX_MACHINES);
+                return Ok(Reply::Triggers(batch.first + batch.ended..batch.first + batch.len));
             }
         }
     }
@@ -122,7 +124,7 @@ impl Host {
     }
 
     /// Notes an error that a host call returns to the running handler.
-    pub(super) fn note_error(&mut self, ball: &Ball) {
+    pub(crate) fn note_error(&mut self, ball: &Ball) {
         self.batch.has_passed_limit |= errors::is_limit(ball);
     }
 
@@ -174,10 +176,7 @@ impl Host {
             Effect::Watch { .. } | Effect::Unwatch { .. } => {
                 waiting.iter().any(Trigger::has_position)
             }
-            Effect::Cancel { .. } | Effect::UnwatchGoal { .. } | Effect::Unsubscribe { .. } => {
-                waiting.iter().any(|trigger| effect.cancels(trigger))
-            }
-            _ => false,
+            _ => effect.is_of_agent() && waiting.iter().any(|trigger| effect.cancels(trigger)),
         };
         let effects = self.batch.mark.map_or(&[][..], |mark| self.run.effects_since(mark));
         !self.batch.is_fixed && effects.iter().any(outdates)
@@ -304,22 +303,9 @@ impl Host {
         self.start_handler();
     }
 
-    /// Replies with the triggers of the list that are not handled yet.
-    fn write_list(&mut self) {
-        let batch = &mut self.batch;
-        batch.len = batch.len.min(batch.ended + MAX_MACHINES);
-        let left = &batch.items[batch.first + batch.ended..batch.first + batch.len];
-        self.reply.push('[');
-        let mut parts = 0;
-        for (n, item) in (0..).zip(left) {
-            if n > 0 {
-                self.reply.push(',');
-            }
-            if text::write_value(&item.value(), &mut parts, &mut self.reply).is_none() {
-                exit::fail(exit::SETUP, "a trigger is no term");
-            }
-        }
-        self.reply.push(']');
+    /// Returns the triggers of a [`Reply::Triggers`].
+    pub(crate) fn triggers(&self, range: Range<usize>) -> &[Trigger] {
+        &self.batch.items[range]
     }
 
     /// Runs handlers without the machine, up to the first one that needs it.

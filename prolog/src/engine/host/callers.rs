@@ -1,8 +1,8 @@
 //! Keeps a handler that calls other agents or systems apart from its neighbours. What a call has done is not rolled back, so the conflict or
 //! the limit of another handler must not have it made again.
 
-use crate::engine::errors::{self, Ball};
 use crate::frame::Trigger;
+use crate::terms::errors::{self, Ball};
 use std::collections::BTreeSet;
 use synod_core::kb::Indicator;
 

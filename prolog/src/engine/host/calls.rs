@@ -1,12 +1,13 @@
 //! Goals that a program has other agents solve.
 
 use super::{Host, Reply};
-use crate::engine::arguments::{chars, decoded, number, renumber_variables};
-use crate::engine::errors::Ball;
-use crate::engine::facts::encoded;
 use crate::engine::run::unexpected;
 use crate::engine::values::Shape;
-use crate::frame::{CallResult, Called, FromEngine, ToEngine, Wanted};
+use crate::frame::{CallResult, Called, FromEngine, MAX_UDP_BYTES, ToEngine, Wanted};
+use crate::terms::arguments::{
+    arguments, chars, decoded, encoded, encoded_within, items, number, renumber_variables,
+};
+use crate::terms::errors::{self, Ball};
 use std::collections::VecDeque;
 use std::io::Write;
 use synod_term::Term;
@@ -148,8 +149,18 @@ impl Host {
         self.link.send(&FromEngine::CallClose { call });
     }
 
-    /// Replies with the answers to a request in a tunnel.
-    pub(super) fn call_answers(&mut self, call: u64) -> Result<Reply, Ball> {
+    /// Sends a request into a tunnel, and replies with its answers.
+    pub(super) fn udp_request(
+        &mut self,
+        scope: String,
+        term: &Term,
+        timeout: &Term,
+    ) -> Result<Reply, Ball> {
+        let term = encoded_within(term, MAX_UDP_BYTES, "sent_term_bytes")?;
+        self.check_call(true)?;
+        self.next_call += 1;
+        let (call, timeout_ms) = (self.next_call, number(timeout)?);
+        self.link.send(&FromEngine::UdpRequest { call, scope, term, timeout_ms });
         let found = self.receive_answers(call);
         self.reply_answers(found)
     }
@@ -182,7 +193,7 @@ impl Host {
         }
         if let Some(error) = error {
             let error = decoded(&error)?;
-            self.batch.has_lost_call |= crate::engine::errors::is_of_lost_call(&error);
+            self.batch.has_lost_call |= errors::is_of_lost_call(&error);
             if terms.is_empty() {
                 return Err(error);
             }
@@ -202,17 +213,11 @@ impl Host {
         timeout: &Term,
     ) -> Result<Reply, Ball> {
         self.check_call(true)?;
-        let calls = match calls {
-            Term::List(calls) => calls.as_slice(),
-            _ => &[],
+        let called = |call: &Term| match arguments(call) {
+            [agent, goal] => Ok(Called { agent: chars(agent), goal: encoded(goal)?.to_vec() }),
+            _ => Err(errors::system("a call is no call")),
         };
-        let called = |call: &Term| match call {
-            Term::Compound(_, args) if args.len() == 2 => {
-                Ok(Called { agent: chars(&args[0]), goal: encoded(&args[1])?.to_vec() })
-            }
-            _ => unexpected_call(),
-        };
-        let calls = calls.iter().map(called).collect::<Result<Vec<_>, Ball>>()?;
+        let calls = items(calls).iter().map(called).collect::<Result<Vec<_>, Ball>>()?;
         let wanted = match &*chars(wanted) {
             "all" => Wanted::All,
             "one" => Wanted::One,
@@ -244,17 +249,10 @@ impl Host {
 
 /// Returns the values of an answer without residual goals.
 fn values_of(shape: &Shape, answer: &Term) -> Option<Term> {
-    match answer {
-        Term::Compound(_, args) => match args.as_slice() {
-            [goal, residuals] if *residuals == Term::EMPTY => shape.values(goal),
-            _ => None,
-        },
+    match arguments(answer) {
+        [goal, residuals] if *residuals == Term::EMPTY => shape.values(goal),
         _ => None,
     }
-}
-
-fn unexpected_call<T>() -> Result<T, Ball> {
-    Err(crate::engine::errors::system("a call is no call".to_owned()))
 }
 
 /// Decodes answers. Each has variables of its own, numbered from where those of the last one end.

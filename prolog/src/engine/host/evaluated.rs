@@ -2,17 +2,14 @@
 
 use super::calls::{Question, SomeAnswers};
 use super::{Host, Reply};
-use crate::engine::errors::Ball;
 use crate::engine::evaluator::{Answers, Beyond, Evaluator, Facts, World};
-use crate::engine::facts::{Page, encoded};
+use crate::engine::facts::Page;
 use crate::engine::run::Phase;
-use crate::frame::Role;
+use crate::terms::arguments::{arguments, encoded, parts};
+use crate::terms::errors::Ball;
 use bytes::Bytes;
 use synod_core::kb::End;
 use synod_term::Term;
-
-/// The most clauses of a program that are kept here. One with more runs in the machine alone.
-const MAX_CLAUSES: usize = 50_000;
 
 impl From<Ball> for Beyond {
     /// The machine throws the error, when it runs the goal again.
@@ -28,34 +25,12 @@ impl From<Page> for Facts {
 }
 
 impl Host {
-    /// Adds a clause of the program. Replies `lost` if there are too many.
-    pub(super) fn add_clause(&mut self, clause: Term) -> Reply {
-        if self.loading.clauses.len() >= MAX_CLAUSES {
-            self.loading.clauses = Vec::new();
-            return Reply::Term(Term::atom("lost"));
-        }
-        self.loading.clauses.push(clause);
-        Reply::Done
-    }
-
-    /// Compiles the clauses, none of which means something else in the machine.
-    pub(super) fn compile_clauses(&mut self, has_library: bool, dynamic: &[(String, u32)]) {
-        let clauses = std::mem::take(&mut self.loading.clauses);
-        // What is typed at a toplevel changes the program. An inference is counted in the machine only.
-        let is_lasting = matches!(self.start.role, Role::Check | Role::Side { lasting: true, .. });
-        if !self.start.evaluates || is_lasting || self.start.limits.inferences > 0 {
-            return;
-        }
-        let facts = self.facts.replica.predicates();
-        self.evaluator = Some(Evaluator::new(&clauses, facts, dynamic, has_library));
-    }
-
     /// Solves a goal, whose answers are the values of `v(…)`. Returns false if the machine has to do so. It then leaves out
     /// the answers that were sent.
     pub(super) fn evaluate_goal(&mut self, goal: &Term, values: &Term) -> bool {
         let Some(mut evaluator) = self.evaluator.take() else { return false };
         self.asked.begin(true);
-        let is_solved = self.answer_here(&mut evaluator, goal, values);
+        let is_solved = self.answer_here(&mut *evaluator, goal, values);
         self.asked.is_noted = false;
         if is_solved {
             evaluator.end(self);
@@ -64,14 +39,14 @@ impl Host {
         is_solved
     }
 
-    fn answer_here(&mut self, evaluator: &mut Evaluator, goal: &Term, values: &Term) -> bool {
+    fn answer_here(&mut self, evaluator: &mut dyn Evaluator, goal: &Term, values: &Term) -> bool {
         let mut sent = 0;
         let mut next = evaluator.call(goal, values, self);
         while next == Ok(true) {
             let is_open = evaluator.is_open();
-            let answered = evaluator
-                .answer()
-                .and_then(|values| self.answered_values(is_open, &values).map_err(Beyond::from));
+            let answered = evaluator.answer().and_then(|values| {
+                self.answered_values(is_open, arguments(&values)).map_err(Beyond::from)
+            });
             match answered {
                 Ok(Reply::Done) => sent += 1,
                 // The machine has to write the answer.
@@ -176,7 +151,8 @@ impl World for Host {
 
     fn perform(&mut self, request: Term) -> Result<(), Beyond> {
         self.may_write()?;
-        self.request(request)?;
+        let (name, mut arguments) = parts(request)?;
+        self.request(&name, &mut arguments)?;
         Ok(())
     }
 }

@@ -1,25 +1,19 @@
 //! The main loop of a side engine, on the host's side: goals and their answers.
 
 use super::{Host, Reply};
-use crate::engine::arguments::indicators;
 use crate::engine::descriptors::Descriptors;
-use crate::engine::errors::{self, Ball};
+use crate::engine::exit;
 use crate::engine::exports::CallLimits;
 use crate::engine::fork::{self, Process};
 use crate::engine::link::Link;
 use crate::engine::run::{Phase, unexpected};
-use crate::engine::source_text::converted;
 use crate::engine::values::{Shape, of_variables};
-use crate::engine::{exit, simple_goal};
 use crate::frame::{Answer, Caller, End, FromEngine, GoalKind, GoalText, Problem, ToEngine};
+use crate::terms::arguments::indicators;
+use crate::terms::errors::{self, Ball};
 use std::fs::File;
-use std::io::{self, Read, Seek, SeekFrom, Write};
-use std::os::fd::AsRawFd;
-use synod_term::Term;
-use synod_term::text::{self, Dialect, read_named};
-
-/// Bytes of a typed goal that may be solved without the machine.
-const MAX_READ_BYTES: usize = 64 << 10;
+use std::io::Read;
+use synod_term::{Term, text};
 
 /// The current goal.
 #[derive(Debug, Default)]
@@ -58,12 +52,6 @@ pub(super) struct Goals {
     pub(super) descriptors: Descriptors,
     /// Whether the machine has got the goal, and so may have opened something.
     pub(super) is_in_machine: bool,
-    /// The file from which the machine reads the goal's text.
-    text: Option<File>,
-    /// The text if it was read here.
-    typed: String,
-    /// The length of the text, without the full stop that the host appends.
-    bytes: u64,
 }
 
 /// What the values of a goal's variables stand for.
@@ -95,29 +83,17 @@ impl Goals {
         link.send(&FromEngine::Answers { id, answers, end, output: output.to_vec(), at: 0 });
         true
     }
-
-    /// Returns the goal's text from an offset on.
-    pub(super) fn text_from(&self, offset: u64) -> String {
-        let Some(mut file) = self.text.as_ref() else {
-            let offset = usize::try_from(offset).unwrap_or(usize::MAX);
-            return self.typed.get(offset..).unwrap_or_default().to_owned();
-        };
-        let mut bytes = Vec::new();
-        {
-            let sought = file.seek(SeekFrom::Start(offset));
-            if sought.and_then(|_| file.read_to_end(&mut bytes)).is_err() {
-                bytes.clear();
-            }
-        }
-        String::from_utf8_lossy(&bytes).into_owned()
-    }
 }
 
 impl Host {
     /// Replies the next goal to solve: `goal(IsOutside, Kind, File)`, `typed(IsOutside, Kind, Goal, Values)`, or `call(Kind,
     /// Goal, Values, Inferences)` for one of another agent and for simple ones. Values is `v(…)` with the variables of Goal,
     /// or `[]` if the whole goal is to be told of each answer. One from outside may only call what the program exports.
-    pub(super) fn next_goal(&mut self) -> Result<Reply, Ball> {
+    /// `typed` makes that of a text, or `None` if it is answered already.
+    pub(crate) fn next_goal(
+        &mut self,
+        mut typed: impl FnMut(&mut Self, &str, &GoalKind) -> Result<Option<Term>, Ball>,
+    ) -> Result<Reply, Ball> {
         if self.goals.is_child {
             exit::with(exit::SOLVED);
         }
@@ -146,32 +122,26 @@ impl Host {
                 other => unexpected("a goal", &other),
             };
             self.watchdog.start_timer();
-            self.goals.id = id;
-            self.goals.is_running = true;
-            self.goals.chunk = chunk.max(1);
-            self.goals.is_call = matches!(kind, GoalKind::Call);
-            self.goals.is_transaction = matches!(kind, GoalKind::Transact);
-            self.goals.combines = false;
-            self.goals.must_commit = false;
-            self.goals.is_in_machine = false;
-            self.goals.gathers = matches!(kind, GoalKind::Call | GoalKind::Terms);
+            self.goals = Goals {
+                id,
+                is_running: true,
+                chunk: chunk.max(1),
+                is_call: matches!(kind, GoalKind::Call),
+                is_transaction: matches!(kind, GoalKind::Transact),
+                gathers: matches!(kind, GoalKind::Call | GoalKind::Terms),
+                caller,
+                descriptors: std::mem::take(&mut self.goals.descriptors),
+                ..Goals::default()
+            };
             self.facts.earlier_reads = matches!(kind, GoalKind::Live).then(Default::default);
-            self.goals.sent = 0;
-            (self.goals.holds_answer, self.goals.held_answer) = (false, None);
-            self.goals.repeated = 0;
-            self.goals.left = None;
-            self.goals.end = None;
-            self.goals.variables = None;
-            self.goals.problems.clear();
             self.asked.begin(false);
             self.run.clear();
             if self.facts.replica.version() < at_least {
                 self.pull(at_least);
             }
             self.facts.begin();
-            self.goals.caller = caller;
             let term = match goal {
-                GoalText::Text { text } => match self.goal_text(&text, kind)? {
+                GoalText::Text { text } => match typed(self, &text, &kind)? {
                     Some(term) => term,
                     None => continue,
                 },
@@ -208,14 +178,10 @@ impl Host {
         if let Some(writer) = self.loading.access.writer_in(&goal) {
             return Err(errors::permission("call", "outside_transaction", writer));
         }
-        self.limit_goal(limits);
         let shape = Shape::of(&goal);
         let values = shape.as_ref().map_or(Term::EMPTY, Shape::variables);
         self.goals.variables = shape.map(Variables::Of);
-        if limits.inferences == 0
-            && self.goals.variables.is_some()
-            && self.evaluate_goal(&goal, &values)
-        {
+        if self.evaluate_within(limits, &goal, &values) {
             return Ok(None);
         }
         let kind = Term::atom(if is_exported { "exported" } else { "call" });
@@ -290,79 +256,52 @@ impl Host {
         }
     }
 
-    /// Returns what the machine is to solve for a goal that was typed. `None` if it was answered here.
-    fn goal_text(&mut self, text: &str, kind: GoalKind) -> Result<Option<Term>, Ball> {
-        // A goal that was copied with its prompt.
-        let text = text.strip_prefix("?- ").unwrap_or(text);
-        let converted = converted(text);
-        let text = converted.as_deref().unwrap_or(text);
+    /// Returns what the machine is to solve for a typed goal that is a single call. `None` if it was answered here.
+    pub(crate) fn simple_goal(&mut self, read: text::Read, kind: &GoalKind) -> Option<Term> {
+        let (goal, values) = self.name_variables(read, matches!(kind, GoalKind::Terms));
+        let permitted = self.permitted(&goal, kind);
+        if permitted.is_some_and(|(limits, _)| self.evaluate_within(limits, &goal, &values)) {
+            return None;
+        }
+        let Some((limits, true)) = permitted else {
+            return Some(Term::structure("typed", [self.is_outside(), word(kind), goal, values]));
+        };
+        let inferences = Term::integer(limits.inferences);
+        Some(Term::structure("call", [Term::atom("asked"), goal, values, inferences]))
+    }
+
+    /// Returns what the machine is to solve for a typed goal that it reads by itself from `source`.
+    pub(crate) fn unread_goal(&self, source: Term, kind: &GoalKind) -> Term {
+        Term::structure("goal", [self.is_outside(), word(kind), source])
+    }
+
+    fn is_outside(&self) -> Term {
         let is_checked = self.goals.caller.is_some() || self.loading.access.has_writers();
-        let is_outside = Term::atom(if is_checked { "true" } else { "false" });
-        self.goals.bytes = text.len() as u64;
-        let is_read_here = self.reads_quotes_of(text);
-        if let Some((goal, names)) = simple_goal::read(text).filter(|_| is_read_here) {
-            self.goals.text = None;
-            text.clone_into(&mut self.goals.typed);
-            let values = of_variables(names.iter().map(|(_, n)| *n));
-            let names = names.into_iter().map(|(name, _)| name).collect();
-            let as_terms = matches!(kind, GoalKind::Terms);
-            self.goals.variables = Some(Variables::Named { names, as_terms });
-            let permitted = self.permitted(&goal, &kind);
-            if let Some((limits, _)) = permitted {
-                self.limit_goal(limits);
-                if limits.inferences == 0 && self.evaluate_goal(&goal, &values) {
-                    return Ok(None);
-                }
-            }
-            let Some((limits, true)) = permitted else {
-                let typed = [is_outside, word(&kind), goal, values];
-                return Ok(Some(Term::structure("typed", typed)));
-            };
-            let inferences = Term::integer(limits.inferences);
-            let call = [Term::atom("asked"), goal, values, inferences];
-            return Ok(Some(Term::structure("call", call)));
-        }
-        if is_read_here && self.evaluate_text(text, &kind) {
-            return Ok(None);
-        }
-        let (file, path) = text_file(&format!("{text}\n.\n"))?;
-        self.goals.text = Some(file);
-        Ok(Some(Term::structure("goal", [is_outside, word(&kind), Term::string(path)])))
+        Term::atom(if is_checked { "true" } else { "false" })
     }
 
-    /// Whether the quotes in a text mean here what they mean to the machine.
-    pub(super) fn reads_quotes_of(&self, text: &str) -> bool {
-        !self.has_other_quotes || !text.contains('"')
-    }
-
-    /// Solves a typed goal without the machine, whose operators it needs to be read. Returns false if that cannot be done.
-    fn evaluate_text(&mut self, text: &str, kind: &GoalKind) -> bool {
-        let Some(text::Read { term: goal, variables }) = self.read_here(text) else { return false };
-        let Some((limits, _)) = self.permitted(&goal, kind) else { return false };
-        let values = of_variables(variables.iter().map(|(_, n)| *n));
-        let names = variables.into_iter().map(|(name, _)| name).collect();
-        let as_terms = matches!(kind, GoalKind::Terms);
-        self.limit_goal(limits);
-        self.goals.variables = Some(Variables::Named { names, as_terms });
-        let is_solved = limits.inferences == 0 && self.evaluate_goal(&goal, &values);
+    /// Solves a typed goal without the machine. Returns false if that cannot be done.
+    pub(crate) fn evaluate_read(&mut self, read: text::Read, kind: &GoalKind) -> bool {
+        let Some((limits, _)) = self.permitted(&read.term, kind) else { return false };
+        let (goal, values) = self.name_variables(read, matches!(kind, GoalKind::Terms));
+        let is_solved = self.evaluate_within(limits, &goal, &values);
         if !is_solved {
             self.goals.variables = None;
         }
         is_solved
     }
 
-    /// Reads a goal as the machine would.
-    pub(super) fn read_here(&self, text: &str) -> Option<text::Read> {
-        let may = self.loading.has_standard_operators && text.len() <= MAX_READ_BYTES;
-        may.then(|| read_named(text, Dialect::Scryer).ok()).flatten()
+    fn evaluate_within(&mut self, limits: CallLimits, goal: &Term, values: &Term) -> bool {
+        self.limit_goal(limits);
+        limits.inferences == 0 && self.goals.variables.is_some() && self.evaluate_goal(goal, values)
     }
 
-    /// Reads a goal of one of many clients. `None` if only the machine can read it.
-    pub(super) fn read_plain(&self, text: &str) -> Option<text::Read> {
-        let simple =
-            || simple_goal::read(text).map(|(term, variables)| text::Read { term, variables });
-        let read = || simple().or_else(|| self.read_here(text));
-        self.reads_quotes_of(text).then(read).flatten()
+    /// Returns a goal and `v(…)` with its variables, whose names it notes.
+    pub(super) fn name_variables(&mut self, read: text::Read, as_terms: bool) -> (Term, Term) {
+        let values = of_variables(read.variables.iter().map(|(_, n)| *n));
+        let names = read.variables.into_iter().map(|(name, _)| name).collect();
+        self.goals.variables = Some(Variables::Named { names, as_terms });
+        (read.term, values)
     }
 
     /// Returns the limits of a goal that may be called and changes nothing, and whether it is an exported predicate, which the
@@ -384,22 +323,6 @@ impl Host {
             None => Some((CallLimits::default(), access.has(goal))),
         }
     }
-
-    /// Replies whether only a full stop follows the offset up to which the machine has read the goal.
-    pub(super) fn read_to(&mut self, to: &Term) -> Result<Reply, Ball> {
-        let to = crate::engine::arguments::number(to)?;
-        if to >= self.goals.bytes {
-            return Ok(true.into());
-        }
-        let is_over = self.goals.text_from(to).lines().all(|line| {
-            let line = line.split('%').next().unwrap_or_default().trim();
-            line.is_empty() || line == "."
-        });
-        if !is_over {
-            self.problem_in_goal(to, "text after the end of the goal".into());
-        }
-        Ok(is_over.into())
-    }
 }
 
 fn word(kind: &GoalKind) -> Term {
@@ -417,17 +340,4 @@ pub(super) fn seed() -> Result<u32, Ball> {
     let read = File::open("/dev/urandom").and_then(|mut random| random.read_exact(&mut bytes));
     read.map_err(|error| errors::system(error.to_string()))?;
     Ok(u32::from_ne_bytes(bytes))
-}
-
-/// Creates a file in memory with a text for the machine to read. Returns it with its path.
-pub(super) fn text_file(text: &str) -> Result<(File, String), Ball> {
-    let create = || {
-        let fd = rustix::fs::memfd_create("synod-text", rustix::fs::MemfdFlags::CLOEXEC)?;
-        let mut file = File::from(fd);
-        file.write_all(text.as_bytes())?;
-        io::Result::Ok(file)
-    };
-    let file = create().map_err(|error| errors::system(error.to_string()))?;
-    let path = format!("/proc/self/fd/{}", file.as_raw_fd());
-    Ok((file, path))
 }

@@ -1,11 +1,12 @@
 //! Transactions of several clients: they are run one after the other without the machine, and committed together.
 
 use super::{Host, Reply};
-use crate::engine::errors::Ball;
 use crate::engine::evaluator::Evaluator;
 use crate::engine::exports::CallLimits;
 use crate::engine::values::of_variables;
 use crate::frame::{FromEngine, GroupGoal, GroupResult, Run};
+use crate::terms::arguments::arguments;
+use crate::terms::errors::Ball;
 use synod_term::Term;
 
 impl Host {
@@ -20,7 +21,7 @@ impl Host {
         let results = match self.evaluator.take() {
             Some(mut evaluator) => {
                 self.asked.is_in_group = true;
-                let results = self.transact_group(&mut evaluator, goals);
+                let results = self.transact_group(&mut *evaluator, goals);
                 self.asked.is_in_group = false;
                 self.evaluator = Some(evaluator);
                 results
@@ -33,7 +34,7 @@ impl Host {
 
     fn transact_group(
         &mut self,
-        evaluator: &mut Evaluator,
+        evaluator: &mut dyn Evaluator,
         goals: &[GroupGoal],
     ) -> Vec<GroupResult> {
         let threw = |ball: &Ball| GroupResult::Threw {
@@ -71,10 +72,10 @@ impl Host {
     }
 
     /// Runs a goal, and takes back what it has done if it fails or needs the machine.
-    fn transact_one(&mut self, evaluator: &mut Evaluator, goal: &GroupGoal) -> GroupResult {
+    fn transact_one(&mut self, evaluator: &mut dyn Evaluator, goal: &GroupGoal) -> GroupResult {
         let GroupGoal { text, caller } = goal;
         self.goals.caller.clone_from(caller);
-        let Some(read) = self.read_plain(text) else { return GroupResult::Alone };
+        let Some(read) = self.notation.read(text) else { return GroupResult::Alone };
         let permitted = self.permitted_in_transaction(&read.term);
         let writes = self.loading.access.writer_in(&read.term).is_some();
         let is_guarded = writes || self.loading.access.keeps_whole_for(caller.as_ref());
@@ -96,12 +97,8 @@ impl Host {
         let output = self.output.drain();
         let result = match answer {
             Ok(Some(values)) => {
-                let values = match &values {
-                    Term::Compound(_, values) => values.as_slice(),
-                    _ => &[],
-                };
                 let names = read.variables.into_iter().map(|(name, _)| name);
-                let answer = self.plain_answer(names.zip(values));
+                let answer = self.plain_answer(names.zip(arguments(&values)));
                 answer.map_or(GroupResult::Alone, |answer| GroupResult::Answered { answer, output })
             }
             Ok(None) => GroupResult::Failed { output },

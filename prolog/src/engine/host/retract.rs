@@ -1,9 +1,9 @@
 //! `retract/1`, one fact after another.
 
 use super::{Host, Page, Reply};
-use crate::engine::arguments::{signed, unknown};
-use crate::engine::errors::Ball;
 use crate::engine::facts::ToRetract;
+use crate::terms::arguments::{arguments, signed, unknown};
+use crate::terms::errors::Ball;
 use synod_core::kb::Indicator;
 use synod_term::Term;
 
@@ -11,7 +11,7 @@ impl Host {
     /// Retracts the next fact of an enumeration, and replies it.
     pub(super) fn retract_next(&mut self, number: u64) -> Result<Reply, Ball> {
         let next = self.retract_found(number)?;
-        Ok(self.write_page(next.map_or_else(Page::default, Page::from)))
+        Ok(Reply::Facts(next.map_or_else(Page::default, Page::from)))
     }
 
     /// Retracts the next fact of an enumeration. Each fact is written by itself, so that it alone can conflict.
@@ -31,8 +31,7 @@ impl Host {
 
     /// Retracts the fact `h(Head, Order)`, and replies whether it was there.
     pub(super) fn retract_handle(&mut self, handle: &Term) -> Result<Reply, Ball> {
-        let Term::Compound(_, args) = handle else { return Err(unknown("take_handle")) };
-        let [head, order] = args.as_slice() else { return Err(unknown("take_handle")) };
+        let [head, order] = arguments(handle) else { return Err(unknown("take_handle")) };
         let Some((name, arity)) = head.predicate() else { return Err(unknown("take_handle")) };
         let indicator = Indicator::new(name, u32::try_from(arity).unwrap_or(0));
         let order = signed(order)?;

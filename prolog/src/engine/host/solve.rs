@@ -4,8 +4,9 @@ use super::Host;
 use super::goals::Variables;
 use crate::engine::evaluator::Evaluator;
 use crate::engine::exports::CallLimits;
-use crate::engine::values::{Shape, of_variables};
+use crate::engine::values::Shape;
 use crate::frame::{Answer, FromEngine, GoalKind, GoalText, SolveGoal, Solved};
+use crate::terms::arguments::arguments;
 use synod_term::Term;
 
 /// Instructions that one of many goals may take, since the others wait for it: about a millisecond.
@@ -25,7 +26,7 @@ impl Host {
         let results = match self.evaluator.take() {
             Some(mut evaluator) => {
                 evaluator.limit(Some(MAX_STEPS));
-                let solve = |goal| self.solve_one(&mut evaluator, goal, &mut left);
+                let solve = |goal| self.solve_one(&mut *evaluator, goal, &mut left);
                 let results = goals.iter().map(solve).collect();
                 evaluator.limit(None);
                 self.evaluator = Some(evaluator);
@@ -41,7 +42,7 @@ impl Host {
 
     fn solve_one(
         &mut self,
-        evaluator: &mut Evaluator,
+        evaluator: &mut dyn Evaluator,
         goal: &SolveGoal,
         left: &mut usize,
     ) -> Option<Solved> {
@@ -69,13 +70,7 @@ impl Host {
     /// Returns a goal and `v(…)` with its variables, and notes what these stand for.
     fn goal_and_values(&mut self, goal: &GoalText) -> Option<(Term, Term)> {
         match goal {
-            GoalText::Text { text } => {
-                let read = self.read_plain(text)?;
-                let values = of_variables(read.variables.iter().map(|(_, n)| *n));
-                let names = read.variables.into_iter().map(|(name, _)| name).collect();
-                self.goals.variables = Some(Variables::Named { names, as_terms: false });
-                Some((read.term, values))
-            }
+            GoalText::Text { text } => Some(self.name_variables(self.notation.read(text)?, false)),
             GoalText::Term { term } => {
                 let goal = Term::decode(term).ok()?;
                 let shape = Shape::of(&goal)?;
@@ -88,7 +83,7 @@ impl Host {
 
     fn all_answers(
         &mut self,
-        evaluator: &mut Evaluator,
+        evaluator: &mut dyn Evaluator,
         goal: &Term,
         values: &Term,
         left: &mut usize,
@@ -96,7 +91,7 @@ impl Host {
         let mut answers = Vec::new();
         let mut is_found = evaluator.call(goal, values, self).ok()?;
         while is_found {
-            let answer = self.answer_of_values(&evaluator.answer().ok()?).ok()??;
+            let answer = self.answer_of_values(arguments(&evaluator.answer().ok()?)).ok()??;
             let size = answer.text.len() + answer.term.as_ref().map_or(0, Vec::len);
             *left = left.checked_sub(size)?;
             answers.push(answer);

@@ -1,11 +1,11 @@
 //! Transactions, and reads of newer and older versions.
 
 use super::{Host, Reply};
-use crate::engine::arguments::{chars, number};
-use crate::engine::errors::{self, Ball};
 use crate::engine::run::{Phase, Proposed, conflict, unexpected};
 use crate::engine::subject_keys::subject_keys;
 use crate::frame::{Ask, FromEngine, Run, ToEngine};
+use crate::terms::arguments::{chars, number};
+use crate::terms::errors::{self, Ball};
 use std::path::PathBuf;
 use synod_term::Term;
 

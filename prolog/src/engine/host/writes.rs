@@ -1,22 +1,13 @@
 //! Writes of facts and effects: whether a run may have them, and when they are carried out.
 
-use super::{Host, Reply};
-use crate::engine::errors::{self, Ball};
+use super::Host;
 use crate::engine::facts::Facts;
-use crate::engine::recorded;
 use crate::engine::run::{Phase, Proposed, conflict};
 use crate::frame::{Effect, FromEngine, Role, Run};
+use crate::terms::errors::{self, Ball};
 use synod_term::Term;
 
 impl Host {
-    /// As [`Host::write_facts`], for a write without a result.
-    pub(super) fn write(
-        &mut self,
-        write: impl FnOnce(&mut Facts) -> Result<(), Ball> + Clone,
-    ) -> Result<Reply, Ball> {
-        self.write_facts(write).map(|()| Reply::Done)
-    }
-
     /// Writes facts in the running transaction, or in one of its own if none runs.
     pub(super) fn write_facts<T>(
         &mut self,
@@ -67,11 +58,11 @@ impl Host {
         self.loading.access.keeps_whole_for(self.goals.caller.as_ref()).then_some(why)
     }
 
-    pub(super) fn add_effect(&mut self, effect: Effect) -> Result<Reply, Ball> {
+    pub(super) fn add_effect(&mut self, effect: Effect) -> Result<(), Ball> {
         let is_log = matches!(effect, Effect::Log { .. });
         if let Some(recorded) = &mut self.run.recorded {
-            recorded.extend(recorded::goal_of(&effect));
-            return Ok(Reply::Done);
+            recorded.extend(effect.goal());
+            return Ok(());
         }
         match self.run.phase {
             Phase::Loading if !is_log => {
@@ -89,6 +80,6 @@ impl Host {
             }
             _ => self.run.add_effect(effect)?,
         }
-        Ok(Reply::Done)
+        Ok(())
     }
 }

@@ -1,0 +1,116 @@
+//! Stands between the machine, whose requests and replies are text, and the host.
+
+mod problems;
+mod requests;
+
+use super::files::Files;
+use super::notation::Notation;
+use super::text::{self, may_be_cyclic, unreadable};
+use super::typed::Typed;
+use super::workarounds::atoms::Atoms;
+use super::workarounds::dynamic::Store;
+use super::workarounds::reply::ReplyVariable;
+use super::workarounds::tables::Tables;
+use crate::engine::exit;
+use crate::engine::host::{Host, Reply};
+use crate::terms::errors::{self, Ball};
+use synod_term::Term;
+
+/// The host, and what only Scryer needs beside it.
+pub(super) struct Adapter {
+    pub(super) host: Host,
+    variable: ReplyVariable,
+    /// The text of the current reply.
+    reply: String,
+    /// A reply that waits until the machine has updated its copies.
+    deferred: Option<String>,
+    notation: Notation,
+    files: Files,
+    typed: Typed,
+    /// The predicates that the program sees.
+    names: Vec<(String, u32)>,
+    /// The program's clauses, until they are compiled.
+    clauses: Vec<Term>,
+    tables: Tables,
+    store: Store,
+    atoms: Atoms,
+}
+
+impl Adapter {
+    /// `key` distinguishes requests from what the program writes.
+    pub(super) fn new(host: Host, key: &str) -> Self {
+        Self {
+            host,
+            variable: ReplyVariable::new(key),
+            reply: String::new(),
+            deferred: None,
+            notation: Notation::default(),
+            files: Files::default(),
+            typed: Typed::default(),
+            names: Vec::new(),
+            clauses: Vec::new(),
+            tables: Tables::default(),
+            store: Store::default(),
+            atoms: Atoms::default(),
+        }
+    }
+
+    /// Carries out a request and publishes the reply.
+    pub(super) fn call(&mut self, request: &[u8]) {
+        match std::str::from_utf8(request).map(text::read) {
+            Ok(Ok(Term::Atom(name))) if &*name == "@resume" => {
+                self.reply = self.deferred.take().unwrap_or_default();
+                if self.reply == "k" {
+                    self.reply.push('.');
+                }
+            }
+            read => {
+                let done = match read {
+                    Ok(Ok(Term::Compound(name, args))) if &*name == "@sure" => args
+                        .into_iter()
+                        .next()
+                        .map_or(Ok(Reply::Done), |request| self.request(request)),
+                    Ok(Ok(_)) if may_be_cyclic(request) => Ok(Reply::Term(Term::atom("@cyclic"))),
+                    Ok(Ok(request)) => self.request(request),
+                    Ok(Err(error)) => Err(unreadable(&error)),
+                    Err(_) => Err(errors::system("a request is not UTF-8")),
+                };
+                self.write(done);
+            }
+        }
+        if self.deferred.is_none()
+            && let Some(updates) = self.host.facts.take_updates()
+        {
+            self.deferred = Some(std::mem::take(&mut self.reply));
+            self.write(Ok(Reply::Term(updates)));
+        }
+        self.variable.set(&self.reply);
+    }
+
+    /// Makes the text of a reply.
+    fn write(&mut self, done: Result<Reply, Ball>) {
+        let out = &mut self.reply;
+        out.clear();
+        let no_term = |what| exit::fail(exit::SETUP, &format!("{what} is no term"));
+        match done {
+            Ok(Reply::Done) => return out.push('k'),
+            Ok(Reply::Term(term)) => text::write(&term, out),
+            Ok(Reply::Facts(page)) => {
+                text::write_page(&page, out).unwrap_or_else(|| no_term("a fact of the replica"));
+            }
+            Ok(Reply::Triggers(range)) => text::write_triggers(self.host.triggers(range), out)
+                .unwrap_or_else(|| no_term("a trigger")),
+            Err(ball) => {
+                self.host.note_error(&ball);
+                text::write(&Term::structure("@error", [ball]), out);
+            }
+        }
+        out.push('.');
+        if !self.notation.reads_quotes_of(out) {
+            // The machine then reads it with strings as characters (`again/1` of the host call).
+            out.insert_str(0, "'@again'. ");
+        }
+        self.atoms.count_atoms(out);
+        self.host.renewal.of_machine = self.atoms.renewal();
+    }
+}

@@ -1,0 +1,172 @@
+//! The problems that the check pass and the loader report, with lines and columns, and the errors of goals.
+
+use super::Adapter;
+use crate::frame::{Problem, Role, Severity};
+use crate::scryer::near;
+use crate::scryer::problem_text::{is_syntax, message};
+use crate::scryer::source::syntax;
+use crate::terms::arguments::{arity_of, chars, indicators};
+use synod_term::{Term, text};
+
+impl Adapter {
+    /// Adds a problem between two offsets of a file, or of the goal if `file` is empty.
+    pub(super) fn problem(
+        &mut self,
+        severity: &Term,
+        file: &Term,
+        from: u64,
+        to: u64,
+        what: &Term,
+    ) {
+        // A program may have clauses for other modules. A module that is to be published may not.
+        let is_foreign = chars(severity) == "foreign";
+        if is_foreign && !matches!(self.host.start.role, Role::Check) {
+            return;
+        }
+        let is_error = is_foreign || chars(severity) == "error";
+        let file = chars(file);
+        let unknown = self.unknown_name(what);
+        if file.is_empty() {
+            let goal = &self.typed.text;
+            let (at, text) = match unknown {
+                Some((name, text)) => (near::place(goal, 0, goal.len() as u64, &name), text),
+                None => {
+                    let text = goal.trim_end_matches(['\n', '.']);
+                    match is_syntax(what) {
+                        true => self.syntax_error(text, from, what, false),
+                        false => (to, message(what)),
+                    }
+                }
+            };
+            self.problem_in_goal(at, text);
+        } else if self.host.takes_problems() {
+            let source = self.files.text(&file);
+            let (at, text) = match unknown {
+                Some((name, text)) => (near::place(&source, from, to, &name), text),
+                None if is_syntax(what) => self.syntax_error(&source, from, what, true),
+                None => (from, message(what)),
+            };
+            let (line, column) = line_and_column(&source, at);
+            let origin = self.files.origins.get(&file).and_then(|origins| origins.of(line));
+            let (file, line) = origin.unwrap_or((file, line));
+            let severity = if is_error { Severity::Error } else { Severity::Warning };
+            self.host.add_problem(Problem { severity, file, line, column, text });
+        }
+    }
+
+    /// Adds a problem in the text of a goal.
+    pub(super) fn problem_in_goal(&mut self, offset: u64, text: String) {
+        let goal = &self.typed.text;
+        // At most at the end of the text, before the full stop that the host has added.
+        let len = goal.trim_end_matches(['\n', '.']).len() as u64;
+        let (line, column) = line_and_column(goal, offset.min(len));
+        let (severity, file) = (Severity::Error, String::new());
+        self.host.add_problem(Problem { severity, file, line, column, text });
+    }
+
+    /// Adds an error whose place is unknown.
+    pub(super) fn refused(&mut self, what: &Term) {
+        let (severity, file) = (Severity::Error, self.host.start.program.clone());
+        let text = message(what);
+        self.host.add_problem(Problem { severity, file, line: 0, column: 0, text });
+    }
+
+    /// Notes what the goal has thrown, and what may help.
+    pub(super) fn goal_threw(&mut self, text: &Term, ball: Option<&Term>) {
+        let mut text = near::with_remedy(chars(text));
+        if let Some((name, arity)) = ball.and_then(unknown_procedure)
+            && let Some(hint) = near::hint(&name, arity, &self.names)
+        {
+            text = format!("{text}; {hint}");
+        }
+        self.host.goal_threw(text, ball);
+    }
+
+    /// Returns the unknown name that a problem is about, and the message; none if it is about something else.
+    fn unknown_name(&self, what: &Term) -> Option<(String, String)> {
+        let Term::Compound(kind, args) = what else { return None };
+        if let ("as_in_swi", [Term::Compound(_, cause)]) = (&**kind, args.as_slice()) {
+            return Some((chars(cause.first()?), message(what)));
+        }
+        let (name, arity) = match args.as_slice() {
+            [name, arity] | [_, name, arity, _] => (chars(name), arity_of(arity).ok()?),
+            _ => return None,
+        };
+        let text = match (&**kind, args.as_slice()) {
+            ("unknown", [module, _, _, names]) => {
+                near::unknown_in(&chars(module), &name, arity, &indicators(names))
+            }
+            ("unknown", _) => near::unknown(&name, arity, &self.names),
+            ("no_fact", _) => near::no_fact(&name, arity, &self.names),
+            ("undeclared", _) => near::undeclared(&name, arity, &self.names),
+            ("unshared", _) => near::unshared(&name, arity),
+            ("clash", _) => format!(
+                "{name}/{arity} is dynamic here and replicated in another module, so what this one writes would change the \
+                 facts of the space: give it another name, or declare it as replicated here, too"
+            ),
+            ("no_trigger", _) => near::no_trigger(&name, arity),
+            ("second_handler", _) => format!(
+                "this clause of on({name}) runs only if the one before fails: put all that is to happen into one"
+            ),
+            _ => return None,
+        };
+        Some((name, text))
+    }
+
+    /// Returns the place and the message of a syntax error in the clause at an offset. The machine's reader
+    /// reports only the end of the clause. Synod's own reader says what is wrong, but does not know the program's
+    /// operators.
+    fn syntax_error(&self, text: &str, from: u64, what: &Term, needs_stop: bool) -> (u64, String) {
+        let offset = |n: u64| usize::try_from(n).unwrap_or(usize::MAX).min(text.len());
+        let is_own = |name: &str| {
+            self.notation.operators.contains(name)
+                && !text::is_infix(name)
+                && !text::is_prefix(name)
+        };
+        match syntax::error_in(text, offset(from), needs_stop, is_own) {
+            Some((at, why)) => (at as u64, format!("syntax error: {why}")),
+            None => (from, message(what)),
+        }
+    }
+}
+
+/// Returns the procedure of an existence error.
+fn unknown_procedure(ball: &Term) -> Option<(String, u32)> {
+    let args = |term: &Term, name: &str| match term {
+        Term::Compound(of, args) if &**of == name => Some(args.clone()),
+        _ => None,
+    };
+    let error = args(ball, "error")?;
+    let existence = args(error.first()?, "existence_error")?;
+    match existence.as_slice() {
+        [kind, indicator] if chars(kind) == "procedure" => {
+            indicators(&Term::List(vec![indicator.clone()])).pop()
+        }
+        _ => None,
+    }
+}
+
+/// Returns the line and the column of a byte offset. Both count from 1, and columns are characters.
+fn line_and_column(text: &str, offset: u64) -> (u32, u32) {
+    let offset = usize::try_from(offset).unwrap_or(usize::MAX).min(text.len());
+    let before = (0..=offset).rev().find_map(|at| text.get(..at)).unwrap_or_default();
+    let line = before.matches('\n').count() + 1;
+    let column = before.rsplit('\n').next().unwrap_or_default().chars().count() + 1;
+    let small = |n: usize| u32::try_from(n).unwrap_or(u32::MAX);
+    (small(line), small(column))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn columns_count_characters_and_never_leave_the_text() {
+        let text = "aé\nüx";
+        assert_eq!(line_and_column(text, 0), (1, 1));
+        assert_eq!(line_and_column(text, 3), (1, 3));
+        assert_eq!(line_and_column(text, 4), (2, 1));
+        assert_eq!(line_and_column(text, 5), (2, 1));
+        assert_eq!(line_and_column(text, 99), (2, 3));
+    }
+}

@@ -1,0 +1,133 @@
+//! The requests that only Scryer's machine makes, or that need its part. All others go on to the host.
+
+use super::Adapter;
+use crate::engine::host::Reply;
+use crate::frame::Role;
+use crate::scryer::copies::{Copies, most_general};
+use crate::scryer::evaluator::Evaluator;
+use crate::scryer::notation::Notation;
+use crate::scryer::source::char_lists::{char_lists, clause_lists};
+use crate::scryer::source::source_text::converted_file;
+use crate::scryer::{files, libraries};
+use crate::terms::arguments::{chars, index, indicators, is_true, number, parts, predicate, take};
+use crate::terms::errors::Ball;
+use std::sync::Arc;
+use synod_term::Term;
+
+/// The most clauses of a program that are kept here. One with more runs in the machine alone.
+const MAX_CLAUSES: usize = 50_000;
+
+impl Adapter {
+    pub(super) fn request(&mut self, request: Term) -> Result<Reply, Ball> {
+        let (name, mut args) = parts(request)?;
+        let lists =
+            |text: &str| Term::List(char_lists(text).into_iter().map(Term::string).collect());
+        let Self { host, files, typed, notation, .. } = self;
+        Ok(Reply::Term(match (&*name, &mut *args) {
+            ("next_goal", []) => {
+                return host.next_goal(|host, text, kind| typed.begin(host, notation, text, kind));
+            }
+            ("read_to", [offset]) => return Ok(self.read_to(index(offset)?).into()),
+            ("copy", [name, arity]) => {
+                let goal = most_general(&predicate(name, arity)?);
+                return host.facts.find(goal, false).map(Reply::Facts);
+            }
+            ("clause", [clause]) => return Ok(self.add_clause(take(clause))),
+            ("loaded", []) => return Ok(self.loaded().into()),
+            ("table", [request]) => self.tables.request(request)?,
+            ("store", [request]) => self.store.request(request)?,
+            ("store_changes", []) => Term::integer(self.store.changes()),
+            ("source", [file]) => files.source(host, &chars(file))?,
+            ("resolve", [file, path]) => files::resolve(file, path),
+            ("library", [name]) => files.library(name)?,
+            ("text", [text]) => files.file_of(&chars(text))?,
+            ("clauses_text", [text]) => files.file_of(&converted_file(&chars(text)))?,
+            ("exports", [library]) => libraries::exports(library),
+            ("imports", [predicates, used]) => libraries::imports(predicates, used),
+            ("named_in", [file]) => libraries::named_in(&files.text(&chars(file))),
+            ("goal_lists", []) => lists(&typed.text),
+            ("char_lists", [file]) => lists(&files.text(&chars(file))),
+            ("clause_lists", [file]) => {
+                let pair = |(end, list)| {
+                    Term::structure("-", [Term::integer(end as u64), Term::string(list)])
+                };
+                Term::List(clause_lists(&files.text(&chars(file))).into_iter().map(pair).collect())
+            }
+            (name, args) => return self.command(name, args),
+        }))
+    }
+
+    /// Carries out a request without a result, or one of the host.
+    fn command(&mut self, name: &str, args: &mut [Term]) -> Result<Reply, Ball> {
+        match (name, args) {
+            ("goal_threw", [text]) => self.goal_threw(text, None),
+            ("goal_threw", [text, ball]) => self.goal_threw(text, Some(ball)),
+            ("problem", [severity, file, from, to, what]) => {
+                self.problem(severity, file, number(from)?, number(to)?, what);
+            }
+            ("refused", [what]) => self.refused(what),
+            ("names", [list]) => self.names = indicators(list),
+            ("left_out", [file, from, to]) => {
+                self.files.leave_out(chars(file), index(from)?..index(to)?);
+            }
+            ("quotes", [flag]) => self.change(|it| it.has_other_quotes = chars(flag) != "chars"),
+            ("operators", [Term::List(names)]) => {
+                self.change(|it| it.operators = Arc::new(names.iter().map(chars).collect()));
+            }
+            ("operators", [_]) => {}
+            ("clauses", [has_library, has_standard_operators, dynamic]) => {
+                self.change(|it| it.has_standard_operators = is_true(has_standard_operators));
+                self.compile_clauses(is_true(has_library), &indicators(dynamic));
+            }
+            (_, args) => return self.host.request(name, args),
+        }
+        Ok(Reply::Done)
+    }
+
+    /// Changes the notation, also for the host.
+    fn change(&mut self, change: impl FnOnce(&mut Notation)) {
+        change(&mut self.notation);
+        self.host.notation = Box::new(self.notation.clone());
+    }
+
+    fn read_to(&mut self, offset: usize) -> bool {
+        let is_over = self.typed.ends_at(offset);
+        if !is_over {
+            self.problem_in_goal(offset as u64, "text after the end of the goal".into());
+        }
+        is_over
+    }
+
+    fn loaded(&mut self) -> bool {
+        let mut copies = Copies::default();
+        // Making copies takes inferences, which would count against the program's limit.
+        if self.host.start.limits.inferences == 0 {
+            copies.start(self.host.start.copy_after);
+        }
+        self.host.facts.copies = Box::new(copies);
+        self.host.loaded(&self.files.text(&self.host.start.program))
+    }
+
+    /// Adds a clause of the program. Replies `lost` if there are too many.
+    fn add_clause(&mut self, clause: Term) -> Reply {
+        if self.clauses.len() >= MAX_CLAUSES {
+            self.clauses = Vec::new();
+            return Reply::Term(Term::atom("lost"));
+        }
+        self.clauses.push(clause);
+        Reply::Done
+    }
+
+    /// Compiles the clauses, none of which means something else in the machine.
+    fn compile_clauses(&mut self, has_library: bool, dynamic: &[(String, u32)]) {
+        let clauses = std::mem::take(&mut self.clauses);
+        // What is typed at a toplevel changes the program. An inference is counted in the machine only.
+        let is_lasting =
+            matches!(self.host.start.role, Role::Check | Role::Side { lasting: true, .. });
+        if !self.host.start.evaluates || is_lasting || self.host.start.limits.inferences > 0 {
+            return;
+        }
+        let facts = self.host.facts.replica.predicates();
+        self.host.evaluator = Some(Box::new(Evaluator::new(&clauses, facts, dynamic, has_library)));
+    }
+}

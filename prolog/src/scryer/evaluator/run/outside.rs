@@ -1,0 +1,164 @@
+//! What a goal reaches outside of its clauses: facts, other agents, and effects.
+
+use super::{Alternative, Run};
+use crate::scryer::evaluator::program::{Program, Shape};
+use crate::scryer::evaluator::store::{Cell, Symbol};
+use crate::scryer::evaluator::{Answers, Beyond, Facts, World};
+use synod_term::Term;
+
+impl Run {
+    /// Returns a term that is to be a fact.
+    pub(super) fn fact(&mut self, program: &Program, fact: &Shape) -> Result<Term, Beyond> {
+        let fact = self.build(fact)?;
+        self.fact_of(program, fact)
+    }
+
+    /// Returns a fact that is about to be written.
+    pub(super) fn fact_of(&mut self, program: &Program, fact: Cell) -> Result<Term, Beyond> {
+        match program.facts.contains(&self.written(fact)?) {
+            true => self.store.export(fact),
+            false => Err(Beyond),
+        }
+    }
+
+    /// Returns the predicate of a fact that is written, and forgets what was found of it.
+    fn written(&mut self, fact: Cell) -> Result<(Symbol, u32), Beyond> {
+        let predicate = match self.store.value(fact) {
+            Cell::Atom(name) => (name, 0),
+            Cell::Compound(at) => match self.store.at(at) {
+                Cell::Functor(name, arity) => (name, arity),
+                _ => return Err(Beyond),
+            },
+            _ => return Err(Beyond),
+        };
+        self.lookups.forget(predicate);
+        Ok(predicate)
+    }
+
+    pub(super) fn call_fact(&mut self, world: &mut dyn World, goal: Cell) -> Result<bool, Beyond> {
+        let key = self.lookups.key(&self.store, goal);
+        if let Some(facts) = key.as_ref().and_then(|key| self.lookups.get(key)) {
+            return self.next_fact(world, goal, Facts { facts: facts.clone(), more: None });
+        }
+        let facts = world.find(self.store.export(goal)?)?;
+        if let (Some(key), None) = (key, facts.more) {
+            self.lookups.keep(key, &facts.facts);
+        }
+        self.next_fact(world, goal, facts)
+    }
+
+    pub(super) fn next_fact(
+        &mut self,
+        world: &mut dyn World,
+        goal: Cell,
+        mut facts: Facts,
+    ) -> Result<bool, Beyond> {
+        loop {
+            let Some(fact) = facts.facts.pop_front() else {
+                let Some(number) = facts.more else { return Ok(false) };
+                facts = world.more(number)?;
+                continue;
+            };
+            let level = self.store.level();
+            let has_next = !facts.facts.is_empty() || facts.more.is_some();
+            if !has_next {
+                return self.unify_fact(goal, &fact);
+            }
+            self.push(Alternative::Facts { goal, facts: Facts::default() })?;
+            if self.unify_fact(goal, &fact)? {
+                if let Some(Alternative::Facts { facts: rest, .. }) =
+                    self.choices.last_mut().map(|choice| &mut choice.alternative)
+                {
+                    *rest = facts;
+                }
+                return Ok(true);
+            }
+            self.choices.pop();
+            self.store.return_to(level);
+        }
+    }
+
+    /// Has another agent solve a goal, which is the second argument at an address.
+    pub(super) fn call_agent(
+        &mut self,
+        world: &mut dyn World,
+        arguments: u32,
+    ) -> Result<bool, Beyond> {
+        let [agent, goal] = [0, 1].map(|n| self.store.value(self.store.at(arguments + n)));
+        let (Cell::Atom(agent), Cell::Atom(_) | Cell::Compound(_)) = (agent, goal) else {
+            return Err(Beyond);
+        };
+        let asked = self.store.export(goal)?;
+        let answers = world.call(self.store.name(agent), &asked)?;
+        self.next_answer(world, goal, answers)
+    }
+
+    pub(super) fn next_answer(
+        &mut self,
+        world: &mut dyn World,
+        goal: Cell,
+        mut answers: Answers,
+    ) -> Result<bool, Beyond> {
+        // The other agent may have written facts.
+        self.lookups.clear();
+        let answer = loop {
+            if let Some(answer) = answers.goals.pop_front() {
+                break answer;
+            }
+            let Some(call) = answers.more else { return Ok(false) };
+            answers = world.call_more(call)?;
+        };
+        if !answers.goals.is_empty() || answers.more.is_some() {
+            self.has_calls |= answers.more.is_some();
+            self.push(Alternative::Answers { goal, answers })?;
+        }
+        let answer = self.store.import(&answer, &mut Vec::new())?;
+        self.store.unify(goal, answer)
+    }
+
+    pub(super) fn unify_fact(&mut self, goal: Cell, fact: &[u8]) -> Result<bool, Beyond> {
+        let fact = Term::decode(fact).map_err(|_| Beyond)?;
+        let fact = self.store.import(&fact, &mut Vec::new())?;
+        self.store.unify(goal, fact)
+    }
+
+    pub(super) fn retracted(
+        &mut self,
+        goal: Cell,
+        found: (bytes::Bytes, Option<u64>),
+    ) -> Result<bool, Beyond> {
+        let (fact, more) = found;
+        self.written(goal)?;
+        if let Some(number) = more {
+            self.push(Alternative::Retract { goal, number })?;
+        }
+        // The knowledge base has compared them already.
+        match self.unify_fact(goal, &fact)? {
+            true => Ok(true),
+            false => Err(Beyond),
+        }
+    }
+
+    /// Performs an effect whose first arguments are atoms and whose last one is any bound term.
+    pub(super) fn perform(
+        &mut self,
+        world: &mut dyn World,
+        name: &str,
+        arguments: u32,
+        count: u32,
+    ) -> Result<(), Beyond> {
+        let mut terms = Vec::new();
+        for n in 0..count {
+            let value = self.store.value(self.store.at(arguments + n));
+            let is_last = n + 1 == count;
+            match value {
+                Cell::Variable(_) => return Err(Beyond),
+                Cell::Atom(_) => {}
+                _ if !is_last => return Err(Beyond),
+                _ => {}
+            }
+            terms.push(self.store.export(value)?);
+        }
+        world.perform(Term::compound(name, terms).map_err(|_| Beyond)?)
+    }
+}

@@ -1,0 +1,141 @@
+//! The files from which the machine reads a program.
+
+use super::source::includes::{Origins, Spliced, spliced};
+use super::source::source_text::{blank, converted_file, decoded};
+use crate::engine::host::Host;
+use crate::library::ON_DEMAND;
+use crate::terms::arguments::chars;
+use crate::terms::errors::{self, Ball};
+use std::collections::BTreeMap;
+use std::fs::File;
+use std::io::{self, Write};
+use std::ops::Range;
+use std::os::fd::AsRawFd;
+use std::path::Path;
+use synod_core::plain_text::TextError;
+use synod_term::Term;
+
+#[derive(Default)]
+pub(super) struct Files {
+    /// The texts of the files with problems.
+    texts: BTreeMap<String, String>,
+    /// Where the lines of these texts are from, if files include others.
+    pub(super) origins: BTreeMap<String, Origins>,
+    /// The bytes of files that conditional compilation leaves out.
+    pub(super) left_out: BTreeMap<String, Vec<Range<usize>>>,
+    /// The text that the machine reads next.
+    text_file: Option<File>,
+}
+
+impl Files {
+    /// Sets the text that the machine reads in place of a file, to which the offsets of problems belong.
+    pub(super) fn set_text(&mut self, file: &str, text: String) {
+        self.texts.insert(file.to_owned(), text);
+    }
+
+    pub(super) fn text(&mut self, file: &str) -> String {
+        let read = || std::fs::read_to_string(file).unwrap_or_default();
+        self.texts.entry(file.to_owned()).or_insert_with(read).clone()
+    }
+
+    /// Returns the path of a library's text, for the machine to load; an empty string if the machine has it.
+    pub(super) fn library(&mut self, library: &Term) -> Result<Term, Ball> {
+        let name = chars(library);
+        let found = ON_DEMAND.iter().find(|(known, _)| *known == name);
+        found.map_or(Ok(Term::EMPTY), |(_, text)| self.file_of(text))
+    }
+
+    /// Returns the path of a file with this text. It has to be opened before the next one is made.
+    pub(super) fn file_of(&mut self, text: &str) -> Result<Term, Ball> {
+        let (file, path) = text_file(text)?;
+        self.text_file = Some(file);
+        Ok(Term::string(path))
+    }
+
+    /// Returns the path of a text for the machine to read in place of a file; an empty string if it can read the file.
+    pub(super) fn source(&mut self, host: &mut Host, file: &str) -> Result<Term, Ball> {
+        let saved = std::fs::read(file).ok();
+        // The machine reports a file that cannot be read.
+        let Some(bytes) = host.contents(file, saved.clone()) else { return Ok(Term::EMPTY) };
+        let text = match decoded(&bytes) {
+            Ok(text) => text,
+            Err(error) => return Err(self.undecodable(file, &bytes, &error)),
+        };
+        let text = converted_file(&text);
+        let Spliced { mut text, origins } =
+            spliced(file, text, &mut |user, path| Self::included_text(host, user, path));
+        self.origins.insert(file.to_owned(), origins);
+        for part in self.left_out.get(file).into_iter().flatten() {
+            blank(&mut text, part.clone());
+        }
+        if saved.is_some_and(|saved| saved == text.as_bytes()) {
+            return Ok(Term::EMPTY);
+        }
+        let path = self.file_of(&text);
+        self.set_text(file, text);
+        path
+    }
+
+    /// Returns the path and the text of a file that another one includes.
+    fn included_text(host: &mut Host, user: &str, path: &str) -> Option<(String, String)> {
+        // A file has to have one path, or a circle through `..` would have no end.
+        let path = std::fs::canonicalize(file_named(user, path)?).ok()?;
+        let (saved, path) = (std::fs::read(&path).ok(), path.to_string_lossy().into_owned());
+        let bytes = host.contents(&path, saved)?;
+        let text = decoded(&bytes).ok()?;
+        Some((path, converted_file(&text)))
+    }
+
+    /// Leaves some bytes of a file out of the text that [`Self::source`] gives.
+    pub(super) fn leave_out(&mut self, file: String, part: Range<usize>) {
+        self.left_out.entry(file).or_default().push(part);
+    }
+
+    /// Returns `error(encoding(Offset, Why), _)`.
+    fn undecodable(&mut self, file: &str, bytes: &[u8], error: &TextError) -> Ball {
+        let (offset, why) = match error {
+            TextError::NotUtf8 { byte, offset, .. } => {
+                // The text up to there gives the line and the column.
+                let before = String::from_utf8_lossy(&bytes[..*offset]);
+                self.set_text(file, before.replace("\r\n", " \n").replace('\r', "\n"));
+                let why = format!(
+                    "byte 0x{byte:02x} is not UTF-8: save the file as UTF-8, or declare its encoding in the first \
+                     line: `:- encoding(iso_latin_1).`"
+                );
+                (*offset, why)
+            }
+            TextError::Binary => (0, error.to_string()),
+        };
+        errors::error(Term::structure(
+            "encoding",
+            [Term::integer(offset as u64), Term::string(why)],
+        ))
+    }
+}
+
+/// Returns the path of a file that another one names relative to itself, with or without `.pl`; an empty string if
+/// there is no such file.
+pub(super) fn resolve(user: &Term, path: &Term) -> Term {
+    Term::string(file_named(&chars(user), &chars(path)).unwrap_or_default())
+}
+
+fn file_named(user: &str, path: &str) -> Option<String> {
+    let folder = Path::new(user).parent().unwrap_or(Path::new("/"));
+    let whole = folder.join(path);
+    let with_extension = folder.join(format!("{path}.pl"));
+    let found = [whole, with_extension].into_iter().find(|path| path.is_file());
+    found.map(|path| path.to_string_lossy().into_owned())
+}
+
+/// Creates a file in memory with a text for the machine to read. Returns it with its path.
+pub(super) fn text_file(text: &str) -> Result<(File, String), Ball> {
+    let create = || {
+        let fd = rustix::fs::memfd_create("synod-text", rustix::fs::MemfdFlags::CLOEXEC)?;
+        let mut file = File::from(fd);
+        file.write_all(text.as_bytes())?;
+        io::Result::Ok(file)
+    };
+    let file = create().map_err(|error| errors::system(error.to_string()))?;
+    let path = format!("/proc/self/fd/{}", file.as_raw_fd());
+    Ok((file, path))
+}

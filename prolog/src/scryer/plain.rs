@@ -1,0 +1,61 @@
+//! Answers whose text is the same whatever the machine knows: without variables, and without names that are operators or
+//! need quotes. To write them here is several times as fast as in the machine.
+
+use std::collections::BTreeSet;
+use std::fmt::Write as _;
+use synod_term::Term;
+
+/// Appends the text of a plain term.
+pub(super) fn write(term: &Term, operators: &BTreeSet<String>, out: &mut String) -> Option<()> {
+    match term {
+        // Writing to a string cannot fail.
+        Term::Integer(n) => drop(write!(out, "{n}")),
+        Term::Atom(name) if &**name == "[]" => out.push_str("[]"),
+        Term::Atom(name) => out.push_str(plain_name(name, operators)?),
+        Term::String(text) => write_string(text, out)?,
+        Term::List(items) => {
+            out.push('[');
+            write_all(items, operators, out)?;
+            out.push(']');
+        }
+        Term::Compound(name, args) => {
+            out.push_str(plain_name(name, operators)?);
+            out.push('(');
+            write_all(args, operators, out)?;
+            out.push(')');
+        }
+        _ => return None,
+    }
+    Some(())
+}
+
+fn write_all(terms: &[Term], operators: &BTreeSet<String>, out: &mut String) -> Option<()> {
+    for (n, term) in terms.iter().enumerate() {
+        if n > 0 {
+            out.push(',');
+        }
+        write(term, operators, out)?;
+    }
+    Some(())
+}
+
+fn plain_name<'a>(name: &'a str, operators: &BTreeSet<String>) -> Option<&'a str> {
+    let is_word = name.starts_with(|c: char| c.is_ascii_lowercase())
+        && name.chars().all(|c| c.is_ascii_alphanumeric() || c == '_');
+    (is_word && !operators.contains(name)).then_some(name)
+}
+
+/// Appends a string as the machine quotes it.
+fn write_string(text: &str, out: &mut String) -> Option<()> {
+    out.push('"');
+    for c in text.chars() {
+        match c {
+            '"' | '\'' | '\\' | '\n' | '\r' | '\t' => out.extend(c.escape_default()),
+            _ if c.is_control() => return None,
+            _ if c.is_whitespace() && c != ' ' => drop(write!(out, "\\x{:x}\\", u32::from(c))),
+            _ => out.push(c),
+        }
+    }
+    out.push('"');
+    Some(())
+}
