@@ -34,7 +34,7 @@ this_node(Node) :-
 %    Members = [member(n1,voter)].
 % ```
 space_members(Members) :-
-    host(members, Members0),
+    host(about(members), Members0),
     Members = Members0.
 
 %% agent_log(+Level, +Format, +Arguments) is det.

@@ -229,7 +229,7 @@ settled([r(Answers, End)|Results], [Goal|Goals], Lost, Error) :-
 
 agent_names(Agents, Names) :-
     (   atom(Agents), Agents \== [] ->
-        host(instances(Agents), Names0),
+        host(about(instances(Agents)), Names0),
         (   Names0 == [] -> throw(error(existence_error(agent, Agents), synod))
         ;   Names = Names0
         )

@@ -2,7 +2,7 @@
 
 use super::visitors::Own;
 use crate::frame::Caller;
-use crate::terms::arguments::chars;
+use crate::terms::arguments::{chars, items};
 use crate::terms::errors::{self, Ball};
 use synod_term::Term;
 
@@ -92,12 +92,8 @@ impl CallLimits {
 impl Exports {
     /// Adds a predicate, with lists of whom it is for and of its limits.
     pub(super) fn add(&mut self, name: String, arity: u32, to: &Term, limits: &Term) {
-        let list = |term: &Term| match term {
-            Term::List(items) => items.clone(),
-            _ => Vec::new(),
-        };
         let mut most = CallLimits::default();
-        for limit in list(limits) {
+        for limit in items(limits) {
             let Term::Compound(what, args) = &limit else { continue };
             let Some(Term::Integer(n)) = args.first() else { continue };
             let n = u64::try_from(*n).unwrap_or(0);
@@ -108,8 +104,14 @@ impl Exports {
                 _ => most.answers = n,
             }
         }
-        let writes = list(limits).contains(&Term::atom("writes"));
-        self.rules.push(Rule { name, arity: arity as usize, to: list(to), limits: most, writes });
+        let writes = items(limits).contains(&Term::atom("writes"));
+        self.rules.push(Rule {
+            name,
+            arity: arity as usize,
+            to: items(to).to_vec(),
+            limits: most,
+            writes,
+        });
     }
 
     /// Returns the exported predicates as a list of `Name/Arity`.

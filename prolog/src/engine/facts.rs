@@ -41,12 +41,6 @@ pub(super) struct ToRetract {
     pub(super) more: Option<u64>,
 }
 
-impl From<ToRetract> for Page {
-    fn from(next: ToRetract) -> Self {
-        Self { facts: vec![next.found], more: next.more, are_handles: false }
-    }
-}
-
 /// What the running goal sees.
 pub(crate) struct Facts {
     pub(crate) replica: Replica,
@@ -191,12 +185,12 @@ impl Facts {
     }
 
     /// Retracts the first fact that matches.
-    pub(super) fn retract_first(&mut self, goal: Term) -> Result<Page, Ball> {
+    pub(super) fn retract_first(&mut self, goal: Term) -> Result<Option<ToRetract>, Ball> {
         let enumeration = self.enumerate(goal, false)?;
-        let Some(next) = self.next_match(enumeration, None) else { return Ok(Page::default()) };
+        let Some(next) = self.next_match(enumeration, None) else { return Ok(None) };
         // A new enumeration finds no retracted fact, so this one is there.
         self.retract(&next.indicator, next.found.order, Some(&next.found.fact))?;
-        Ok(next.into())
+        Ok(Some(next))
     }
 
     /// Returns the next fact that matches, for [`Facts::retract_found`].

@@ -117,7 +117,7 @@ impl Host {
             output,
             watchdog,
             facts: Facts::new(replica),
-            run: RunState::new(),
+            run: RunState::default(),
             loading,
             batch: Batch::default(),
             goals: Goals::default(),

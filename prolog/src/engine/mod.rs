@@ -14,7 +14,6 @@
 //! and optionally `Mirror` and `Evaluator`.
 
 mod alias;
-mod ask;
 mod cbor;
 mod conflict;
 mod descriptors;
@@ -33,7 +32,6 @@ mod renewal;
 mod replica;
 mod run;
 mod sandbox;
-mod subject_keys;
 mod values;
 mod visitors;
 mod watchdog;

@@ -26,9 +26,10 @@ const MAX_EFFECT_BYTES: usize = 27 << 20;
 const EFFECT_BYTES: usize = 32;
 
 /// What runs at the moment, which decides what it may do.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) enum Phase {
     /// Loading the program. It may not write, since every engine loads it.
+    #[default]
     Loading,
     /// A handler of a batch.
     Handler,
@@ -50,7 +51,7 @@ pub(super) struct Mark {
 }
 
 /// The effects of what runs, and its nested transactions.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(super) struct RunState {
     pub(super) phase: Phase,
     pub(super) effects: Vec<Effect>,
@@ -91,20 +92,6 @@ pub(super) enum Proposed {
 }
 
 impl RunState {
-    pub(super) fn new() -> Self {
-        Self {
-            phase: Phase::Loading,
-            effects: Vec::new(),
-            answers: Vec::new(),
-            recorded: None,
-            test_answers: BTreeMap::new(),
-            bytes: 0,
-            marks: Vec::new(),
-            proposal: 0,
-            backoff: Backoff::default(),
-        }
-    }
-
     /// Forgets all effects and marks.
     pub(super) fn clear(&mut self) {
         self.effects.clear();
@@ -261,22 +248,7 @@ impl RunState {
 
 /// Returns what an effect counts for, in bytes.
 fn size(effect: &Effect) -> usize {
-    let content = match effect {
-        Effect::Publish { topic: to, term }
-        | Effect::Send { agent: to, term }
-        | Effect::UdpSend { scope: to, term } => to.len() + term.len(),
-        Effect::After { term, .. } | Effect::Every { term, .. } | Effect::Cancel { term } => {
-            term.len()
-        }
-        Effect::Watch { name, .. } | Effect::Unwatch { name, .. } => name.len(),
-        Effect::WatchGoal { goal } | Effect::UnwatchGoal { goal } | Effect::Capability { goal } => {
-            goal.len()
-        }
-        Effect::Subscribe { topic } | Effect::Unsubscribe { topic } => topic.len(),
-        Effect::Log { text, .. } => text.len(),
-        Effect::Output { bytes } => bytes.len(),
-    };
-    EFFECT_BYTES + content
+    EFFECT_BYTES + effect.size()
 }
 
 impl Backoff {
@@ -331,7 +303,7 @@ mod tests {
     #[test]
     fn what_a_run_wants_done_is_bounded_and_what_is_taken_back_makes_room() {
         let (mut run, mut facts) =
-            (RunState::new(), Facts::new(Replica::new(None, Alias::default(), None)));
+            (RunState::default(), Facts::new(Replica::new(None, Alias::default(), None)));
         let printed = |len: usize| Effect::Output { bytes: vec![0; len] };
         let sent = |len: usize| Effect::Send { agent: "a".into(), term: vec![0; len] };
         let half = MAX_EFFECT_BYTES / 2 - 100;

@@ -410,8 +410,11 @@ wire_enum! {
             /// The index.
             index: u64,
         },
-        /// The space's members: a list of `member(Name, Role)`.
-        2 => Members,
+        /// What the node knows at present, such as `members` or `instances(Agent)`; the empty list where there is no node.
+        2 => About {
+            /// The encoded question.
+            what: Vec<u8>,
+        },
         /// The path of a module's file in the agent's folder: a string.
         3 => Module {
             /// Its name.
@@ -456,11 +459,6 @@ wire_enum! {
             goal: Vec<u8>,
             /// The name of a file that it is about.
             file: Option<String>,
-        },
-        /// The names of an agent's instances: a list of atoms.
-        5 => Instances {
-            /// The agent.
-            agent: String,
         },
     }
 }

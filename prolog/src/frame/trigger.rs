@@ -71,11 +71,6 @@ macro_rules! triggers {
                 match self { $(Self::$variant { .. } => Source::$source,)* }
             }
 
-            /// Returns the bytes of its texts and terms.
-            pub fn size(&self) -> usize {
-                match self { $(Self::$variant { $($($field),*)? } => 0 $($(+ size($field))*)?,)* }
-            }
-
             /// Returns the position of the log's entry that it stands for. A gap stands for several.
             pub fn position(&self) -> Option<&Position> {
                 match self {
@@ -276,12 +271,6 @@ impl What {
             Self::Retract => "retract",
         }
     }
-}
-
-/// Returns the bytes of a field that is a text or a term.
-fn size(field: &impl Any) -> usize {
-    let field: &dyn Any = field;
-    field.downcast_ref().map(String::len).or(field.downcast_ref().map(Vec::<u8>::len)).unwrap_or(0)
 }
 
 fn named<'a>(name: &'static str, mut arguments: Vec<Value<'a>>) -> Value<'a> {

@@ -1,6 +1,7 @@
 //! The encoding of frames in CBOR: a struct is an array of its fields, and an enum an array of the number and the
 //! fields of its variant. Two macros declare a type together with its encoding.
 
+use std::any::Any;
 use synod_term::cbor::{Error, Reader, Writer};
 
 /// A type with an encoding.
@@ -83,6 +84,12 @@ impl Element for String {}
 impl Element for Vec<u8> {}
 impl<T: Element> Element for Option<T> {}
 
+/// Returns the bytes of a field that is a text or a term.
+pub(super) fn size(field: &impl Any) -> usize {
+    let field: &dyn Any = field;
+    field.downcast_ref().map(String::len).or(field.downcast_ref().map(Vec::<u8>::len)).unwrap_or(0)
+}
+
 macro_rules! wire_struct {
     ($(#[$meta:meta])* pub struct $name:ident {
         $($(#[$field_meta:meta])* pub $field:ident: $type:ty,)*
@@ -117,6 +124,15 @@ macro_rules! wire_enum {
         #[derive(Clone, Debug, PartialEq)]
         pub enum $name {
             $($(#[$variant_meta])* $variant $({ $($(#[$field_meta])* $field: $type,)* })?,)*
+        }
+
+        impl $name {
+            /// Returns the bytes of its own texts and terms.
+            pub fn size(&self) -> usize {
+                match self {
+                    $(Self::$variant $({ $($field,)* })? => 0 $($(+ $crate::frame::wire::size($field))*)?,)*
+                }
+            }
         }
 
         impl $crate::frame::wire::Wire for $name {

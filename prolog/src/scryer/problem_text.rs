@@ -1,7 +1,7 @@
 //! The messages about the problems of a program, which the check pass and the loader report as terms.
 
 use super::near;
-use crate::terms::arguments::{chars, indicators};
+use crate::terms::arguments::{arguments, chars, indicators};
 use synod_term::Term;
 
 /// Returns whether a problem is a syntax error.
@@ -11,10 +11,7 @@ pub(super) fn is_syntax(what: &Term) -> bool {
 
 /// Returns the message about a problem.
 pub(super) fn message(what: &Term) -> String {
-    let arg = |n: usize| match what {
-        Term::Compound(_, args) => args.get(n).map(ToString::to_string).unwrap_or_default(),
-        _ => String::new(),
-    };
+    let arg = |n: usize| arguments(what).get(n).map(ToString::to_string).unwrap_or_default();
     match what.predicate() {
         Some(("singleton", 1)) => format!("singleton variable {}", unquoted(what)),
         Some(("discontiguous", 1)) => format!(
@@ -212,17 +209,7 @@ fn not_evaluable(indicator: &str) -> String {
     }
 }
 
-fn arguments(what: &Term) -> &[Term] {
-    match what {
-        Term::Compound(_, args) => args,
-        _ => &[],
-    }
-}
-
 /// Returns the text of an argument without quotes.
 fn unquoted(what: &Term) -> String {
-    match what {
-        Term::Compound(_, args) => args.first().map(chars).unwrap_or_default(),
-        _ => String::new(),
-    }
+    arguments(what).first().map(chars).unwrap_or_default()
 }

@@ -1,11 +1,17 @@
 //! Host calls that the node answers.
 
 use super::{Host, Reply};
-use crate::engine::ask::ask_node;
-use crate::frame::Ask;
-use crate::terms::arguments::{chars, encoded};
-use crate::terms::errors::Ball;
+use crate::engine::link::Link;
+use crate::engine::run::unexpected;
+use crate::frame::{Ask, FromEngine, ToEngine};
+use crate::terms::arguments::{chars, decoded, encoded};
+use crate::terms::errors::{self, Ball};
+use std::collections::BTreeSet;
+use synod_core::subject::{KeyId, KeyRing};
 use synod_term::Term;
+
+/// Keys that are requested at once, at most. The answer is a term.
+const MAX_KEYS: usize = 16_384;
 
 impl Host {
     pub(super) fn ask(&mut self, ask: Ask) -> Result<Term, Ball> {
@@ -46,4 +52,27 @@ impl Host {
         let goal = encoded(goal).inspect_err(|_| drop(self.ask(Ask::FailedOutside)))?;
         self.ask(Ask::DoneOutside { key: encoded(key)?.to_vec(), goal: goal.to_vec() }).map(drop)
     }
+}
+
+/// Asks the node something, and waits for the answer.
+fn ask_node(link: &mut Link, ask: Ask) -> Result<Term, Ball> {
+    link.send(&FromEngine::Ask { ask });
+    match link.receive() {
+        ToEngine::Reply { error: Some(error), .. } => Err(decoded(&error)?),
+        ToEngine::Reply { answer: Some(answer), .. } => decoded(&answer),
+        ToEngine::Reply { .. } => Ok(Term::EMPTY),
+        other => unexpected("a reply", &other),
+    }
+}
+
+/// Asks the node for the keys by which facts about subjects are read. Those of forgotten subjects are missing.
+pub(super) fn subject_keys(link: &mut Link, ids: BTreeSet<KeyId>) -> Result<KeyRing, Ball> {
+    let ids: Vec<u64> = ids.into_iter().map(|id| id.0).collect();
+    let mut all = KeyRing::missing();
+    for some in ids.chunks(MAX_KEYS) {
+        let answer = chars(&ask_node(link, Ask::SubjectKeys { ids: some.to_vec() })?);
+        let keys = KeyRing::from_text(&answer).ok_or_else(|| errors::system("malformed keys"))?;
+        all.extend(keys);
+    }
+    Ok(all)
 }

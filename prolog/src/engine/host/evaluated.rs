@@ -112,8 +112,7 @@ impl World for Host {
 
     fn retract(&mut self, goal: Term) -> Result<Option<(Bytes, Option<u64>)>, Beyond> {
         self.may_write()?;
-        let page = self.facts.retract_first(goal)?;
-        Ok(page.facts.into_iter().next().map(|found| (found.fact, page.more)))
+        Ok(self.facts.retract_first(goal)?.map(|next| (next.found.fact, next.more)))
     }
 
     fn retract_next(&mut self, number: u64) -> Result<Option<(Bytes, Option<u64>)>, Beyond> {

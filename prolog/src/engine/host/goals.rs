@@ -136,9 +136,7 @@ impl Host {
             self.facts.earlier_reads = matches!(kind, GoalKind::Live).then(Default::default);
             self.asked.begin(false);
             self.run.clear();
-            if self.facts.replica.version() < at_least {
-                self.pull(at_least);
-            }
+            self.reach(at_least);
             self.facts.begin();
             let term = match goal {
                 GoalText::Text { text } => match typed(self, &text, &kind)? {

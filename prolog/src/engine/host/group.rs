@@ -12,9 +12,7 @@ use synod_term::Term;
 impl Host {
     /// Runs goals as one transaction, and sends what came of each. Those that need the machine or call an agent are left out.
     pub(super) fn solve_group(&mut self, goals: &[GroupGoal], at_least: u64) {
-        if self.facts.replica.version() < at_least {
-            self.pull(at_least);
-        }
+        self.reach(at_least);
         self.facts.begin();
         self.run.clear();
         self.goals.combines = false;

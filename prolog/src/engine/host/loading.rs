@@ -1,10 +1,10 @@
 //! Loading a program: its files, what it declares, and its problems.
 
+use super::asking::subject_keys;
 use super::goals::seed;
 use super::{Host, Reply};
 use crate::engine::exports::{Exports, comment_of};
 use crate::engine::run::Phase;
-use crate::engine::subject_keys::subject_keys;
 use crate::engine::{exit, sandbox};
 use crate::frame::{
     Ask, Declaration, Export, FromEngine, MAX_FRAME, Mode, Problem, Role, Severity, SourceFile,

@@ -24,9 +24,9 @@ impl Host {
             ("more", [of]) => self.facts.more(number(of)?).map(Reply::Facts),
             ("take", [goal]) => {
                 let goal = take(goal);
-                self.write_facts(|facts| facts.retract_first(goal)).map(Reply::Facts)
+                self.write_facts(|facts| facts.retract_first(goal)).map(Reply::from)
             }
-            ("take_more", [of]) => self.retract_next(number(of)?),
+            ("take_more", [of]) => self.retract_found(number(of)?).map(Reply::from),
             ("take_handle", [handle]) => self.retract_handle(handle),
             ("begin", [is_fresh]) => self.begin(is_true(is_fresh)),
             ("commit", []) => self.commit(Run::Transaction),
@@ -58,8 +58,7 @@ impl Host {
             ("outside", [key]) => self.begin_outside(key).map(Reply::Term),
             ("capability", [goal]) => self.ask_capability(goal, None),
             ("capability", [goal, file]) => self.ask_capability(goal, Some(file)),
-            ("members", []) => self.ask(Ask::Members).map(Reply::Term),
-            ("instances", [of]) => self.ask(Ask::Instances { agent: chars(of) }).map(Reply::Term),
+            ("about", [it]) => self.ask(Ask::About { what: encoded(it)?.into() }).map(Reply::Term),
             ("exports_of", [of]) => self.ask(Ask::Exports { agent: chars(of) }).map(Reply::Term),
             ("fate", [id]) => self.ask(Ask::Fate { id: chars(id) }).map(Reply::Term),
 

@@ -7,13 +7,14 @@ use crate::terms::errors::Ball;
 use synod_core::kb::Indicator;
 use synod_term::Term;
 
-impl Host {
-    /// Retracts the next fact of an enumeration, and replies it.
-    pub(super) fn retract_next(&mut self, number: u64) -> Result<Reply, Ball> {
-        let next = self.retract_found(number)?;
-        Ok(Reply::Facts(next.map_or_else(Page::default, Page::from)))
+impl From<Option<ToRetract>> for Reply {
+    fn from(next: Option<ToRetract>) -> Self {
+        let page = next.map(|it| Page { facts: vec![it.found], more: it.more, are_handles: false });
+        Self::Facts(page.unwrap_or_default())
     }
+}
 
+impl Host {
     /// Retracts the next fact of an enumeration. Each fact is written by itself, so that it alone can conflict.
     pub(super) fn retract_found(&mut self, number: u64) -> Result<Option<ToRetract>, Ball> {
         while let Some(next) = self.facts.next_to_retract(number)? {

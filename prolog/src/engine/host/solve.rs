@@ -17,9 +17,7 @@ const MAX_BYTES: usize = 1 << 20;
 impl Host {
     /// Sends all answers of each goal that needs neither the machine nor much time.
     pub(super) fn solve_all(&mut self, goals: &[SolveGoal], at_least: u64) {
-        if self.facts.replica.version() < at_least {
-            self.pull(at_least);
-        }
+        self.reach(at_least);
         self.run.clear();
         self.goals.must_commit = false;
         let mut left = MAX_BYTES;

@@ -1,8 +1,8 @@
 //! Transactions, and reads of newer and older versions.
 
+use super::asking::subject_keys;
 use super::{Host, Reply};
 use crate::engine::run::{Phase, Proposed, conflict, unexpected};
-use crate::engine::subject_keys::subject_keys;
 use crate::frame::{Ask, FromEngine, Run, ToEngine};
 use crate::terms::arguments::{chars, number};
 use crate::terms::errors::{self, Ball};
@@ -86,6 +86,12 @@ impl Host {
     pub(super) fn pull_if_behind(&mut self) {
         if self.facts.is_behind {
             self.pull(0);
+        }
+    }
+
+    pub(super) fn reach(&mut self, version: u64) {
+        if self.facts.replica.version() < version {
+            self.pull(version);
         }
     }
 

@@ -5,7 +5,7 @@ use crate::frame::{Problem, Role, Severity};
 use crate::scryer::near;
 use crate::scryer::problem_text::{is_syntax, message};
 use crate::scryer::source::syntax;
-use crate::terms::arguments::{arity_of, chars, indicators};
+use crate::terms::arguments::{arguments, arity_of, chars, indicators};
 use synod_term::{Term, text};
 
 impl Adapter {
@@ -132,18 +132,11 @@ impl Adapter {
 
 /// Returns the procedure of an existence error.
 fn unknown_procedure(ball: &Term) -> Option<(String, u32)> {
-    let args = |term: &Term, name: &str| match term {
-        Term::Compound(of, args) if &**of == name => Some(args.clone()),
-        _ => None,
-    };
-    let error = args(ball, "error")?;
-    let existence = args(error.first()?, "existence_error")?;
-    match existence.as_slice() {
-        [kind, indicator] if chars(kind) == "procedure" => {
-            indicators(&Term::List(vec![indicator.clone()])).pop()
-        }
-        _ => None,
-    }
+    let Some(("error", _)) = ball.functor() else { return None };
+    let Term::Compound(name, args) = arguments(ball).first()? else { return None };
+    let ("existence_error", [kind, indicator]) = (&**name, &**args) else { return None };
+    let [name, arity] = arguments(indicator) else { return None };
+    (chars(kind) == "procedure").then_some((chars(name), arity_of(arity).ok()?))
 }
 
 /// Returns the line and the column of a byte offset. Both count from 1, and columns are characters.

@@ -1,6 +1,7 @@
 use super::*;
 use crate::engine::evaluator::Evaluator as _;
 use bytes::Bytes;
+use std::collections::VecDeque;
 use synod_core::kb::End;
 use synod_term::text::read_with_terms;
 

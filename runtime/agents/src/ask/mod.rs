@@ -41,9 +41,7 @@ pub(crate) async fn answer(
                     Err(error) => Err(error),
                 },
                 Ask::Exports { agent: of } => Ok(gather::exports(context, engine, agent, of).await),
-                Ask::Instances { agent } => {
-                    Ok(gather::instances(space, context, agent, &engine.rights).await)
-                }
+                Ask::About { what } => about(context, space, engine, &what).await,
                 Ask::Outside { key } => {
                     let known = outside::known(context, space, agent, &key).await;
                     if known.is_err() {
@@ -73,7 +71,7 @@ pub(crate) async fn answer(
                 Ask::Capability { goal, file } => {
                     capability::solve(context, agent, space, &goal, file).await
                 }
-                ask => resolve(context, space, ask).await,
+                ask => resolve(space, ask).await,
             };
             engine.send(&reply(result)).await
         }
@@ -117,13 +115,31 @@ pub(crate) fn is_for_others(frame: &FromEngine) -> bool {
     match frame {
         FromEngine::Call { .. } | FromEngine::CallAll { .. } => true,
         FromEngine::Ask { ask } => {
-            matches!(ask, Ask::Members | Ask::Instances { .. } | Ask::Capability { .. })
+            matches!(ask, Ask::About { .. } | Ask::Capability { .. })
         }
         _ => false,
     }
 }
 
-async fn resolve(context: &Context, space: &Space, ask: Ask) -> Result<Term, Term> {
+/// Answers a question of `library(synod)` about the node or its space.
+async fn about(
+    context: &Arc<Context>,
+    space: &Space,
+    engine: &mut Engine,
+    what: &[u8],
+) -> Result<Term, Term> {
+    let what = Term::decode(what).map_err(|e| system_error(e.to_string()))?;
+    let (name, _) = what.predicate().unwrap_or_default();
+    match (name, &*what.parts().collect::<Vec<_>>()) {
+        ("members", []) => Ok(members_of(space, context)),
+        ("instances", [Term::Atom(agent)]) => {
+            Ok(gather::instances(space, context, agent.to_string(), &engine.rights).await)
+        }
+        _ => Err(existence_error("host_call", Term::atom(name))),
+    }
+}
+
+async fn resolve(space: &Space, ask: Ask) -> Result<Term, Term> {
     match ask {
         Ask::ReadIndex => match space.read_index().await {
             Some(index) => Ok(integer(index)),
@@ -139,7 +155,6 @@ async fn resolve(context: &Context, space: &Space, ask: Ask) -> Result<Term, Ter
         Ask::Fate { id } => fate(space, &id).await.ok_or_else(|| {
             error_term(Term::structure("system_error", [Term::atom("node_stopping")]))
         }),
-        Ask::Members => Ok(members_of(space, context)),
         Ask::SubjectKeys { ids } => {
             let subjects = Arc::clone(space.subjects());
             let find = move || subjects.keys_of(ids.into_iter().map(KeyId)).to_text();
@@ -148,7 +163,7 @@ async fn resolve(context: &Context, space: &Space, ask: Ask) -> Result<Term, Ter
         }
         // Handled by `answer`, which knows the agent.
         Ask::Exports { .. }
-        | Ask::Instances { .. }
+        | Ask::About { .. }
         | Ask::Outside { .. }
         | Ask::OtherOutside
         | Ask::FailedOutside

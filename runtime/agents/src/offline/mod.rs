@@ -32,9 +32,8 @@ pub(crate) fn answer(
                 Ask::ReadIndex => Ok(Term::integer(index)),
                 Ask::AsOf { index } => Err(existence_error("index", Term::integer(index))),
                 Ask::Fate { .. } => Ok(Term::atom("unknown")),
-                Ask::Members => Ok(Term::list(Vec::new())),
                 Ask::SubjectKeys { .. } => Ok(Term::string(KeyRing::missing().to_text())),
-                Ask::Exports { .. } | Ask::Instances { .. } => Ok(Term::list(Vec::new())),
+                Ask::Exports { .. } | Ask::About { .. } => Ok(Term::list(Vec::new())),
                 Ask::Capability { file: Some(file), .. } => {
                     Err(existence_error("source_sink", Term::string(file)))
                 }
