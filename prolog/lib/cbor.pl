@@ -21,8 +21,7 @@ Agents exchange terms by another codec, which preserves every Prolog term.
     cbor_term/2             % ?Bytes, ?Term
 ]).
 
-:- use_module(library(error)).
-:- use_module(library(synod_host)).
+:- use_module(library(synod_system)).
 
 %% cbor_term(?Bytes, ?Term) is det.
 %

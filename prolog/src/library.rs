@@ -18,7 +18,7 @@ macro_rules! module {
 pub const SYNOD: &str = text!(
     "synod": "module" "declarations" "exports" "transactions" "outside" "events" "remote" "udp"
         "timers" "places" "networks" "groups" "blobs";
-    "scryer/synod": "facts" "sources" "hooks"
+    "scryer/synod": "expansions" "facts" "sources" "hooks"
 );
 
 /// The text of `library(swi)`.
@@ -26,10 +26,12 @@ pub(crate) const SWI: &str = text!(
     "scryer/swi": "module" "lists" "apply" "text" "chars" "format" "write" "terms" "listing" "expand"
 );
 
-/// Synod's libraries, each after those that it uses, since `use_module(library(N))` finds a module that was loaded
-/// under that name. The first and the last two hook into the loader.
+/// Synod's libraries, each after those that it imports, since `use_module(library(N))` finds a module that was loaded
+/// under that name. A library's hooks in the loader apply to all that follow it.
 pub(crate) const AT_BOOT: &[(&str, &str)] = &[
     module!("scryer/workarounds", "synod_normal"),
+    module!("scryer", "synod_program"),
+    module!("scryer/workarounds", "synod_rules"),
     module!("scryer/workarounds", "synod_terms"),
     module!("scryer", "synod_host"),
     module!("scryer", "synod_copies"),
@@ -38,6 +40,9 @@ pub(crate) const AT_BOOT: &[(&str, &str)] = &[
     ("synod_single", ":- module(synod_single, [])."),
     ("synod_keyed", ":- module(synod_keyed, [])."),
     ("synod_text", ":- module(synod_text, [])."),
+    module!("scryer", "synod_printing"),
+    module!("scryer/workarounds", "synod_tables"),
+    module!("scryer", "synod_system"),
     module!(".", "cbor"),
     module!("scryer/check", "synod_directives"),
     module!("scryer/check", "synod_dialect"),
@@ -54,11 +59,9 @@ pub(crate) const AT_BOOT: &[(&str, &str)] = &[
     module!("scryer/check", "synod_writes"),
     module!("scryer/check", "synod_unknown"),
     module!("scryer/check", "synod_warnings"),
-    module!("scryer/workarounds", "synod_tables"),
     module!("scryer", "synod_engine"),
     module!("scryer", "synod_names"),
     module!("scryer/workarounds", "synod_numbers"),
-    module!("scryer/workarounds", "synod_rules"),
     module!("scryer/workarounds", "synod_dynamic"),
     module!("scryer", "synod_numerals"),
     module!("scryer/workarounds", "synod_repairs"),

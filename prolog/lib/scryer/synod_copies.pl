@@ -1,4 +1,4 @@
-/** Native copies of replicated predicates.
+/** Calls of replicated predicates, and their native copies.
 
 If the first argument of a call is bound, the accessor calls the predicate of the same name in the module `synod_copy`.
 That predicate consists of
@@ -13,8 +13,9 @@ The host decides what is copied. Its reply to any request may be preceded by `'@
 these updates.
 */
 
-:- module(synod_copies, [accessor/2, uncopied/1]).
+:- module(synod_copies, [accessor/2, fact/1, uncopied/1]).
 
+:- use_module(library(lists), [append/3]).
 :- use_module(library(synod_host)).
 
 % accessor(+Head, -Clause): the clause of a replicated predicate in the module that declares it. The index of a copy
@@ -22,20 +23,37 @@ these updates.
 % expanded into a call that takes three times as long as the look-up.
 accessor(Head, Clause) :-
     functor(Head, _, Arity),
-    (   Arity =:= 0 -> Clause = (Head :- synod:fact(Head))
+    (   Arity =:= 0 -> Clause = (Head :- synod_copies:fact(Head))
     ;   Head =.. [Name,First|Others],
         Unboxed =.. [Name,Key|Others],
         Clause = (Head :-
             (   integer(First), abs(First) < 0x7fffffffffffff -> Key is floor(First // 1), synod_copy:Unboxed
-            ;   integer(First) -> synod:fact(Head)
+            ;   integer(First) -> synod_copies:fact(Head)
             ;   nonvar(First) -> synod_copy:Head
-            ;   synod:fact(Head)
+            ;   synod_copies:fact(Head)
             ))
+    ).
+
+% fact(+Head): called by the accessor of a replicated predicate. The host replies a list of facts that may match. Its
+% tail is [] after the last one, and otherwise the number by which to request more.
+fact(Head) :-
+    host(find(Head), Facts),
+    found(Facts, Head).
+
+found([Fact|Facts], Head) :-
+    found(Facts, Fact, Head).
+
+found(Facts, Fact, Head) :-
+    (   Facts == [] -> Head = Fact
+    ;   Head = Fact
+    ;   Facts = [Fact1|Facts1] -> found(Facts1, Fact1, Head)
+    ;   host(more(Facts), Facts1),
+        found(Facts1, Head)
     ).
 
 % uncopied(+Head): adds the clause that asks the host.
 uncopied(Head) :-
-    builtins:assertz(synod_copy:(Head :- synod:fact(Head))).
+    builtins:assertz(synod_copy:(Head :- synod_copies:fact(Head))).
 
 % apply_updates(+Updates): applies the host's updates in order.
 apply_updates([]).
@@ -66,18 +84,21 @@ apply_update(keyed(Name, Arity)) :-
     Single =.. [Name,Key|Values],
     unified(Others, Values, Unified),
     single_found(Name, Arity),
-    extended([Key|Others], [Cut], Arguments),
+    append([Key|Others], [Cut], Arguments),
     Keyed =.. [Name|Arguments],
     builtins:assertz(synod_copy:(Head :-
         (   synod_single:Single -> Unified
         ;   '$get_b_value'(Cut),
             (   synod_keyed:Keyed
-            ;   synod:fact(Head)
+            ;   synod_copies:fact(Head)
             )
         ))).
 % Add a fact to the copy of a whole predicate.
-apply_update(add(End, Fact)) :-
-    added(End, Fact).
+apply_update(add(z, Fact)) :-
+    !,
+    builtins:assertz(synod_copy:Fact).
+apply_update(add(a, Fact)) :-
+    builtins:asserta(synod_copy:Fact).
 % Add or remove a key's only fact, or its clause.
 apply_update(single(Fact)) :-
     builtins:assertz(synod_single:Fact).
@@ -98,11 +119,6 @@ emptied(Name, Arity) :-
     functor(Head, Name, Arity),
     builtins:assertz(synod_copy:Head),
     once_retracted(synod_copy, Head).
-
-added(z, Fact) :-
-    builtins:assertz(synod_copy:Fact).
-added(a, Fact) :-
-    builtins:asserta(synod_copy:Fact).
 
 % Binds nothing, because the updates share their variables.
 once_retracted(Module, Head) :-
@@ -126,7 +142,7 @@ unified([X|Xs], [Y|Ys], Unified) :-
 text_found(Name, Arity) :-
     functor(Head, Name, Arity),
     Head =.. [Name, [C|Cs]|Others],
-    extended(Others, [Cut], Others1),
+    append(Others, [Cut], Others1),
     Keyed =.. [Name, [C|Cs]|Others1],
     Text =.. [Name, Hash, [C|Cs]|Others1],
     Dummy =.. [Name, none, []|Others1],
@@ -147,10 +163,6 @@ unkeyed(Name, Arity) :-
         builtins:retractall(synod_text:Text)
     ;   true
     ).
-
-extended([], Ys, Ys).
-extended([X|Xs], Ys, [X|Zs]) :-
-    extended(Xs, Ys, Zs).
 
 % hash(+List, -Hash) is semidet: hashes a string that can be a key, by its length and last characters.
 hash(Chars, Hash) :-
@@ -181,3 +193,6 @@ filled(Facts) :-
     ;   host(more(Facts), Facts1),
         filled(Facts1)
     ).
+
+synod_host:before_reply(Updates) :-
+    synod_copies:apply_updates(Updates).

@@ -16,15 +16,13 @@ may need anything that an earlier one has left. What has to be kept is with the 
 :- use_module(library(synod_directives)).
 :- use_module(library(synod_host)).
 :- use_module(library(synod_imports)).
+:- use_module(library(synod_printing)).
 :- use_module(library(synod_source)).
 :- use_module(library(synod_tables)).
-:- use_module(library(synod_unknown)).
 :- use_module(library(synod_warnings)).
 :- use_module(library(synod_writes)).
 
 :- dynamic(dispatch/1).         % +Event: calls the program's on/1
-:- dynamic(program_module/1).
-:- dynamic(loading/2).          % File, Module: the program, until it has been loaded
 :- dynamic(changes_last/0).     % later goals find what a goal has changed in the machine
 
 %% main is det.
@@ -44,15 +42,11 @@ load_program(File) :-
     check_program(File, Module),
     host(checked, true),
     declare_directives,
-    assertz(loading(File, Module)),
-    use_program(File, Ball),
-    retractall(loading(_, _)),
+    assertz(synod_program:loading(File, Module)),
+    catch(synod_engine:use_program(File), Ball, true),
+    retractall(synod_program:loading(_, _)),
     forget_directives,
     after_loading(Ball, Module).
-
-% Ball is what loading has thrown, or unbound.
-use_program(File, Ball) :-
-    catch(synod_engine:use_program(File), Ball, true).
 
 use_program(File) :-
     open_program(File, Stream, IsConverted),
@@ -77,7 +71,7 @@ after_loading(Ball, _) :-
     host_do(not_loaded),
     fail.
 after_loading(_, Module) :-
-    assertz(program_module(Module)),
+    assertz(synod_program:program_module(Module)),
     end_operators,
     send_operators,
     dispatched(Module),
@@ -88,7 +82,6 @@ after_loading(_, Module) :-
     findall(PI, impure(PI), Impure),
     host_do(impure(Impure)),
     report_surprises(Module),
-    report_unknown(Module),
     end_clauses,
     prepare_for_goals,
     host(loaded, true).
@@ -104,56 +97,15 @@ impure(Name/Arity) :-
 % Goals have engines of their own, and need what on(engine) sets up as much as handlers do. The agent's engine reports
 % how it has ended.
 prepare_for_goals :-
-    (   synod_check:handler_head(engine), host(prepares, true) ->
+    (   synod_program:handler_head(engine), host(prepares, true) ->
         fresh_tables,
         \+ \+ ( catch(synod_engine:dispatch(engine), _, true) -> true ; true ),
         host_do(prepared)
     ;   true
     ).
 
-% A script halts in a directive, when its file has been read. A file that it uses may halt before.
-report_script :-
-    (   loading(File, Module), loading_place(File, _) ->
-        assertz(program_module(Module)),
-        report_surprises(Module),
-        report_unknown(Module)
-    ;   true
-    ).
-
-% Reports the error at which the loader has stopped, with its place.
-report_thrown(Ball) :-
-    (   nonvar(Ball), Ball = error(Formal, _), nonvar(Formal) -> true
-    ;   Formal = none
-    ),
-    (   loading_place(File, From0) ->
-        (   compile_error(Formal, Formal1), culprit(File, Formal1, From) -> true
-        ;   Formal = permission_error(modify, static_procedure, PI), defining(File, PI, From) ->
-            Formal1 = built_in(PI)
-        ;   From = From0,
-            Formal1 = Formal
-        ),
-        what_thrown(Formal1, Ball, What),
-        host_do(problem(error, File, From, From, What))
-    ;   what_thrown(Formal, Ball, What),
-        host_do(refused(What))
-    ).
-
-% The compiler's error, as assertz/1 throws it.
-compile_error(type_error(evaluable, PI), type_error(evaluable, PI)).
-compile_error(type_error(callable, Goal), type_error(callable, Goal)).
-compile_error(syntax_error(inadmissible_query_term), type_error(callable, _)).
-
-what_thrown(Formal, Ball, What) :-
-    (   Formal = domain_error(directive, PI) -> What = no_directive(PI)
-    ;   Formal = built_in(PI) -> What = built_in(PI)
-    ;   Formal = syntax_error(invalid_module_export) -> What = bad_declaration
-    ;   Formal = type_error(evaluable, PI) -> What = not_evaluable(PI)
-    ;   Formal = type_error(callable, Goal) -> ball_chars(Goal, Chars), What = not_callable(Chars)
-    ;   ball_chars(Ball, Chars), What = thrown(Chars)
-    ).
-
 dispatched(Module) :-
-    (   synod_check:handler_head(_) -> assertz((dispatch(Event) :- Module:on(Event)))
+    (   synod_program:handler_head(_) -> assertz((dispatch(Event) :- Module:on(Event)))
     ;   true
     ).
 
@@ -165,8 +117,8 @@ report_datagrams(Module) :-
     ).
 
 may_handle_datagrams(_) :-
-    (   synod_check:handler_head(datagram(_, _, _, _)) -> true
-    ;   synod_check:handler_head(udp(_, _, _, _)) -> true
+    (   synod_program:handler_head(datagram(_, _, _, _)) -> true
+    ;   synod_program:handler_head(udp(_, _, _, _)) -> true
     ;   synod_calls:expanded(term, _)
     ).
 may_handle_datagrams(Module) :-
@@ -176,10 +128,10 @@ may_handle_datagrams(Module) :-
 report_events(Module) :-
     (   '$dynamic_property'(Module, on, 1) -> true
     ;   synod_calls:expanded(term, _) -> true
-    ;   synod_check:handler_head(Trigger), any_event(Trigger) -> true
+    ;   synod_program:handler_head(Trigger), any_event(Trigger) -> true
     ;   findall(
             Name/Arity,
-            ( synod_check:handler_head(event(_, _, Event)), functor(Event, Name, Arity) ),
+            ( synod_program:handler_head(event(_, _, Event)), functor(Event, Name, Arity) ),
             PIs
         ),
         host_do(events(PIs))
@@ -236,7 +188,7 @@ run(Inferences, Event, Result) :-
 handled(ok, _, Word) :-
     host_do(done, Word).
 handled(no, Event, Word) :-
-    (   synod_check:handler_head(Event) -> host_do(failed, Word)
+    (   synod_program:handler_head(Event) -> host_do(failed, Word)
     ;   host_do(skipped, Word)
     ).
 handled(threw(Ball), _, Word) :-
@@ -263,13 +215,7 @@ solve(call(Kind, Goal, Values, Most), Inferences0) :-
     solved_here(Goal),
     synod:least(Most, Inferences0, Inferences),
     solve(Kind, Kind, Goal, Values, Inferences).
-solve(goal(_, _, _), _) :-
-    host_do(goal_end),
-    fail.
-solve(call(_, _, _, _), _) :-
-    host_do(goal_end),
-    fail.
-solve(typed(_, _, _, _), _) :-
+solve(_, _) :-
     host_do(goal_end),
     fail.
 
@@ -280,7 +226,7 @@ solve_typed(IsOutside, Kind, Told, Goal0, Names, Inferences0) :-
     ),
     with_lists(Goal1, Goal2),
     standard_goal(Goal2, Goal3),
-    program_module(Module),
+    synod_program:program_module(Module),
     import_for_goal(Goal3, Module, Goal),
     solved_here(Goal),
     writes_known(Kind, Goal, Module),
@@ -333,7 +279,7 @@ solved_here(Goal) :-
 
 % Told says how answers are told: as asked, by the values of variables whose names the host knows, or else as Kind says.
 solve(Kind, Told, Goal0, Names, Inferences) :-
-    program_module(Module),
+    synod_program:program_module(Module),
     expanded(Kind, Goal0, Module, Goal),
     (   Kind == transact ->
         Transaction = synod_engine:with_answer(Told, Goal0, Goal, Names, Inferences),
@@ -395,8 +341,7 @@ openness(B0, B, Open) :-
 solved(Ball, _, _, _, _, _, false) :-
     nonvar(Ball),
     !,
-    ball_chars(Ball, Chars),
-    threw(Ball, Chars).
+    threw(Ball).
 solved(_, Kind, Goal, Names, Constrained, Open, Continue) :-
     catch(
         synod_engine:answer(Kind, Goal, Names, Constrained, Open, Continue0),
@@ -407,14 +352,12 @@ solved(_, Kind, Goal, Names, Constrained, Open, Continue) :-
 
 % An answer that is too large to be sent ends its goal with an error.
 unsent(Ball, false) :-
-    ball_chars(Ball, Chars),
-    threw(Ball, Chars).
+    threw(Ball).
 
-threw(Ball, Chars) :-
+threw(Ball) :-
+    ball_chars(Ball, Chars),
     (   nonvar(Ball), Ball = error(Error, _), nonvar(Error), Error = existence_error(procedure, _) ->
-        synod_names:visible_predicates(Predicates),
-        findall(Name/Arity, member(p(Name, Arity, _), Predicates), PIs),
-        host_do(names(PIs))
+        synod_names:send_names
     ;   true
     ),
     (   acyclic(Ball), catch(synod_host:host_do(goal_threw(Chars, Ball)), error(resource_error(_), _), fail) -> true
@@ -432,15 +375,12 @@ limited(Inferences, Goal) :-
 expanded(Kind, Goal0, Module, Goal) :-
     % Nothing in a call of one of the program's own predicates needs to be expanded.
     (   ( Kind == exported ; Kind == asked ) -> Goal = Module:Goal0
-    ;   expanded_goal(Goal0, Module, Goal)
-    ).
-
-expanded_goal(Goal0, Module, Module:Goal1) :-
-    (   callable(Goal0) ->
+    ;   callable(Goal0) ->
         standard_control(Goal0, Standard, _),
         in_module(Module, Standard, Qualified),
-        loader:expand_goal(Qualified, Module, Goal1)
-    ;   Goal1 = Goal0
+        loader:expand_goal(Qualified, Module, Expanded),
+        Goal = Module:Expanded
+    ;   Goal = Module:Goal0
     ).
 
 answer(held(Told), Goal, Names, Constrained, Open, Continue) :-
@@ -553,32 +493,3 @@ conjunction([Text|Texts], Chars) :-
     ;   conjunction(Texts, Chars1),
         append([Text, ", ", Chars1], Chars)
     ).
-
-%%%% Text.
-
-% Names other variables _A, _B, …, as the toplevel does.
-fabricate([], _, Names, Names).
-fabricate([Var|Vars], N, Names0, Names) :-
-    (   member(_=V, Names0), V == Var -> fabricate(Vars, N, Names0, Names)
-    ;   charsio:fabricate_var_name(fabricated, Name, N),
-        N1 is N + 1,
-        (   member(Name0=_, Names0), Name0 == Name -> fabricate([Var|Vars], N1, Names0, Names)
-        ;   append(Names0, [Name=Var], Names1),
-            fabricate(Vars, N1, Names1, Names)
-        )
-    ).
-
-% The variables of a term that can be written.
-variables(Term, Vars) :-
-    (   acyclic(Term) -> term_variables(Term, Vars)
-    ;   Vars = []
-    ).
-
-% '$VAR'(0) stays a term: who reads the text again would take A for a variable.
-term_chars(Term, Names, Chars) :-
-    '$write_term_to_chars'(Chars, Term, false, false, true, Names, 0, true).
-
-ball_chars(Ball, Chars) :-
-    variables(Ball, Vars),
-    fabricate(Vars, 0, [], Names),
-    term_chars(Ball, Names, Chars).

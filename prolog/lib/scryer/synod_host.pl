@@ -11,6 +11,8 @@ another stream.)
 
 :- module(synod_host, [host/2, host_do/1, host_do/2, host_text/2, replied/3, acyclic/1]).
 
+:- dynamic(before_reply/1).     % +Updates: a hook, by which the host has the machine change its copies of facts
+
 %% host(+Request, -Answer).
 %
 % Answer is the host's reply to Request. If that is an error, it is thrown. `is det`.
@@ -54,7 +56,7 @@ answer(Answer0, Request, Answer) :-
     ;   Answer0 == '@again' -> again(Answer)
     ;   Answer0 == '@cyclic' -> sure(Request, Answer)
     ;   Answer0 = '@first'(Updates) ->
-        synod_copies:apply_updates(Updates),
+        before_reply(Updates),
         host('@resume', Answer)
     ;   Answer = Answer0
     ).
@@ -79,10 +81,7 @@ read_chars(Chars, Answer) :-
 sure(Request, Answer) :-
     (   acyclic(Request) ->
         host_text('@sure'(Request), Chars),
-        (   Chars = [k] -> Answer = k
-        ;   '$read_from_chars'(Chars, Answer0),
-            answer(Answer0, again, Answer)
-        )
+        replied(Chars, again, Answer)
     ;   throw(error(representation_error(cyclic_term), synod))
     ).
 

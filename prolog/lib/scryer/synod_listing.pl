@@ -9,10 +9,10 @@
 %
 % Writes the clauses of the whole program.
 listing :-
-    synod_engine:program_module(Module),
+    synod_program:program_module(Module),
     findall(PI, ( defined(Module, Name, Arity), PI = Name/Arity, Name \== on ), PIs0),
     sort(PIs0, PIs),
-    (   ( member(PI, PIs) ; synod_check:seen(_, on/1), PI = on/1 ), list(PI, Module), nl, fail
+    (   ( member(PI, PIs) ; synod_program:seen(_, on/1), PI = on/1 ), list(PI, Module), nl, fail
     ;   true
     ).
 
@@ -27,7 +27,7 @@ listing(What) :-
     ;   \+ atom(Name) -> throw(error(type_error(predicate_indicator, What), listing/1))
     ;   true
     ),
-    synod_engine:program_module(Module),
+    synod_program:program_module(Module),
     findall(Name/Arity, defined(Module, Name, Arity), PIs0),
     sort(PIs0, PIs),
     (   PIs == [] -> throw(error(existence_error(procedure, What), listing/1))
@@ -38,18 +38,15 @@ listing(What) :-
     ).
 
 defined(_, Name, Arity) :-
-    synod_check:seen(_, Name/Arity).
+    synod_program:seen(_, Name/Arity).
 defined(_, Name, Arity) :-
-    synod:replicated_pi(Name, Arity).
+    synod_program:replicated_pi(Name, Arity).
 defined(Module, Name, Arity) :-
-    '$get_db_refs'(Module, _, _, PIs),
-    member(Name/Arity, PIs),
-    '$dynamic_property'(Module, Name, Arity),
-    \+ synod_dynamic:is_helper(Name).
+    synod_dynamic:dynamic_in(Module, Name, Arity).
 
 list(Name/Arity, Module) :-
     functor(Head, Name, Arity),
-    (   synod:replicated_pi(Name, Arity) ->
+    (   synod_program:replicated_pi(Name, Arity) ->
         format(":- replicated(~q).~n", [Name/Arity]),
         call(Module:Head),
         portray_clause(Head),
@@ -61,19 +58,14 @@ list(Name/Arity, Module) :-
         ;   portray_clause((Head :- Body))
         ),
         fail
-    ;   synod_check:checked(File),
-        written(File, Name/Arity)
+    ;   synod_program:checked(File),
+        synod_source:clause_in(File, Clause, _),
+        synod_program:clause_pi(Clause, _, Name/Arity),
+        original(Clause, Original),
+        portray_clause(Original),
+        fail
     ).
 list(_, _).
-
-% Writes the clauses that stand in a file. Always fails.
-written(File, PI) :-
-    synod_source:open_program(File, Stream, _),
-    repeat,
-    synod_source:next_clause(Stream, Clause, _, End),
-    (   End == true -> !, close(Stream), fail
-    ;   nonvar(Clause), synod_check:clause_pi(Clause, _, PI), original(Clause, Original), portray_clause(Original), fail
-    ).
 
 % In grammar rules the host has written `-` for `\+`.
 original(Clause, Original) :-

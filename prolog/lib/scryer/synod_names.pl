@@ -2,7 +2,6 @@
 
 :- module(synod_names, [visible_predicates/1]).
 
-:- use_module(library(synod_check)).
 :- use_module(library(synod_host)).
 
 :- use_module(library(lists), [member/2]).
@@ -11,59 +10,58 @@
 %
 % A list of p(Name, Arity, IsReplicated): what the program's module defines or imports, and what is built in.
 visible_predicates(Predicates) :-
-    synod_engine:program_module(Module),
-    '$get_db_refs'(Module, _, _, PIs),
-    findall(
-        p(Name, Arity, IsReplicated),
-        visible(PIs, Module, Name, Arity, IsReplicated),
-        Predicates
-    ).
+    synod_program:program_module(Module),
+    findall(p(Name, Arity, IsReplicated), visible(Module, Name, Arity, IsReplicated), Predicates).
 
-visible(PIs, Module, Name, Arity, IsReplicated) :-
-    (   member(Name/Arity, PIs),
-        % Not if it is only called.
-        synod_calls:defines(Module, Name, Arity)
+visible(Module, Name, Arity, IsReplicated) :-
+    (   synod_program:defined_in(Module, Name/Arity)
     ;   built_in(PIs1),
         member(Name/Arity, PIs1)
     ),
     \+ sub_atom(Name, 0, 1, _, '$'),
     \+ hook(Name, Arity),
-    (   synod:replicated_pi(Name, Arity) -> IsReplicated = true
+    (   synod_program:replicated_pi(Name, Arity) -> IsReplicated = true
     ;   IsReplicated = false
     ).
+
+% Tells the host the names that an unknown one may be meant for.
+send_names :-
+    visible_predicates(Predicates),
+    findall(Name/Arity, member(p(Name, Arity, _), Predicates), PIs),
+    host_do(names(PIs)).
 
 %% send_own_predicates is det.
 %
 % Tells the host what clients with a token may call if the program exports nothing.
 send_own_predicates :-
-    synod_engine:program_module(Module),
+    synod_program:program_module(Module),
     findall(PI, own_rule(Module, PI), Rules),
     host_do(own_rules(Rules)),
     findall(PI, own_fact(Module, PI), Facts),
     host_do(own_facts(Facts)).
 
 own_fact(Module, Name/Arity) :-
-    synod:replicated_pi(Name, Arity),
-    synod_calls:defines(Module, Name, Arity).
+    synod_program:replicated_pi(Name, Arity),
+    synod_program:defines(Module, Name, Arity).
 
 own_rule(Module, Name/Arity) :-
     declared_in(File, Name/Arity),
     atom(Name),
     integer(Arity),
     is_public(File, Module, Name, Arity),
-    synod_calls:defines(Module, Name, Arity),
+    synod_program:defines(Module, Name, Arity),
     % These would call what they are given.
     \+ synod_calls:spec(Name, Arity, _),
     % These are expanded to what libraries have.
     \+ member(Name/Arity, [assert/1, consult/1, format/2, format/3, listing/1]).
 
 declared_in(File, PI) :-
-    synod_check:seen(File, PI).
+    synod_program:seen(File, PI).
 declared_in(File, PI) :-
-    synod_check:directive(File, _, _, Directive),
+    synod_program:directive(File, _, _, Directive),
     nonvar(Directive),
     declares(Directive, PIs),
-    synod_check:pi_of(PIs, PI).
+    synod_program:pi_of(PIs, PI).
 
 declares(dynamic(PIs), PIs).
 declares(use_module(What, PIs), PIs) :-
@@ -74,7 +72,7 @@ declares(use_module(What, PIs), PIs) :-
 is_public(File, Module, _, _) :-
     \+ ( synod_calls:module_of(File, Other), Other \== Module ).
 is_public(File, _, Name, Arity) :-
-    synod_check:directive(File, _, _, module(_, Exports)),
+    synod_program:directive(File, _, _, module(_, Exports)),
     Nonterminal is Arity-2,
     member(Export, Exports),
     member(Export, [Name/Arity, Name//Nonterminal]).
@@ -83,19 +81,12 @@ is_public(File, _, Name, Arity) :-
 %
 % What goals have asserted of predicates that do not stand in the program.
 typed_clauses(Clauses) :-
-    synod_engine:program_module(Module),
-    '$get_db_refs'(Module, _, _, PIs),
-    findall(
-        (Head :- Body),
-        typed_clause(PIs, Module, Head, Body),
-        Clauses
-    ).
+    synod_program:program_module(Module),
+    findall((Head :- Body), typed_clause(Module, Head, Body), Clauses).
 
-typed_clause(PIs, Module, Head, Body) :-
-    member(Name/Arity, PIs),
-    '$dynamic_property'(Module, Name, Arity),
-    \+ synod_check:seen(_, Name/Arity),
-    \+ synod_dynamic:is_helper(Name),
+typed_clause(Module, Head, Body) :-
+    synod_dynamic:dynamic_in(Module, Name, Arity),
+    \+ synod_program:seen(_, Name/Arity),
     functor(Head, Name, Arity),
     synod_dynamic:look(Module, Head, Body).
 
@@ -103,10 +94,10 @@ typed_clause(PIs, Module, Head, Body) :-
 %
 % Asserts them again, in an engine with another program.
 typed_again(Clauses) :-
-    synod_engine:program_module(Module),
+    synod_program:program_module(Module),
     (   member((Head :- Body), Clauses),
         functor(Head, Name, Arity),
-        \+ synod_check:seen(_, Name/Arity),
+        \+ synod_program:seen(_, Name/Arity),
         assertz(Module:(Head :- Body)),
         fail
     ;   true
@@ -114,8 +105,8 @@ typed_again(Clauses) :-
 
 %% declare_dynamic(+PIs) is det.
 declare_dynamic(PIs) :-
-    synod_engine:program_module(Module),
-    (   synod_check:pi_of(PIs, Name/Arity),
+    synod_program:program_module(Module),
+    (   synod_program:pi_of(PIs, Name/Arity),
         \+ '$dynamic_property'(Module, Name, Arity),
         functor(Head, Name, Arity),
         assertz(Module:(Head :- fail)),

@@ -28,7 +28,7 @@ in for the predicates of `use_module(remote(Agent), PIs)`.
 :- module(synod_test, [effect/1, event/1, expect/1, given/1, trigger/1]).
 
 :- use_module(library(iso_ext), [bb_get/2, bb_put/2]).
-:- use_module(library(lists), [length/2, member/2, nth1/3]).
+:- use_module(library(lists), [member/2, nth1/3]).
 :- use_module(library(synod)).
 :- use_module(library(synod_host)).
 :- use_module(library(synod_tables)).
@@ -51,7 +51,7 @@ undeclared(Fact, Name/Arity) :-
     Fact \= _:_,
     Fact \= (_ :- _),
     functor(Fact, Name, Arity),
-    \+ synod:replicated_pi(Name, Arity),
+    \+ synod_program:replicated_pi(Name, Arity),
     \+ '$dynamic_property'(user, Name, Arity).
 
 %% event(+Term) is det.
@@ -79,7 +79,7 @@ trigger(Trigger) :-
     ).
 
 handler_module(Module) :-
-    (   synod_check:seen(File, on/1), synod_calls:module_of(File, Module) -> true
+    (   synod_program:seen(File, on/1), synod_calls:module_of(File, Module) -> true
     ;   Module = user
     ).
 
@@ -102,7 +102,7 @@ expect(Goal) :-
 
 % names(-Names): those of all tests, as strings.
 names(Names) :-
-    findall(Text, ( case(Name, _), synod_engine:ball_chars(Name, Text) ), Names).
+    findall(Text, ( case(Name, _), synod_printing:ball_chars(Name, Text) ), Names).
 
 % tested(+N, -Why): runs the Nth test. Why is empty if it has passed.
 tested(N, Why) :-
@@ -112,7 +112,7 @@ tested(N, Why) :-
     bb_put(synod_test_changes, Changes),
     catch(synod:transaction(synod_test:attempt(Goal)), Ball, true),
     (   nonvar(Ball), Ball = tested(Why0) -> Why = Why0
-    ;   synod_engine:ball_chars(Ball, Why)
+    ;   synod_printing:ball_chars(Ball, Why)
     ).
 
 % Ends the engine if the last test has changed dynamic predicates, which no transaction rolls back.
@@ -157,7 +157,7 @@ with_hint(Ball, Why0, Why) :-
 with_hint(_, Why, Why).
 
 said(Before, Term, After, Text) :-
-    synod_engine:ball_chars(Term, Chars),
+    synod_printing:ball_chars(Term, Chars),
     lists:append([Before, Chars, After], Text).
 
 add_case(Name, Goal) :-
@@ -168,9 +168,9 @@ add_case(Name, Goal) :-
 has_options(Name, Options) :-
     atom(Name),
     callable(Options),
-    synod_imports:source_file(File),
+    prolog_load_context(source, File),
     (   sub_atom(File, _, _, 0, '_test.pl') -> true
-    ;   synod_check:seen(File, test/1),
+    ;   synod_program:seen(File, test/1),
         \+ synod_calls:called(_, _, _, _, test, 2, _)
     ).
 

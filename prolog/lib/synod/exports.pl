@@ -28,16 +28,15 @@
 % pengines and other agents get permission_error(call, outside_transaction, PI), and a combined goal
 % permission_error(call, combined_goals, PI), before anything runs. The program's own clauses call it as usual.
 
-exported_expansion(PIs, Options, Nothing) :-
+declare_exported(PIs, Options) :-
     must_be(list, Options),
     export_options(Options, To0, Limits),
     (   To0 == [] -> To = [members]
     ;   To = To0
     ),
-    (   PIs == [] -> exported_pis(true/0, To, Limits)
-    ;   exported_pis(PIs, To, Limits)
-    ),
-    nothing(Nothing).
+    (   PIs == [] -> exported_pi(true/0, To, Limits)
+    ;   forall(item(PIs, exported/1, PI), exported_pi(PI, To, Limits))
+    ).
 
 export_options([], [], []).
 export_options([Option|Options], To, Limits) :-
@@ -65,13 +64,10 @@ is_caller(Who) :-
     ;   Who = role(Role), atom(Role), member(Role, [voter, learner, observer])
     ).
 
-exported_pis(PIs, To, Limits) :-
-    (   var(PIs) -> instantiation_error(exported/1)
-    ;   PIs == [] -> true
-    ;   ( PIs = [A|B] ; PIs = (A, B) ) -> exported_pis(A, To, Limits), exported_pis(B, To, Limits)
-    ;   PIs = Name//Arity0, integer(Arity0) -> Arity is Arity0+2, exported_pis(Name/Arity, To, Limits)
-    ;   PIs \= _/_, PIs \= _:_ -> type_error(predicate_indicator, PIs, exported/1)
-    ;   must_be_pi(PIs, Name, Arity),
+exported_pi(PI, To, Limits) :-
+    (   PI = Name//Arity0, integer(Arity0) -> Arity is Arity0+2, exported_pi(Name/Arity, To, Limits)
+    ;   PI \= _/_, PI \= _:_ -> type_error(predicate_indicator, PI, exported/1)
+    ;   must_be_pi(PI, Name, Arity),
         host_do(export(Name, Arity, To, Limits))
     ).
 

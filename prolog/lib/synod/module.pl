@@ -204,13 +204,7 @@ Files are read as UTF-8, or as UTF-16 if that is what they are. One in ISO 8859-
     agent_log/3             % +Level, +Format, +Arguments
 ]).
 
-:- use_module(library(error)).
-:- use_module(library(iso_ext), [bb_get/2, bb_put/2, setup_call_cleanup/3]).
-:- use_module(library(charsio), [char_type/2]).
-:- use_module(library(lists), [append/3, member/2, maplist/2]).
-:- use_module(library(synod_copies), [accessor/2, uncopied/1]).
-:- use_module(library(synod_host)).
-:- use_module(library(synod_tables)).
+:- use_module(library(synod_system)).
 
 :- meta_predicate(transaction(0)).
 :- meta_predicate(transaction(0, ?)).
@@ -218,8 +212,4 @@ Files are read as UTF-8, or as UTF-16 if that is what they are. One in ISO 8859-
 :- meta_predicate(as_of(?, 0)).
 :- meta_predicate(once_outside(?, 0)).
 
-:- dynamic(declaring/1).        % the module whose declaration is being expanded
-:- dynamic(prepared/1).         % modules that have their expansions
-:- dynamic(replicated_pi/2).    % Name, Arity
 :- dynamic(sources_allowed/0).  % goals of pengines may bring clauses
-:- dynamic(imported/3).         % Name, Arity, Module: replicated, and an accessor is there

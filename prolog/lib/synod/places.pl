@@ -52,12 +52,5 @@ agent_log(Level, Format, Arguments) :-
     ;   domain_error(log_level, Level, agent_log/3)
     ),
     must_be(list, Arguments),
-    synod_format(Format, Arguments, Chars),
+    formatted(Format, Arguments, Chars),
     host_do(log(Level, Chars)).
-
-% library(format) is large and few programs write logs, so the first call loads it.
-synod_format(Format, Arguments, Chars) :-
-    (   current_module(format) -> true
-    ;   use_module(library(format))
-    ),
-    call(format:format_(Format, Arguments), Chars, []).

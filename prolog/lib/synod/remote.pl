@@ -52,7 +52,7 @@ remote(Agent, Goal, Options) :-
     remote_options(Options, 0, Chunk, 0, Timeout),
     host(call(Agent, Goal, Chunk, Timeout), call(Call, Answers, More)),
     (   Answers == [v] -> Values = v
-    ;   synod_engine:variables(Goal, Vars),
+    ;   variables(Goal, Vars),
         Values =.. [v|Vars]
     ),
     (   More == false -> remote_answer(Answers, Goal, Values)
@@ -99,17 +99,6 @@ remote_solution(Answer, Goal, Values) :-
     ;   Values = Answer
     ).
 
-% The caller need not have loaded the library of a constraint. Nothing is imported, since it may use the names itself.
-post_residual(Residual) :-
-    (   Residual = Library:_,
-        member(Library, [clpb, clpz, dif, freeze, when]),
-        \+ '$module_exists'(Library) ->
-        '$load_library_as_stream'(Library, Stream, Path),
-        loader:file_load(Stream, Path)
-    ;   true
-    ),
-    call(Residual).
-
 %%%% Goals solved by several agents at once.
 
 %% remote_all(+Agents, ?Goal, -Answers).
@@ -129,10 +118,7 @@ remote_all(Agents, Goal, Answers) :-
 
 remote_all(Agents, Goal, Answers, Options) :-
     must_be_bound(Goal, remote_all/3),
-    agent_names(Agents, Names),
-    time_option(Options, Timeout),
-    same_goal(Names, Goal, Calls),
-    host(call_all(Calls, all, Timeout), Results),
+    ask_all(Agents, Goal, all, Options, Names, Results),
     all_answers(Names, Results, Answers).
 
 %% first_answer(+Agents, ?Goal) is semidet.
@@ -145,10 +131,7 @@ first_answer(Agents, Goal) :-
 
 first_answer(Agents, Goal, Options) :-
     must_be_bound(Goal, first_answer/2),
-    agent_names(Agents, Names),
-    time_option(Options, Timeout),
-    same_goal(Names, Goal, Calls),
-    host(call_all(Calls, first, Timeout), Results),
+    ask_all(Agents, Goal, first, Options, _, Results),
     (   member(r([Answer|_], _), Results) -> remote_solution(Answer, Goal, v)
     ;   member(r(_, End), Results), End \== end -> arg(1, End, Error), throw(Error)
     ).
@@ -240,22 +223,26 @@ agent_names(Agents, Names) :-
         Names = Agents
     ).
 
+ask_all(Agents, Goal, Wanted, Options, Names, Results) :-
+    agent_names(Agents, Names),
+    must_be(list, Options),
+    time_option(Options, remote_option, remote_all/4, 0, Timeout),
+    same_goal(Names, Goal, Calls),
+    host(call_all(Calls, Wanted, Timeout), Results).
+
 same_goal([], _, []).
 same_goal([Name|Names], Goal, [c(Name, Goal)|Calls]) :-
     same_goal(Names, Goal, Calls).
 
-time_option(Options, Timeout) :-
-    must_be(list, Options),
-    (   Options == [] -> Timeout = 0
-    ;   Options = [Option|Options1],
-        (   var(Option) -> instantiation_error(remote_all/4)
-        ;   Option = timeout(Seconds) -> seconds_micros(Seconds, remote_all/4, Micros)
-        ;   domain_error(remote_option, Option, remote_all/4)
-        ),
-        (   Options1 == [] -> Timeout is max(1, Micros // 1000)
-        ;   time_option(Options1, Timeout)
-        )
-    ).
+% time_option(+Options, +Domain, +Context, +Default, -Milliseconds)
+time_option([], _, _, Timeout, Timeout).
+time_option([Option|Options], Domain, Context, _, Timeout) :-
+    (   var(Option) -> instantiation_error(Context)
+    ;   Option = timeout(Seconds) -> seconds_micros(Seconds, Context, Micros)
+    ;   domain_error(Domain, Option, Context)
+    ),
+    Millis is max(1, Micros // 1000),
+    time_option(Options, Domain, Context, Millis, Timeout).
 
 all_answers([], [], []).
 all_answers([Name|Names], [r(Answers0, End)|Results], [Name-Answers|Pairs]) :-

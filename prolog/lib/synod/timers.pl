@@ -110,15 +110,8 @@ watch(PI) :-
 watch(PI, Options) :-
     must_be_replicated(PI, Name, Arity),
     must_be(list, Options),
-    watch_options(Options, Others),
+    has_option(Options, others, watch_option, watch/2, Others),
     host_do(watch(Name, Arity, Others)).
-
-watch_options([], false).
-watch_options([Option|Options], Others) :-
-    (   Option == others -> Others = true, watch_options(Options, _)
-    ;   var(Option) -> instantiation_error(watch/2)
-    ;   domain_error(watch_option, Option, watch/2)
-    ).
 
 %% unwatch(+PI) is det.
 %
@@ -138,6 +131,6 @@ unwatch(PI) :-
 
 must_be_replicated(PI, Name, Arity) :-
     must_be_pi(PI, Name, Arity),
-    (   replicated_pi(Name, Arity) -> true
+    (   is_replicated(Name, Arity) -> true
     ;   throw(error(existence_error(replicated_procedure, Name/Arity), watch/1))
     ).

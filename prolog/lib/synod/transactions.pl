@@ -36,7 +36,7 @@ transaction(Goal) :-
 % ```
 transaction(Goal, Options) :-
     must_be(list, Options),
-    fresh(Options, Fresh),
+    has_option(Options, fresh, transaction_option, transaction/2, Fresh),
     host(begin(Fresh), Where),
     (   Where = savepoint(N) ->
         attempt(Goal, Result),
@@ -49,11 +49,12 @@ transaction(Goal, Options) :-
         ended(Result)
     ).
 
-fresh([], false).
-fresh([Option|Options], Fresh) :-
-    (   Option == fresh -> Fresh = true, fresh(Options, _)
-    ;   var(Option) -> instantiation_error(transaction/2)
-    ;   domain_error(transaction_option, Option, transaction/2)
+% has_option(+Options, +Only, +Domain, +Context, -Bool): for a predicate that has only one option.
+has_option([], _, _, _, false).
+has_option([Option|Options], Only, Domain, Context, true) :-
+    (   Option == Only -> has_option(Options, Only, Domain, Context, _)
+    ;   var(Option) -> instantiation_error(Context)
+    ;   domain_error(Domain, Option, Context)
     ).
 
 attempt(Goal, Result) :-
@@ -144,14 +145,13 @@ outcome(Id, Outcome) :-
     ).
 
 proposal_id(Id) :-
-    nonvar(Id),
-    '$skip_max_list'(_, _, Id, Tail),
-    Tail == [],
+    is_list(Id),
     append([S|Session], [-, N|Number], Id),
     digits([S|Session]),
     digits([N|Number]).
 
 digits([]).
 digits([Digit|Digits]) :-
-    char_type(Digit, decimal_digit),
+    atom(Digit),
+    once(sub_atom('0123456789', _, 1, _, Digit)),
     digits(Digits).

@@ -55,18 +55,8 @@ udp_request(Scope, Term, Reply, Options) :-
     must_be(atom, Scope),
     must_be_bound(Term, udp_request/4),
     must_be(list, Options),
-    udp_options(Options, 250, Timeout),
+    time_option(Options, udp_option, udp_request/4, 250, Timeout),
     host(udp_request(Scope, Term, Timeout), call(Call, Answers, More)),
     (   More == false -> remote_answer(Answers, Reply, v)
     ;   setup_call_cleanup(true, remote_answers(Answers, Call, Reply, v), host_do(call_close(Call)))
-    ).
-
-udp_options([], Timeout, Timeout).
-udp_options([Option|Options], _, Timeout) :-
-    (   var(Option) -> instantiation_error(udp_request/4)
-    ;   Option = timeout(Seconds) ->
-        seconds_micros(Seconds, udp_request/4, Micros),
-        Timeout1 is max(1, Micros // 1000),
-        udp_options(Options, Timeout1, Timeout)
-    ;   domain_error(udp_option, Option, udp_request/4)
     ).

@@ -390,10 +390,5 @@ note_text(p(File, _, _, _, _)) :-
 
 % A predicate of the program with the name of a meta-predicate, but without a declaration as one.
 is_other(Name/Arity) :-
-    synod_check:seen(_, Name/Arity),
+    synod_program:seen(_, Name/Arity),
     \+ spec(Name, Arity, _).
-
-defines(Module, Name, Arity) :-
-    (   '$predicate_defined'(Module, Name, Arity) -> true
-    ;   '$dynamic_property'(Module, Name, Arity)
-    ).

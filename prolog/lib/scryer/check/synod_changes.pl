@@ -49,7 +49,7 @@ may_change(Goal) :-
 
 is_change(changes).
 is_change(writes(Name, Arity)) :-
-    \+ synod:replicated_pi(Name, Arity).
+    \+ synod_program:replicated_pi(Name, Arity).
 
 % Each part of a term that may change something. Strings are skipped.
 mention(Term, What) :-

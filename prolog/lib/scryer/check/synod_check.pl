@@ -26,22 +26,10 @@ restores the operators for the loader. It changes nothing else, except that it l
 :- use_module(library(synod_operators)).
 :- use_module(library(synod_source)).
 
-:- dynamic(checked/1).          % File
 :- dynamic(checking/1).         % File: it has not been read to its end
-:- dynamic(seen/2).             % File, PI: it has clauses in the file
 :- dynamic(apart/2).            % File, PI: declared discontiguous
-:- dynamic(handler_head/1).     % Event: on(Event) is the head of a clause of the program
-:- dynamic(used_handler/2).     % File, From: the first clause of on/1 in a file that the program uses
-:- dynamic(replicates/1).       % PI
-:- dynamic(exports/3).          % File, From, PI: declared by exported/1
-:- dynamic(has/2).              % File, Library: the file has clauses or directives that need it
-:- dynamic(scattered/2).        % File, PI: its clauses do not stand together
-:- dynamic(tabled/3).           % File, From, PI
-:- dynamic(uses_synod/0).       % library(synod) has been used so far
-:- dynamic(directive/4).        % File, From, To, Directive: with its offsets
 :- dynamic(exported/2).         % File, Operators: what a module's file exports
 :- dynamic(brought/3).          % File, What, Operators: what use_module(What, _) in it has declared
-:- dynamic(program_ends/2).     % Before, End: operators before the program and at its end
 
 %% check_program(+File, -Module) is det.
 %
@@ -61,17 +49,17 @@ check_program(File, Module) :-
     forget_directives,
     operators(End),
     set_operators(Before),
-    assertz(program_ends(Before, End)),
+    assertz(synod_program:program_ends(Before, End)),
     bb_get(synod_module, Module).
 
 % Reports predicates that an agent changes and that end with its engine, unless on(engine) may fill them again.
 report_lost :-
-    (   once(handler_head(_)),
-        \+ ( handler_head(Event), \+ Event \= engine ),
-        directive(File, From, _, dynamic(PIs)),
-        pi_of(PIs, Name/Arity),
+    (   once(synod_program:handler_head(_)),
+        \+ ( synod_program:handler_head(Event), \+ Event \= engine ),
+        synod_program:directive(File, From, _, dynamic(PIs)),
+        synod_program:pi_of(PIs, Name/Arity),
         changes(Name, Arity),
-        \+ replicates(Name/Arity),
+        \+ synod_program:replicates(Name/Arity),
         host_do(problem(warning, File, From, From, lost(Name/Arity))),
         fail
     ;   true
@@ -79,9 +67,9 @@ report_lost :-
 
 % Reports exported predicates that the program neither defines nor imports.
 report_missing :-
-    (   exports(File, From, Name/Arity),
-        \+ seen(_, Name/Arity),
-        \+ replicates(Name/Arity),
+    (   synod_program:exports(File, From, Name/Arity),
+        \+ synod_program:seen(_, Name/Arity),
+        \+ synod_program:replicates(Name/Arity),
         \+ synod_calls:known(Name, Arity),
         host_do(problem(warning, File, From, From, missing_export(Name/Arity))),
         fail
@@ -92,12 +80,12 @@ report_missing :-
 %
 % Restores the operators at the program's end for goals. To be called when it has been loaded.
 end_operators :-
-    program_ends(Before, End),
+    synod_program:program_ends(Before, End),
     end_operators(Before, End).
 
 check_file(File, Kind) :-
-    (   checked(File) -> true
-    ;   assertz(checked(File)),
+    (   synod_program:checked(File) -> true
+    ;   assertz(synod_program:checked(File)),
         catch(synod_source:open_program(File, Stream, IsConverted), Error, true),
         (   nonvar(Error) ->
             (   Error = error(encoding(At, Why), _) -> host_do(problem(error, File, At, At, encoding(Why)))
@@ -163,7 +151,7 @@ standard_term(Term, Standard) :-
 
 note_directive(Term, File, From, To) :-
     (   nonvar(Term), Term = (:- Directive) ->
-        assertz(directive(File, From, To, Directive)),
+        assertz(synod_program:directive(File, From, To, Directive)),
         (   is_late(Directive, File) -> assertz(synod_imports:late(File, To, Directive))
         ;   true
         )
@@ -174,12 +162,12 @@ note_directive(Term, File, From, To) :-
 is_late(Directive, File) :-
     nonvar(Directive),
     member(Directive, [dynamic(PIs), discontiguous(PIs), multifile(PIs)]),
-    pi_of(PIs, PI),
-    ( seen(File, PI) ; tabled(File, _, PI) ).
+    synod_program:pi_of(PIs, PI),
+    ( synod_program:seen(File, PI) ; synod_program:tabled(File, _, PI) ).
 
 % The loader ends a predicate at whatever is no clause of it, such as a directive.
 note_gap(Term) :-
-    (   ( Term = (:- _) ; Term = (?- _) ; \+ clause_pi(Term, _, _) ), bb_get(synod_previous, Name/Arity) ->
+    (   ( Term = (:- _) ; Term = (?- _) ; \+ synod_program:clause_pi(Term, _, _) ), bb_get(synod_previous, Name/Arity) ->
         bb_put(synod_previous, gap(Name/Arity))
     ;   true
     ).
@@ -197,8 +185,8 @@ check_term(Term, Names, File, Kind, From) :-
     ;   foreign(Term, Module, PI), host_do(problem(foreign, File, From, From, foreign(Module, PI))), fail
     ;   Term = (:- Directive) -> check_directive(Directive, Names, File, Kind, From)
     ;   Term = (?- Directive) -> check_directive(Directive, Names, File, Kind, From)
-    ;   Term = (_ --> _), \+ has(File, dcgs), assertz(has(File, dcgs)), fail
-    ;   clause_pi(Term, Head, PI) ->
+    ;   Term = (_ --> _), \+ synod_program:has(File, dcgs), assertz(synod_program:has(File, dcgs)), fail
+    ;   synod_program:clause_pi(Term, Head, PI) ->
         synod_numbers:note_key(Head),
         check_clause(PI, Head, File, Kind, From)
     ;   is_without_head(Term) -> host_do(problem(error, File, From, From, no_head))
@@ -237,56 +225,40 @@ is_without_head(Term) :-
     ),
     \+ callable(Head).
 
-clause_pi(Term, Head, Name/Arity) :-
-    (   Term = (Head0 :- _) -> Extra = 0
-    ;   Term = (Head1 --> _) ->
-        Extra = 2,
-        (   nonvar(Head1), Head1 = (Head0, _) -> true
-        ;   Head0 = Head1
-        )
-    ;   Head0 = Term, Extra = 0
-    ),
-    nonvar(Head0),
-    Head0 \= _:_,
-    callable(Head0),
-    Head = Head0,
-    functor(Head, Name, Arity0),
-    Arity is Arity0 + Extra.
-
 check_clause(PI, _, File, _, From) :-
     member(PI, [(;)/2, (',')/2, (->)/2, '|'/2, !/0]),
     !,
     host_do(problem(error, File, From, From, control_head(PI))).
 % A program that declares the operator itself has facts of it on purpose.
 check_clause((=>)/2, _, File, _, From) :-
-    \+ seen(File, (=>)/2),
+    \+ synod_program:seen(File, (=>)/2),
     '$module_exists'(swi),
-    \+ directive(_, _, _, op(_, _, _)),
+    \+ synod_program:directive(_, _, _, op(_, _, _)),
     host_do(problem(warning, File, From, From, single_sided)),
     fail.
 % Without its `:-`, this would leave all predicates open.
 check_clause(exported/_, Head, File, _, From) :-
-    uses_synod,
+    synod_program:uses_synod,
     arg(1, Head, PIs),
-    once(pi_of(PIs, _/_)),
+    once(synod_program:pi_of(PIs, _/_)),
     host_do(problem(warning, File, From, From, exported_fact)),
     fail.
 check_clause(PI, Head, File, Kind, From) :-
-    (   PI == on/1, Kind == program, arg(1, Head, Event) -> assertz(handler_head(Event))
-    ;   PI == on/1, \+ seen(File, PI) -> assertz(used_handler(File, From))
+    (   PI == on/1, Kind == program, arg(1, Head, Event) -> assertz(synod_program:handler_head(Event))
+    ;   PI == on/1, \+ synod_program:seen(File, PI) -> assertz(synod_program:used_handler(File, From))
     ;   true
     ),
     bb_get(synod_previous, Previous),
     (   PI == Previous -> true
-    ;   replicates(PI) ->
+    ;   synod_program:replicates(PI) ->
         host_do(problem(error, File, From, From, replicated_clause(PI)))
-    ;   \+ seen(File, PI) -> assertz(seen(File, PI))
-    ;   ( apart(File, PI) ; PI == on/1, uses_synod ) -> true
+    ;   \+ synod_program:seen(File, PI) -> assertz(synod_program:seen(File, PI))
+    ;   ( apart(File, PI) ; PI == on/1, synod_program:uses_synod ) -> true
     ;   (   ( Previous == gap(PI) ; PI == on/1 ) -> true
         ;   host_do(problem(warning, File, From, From, discontiguous(PI)))
         ),
-        (   scattered(File, PI) -> true
-        ;   assertz(scattered(File, PI))
+        (   synod_program:scattered(File, PI) -> true
+        ;   assertz(synod_program:scattered(File, PI))
         )
     ),
     bb_put(synod_previous, PI).
@@ -340,13 +312,13 @@ check_directive(use_module(What, PIs), _, File, _, From) :-
     assertz(brought(File, What, New)).
 check_directive(discontiguous(PIs), _, File, _, _) :-
     !,
-    (   pi_of(PIs, PI), assertz(apart(File, PI)), fail
+    (   synod_program:pi_of(PIs, PI), assertz(apart(File, PI)), fail
     ;   true
     ).
 check_directive(exported(PIs), _, File, _, From) :-
     !,
     check_declaration(exported/1, File, From),
-    (   pi_of(PIs, PI), assertz(exports(File, From, PI)), fail
+    (   synod_program:pi_of(PIs, PI), assertz(synod_program:exports(File, From, PI)), fail
     ;   true
     ).
 check_directive(exported(PIs, _), Names, File, Kind, From) :-
@@ -355,16 +327,16 @@ check_directive(exported(PIs, _), Names, File, Kind, From) :-
 check_directive(replicated(PIs), _, File, _, From) :-
     !,
     check_declaration(replicated/1, File, From),
-    (   pi_of(PIs, Name/Arity), assertz(replicates(Name/Arity)), host_do(wants(Name, Arity)), fail
+    (   synod_program:pi_of(PIs, Name/Arity), assertz(synod_program:replicates(Name/Arity)), host_do(wants(Name, Arity)), fail
     ;   true
     ).
 check_directive(table(PIs), _, File, _, From) :-
     !,
-    (   pi_of(PIs, PI), assertz(tabled(File, From, PI)), fail
+    (   synod_program:pi_of(PIs, PI), assertz(synod_program:tabled(File, From, PI)), fail
     ;   true
     ),
-    (   has(File, synod_tabling) -> true
-    ;   assertz(has(File, synod_tabling))
+    (   synod_program:has(File, synod_tabling) -> true
+    ;   assertz(synod_program:has(File, synod_tabling))
     ).
 check_directive(agent(Options), _, File, _, From) :-
     !,
@@ -375,13 +347,13 @@ check_directive(agent(Options), _, File, _, From) :-
 check_directive(_, _, _, _, _).
 
 note_use(What) :-
-    (   What == library(synod), \+ uses_synod -> assertz(uses_synod)
+    (   What == library(synod), \+ synod_program:uses_synod -> assertz(synod_program:uses_synod)
     ;   true
     ).
 
 % Reports a declaration of library(synod) that precedes its use.
 check_declaration(PI, File, From) :-
-    (   uses_synod -> true
+    (   synod_program:uses_synod -> true
     ;   host_do(problem(error, File, From, From, without_synod(PI)))
     ).
 
@@ -391,19 +363,12 @@ declare_ops(Os, P, T) :-
     ;   op(P, T, Os)
     ).
 
-pi_of(PIs, PI) :-
-    nonvar(PIs),
-    (   ( PIs = [A|B] ; PIs = (A, B) ) -> ( pi_of(A, PI) ; pi_of(B, PI) )
-    ;   ( PIs = A+key(_) ; PIs = A+subject(_) ) -> pi_of(A, PI)
-    ;   PIs = _/_ -> PI = PIs
-    ).
-
 check_use(What, File, From) :-
     (   var(What) -> true
     % The program under test is loaded first, and would compute as in SWI-Prolog.
     ;   What == library(swi), is_tests_file(File) -> use_operators(swi)
     ;   What = library(_) ->
-        catch(synod_check:use_library(What), Error, true),
+        catch(synod_imports:use_library(What), Error, true),
         (   var(Error) -> true
         ;   host_do(problem(error, File, From, From, no_library(What)))
         )
@@ -429,18 +394,12 @@ check_remote(What, PIs, File, From) :-
         What = remote(Agent),
         atom(Agent),
         catch(synod_host:host(exports_of(Agent), [Known|Others]), _, fail),
-        pi_of(PIs, PI),
+        synod_program:pi_of(PIs, PI),
         \+ ( member(PI0, [Known|Others]), PI0 == PI ),
         host_do(problem(warning, File, From, From, not_exported(Agent, PI, [Known|Others]))),
         fail
     ;   true
     ).
-
-use_library(library(Library)) :-
-    (   atom(Library) -> load_library(Library)
-    ;   true
-    ),
-    use_module(library(Library)).
 
 use_operators(Library) :-
     load_library(Library),
@@ -467,28 +426,18 @@ check_used(File) :-
     ),
     bb_put(synod_previous, Previous).
 
-path_atom(Path, Path) :-
-    atom(Path).
-path_atom(Dir/File, Path) :-
-    atom(File),
-    path_atom(Dir, Dir1),
-    atom_concat(Dir1, '/', Dir2),
-    atom_concat(Dir2, File, Path).
-
 %% loading_place(-File, -Offset) is semidet.
 %
 % The term that the loader is reading, or at which it has stopped.
 loading_place(File, From) :-
     bb_get(synod_at, File-To),
-    (   directive(File, From0, To, _) -> From = From0
+    (   synod_program:directive(File, From0, To, _) -> From = From0
     ;   From is max(0, To-2)       % a clause: its end, before the line break
     ).
 
 % The loader forgets its position before it reports an error.
 note_loading(Term) :-
-    source_file(File),
-    prolog_load_context(stream, Stream),
-    position(Stream, To),
+    read_up_to(File, To),
     bb_put(synod_at, File-To),
     bring_operators(Term, File).
 
@@ -517,7 +466,7 @@ initialization_expansion(Goal, Terms) :-
 
 begins(At) :-
     host_do(initializes),
-    synod_terms:note_term(true),
+    synod_rules:note_term(true),
     bb_put(synod_at, At).
 
 % This comes last: from here on it receives every term that is loaded.

@@ -36,10 +36,10 @@ end_clauses :-
     ;   synod_calls:expanded(_, _) -> true
     ;   '$module_exists'(swi) -> true
     ;   \+ synod_imports:imported(_, library(synod), all) -> true
-    ;   synod_check:directive(_, _, _, Directive), changes_meaning(Directive) -> true
+    ;   synod_program:directive(_, _, _, Directive), changes_meaning(Directive) -> true
     ;   has_libraries(Has),
         has_standard_operators(Standard),
-        findall(Name/Arity, is_dynamic(Name, Arity), PIs),
+        findall(Name/Arity, synod_program:is_dynamic(Name, Arity), PIs),
         host_do(clauses(Has, Standard, PIs))
     ).
 
@@ -61,11 +61,7 @@ has_libraries(Has) :-
 
 % Whether the host can read goals, too.
 has_standard_operators(Standard) :-
-    synod_check:program_ends(Before, End),
+    synod_program:program_ends(Before, End),
     (   new_operators(End, Before, New), member(Op, New), Op \== op(650, xfy, ::) -> Standard = false
     ;   Standard = true
     ).
-
-is_dynamic(Name, Arity) :-
-    synod_check:directive(_, _, _, dynamic(PIs)),
-    synod_check:pi_of(PIs, Name/Arity).

@@ -6,7 +6,6 @@ that it gives to the loader. So a condition is decided before any clause is load
 
 :- module(synod_conditional, [check_conditional/4, end_conditionals/1, is_conditional/1]).
 
-:- use_module(library(synod_calls)).
 :- use_module(library(synod_directives)).
 :- use_module(library(synod_host)).
 
@@ -89,7 +88,7 @@ decided(Goal, File, From) :-
     catch(synod_conditional:holds(Goal), Ball, true),
     (   var(Ball) -> true
     ;   Ball = not_loaded(PI) -> host_do(problem(error, File, From, From, no_condition(PI)))
-    ;   synod_engine:ball_chars(Ball, Chars),
+    ;   synod_printing:ball_chars(Ball, Chars),
         host_do(problem(error, File, From, From, thrown(Chars)))
     ).
 
@@ -111,25 +110,25 @@ holds(Goal) :-
 
 % The program's own predicates cannot be called yet, which is no answer about them.
 caught(Thrown, Ball, Recovery) :-
-    (   \+ ( Thrown = not_loaded(PI), synod_check:seen(_, PI) ), Thrown = Ball -> holds(Recovery)
+    (   \+ ( Thrown = not_loaded(PI), synod_program:seen(_, PI) ), Thrown = Ball -> holds(Recovery)
     ;   throw(Thrown)
     ).
 
 % By the text so far, or by a library from which it would be imported.
 is_defined(Name/Arity) :-
-    (   synod_check:seen(_, Name/Arity)
+    (   synod_program:seen(_, Name/Arity)
     ;   atom(Name), integer(Arity),
         (   synod_calls:known(Name, Arity) -> true
         ;   '$built_in_property'(Name, Arity) -> true
-        ;   synod_calls:defines(user, Name, Arity) -> true
+        ;   synod_program:defines(user, Name, Arity) -> true
         ;   \+ synod_imports:no_imports, host(imports([Name/Arity], []), [_|_])
         )
     ).
 
 exists_source(Source) :-
     (   same_directive(use_module(Source), use_module(Other)) -> exists_source(Other)
-    ;   Source = library(_) -> catch(synod_check:use_library(Source), _, fail)
-    ;   synod_check:path_atom(Source, Path),
+    ;   Source = library(_) -> catch(synod_imports:use_library(Source), _, fail)
+    ;   synod_source:path_atom(Source, Path),
         once(open_if(File, _)),
         host(resolve(File, Path), [_|_])
     ).

@@ -40,26 +40,6 @@ is_text_sink(Sink) :-
     member(Sink, [atom(_), chars(_), codes(_), codes(_, _), string(_)]),
     !.
 
-%% with_text_sinks(+Goal0, -Goal) is det.
-%
-% Has library(swi) solve the calls of format/3 that write to a text, at which the machine would panic.
-with_text_sinks(Goal0, Goal) :-
-    (   ( \+ compound(Goal0) ; '$is_partial_string'(Goal0) ) -> Goal = Goal0
-    ;   Goal0 = format(Sink, Format, Arguments), is_text_sink(Sink) ->
-        % Its name before a colon here would make the machine believe that the module is there.
-        Module = swi,
-        synod_imports:load_library(Module),
-        Goal = Module:format_(Sink, Format, Arguments)
-    ;   Goal0 =.. [Name|Parts0],
-        all_with_text_sinks(Parts0, Parts),
-        Goal =.. [Name|Parts]
-    ).
-
-all_with_text_sinks([], []).
-all_with_text_sinks([Part0|Parts0], [Part|Parts]) :-
-    with_text_sinks(Part0, Part),
-    all_with_text_sinks(Parts0, Parts).
-
 evaluates(_ is A, A).
 evaluates(A =:= B, A-B).
 evaluates(A =\= B, A-B).
@@ -95,12 +75,12 @@ written(Goal, Term) :-
     format_call(Goal, Format, Arguments),
     is_text(Format),
     \+ has_directive(Format, s),
-    '$skip_max_list'(_, _, Arguments, Tail), Tail == [],
+    synod_terms:is_list(Arguments),
     member(Term, Arguments).
 
 is_text(Term) :-
     '$is_partial_string'(Term),
-    '$skip_max_list'(_, _, Term, Tail), Tail == [],
+    synod_terms:is_list(Term),
     \+ ( member(Char, Term), \+ ( atom(Char), atom_length(Char, 1) ) ).
 
 has_directive([A, B|Chars], Letter) :-

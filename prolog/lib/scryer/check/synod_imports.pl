@@ -17,11 +17,10 @@ A goal gets its imports just before it is solved, and so does one that a program
     note_import/3,          % +File, +What, +PIs
     note_no_imports/0,
     only_tests_have_swi/0,
-    plan_imports/0,
-    source_file/1           % -File
+    plan_imports/0
 ]).
 
-:- use_module(library(lists), [member/2]).
+:- use_module(library(lists), [append/3, member/2]).
 :- use_module(library(synod_calls)).
 :- use_module(library(synod_directives), [declaration/2]).
 :- use_module(library(synod_host)).
@@ -51,7 +50,7 @@ note_no_imports :-
 %
 % To be called when all files of the program have been checked.
 plan_imports :-
-    (   findall(File, synod_check:checked(File), Files),
+    (   findall(File, synod_program:checked(File), Files),
         member(File, Files),
         (   plan_plain(File)
         ;   findall(Directive, needed_directive(File, Directive), Directives),
@@ -86,9 +85,9 @@ has_swi(File) :-
 plan_plain(File) :-
     findall(Directive, plain_directive(File, Directive), Directives),
     Directives \== [],
-    synod_check:directive(File, _, To, Import),
+    synod_program:directive(File, _, To, Import),
     is_import(Import),
-    \+ ( synod_check:directive(File, _, Later, Other), Later > To, is_import(Other) ),
+    \+ ( synod_program:directive(File, _, Later, Other), Later > To, is_import(Other) ),
     assertz(plain(File, To, Directives)).
 
 is_import(Directive) :-
@@ -96,7 +95,7 @@ is_import(Directive) :-
     ( Directive = use_module(_) -> true ; Directive = use_module(_, _) -> true ; Directive = ensure_loaded(_) ).
 
 plain_directive(File, (:- meta_predicate(Spec))) :-
-    synod_check:seen(File, Name/Arity),
+    synod_program:seen(File, Name/Arity),
     '$meta_predicate_property'(user, Name, Arity, _),
     \+ synod_calls:spec(Name, Arity, _),
     findall((?), synod_calls:number_to(1, Arity, _), Kinds),
@@ -139,9 +138,9 @@ import_hook(File, (user:goal_expansion(Goal, _) :- synod_imports:import_called(N
     sort(Named, PIs),
     member(Name/Arity, PIs),
     \+ member(Name/Arity, Needed),
-    \+ synod_check:seen(_, Name/Arity),
+    \+ synod_program:seen(_, Name/Arity),
     \+ synod_calls:known(Name, Arity),
-    \+ synod_calls:defines(user, Name, Arity),
+    \+ synod_program:defines(user, Name, Arity),
     functor(Goal, Name, Arity),
     ( synod_calls:module_of(File, Module) -> true ; Module = user ).
 
@@ -167,7 +166,7 @@ swi_cause(File, _, From, To, PI) :-
     ).
 % Scryer's programs import format/2, and those of agents are Scryer's.
 swi_cause(File, _, From, To, format/Arity) :-
-    \+ synod_check:uses_synod,
+    \+ synod_program:uses_synod,
     \+ is_for_scryer(File),
     once(needed(File, From, To, format/Arity)).
 swi_cause(File, _, From, To, char_type/2) :-
@@ -175,7 +174,7 @@ swi_cause(File, _, From, To, char_type/2) :-
     lacks_char_type(File).
 swi_cause(File, _, From, From, library(dcg/basics)) :-
     once(is_for_swi(File)),
-    (   synod_check:directive(File, From, _, Import), is_import(Import), arg(1, Import, library(Name)),
+    (   synod_program:directive(File, From, _, Import), is_import(Import), arg(1, Import, library(Name)),
         member(Name, [dcg/basics, 'dcg/basics', dcg_basics]) -> true
     ;   From = 0
     ).
@@ -206,18 +205,18 @@ needed(File, From, To, Name/Arity) :-
     \+ synod_calls:known(Name, Arity),
     \+ '$built_in_property'(Name, Arity),
     \+ is_defined_for(File, Name/Arity),
-    \+ synod_check:replicates(Name/Arity),
+    \+ synod_program:replicates(Name/Arity),
     \+ ( member(PI, Via), synod_calls:is_other(PI) ),
     \+ ( imported(File, _, PIs), PIs \== all, member(PI, PIs), PI == Name/Arity ).
 
 % Whether the program defines a predicate, other than as the private one of another module.
 is_defined_for(File, PI) :-
-    synod_check:seen(Other, PI),
+    synod_program:seen(Other, PI),
     \+ ( Other \== File, is_private(Other, PI) ),
     !.
 
 is_private(File, Name/Arity) :-
-    synod_check:directive(File, _, _, Directive),
+    synod_program:directive(File, _, _, Directive),
     nonvar(Directive),
     Directive = module(_, Exports),
     Fewer is Arity-2,
@@ -242,7 +241,7 @@ directive(_, _, Imports, (:- use_module(library(Library), PIs))) :-
     ).
 % These are needed for what stands in the text, not for what is called.
 directive(File, Used, _, (:- use_module(library(Library)))) :-
-    synod_check:has(File, Library),
+    synod_program:has(File, Library),
     \+ member(Library, Used),
     % It expands directives, which are read before it would be loaded.
     load_library(Library),
@@ -253,28 +252,28 @@ directive(File, _, _, Directive) :-
 
 % Other systems only warn of clauses that do not stand together; the loader would keep the last group.
 missing_declaration(File, (:- discontiguous(Name/Arity))) :-
-    synod_check:scattered(File, Name/Arity).
+    synod_program:scattered(File, Name/Arity).
 % The machine forgets the clauses that precede a declaration, as soon as there is one more. So it is moved.
 missing_declaration(File, (:- Declaration)) :-
     late(File, _, Declaration).
 % In the standard, retractall/1 makes a predicate that is not there. The machine's does not.
 missing_declaration(File, (:- dynamic(Name/Arity))) :-
     synod_calls:cleared(File, Name, Arity),
-    \+ synod_check:seen(_, Name/Arity),
-    \+ synod_check:replicates(Name/Arity),
-    \+ synod_clauses:is_dynamic(Name, Arity),
+    \+ synod_program:seen(_, Name/Arity),
+    \+ synod_program:replicates(Name/Arity),
+    \+ synod_program:is_dynamic(Name, Arity),
     \+ synod_calls:expanded(term, _),
     \+ '$built_in_property'(Name, Arity),
     % Files that are no modules share it.
     (   synod_calls:module_of(File, _) -> true
-    ;   once(( synod_check:checked(First), synod_calls:cleared(First, Name, Arity), \+ synod_calls:module_of(First, _) )),
+    ;   once(( synod_program:checked(First), synod_calls:cleared(First, Name, Arity), \+ synod_calls:module_of(First, _) )),
         First == File
     ).
 
 % What a library exports and the program does not define.
 undefined_exports(File, Library, PIs) :-
     host(exports(Library), PIs0),
-    findall(PI, ( member(PI, PIs0), \+ is_defined_for(File, PI), \+ synod_check:replicates(PI) ), PIs).
+    findall(PI, ( member(PI, PIs0), \+ is_defined_for(File, PI), \+ synod_program:replicates(PI) ), PIs).
 
 %% is_provided(@Goal) is semidet.
 %
@@ -284,7 +283,7 @@ is_provided(Goal) :-
     functor(Goal, Name, Arity),
     (   brought(Name/Arity) -> true
     ;   synod_terms:has_swi,
-        \+ synod_check:seen(_, Name/Arity),
+        \+ synod_program:seen(_, Name/Arity),
         \+ '$dynamic_property'(user, Name, Arity),
         host(exports(swi), PIs),
         once(member(Name/Arity, PIs))
@@ -303,6 +302,12 @@ load_library(Library) :-
     ;   true
     ).
 
+use_library(library(Library)) :-
+    (   atom(Library) -> load_library(Library)
+    ;   true
+    ),
+    use_module(library(Library)).
+
 %%%% Files whose text is converted.
 
 %% note_converted(+File) is det.
@@ -311,15 +316,9 @@ note_converted(File) :-
 
 % The check pass has not seen a file that a goal loads, or not as it is by then.
 may_be_converted(File) :-
-    (   synod_engine:loading(_, _), synod_check:checked(File) -> converted(File)
+    (   synod_program:loading(_, _), synod_program:checked(File) -> converted(File)
     ;   true
     ).
-
-%% source_file(-File) is semidet.
-%
-% The file that is being loaded.
-source_file(File) :-
-    prolog_load_context(source, File).
 
 %%%% Goals.
 
@@ -328,10 +327,30 @@ import_for_goal(Goal0, Module, Goal) :-
     (   no_imports -> Goal = Goal0
     ;   calls_of(Goal0, PIs),
         import_undefined(PIs, Module),
-        (   member(format/3, PIs), \+ synod_terms:has_swi -> synod_dialect:with_text_sinks(Goal0, Goal)
+        (   member(format/3, PIs), \+ synod_terms:has_swi -> with_text_sinks(Goal0, Goal)
         ;   Goal = Goal0
         )
     ).
+
+%% with_text_sinks(+Goal0, -Goal) is det.
+%
+% Has library(swi) solve the calls of format/3 that write to a text, at which the machine would panic.
+with_text_sinks(Goal0, Goal) :-
+    (   ( \+ compound(Goal0) ; '$is_partial_string'(Goal0) ) -> Goal = Goal0
+    ;   Goal0 = format(Sink, Format, Arguments), synod_dialect:is_text_sink(Sink) ->
+        % Its name before a colon here would make the machine believe that the module is there.
+        Module = swi,
+        load_library(Module),
+        Goal = Module:format_(Sink, Format, Arguments)
+    ;   Goal0 =.. [Name|Parts0],
+        all_with_text_sinks(Parts0, Parts),
+        Goal =.. [Name|Parts]
+    ).
+
+all_with_text_sinks([], []).
+all_with_text_sinks([Part0|Parts0], [Part|Parts]) :-
+    with_text_sinks(Part0, Part),
+    all_with_text_sinks(Parts0, Parts).
 
 import_undefined(PIs0, Module) :-
     (   findall(PI, undefined(PIs0, Module, PI), PIs),
@@ -374,8 +393,8 @@ qualified([A|As], Kinds0, Module, [B|Bs]) :-
 undefined(PIs, Module, Name/Arity) :-
     member(Name/Arity, PIs),
     \+ '$built_in_property'(Name, Arity),
-    \+ synod_calls:defines(Module, Name, Arity),
-    \+ synod_calls:defines(user, Name, Arity).
+    \+ synod_program:defines(Module, Name, Arity),
+    \+ synod_program:defines(user, Name, Arity).
 
 %% is_goal(+Directive) is semidet.
 %
@@ -387,45 +406,37 @@ is_goal(Directive) :-
     \+ declaration(Name, Arity),
     (   synod_calls:control(Name, Arity) -> true
     ;   '$built_in_property'(Name, Arity) -> true
-    ;   synod_check:seen(_, Name/Arity) -> true
+    ;   synod_program:seen(_, Name/Arity) -> true
     ;   brought(Name/Arity) -> true
     ;   prolog_load_context(module, Module),
-        synod_calls:defines(Module, Name, Arity)
+        synod_program:defines(Module, Name, Arity)
     ).
 
 % Imports have to be there before the first clause is expanded. A module's can follow its declaration; others are made
 % here, in the module user.
 with_imports(Term, Terms) :-
     planned(_, _),
-    source_file(File),
+    prolog_load_context(source, File),
     retract(planned(File, Directives)),
     (   nonvar(Term), Term = (:- module(_, _)) -> Terms = [Term|Directives]
     ;   findall(Directive, ( member(Directive, Directives), \+ imports_now(Directive) ), Rest),
-        append_term(Rest, Term, Terms)
+        append(Rest, [Term], Terms)
     ).
 
 with_plain(Import, [Import|Directives]) :-
     plain(_, _, _),
-    source_file(File),
-    prolog_load_context(stream, Stream),
-    synod_source:position(Stream, To),
+    synod_source:read_up_to(File, To),
     retract(plain(File, To, Directives)).
 
 is_moved(Directive) :-
     \+ \+ late(_, _, Directive),
-    source_file(File),
-    prolog_load_context(stream, Stream),
-    synod_source:position(Stream, To),
+    synod_source:read_up_to(File, To),
     late(File, To, Directive).
 
 imports_now((:- use_module(Library, PIs))) :-
     use_module(Library, PIs).
 imports_now((:- use_module(Library))) :-
     use_module(Library).
-
-append_term([], Term, [Term]).
-append_term([Directive|Directives], Term, [Directive|Terms]) :-
-    append_term(Directives, Term, Terms).
 
 %%%% This comes last: from here on it receives every term that is loaded.
 
@@ -438,7 +449,7 @@ user:term_expansion((:- Import), Terms) :-
     synod_imports:with_plain((:- Import), Terms).
 user:term_expansion((:- use_module(library(Library))), (:- use_module(library(Library), PIs))) :-
     Library == swi,
-    ( synod_imports:source_file(File) -> true ; File = [] ),
+    ( prolog_load_context(source, File) -> true ; File = [] ),
     synod_imports:undefined_exports(File, Library, PIs).
 user:term_expansion((:- Directive), Terms) :-
     nonvar(Directive),

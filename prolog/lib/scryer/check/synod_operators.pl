@@ -30,8 +30,8 @@ operators(Operators) :-
 % Restores a table that operators/1 has returned.
 set_operators(Operators) :-
     operators(Operators0),
-    only(Operators0, Operators, Gone),
-    only(Operators, Operators0, New),
+    new_operators(Operators0, Operators, Gone),
+    new_operators(Operators, Operators0, New),
     % Removed first, because no name can be infix and postfix at once.
     removed(Gone),
     declare_operators(New).
@@ -47,12 +47,6 @@ removed([op(_, T, O)|Operators]) :-
     op(0, T, O),
     removed(Operators).
 
-%% new_operators(+Operators, +Before, -New) is det.
-%
-% New are the members of Operators that are not in Before.
-new_operators(Operators, Before, New) :-
-    only(Operators, Before, New).
-
 %% end_operators(+Before, +End) is det.
 %
 % Restores the operators at a program's end for the goals that follow. Before and End are the tables before and at the
@@ -60,9 +54,9 @@ new_operators(Operators, Before, New) :-
 % made to the table remain.
 end_operators(Before, End) :-
     operators(Loaded),
-    only(Loaded, Before, Changed),
-    only(Before, End, Gone),
-    only(End, Before, New0),
+    new_operators(Loaded, Before, Changed),
+    new_operators(Before, End, Gone),
+    new_operators(End, Before, New0),
     findall(Op, ( member(Op, Gone), member(Op1, Loaded), Op == Op1 ), Gone1),
     findall(Op, ( member(Op, New0), \+ ( member(Op1, Changed), same_place(Op, Op1) ) ), New),
     removed(Gone1),
@@ -82,9 +76,11 @@ place(fx, prefix).
 place(xf, postfix).
 place(yf, postfix).
 
-% only(+As, +Bs, -Cs): Cs are the members of As that are not in Bs. All three are sorted.
-only([], _, []).
-only([A|As], Bs, Cs) :-
+%% new_operators(+As, +Bs, -Cs) is det.
+%
+% Cs are the members of As that are not in Bs. All three are sorted.
+new_operators([], _, []).
+new_operators([A|As], Bs, Cs) :-
     only(Bs, A, As, Cs).
 
 only([], A, As, [A|As]).
@@ -93,8 +89,8 @@ only([B|Bs], A, As, Cs) :-
     only(Order, A, As, B, Bs, Cs).
 
 only(=, _, As, _, Bs, Cs) :-
-    only(As, Bs, Cs).
+    new_operators(As, Bs, Cs).
 only(<, A, As, B, Bs, [A|Cs]) :-
-    only(As, [B|Bs], Cs).
+    new_operators(As, [B|Bs], Cs).
 only(>, A, As, _, Bs, Cs) :-
     only(Bs, A, As, Cs).

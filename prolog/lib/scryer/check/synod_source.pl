@@ -1,15 +1,18 @@
 /** Reads the text of programs and goals, term by term, with the offsets of terms and of syntax errors. */
 
 :- module(synod_source, [
-    next_clause/4,          % +Stream, -Clause, -From, -End
+    clause_in/3,            % +File, -Clause, -From
     next_term/7,            % +Stream, -Term, -VariableNames, -Singletons, -From, -To, -Error
     open_program/3,         % +File, -Stream, -IsConverted
+    path_atom/2,            % +Path, -Atom
     position/2,             % +Stream, -Offset
     read_goal/3,            % +File, -Goal, -VariableNames
+    read_up_to/2,           % -File, -Offset
     send_operators/0,
     skip_clause/1           % +Stream
 ]).
 
+:- use_module(library(iso_ext), [setup_call_cleanup/3]).
 :- use_module(library(synod_directives)).
 :- use_module(library(synod_host)).
 
@@ -26,6 +29,14 @@ open_program(File, Stream, IsConverted) :-
         IsConverted = true
     ),
     open(Path, read, Stream, [reposition(true)]).
+
+path_atom(Path, Path) :-
+    atom(Path).
+path_atom(Dir/File, Path) :-
+    atom(File),
+    path_atom(Dir, Dir1),
+    atom_concat(Dir1, '/', Dir2),
+    atom_concat(Dir2, File, Path).
 
 % Fails at the end of the stream.
 next_term(Stream, Term, Names, Singletons, From, To, Error) :-
@@ -44,14 +55,15 @@ next_term(Stream, Term, Names, Singletons, From, To, Error) :-
         )
     ).
 
-% As next_term/7, for a text that has been checked. Clause is unbound if it cannot be read.
-next_clause(Stream, Clause, From, End) :-
-    (   next_term(Stream, Term, _, _, From, _, Error) ->
-        End = false,
-        (   nonvar(Error) -> skip_clause(Stream)
-        ;   Clause = Term
-        )
-    ;   End = true
+% On backtracking: the clauses of a text that has been checked. Those that cannot be read are passed over.
+clause_in(File, Clause, From) :-
+    setup_call_cleanup(open_program(File, Stream, _), next_clause(Stream, Clause, From), close(Stream)).
+
+next_clause(Stream, Clause, From) :-
+    repeat,
+    (   next_term(Stream, Clause, _, _, From, _, Error) ->
+        ( var(Error) -> nonvar(Clause) ; skip_clause(Stream), fail )
+    ;   !, fail
     ).
 
 % catch/3 cannot call the machine's built-in `'$…'` predicates.
@@ -62,6 +74,12 @@ at_term(Stream, More) :-
 
 position(Stream, Offset) :-
     stream_property(Stream, position(position_and_lines_read(Offset, _))).
+
+% The file that is being loaded, and how far the loader has read it.
+read_up_to(File, Offset) :-
+    prolog_load_context(source, File),
+    prolog_load_context(stream, Stream),
+    position(Stream, Offset).
 
 error_reason(E, Reason) :-
     (   E = error(syntax_error(Reason0), _), atom(Reason0) -> Reason = Reason0
@@ -77,13 +95,8 @@ skip_clause(Stream, Last) :-
     get_char(Stream, Char),
     (   Char == end_of_file -> true
     ;   Char == '\n', Last == '.' -> true
-    ;   (   Char == ' ' ; Char == '\t' ; Char == '\r' ) -> skip_blank(Stream, Last)
+    ;   (   Char == ' ' ; Char == '\t' ; Char == '\r' ) -> skip_clause(Stream, Last)
     ;   skip_clause(Stream, Char)
-    ).
-
-skip_blank(Stream, Last) :-
-    (   Last == '.' -> skip_clause(Stream, '.')
-    ;   skip_clause(Stream, none)
     ).
 
 % The reader reads a whole clause before it reports an error. The host finds the place if it knows the operators.

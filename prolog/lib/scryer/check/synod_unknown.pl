@@ -21,9 +21,7 @@ report_unknown(Module) :-
     ),
     sort(Unknown0, Unknown),
     (   Unknown == [] -> true
-    ;   synod_names:visible_predicates(Predicates),
-        findall(Name/Arity, member(p(Name, Arity, _), Predicates), PIs),
-        host_do(names(PIs)),
+    ;   synod_names:send_names,
         report_each(Unknown)
     ),
     report_triggers.
@@ -31,7 +29,7 @@ report_unknown(Module) :-
 report_each(Unknown) :-
     (   member(u(File, From, To, Where, Name, Arity), Unknown),
         (   Where == [] -> What = unknown(Name, Arity)
-        ;   module_names(Where, PIs),
+        ;   findall(PI, synod_program:defined_in(Where, PI), PIs),
             What = unknown(Where, Name, Arity, PIs)
         ),
         host_do(problem(warning, File, From, To, What)),
@@ -39,32 +37,26 @@ report_each(Unknown) :-
     ;   true
     ).
 
-module_names(Module, PIs) :-
-    '$get_db_refs'(Module, _, _, PIs0),
-    findall(Name/Arity, ( member(Name/Arity, PIs0), synod_calls:defines(Module, Name, Arity) ), PIs).
-
 unknown(Program, File, From, To, Where, Name, Arity) :-
     synod_calls:called(From, To, File, Where, Name, Arity, Via),
     \+ synod_calls:known(Name, Arity),
     \+ '$built_in_property'(Name, Arity),
     \+ ( member(PI, Via), synod_calls:is_other(PI) ),
     (   Where == [] ->
-        \+ synod_check:seen(_, Name/Arity),
+        \+ synod_program:seen(_, Name/Arity),
         (   synod_calls:module_of(File, Module) -> true
         ;   Module = Program
         )
     ;   is_loaded(Where),
         Module = Where
     ),
-    \+ synod_calls:defines(Module, Name, Arity),
-    \+ synod_calls:defines(user, Name, Arity).
+    \+ synod_program:defines(Module, Name, Arity),
+    \+ synod_program:defines(user, Name, Arity).
 
 % A module that is only named in a goal also exists, but is empty.
 is_loaded(Module) :-
     '$module_exists'(Module),
-    '$get_db_refs'(Module, _, _, PIs),
-    member(Name/Arity, PIs),
-    synod_calls:defines(Module, Name, Arity),
+    synod_program:defined_in(Module, _),
     !.
 
 %%%% Triggers.

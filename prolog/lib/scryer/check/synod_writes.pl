@@ -7,7 +7,6 @@ know, it would change clauses that are lost with the engine, and look as if it h
 :- module(synod_writes, [writes_known/3]).
 
 :- use_module(library(lists), [member/2]).
-:- use_module(library(synod_calls)).
 :- use_module(library(synod_host)).
 
 %% writes_known(+Kind, +Goal, +Module) is semidet.
@@ -18,8 +17,8 @@ know, it would change clauses that are lost with the engine, and look as if it h
 writes_known(Kind, Goal, Module) :-
     (   written(Goal, Module, Where, Name, Arity),
         \+ is_known(Where, Name, Arity),
-        ( Kind == transact ; synod:replicated_pi(Name, _) ) ->
-        findall(N/A, synod:replicated_pi(N, A), PIs),
+        ( Kind == transact ; synod_program:replicated_pi(Name, _) ) ->
+        findall(N/A, synod_program:replicated_pi(N, A), PIs),
         host_do(names(PIs)),
         host_do(problem(error, '', 0, 0, no_fact(Name, Arity))),
         fail
@@ -27,10 +26,10 @@ writes_known(Kind, Goal, Module) :-
     ).
 
 is_known(Module, Name, Arity) :-
-    (   synod:replicated_pi(Name, Arity) -> true
+    (   synod_program:replicated_pi(Name, Arity) -> true
     ;   synod_calls:known(Name, Arity) -> true
     ;   '$built_in_property'(Name, Arity) -> true
-    ;   synod_calls:defines(Module, Name, Arity)
+    ;   synod_program:defines(Module, Name, Arity)
     ).
 
 % Each predicate to which the text of a goal writes.

@@ -123,9 +123,7 @@ clause_lists(File, Pairs) :-
 % Those of the clause that is being loaded. The reader may have taken the character behind its full stop.
 own_lists(Strings) :-
     (   \+ \+ clause_list(_, _, _),
-        synod_imports:source_file(File),
-        prolog_load_context(stream, Stream) ->
-        synod_source:position(Stream, Next),
+        synod_source:read_up_to(File, Next) ->
         Last is Next-1,
         findall(String, ( swi:clause_list(Next, File, String) ; swi:clause_list(Last, File, String) ), Strings)
     ;   Strings = []

@@ -169,9 +169,7 @@ compared_expansion(Order, A, B, swi:compared(Order, A, B)) :-
 % True if the module that is being loaded, or else `user`, imports this library. Hooks of `user` see
 % the goals of all.
 active(Module) :-
-    (   '$prolog_lc_module'(Module) -> true
-    ;   Module = user
-    ),
+    loader:load_context(Module),
     Module \== swi,
     '$predicate_defined'(Module, '$swi', 0).
 
@@ -179,7 +177,7 @@ active(Module) :-
 active_alone :-
     active(Module),
     Module == user,
-    \+ catch(synod_check:uses_synod, _, fail).
+    \+ synod_program:uses_synod.
 
 partition_expansion(Goal0, Goal) :-
     nonvar(Goal0),
@@ -350,6 +348,13 @@ has(Vars, Var) :-
     member(Var1, Vars),
     Var1 == Var,
     !.
+
+% The engine works without this library, and asks it through these hooks.
+synod_dynamic:dialect_goal(Module, Goal0, swi:Goal) :-
+    '$predicate_defined'(Module, '$swi', 0),
+    swi:asserted_goal(Goal0, Goal).
+synod_numbers:dialect_evaluates(X, E) :- swi:is_expansion(X, E, _).
+synod_rules:dialect_source(Stored, Body) :- swi:original(Stored, Body).
 
 :- initialization(set_output_state(state(0, 0, [], []))).
 % For good, even if loading ends with a failure, as it does to free the heap.

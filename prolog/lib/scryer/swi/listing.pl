@@ -135,21 +135,21 @@ listing(File, PI) :-
 
 % listed(+Own, +Name, ?Arity, -Module): a predicate that listing/1 finds when it is called in the module Own.
 listed(Own, Name, Arity, Module) :-
-    ( current_predicate(Own:Name/Arity) ; current_predicate(user:Name/Arity) ; synod:replicated_pi(Name, Arity) ),
+    ( current_predicate(Own:Name/Arity) ; current_predicate(user:Name/Arity) ; synod_program:replicated_pi(Name, Arity) ),
     ( current_predicate(Own:Name/Arity) -> Module = Own ; Module = user ).
 
 list_clauses(Name/Arity, Module, Sources) :-
     functor(Head, Name, Arity),
-    (   synod:replicated_pi(Name, Arity) ->
+    (   synod_program:replicated_pi(Name, Arity) ->
         format_(":- replicated ~q.~n~n", [Name/Arity]),
-        forall(synod:fact(Head), list_clause((Head :- true), []))
+        forall(synod_copies:fact(Head), list_clause((Head :- true), []))
     ;   predicate_property(Module:Head, dynamic) ->
         format_(":- dynamic ~q.~n~n", [Name/Arity]),
         forall(clause_original(Module, Head, Body), list_clause((Head :- Body), Sources))
     ;   Sources == [] ->
         % At a toplevel the clause's file is not known.
         forall(
-            ( synod_check:checked(File), source_clauses(File, Sources1), member(source(Clause, _), Sources1),
+            ( synod_program:checked(File), source_clauses(File, Sources1), member(source(Clause, _), Sources1),
               Clause = (Head :- _) ),
             list_clause(Clause, Sources1)
         )

@@ -1,21 +1,4 @@
-%%%% Facts.
-
-% fact(+Head): called by the accessor of a replicated predicate. The host replies a list of facts that may match. Its
-% tail is [] after the last one, and otherwise the number by which to request more.
-fact(Head) :-
-    host(find(Head), Facts),
-    found(Facts, Head).
-
-found([Fact|Facts], Head) :-
-    found(Facts, Fact, Head).
-
-found(Facts, Fact, Head) :-
-    (   Facts == [] -> Head = Fact
-    ;   Head = Fact
-    ;   Facts = [Fact1|Facts1] -> found(Facts1, Fact1, Head)
-    ;   host(more(Facts), Facts1),
-        found(Facts1, Head)
-    ).
+%%%% What goal expansion puts in the place of built-in predicates.
 
 % What a call of assertz/1, asserta/1 or retract/1 becomes when it is loaded. If its text shows that it is about a fact,
 % nothing is left to find out when it runs.
@@ -40,7 +23,10 @@ add_fact(End, Fact) :-
 
 % add(+End, +Module, +Clause): assertz/1 (z) and asserta/1 (a).
 add(End, Module, Clause) :-
-    clause_parts(Module, Clause, M, Head, Body),
+    clause_parts(Module, Clause, M, Head, Body0, assertz/1),
+    (   Body0 \== true, callable(Body0) -> synod_rules:asserted_body(Body0, M, Body)
+    ;   Body = Body0
+    ),
     (   replicated_head(Head) ->
         (   Body == true -> host_do(add(End, Head))
         ;   functor(Head, Name, Arity),
@@ -56,34 +42,14 @@ must_be_body(Body) :-
     ;   throw(error(type_error(callable, Body), assertz/1))
     ).
 
-% Splits a clause as in ISO/IEC 13211-1, 8.9.1, and expands the goals of its body.
-clause_parts(Module0, Clause, Module, Head, Body) :-
-    (   var(Clause) -> throw(error(instantiation_error, assertz/1))
-    ;   Clause = M:Clause1, atom(M) -> clause_parts(M, Clause1, Module, Head, Body)
-    ;   Clause = (Head0 :- Body0) ->
-        head_parts(Module0, Head0, Module, Head),
-        (   callable(Body0) -> synod_terms:asserted_body(Body0, Module, Body)
-        ;   Body = Body0
-        )
-    ;   head_parts(Module0, Clause, Module, Head),
-        Body = true
-    ).
-
-head_parts(Module0, Head0, Module, Head) :-
-    (   var(Head0) -> throw(error(instantiation_error, assertz/1))
-    ;   Head0 = M:Head1, atom(M) -> head_parts(M, Head1, Module, Head)
-    ;   callable(Head0) -> Module = Module0, Head = Head0
-    ;   throw(error(type_error(callable, Head0), assertz/1))
-    ).
-
 replicated_head(Head) :-
     functor(Head, Name, Arity),
-    replicated_pi(Name, Arity).
+    synod_program:replicated_pi(Name, Arity).
 
 % take(+Module, ?Clause): retract/1. The host retracts the first fact that matches, and replies as to fact/1. It does
 % not know constraints on variables. If there are any, each candidate is tried here.
 take(Module, Clause) :-
-    clause_pattern(Module, Clause, M, Head, Body),
+    clause_parts(Module, Clause, M, Head, Body, retract/1),
     (   replicated_head(Head) ->
         Body = true,
         take_fact(Head)
@@ -116,12 +82,13 @@ take_one(Handles, Head) :-
         take_one(Handles1, Head)
     ).
 
-clause_pattern(Module0, Clause, Module, Head, Body) :-
-    (   var(Clause) -> throw(error(instantiation_error, retract/1))
-    ;   Clause = M:Clause1, atom(M) -> clause_pattern(M, Clause1, Module, Head, Body)
-    ;   Clause = (Head0 :- Body) -> head_pattern(Module0, Head0, Module, Head, retract/1)
+% Splits a clause as in ISO/IEC 13211-1, 8.9.1.
+clause_parts(Module0, Clause, Module, Head, Body, Context) :-
+    (   var(Clause) -> throw(error(instantiation_error, Context))
+    ;   Clause = M:Clause1, atom(M) -> clause_parts(M, Clause1, Module, Head, Body, Context)
+    ;   Clause = (Head0 :- Body) -> head_pattern(Module0, Head0, Module, Head, Context)
     ;   Body = true,
-        head_pattern(Module0, Clause, Module, Head, retract/1)
+        head_pattern(Module0, Clause, Module, Head, Context)
     ).
 
 head_pattern(Module0, Head0, Module, Head, Context) :-
@@ -188,18 +155,26 @@ abolish(Module, PI0) :-
     (   nonvar(PI0), PI0 = M:PI, atom(M) -> true
     ;   M = Module, PI = PI0
     ),
-    (   nonvar(PI), PI = Name/Arity, atom(Name), integer(Arity), replicated_pi(Name, Arity) ->
+    (   nonvar(PI), PI = Name/Arity, atom(Name), integer(Arity), synod_program:replicated_pi(Name, Arity) ->
         throw(error(permission_error(modify, replicated_procedure, PI), abolish/1))
     ;   builtins:abolish(M:PI)
     ).
 
 quit(Status) :-
     (   integer(Status), Status >= 0, Status =< 255 ->
-        synod_engine:report_script,
+        report_script,
         host_do(halt(Status))
     ;   true
     ),
     builtins:halt(Status).
+
+% A script halts in a directive, when its file has been read. A file that it uses may halt before.
+report_script :-
+    (   synod_program:loading(File, Module), synod_check:loading_place(File, _) ->
+        assertz(synod_program:program_module(Module)),
+        synod_warnings:report_surprises(Module)
+    ;   true
+    ).
 
 set_flag(Flag, Value) :-
     builtins:set_prolog_flag(Flag, Value),

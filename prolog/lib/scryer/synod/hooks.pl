@@ -12,13 +12,14 @@ user:term_expansion((:- module(Module, Exports)), Terms) :-
 user:term_expansion((:- replicated(PIs)), Terms) :-
     synod:expansion(synod:replicated_expansion(PIs, Terms), Terms).
 user:term_expansion((:- exported(PIs)), Terms) :-
-    synod:expansion(synod:exported_expansion(PIs, [], Terms), Terms).
+    synod:declaration(synod:declare_exported(PIs, []), Terms).
 user:term_expansion((:- exported(PIs, Options)), Terms) :-
-    synod:expansion(synod:exported_expansion(PIs, Options, Terms), Terms).
+    synod:declaration(synod:declare_exported(PIs, Options), Terms).
 user:term_expansion((:- agent(Mode)), Terms) :-
-    synod:expansion(synod:agent_expansion(Mode, Terms), Terms).
+    synod:declaration(synod:declare_agent(Mode), Terms).
 user:term_expansion((:- set_prolog_flag(Flag, Value)), Terms) :-
-    synod:expansion(synod:flag_expansion(Flag, Value, Terms), Terms).
+    Flag == double_quotes,
+    synod:declaration(synod:set_flag(Flag, Value), Terms).
 user:term_expansion(Clause, Terms) :-
     synod:replicated_clause(Clause, PI),
     synod:refuse_clause(PI, Terms).
@@ -32,7 +33,7 @@ user:goal_expansion(halt(Status), synod:quit(Status)).
 
 user:goal_expansion(predicate_property(Head, Property), synod:property(Head, Property)) :-
     Property == built_in,
-    \+ synod_terms:is_in_dynamic_rule.
+    \+ synod_rules:is_in_dynamic_rule.
 
 % Without a module, the machine's clause/2 reads `user`, and not from the store. library(swi) has an expansion of its own.
 user:goal_expansion(clause(Head, Body), synod:clause(user, Head, Body)) :-

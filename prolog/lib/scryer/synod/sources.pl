@@ -5,7 +5,7 @@ with_source(Text, Goal) :-
     (   sources_allowed -> true
     ;   throw(error(permission_error(load, source, src_text), synod))
     ),
-    synod_engine:program_module(Module),
+    synod_program:program_module(Module),
     host(clauses_text(Text), File0),
     (   atom(File0) -> File = File0
     ;   atom_chars(File, File0)

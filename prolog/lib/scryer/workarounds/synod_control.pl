@@ -14,8 +14,6 @@ in synod_normal.
 
 :- use_module(library(iso_ext), [bb_get/2, bb_put/2]).
 :- use_module(library(lists), [member/2]).
-:- use_module(library(synod_calls)).
-:- use_module(library(synod_imports)).
 
 %% standard_control(+Goal0, -Goal, -IsChanged) is det.
 %
@@ -189,7 +187,7 @@ with_one_module(Module, Goal0, Goal) :-
 % Fails if nothing is to be rewritten.
 standard_body(Body0, Body) :-
     \+ \+ synod_calls:has_control(_),
-    source_file(File),
+    prolog_load_context(source, File),
     synod_calls:has_control(File),
     standard_control(Body0, Body, IsChanged),
     IsChanged == true.

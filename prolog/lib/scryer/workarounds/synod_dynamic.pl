@@ -20,7 +20,7 @@ The host gets the outline of each head. That is all of a small fact. Any other c
 :- dynamic(is_extended/3).      % Name, Arity, Module: clauses that are loaded go behind the others, not in their place
 :- dynamic(exports/2).          % Module, its export list
 :- dynamic(owner/3).            % Name, Arity, Module: which exports it as a dynamic predicate
-:- dynamic(due/3).              % Name, Arity, Module: moves when its file has been loaded
+:- dynamic(dialect_goal/3).     % +Module, +Goal0, -Goal: a hook, by which library(swi) has its own goals run
 
 % A call of the first clause of a predicate looks at all others.
 row(0, none, none).
@@ -219,9 +219,11 @@ switch_goal(Head, Goal) :-
     ),
     renamed(Head, Switch, Goal).
 
-% is_helper(+Name): whether the store has made the predicates of this name.
-is_helper(Name) :-
-    sub_atom(Name, 0, _, _, '$store').
+% The dynamic predicates of a module, without those that the store has made.
+dynamic_in(Module, Name, Arity) :-
+    synod_program:defined_in(Module, Name/Arity),
+    '$dynamic_property'(Module, Name, Arity),
+    \+ sub_atom(Name, 0, _, _, '$store').
 
 ask_host(Module, Head0) :-
     general(Head0, Head),
@@ -234,7 +236,8 @@ ask_host(Module, Head0) :-
 loaded(Module) :-
     bb_put(synod_reads, false),
     (   moved(Name, Arity, Where), functor(Head, Name, Arity), take_loaded(Where, Head), fail
-    ;   due(Name, Arity, Where), functor(Head, Name, Arity), '$head_is_dynamic'(Where, Head), move(z, Where, Head), fail
+    ;   synod_rules:due(Name, Arity, Where),
+        functor(Head, Name, Arity), '$head_is_dynamic'(Where, Head), move(z, Where, Head), fail
     ;   exports(Module, PIs),
         member(Name/Arity, PIs),
         functor(Head, Name, Arity),
@@ -254,12 +257,6 @@ take_loaded(Module, Head) :-
     ;   How = anew
     ),
     take_over(z, Module, Head, How, [Clause|Clauses]).
-
-% move_later(+Head): for a clause that is being loaded.
-move_later(Head) :-
-    functor(Head, Name, Arity),
-    ( prolog_load_context(module, Module) -> true ; Module = user ),
-    note(due(Name, Arity, Module)).
 
 note_term(Term) :-
     bb_put(synod_reads, true),
@@ -327,9 +324,10 @@ runnable(Body, M, Cut, Goal) :-
 corrected(Module, Goal0, Goal) :-
     synod_terms:expansion(Goal0, Goal1),
     runnable(Goal1, Module, !, Goal).
-corrected(Module, Goal0, swi:Goal) :-
-    '$predicate_defined'(Module, '$swi', 0),
-    '$module_call'(swi, asserted_goal(Goal0, Goal)).
+corrected(_, Goal, synod_guards:Guard) :-
+    synod_guards:guard(Goal, Guard).
+corrected(Module, Goal0, Goal) :-
+    dialect_goal(Module, Goal0, Goal).
 % call/1 expands a conjunction, but not a single goal that the loader has looked up.
 corrected(Module, Goal0, Goal) :-
     compound(Goal0),

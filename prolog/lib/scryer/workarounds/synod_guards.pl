@@ -211,9 +211,10 @@ hook((user:goal_expansion(Goal, Guard) :- synod_guards:guarded(Goal, Guard))) :-
 hook((user:goal_expansion(Goal, synod_guards:Guard) :- '$prolog_lc_module'(Loading), Loading == Module)) :-
     in_library(Module, Goal, Guard).
 
-guarded(Goal, Guard) :-
+guarded(Goal, synod_guards:Guard) :-
     \+ is_safe(Goal),
-    synod_terms:replaced(Goal, Guard).
+    synod_rules:may_replace,
+    guard(Goal, Guard).
 
 is_safe(arg(N, _, _)) :-
     integer(N),

@@ -19,8 +19,8 @@ prepare(Term, Load) :-
 keep_order(Directive, Load) :-
     (   nonvar(Directive),
         ( Directive = use_module(_) ; Directive = use_module(_, _) ),
-        synod_imports:source_file(File),
-        synod_check:directive(File, _, _, Other),
+        prolog_load_context(source, File),
+        synod_program:directive(File, _, _, Other),
         nonvar(Other),
         Other = multifile(_) ->
         '$flush_term_queue'(Load)
@@ -30,9 +30,9 @@ keep_order(Directive, Load) :-
 % The loader forgets the clauses that precede a declaration, so each predicate gets one before its first clause.
 keep_groups(Clause, Load) :-
     (   predicate_of(Clause, Module, Name, Arity),
-        synod_imports:source_file(File),
+        prolog_load_context(source, File),
         \+ declared(Name, Arity, Module, File),
-        synod_check:checked(File) ->
+        synod_program:checked(File) ->
         assertz(declared(Name, Arity, Module, File)),
         '$flush_term_queue'(Load),
         '$add_discontiguous_predicate'(Module, Name, Arity, Load)
@@ -58,7 +58,7 @@ compile(Original, Term, Load) :-
     (   predicate_of(Term, Module, Name, Arity),
         '$dynamic_property'(Module, Name, Arity) ->
         (   \+ \+ ( synod_normal:normal_clause(Term, Clause), Clause == Term ) -> true
-        ;   synod_dynamic:note(due(Name, Arity, Module))
+        ;   synod_rules:move_later(Name, Arity, Module)
         ),
         synod_normal:compile_as_it_is(Original, Term, Load)
     ;   prolog_load_context(module, swi) -> synod_normal:compile_own(Term, Load)

@@ -10,6 +10,7 @@ one misses its clauses. What is computed from a boxed integer is boxed, too, how
 
 :- dynamic(keyed/3).            % Name, Arity, Kind: the first of its clauses with an atomic key has an integer, or other
 :- dynamic(has_table/0).        % the index tells an integer from another key of the same predicate
+:- dynamic(dialect_evaluates/2). % ?X, +Expression: a hook, by which library(swi) claims `X is Expression`
 
 is_large(Term) :-
     (   integer(Term) -> abs(Term) >= 0x7fffffffffffff
@@ -20,13 +21,8 @@ is_large(Term) :-
 
 has_large_key(Head) :-
     compound(Head),
-    has_large_key(1, Head).
-
-has_large_key(N, Head) :-
-    arg(N, Head, Argument),
-    (   var(Argument) -> N1 is N+1, has_large_key(N1, Head)
-    ;   is_large(Argument)
-    ).
+    key_of(1, Head, Key),
+    is_large(Key).
 
 % Clause unifies the key in its body. A dynamic clause stays as it is, and the store finds it.
 without_large_key(Clause0, Clause) :-
@@ -37,7 +33,7 @@ without_large_key(Clause0, Clause) :-
     has_large_key(Head0),
     \+ bb_get(synod_large_hook, off),
     (   other_expansion(Clause0, Other) -> Clause = Other
-    ;   synod_terms:is_dynamic(Head0) -> synod_dynamic:move_later(Head0), fail
+    ;   synod_rules:is_dynamic(Head0, Name, Arity, Module) -> synod_rules:move_later(Name, Arity, Module), fail
     ;   key_in_body(Head0, Head, Goal),
         Clause = (Head :- Body)
     ).
@@ -90,12 +86,10 @@ may_be_boxed(E) :-
 
 % Libraries would only get slower. What library(swi) evaluates itself, it unboxes.
 is_left_to_library(_, _) :-
-    synod_imports:source_file(File),
-    \+ synod_check:checked(File).
+    prolog_load_context(source, File),
+    \+ synod_program:checked(File).
 is_left_to_library(X, E) :-
-    '$module_exists'(swi),
-    '$predicate_defined'(swi, is_expansion, 3),
-    '$module_call'(swi, is_expansion(X, E, _)).
+    dialect_evaluates(X, E).
 
 unbox(Value, X) :-
     integer(Value),
@@ -194,15 +188,15 @@ user:goal_expansion((X is E0), (Goal, X is E)) :-
     synod_numbers:without_fault(E0, 8, E, Goal),
     synod_terms:is_acyclic(E0),
     \+ synod_numbers:is_left_to_library(X, E0),
-    \+ synod_terms:is_in_dynamic_rule.
+    \+ synod_rules:is_in_dynamic_rule.
 user:goal_expansion((X is E), (Value is +(E), synod_numbers:unbox(Value, X))) :-
     synod_numbers:has_table,
     synod_numbers:may_be_boxed(E),
     \+ synod_numbers:is_left_to_library(X, E),
-    \+ synod_terms:is_in_dynamic_rule.
+    \+ synod_rules:is_in_dynamic_rule.
 user:goal_expansion((X is E0), (X is E)) :-
     synod_numbers:unboxed(E0, 8, E, IsChanged),
     IsChanged == true,
-    \+ synod_terms:is_in_dynamic_rule.
+    \+ synod_rules:is_in_dynamic_rule.
 user:term_expansion(Clause0, Clause) :-
     synod_numbers:without_large_key(Clause0, Clause).

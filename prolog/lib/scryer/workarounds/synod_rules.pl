@@ -5,20 +5,68 @@ The loader adds the module to arguments that are goals, and goal expansion puts 
 
 :- module(synod_rules, []).
 
+:- use_module(library(iso_ext), [bb_get/2, bb_put/2]).
+
+:- dynamic(due/3).              % Name, Arity, Module: moves into the store when its file has been loaded
+:- dynamic(dialect_source/2).   % +Stored, -Body: a hook, by which library(swi) reads its expansions backwards
+
+%%%% Loading.
+
+% Whether a corrected goal may take the place of the one that is being expanded. A dynamic rule stays as it is, and the
+% store runs it with the correction.
+may_replace :-
+    (   \+ is_in_dynamic_rule -> true
+    ;   bb_get(synod_rule, dynamic(Name, Arity)),
+        loader:load_context(Module),
+        move_later(Name, Arity, Module),
+        fail
+    ).
+
+move_later(Name, Arity, Module) :-
+    (   due(Name, Arity, Module) -> true
+    ;   assertz(due(Name, Arity, Module))
+    ).
+
+is_in_dynamic_rule :-
+    bb_get(synod_rule, Rule),
+    keeps_goals(Rule).
+
+keeps_goals(asserted).
+% It may have been the last one of a file that is loaded by now.
+keeps_goals(dynamic(_, _)) :-
+    prolog_load_context(stream, _).
+
+% note_term(+Term): the goals that are expanded next are those of Term.
+note_term(Term) :-
+    (   nonvar(Term), Term = (Head :- _), callable(Head), is_dynamic(Head, Name, Arity, _) ->
+        bb_put(synod_rule, dynamic(Name, Arity))
+    ;   bb_put(synod_rule, static)
+    ).
+
+% In the module that is being loaded.
+is_dynamic(Head, Name, Arity, Module) :-
+    functor(Head, Name, Arity),
+    loader:load_context(Module),
+    '$dynamic_property'(Module, Name, Arity).
+
+% asserted_body(+Body0, +Module, -Body): expands the goals of a rule that is asserted, except these.
+asserted_body(Body0, Module, Body) :-
+    bb_put(synod_rule, asserted),
+    catch(loader:expand_goal(Body0, Module, Body), Ball, true),
+    bb_put(synod_rule, static),
+    (   var(Ball) -> true
+    ;   throw(Ball)
+    ).
+
+%%%% Reading.
+
 % source(+Module, +Stored, ?Body): Body is Stored as it would be written in Module. It may name that module, or not.
 source(Module, Stored, Body) :-
     (   Stored == true -> Body = true
-    ;   without_swi(Module, Stored, Plain),
+    ;   ( Module == user, dialect_source(Stored, Plain) -> true ; Plain = Stored ),
         goal(Module, 0, Plain, Written),
         goal(Module, 0, Body, Written0),
         Written0 = Written
-    ).
-
-% A goal that names the module would create it, and the library would pass for loaded.
-without_swi(Module, Stored, Plain) :-
-    (   Module == user, '$module_exists'(swi), '$predicate_defined'(swi, original, 2) ->
-        '$module_call'(swi, original(Stored, Plain))
-    ;   Plain = Stored
     ).
 
 % goal(+Module, +Missing, +Goal0, -Goal): Goal0 is called with Missing more arguments.
@@ -78,3 +126,9 @@ expansion(property(Head, Property), _, predicate_property(Head, Property)).
 expansion(consult(Module, File), Module, consult(File)).
 expansion(set_flag(Flag, Value), _, set_prolog_flag(Flag, Value)).
 expansion(quit(Status), _, halt(Status)).
+
+%%%% This comes last: from here on it receives every term that is loaded.
+
+user:term_expansion(Term, _) :-
+    synod_rules:note_term(Term),
+    fail.

@@ -19,7 +19,7 @@ start_tabling(Goal, Clauses) :-
     synod_tables:tabled(Goal, Clauses).
 
 table_expansion(PIs, Terms) :-
-    synod:load_module(Module),
+    loader:load_context(Module),
     wrappers(PIs, Module, Terms, []).
 
 % The clauses of a tabled predicate get another name, and it gets one clause that calls them.
@@ -59,7 +59,7 @@ clause_expansion(Clause, Renamed) :-
     callable(Head),
     functor(Head, Name, Arity),
     is_tabled(Name, Arity, Of),
-    synod:load_module(Loading),
+    loader:load_context(Loading),
     Loading == Of,
     renamed(Head, Other).
 

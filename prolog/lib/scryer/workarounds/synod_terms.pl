@@ -10,7 +10,7 @@ The standard puts all floats before all integers. In a program with library(swi)
 numbers are ordered by value, as they are there.
 */
 
-:- module(synod_terms, []).
+:- module(synod_terms, [is_list/1]).
 
 :- use_module(library(iso_ext), [bb_get/2, bb_put/2]).
 
@@ -399,50 +399,12 @@ expansion(sort(List, Sorted), synod_terms:sorted(List, Sorted)).
 expansion(keysort(List, Sorted), synod_terms:keysorted(List, Sorted)).
 expansion(bagof(Template, Goal, Bag), Expanded) :- solutions_expansion(bag, Template, Goal, Bag, Expanded).
 expansion(setof(Template, Goal, Set), Expanded) :- solutions_expansion(set, Template, Goal, Set, Expanded).
-expansion(Goal, synod_guards:Guard) :- synod_guards:guard(Goal, Guard).
 
-% A dynamic rule stays as it is, and the store runs it with the expansion.
 replaced(Goal, Expanded) :-
-    (   \+ is_in_dynamic_rule -> expansion(Goal, Expanded)
-    ;   bb_get(synod_rule, dynamic(Name, Arity)),
-        functor(Head, Name, Arity),
-        synod_dynamic:move_later(Head),
-        fail
-    ).
+    synod_rules:may_replace,
+    expansion(Goal, Expanded).
 
-is_in_dynamic_rule :-
-    bb_get(synod_rule, Rule),
-    keeps_goals(Rule).
-
-keeps_goals(asserted).
-% It may have been the last one of a file that is loaded by now.
-keeps_goals(dynamic(_, _)) :-
-    prolog_load_context(stream, _).
-
-% note_term(+Term): the goals that are expanded next are those of Term.
-note_term(Term) :-
-    (   nonvar(Term), Term = (Head :- _), callable(Head), is_dynamic(Head) ->
-        functor(Head, Name, Arity),
-        bb_put(synod_rule, dynamic(Name, Arity))
-    ;   bb_put(synod_rule, static)
-    ).
-
-% In the module that is being loaded.
-is_dynamic(Head) :-
-    functor(Head, Name, Arity),
-    ( prolog_load_context(module, Module) -> true ; Module = user ),
-    '$dynamic_property'(Module, Name, Arity).
-
-% asserted_body(+Body0, +Module, -Body): expands the goals of a rule that is asserted, except these.
-asserted_body(Body0, Module, Body) :-
-    bb_put(synod_rule, asserted),
-    catch(loader:expand_goal(Body0, Module, Body), Ball, true),
-    bb_put(synod_rule, static),
-    (   var(Ball) -> true
-    ;   throw(Ball)
-    ).
-
-%%%% This comes last: from here on it receives every term and goal that is loaded. The loader needs a clause for each functor.
+%%%% This comes last: from here on it receives every goal that is loaded. The loader needs a clause for each functor.
 
 user:goal_expansion(term_variables(A, B), G) :- synod_terms:replaced(term_variables(A, B), G).
 user:goal_expansion(ground(A), G) :- synod_terms:replaced(ground(A), G).
@@ -457,6 +419,3 @@ user:goal_expansion(sort(A, B), G) :- synod_terms:replaced(sort(A, B), G).
 user:goal_expansion(keysort(A, B), G) :- synod_terms:replaced(keysort(A, B), G).
 user:goal_expansion(bagof(A, B, C), G) :- synod_terms:replaced(bagof(A, B, C), G).
 user:goal_expansion(setof(A, B, C), G) :- synod_terms:replaced(setof(A, B, C), G).
-user:term_expansion(Term, _) :-
-    synod_terms:note_term(Term),
-    fail.

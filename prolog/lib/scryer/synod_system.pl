@@ -1,0 +1,46 @@
+/** All that the portable libraries (`lib/synod`, `lib/cbor.pl`) need beyond ISO Prolog and its modules.
+
+Each engine has a module with this name and these exports. It also adds files to the module `synod` that hand it the
+declarations of a program, and that turn assertz/1 and its relatives into requests to the host.
+*/
+
+:- module(synod_system, [
+    host/2,                 % +Request, -Answer: asks the host, and throws its error
+    host_do/1,              % +Request: the same without an answer
+    fact/1,                 % +Head: the facts of the space, on backtracking
+    is_replicated/2,        % +Name, +Arity: the program has declared it
+    fresh_tables/0,         % drops the answers of tabled predicates
+    variables/2,            % @Term, -Variables: in the order in which the host finds them
+    post_residual/1,        % +Goal: a constraint from another agent's answer
+    formatted/3,            % +Format, +Arguments, -Text: what format/2 would write
+    % As in Scryer's library(error). The last argument of the three is the error's context.
+    must_be/2, domain_error/3, instantiation_error/1, type_error/3,
+    % As in most systems.
+    append/3, forall/2, is_list/1, maplist/2, member/2, setup_call_cleanup/3
+]).
+
+:- use_module(library(error)).
+:- use_module(library(iso_ext), [forall/2, setup_call_cleanup/3]).
+:- use_module(library(lists), [append/3, maplist/2, member/2]).
+:- use_module(library(synod_copies), [fact/1]).
+:- use_module(library(synod_host)).
+:- use_module(library(synod_printing), [variables/2]).
+:- use_module(library(synod_tables)).
+:- use_module(library(synod_terms), [is_list/1]).
+
+is_replicated(Name, Arity) :-
+    synod_program:replicated_pi(Name, Arity).
+
+% The caller need not have loaded the library of a constraint. Nothing is imported, since it may use the names itself.
+post_residual(Residual) :-
+    (   Residual = Library:_,
+        member(Library, [clpb, clpz, dif, freeze, when]),
+        \+ '$module_exists'(Library) ->
+        '$load_library_as_stream'(Library, Stream, Path),
+        loader:file_load(Stream, Path)
+    ;   true
+    ),
+    call(Residual).
+
+formatted(Format, Arguments, Chars) :-
+    call(format:format_(Format, Arguments), Chars, []).
