@@ -7,6 +7,8 @@
 
 #[path = "architecture/modules.rs"]
 mod modules;
+#[path = "architecture/prolog.rs"]
+mod prolog;
 #[path = "architecture/source.rs"]
 mod source;
 mod support;

@@ -8,8 +8,13 @@ type Module<'a> = Vec<&'a str>;
 
 /// Returns the modules that use a sibling which, directly or not, uses them. A module counts with all that it contains.
 pub(crate) fn in_circles(files: &[File]) -> Vec<String> {
-    let uses = uses(files);
-    let is_in_circle = |start: &&Module<'_>| {
+    reaching_themselves(&uses(files)).map(|module| module.join("/")).collect()
+}
+
+pub(crate) fn reaching_themselves<M: Ord>(
+    uses: &BTreeMap<M, BTreeSet<M>>,
+) -> impl Iterator<Item = &M> {
+    let is_in_circle = |start: &&M| {
         let (mut reached, mut open) = (BTreeSet::new(), vec![*start]);
         while let Some(module) = open.pop() {
             let used = uses.get(module).into_iter().flatten();
@@ -17,7 +22,7 @@ pub(crate) fn in_circles(files: &[File]) -> Vec<String> {
         }
         reached.contains(start)
     };
-    uses.keys().filter(is_in_circle).map(|module| module.join("/")).collect()
+    uses.keys().filter(is_in_circle)
 }
 
 /// Returns the siblings that each module uses.

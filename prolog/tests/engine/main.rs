@@ -1,7 +1,8 @@
 //! Tests of real engine processes with a real state of a space. The test plays the node.
 //!
-//! This executable also is an engine, with `engine` as its first argument, or a plain Scryer, with `scryer`. Otherwise
-//! it runs the tests, and understands enough of libtest's command line for `cargo test` and nextest.
+//! This executable also is an engine, with `engine` as its first argument, or a plain Scryer, with `scryer` or
+//! `wrong-rows`. Otherwise it runs the tests, and understands enough of libtest's command line for `cargo test` and
+//! nextest.
 
 #![allow(
     clippy::unwrap_used,
@@ -35,6 +36,7 @@ mod surprises;
 mod tables;
 mod template;
 mod terms;
+mod workarounds;
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::process::ExitCode;
@@ -63,6 +65,10 @@ fn main() -> ExitCode {
         oracle::scryer(program, first);
         return ExitCode::SUCCESS;
     }
+    if args == ["wrong-rows"] {
+        workarounds::print_wrong_rows();
+        return ExitCode::SUCCESS;
+    }
     let all = [
         agent::TESTS,
         arguments::TESTS,
@@ -87,6 +93,7 @@ fn main() -> ExitCode {
         tables::TESTS,
         template::TESTS,
         terms::TESTS,
+        workarounds::TESTS,
     ]
     .concat();
     let has = |flag: &str| args.iter().any(|arg| arg == flag);
