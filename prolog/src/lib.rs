@@ -18,6 +18,7 @@ mod template;
 mod terms;
 
 pub use frame::trigger_term;
+pub use library::warns_of_order;
 pub use process::Process;
 pub use scryer::decoded_source;
 pub use spawn::{Death, Spawned, spawn};

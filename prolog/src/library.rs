@@ -82,3 +82,9 @@ pub(crate) const ON_DEMAND: &[(&str, &str)] = &[
 
 /// The libraries of the engine and their exports.
 pub(crate) const EXPORTS: &str = include_str!("../lib/scryer/libraries.txt");
+
+/// Whether a line of an engine's standard error is the warning of `warn_of_order/2` in library(synod_terms). That
+/// module does not use the host, so it sends no frame.
+pub fn warns_of_order(line: &str) -> bool {
+    line.contains("as all floats are before all integers")
+}

@@ -39,6 +39,7 @@ use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
 pub use stop::Stop;
 use synod_agents::Agents;
+use synod_agents::autostart;
 use synod_bridge::IDENTITY_FILE;
 use synod_capability::Part;
 use synod_space::{Space, rates};
@@ -109,7 +110,11 @@ impl Node {
             spaces.folder.root().display()
         );
         parts::resume(&node).await;
-        agents.autostart(|name| open.get(name).cloned(), |name| spaces.closed.has(name));
+        autostart::start_all(
+            agents,
+            |name| open.get(name).cloned(),
+            |name| spaces.closed.has(name),
+        );
         Ok(node)
     }
 
@@ -129,8 +134,13 @@ impl Node {
         check_spaces_differ(&folder)?;
         let monitor = config.monitor;
         let (name, executable) = (folder.name.clone(), config.executable);
-        let agents = Agents::new(name, executable, folder.agents(), monitor.clone());
-        agents.set_accepting(config.accepts_programs);
+        let agents = Agents::new(
+            name,
+            executable,
+            folder.agents(),
+            monitor.clone(),
+            config.accepts_programs,
+        );
         let parts = parts::parts(folder.root(), monitor.as_ref());
         for part in &parts {
             let configured = part.configure(&config.settings);
@@ -191,7 +201,7 @@ async fn sample(spaces: Weak<Spaces>, agents: Agents) {
         spaces.all().values().for_each(|space| space.sample(now));
         agents.sample(now);
         for space in spaces.all().values() {
-            agents.hold_retention(space).await;
+            synod_agents::hold_retention(&agents, space).await;
         }
     }
 }

@@ -122,6 +122,7 @@ fn an_order_against_the_values_is_a_warning() {
         let log = node.stderr();
         assert_eq!(log.matches(" is ordered before ").count(), count, "{goal}: {log}");
         assert_eq!(log.matches(warning).count(), count, "{goal}: {log}");
+        assert_eq!(log.lines().any(synod_prolog::warns_of_order), count > 0, "{goal}: {log}");
     }
 }
 

@@ -1,10 +1,10 @@
 //! Commits drafts of clients.
 
-use synod_api::Once;
+use synod_api::{Code, ErrorBody, Once, error};
 use synod_core::apply::{Outcome, Refusal};
 use synod_core::command::{ClientNumber, Command, OnCommit, Origin, Transaction};
 use synod_core::transaction::Draft;
-use synod_space::{Ended, NotProposed, Space};
+use synod_space::{Ended, NotProposed, Space, proposal_error, unknown_outcome};
 
 /// The outcome of a draft.
 pub enum Committed {
@@ -97,4 +97,16 @@ pub(crate) async fn commit_or_find(
             Committed::Unknown(format!("{session}-{seq}"))
         }
     })
+}
+
+/// Commits a command that a client has asked for.
+pub(crate) async fn commit(space: &Space, command: &Command) -> Result<(), ErrorBody> {
+    match space.commit(command).await {
+        Some(Ended::Applied(Outcome::Committed(_))) => Ok(()),
+        Some(Ended::Applied(Outcome::Refused(_, why))) => {
+            Err(error(Code::Refused, why.to_string()))
+        }
+        Some(Ended::NotProposed(why)) => Err(proposal_error(&why)),
+        None => Err(unknown_outcome()),
+    }
 }

@@ -57,5 +57,12 @@ pub(crate) fn no_outside(key: &[u8]) -> Term {
     existence_error("answer", Term::decode(key).unwrap_or(Term::EMPTY))
 }
 
-/// How the error of [`no_outside`] begins in the reason of a letter.
-pub(crate) const NO_OUTSIDE: &str = "existence_error(answer,";
+/// Whether a letter's handler threw [`no_outside`]. The log has only the text of the ball.
+pub(crate) fn is_no_outside(reason: &str) -> bool {
+    reason.contains("existence_error(answer,")
+}
+
+/// The same for any `error(_, _)`.
+pub(crate) fn is_error(reason: &str) -> bool {
+    reason.contains("error(")
+}

@@ -6,48 +6,57 @@
 
 use crate::agent::record::UNRECORDED;
 use crate::agent::request::{Retry, TaskRequest};
-use crate::context::AgentHandle;
-use crate::{Agents, stopping};
+use crate::agent::status::State;
+use crate::context::{AgentHandle, Context};
+use crate::draft::commit;
+use crate::stopping;
 use bytes::Bytes;
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use synod_api::json::text_of as term_text;
 use synod_api::{Code, ErrorBody, LetterInfo, LettersRequest, RetriedLetter, error};
-use synod_core::apply::{DeadLetter, Outcome};
+use synod_core::apply::DeadLetter;
 use synod_core::command::{Command, MAX_COMMAND_BYTES, MAX_NAME_BYTES, MAX_REASON_BYTES};
 use synod_core::kb::Position;
 use synod_core::subject::Opened;
 use synod_prolog::frame::Trigger;
 use synod_prolog::trigger_term;
-use synod_space::{Ended, Space, proposal_error, unknown_outcome};
+use synod_space::Space;
 use synod_term::Term;
 use tokio::sync::mpsc;
 
 /// An agent's name in the space, and its letters.
-type Letters = (String, BTreeMap<Position, DeadLetter>);
+type Known = (String, BTreeMap<Position, DeadLetter>);
 
-impl Agents {
+/// The letters of this node's agents.
+#[derive(Clone)]
+pub struct Letters {
+    pub(crate) context: Arc<Context>,
+}
+
+impl Letters {
     /// Returns the letters of an agent.
-    pub async fn letters(&self, name: &str) -> Result<Vec<LetterInfo>, ErrorBody> {
-        let (_, letters) = self.letters_of(&self.agent_in_open_space(name)?).await?;
+    pub async fn list(&self, name: &str) -> Result<Vec<LetterInfo>, ErrorBody> {
+        let (_, letters) = self.letters_of(&self.context.find_in_open_space(name)?).await?;
         Ok(letters.iter().map(letter_info).collect())
     }
 
     /// Hands letters to the agent's handler again. Returns the result of each.
-    pub async fn retry_letters(
+    pub async fn retry(
         &self,
         name: &str,
         which: &LettersRequest,
     ) -> Result<Vec<RetriedLetter>, ErrorBody> {
-        self.wait_for_start(name).await?;
-        let agent = self.agent_in_open_space(name)?;
+        self.context.wait_for_start(name).await?;
+        let agent = self.context.find_in_open_space(name)?;
         let (_, letters) = self.letters_of(&agent).await?;
         let chosen = choose(name, letters, which)?;
         let not_running = || {
-            let text = match agent.status.run_state().state {
-                "paused" => format!(
+            let text = match agent.status.state() {
+                State::Paused => format!(
                     "the agent {name} is paused: mend the program, then: synod agent reload {name}"
                 ),
-                "standby" => format!(
+                State::Standby => format!(
                     "the agent {name} {}: retry its letters there",
                     agent.status.run_state().why.unwrap_or_default()
                 ),
@@ -96,31 +105,23 @@ impl Agents {
     }
 
     /// Removes letters from the space's state, and returns them.
-    pub async fn drop_letters(
+    pub async fn remove(
         &self,
         name: &str,
         which: &LettersRequest,
     ) -> Result<Vec<LetterInfo>, ErrorBody> {
-        let agent = self.agent_in_open_space(name)?;
+        let agent = self.context.find_in_open_space(name)?;
         let (known, letters) = self.letters_of(&agent).await?;
         let chosen = choose(name, letters, which)?;
         if chosen.is_empty() {
             return Ok(Vec::new());
         }
         let positions = chosen.keys().copied().collect();
-        match agent.space.commit(&Command::DropLetters { agent: known, positions }).await {
-            Some(Ended::Applied(Outcome::Committed(_))) => {
-                Ok(chosen.iter().map(letter_info).collect())
-            }
-            Some(Ended::Applied(Outcome::Refused(_, why))) => {
-                Err(error(Code::Refused, why.to_string()))
-            }
-            Some(Ended::NotProposed(why)) => Err(proposal_error(&why)),
-            None => Err(unknown_outcome()),
-        }
+        commit(&agent.space, &Command::DropLetters { agent: known, positions }).await?;
+        Ok(chosen.iter().map(letter_info).collect())
     }
 
-    async fn letters_of(&self, agent: &AgentHandle) -> Result<Letters, ErrorBody> {
+    async fn letters_of(&self, agent: &AgentHandle) -> Result<Known, ErrorBody> {
         let name = agent.definition.name.clone();
         let names = [format!("{name}@{}", self.context.node), name.clone()];
         let look = agent.space.read_state(move |state| {

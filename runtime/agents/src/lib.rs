@@ -5,7 +5,7 @@
 
 mod agent;
 mod ask;
-mod autostart;
+pub mod autostart;
 mod clients;
 mod context;
 mod draft;
@@ -21,7 +21,7 @@ mod log;
 mod offline;
 mod peers;
 mod program;
-mod rebuild;
+pub mod rebuild;
 mod remote;
 mod service;
 mod side;
@@ -29,51 +29,36 @@ mod subscriptions;
 mod task;
 
 pub use agent::missed::FILE as MISSED_FILE;
-use agent::request::{LoadReason, Release, TaskRequest};
-use agent::{missed, multicast};
+pub use clients::goals::{Goals, SolveKind};
 pub use clients::term_goal::TermGoal;
-use clients::udp;
+use context::Context;
 pub use context::capabilities::{Capabilities, Solving};
 pub use context::folders::detached_since;
-use context::{AgentHandle, Context};
 pub use draft::{Committed, commit_draft};
+pub use effects::topics::Topics;
+pub use letters::Letters;
 pub use lifecycle::info::resident;
-pub use lifecycle::retention::{agents_behind, overtaken_warnings};
+pub use lifecycle::retention::{agents_behind, hold_retention, overtaken_warnings};
 pub use live::is_cut_off;
-use load::beginning;
-use log::AgentLog;
 pub use offline::{check, replay, scratch};
 pub use program::alias::is_of_rebuild;
-use program::definition::{Definition, definition_of};
-use program::{LoadError, describe};
 pub use program::{sources, versions};
+use rebuild::Exchanges;
 pub use rebuild::was_forgotten;
 pub use remote::only_observed;
+pub use service::place::{hand_over, place};
 use std::path::PathBuf;
 use std::sync::Arc;
-use synod_api::{AgentInfo, Code, ErrorBody, LogLine, Reloaded, RunRequest, error};
+use std::thread::available_parallelism;
+use synod_api::{Code, ErrorBody, error};
 use synod_prolog::Template;
-use synod_space::Space;
-use synod_store::folder::LOCAL;
-use synod_udp_shim::Join;
+use synod_prolog::frame::Trigger;
+use synod_term::Term;
 use synod_udp_shim::network::monitor::Monitor;
-use task::HALTED;
-use tokio::sync::{OwnedSemaphorePermit, mpsc, oneshot};
-use tokio::task::spawn_blocking;
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
-/// Capacity of the queue of requests to an agent's task.
-const MAX_TASK_REQUESTS: usize = 16;
 /// Capacity of a client's queue of goal events or log lines.
 const MAX_QUEUED_EVENTS: usize = 64;
-
-/// How a client's goal is solved.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum SolveKind {
-    /// For all its answers.
-    Query,
-    /// Once, as one transaction.
-    Transact,
-}
 
 /// Why an agent is started.
 #[derive(Debug)]
@@ -84,128 +69,45 @@ enum StartReason {
     Autostart(OwnedSemaphorePermit),
 }
 
-/// All agents of this node.
+/// All agents of this node. It starts and stops them; [`autostart`], [`rebuild`] and [`place`] build on that.
 #[derive(Clone)]
 pub struct Agents {
+    /// Solves goals with their programs.
+    pub goals: Goals,
+    /// The events that they could not handle.
+    pub letters: Letters,
+    /// What they and clients publish.
+    pub topics: Topics,
     context: Arc<Context>,
+    exchanges: Exchanges,
+    /// Permits to load a program, for agents that start with the node.
+    load_permits: Arc<Semaphore>,
+    /// Opens sockets that this process may not.
+    monitor: Option<Arc<Monitor>>,
+    /// Whether members of a space may start agents of it here.
+    accepts_programs: bool,
 }
 
 impl Agents {
-    /// Starts with no agents. The folders of the agents are in `folder`. `monitor` opens sockets that this process
-    /// may not.
+    /// Starts with no agents. The folders of the agents are in `folder`.
     pub fn new(
         node: String,
         executable: PathBuf,
         folder: PathBuf,
         monitor: Option<Arc<Monitor>>,
+        accepts_programs: bool,
     ) -> Self {
-        Self { context: Arc::new(Context::new(node, executable, folder, monitor)) }
-    }
-
-    /// Starts an agent. Returns once its program is loaded and the node that holds it is known.
-    pub async fn run(&self, space: Space, run: RunRequest) -> Result<AgentInfo, ErrorBody> {
-        self.start_for(space, run, StartReason::Requested).await
-    }
-
-    async fn start_for(
-        &self,
-        space: Space,
-        run: RunRequest,
-        reason: StartReason,
-    ) -> Result<AgentInfo, ErrorBody> {
-        let definition = Arc::new(definition_of(&space, &run)?);
-        let name = definition.name.clone();
-        if let Some(known) = self.context.agent(&name).filter(|agent| agent.status.is_alive()) {
-            return Err(already_runs(&name, &known));
+        let context = Arc::new(Context::new(node, executable, folder));
+        Self {
+            goals: Goals::new(Arc::clone(&context)),
+            letters: Letters { context: Arc::clone(&context) },
+            topics: Topics { context: Arc::clone(&context) },
+            exchanges: Exchanges::new(Arc::clone(&context)),
+            load_permits: Arc::new(Semaphore::new(available_parallelism().map_or(1, usize::from))),
+            context,
+            monitor,
+            accepts_programs,
         }
-        let begins_at = match &run.from {
-            Some(from) => {
-                beginning::check_members(&self.context, &space)?;
-                Some(beginning::find(&space, from).await?)
-            }
-            None => None,
-        };
-        let folder = self.context.folders.make(&name)?;
-        let captures = self.groups_of(&definition.options.multicast).await?;
-        let (requests, receiver) = mpsc::channel(MAX_TASK_REQUESTS);
-        let log = AgentLog::open_in(&folder, &space);
-        let handle =
-            AgentHandle::new(&self.context, Arc::clone(&definition), space.clone(), log, requests);
-        let before = self.context.agent(&name);
-        if let Err(known) = self.context.register(&handle) {
-            return Err(already_runs(&name, &known));
-        }
-        let has_autostart = self.context.folders.has_autostart(&name);
-        if matches!(reason, StartReason::Autostart(_)) && !has_autostart {
-            handle.status.set_stopped("stopped");
-            return Ok(self.info(&handle).await);
-        }
-        match reason {
-            StartReason::Autostart(_) => handle.status.add_missed(missed::load(&folder)),
-            StartReason::Requested => missed::clear(&folder),
-        }
-        let was_known = has_autostart || before.is_some();
-        match self
-            .start(&definition, &space, &handle, receiver, (reason, run.keep, begins_at))
-            .await
-        {
-            Ok(mut warnings) => {
-                warnings.extend(beginning::warning_of_cut(&run, begins_at));
-                warn(&handle, warnings);
-                if is_open(&handle) {
-                    let text = format!(
-                        "every member of the space {} can call all predicates of {name}: `:- exported([NAME/ARITY]).` \
-                         says what others may call",
-                        space.name()
-                    );
-                    handle.log.line("warning", &text);
-                }
-                udp::start(captures, &handle, &self.context);
-                // So that other nodes find it at once.
-                if let Some(net) = self.context.net() {
-                    net.announce();
-                }
-                Ok(self.info(&handle).await)
-            }
-            // As a script does, it has done its work while it was loaded.
-            Err(LoadError::Halted(warnings)) => {
-                handle.log.end_line();
-                warn(&handle, warnings);
-                handle.log.line("info", HALTED);
-                handle.status.set_stopped("the program called halt");
-                handle.log.close();
-                Ok(self.info(&handle).await)
-            }
-            Err(e) => {
-                handle.status.set_failed(&e.to_string());
-                handle.log.line("error", &format!("the agent was not started: {e}"));
-                // An agent that ran here before stays listed, so that it can be restarted.
-                if !was_known {
-                    self.context.unregister(&name);
-                }
-                // It was a new agent that was refused, so the one that has this name is as it was.
-                let is_new = begins_at.is_some() && definition.options.rebuild.is_none();
-                if let Some(before) = before.filter(|_| is_new) {
-                    drop(self.context.register(&before));
-                }
-                Err(e.body())
-            }
-        }
-    }
-
-    /// Joins an agent's multicast groups.
-    async fn groups_of(&self, specs: &[String]) -> Result<Vec<Join>, ErrorBody> {
-        if specs.is_empty() {
-            return Ok(Vec::new());
-        }
-        let (specs, monitor) = (specs.to_vec(), self.context.monitor.clone());
-        let joined = spawn_blocking(move || multicast::open(&specs, monitor.as_deref())).await;
-        joined.map_err(|e| error(Code::Internal, e.to_string()))?
-    }
-
-    /// Sets whether members of a space may start agents of it here.
-    pub fn set_accepting(&self, accepts: bool) {
-        self.context.accepts_programs.store(accepts, std::sync::atomic::Ordering::Relaxed);
     }
 
     /// Returns what engines are copied from.
@@ -213,234 +115,25 @@ impl Agents {
         &self.context.template
     }
 
-    /// Returns all agents that this node has run since it started.
-    pub async fn list(&self) -> Vec<AgentInfo> {
-        let mut all = Vec::new();
-        for agent in self.context.agents() {
-            all.push(self.info(&agent).await);
-        }
-        all
+    /// Sets the capabilities, before any agent runs.
+    pub fn set_capabilities(&self, capabilities: Arc<dyn Capabilities>) {
+        // A node starts once.
+        drop(self.context.capabilities.set(capabilities));
     }
 
-    /// Stops an agent; it is not started again with the node.
-    pub async fn stop(&self, name: &str) -> Result<(), ErrorBody> {
-        self.stop_for(name, Release::ToAny).await
+    /// Returns the number of an agent's run, which lasts until it ends, stands by or begins anew.
+    pub fn run_of(&self, agent: &str) -> Option<u64> {
+        Some(self.context.agent(agent)?.mailbox.run())
     }
 
-    async fn stop_for(&self, name: &str, release: Release) -> Result<(), ErrorBody> {
-        self.agent(name)?;
-        // A start with the node may be under way. It registers the agent and then looks for this, so either it gives up or
-        // its agent is the one that ends here. That may save its definition once more, and an error is told below.
-        drop(self.context.folders.disable_autostart(name));
-        let agent = self.agent(name)?;
-        self.end(&agent, release).await;
-        if agent.status.is_starting() {
-            agent.status.set_stopped("stopped");
-        }
-        if agent.definition.options.toplevel {
-            self.context.unregister(name);
-        }
-        self.context.folders.disable_autostart(name).map_err(|why| {
-            error(Code::Disk, format!("{name} is stopped, but starts again with the node: {why}"))
-        })
-    }
-
-    /// Loads an agent's program as it is now, and replaces the engine between two events. Timers, watches and
-    /// subscriptions go on.
-    pub async fn reload(&self, name: &str) -> Result<Reloaded, ErrorBody> {
-        let agent = self.agent(name)?;
-        if let Some(mut result) = self.load(&agent, LoadReason::Reload).await {
-            // Instances of mode `each` have other names in the space.
-            let is_the_one = agent.status.held().is_some_and(|(held, _)| held == name);
-            if let Some(reloaded) = result.as_mut().ok().filter(|it| it.is_new_epoch && is_the_one)
-            {
-                let file = agent.definition.program.display().to_string();
-                reloaded.warnings.extend(self.warn_of_standbys(name, &file, &agent.space));
-            }
-            return result.map_err(|e| {
-                let message = format!("{}; the program from before goes on", e.message);
-                ErrorBody { message, ..e }
-            });
-        }
-        let text = format!(
-            "the agent {name} does not run: `synod agent restart {name}` starts it with the program \
-             as it is now"
-        );
-        Err(error(Code::Stopped, text))
-    }
-
-    /// Has an agent's task load the program again. Returns `None` if the task has ended.
-    async fn load(
-        &self,
-        agent: &AgentHandle,
-        reason: LoadReason,
-    ) -> Option<Result<Reloaded, ErrorBody>> {
-        agent.drop_warm();
-        let (done, loaded) = oneshot::channel();
-        agent.requests.send(TaskRequest::Load { reason, done }).await.ok()?;
-        let result = tokio::select! {
-            biased;
-            result = loaded => result.ok(),
-            // A request that the task never received stays in the queue while there are senders.
-            () = agent.requests.closed() => None,
+    /// Has `on/1` of an agent called with a term, at most once. Returns false if that run of the agent is over.
+    pub fn trigger(&self, agent: &str, run: u64, term: &Term) -> bool {
+        let Some(agent) = self.context.agent(agent).filter(|it| it.status.is_alive()) else {
+            return false;
         };
-        agent.drop_warm();
-        self.context.live.solve_again(&agent.definition.name);
-        result
+        let put = |term| agent.mailbox.put_asked(run, Trigger::Capability { term });
+        term.encode().ok().is_none_or(put)
     }
-
-    /// Loads an agent's program as it is now, and begins a new epoch with it.
-    pub async fn restart(&self, name: &str) -> Result<Reloaded, ErrorBody> {
-        let agent = self.agent(name)?;
-        if let Some(result) = self.load(&agent, LoadReason::Restart).await {
-            return result;
-        }
-        // Its task has ended: it is run again from its definition.
-        let definition = Arc::clone(&agent.definition);
-        if definition.program.as_os_str().is_empty() {
-            let why = agent.status.run_state().why.unwrap_or_default();
-            let text =
-                format!("{why}; give it its program again with `synod run FILE --agent {name}`");
-            return Err(error(Code::Damaged, text));
-        }
-        let run = self.run_request(&definition);
-        let AgentInfo { name, epoch, warnings, .. } = self.run(agent.space.clone(), run).await?;
-        Ok(Reloaded { agent: name, epoch, is_new_epoch: true, warnings })
-    }
-
-    /// Returns the last `tail` lines of an agent's log and, with `follow`, those that are added later.
-    pub fn logs(
-        &self,
-        name: &str,
-        tail: usize,
-        follow: bool,
-    ) -> Result<mpsc::Receiver<LogLine>, ErrorBody> {
-        let agent = self.agent(name)?;
-        let mut lines = agent.log.read(tail, follow);
-        let (sender, receiver) = mpsc::channel(MAX_QUEUED_EVENTS);
-        let subjects = Arc::clone(agent.space.subjects());
-        let opened = move |line: LogLine| {
-            let text = subjects.open_text(&line.text);
-            let text = text.unwrap_or_else(|| "(about a subject that is forgotten)".to_owned());
-            LogLine { text, ..line }
-        };
-        // The handle would keep the log open for ever.
-        drop(agent);
-        tokio::spawn(async move {
-            loop {
-                let line = tokio::select! {
-                    line = lines.next() => line,
-                    () = sender.closed() => return,
-                };
-                let Some(line) = line else { return };
-                if sender.send(opened(line)).await.is_err() {
-                    return;
-                }
-            }
-        });
-        Ok(receiver)
-    }
-
-    /// Requests the next answer of a goal; see [`synod_api::GoalRequest::step`].
-    pub fn next_answer(&self, name: &str) -> Result<(), ErrorBody> {
-        self.context.steps.next_answer(name)
-    }
-
-    /// Ends all agents. Those that start with the node will start with it again.
-    pub async fn shut_down(&self) {
-        self.context.stop();
-        for agent in self.context.agents() {
-            // If the agent is released, another node can take over at once.
-            let is_shared = agent.space.membership().members().len() > 1;
-            let release = if is_shared { Release::ToAny } else { Release::No };
-            self.end(&agent, release).await;
-        }
-    }
-
-    /// Returns the requests that start the running agents of a space again.
-    pub fn run_requests_of(&self, space: &str) -> Vec<RunRequest> {
-        let agents = self.context.agents().into_iter();
-        let agents = agents.filter(|a| a.definition.space == space && a.status.is_alive());
-        agents.map(|agent| self.run_request(&agent.definition)).collect()
-    }
-
-    /// Ends the agents of a space without releasing them.
-    pub async fn end_agents_of(&self, space: &str) {
-        for agent in self.context.agents().iter().filter(|a| a.definition.space == space) {
-            self.end(agent, Release::No).await;
-        }
-    }
-
-    /// Returns the request that starts an agent again.
-    fn run_request(&self, definition: &Definition) -> RunRequest {
-        RunRequest {
-            program: definition.program.to_string_lossy().into_owned(),
-            name: Some(definition.name.clone()),
-            space: Some(definition.space.clone()),
-            options: definition.options.clone(),
-            keep: self.context.folders.has_autostart(&definition.name),
-            from: None,
-        }
-    }
-
-    async fn end(&self, agent: &AgentHandle, release: Release) {
-        agent.drop_warm();
-        let (done, ended) = oneshot::channel();
-        if agent.requests.send(TaskRequest::Stop { release, done }).await.is_ok() {
-            // The task may have ended by itself. A request that it never received stays in the queue while there
-            // are senders.
-            tokio::select! {
-                ended = ended => drop(ended),
-                () = agent.requests.closed() => {}
-            }
-        }
-    }
-
-    fn agent(&self, name: &str) -> Result<AgentHandle, ErrorBody> {
-        let unknown = || {
-            let known: Vec<_> =
-                self.context.agents().iter().map(|a| a.definition.name.clone()).collect();
-            let text = match known.is_empty() {
-                true => format!("no agent {name} runs here: start one with `synod run FILE`"),
-                false => format!("no agent {name} runs here; there is {}", known.join(", ")),
-            };
-            error(Code::NotFound, text)
-        };
-        self.context.agent(name).ok_or_else(unknown)
-    }
-
-    /// The same for a request that reads the agent's space. An agent stays listed when the node has left that.
-    fn agent_in_open_space(&self, name: &str) -> Result<AgentHandle, ErrorBody> {
-        let agent = self.agent(name)?;
-        if agent.space.is_closed() && !self.context.is_stopping() {
-            let space = agent.space.name();
-            let text = format!(
-                "{name} is stopped, since this node has left or closed the space {space}: `synod run` it again"
-            );
-            return Err(error(Code::NotFound, text));
-        }
-        Ok(agent)
-    }
-}
-
-fn warn(agent: &AgentHandle, warnings: Vec<synod_api::Problem>) {
-    warnings.iter().for_each(|warning| agent.log.line("warning", &describe(warning)));
-    agent.status.set_warnings(warnings);
-}
-
-/// Whether other nodes can call an agent whose program does not say what they may call.
-fn is_open(agent: &AgentHandle) -> bool {
-    let is_shared = agent.space.name() != LOCAL;
-    is_shared && !agent.definition.options.toplevel && agent.status.exports().is_empty()
-}
-
-fn already_runs(name: &str, known: &AgentHandle) -> ErrorBody {
-    let program = known.definition.program.display();
-    let text = format!(
-        "an agent {name} runs already ({program}): stop it with `synod agent stop {name}`, or give \
-         this one another --agent"
-    );
-    error(Code::Exists, text)
 }
 
 fn stopping() -> ErrorBody {

@@ -28,7 +28,7 @@ pub struct RebuildOf {
 }
 
 /// How far a rebuild is, and how its facts differ from those of the agent.
-#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
 pub struct RebuildInfo {
     /// The agent.
     pub agent: String,

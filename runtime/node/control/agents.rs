@@ -69,7 +69,7 @@ async fn reload_agent(State(node): State<Node>, AgentName(name): AgentName) -> R
 }
 
 async fn letters(State(node): State<Node>, AgentName(name): AgentName) -> Reply<Vec<LetterInfo>> {
-    Ok(Json(node.agents.letters(&name).await?))
+    Ok(Json(node.agents.letters.list(&name).await?))
 }
 
 async fn retry_letters(
@@ -77,7 +77,7 @@ async fn retry_letters(
     AgentName(name): AgentName,
     JsonBody(which): JsonBody<LettersRequest>,
 ) -> Reply<Vec<RetriedLetter>> {
-    Ok(Json(node.agents.retry_letters(&name, &which).await?))
+    Ok(Json(node.agents.letters.retry(&name, &which).await?))
 }
 
 async fn drop_letters(
@@ -85,7 +85,7 @@ async fn drop_letters(
     AgentName(name): AgentName,
     JsonBody(which): JsonBody<LettersRequest>,
 ) -> Reply<Vec<LetterInfo>> {
-    Ok(Json(node.agents.drop_letters(&name, &which).await?))
+    Ok(Json(node.agents.letters.remove(&name, &which).await?))
 }
 
 #[derive(Debug, Deserialize, JsonSchema)]
@@ -120,7 +120,7 @@ async fn place(
     node.network.join().await?;
     let standby = usize::try_from(standby).unwrap_or(usize::MAX);
     let author = author(&node.spaces, user);
-    Ok(Json(node.agents.place(&space, run, on.as_deref(), standby, &author).await?))
+    Ok(Json(synod_agents::place(&node.agents, &space, run, on.as_deref(), standby, &author).await?))
 }
 
 async fn move_agent(
@@ -130,12 +130,12 @@ async fn move_agent(
 ) -> Reply<AgentInfo> {
     node.network.join().await?;
     let author = author(&node.spaces, request.author);
-    Ok(Json(node.agents.hand_over(&name, &request.node, &author).await?))
+    Ok(Json(synod_agents::hand_over(&node.agents, &name, &request.node, &author).await?))
 }
 
 async fn predicates(
     State(node): State<Node>,
     AgentName(name): AgentName,
 ) -> Reply<Vec<PredicateInfo>> {
-    Ok(Json(node.agents.predicates(&name).await?))
+    Ok(Json(node.agents.goals.predicates(&name).await?))
 }

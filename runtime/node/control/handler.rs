@@ -46,7 +46,7 @@ impl FromRequestParts<Node> for AgentName {
     async fn from_request_parts(parts: &mut Parts, node: &Node) -> Result<Self, ApiError> {
         let Path(name) = Path::<String>::from_request_parts(parts, node).await?;
         if let Some(Visitor { scope: Some(scope), .. }) = parts.extensions.get() {
-            node.agents.check_scope(&name, scope)?;
+            node.agents.goals.check_scope(&name, scope)?;
         }
         Ok(Self(name))
     }

@@ -20,6 +20,6 @@ async fn live(
     JsonInSpace(request): JsonInSpace<LiveRequest>,
 ) -> Result<Response, ApiError> {
     let goal = bound(&request.goal, &request.bindings)?;
-    let changes = node.agents.live(LiveRequest { goal, ..request }).await?;
+    let changes = node.agents.goals.live(LiveRequest { goal, ..request }).await?;
     Ok(following(None, events_response(changes, stopping(&node))))
 }

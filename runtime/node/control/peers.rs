@@ -150,7 +150,7 @@ async fn subscribe(
     topic: InQuery<TopicQuery>,
 ) -> Result<Response, ApiError> {
     let Query(TopicQuery { topic }) = topic?;
-    Ok(events_response(node.agents.listen(&topic)?, stopping(&node)))
+    Ok(events_response(node.agents.topics.listen(&topic)?, stopping(&node)))
 }
 
 async fn call(
@@ -161,7 +161,7 @@ async fn call(
     if goal.agent.is_none() {
         return Err(ApiError::new(Code::BadRequest, "which agent? a call names its `agent`"));
     }
-    goal_response(&headers, None, node.agents.call(with_bindings(goal)?).await?).await
+    goal_response(&headers, None, node.agents.goals.call(with_bindings(goal)?).await?).await
 }
 
 async fn ready(State(node): State<Node>) -> Json<Ready> {

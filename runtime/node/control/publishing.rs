@@ -32,7 +32,7 @@ pub(super) async fn publish(
 ) -> Result<Json<Value>, ApiError> {
     let term = read_term(&request.term)?;
     let from = request.from.as_deref().unwrap_or(DEFAULT_SENDER);
-    node.agents.publish(&request.topic, from, &term)?;
+    node.agents.topics.publish(&request.topic, from, &term)?;
     Ok(Json(json!({})))
 }
 
@@ -97,7 +97,7 @@ async fn publish_with_retry(
 ) -> Result<(), ApiError> {
     let deadline = Instant::now() + QUEUE_TIMEOUT;
     loop {
-        match node.agents.publish(topic, from, term) {
+        match node.agents.topics.publish(topic, from, term) {
             Err(full) if full.code == Code::Busy && Instant::now() < deadline => {
                 sleep(RETRY_INTERVAL).await;
             }

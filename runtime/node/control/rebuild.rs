@@ -5,6 +5,7 @@ use crate::node::Node;
 use axum::Json;
 use axum::extract::State;
 use serde_json::{Value, json};
+use synod_agents::rebuild;
 use synod_api::{AgentInfo, RebuildInfo, RebuildRequest};
 use synod_capability::Role::{Admin, Read};
 use synod_capability::{JsonBody, Routes};
@@ -23,22 +24,22 @@ async fn begin(
     AgentName(name): AgentName,
     JsonBody(request): JsonBody<RebuildRequest>,
 ) -> Reply<AgentInfo> {
-    Ok(Json(node.agents.rebuild(&name, request).await?))
+    Ok(Json(rebuild::begin(&node.agents, &name, request).await?))
 }
 
 async fn info(State(node): State<Node>, AgentName(name): AgentName) -> Reply<RebuildInfo> {
-    Ok(Json(node.agents.rebuild_info(&name).await?))
+    Ok(Json(rebuild::compare(&node.agents, &name).await?))
 }
 
 async fn accept(State(node): State<Node>, AgentName(name): AgentName) -> Reply<AgentInfo> {
-    Ok(Json(node.agents.accept_rebuild(&name).await?))
+    Ok(Json(rebuild::accept(&node.agents, &name).await?))
 }
 
 async fn back(State(node): State<Node>, AgentName(name): AgentName) -> Reply<AgentInfo> {
-    Ok(Json(node.agents.take_rebuild_back(&name).await?))
+    Ok(Json(rebuild::take_back(&node.agents, &name).await?))
 }
 
 async fn drop_it(State(node): State<Node>, AgentName(name): AgentName) -> Reply<Value> {
-    node.agents.drop_rebuild(&name).await?;
+    rebuild::give_up(&node.agents, &name).await?;
     Ok(Json(json!({})))
 }

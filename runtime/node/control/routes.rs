@@ -179,7 +179,7 @@ async fn transact(
 
 async fn more(State(node): State<Node>, by: By, name: InPath) -> Reply<Value> {
     let Path(name) = name?;
-    node.agents.next_answer(&by.map_or(name.clone(), |visitor| visitor.own_step(&name)))?;
+    node.agents.goals.next_answer(&by.map_or(name.clone(), |visitor| visitor.own_step(&name)))?;
     Ok(Json(json!({})))
 }
 

@@ -123,7 +123,7 @@ impl Host for Handle {
     fn solve(&self, request: GoalRequest, chunk: u32) -> BoxFuture<'static, SolveResult> {
         let node = self.node();
         Box::pin(async move {
-            let goal = node?.agents.solve_in_chunks(request, chunk).await?;
+            let goal = node?.agents.goals.solve_in_chunks(request, chunk).await?;
             Ok(Box::new(Goal(goal)) as Box<dyn SolvedGoal>)
         })
     }

@@ -10,6 +10,7 @@ use futures_util::future::join_all;
 use std::collections::BTreeMap;
 use std::sync::atomic::Ordering;
 use synod_agents::Agents;
+use synod_agents::autostart;
 use synod_api::{MonitorInfo, Ready, SpaceInfo, Status};
 use synod_core::apply::{Member, MemberRole};
 use synod_space::{Reading, Space};
@@ -148,6 +149,6 @@ pub(crate) async fn ready(spaces: &Spaces, agents: &Agents) -> Ready {
     let closed =
         closed.filter_map(|space| Some(format!("the space {}: {}", space.name, space.read_only?)));
     let why = why.chain(spaces.default.why_coming());
-    let why: Vec<String> = why.chain(closed).chain(agents.failed_starts()).collect();
+    let why: Vec<String> = why.chain(closed).chain(autostart::failures(agents)).collect();
     Ready { ready: why.is_empty(), why }
 }

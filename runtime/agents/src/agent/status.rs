@@ -9,13 +9,10 @@ use synod_prolog::frame::Export;
 use synod_space::rates::Meter;
 use tokio::sync::watch;
 
-/// The state of an agent that waits for its turn to start. Another one may be started under its name.
-const STARTING: &str = "starting";
-
 /// The status of an agent on this node.
 #[derive(Debug, Default)]
 pub(crate) struct Status {
-    state: Mutex<RunState>,
+    state: Mutex<Present>,
     handled: AtomicU64,
     failed: AtomicU64,
     /// Events whose handlers failed or threw, and that are no letters.
@@ -52,8 +49,39 @@ pub(crate) struct Status {
     begins_with_letters: AtomicBool,
 }
 
-/// The part of a status that changes as a whole.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) enum State {
+    /// It waits for its turn to start. Another one may be started under its name.
+    Queued,
+    #[default]
+    Loading,
+    Running,
+    Waiting,
+    Standby,
+    Paused,
+    Failed,
+    Stopped,
+}
+
+impl State {
+    /// Returns its name in the API.
+    pub(crate) fn name(self) -> &'static str {
+        match self {
+            Self::Queued | Self::Loading => "starting",
+            Self::Running => "running",
+            Self::Waiting => "waiting",
+            Self::Standby => "standby",
+            Self::Paused => "paused",
+            Self::Failed => "failed",
+            Self::Stopped => "stopped",
+        }
+    }
+}
+
+/// The part of a status that changes as a whole: the state, its reason, and the engine's process.
+type Present = (State, Option<String>, Option<u32>);
+
+/// The same, as it is shown.
 pub(crate) struct RunState {
     pub(crate) state: &'static str,
     pub(crate) why: Option<String>,
@@ -62,39 +90,44 @@ pub(crate) struct RunState {
 
 impl Status {
     pub(crate) fn run_state(&self) -> RunState {
-        self.lock().clone()
+        let (state, why, pid) = self.lock().clone();
+        RunState { state: state.name(), why, pid }
+    }
+
+    pub(crate) fn state(&self) -> State {
+        self.lock().0
     }
 
     pub(crate) fn is_running(&self) -> bool {
-        matches!(self.lock().state, "running" | "waiting")
+        matches!(self.state(), State::Running | State::Waiting)
     }
 
     /// Whether the agent runs, or is being started.
     pub(crate) fn is_alive(&self) -> bool {
-        matches!(self.lock().state, "" | "running" | "standby" | "waiting" | "paused")
+        !matches!(self.state(), State::Queued | State::Failed | State::Stopped)
     }
 
     pub(crate) fn set_starting(&self) {
-        *self.lock() = RunState { state: STARTING, why: None, pid: None };
+        *self.lock() = (State::Queued, None, None);
     }
 
     /// Whether it is being started, or waits for its turn.
     pub(crate) fn is_starting(&self) -> bool {
-        matches!(self.lock().state, "" | STARTING)
+        matches!(self.state(), State::Loading | State::Queued)
     }
 
     /// Returns why the agent does not run, unless it was stopped.
     pub(crate) fn why_not_running(&self) -> Option<String> {
-        let run_state = self.run_state();
-        match run_state.state {
-            "" | STARTING => Some("it is being started".to_owned()),
-            "waiting" | "paused" | "failed" => Some(run_state.why.unwrap_or_default()),
+        let (state, why, _) = self.lock().clone();
+        match state {
+            State::Loading | State::Queued => Some("it is being started".to_owned()),
+            State::Waiting | State::Paused | State::Failed => Some(why.unwrap_or_default()),
             _ => None,
         }
     }
 
     pub(crate) fn set_running(&self, pid: u32) {
-        *self.lock() = RunState { state: "running", why: None, pid: Some(pid) };
+        *self.lock() = (State::Running, None, Some(pid));
     }
 
     pub(crate) fn set_held(&self, agent: &str, epoch: u64) {
@@ -114,28 +147,28 @@ impl Status {
     }
 
     pub(crate) fn is_paused(&self) -> bool {
-        self.lock().state == "paused"
+        self.state() == State::Paused
     }
 
     pub(crate) fn set_standby(&self, node: &str, pid: u32) {
         let why = Some(format!("runs on node {node}"));
-        *self.lock() = RunState { state: "standby", why, pid: Some(pid) };
+        *self.lock() = (State::Standby, why, Some(pid));
     }
 
     pub(crate) fn set_waiting(&self, why: &str) {
-        *self.lock() = RunState { state: "waiting", why: Some(why.to_owned()), pid: None };
+        *self.lock() = (State::Waiting, Some(why.to_owned()), None);
     }
 
     pub(crate) fn set_paused(&self, why: &str) {
-        *self.lock() = RunState { state: "paused", why: Some(why.to_owned()), pid: None };
+        *self.lock() = (State::Paused, Some(why.to_owned()), None);
     }
 
     pub(crate) fn set_failed(&self, why: &str) {
-        *self.lock() = RunState { state: "failed", why: Some(why.to_owned()), pid: None };
+        *self.lock() = (State::Failed, Some(why.to_owned()), None);
     }
 
     pub(crate) fn set_stopped(&self, why: &str) {
-        *self.lock() = RunState { state: "stopped", why: Some(why.to_owned()), pid: None };
+        *self.lock() = (State::Stopped, Some(why.to_owned()), None);
     }
 
     pub(crate) fn engine_died(&self, why: &str) {
@@ -159,7 +192,7 @@ impl Status {
     /// Returns for how long the agent has not caught up with `last`, as far as this was asked for. A standby has nothing
     /// to catch up with.
     pub(crate) fn lag_seconds(&self, last: u64, now: Instant) -> f64 {
-        let stands_by = self.run_state().state == "standby";
+        let stands_by = self.state() == State::Standby;
         let mut since = self.behind_since.lock().unwrap_or_else(PoisonError::into_inner);
         if stands_by || self.handled_index() >= last {
             *since = None;
@@ -321,7 +354,7 @@ impl Status {
         (read(&self.handled), read(&self.failed), read(&self.deaths))
     }
 
-    fn lock(&self) -> MutexGuard<'_, RunState> {
+    fn lock(&self) -> MutexGuard<'_, Present> {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

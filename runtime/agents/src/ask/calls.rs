@@ -1,13 +1,13 @@
 //! Goals that an engine has other agents solve, and their answers.
 
+use crate::agent::status::State;
 use crate::context::Context;
 use crate::engine::{Engine, EngineError};
 use crate::errors::{error_term, existence_error, limit_error, system_error};
-use crate::goal::open_call::{OpenCall, Resume, TimedOut, no_answers, thrown};
+use crate::goal::open_call::{OpenCall, TimedOut, no_answers, thrown};
 use crate::goal::rebuild_calls::CallingRebuild;
 use crate::goal::{Goal, MAX_CALL_DEPTH, SideEvent};
-use crate::remote::locate;
-use crate::remote::{self, RemoteGoal};
+use crate::remote::{self, RemoteGoal, locate};
 use std::sync::Arc;
 use std::time::Duration;
 use synod_api::REBUILD_SUFFIX;
@@ -16,7 +16,6 @@ use synod_net::{Place, Record, Rights};
 use synod_prolog::frame::{Caller, ToEngine};
 use synod_space::Space;
 use synod_term::Term;
-use tokio::sync::Notify;
 use tokio::time::{Instant, sleep};
 
 /// How long a call to another agent waits for answers by default.
@@ -61,16 +60,16 @@ pub(crate) async fn open_call(
         Goal { rights, is_read_only, for_rebuild: rebuild.clone(), caller: caller(""), ..goal };
     // Else the program has said how many answers it wants at a time.
     let may_run_ahead = goal.chunk == 0;
-    let name = callee.clone();
+    let (name, step) = (callee.clone(), Some(Arc::default()));
+    let goal = Goal { step: step.clone(), ..goal };
     wait_for_takeover(context, &callee, &goal.rights, timeout.min(TAKEOVER_TIMEOUT)).await;
     if let Some(callee) = context.running_agent_for(&callee, &goal.rights) {
-        let step = Arc::new(context.steps.unnamed());
         let role = own_role(&callee.space, &context.node);
-        let goal = Goal { step: Some(Arc::clone(&step)), caller: caller(role), ..goal };
+        let goal = Goal { caller: caller(role), ..goal };
         let events = callee.solve(context, goal).map_err(|why| system_error(why.message))?;
-        return Ok(OpenCall::new(events, timeout, Resume::Here(step), name, may_run_ahead));
+        return Ok(OpenCall::new(events, timeout, step, name, may_run_ahead));
     }
-    let Some((net, locations)) = locate(context, &callee, None, &goal.rights).await else {
+    let Some(found) = locate(context, &callee, None, &goal.rights).await else {
         return Err(match rebuild {
             Some(rebuild) => rebuild.refuse(&callee),
             None => existence_error("agent", Term::atom(callee)),
@@ -81,10 +80,8 @@ pub(crate) async fn open_call(
         let formal = [Term::atom("call"), Term::atom("agent_of_other_node"), Term::atom(callee)];
         return Err(error_term(Term::structure("permission_error", formal)));
     }
-    let resume = Arc::new(Notify::new());
-    let remote = RemoteGoal { agent: callee, space: None, goal };
-    let events = remote::solve(context, net, locations, remote, Arc::clone(&resume));
-    Ok(OpenCall::new(events, timeout, Resume::Elsewhere(resume), name, may_run_ahead))
+    let events = remote::solve(context, found, RemoteGoal { agent: callee, space: None, goal });
+    Ok(OpenCall::new(events, timeout, step, name, may_run_ahead))
 }
 
 /// Waits while no connected node runs an agent, and one stands by for it. The caller's event would become a letter, and so would
@@ -99,8 +96,7 @@ async fn wait_for_takeover(context: &Context, agent: &str, rights: &Rights, pati
         if found.is_some_and(|(_, locations)| locations.iter().any(|it| is_connected(&it.place))) {
             return;
         }
-        let is_here =
-            context.agent(agent).is_some_and(|it| it.status.run_state().state == "standby");
+        let is_here = context.agent(agent).is_some_and(|it| it.status.state() == State::Standby);
         if !is_here && !net.nodes_where(stands_by).iter().any(is_connected) {
             return;
         }
@@ -145,7 +141,7 @@ pub(crate) async fn open_udp_request(
     }
     let events = group.request(term, time).await.map_err(system_error)?;
     let timeout = time.saturating_add(CALL_TIMEOUT);
-    Ok(OpenCall::new(events, timeout, Resume::Unneeded, String::new(), false))
+    Ok(OpenCall::new(events, timeout, None, String::new(), false))
 }
 
 pub(crate) async fn begin_call(
@@ -178,7 +174,7 @@ pub(crate) async fn send_answers(engine: &mut Engine, call: u64) -> Result<(), E
             Err(TimedOut) => (false, limit_error("call_time").encode().ok()),
             Ok(Some(SideEvent::Answers(more))) => {
                 answers.extend(more.into_iter().filter_map(|answer| answer.term));
-                if !matches!(open.resume, Resume::Unneeded) {
+                if open.step.is_some() {
                     continue;
                 }
                 (true, None)

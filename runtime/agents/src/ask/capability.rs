@@ -1,8 +1,6 @@
 //! Predicates of programs that the node's capabilities solve, such as `group_join/2` and `blob/2`.
 
-use crate::Agents;
 use crate::context::Context;
-use crate::context::capabilities::Capabilities;
 use crate::errors::{error_term, existence_error, system_error};
 use crate::program::definition::Definition;
 use std::fs::File;
@@ -10,33 +8,9 @@ use std::io::{self, ErrorKind};
 use std::os::fd::AsRawFd;
 use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
-use synod_prolog::frame::Trigger;
 use synod_space::Space;
 use synod_term::Term;
 use tokio::task::spawn_blocking;
-
-impl Agents {
-    /// Sets the capabilities, before any agent runs.
-    pub fn set_capabilities(&self, capabilities: Arc<dyn Capabilities>) {
-        // A node starts once.
-        drop(self.context.capabilities.set(capabilities));
-    }
-
-    /// Returns the number of an agent's run, which lasts until it ends, stands by or begins anew.
-    pub fn run_of(&self, agent: &str) -> Option<u64> {
-        Some(self.context.agent(agent)?.mailbox.run())
-    }
-
-    /// Has `on/1` of an agent called with a term, at most once. Returns false if that run of the agent is over.
-    pub fn trigger(&self, agent: &str, run: u64, term: &Term) -> bool {
-        let Some(agent) = self.context.agent(agent).filter(|it| it.status.is_alive()) else {
-            return false;
-        };
-        let put = |term| agent.mailbox.put_asked(run, Trigger::Capability { term });
-        term.encode().ok().is_none_or(put)
-    }
-}
 
 /// Returns the answer to an encoded goal, or the error that it throws.
 pub(crate) async fn solve(

@@ -4,6 +4,7 @@ use super::calls::{CALL_TIMEOUT, MAX_CALLS, open_call};
 use crate::context::Context;
 use crate::engine::Engine;
 use crate::errors::limit_error;
+use crate::goal::frames::argument;
 use crate::goal::open_call::{OpenCall, TimedOut, thrown};
 use crate::goal::{Goal, SideEvent};
 use crate::remote::locate;
@@ -130,12 +131,8 @@ pub(crate) async fn exports(
     let found = all(context, engine, agent, calls, &Wanted::One, time).await;
     let answer = found.first().and_then(|result| result.answers.first());
     // answer('$exports'(PIs), [])
-    let argument = |term: Term| match term {
-        Term::Compound(_, args) => args.into_iter().next(),
-        _ => None,
-    };
     let answer = answer.and_then(|answer| Term::decode(answer).ok());
-    answer.and_then(argument).and_then(argument).unwrap_or(Term::EMPTY)
+    answer.and_then(|answer| argument(argument(&answer, 0)?, 0).cloned()).unwrap_or(Term::EMPTY)
 }
 
 /// Returns the names of an agent's instances: `NAME@NODE` for each node that runs one, or the name itself. An empty list

@@ -9,8 +9,7 @@ use crate::context::Context;
 use crate::engine::{Engine, EngineError};
 use crate::errors::{error_term, existence_error, not_newest, system_error};
 use crate::goal::Goal;
-use crate::goal::frames::read_only_error;
-use crate::goal::frames::reply;
+use crate::goal::frames::{read_only_error, reply};
 use crate::program::modules::{module_text, write_version};
 use calls::{begin_call, open_call, open_udp_request, send_answers};
 use std::sync::Arc;
@@ -31,48 +30,9 @@ pub(crate) async fn answer(
     frame: FromEngine,
 ) -> Result<(), EngineError> {
     match frame {
+        FromEngine::Pull { since } => engine.answer_pull(since).await,
         FromEngine::Ask { ask } => {
-            let result = match ask {
-                Ask::Module { name } => match module_text(space, &name, engine.begins_at).await {
-                    Ok((text, known)) => {
-                        engine.add_module(name.clone(), known);
-                        module_file(context, agent, &name, text).await
-                    }
-                    Err(error) => Err(error),
-                },
-                Ask::Exports { agent: of } => Ok(gather::exports(context, engine, agent, of).await),
-                Ask::About { what } => about(context, space, engine, &what).await,
-                Ask::Outside { key } => {
-                    let known = outside::known(context, space, agent, &key).await;
-                    if known.is_err() {
-                        outside::note_unanswered(context, agent);
-                    }
-                    match (known, &engine.for_rebuild) {
-                        // Without an answer from before, the other system would be called next.
-                        (Ok(Term::Atom(_)), Some(rebuild)) => Err(rebuild.refuse(agent)),
-                        (Ok(Term::Atom(_)), None) if engine.is_read_only => Err(read_only_error()),
-                        (Ok(Term::Atom(_)), None) => {
-                            outside::begin(context, space, agent, &key, engine).await
-                        }
-                        (known, _) => known,
-                    }
-                }
-                Ask::OtherOutside => {
-                    outside::note_unanswered(context, agent);
-                    Ok(Term::atom("true"))
-                }
-                Ask::DoneOutside { key, goal } => {
-                    outside::keep(context, space, agent, &key, &goal, engine.outside.pop()).await
-                }
-                Ask::FailedOutside => {
-                    engine.outside.pop();
-                    Ok(Term::atom("true"))
-                }
-                Ask::Capability { goal, file } => {
-                    capability::solve(context, agent, space, &goal, file).await
-                }
-                ask => resolve(space, ask).await,
-            };
+            let result = resolve(context, space, agent, engine, ask).await;
             engine.send(&reply(result)).await
         }
         FromEngine::Call { call, agent: callee, goal, chunk, timeout_ms } => {
@@ -139,7 +99,13 @@ async fn about(
     }
 }
 
-async fn resolve(space: &Space, ask: Ask) -> Result<Term, Term> {
+async fn resolve(
+    context: &Arc<Context>,
+    space: &Space,
+    agent: &str,
+    engine: &mut Engine,
+    ask: Ask,
+) -> Result<Term, Term> {
     match ask {
         Ask::ReadIndex => match space.read_index().await {
             Some(index) => Ok(integer(index)),
@@ -161,15 +127,42 @@ async fn resolve(space: &Space, ask: Ask) -> Result<Term, Term> {
             let found = tokio::task::spawn_blocking(find).await;
             found.map(Term::string).map_err(|e| system_error(e.to_string()))
         }
-        // Handled by `answer`, which knows the agent.
-        Ask::Exports { .. }
-        | Ask::About { .. }
-        | Ask::Outside { .. }
-        | Ask::OtherOutside
-        | Ask::FailedOutside
-        | Ask::DoneOutside { .. }
-        | Ask::Capability { .. } => Ok(Term::EMPTY),
-        Ask::Module { name } => Err(existence_error("module", Term::atom(name))),
+        Ask::Module { name } => {
+            let (text, known) = module_text(space, &name, engine.begins_at).await?;
+            engine.add_module(name.clone(), known);
+            module_file(context, agent, &name, text).await
+        }
+        Ask::Exports { agent: of } => Ok(gather::exports(context, engine, agent, of).await),
+        Ask::About { what } => about(context, space, engine, &what).await,
+        Ask::Outside { key } => {
+            let known = outside::known(context, space, agent, &key).await;
+            if known.is_err() {
+                outside::note_unanswered(context, agent);
+            }
+            match (known, &engine.for_rebuild) {
+                // Without an answer from before, the other system would be called next.
+                (Ok(Term::Atom(_)), Some(rebuild)) => Err(rebuild.refuse(agent)),
+                (Ok(Term::Atom(_)), None) if engine.is_read_only => Err(read_only_error()),
+                (Ok(Term::Atom(_)), None) => {
+                    outside::begin(context, space, agent, &key, engine).await
+                }
+                (known, _) => known,
+            }
+        }
+        Ask::OtherOutside => {
+            outside::note_unanswered(context, agent);
+            Ok(Term::atom("true"))
+        }
+        Ask::DoneOutside { key, goal } => {
+            outside::keep(context, space, agent, &key, &goal, engine.outside.pop()).await
+        }
+        Ask::FailedOutside => {
+            engine.outside.pop();
+            Ok(Term::atom("true"))
+        }
+        Ask::Capability { goal, file } => {
+            capability::solve(context, agent, space, &goal, file).await
+        }
     }
 }
 

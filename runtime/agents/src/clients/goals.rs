@@ -1,21 +1,41 @@
 //! Goals of clients, solved by a side engine of an agent on this node or another one.
 
-use crate::context::AgentHandle;
+use crate::context::{AgentHandle, Context};
 use crate::goal::frames::answer_of;
-use crate::goal::step::Step;
-use crate::goal::{Goal, SideEvent};
-use crate::remote::locate;
-use crate::remote::{self, RemoteGoal};
-use crate::{Agents, MAX_QUEUED_EVENTS, SolveKind};
+use crate::goal::step::{Step, Steps};
+use crate::goal::{Goal, SideEvent, caller_of, scope_of};
+use crate::remote::{self, RemoteGoal, locate};
+use crate::{MAX_QUEUED_EVENTS, live};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use synod_api::{Answer, Code, ErrorBody, GoalEvent, GoalRequest, Scope, Visitor, error};
+use synod_api::{Answer, Code, ErrorBody, GoalEvent, GoalRequest, Scope, error};
+use synod_api::{LiveEvent, LiveRequest};
 use synod_net::Rights;
-use synod_prolog::frame::{Caller, GoalKind, GoalText};
+use synod_prolog::frame::{GoalKind, GoalText};
 use synod_space::{LocalRead, Space};
-use tokio::sync::{Notify, mpsc};
+use tokio::sync::mpsc;
 
-impl Agents {
+/// How a client's goal is solved.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum SolveKind {
+    /// For all its answers.
+    Query,
+    /// Once, as one transaction.
+    Transact,
+}
+
+/// Solves the goals of clients.
+#[derive(Clone)]
+pub struct Goals {
+    pub(super) context: Arc<Context>,
+    steps: Steps,
+}
+
+impl Goals {
+    pub(crate) fn new(context: Arc<Context>) -> Self {
+        Self { context, steps: Steps::default() }
+    }
+
     /// Solves a goal in a side engine of an agent: of one on this node, else of one on another node. Dropping the
     /// receiver ends the goal.
     pub async fn solve(
@@ -42,6 +62,19 @@ impl Agents {
         self.solve_remotely(SolveKind::Query, request, unknown).await
     }
 
+    /// Requests the next answer of a goal; see [`synod_api::GoalRequest::step`].
+    pub fn next_answer(&self, name: &str) -> Result<(), ErrorBody> {
+        self.steps.next_answer(name)
+    }
+
+    /// Returns the answers of a goal, and then how they change. Dropping the receiver ends that.
+    pub async fn live(&self, request: LiveRequest) -> Result<mpsc::Receiver<LiveEvent>, ErrorBody> {
+        let scope = scope_of(request.visitor.as_ref());
+        let agent =
+            self.agent_for_goal(request.agent.as_deref(), request.space.as_deref(), scope)?;
+        live::follow(&self.context, &agent, request).await
+    }
+
     async fn solve_remotely(
         &self,
         kind: SolveKind,
@@ -51,23 +84,18 @@ impl Agents {
         let Some(agent) = request.agent.clone() else { return Err(unknown) };
         check_elsewhere(&request)?;
         let (space, rights) = (request.space.as_deref(), Rights::Own);
-        let Some((net, locations)) = locate(&self.context, &agent, space, &rights).await else {
+        let Some(found) = locate(&self.context, &agent, space, &rights).await else {
             let net = self.context.net().filter(|_| self.context.agent(&agent).is_none());
             let net = net.filter(|_| scope_of(request.visitor.as_ref()).is_none());
             let node = net.and_then(|net| net.node_running(&agent));
             return Err(node.map_or(unknown, |node| remote::out_of_reach(&agent, &node)));
         };
-        let request_space = request.space.clone();
-        let (step, goal) = self.prepare(kind, request)?;
-        let (resume, is_behind) = (Arc::new(Notify::new()), Arc::default());
-        let goal = Goal { agent_behind: Some(Arc::clone(&is_behind)), ..goal };
-        let remote = RemoteGoal { agent, space: request_space, goal };
-        let events = remote::solve(&self.context, net, locations, remote, Arc::clone(&resume));
-        Ok(forward(
-            events,
-            Some((step, resume)),
-            Circumstances { read: None, is_behind, has_written: Arc::default() },
-        ))
+        let (space, mut goal) = (request.space.clone(), self.prepare(kind, request)?);
+        // Unless the client requests each answer, the goal goes on as soon as one is forwarded.
+        let own_step = goal.step.is_none().then(|| Arc::clone(goal.step.insert(Arc::default())));
+        let circumstances = Circumstances::of(&goal, None);
+        let events = remote::solve(&self.context, found, RemoteGoal { agent, space, goal });
+        Ok(forward(events, own_step, circumstances))
     }
 
     async fn solve_locally(
@@ -76,49 +104,36 @@ impl Agents {
         kind: SolveKind,
         request: GoalRequest,
     ) -> Result<mpsc::Receiver<GoalEvent>, ErrorBody> {
-        let (step, goal) = self.prepare(kind, request)?;
+        let goal = self.prepare(kind, request)?;
         let read = match kind {
             SolveKind::Query => Some(agent.space.begin_local_read().await),
             SolveKind::Transact => None,
         };
-        let is_behind = Arc::default();
-        let goal = Goal { step, agent_behind: Some(Arc::clone(&is_behind)), ..goal };
-        let has_written = Arc::clone(&goal.has_written);
-        let events = agent.solve(&self.context, goal)?;
-        Ok(forward(events, None, Circumstances { read, is_behind, has_written }))
+        let circumstances = Circumstances::of(&goal, read);
+        Ok(forward(agent.solve(&self.context, goal)?, None, circumstances))
     }
 
-    pub(crate) fn prepare(
-        &self,
-        kind: SolveKind,
-        request: GoalRequest,
-    ) -> Result<(Option<Arc<Step>>, Goal), ErrorBody> {
-        let step = request.step.map(|name| self.context.steps.begin(name)).transpose()?;
+    pub(crate) fn prepare(&self, kind: SolveKind, request: GoalRequest) -> Result<Goal, ErrorBody> {
+        let step = request.step.map(|name| self.steps.begin(name)).transpose()?;
         // A toplevel asks for each answer.
         let chunk = u32::from(step.is_some());
-        let goal = Goal {
+        Ok(Goal {
             kind: match kind {
                 SolveKind::Query => GoalKind::Query,
                 SolveKind::Transact => GoalKind::Transact,
             },
             text: GoalText::Text { text: request.goal },
-            chunk,
             limit: request.limit,
             at_least: request.min_index,
             as_of: request.as_of.filter(|_| kind == SolveKind::Query),
             once: request.once,
-            depth: 0,
             is_read_only: request.read_only
                 || request.visitor.as_ref().is_some_and(|visitor| !visitor.may_write),
             rights: Rights::Own.within(scope_of(request.visitor.as_ref()).cloned()),
             caller: request.visitor.map(|visitor| caller_of(visitor.name)),
-            step: None,
-            reads: None,
-            for_rebuild: None,
-            agent_behind: None,
-            has_written: Arc::default(),
-        };
-        Ok((step.map(Arc::new), goal))
+            step: step.map(Arc::new),
+            ..Goal::call(Vec::new(), chunk, 0)
+        })
     }
 
     /// Fails unless an agent is within a scope. The error tells of no agent outside of it.
@@ -147,7 +162,7 @@ impl Agents {
     ) -> Result<AgentHandle, ErrorBody> {
         if let Some(name) = name {
             scope.map_or(Ok(()), |scope| self.check_scope(name, scope))?;
-            let agent = self.agent(name)?;
+            let agent = self.context.find(name)?;
             return match space {
                 Some(space) if !is_in(&agent, Some(space)) => {
                     let its = &agent.definition.space;
@@ -200,24 +215,10 @@ pub(crate) fn check_elsewhere(request: &GoalRequest) -> Result<(), ErrorBody> {
     }
 }
 
-/// Returns what a client is kept to.
-pub(crate) fn scope_of(visitor: Option<&Visitor>) -> Option<&Scope> {
-    visitor?.scope.as_ref()
-}
-
-/// Returns the caller that a visitor is for programs.
-pub(crate) fn caller_of(visitor: String) -> Caller {
-    Caller { agent: String::new(), node: visitor, role: Caller::VISITOR.to_owned() }
-}
-
 /// Whether an agent is in the requested space, if there is one.
 fn is_in(agent: &AgentHandle, space: Option<&str>) -> bool {
     space.is_none_or(|space| agent.definition.space == space)
 }
-
-/// How a goal on another node is resumed after each answer: when the client requests the next one, if it does that,
-/// else as soon as the answer is forwarded.
-type Resume = (Option<Arc<Step>>, Arc<Notify>);
 
 /// What a client has to know about a goal, beside its answers.
 struct Circumstances {
@@ -226,10 +227,20 @@ struct Circumstances {
     has_written: Arc<AtomicBool>,
 }
 
+impl Circumstances {
+    fn of(goal: &Goal, read: Option<LocalRead>) -> Self {
+        Self {
+            read,
+            is_behind: Arc::clone(&goal.agent_behind),
+            has_written: Arc::clone(&goal.has_written),
+        }
+    }
+}
+
 /// Forwards the events of a goal to a client.
 fn forward(
     mut events: mpsc::Receiver<SideEvent>,
-    remote: Option<Resume>,
+    own_step: Option<Arc<Step>>,
     circumstances: Circumstances,
 ) -> mpsc::Receiver<GoalEvent> {
     let (sender, receiver) = mpsc::channel(MAX_QUEUED_EVENTS);
@@ -240,17 +251,8 @@ fn forward(
                 () = sender.closed() => return,
             };
             let Some(event) = event else { return };
-            if let (SideEvent::More, Some((step, resume))) = (&event, &remote) {
-                if let Some(step) = step {
-                    if sender.send(GoalEvent::More).await.is_err() {
-                        return;
-                    }
-                    tokio::select! {
-                        () = step.resumed() => {}
-                        () = sender.closed() => return,
-                    }
-                }
-                resume.notify_one();
+            if let (SideEvent::More, Some(step)) = (&event, &own_step) {
+                step.resume();
                 continue;
             }
             for event in goal_events(event, &circumstances) {

@@ -1,16 +1,18 @@
 //! Lists the predicates that a program sees, for the completion of names.
 
+use super::goals::Goals;
+use crate::goal::frames::argument;
 use crate::goal::{Goal, SideEvent};
-use crate::{Agents, stopping};
+use crate::stopping;
 use synod_api::{Code, ErrorBody, PredicateInfo, error};
 use synod_prolog::frame::Answer;
 use synod_term::Term;
 
-impl Agents {
+impl Goals {
     /// Returns the predicates that an agent's program sees: its own, those of the space and of the libraries that
     /// it uses, and the built-in ones.
     pub async fn predicates(&self, name: &str) -> Result<Vec<PredicateInfo>, ErrorBody> {
-        let agent = self.agent(name)?;
+        let agent = self.context.find(name)?;
         let goal = Term::structure("visible_predicates", [Term::Var(0)]);
         let goal = Term::structure(":", [Term::atom("synod_names"), goal]);
         let term = goal.encode().map_err(|e| error(Code::Engine, e.to_string()))?;
@@ -46,11 +48,4 @@ fn predicate(item: &Term) -> Option<PredicateInfo> {
     let Some(Term::Integer(arity)) = argument(item, 1) else { return None };
     let replicated = matches!(argument(item, 2), Some(Term::Atom(is)) if &**is == "true");
     Some(PredicateInfo { name: name.to_string(), arity: u32::try_from(*arity).ok()?, replicated })
-}
-
-fn argument(term: &Term, n: usize) -> Option<&Term> {
-    match term {
-        Term::Compound(_, args) => args.get(n),
-        _ => None,
-    }
 }

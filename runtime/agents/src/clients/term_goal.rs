@@ -1,27 +1,24 @@
 //! Goals whose answers are taken as terms, in chunks.
 
-use super::goals::{check_elsewhere, scope_of};
-use crate::context::Context;
-use crate::goal::open_call::Resume;
-use crate::goal::{Goal, SideEvent};
-use crate::remote::locate;
-use crate::remote::{self, RemoteGoal};
-use crate::{Agents, SolveKind};
+use super::goals::{Goals, SolveKind, check_elsewhere};
+use crate::goal::step::Step;
+use crate::goal::{Goal, SideEvent, scope_of};
+use crate::remote::{self, RemoteGoal, locate};
 use std::collections::VecDeque;
 use std::sync::Arc;
 use synod_api::{Code, ErrorBody, GoalRequest, Solved, error};
 use synod_prolog::frame::{Answer, GoalKind};
 use synod_term::Term;
-use tokio::sync::{Notify, mpsc};
+use tokio::sync::mpsc;
 
 /// A goal that is being solved. Dropping it ends the goal.
 pub struct TermGoal {
     events: mpsc::Receiver<SideEvent>,
-    resume: Resume,
+    step: Arc<Step>,
     waiting: VecDeque<Solved>,
 }
 
-impl Agents {
+impl Goals {
     /// Solves a query where its agent runs, on this node or another one. It waits after each `chunk` of answers.
     pub async fn solve_in_chunks(
         &self,
@@ -34,26 +31,19 @@ impl Agents {
         if here.is_err() {
             check_elsewhere(&request)?;
         }
-        let (_, goal) = self.prepare(SolveKind::Query, request)?;
-        let goal = Goal { kind: GoalKind::Terms, chunk: chunk.max(1), ..goal };
-        let context: &Arc<Context> = &self.context;
-        let (events, resume) = match (here, agent) {
-            (Ok(here), _) => {
-                let step = Arc::new(context.steps.unnamed());
-                let goal = Goal { step: Some(Arc::clone(&step)), ..goal };
-                (here.solve(context, goal)?, Resume::Here(step))
-            }
+        let (goal, step) = (self.prepare(SolveKind::Query, request)?, Arc::default());
+        let (kind, chunk) = (GoalKind::Terms, chunk.max(1));
+        let goal = Goal { kind, chunk, step: Some(Arc::clone(&step)), ..goal };
+        let events = match (here, agent) {
+            (Ok(here), _) => here.solve(&self.context, goal)?,
             (Err(unknown), None) => return Err(unknown),
             (Err(unknown), Some(agent)) => {
-                let found = locate(context, &agent, space.as_deref(), &goal.rights).await;
-                let (net, locations) = found.ok_or(unknown)?;
-                let resume = Arc::new(Notify::new());
+                let found = locate(&self.context, &agent, space.as_deref(), &goal.rights).await;
                 let remote = RemoteGoal { agent, space, goal };
-                let events = remote::solve(context, net, locations, remote, Arc::clone(&resume));
-                (events, Resume::Elsewhere(resume))
+                remote::solve(&self.context, found.ok_or(unknown)?, remote)
             }
         };
-        Ok(TermGoal { events, resume, waiting: VecDeque::new() })
+        Ok(TermGoal { events, step, waiting: VecDeque::new() })
     }
 }
 
@@ -88,7 +78,7 @@ impl TermGoal {
 
     /// Requests more answers.
     pub fn more(&self) {
-        self.resume.request_more();
+        self.step.resume();
     }
 }
 

@@ -4,6 +4,7 @@
 use crate::agent::multicast;
 use crate::agent::udp_group::{Group, Groups, MAX_ANSWERING};
 use crate::context::{AgentHandle, Context};
+use crate::goal::frames::argument;
 use crate::goal::{Goal, SideEvent};
 use std::net::SocketAddr;
 use std::sync::{Arc, Weak};
@@ -110,7 +111,7 @@ impl Group {
             while let Some(event) = events.recv().await {
                 let (answers, mut failed) = match event {
                     SideEvent::Answers(answers) | SideEvent::End { answers, .. } => (answers, None),
-                    SideEvent::Threw { text, .. } if is_without_clause(&text) => {
+                    SideEvent::Threw { term: Some(ball), .. } if is_without_clause(&ball) => {
                         *group.no_clause_since() = Some(Instant::now());
                         return;
                     }
@@ -138,8 +139,10 @@ impl Group {
 }
 
 /// Whether an error says that the program has no `on/2`.
-fn is_without_clause(error: &str) -> bool {
-    error.contains("existence_error(procedure,") && error.contains("on/2")
+fn is_without_clause(ball: &[u8]) -> bool {
+    let on = Term::structure("/", [Term::atom("on"), Term::integer(2)]);
+    let missing = Term::structure("existence_error", [Term::atom("procedure"), on]);
+    Term::decode(ball).is_ok_and(|ball| argument(&ball, 0) == Some(&missing))
 }
 
 /// Returns `on(udp_request(Scope, From, Term), Reply)`, encoded.
@@ -155,12 +158,8 @@ fn goal(scope: &str, from: SocketAddr, term: Term) -> Option<Vec<u8>> {
 
 /// Returns the reply in `answer(on(_, Reply), Residuals)`.
 fn reply_of(answer: Option<&[u8]>) -> Option<Term> {
-    let argument = |term: Term, of: &str, nth: usize| match term {
-        Term::Compound(name, args) if *name == *of => args.into_iter().nth(nth),
-        _ => None,
-    };
     let answer = Term::decode(answer?).ok()?;
-    argument(argument(answer, "answer", 0)?, "on", 1)
+    argument(argument(&answer, 0)?, 1).cloned()
 }
 
 #[cfg(test)]
@@ -182,6 +181,14 @@ mod tests {
         assert_eq!(reply_of(Some(&answer)), Some(term("n(7)")));
         for other in ["answer(x,[])", "answer(on(x),[])", "x"] {
             assert_eq!(reply_of(Some(&term(other).encode().unwrap())), None);
+        }
+    }
+
+    #[test]
+    fn only_a_missing_on_2_silences_the_agent() {
+        for (name, is_so) in [("on", true), ("location", false)] {
+            let ball = term(&format!("error(existence_error(procedure,/({name},2)),_)"));
+            assert_eq!(is_without_clause(&ball.encode().unwrap()), is_so, "{name}");
         }
     }
 }

@@ -10,30 +10,34 @@ use crate::agent::status::Status;
 use crate::agent::udp_group::{Group, Groups};
 use crate::engine::outside_lock::OutsideLocks;
 use crate::engine::side_engines::SideEngines;
-use crate::goal::step::Steps;
 use crate::log::{AgentLog, level_name};
 use crate::peers::lookup::KnownLocations;
 use crate::peers::outbox::Outbox;
 use crate::peers::stream::IdleStreams;
 use crate::program::definition::Definition;
+use crate::stopping;
 use crate::subscriptions::readers::Live;
 use capabilities::Capabilities;
 use folders::Folders;
 use listeners::Listeners;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
-use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError, Weak};
-use std::thread::available_parallelism;
+use std::time::Duration;
+use synod_api::{Code, ErrorBody, REBUILD_SUFFIX, error};
 use synod_net::{Net, Rights};
 use synod_prolog::Template;
 use synod_prolog::frame::{Effect, Trigger};
 use synod_space::Space;
-use synod_udp_shim::network::monitor::Monitor;
-use tokio::sync::{Notify, Semaphore, mpsc, watch};
+use tokio::sync::{Notify, mpsc, watch};
+use tokio::time::{Instant, sleep};
 
 /// Topics that one agent may subscribe to, at most.
 pub(crate) const MAX_TOPICS: usize = 4096;
+
+/// How long an agent or its rebuild is waited for while it is being started, and how often it is looked at.
+const START_TIMEOUT: Duration = Duration::from_secs(60);
+const START_INTERVAL: Duration = Duration::from_millis(50);
 
 /// What all agents of a node share.
 pub(crate) struct Context {
@@ -42,14 +46,6 @@ pub(crate) struct Context {
     /// What engines are copied from.
     pub(crate) template: Arc<Template>,
     pub(crate) folders: Folders,
-    /// Opens sockets that this process may not.
-    pub(crate) monitor: Option<Arc<Monitor>>,
-    /// Permits to load a program, for agents that start with the node.
-    pub(crate) load_permits: Arc<Semaphore>,
-    /// Goals whose answers are requested one at a time.
-    pub(crate) steps: Steps,
-    /// Held while an agent is exchanged with its rebuild.
-    pub(crate) exchanging: tokio::sync::Mutex<()>,
     pub(crate) outside_locks: OutsideLocks,
     /// Clients that listen to topics.
     pub(crate) listeners: Listeners,
@@ -57,8 +53,6 @@ pub(crate) struct Context {
     pub(crate) topics_changed: Arc<Notify>,
     /// Messages to agents of other nodes.
     pub(crate) outbox: Outbox,
-    /// Whether members of a space may start agents of it here.
-    pub(crate) accepts_programs: AtomicBool,
     /// Streams to other nodes for the next calls.
     pub(crate) call_streams: Arc<IdleStreams>,
     /// Where agents of other nodes were found.
@@ -88,26 +82,16 @@ pub(crate) struct AgentHandle {
 }
 
 impl Context {
-    pub(crate) fn new(
-        node: String,
-        executable: PathBuf,
-        folder: PathBuf,
-        monitor: Option<Arc<Monitor>>,
-    ) -> Self {
+    pub(crate) fn new(node: String, executable: PathBuf, folder: PathBuf) -> Self {
         let (agents, is_stopping) = (Mutex::default(), watch::Sender::new(false));
         Self {
             node,
             template: Arc::new(Template::new(executable)),
             folders: Folders(folder),
-            monitor,
-            load_permits: Arc::new(Semaphore::new(available_parallelism().map_or(1, usize::from))),
-            steps: Steps::default(),
             outside_locks: OutsideLocks::default(),
-            exchanging: Default::default(),
             listeners: Listeners::default(),
             topics_changed: Arc::default(),
             outbox: Outbox::default(),
-            accepts_programs: AtomicBool::new(false),
             call_streams: Arc::default(),
             locations: Arc::default(),
             live: Live::default(),
@@ -149,6 +133,52 @@ impl Context {
 
     pub(crate) fn agent(&self, name: &str) -> Option<AgentHandle> {
         self.lock().get(name).cloned()
+    }
+
+    /// Returns the agent that a client names.
+    pub(crate) fn find(&self, name: &str) -> Result<AgentHandle, ErrorBody> {
+        let unknown = || {
+            let known: Vec<_> = self.agents().iter().map(|a| a.definition.name.clone()).collect();
+            let text = match known.is_empty() {
+                true => format!("no agent {name} runs here: start one with `synod run FILE`"),
+                false => format!("no agent {name} runs here; there is {}", known.join(", ")),
+            };
+            error(Code::NotFound, text)
+        };
+        self.agent(name).ok_or_else(unknown)
+    }
+
+    /// The same for a request that reads the agent's space. An agent stays listed when the node has left that.
+    pub(crate) fn find_in_open_space(&self, name: &str) -> Result<AgentHandle, ErrorBody> {
+        let agent = self.find(name)?;
+        if agent.space.is_closed() && !self.is_stopping() {
+            let space = agent.space.name();
+            let text = format!(
+                "{name} is stopped, since this node has left or closed the space {space}: `synod run` it again"
+            );
+            return Err(error(Code::NotFound, text));
+        }
+        Ok(agent)
+    }
+
+    pub(crate) fn is_starting(&self, name: &str) -> bool {
+        self.agent(name).is_some_and(|agent| agent.status.is_starting())
+    }
+
+    /// Waits while an agent or its rebuild is being started, as both are with their node.
+    pub(crate) async fn wait_for_start(&self, name: &str) -> Result<(), ErrorBody> {
+        let (rebuild, end) = (format!("{name}{REBUILD_SUFFIX}"), Instant::now() + START_TIMEOUT);
+        while let Some(late) = [name, &rebuild].into_iter().find(|name| self.is_starting(name)) {
+            if self.is_stopping() {
+                return Err(stopping());
+            }
+            if Instant::now() >= end {
+                let text = format!("{late} is still being started: try again when it runs");
+                return Err(error(Code::Stopped, text));
+            }
+            sleep(START_INTERVAL).await;
+        }
+        Ok(())
     }
 
     pub(crate) fn agents(&self) -> Vec<AgentHandle> {
@@ -208,6 +238,16 @@ impl AgentHandle {
         }
     }
 
+    /// Returns a handle that has no task.
+    pub(crate) fn idle(
+        context: &Context,
+        definition: Definition,
+        space: Space,
+        log: AgentLog,
+    ) -> Self {
+        Self::new(context, Arc::new(definition), space, log, mpsc::channel(1).0)
+    }
+
     pub(crate) fn set_groups(&self, groups: Groups) {
         // An agent is started once for each handle.
         drop(self.groups.set(groups));
@@ -249,9 +289,7 @@ impl AgentHandle {
     pub(crate) fn topics(&self) -> MutexGuard<'_, BTreeSet<String>> {
         self.topics.lock().unwrap_or_else(PoisonError::into_inner)
     }
-}
 
-impl AgentHandle {
     /// Logs what an engine printed and logged while it loaded its program. Other effects are ignored.
     pub(crate) fn log_output(&self, effects: Vec<Effect>) {
         for effect in effects {

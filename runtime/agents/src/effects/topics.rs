@@ -1,6 +1,5 @@
 //! Topics: delivers published terms to agents and clients of this node, and publishes theirs to other nodes.
 
-use crate::Agents;
 use crate::context::Context;
 use crate::peers::messages::{self, Message};
 use std::collections::BTreeSet;
@@ -38,7 +37,13 @@ pub(crate) fn deliver(context: &Context, topic: &str, from: &str, node: &str, te
     context.listeners.deliver(topic, from, node, term);
 }
 
-impl Agents {
+/// Topics, as clients use them.
+#[derive(Clone)]
+pub struct Topics {
+    pub(crate) context: Arc<Context>,
+}
+
+impl Topics {
     /// Publishes a client's term.
     pub fn publish(&self, topic: &str, from: &str, term: &[u8]) -> Result<(), ErrorBody> {
         if from.is_empty() || from.len() > MAX_NAME_BYTES {
@@ -64,17 +69,17 @@ impl Agents {
         });
         Ok(receiver)
     }
-
-    /// Returns all topics that agents or clients of this node listen to.
-    pub(crate) fn topics(&self) -> BTreeSet<String> {
-        let of_agents = self.context.agents();
-        let alive = of_agents.iter().filter(|agent| agent.status.is_alive());
-        let mut all: BTreeSet<String> = alive.flat_map(|agent| agent.topics().clone()).collect();
-        all.extend(self.context.listeners.topics());
-        all
-    }
 }
 
 fn check_topic(topic: &str) -> Result<(), ErrorBody> {
     messages::check(topic, &[]).map_err(|why| error(Code::Name, why))
+}
+
+/// Returns all topics that agents or clients of this node listen to.
+pub(crate) fn listened_to(context: &Context) -> BTreeSet<String> {
+    let of_agents = context.agents();
+    let alive = of_agents.iter().filter(|agent| agent.status.is_alive());
+    let mut all: BTreeSet<String> = alive.flat_map(|agent| agent.topics().clone()).collect();
+    all.extend(context.listeners.topics());
+    all
 }

@@ -346,16 +346,13 @@ async fn read_frames(pid: u32, socket: OwnedReadHalf, frames: mpsc::Sender<FromE
     }
 }
 
-/// A part of the warning of `warn_of_order/2` in library(synod_terms).
-const MISORDER: &str = "as all floats are before all integers";
-
 fn follow_stderr(stderr: std::process::ChildStderr, log: Arc<AgentLog>) {
     let Ok(stderr) = tokio::process::ChildStderr::from_std(stderr) else { return };
     tokio::spawn(async move {
         let mut lines = BufReader::new(stderr).split(b'\n');
         while let Ok(Some(line)) = lines.next_segment().await {
             let line = String::from_utf8_lossy(&line);
-            if line.contains(MISORDER) {
+            if synod_prolog::warns_of_order(&line) {
                 log.set_misordered(true);
             }
             log.line("stderr", &line);

@@ -2,8 +2,7 @@
 
 use crate::errors::error_term;
 use synod_api::{Code, ErrorBody, Problem, error, json};
-use synod_prolog::frame::ToEngine;
-use synod_prolog::frame::{self, Severity};
+use synod_prolog::frame::{self, Severity, ToEngine};
 use synod_term::Term;
 
 /// Converts an engine's problems.
@@ -57,6 +56,14 @@ pub(crate) fn reply(result: Result<Term, Term>) -> ToEngine {
         Err(term) => (None, term.encode().ok()),
     };
     ToEngine::Reply { answer, error }
+}
+
+/// Returns an argument of a compound term, counted from 0.
+pub(crate) fn argument(term: &Term, n: usize) -> Option<&Term> {
+    match term {
+        Term::Compound(_, args) => args.get(n),
+        _ => None,
+    }
 }
 
 #[cfg(test)]

@@ -11,7 +11,7 @@ use rebuild_calls::CallingRebuild;
 use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, OnceLock};
 use step::Step;
-use synod_api::{ErrorBody, Once};
+use synod_api::{ErrorBody, Once, Scope, Visitor};
 use synod_net::Rights;
 use synod_prolog::frame::{self, Answer, Caller, GoalKind, GoalText};
 use synod_term::Term;
@@ -36,7 +36,7 @@ pub(crate) struct Goal {
     pub(crate) is_read_only: bool,
     pub(crate) for_rebuild: Option<CallingRebuild>,
     /// Receives whether the agent had events up to `at_least` left to handle.
-    pub(crate) agent_behind: Option<Arc<AtomicBool>>,
+    pub(crate) agent_behind: Arc<AtomicBool>,
     /// Receives whether it has committed something.
     pub(crate) has_written: Arc<AtomicBool>,
     /// Limits what the goal can call and send to.
@@ -70,7 +70,7 @@ impl Goal {
             caller: None,
             is_read_only: false,
             for_rebuild: None,
-            agent_behind: None,
+            agent_behind: Arc::default(),
             has_written: Arc::default(),
             rights: Rights::Own,
             step: None,
@@ -130,3 +130,13 @@ impl SideEvent {
 
 /// Depth of calls between agents, at most. Each holds an engine.
 pub(crate) const MAX_CALL_DEPTH: u32 = 8;
+
+/// Returns what a client is kept to.
+pub(crate) fn scope_of(visitor: Option<&Visitor>) -> Option<&Scope> {
+    visitor?.scope.as_ref()
+}
+
+/// Returns the caller that a visitor is for programs.
+pub(crate) fn caller_of(visitor: String) -> Caller {
+    Caller { agent: String::new(), node: visitor, role: Caller::VISITOR.to_owned() }
+}

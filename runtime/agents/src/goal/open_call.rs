@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 use synod_api::{Code, ErrorBody};
 use synod_prolog::frame::ToEngine;
 use synod_term::Term;
-use tokio::sync::{Notify, mpsc};
+use tokio::sync::mpsc;
 use tokio::time::timeout;
 
 /// Answers that follow each other faster than this are sent together.
@@ -20,8 +20,9 @@ const ENGINE_CHECK_INTERVAL: Duration = Duration::from_millis(200);
 pub(crate) struct OpenCall {
     events: mpsc::Receiver<SideEvent>,
     timeout: Duration,
-    /// Requests more answers.
-    pub(crate) resume: Resume,
+    /// Requests more answers. Without it they come by themselves, each from another program, and nobody knows when there
+    /// are no more.
+    pub(crate) step: Option<Arc<Step>>,
     /// Whether the goal waits for such a request.
     is_paused: bool,
     /// Whether the next answers may be found while the program takes those that it has.
@@ -36,12 +37,12 @@ impl OpenCall {
     pub(crate) fn new(
         events: mpsc::Receiver<SideEvent>,
         timeout: Duration,
-        resume: Resume,
+        step: Option<Arc<Step>>,
         callee: String,
         may_run_ahead: bool,
     ) -> Self {
         let (is_paused, runs_ahead) = (false, false);
-        Self { events, timeout, resume, is_paused, may_run_ahead, runs_ahead, callee }
+        Self { events, timeout, step, is_paused, may_run_ahead, runs_ahead, callee }
     }
 
     /// Returns the error for a goal that was not solved.
@@ -55,7 +56,7 @@ impl OpenCall {
     /// Requests more answers if the goal waits after [`SideEvent::More`].
     pub(crate) fn resume(&mut self) {
         if std::mem::take(&mut self.is_paused) {
-            self.resume.request_more();
+            self.step.iter().for_each(|step| step.resume());
         }
     }
 
@@ -93,25 +94,6 @@ impl OpenCall {
                 Err(_) if left.is_zero() || has_ended() => return Err(TimedOut),
                 Err(_) => {}
             }
-        }
-    }
-}
-
-/// The way to an engine that waits after a chunk of answers.
-pub(crate) enum Resume {
-    /// Answers come by themselves, each from another program, and nobody knows when there are no more.
-    Unneeded,
-    Here(Arc<Step>),
-    Elsewhere(Arc<Notify>),
-}
-
-impl Resume {
-    /// Requests more answers.
-    pub(crate) fn request_more(&self) {
-        match self {
-            Self::Here(step) => step.resume(),
-            Self::Elsewhere(notify) => notify.notify_one(),
-            Self::Unneeded => {}
         }
     }
 }

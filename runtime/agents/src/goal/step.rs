@@ -13,8 +13,9 @@ const MAX_NAME: usize = 64;
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Steps(Arc<Mutex<BTreeMap<String, Arc<Notify>>>>);
 
-/// A goal whose answers are requested one at a time. Dropping it frees its name.
-#[derive(Debug)]
+/// A goal whose answers are requested one at a time. Dropping it frees its name. The default has no name, so only its
+/// owner can resume it.
+#[derive(Debug, Default)]
 pub(crate) struct Step {
     steps: Steps,
     name: String,
@@ -38,11 +39,6 @@ impl Steps {
         names.insert(name.clone(), Arc::clone(&resumed));
         drop(names);
         Ok(Step { steps: self.clone(), name, resumed })
-    }
-
-    /// Returns a step without a name, which only its owner can resume.
-    pub(crate) fn unnamed(&self) -> Step {
-        Step { steps: Self::default(), name: String::new(), resumed: Arc::default() }
     }
 
     /// Requests the next answer of a goal. Requests for the same answer count once.

@@ -1,8 +1,7 @@
 //! Agents as `agent list` and `status` show them.
 
-use crate::Agents;
 use crate::agent::mailbox::MAILBOX_BYTES;
-use crate::agent::status::RunState;
+use crate::agent::status::{RunState, State};
 use crate::context::AgentHandle;
 use std::sync::atomic::Ordering;
 use std::time::Instant;
@@ -10,86 +9,72 @@ use synod_api::{AgentInfo, near};
 use synod_core::apply::{MAX_LETTER_BYTES, MAX_LETTERS};
 use synod_space::Unavailable;
 
-impl Agents {
-    pub(crate) async fn info(&self, agent: &AgentHandle) -> AgentInfo {
-        let name = agent.definition.name.clone();
-        let instance = format!("{name}@{}", self.context.node);
-        let look = agent.space.read_state(move |state| {
-            let agents = state.agents();
-            let known = agents.get(&name).or_else(|| agents.get(&instance)).cloned();
-            (known, state.index())
-        });
-        let (known, index) = look.await.unwrap_or_default();
-        let run_state = shown_state(agent);
-        let (handled, failed, deaths) = agent.status.counts();
-        let letters = known.as_ref().map_or(0, |known| known.letters.len() as u64);
-        let kept = known.iter().flat_map(|known| known.letters.values());
-        let letter_bytes = kept.map(|letter| letter.event.len() as u64).sum();
-        let lag = known.as_ref().map_or(0, |known| {
-            // The cursor follows commands that are not for its agent only now and then.
-            index.saturating_sub(
-                agent.status.handled_index().max(known.cursor.index.saturating_sub(1)),
-            )
-        });
-        let (memory, max_memory) =
-            (run_state.pid.and_then(resident), agent.definition.options.max_memory);
-        let queue_bytes = agent.mailbox.bytes() as u64;
-        let behind = (lag >= near::LAG).then(|| format!("behind: {lag} commands"));
-        let dropped = agent.status.doubts().dropped_letters;
-        let near = [
-            (dropped > 0).then(|| {
-                format!(
-                    "{dropped} letters were dropped for newer ones: its log has their positions"
-                )
-            }),
-            near::limit("memory", memory.unwrap_or(0), max_memory),
-            near::limit("queue", queue_bytes, MAILBOX_BYTES as u64),
-            near::limit("letters", letters, MAX_LETTERS as u64),
-            near::limit("size of letters", letter_bytes, MAX_LETTER_BYTES as u64),
-            behind,
-        ];
-        AgentInfo {
-            name: agent.definition.name.clone(),
-            space: agent.definition.space.clone(),
-            state: if run_state.state.is_empty() { "starting" } else { run_state.state }.to_owned(),
-            why: run_state.why,
-            program: agent.definition.program.display().to_string(),
-            holder: known.as_ref().and_then(|known| known.holder.clone()),
-            epoch: known.as_ref().map_or(0, |known| known.epoch),
-            cursor: known.as_ref().map_or_else(String::new, |known| known.cursor.to_string()),
-            lag,
-            catching_up: agent.status.catching_up(index),
-            handled,
-            handled_per_s: agent.status.rate(),
-            failed,
-            skipped: agent.status.skipped(),
-            lag_seconds: agent.status.lag_seconds(index, Instant::now()),
-            deaths,
-            live_solved: agent.side_engines.live_solved.load(Ordering::Relaxed),
-            restarts: agent.status.restarts(),
-            missed: agent.status.missed(),
-            letters,
-            max_letters: MAX_LETTERS as u64,
-            dropped: agent.mailbox.dropped(),
-            queue_bytes,
-            max_queue_bytes: MAILBOX_BYTES as u64,
-            pid: run_state.pid,
-            memory,
-            max_memory,
-            near: near.into_iter().flatten().collect(),
-            warnings: agent.status.warnings(),
-            is_misordered: agent.log.is_misordered(),
-            events: agent.status.events(),
-            exports: agent.status.exports(),
-        }
-    }
-
-    /// Samples how much each agent has handled, for its rate.
-    pub fn sample(&self, now: Instant) {
-        for agent in self.context.agents() {
-            agent.status.sample(now);
-            agent.status.lag_seconds(agent.space.feed().applied(), now);
-        }
+pub(crate) async fn info(node: &str, agent: &AgentHandle) -> AgentInfo {
+    let name = agent.definition.name.clone();
+    let instance = format!("{name}@{node}");
+    let look = agent.space.read_state(move |state| {
+        let agents = state.agents();
+        let known = agents.get(&name).or_else(|| agents.get(&instance)).cloned();
+        (known, state.index())
+    });
+    let (known, index) = look.await.unwrap_or_default();
+    let run_state = shown_state(agent);
+    let (handled, failed, deaths) = agent.status.counts();
+    let letters = known.as_ref().map_or(0, |known| known.letters.len() as u64);
+    let kept = known.iter().flat_map(|known| known.letters.values());
+    let letter_bytes = kept.map(|letter| letter.event.len() as u64).sum();
+    let lag = known.as_ref().map_or(0, |known| {
+        // The cursor follows commands that are not for its agent only now and then.
+        index.saturating_sub(agent.status.handled_index().max(known.cursor.index.saturating_sub(1)))
+    });
+    let (memory, max_memory) =
+        (run_state.pid.and_then(resident), agent.definition.options.max_memory);
+    let queue_bytes = agent.mailbox.bytes() as u64;
+    let behind = (lag >= near::LAG).then(|| format!("behind: {lag} commands"));
+    let dropped = agent.status.doubts().dropped_letters;
+    let near = [
+        (dropped > 0).then(|| {
+            format!("{dropped} letters were dropped for newer ones: its log has their positions")
+        }),
+        near::limit("memory", memory.unwrap_or(0), max_memory),
+        near::limit("queue", queue_bytes, MAILBOX_BYTES as u64),
+        near::limit("letters", letters, MAX_LETTERS as u64),
+        near::limit("size of letters", letter_bytes, MAX_LETTER_BYTES as u64),
+        behind,
+    ];
+    AgentInfo {
+        name: agent.definition.name.clone(),
+        space: agent.definition.space.clone(),
+        state: run_state.state.to_owned(),
+        why: run_state.why,
+        program: agent.definition.program.display().to_string(),
+        holder: known.as_ref().and_then(|known| known.holder.clone()),
+        epoch: known.as_ref().map_or(0, |known| known.epoch),
+        cursor: known.as_ref().map_or_else(String::new, |known| known.cursor.to_string()),
+        lag,
+        catching_up: agent.status.catching_up(index),
+        handled,
+        handled_per_s: agent.status.rate(),
+        failed,
+        skipped: agent.status.skipped(),
+        lag_seconds: agent.status.lag_seconds(index, Instant::now()),
+        deaths,
+        live_solved: agent.side_engines.live_solved.load(Ordering::Relaxed),
+        restarts: agent.status.restarts(),
+        missed: agent.status.missed(),
+        letters,
+        max_letters: MAX_LETTERS as u64,
+        dropped: agent.mailbox.dropped(),
+        queue_bytes,
+        max_queue_bytes: MAILBOX_BYTES as u64,
+        pid: run_state.pid,
+        memory,
+        max_memory,
+        near: near.into_iter().flatten().collect(),
+        warnings: agent.status.warnings(),
+        is_misordered: agent.log.is_misordered(),
+        events: agent.status.events(),
+        exports: agent.status.exports(),
     }
 }
 
@@ -100,11 +85,11 @@ fn shown_state(agent: &AgentHandle) -> RunState {
         agent.space.check_requests(),
         Err(Unavailable::Removed(_) | Unavailable::Superseded(_))
     );
-    if !is_out || !matches!(run_state.state, "running" | "standby") {
+    if !is_out || !matches!(agent.status.state(), State::Running | State::Standby) {
         return run_state;
     }
     let why = format!("this node is no longer a member of the space {}", agent.space.name());
-    RunState { state: "waiting", why: Some(why), ..run_state }
+    RunState { state: State::Waiting.name(), why: Some(why), ..run_state }
 }
 
 /// Returns a process's resident memory in bytes.

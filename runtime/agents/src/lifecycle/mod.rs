@@ -2,3 +2,356 @@
 
 pub(crate) mod info;
 pub(crate) mod retention;
+
+use crate::agent::request::{LoadReason, Release, TaskRequest};
+use crate::agent::{missed, multicast};
+use crate::clients::udp;
+use crate::context::AgentHandle;
+use crate::load::beginning;
+use crate::log::AgentLog;
+use crate::program::definition::{Definition, definition_of};
+use crate::program::{LoadError, describe, warning};
+use crate::task::HALTED;
+use crate::{Agents, MAX_QUEUED_EVENTS, StartReason};
+use info::info;
+use std::sync::Arc;
+use std::time::Instant;
+use synod_api::{AgentInfo, Code, ErrorBody, LogLine, Problem, Reloaded, RunRequest, error};
+use synod_space::Space;
+use synod_store::folder::LOCAL;
+use synod_udp_shim::Join;
+use tokio::sync::{mpsc, oneshot};
+use tokio::task::spawn_blocking;
+
+/// Capacity of the queue of requests to an agent's task.
+const MAX_TASK_REQUESTS: usize = 16;
+
+impl Agents {
+    /// Starts an agent. Returns once its program is loaded and the node that holds it is known.
+    pub async fn run(&self, space: Space, run: RunRequest) -> Result<AgentInfo, ErrorBody> {
+        self.start_for(space, run, StartReason::Requested).await
+    }
+
+    pub(crate) async fn start_for(
+        &self,
+        space: Space,
+        run: RunRequest,
+        reason: StartReason,
+    ) -> Result<AgentInfo, ErrorBody> {
+        let definition = Arc::new(definition_of(&space, &run)?);
+        let name = definition.name.clone();
+        if let Some(known) = self.context.agent(&name).filter(|agent| agent.status.is_alive()) {
+            return Err(already_runs(&name, &known));
+        }
+        let begins_at = match &run.from {
+            Some(from) => {
+                beginning::check_members(&self.context, &space)?;
+                Some(beginning::find(&space, from).await?)
+            }
+            None => None,
+        };
+        let folder = self.context.folders.make(&name)?;
+        let captures = self.groups_of(&definition.options.multicast).await?;
+        let (requests, receiver) = mpsc::channel(MAX_TASK_REQUESTS);
+        let log = AgentLog::open_in(&folder, &space);
+        let handle =
+            AgentHandle::new(&self.context, Arc::clone(&definition), space.clone(), log, requests);
+        let before = self.context.agent(&name);
+        if let Err(known) = self.context.register(&handle) {
+            return Err(already_runs(&name, &known));
+        }
+        let has_autostart = self.context.folders.has_autostart(&name);
+        if matches!(reason, StartReason::Autostart(_)) && !has_autostart {
+            handle.status.set_stopped("stopped");
+            return Ok(info(&self.context.node, &handle).await);
+        }
+        match reason {
+            StartReason::Autostart(_) => handle.status.add_missed(missed::load(&folder)),
+            StartReason::Requested => missed::clear(&folder),
+        }
+        let was_known = has_autostart || before.is_some();
+        match self
+            .start(&definition, &space, &handle, receiver, (reason, run.keep, begins_at))
+            .await
+        {
+            Ok(mut warnings) => {
+                warnings.extend(beginning::warning_of_cut(&run, begins_at));
+                warn(&handle, warnings);
+                if is_open(&handle) {
+                    let text = format!(
+                        "every member of the space {} can call all predicates of {name}: `:- exported([NAME/ARITY]).` \
+                         says what others may call",
+                        space.name()
+                    );
+                    handle.log.line("warning", &text);
+                }
+                udp::start(captures, &handle, &self.context);
+                // So that other nodes find it at once.
+                if let Some(net) = self.context.net() {
+                    net.announce();
+                }
+                Ok(info(&self.context.node, &handle).await)
+            }
+            // As a script does, it has done its work while it was loaded.
+            Err(LoadError::Halted(warnings)) => {
+                handle.log.end_line();
+                warn(&handle, warnings);
+                handle.log.line("info", HALTED);
+                handle.status.set_stopped("the program called halt");
+                handle.log.close();
+                Ok(info(&self.context.node, &handle).await)
+            }
+            Err(e) => {
+                handle.status.set_failed(&e.to_string());
+                handle.log.line("error", &format!("the agent was not started: {e}"));
+                // An agent that ran here before stays listed, so that it can be restarted.
+                if !was_known {
+                    self.context.unregister(&name);
+                }
+                // It was a new agent that was refused, so the one that has this name is as it was.
+                let is_new = begins_at.is_some() && definition.options.rebuild.is_none();
+                if let Some(before) = before.filter(|_| is_new) {
+                    drop(self.context.register(&before));
+                }
+                Err(e.body())
+            }
+        }
+    }
+
+    /// Joins an agent's multicast groups.
+    async fn groups_of(&self, specs: &[String]) -> Result<Vec<Join>, ErrorBody> {
+        if specs.is_empty() {
+            return Ok(Vec::new());
+        }
+        let (specs, monitor) = (specs.to_vec(), self.monitor.clone());
+        let joined = spawn_blocking(move || multicast::open(&specs, monitor.as_deref())).await;
+        joined.map_err(|e| error(Code::Internal, e.to_string()))?
+    }
+
+    /// Returns all agents that this node has run since it started.
+    pub async fn list(&self) -> Vec<AgentInfo> {
+        let mut all = Vec::new();
+        for agent in self.context.agents() {
+            all.push(info(&self.context.node, &agent).await);
+        }
+        all
+    }
+
+    /// Stops an agent; it is not started again with the node.
+    pub async fn stop(&self, name: &str) -> Result<(), ErrorBody> {
+        self.stop_for(name, Release::ToAny).await
+    }
+
+    pub(crate) async fn stop_for(&self, name: &str, release: Release) -> Result<(), ErrorBody> {
+        self.context.find(name)?;
+        // A start with the node may be under way. It registers the agent and then looks for this, so either it gives up or
+        // its agent is the one that ends here. That may save its definition once more, and an error is told below.
+        drop(self.context.folders.disable_autostart(name));
+        let agent = self.context.find(name)?;
+        self.end(&agent, release).await;
+        if agent.status.is_starting() {
+            agent.status.set_stopped("stopped");
+        }
+        if agent.definition.options.toplevel {
+            self.context.unregister(name);
+        }
+        self.context.folders.disable_autostart(name).map_err(|why| {
+            error(Code::Disk, format!("{name} is stopped, but starts again with the node: {why}"))
+        })
+    }
+
+    /// Loads an agent's program as it is now, and replaces the engine between two events. Timers, watches and
+    /// subscriptions go on.
+    pub async fn reload(&self, name: &str) -> Result<Reloaded, ErrorBody> {
+        let agent = self.context.find(name)?;
+        if let Some(mut result) = self.load(&agent, LoadReason::Reload).await {
+            // Instances of mode `each` have other names in the space.
+            let is_the_one = agent.status.held().is_some_and(|(held, _)| held == name);
+            if let Some(reloaded) = result.as_mut().ok().filter(|it| it.is_new_epoch && is_the_one)
+            {
+                let file = agent.definition.program.display().to_string();
+                reloaded.warnings.extend(self.warn_of_standbys(name, &file, &agent.space));
+            }
+            return result.map_err(|e| {
+                let message = format!("{}; the program from before goes on", e.message);
+                ErrorBody { message, ..e }
+            });
+        }
+        let text = format!(
+            "the agent {name} does not run: `synod agent restart {name}` starts it with the program \
+             as it is now"
+        );
+        Err(error(Code::Stopped, text))
+    }
+
+    /// Has an agent's task load the program again. Returns `None` if the task has ended.
+    async fn load(
+        &self,
+        agent: &AgentHandle,
+        reason: LoadReason,
+    ) -> Option<Result<Reloaded, ErrorBody>> {
+        agent.drop_warm();
+        let (done, loaded) = oneshot::channel();
+        agent.requests.send(TaskRequest::Load { reason, done }).await.ok()?;
+        let result = tokio::select! {
+            biased;
+            result = loaded => result.ok(),
+            // A request that the task never received stays in the queue while there are senders.
+            () = agent.requests.closed() => None,
+        };
+        agent.drop_warm();
+        self.context.live.solve_again(&agent.definition.name);
+        result
+    }
+
+    /// Loads an agent's program as it is now, and begins a new epoch with it.
+    pub async fn restart(&self, name: &str) -> Result<Reloaded, ErrorBody> {
+        let agent = self.context.find(name)?;
+        if let Some(result) = self.load(&agent, LoadReason::Restart).await {
+            return result;
+        }
+        // Its task has ended: it is run again from its definition.
+        let definition = Arc::clone(&agent.definition);
+        if definition.program.as_os_str().is_empty() {
+            let why = agent.status.run_state().why.unwrap_or_default();
+            let text =
+                format!("{why}; give it its program again with `synod run FILE --agent {name}`");
+            return Err(error(Code::Damaged, text));
+        }
+        let run = self.run_request(&definition);
+        let AgentInfo { name, epoch, warnings, .. } = self.run(agent.space.clone(), run).await?;
+        Ok(Reloaded { agent: name, epoch, is_new_epoch: true, warnings })
+    }
+
+    /// Returns the last `tail` lines of an agent's log and, with `follow`, those that are added later.
+    pub fn logs(
+        &self,
+        name: &str,
+        tail: usize,
+        follow: bool,
+    ) -> Result<mpsc::Receiver<LogLine>, ErrorBody> {
+        let agent = self.context.find(name)?;
+        let mut lines = agent.log.read(tail, follow);
+        let (sender, receiver) = mpsc::channel(MAX_QUEUED_EVENTS);
+        let subjects = Arc::clone(agent.space.subjects());
+        let opened = move |line: LogLine| {
+            let text = subjects.open_text(&line.text);
+            let text = text.unwrap_or_else(|| "(about a subject that is forgotten)".to_owned());
+            LogLine { text, ..line }
+        };
+        // The handle would keep the log open for ever.
+        drop(agent);
+        tokio::spawn(async move {
+            loop {
+                let line = tokio::select! {
+                    line = lines.next() => line,
+                    () = sender.closed() => return,
+                };
+                let Some(line) = line else { return };
+                if sender.send(opened(line)).await.is_err() {
+                    return;
+                }
+            }
+        });
+        Ok(receiver)
+    }
+
+    /// Ends all agents. Those that start with the node will start with it again.
+    pub async fn shut_down(&self) {
+        self.context.stop();
+        for agent in self.context.agents() {
+            // If the agent is released, another node can take over at once.
+            let is_shared = agent.space.membership().members().len() > 1;
+            let release = if is_shared { Release::ToAny } else { Release::No };
+            self.end(&agent, release).await;
+        }
+    }
+
+    /// Returns the requests that start the running agents of a space again.
+    pub fn run_requests_of(&self, space: &str) -> Vec<RunRequest> {
+        let agents = self.context.agents().into_iter();
+        let agents = agents.filter(|a| a.definition.space == space && a.status.is_alive());
+        agents.map(|agent| self.run_request(&agent.definition)).collect()
+    }
+
+    /// Ends the agents of a space without releasing them.
+    pub async fn end_agents_of(&self, space: &str) {
+        for agent in self.context.agents().iter().filter(|a| a.definition.space == space) {
+            self.end(agent, Release::No).await;
+        }
+    }
+
+    /// Returns the request that starts an agent again.
+    pub(crate) fn run_request(&self, definition: &Definition) -> RunRequest {
+        RunRequest {
+            program: definition.program.to_string_lossy().into_owned(),
+            name: Some(definition.name.clone()),
+            space: Some(definition.space.clone()),
+            options: definition.options.clone(),
+            keep: self.context.folders.has_autostart(&definition.name),
+            from: None,
+        }
+    }
+
+    pub(crate) async fn end(&self, agent: &AgentHandle, release: Release) {
+        agent.drop_warm();
+        let (done, ended) = oneshot::channel();
+        if agent.requests.send(TaskRequest::Stop { release, done }).await.is_ok() {
+            // The task may have ended by itself. A request that it never received stays in the queue while there
+            // are senders.
+            tokio::select! {
+                ended = ended => drop(ended),
+                () = agent.requests.closed() => {}
+            }
+        }
+    }
+
+    /// Returns a warning if an agent that has just got another program stands by on other nodes, whose files stay as they are.
+    pub(crate) fn warn_of_standbys(
+        &self,
+        name: &str,
+        file: &str,
+        space: &Space,
+    ) -> Option<Problem> {
+        let others = self.context.net()?.nodes_where(|record| {
+            let is_here = |n: usize| record.spaces.get(n).is_some_and(|of| of.id == space.id());
+            let mut agents = record.agents.iter();
+            record.node != self.context.node
+                && agents.any(|known| known.name == name && known.space.is_some_and(is_here))
+        });
+        let others: Vec<String> = others.into_iter().map(|place| place.node).collect();
+        let text = format!(
+            "{name} stands by on {}, and takes over there only with this program: change it there, too",
+            others.join(", ")
+        );
+        (!others.is_empty()).then(|| warning(file, text))
+    }
+
+    /// Samples how much each agent has handled, for its rate.
+    pub fn sample(&self, now: Instant) {
+        for agent in self.context.agents() {
+            agent.status.sample(now);
+            agent.status.lag_seconds(agent.space.feed().applied(), now);
+        }
+    }
+}
+
+fn warn(agent: &AgentHandle, warnings: Vec<Problem>) {
+    warnings.iter().for_each(|warning| agent.log.line("warning", &describe(warning)));
+    agent.status.set_warnings(warnings);
+}
+
+/// Whether other nodes can call an agent whose program does not say what they may call.
+fn is_open(agent: &AgentHandle) -> bool {
+    let is_shared = agent.space.name() != LOCAL;
+    is_shared && !agent.definition.options.toplevel && agent.status.exports().is_empty()
+}
+
+fn already_runs(name: &str, known: &AgentHandle) -> ErrorBody {
+    let program = known.definition.program.display();
+    let text = format!(
+        "an agent {name} runs already ({program}): stop it with `synod agent stop {name}`, or give \
+         this one another --agent"
+    );
+    error(Code::Exists, text)
+}

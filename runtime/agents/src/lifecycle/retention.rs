@@ -1,7 +1,9 @@
 //! What retention has to do with agents: which it waits for, and which it overtakes.
 
 use crate::Agents;
+use crate::agent::status;
 use crate::agent::triggers::has_event_from;
+use crate::context::Context;
 use crate::program::alias::prefix;
 use crate::task::dispatch::MAX_CURSOR_LAG;
 use synod_api::{AgentBehind, REBUILD_SUFFIX};
@@ -10,34 +12,32 @@ use synod_core::kb::Position;
 use synod_core::retention::Retention;
 use synod_space::Space;
 
-impl Agents {
-    /// Has a space keep the commands that the agents of this node have yet to handle: those that run or stand by here, or
-    /// start with the node.
-    pub async fn hold_retention(&self, space: &Space) {
-        if space.retention() == Retention::Everything {
-            return;
-        }
-        let look = space.read_state(|state| {
-            let cursors = state.agents().iter().map(|(name, agent)| (name.clone(), agent.cursor));
-            (state.index(), cursors.collect::<Vec<_>>())
-        });
-        let Some((index, cursors)) = look.await else { return };
-        let waiting = cursors.into_iter().filter(|(name, cursor)| {
-            self.is_of_this_node(space, name) && has_event_from(space, *cursor)
-        });
-        space.keep_from(waiting.map(|(_, cursor)| cursor.index).fold(index + 1, u64::min));
+/// Has a space keep the commands that the agents of this node have yet to handle: those that run or stand by here, or
+/// start with the node.
+pub async fn hold_retention(agents: &Agents, space: &Space) {
+    if space.retention() == Retention::Everything {
+        return;
     }
+    let look = space.read_state(|state| {
+        let cursors = state.agents().iter().map(|(name, agent)| (name.clone(), agent.cursor));
+        (state.index(), cursors.collect::<Vec<_>>())
+    });
+    let Some((index, cursors)) = look.await else { return };
+    let waiting = cursors.into_iter().filter(|(name, cursor)| {
+        is_of_this_node(&agents.context, space, name) && has_event_from(space, *cursor)
+    });
+    space.keep_from(waiting.map(|(_, cursor)| cursor.index).fold(index + 1, u64::min));
+}
 
-    /// `name` is the one in the space, which for an instance of `agent(each)` ends with its node.
-    fn is_of_this_node(&self, space: &Space, name: &str) -> bool {
-        let name = name.strip_suffix(&format!("@{}", self.context.node)).unwrap_or(name);
-        match self.context.agent(name) {
-            Some(agent) if agent.space.id() != space.id() => false,
-            Some(agent) if agent.status.is_alive() => true,
-            // One that has called halt starts with the node, too.
-            Some(agent) if agent.status.run_state().state == "stopped" => false,
-            _ => self.context.folders.has_autostart(name),
-        }
+/// `name` is the one in the space, which for an instance of `agent(each)` ends with its node.
+fn is_of_this_node(context: &Context, space: &Space, name: &str) -> bool {
+    let name = name.strip_suffix(&format!("@{}", context.node)).unwrap_or(name);
+    match context.agent(name) {
+        Some(agent) if agent.space.id() != space.id() => false,
+        Some(agent) if agent.status.is_alive() => true,
+        // One that has called halt starts with the node, too.
+        Some(agent) if agent.status.state() == status::State::Stopped => false,
+        _ => context.folders.has_autostart(name),
     }
 }
 

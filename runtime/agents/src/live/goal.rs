@@ -1,10 +1,9 @@
 //! Solves one live goal again whenever it has to be.
 
 use super::together;
-use crate::clients::goals::caller_of;
 use crate::context::{AgentHandle, Context};
 use crate::goal::frames::answer_of;
-use crate::goal::{Goal, Reads, SideEvent};
+use crate::goal::{Goal, Reads, SideEvent, caller_of};
 use crate::subscriptions::answers::{Answers, Found, Subscription, difference};
 use crate::subscriptions::goal::{Asked, LiveGoal, Name};
 use crate::subscriptions::readers::SpaceGoals;

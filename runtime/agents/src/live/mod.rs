@@ -9,56 +9,56 @@ mod goal;
 mod together;
 mod watches;
 
-use crate::Agents;
-use crate::clients::goals::scope_of;
+use crate::context::{AgentHandle, Context};
+use crate::goal::scope_of;
 use crate::subscriptions::answers::{Found, News};
 use crate::subscriptions::goal::Asked;
 pub use cut_off::is_cut_off;
 use cut_off::{CHECK_INTERVAL, Told, catch_up};
 use goal::subscribe;
+use std::sync::Arc;
 use synod_api::{ErrorBody, LiveEvent, LiveRequest};
 use tokio::sync::mpsc;
 use tokio::time::sleep;
 pub(crate) use watches::WatchedGoals;
 
-impl Agents {
-    /// Returns the answers of a goal, and then how they change. What changes while the client is busy is told as one
-    /// change. Dropping the receiver ends that.
-    pub async fn live(&self, request: LiveRequest) -> Result<mpsc::Receiver<LiveEvent>, ErrorBody> {
-        let scope = scope_of(request.visitor.as_ref());
-        let agent =
-            self.agent_for_goal(request.agent.as_deref(), request.space.as_deref(), scope)?;
-        catch_up(&agent.space).await?;
-        let chosen = request.agent.is_none().then(|| agent.definition.name.clone());
-        let goal = Asked::Text(request.goal);
-        let is_visitor = request.visitor.is_some();
-        let mut subscription = subscribe(&self.context, &agent, goal, is_visitor, scope.cloned())?;
-        let mut next = match subscription.next().await {
-            Some(News::Error(why)) => return Err(why),
-            first => first.map(|news| event(news, chosen)),
-        };
-        let (sender, receiver) = mpsc::channel(1);
-        let (space, mut told) = (agent.space.clone(), Told::default());
-        tokio::spawn(async move {
-            loop {
-                let own = next.inspect(|event| told.note(event));
-                for event in own.into_iter().chain(told.due(&space)) {
-                    if sender.send(event).await.is_err() {
-                        return;
-                    }
+/// Tells a client of a goal's answers. What changes while it is busy is told as one change.
+pub(crate) async fn follow(
+    context: &Arc<Context>,
+    agent: &AgentHandle,
+    request: LiveRequest,
+) -> Result<mpsc::Receiver<LiveEvent>, ErrorBody> {
+    let scope = scope_of(request.visitor.as_ref());
+    catch_up(&agent.space).await?;
+    let chosen = request.agent.is_none().then(|| agent.definition.name.clone());
+    let goal = Asked::Text(request.goal);
+    let is_visitor = request.visitor.is_some();
+    let mut subscription = subscribe(context, agent, goal, is_visitor, scope.cloned())?;
+    let mut next = match subscription.next().await {
+        Some(News::Error(why)) => return Err(why),
+        first => first.map(|news| event(news, chosen)),
+    };
+    let (sender, receiver) = mpsc::channel(1);
+    let (space, mut told) = (agent.space.clone(), Told::default());
+    tokio::spawn(async move {
+        loop {
+            let own = next.inspect(|event| told.note(event));
+            for event in own.into_iter().chain(told.due(&space)) {
+                if sender.send(event).await.is_err() {
+                    return;
                 }
-                next = tokio::select! {
-                    news = subscription.next() => match news {
-                        Some(news) => Some(event(news, None)),
-                        None => return,
-                    },
-                    () = sleep(CHECK_INTERVAL) => None,
-                    () = sender.closed() => return,
-                };
             }
-        });
-        Ok(receiver)
-    }
+            next = tokio::select! {
+                news = subscription.next() => match news {
+                    Some(news) => Some(event(news, None)),
+                    None => return,
+                },
+                () = sleep(CHECK_INTERVAL) => None,
+                () = sender.closed() => return,
+            };
+        }
+    });
+    Ok(receiver)
 }
 
 fn event(news: News, agent: Option<String>) -> LiveEvent {

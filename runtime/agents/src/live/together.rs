@@ -86,7 +86,6 @@ async fn exchange(
     engine.send(&ToEngine::Solve { goals, at_least }).await?;
     loop {
         match engine.receive().await? {
-            FromEngine::Pull { since } => engine.answer_pull(since).await?,
             FromEngine::Solved { results, at } => return Ok((results, at)),
             FromEngine::Renew { .. } => {}
             frame => {

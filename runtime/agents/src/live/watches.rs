@@ -2,6 +2,7 @@
 
 use super::goal::subscribe;
 use crate::context::{AgentHandle, Context};
+use crate::goal::frames::argument;
 use crate::subscriptions::answers::{Found, News};
 use crate::subscriptions::goal::Asked;
 use std::collections::BTreeMap;
@@ -77,8 +78,5 @@ impl WatchedGoals {
 
 /// Returns the goal of an answer, with its values.
 fn solved_goal(found: &Found) -> Option<Vec<u8>> {
-    match Term::decode(&found.term) {
-        Ok(Term::Compound(_, args)) => args.first()?.encode().ok(),
-        _ => None,
-    }
+    argument(&Term::decode(&found.term).ok()?, 0)?.encode().ok()
 }

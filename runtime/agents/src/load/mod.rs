@@ -18,9 +18,7 @@ use subjects::{sealed_of, subjects_of};
 use synod_api::Letters;
 use synod_core::command::{Declaration, Mode};
 use synod_core::kb::Indicator;
-use synod_prolog::frame::{
-    self, FromEngine, Limits, Outcome, Role, Sandbox, SourceFile, Start, ToEngine,
-};
+use synod_prolog::frame::{self, FromEngine, Limits, Outcome, Role, Sandbox, SourceFile, Start};
 use synod_space::Space;
 use tokio::time::{sleep, timeout};
 
@@ -210,7 +208,6 @@ async fn load_once(
         let mut printed = Vec::new();
         loop {
             match engine.receive().await? {
-                FromEngine::Pull { since } => engine.answer_pull(since).await?,
                 FromEngine::Loaded {
                     declared,
                     mode,
@@ -255,8 +252,7 @@ async fn load_once(
                 FromEngine::Propose { proposal, .. } => {
                     let why = "a program may not write while it is loaded: use on(start)";
                     let outcome = Outcome::Refused { error: resource_error(why) };
-                    let changes = engine.changes()?;
-                    engine.send(&ToEngine::Outcome { proposal, outcome, changes }).await?;
+                    engine.send_outcome(proposal, outcome).await?;
                 }
                 FromEngine::Effects { effects, .. } => {
                     if let Some(frame::Effect::Output { bytes }) = effects.last() {

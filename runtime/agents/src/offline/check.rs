@@ -1,17 +1,17 @@
 //! Checks whether a text is a program, without running any of it: an engine reads the text, and is killed before it
 //! would load it.
 
-use super::scratch::{Files, PastGoalError, Process};
+use super::process::{Process, plain_start};
+use super::scratch::{Files, PastGoalError};
 use super::{Answer, no_module};
 use crate::goal::frames::problems;
 use crate::program::modules::write_files;
 use std::collections::BTreeMap;
 use std::fs::File;
-use std::path::Path;
 use std::time::Duration;
 use synod_api::Problem;
 use synod_prolog::Template;
-use synod_prolog::frame::{self, FromEngine, Limits, Role, Sandbox, Start, ToEngine};
+use synod_prolog::frame::{FromEngine, Limits, Role, Start};
 use synod_term::Term;
 
 /// How long reading may take, in milliseconds.
@@ -40,33 +40,18 @@ pub fn module(
         }
         None => no_module(name),
     };
-    let null = File::options().write(true).open("/dev/null").map_err(PastGoalError::Spawn)?;
-    let mut engine = Process(template.spawn(null.into()).map_err(PastGoalError::Spawn)?);
-    let path = |path: &Path| path.to_string_lossy().into_owned();
+    let null = File::options().write(true).open("/dev/null");
+    let spawned = null.and_then(|null| template.spawn(null.into()));
     let start = Start {
-        version: frame::VERSION,
-        role: Role::Check,
-        node: NAME.to_owned(),
-        space: NAME.to_owned(),
-        program: path(&program),
-        files: Vec::new(),
-        modules: path(&files.path().join("modules")),
-        base: None,
-        at: 0,
         limits: Limits { time_ms: TIME_MS, memory_bytes: MEMORY_BYTES, inferences: 0 },
-        sandbox: Sandbox { on: true, read: Vec::new(), write: Vec::new(), net: false },
-        copy_after: 0,
         evaluates: false,
-        letters: false,
-        alias: None,
-        subjects: None,
+        ..plain_start(Role::Check, NAME, &program, &files.path().join("modules"))
     };
-    engine.0.socket.set_read_timeout(Some(READ_TIMEOUT)).map_err(PastGoalError::Spawn)?;
-    engine.send(&ToEngine::Start { start: Box::new(start) })?;
+    let mut engine = Process::start(spawned, start, Some(READ_TIMEOUT))?;
     loop {
         match engine.receive()? {
             FromEngine::NotLoaded { problems: found, .. } => {
-                let place = path(&program);
+                let place = program.to_string_lossy();
                 let mut found = problems(found);
                 found
                     .iter_mut()

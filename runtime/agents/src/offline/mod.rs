@@ -1,15 +1,15 @@
 //! Answers engines that run without a node: on a past state, in a replay, or to check a program.
 
 pub mod check;
+mod process;
 pub mod replay;
 pub mod scratch;
 
-use crate::errors::existence_error;
-use crate::errors::no_outside;
+use crate::errors::{existence_error, no_outside};
 use crate::goal::frames::reply;
 use crate::goal::open_call::no_answers;
 use synod_core::subject::KeyRing;
-use synod_prolog::frame::{Ask, CallResult, Called, FromEngine, ToEngine};
+use synod_prolog::frame::{Ask, CallResult, Called, Changes, FromEngine, ToEngine};
 use synod_term::Term;
 
 /// The answer to a frame of an engine.
@@ -54,6 +54,7 @@ pub(crate) fn answer(
             };
             ToEngine::AllAnswers { results: calls.into_iter().map(lost).collect() }
         }
+        FromEngine::Pull { .. } => ToEngine::Changes { changes: no_changes(index) },
         FromEngine::CallMore { call } => no_answers(call, None),
         // Effects outside the engine are ignored.
         FromEngine::CallClose { .. } | FromEngine::Wants { .. } | FromEngine::Effects { .. } => {
@@ -71,4 +72,8 @@ pub(crate) fn no_module(name: &str) -> Result<Term, Term> {
 /// Encodes a term that is made here, which is small enough.
 pub(crate) fn encoded(term: &Term) -> Vec<u8> {
     term.encode().unwrap_or_default()
+}
+
+fn no_changes(to: u64) -> Changes {
+    Changes { to, more: false, sequence: Vec::new() }
 }

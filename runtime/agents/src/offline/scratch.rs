@@ -1,16 +1,15 @@
 //! Solves goals on a past state. An engine answers them with a program that declares all predicates of the state.
 //! Nothing can be written.
 
+use super::process::{EngineFailure, Process, plain_start};
 use super::{Answer, encoded, no_module};
-use crate::goal::frames::reply;
-use crate::goal::frames::{answer_of, halted, past_error, problems};
+use crate::goal::frames::{answer_of, halted, past_error, problems, reply};
 use crate::load::subjects::sealed_facts;
 use std::collections::VecDeque;
-use std::fs;
-use std::io;
 use std::path::{Path, PathBuf};
 use std::process::Stdio;
 use std::sync::Arc;
+use std::{fs, io};
 use synod_api::hex::hex;
 use synod_api::{Code, ErrorBody, GoalEvent, error};
 use synod_core::apply::State;
@@ -19,10 +18,8 @@ use synod_core::log::Position;
 use synod_core::snapshot::{Meta, SnapshotError, Writer};
 use synod_core::subject::{Declared, KeyId, Subjects};
 use synod_prolog::frame::{
-    self, Ask, Changes, End, Frame, FrameError, FromEngine, GoalKind, GoalText, Outcome, Role,
-    Sandbox, Start, ToEngine,
+    self, Ask, End, FromEngine, GoalKind, GoalText, Outcome, Role, Start, ToEngine,
 };
-use synod_prolog::{Death, Spawned};
 use synod_store::{FsDisk, folder};
 use synod_term::Term;
 use synod_term::text::{self, WriteOptions};
@@ -81,15 +78,9 @@ pub enum PastGoalError {
     /// The folder cannot be used.
     #[error(transparent)]
     Folder(#[from] folder::FolderError),
-    /// No process can be started.
-    #[error("an engine cannot be started: {0}; `ulimit -a` shows what this user may have")]
-    Spawn(io::Error),
-    /// The engine violates its protocol.
-    #[error("the engine does not speak its protocol: {0}")]
-    Frame(#[from] FrameError),
-    /// The engine ended.
-    #[error("the engine {0}")]
-    Died(Death),
+    /// The engine cannot start or go on.
+    #[error(transparent)]
+    Engine(#[from] EngineFailure),
     /// The goal, or the name of a predicate, is at fault.
     #[error(transparent)]
     Told(ErrorBody),
@@ -127,31 +118,18 @@ impl PastEngine {
         let base = files.0.join(write_base(&files.0, &mut state)?);
         // The engine maps a copy of its own.
         drop(state);
-        let engine = synod_prolog::spawn(executable, ["engine"], Stdio::inherit());
-        let engine = Process(engine.map_err(PastGoalError::Spawn)?);
-        let events = VecDeque::new();
-        let mut scratch =
-            Self { engine, index, limits, answered: 0, events, subjects, _files: files };
-        let text = |path: &Path| path.to_string_lossy().into_owned();
+        let spawned = synod_prolog::spawn(executable, ["engine"], Stdio::inherit());
+        let role = Role::Side { agent: NAME.to_owned(), lasting: false };
         let start = Start {
-            version: frame::VERSION,
-            role: Role::Side { agent: NAME.to_owned(), lasting: false },
-            node: NAME.to_owned(),
-            space: NAME.to_owned(),
-            program: text(&program),
-            files: Vec::new(),
-            modules: text(&scratch._files.0.join("modules")),
-            base: Some(text(&base)),
+            base: Some(base.to_string_lossy().into_owned()),
             at: index,
             limits: frame::Limits { time_ms: limits.time_ms, memory_bytes: 0, inferences: 0 },
-            sandbox: Sandbox { on: true, read: Vec::new(), write: Vec::new(), net: false },
-            copy_after: 0,
-            evaluates: true,
-            letters: false,
-            alias: None,
             subjects: Some(sealed_facts(&declared, 0)),
+            ..plain_start(role, NAME, &program, &files.0.join("modules"))
         };
-        scratch.engine.send(&ToEngine::Start { start: Box::new(start) })?;
+        let (engine, events) = (Process::start(spawned, start, None)?, VecDeque::new());
+        let mut scratch =
+            Self { engine, index, limits, answered: 0, events, subjects, _files: files };
         loop {
             match scratch.engine.receive()? {
                 FromEngine::Loaded { .. } => return Ok(scratch),
@@ -171,7 +149,8 @@ impl PastEngine {
         self.answered = 0;
         let goal = GoalText::Text { text: goal.to_owned() };
         let (kind, chunk, at_least) = (GoalKind::Query, 1, self.index);
-        self.engine.send(&ToEngine::Goal { id: ID, goal, kind, chunk, at_least, caller: None })
+        let frame = ToEngine::Goal { id: ID, goal, kind, chunk, at_least, caller: None };
+        Ok(self.engine.send(&frame)?)
     }
 
     /// Returns the next event of the goal; blocks. `End` or an error is the last one.
@@ -195,7 +174,7 @@ impl PastEngine {
         answers: Vec<frame::Answer>,
         end: End,
         output: Vec<u8>,
-    ) -> Result<(), PastGoalError> {
+    ) -> Result<(), EngineFailure> {
         if !output.is_empty() {
             let text = String::from_utf8_lossy(&output).into_owned();
             self.events.push_back(GoalEvent::Output { text });
@@ -210,29 +189,22 @@ impl PastEngine {
             self.answered += 1;
             self.events.push_back(GoalEvent::Answer(answer_of(answer)));
         }
-        let (succeeded, index) = (self.answered > 0, self.index);
+        let ended = |more| GoalEvent::End {
+            succeeded: self.answered > 0,
+            more,
+            index: self.index,
+            stale_ms: None,
+            agent_behind: false,
+            has_written: false,
+        };
         let event = match end {
             End::More if self.answered >= most => {
                 self.engine.send(&ToEngine::Stop { id: ID })?;
-                GoalEvent::End {
-                    succeeded,
-                    more: true,
-                    index,
-                    stale_ms: None,
-                    agent_behind: false,
-                    has_written: false,
-                }
+                ended(true)
             }
             End::More => return self.engine.send(&ToEngine::More { id: ID, chunk: 1 }),
             End::Running => return Ok(()),
-            End::Done | End::False => GoalEvent::End {
-                succeeded,
-                more: is_cut,
-                index,
-                stale_ms: None,
-                agent_behind: false,
-                has_written: false,
-            },
+            End::Done | End::False => ended(is_cut),
             End::Syntax { problems: found } => {
                 let problems = problems(found);
                 let first = problems.first().map_or("the goal cannot be read", |first| &first.text);
@@ -247,12 +219,11 @@ impl PastEngine {
     }
 
     /// Answers a frame as a node would whose space does not change.
-    fn answer(&mut self, frame: FromEngine) -> Result<(), PastGoalError> {
-        let changes = Changes { to: self.index, more: false, sequence: Vec::new() };
+    fn answer(&mut self, frame: FromEngine) -> Result<(), EngineFailure> {
         match frame {
-            FromEngine::Pull { .. } => self.engine.send(&ToEngine::Changes { changes }),
             FromEngine::Propose { proposal, .. } => {
                 let outcome = Outcome::Refused { error: encoded(&past_error()) };
+                let changes = super::no_changes(self.index);
                 self.engine.send(&ToEngine::Outcome { proposal, outcome, changes })
             }
             FromEngine::Ask { ask: Ask::SubjectKeys { ids } } if self.subjects.is_some() => {
@@ -266,37 +237,6 @@ impl PastEngine {
                 Answer::NotNeeded | Answer::Unhandled(_) => Ok(()),
             },
         }
-    }
-}
-
-/// An engine's process. Dropping it kills the process.
-#[derive(Debug)]
-pub(crate) struct Process(pub(crate) Spawned);
-
-impl Process {
-    pub(crate) fn send(&mut self, frame: &ToEngine) -> Result<(), PastGoalError> {
-        match frame.write_to(&mut self.0.socket) {
-            Err(FrameError::Io(_)) => Err(self.death()),
-            sent => Ok(sent?),
-        }
-    }
-
-    pub(crate) fn receive(&mut self) -> Result<FromEngine, PastGoalError> {
-        match FromEngine::read_from(&mut self.0.socket) {
-            Ok(Some(frame)) => Ok(frame),
-            Err(FrameError::Io(e)) if e.kind() == io::ErrorKind::WouldBlock => {
-                // The socket's timeout is over.
-                self.0.child.kill();
-                Err(self.death())
-            }
-            Ok(None) | Err(FrameError::Io(_)) => Err(self.death()),
-            Err(e) => Err(e.into()),
-        }
-    }
-
-    fn death(&mut self) -> PastGoalError {
-        // An engine whose socket is closed ends by itself.
-        PastGoalError::Died(self.0.child.wait().map_or(Death::Ended, Death::from))
     }
 }
 

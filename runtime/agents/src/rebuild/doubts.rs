@@ -1,10 +1,9 @@
 //! Why the facts of a rebuild may differ from the agent's for another reason than its program.
 
-use super::letters::{MAX_NAMED, only_in};
+use super::letters::{MAX_NAMED, added};
 use super::{events, history};
-use crate::Agents;
 use crate::context::AgentHandle;
-use crate::errors::NO_OUTSIDE;
+use crate::letters::Letters;
 use crate::load::beginning::{self, BEGINNING};
 use std::time::Duration;
 use synod_api::{ErrorBody, FactsDifference};
@@ -13,40 +12,36 @@ use tokio::time::timeout;
 /// How long the agent may take to come as far as its rebuild.
 const LEVEL_TIMEOUT: Duration = Duration::from_secs(2);
 
-impl Agents {
-    /// Returns the reasons, each of which follows "perhaps because". There are none if no facts differ.
-    pub(super) async fn doubts(
-        &self,
-        agent: &AgentHandle,
-        rebuild: &AgentHandle,
-        predicates: &[FactsDifference],
-    ) -> Result<Vec<String>, ErrorBody> {
-        if !predicates.iter().any(FactsDifference::differs) {
-            return Ok(Vec::new());
-        }
-        let first = beginning::find(&agent.space, BEGINNING).await?.index;
-        let old = self.letters(&agent.definition.name).await?;
-        let new = self.letters(&rebuild.definition.name).await?;
-        let has_letters = only_in(&new, &old).any(|it| !it.reason.contains(NO_OUTSIDE));
-        let begins_at = rebuild.status.doubts().begins_at.filter(|index| first == 1 && *index > 1);
-        let begins_late = match begins_at {
-            Some(index) => history::start_of(&agent.space, &agent.definition.name)
-                .await?
-                .is_some_and(|it| it < index),
-            None => false,
-        };
-        let of_history = [
-            begins_at
-                .filter(|_| begins_late)
-                .map(|index| format!("it begins at index {index}, later than the agent did")),
-            (first > 1).then(|| format!("retention has removed the events before index {first}")),
-            listed("it has no clause for", unhandled(agent, rebuild)),
-            has_letters.then(|| "it has letters that the agent has not".to_owned()),
-            of_dropped(agent, rebuild, predicates, events::first_index(rebuild)).await?,
-        ];
-        let of_handlers = of_handlers(agent, rebuild).await;
-        Ok(of_history.into_iter().flatten().chain(of_handlers).collect())
+/// Returns the reasons, each of which follows "perhaps because". There are none if no facts differ.
+pub(super) async fn doubts(
+    letters: &Letters,
+    agent: &AgentHandle,
+    rebuild: &AgentHandle,
+    predicates: &[FactsDifference],
+) -> Result<Vec<String>, ErrorBody> {
+    if !predicates.iter().any(FactsDifference::differs) {
+        return Ok(Vec::new());
     }
+    let first = beginning::find(&agent.space, BEGINNING).await?.index;
+    let has_letters = !added(letters, agent, rebuild).await?.is_empty();
+    let begins_at = rebuild.status.doubts().begins_at.filter(|index| first == 1 && *index > 1);
+    let begins_late = match begins_at {
+        Some(index) => history::start_of(&agent.space, &agent.definition.name)
+            .await?
+            .is_some_and(|it| it < index),
+        None => false,
+    };
+    let of_history = [
+        begins_at
+            .filter(|_| begins_late)
+            .map(|index| format!("it begins at index {index}, later than the agent did")),
+        (first > 1).then(|| format!("retention has removed the events before index {first}")),
+        listed("it has no clause for", unhandled(agent, rebuild)),
+        has_letters.then(|| "it has letters that the agent has not".to_owned()),
+        of_dropped(agent, rebuild, predicates, events::first_index(rebuild)).await?,
+    ];
+    let of_handlers = of_handlers(agent, rebuild).await;
+    Ok(of_history.into_iter().flatten().chain(of_handlers).collect())
 }
 
 /// Returns the reason that it has handled what was given up, among the events from an index on.

@@ -3,15 +3,16 @@
 
 use super::loaded_files::LoadedFiles;
 use super::predicates::{pairs, shared_by};
-use crate::context::AgentHandle;
+use crate::context::{AgentHandle, Context};
 use crate::draft::commit_draft;
 use crate::load::subjects::declare_subjects;
 use crate::program::definition::Definition;
 use crate::program::rebuilt::Rebuilt;
+use crate::stopping;
 use crate::task::last_files;
-use crate::{Agents, stopping};
 use serde::{Deserialize, Serialize};
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::time::Duration;
 use synod_api::hex::hex;
 use synod_api::{AgentOptions, Code, ErrorBody, REBUILD_SUFFIX, error};
@@ -51,7 +52,18 @@ pub(super) fn forget_previous(folder: &Path) {
     drop(std::fs::remove_file(folder.join(PREVIOUS_FILE)));
 }
 
-impl Agents {
+/// Exchanges agents and their rebuilds, one at a time.
+#[derive(Clone)]
+pub(crate) struct Exchanges {
+    context: Arc<Context>,
+    turn: Arc<tokio::sync::Mutex<()>>,
+}
+
+impl Exchanges {
+    pub(crate) fn new(context: Arc<Context>) -> Self {
+        Self { context, turn: Arc::default() }
+    }
+
     /// Exchanges an agent and its rebuild, which have ended.
     pub(super) async fn exchange(
         &self,
@@ -79,7 +91,7 @@ impl Agents {
             files: LoadedFiles::of(agent),
         };
         save(&self.begun_file(&agent.definition.name), &begun)?;
-        self.finish_exchange(space, &agent.definition.name).await
+        self.finish(space, &agent.definition.name).await
     }
 
     /// Has the agent's facts stay sealed when they are the rebuild's, also those that its program does not declare.
@@ -101,13 +113,13 @@ impl Agents {
     }
 
     /// Finishes the exchange of an agent, if one has begun. It waits for a quorum.
-    pub(crate) async fn finish_exchange(&self, space: &Space, name: &str) -> Result<(), ErrorBody> {
+    pub(crate) async fn finish(&self, space: &Space, name: &str) -> Result<(), ErrorBody> {
         let file = self.begun_file(name);
         if !file.exists() {
             return Ok(());
         }
         // The agent and its rebuild both come here when the node starts.
-        let _alone = self.context.exchanging.lock().await;
+        let _alone = self.turn.lock().await;
         let Ok(begun) = std::fs::read(&file) else { return Ok(()) };
         let damaged = |e| error(Code::Damaged, format!("{}: {e}; remove it", file.display()));
         let begun: Begun = serde_json::from_slice(&begun).map_err(damaged)?;
@@ -168,27 +180,22 @@ impl Agents {
             ..agent.options.clone()
         };
         let previous = Definition { program: agent.program.clone(), options, ..rebuild.clone() };
-        save(&self.context.folders.of(&rebuild.name).join(PREVIOUS_FILE), &previous)?;
+        let folders = &self.context.folders;
+        save(&folders.of(&rebuild.name).join(PREVIOUS_FILE), &previous)?;
         for name in [&agent.name, &rebuild.name] {
-            last_files::forget(&self.context.folders.of(name));
+            last_files::forget(&folders.of(name));
         }
-        if self.context.folders.has_autostart(&agent.name) {
+        if folders.has_autostart(&agent.name) {
             let definition = Definition { program: rebuild.program.clone(), ..agent.clone() };
-            self.context
-                .folders
-                .enable_autostart(&definition)
-                .map_err(|why| error(Code::Disk, why))?;
+            folders.enable_autostart(&definition).map_err(|why| error(Code::Disk, why))?;
         }
-        self.context
-            .folders
-            .disable_autostart(&rebuild.name)
-            .map_err(|why| error(Code::Disk, why))?;
+        folders.disable_autostart(&rebuild.name).map_err(|why| error(Code::Disk, why))?;
         self.context.unregister(&rebuild.name);
         Ok(())
     }
 
     /// Whether an exchange of the agent has begun, and is not finished.
-    pub(crate) fn is_exchanging(&self, agent: &str) -> bool {
+    pub(crate) fn has_begun(&self, agent: &str) -> bool {
         self.begun_file(agent).exists()
     }
 

@@ -1,6 +1,9 @@
 //! Compares and names the letters of an agent and its rebuild.
 
-use synod_api::LetterInfo;
+use crate::context::AgentHandle;
+use crate::errors::{is_error, is_no_outside};
+use crate::letters::Letters;
+use synod_api::{ErrorBody, LetterInfo};
 
 /// Letters or subjects that a warning names, at most.
 pub(super) const MAX_NAMED: usize = 10;
@@ -11,6 +14,23 @@ pub(super) fn only_in<'a>(
     others: &'a [LetterInfo],
 ) -> impl Iterator<Item = &'a LetterInfo> {
     letters.iter().filter(|it| others.iter().all(|other| other.position != it.position))
+}
+
+/// Returns the letters that only the rebuild has, without those that the exchange drops.
+pub(super) async fn added(
+    letters: &Letters,
+    agent: &AgentHandle,
+    rebuild: &AgentHandle,
+) -> Result<Vec<LetterInfo>, ErrorBody> {
+    let old = letters.list(&agent.definition.name).await?;
+    let new = letters.list(&rebuild.definition.name).await?;
+    Ok(only_in(&new, &old).filter(|it| !is_no_outside(&it.reason)).cloned().collect())
+}
+
+/// Returns the index of the first event that is a letter because its handler threw `error(_, _)`.
+pub(super) fn first_erring(letters: &[LetterInfo]) -> Option<u64> {
+    let erring = letters.iter().filter(|letter| is_error(&letter.reason));
+    erring.filter_map(|letter| letter.position.split('.').next()?.parse().ok()).min()
 }
 
 /// Names the first letters, if there are any.

@@ -4,96 +4,90 @@
 use super::written;
 use crate::draft::commit_draft;
 use crate::program::rebuilder;
-use crate::{Agents, stopping};
+use crate::stopping;
 use synod_api::{Code, ErrorBody, REBUILD_SUFFIX, error};
 use synod_core::transaction::Draft;
 use synod_space::Space;
 
-impl Agents {
-    /// Returns an error if another member runs a rebuild of the agent.
-    pub(super) async fn check_no_other_rebuild(
-        &self,
-        space: &Space,
-        name: &str,
-    ) -> Result<(), ErrorBody> {
-        match self.holder_of_rebuild(space, name).await? {
-            Some((node, _)) if node != self.context.node => {
-                let text = format!(
-                    "{name} is being rebuilt on node {node}: accept that there, while {name} runs there, or \
-                     `synod rebuild drop {name}` there"
-                );
-                Err(error(Code::Refused, text))
-            }
-            _ => Ok(()),
+/// Returns an error if another member runs a rebuild of the agent.
+pub(super) async fn check_no_other_rebuild(
+    here: &str,
+    space: &Space,
+    name: &str,
+) -> Result<(), ErrorBody> {
+    match holder_of_rebuild(space, name).await? {
+        Some((node, _)) if node != here => {
+            let text = format!(
+                "{name} is being rebuilt on node {node}: accept that there, while {name} runs there, or \
+                 `synod rebuild drop {name}` there"
+            );
+            Err(error(Code::Refused, text))
         }
+        _ => Ok(()),
     }
+}
 
-    /// Returns why this node's rebuild, or its way back, is of no use, if another node has cleared its facts.
-    pub(super) async fn why_overtaken(
-        &self,
-        space: &Space,
-        name: &str,
-    ) -> Result<Option<String>, ErrorBody> {
-        let (agent, node) = (name.to_owned(), self.context.node.clone());
-        let look = space.read_state(move |state| rebuilder::is_other(state, &agent, &node));
-        Ok(look.await.ok_or_else(stopping)?.then(|| rebuilder::overtaken(name)))
-    }
+/// Returns why this node's rebuild, or its way back, is of no use, if another node has cleared its facts.
+pub(super) async fn why_overtaken(
+    here: &str,
+    space: &Space,
+    name: &str,
+) -> Result<Option<String>, ErrorBody> {
+    let (agent, node) = (name.to_owned(), here.to_owned());
+    let look = space.read_state(move |state| rebuilder::is_other(state, &agent, &node));
+    Ok(look.await.ok_or_else(stopping)?.then(|| rebuilder::overtaken(name)))
+}
 
-    /// Returns an error if another node has cleared the facts of this node's rebuild.
-    pub(super) async fn check_not_overtaken(
-        &self,
-        space: &Space,
-        name: &str,
-    ) -> Result<(), ErrorBody> {
-        self.why_overtaken(space, name).await?.map_or(Ok(()), |why| Err(error(Code::Refused, why)))
-    }
+/// Returns an error if another node has cleared the facts of this node's rebuild.
+pub(super) async fn check_not_overtaken(
+    here: &str,
+    space: &Space,
+    name: &str,
+) -> Result<(), ErrorBody> {
+    why_overtaken(here, space, name).await?.map_or(Ok(()), |why| Err(error(Code::Refused, why)))
+}
 
-    /// Tells the other nodes that the facts of an agent's rebuild are this node's from here on.
-    pub(super) async fn become_rebuilder(
-        &self,
-        space: &Space,
-        name: &str,
-    ) -> Result<(), ErrorBody> {
-        let (agent, node) = (name.to_owned(), self.context.node.clone());
-        let look = space.read_state(move |state| {
-            let ops = rebuilder::write(state, &agent, &node)?;
-            Some(Draft { version: state.index(), reads: Vec::new(), ops })
-        });
-        let Some(draft) = look.await.ok_or_else(stopping)? else { return Ok(()) };
-        if !written(commit_draft(space, &[], draft).await)? {
-            return Err(error(Code::Busy, format!("another node rebuilds {name}, too: try again")));
-        }
-        Ok(())
+/// Tells the other nodes that the facts of an agent's rebuild are this node's from here on.
+pub(super) async fn become_rebuilder(
+    here: &str,
+    space: &Space,
+    name: &str,
+) -> Result<(), ErrorBody> {
+    let (agent, node) = (name.to_owned(), here.to_owned());
+    let look = space.read_state(move |state| {
+        let ops = rebuilder::write(state, &agent, &node)?;
+        Some(Draft { version: state.index(), reads: Vec::new(), ops })
+    });
+    let Some(draft) = look.await.ok_or_else(stopping)? else { return Ok(()) };
+    if !written(commit_draft(space, &[], draft).await)? {
+        return Err(error(Code::Busy, format!("another node rebuilds {name}, too: try again")));
     }
+    Ok(())
+}
 
-    /// Releases a rebuild that has ended here, so that the next one may be on another node.
-    pub(super) async fn release_rebuild(&self, space: &Space, name: &str) {
-        if let Ok(Some((node, epoch))) = self.holder_of_rebuild(space, name).await
-            && node == self.context.node
-        {
-            // If it stays held, the other node says to drop it here.
-            drop(space.release_agent(format!("{name}{REBUILD_SUFFIX}"), epoch).await);
-        }
+/// Releases a rebuild that has ended here, so that the next one may be on another node.
+pub(super) async fn release_rebuild(here: &str, space: &Space, name: &str) {
+    if let Ok(Some((node, epoch))) = holder_of_rebuild(space, name).await
+        && node == here
+    {
+        // If it stays held, the other node says to drop it here.
+        drop(space.release_agent(format!("{name}{REBUILD_SUFFIX}"), epoch).await);
     }
+}
 
-    /// Returns the member that holds an agent's rebuild, and since which epoch, if the space has several.
-    async fn holder_of_rebuild(
-        &self,
-        space: &Space,
-        name: &str,
-    ) -> Result<Option<(String, u64)>, ErrorBody> {
-        if space.membership().members().len() < 2 {
-            return Ok(None);
-        }
-        // Another node may just have begun or dropped it. Without a quorum, the writes that follow fail.
-        let _ = space.read_index().await;
-        let rebuild = format!("{name}{REBUILD_SUFFIX}");
-        let look = space.read_state(move |state| {
-            let known = state.agents().get(&rebuild)?;
-            let holder = known.holder.clone()?;
-            let is_member = state.membership().members().values().any(|it| it.node == holder);
-            is_member.then_some((holder, known.epoch))
-        });
-        look.await.ok_or_else(stopping)
+/// Returns the member that holds an agent's rebuild, and since which epoch, if the space has several.
+async fn holder_of_rebuild(space: &Space, name: &str) -> Result<Option<(String, u64)>, ErrorBody> {
+    if space.membership().members().len() < 2 {
+        return Ok(None);
     }
+    // Another node may just have begun or dropped it. Without a quorum, the writes that follow fail.
+    let _ = space.read_index().await;
+    let rebuild = format!("{name}{REBUILD_SUFFIX}");
+    let look = space.read_state(move |state| {
+        let known = state.agents().get(&rebuild)?;
+        let holder = known.holder.clone()?;
+        let is_member = state.membership().members().values().any(|it| it.node == holder);
+        is_member.then_some((holder, known.epoch))
+    });
+    look.await.ok_or_else(stopping)
 }

@@ -6,22 +6,20 @@ use super::loaded_files::LoadedFiles;
 use super::predicates::shared_by;
 use super::warnings::{has_changed, of_difference, of_doubts, of_held_back};
 use super::{difference, doubts, events, not_rebuilt, transactions};
+use super::{nodes, rebuild_of, rebuildable, unsent, warnings};
 use crate::agent::request::{Release, TaskRequest};
-use crate::context::AgentHandle;
-use crate::errors::NO_OUTSIDE;
+use crate::context::{AgentHandle, Context};
+use crate::draft::commit;
+use crate::errors::is_no_outside;
 use crate::letters::opened;
 use crate::program::definition::Definition;
 use crate::program::rebuilt;
-use crate::program::warning;
-use crate::{Agents, StartReason, stopping};
+use crate::{Agents, stopping};
 use std::time::Duration;
-use synod_api::{
-    AgentInfo, Code, ErrorBody, FactsDifference, Problem, REBUILD_SUFFIX, RunRequest, error,
-};
-use synod_core::apply::Outcome;
+use synod_api::{AgentInfo, Code, ErrorBody, FactsDifference, REBUILD_SUFFIX, RunRequest, error};
 use synod_core::command::{Command, Origin, Record, Transaction};
 use synod_core::kb::Position;
-use synod_space::{Ended, Space, proposal_error, unknown_outcome};
+use synod_space::Space;
 use synod_store::past::PastError;
 use tokio::sync::oneshot;
 use tokio::time::timeout;
@@ -31,169 +29,148 @@ const MAX_LAG: u64 = 2000;
 /// How long both may take to come to the same index.
 const STOP_TIMEOUT: Duration = Duration::from_secs(60);
 
-impl Agents {
-    /// Has a rebuild take the place of its agent, with its facts. Returns the agent.
-    pub async fn accept_rebuild(&self, name: &str) -> Result<AgentInfo, ErrorBody> {
-        let agent = self.rebuildable(name).await?;
-        self.check_no_other_rebuild(&agent.space, name).await?;
-        let rebuild = self.rebuild_of(name).ok_or_else(|| not_rebuilt(name))?;
-        self.check_not_overtaken(&agent.space, name).await?;
-        self.swap(agent, rebuild).await
-    }
+/// Has a rebuild take the place of its agent, with its facts. Returns the agent.
+pub async fn accept(agents: &Agents, name: &str) -> Result<AgentInfo, ErrorBody> {
+    let agent = rebuildable(&agents.context, name).await?;
+    nodes::check_no_other_rebuild(&agents.context.node, &agent.space, name).await?;
+    let rebuild = rebuild_of(&agents.context, name).ok_or_else(|| not_rebuilt(name))?;
+    nodes::check_not_overtaken(&agents.context.node, &agent.space, name).await?;
+    swap(agents, agent, rebuild).await
+}
 
-    /// Has the program and the facts from before the last exchange take the agent's place again. They handle first what has
-    /// come since.
-    pub async fn take_rebuild_back(&self, name: &str) -> Result<AgentInfo, ErrorBody> {
-        let agent = self.rebuildable(name).await?;
-        // A rebuild that runs without this file is a new one, and no way back.
-        let folder = self.context.folders.of(&format!("{name}{REBUILD_SUFFIX}"));
-        let previous = std::fs::read(folder.join(PREVIOUS_FILE)).map_err(|_| {
-            let text = format!(
-                "there is no program from before for {name} to go back to: only the node of the exchange keeps it, and \
-                 no backup does; `synod rebuild {name} FILE` with that program makes its facts anew"
-            );
-            error(Code::NotFound, text)
-        })?;
-        self.check_no_other_rebuild(&agent.space, name).await?;
-        self.check_not_overtaken(&agent.space, name).await?;
-        let running = self.rebuild_of(name);
-        let is_fresh = running.is_none();
-        let rebuild = match running {
-            Some(rebuild) => rebuild,
-            None => {
-                let previous: Definition = serde_json::from_slice(&previous)
-                    .map_err(|e| error(Code::Damaged, format!("{PREVIOUS_FILE}: {e}")))?;
-                let files = std::fs::read(folder.join(PREVIOUS_FILES)).unwrap_or_default();
-                let files = synod_store::json::decode(&files).unwrap_or_default();
-                check_way_back(&agent.space, name, &previous, files).await?;
-                let run = self.run_request(&previous);
-                let run = RunRequest { keep: true, ..run };
-                self.start_for(agent.space.clone(), run, StartReason::Requested).await?;
-                self.rebuild_of(name).ok_or_else(stopping)?
-            }
-        };
-        self.catch_up(&rebuild).await?;
-        self.check_all_sent(&agent, &rebuild, is_fresh).await?;
-        check_all_repeated(&agent, &rebuild).await?;
-        self.swap(agent, rebuild).await
-    }
-
-    /// Waits until a rebuild has handled all that is there now, and has nearly caught up with what comes meanwhile.
-    async fn catch_up(&self, rebuild: &AgentHandle) -> Result<(), ErrorBody> {
-        let present = rebuild.space.feed().applied();
-        loop {
-            let wanted = rebuild.space.feed().applied().saturating_sub(MAX_LAG).max(present);
-            let reached = rebuild.status.wait_until_handled(wanted);
-            if timeout(Duration::from_secs(1), reached).await.is_ok() {
-                return Ok(());
-            }
-            if self.context.is_stopping() {
-                return Err(stopping());
-            }
-            if !rebuild.status.is_running() {
-                let why = rebuild.status.run_state().why.unwrap_or_default();
-                return Err(error(Code::Stopped, format!("the rebuild does not run: {why}")));
-            }
-        }
-    }
-
-    /// Has a rebuild take the place of its agent. That goes on if the client does not wait, or both would stay stopped.
-    async fn swap(&self, agent: AgentHandle, rebuild: AgentHandle) -> Result<AgentInfo, ErrorBody> {
-        let lag = agent.space.feed().applied().saturating_sub(rebuild.status.handled_index());
-        if lag > MAX_LAG {
-            let text = format!("the rebuild is {lag} commands behind: wait until it has caught up");
-            return Err(error(Code::Behind, text));
-        }
-        let missed = rebuild.status.missed();
-        if missed > 0 {
-            let text = format!(
-                "retention has removed {missed} commands before the rebuild handled them, so its facts lack what came of \
-                 these: `synod rebuild drop {}` gives it up",
-                agent.definition.name
-            );
-            return Err(error(Code::Refused, text));
-        }
-        // This reads all facts, so it is done while both still run.
-        let shared = shared_by(&rebuild.definition);
-        let difference = difference::of(&agent, Some(&rebuild), shared).await?;
-        let remarks = of_difference(&rebuild, &difference);
-        let undone = transactions::undone(&agent, &difference.predicates).await?;
-        let lost = transactions::warning_of(&rebuild, &undone);
-        let held_back = of_held_back(&rebuild, &difference);
-        let doubts =
-            of_doubts(&rebuild, &self.doubts(&agent, &rebuild, &difference.predicates).await?);
-        let agents = self.clone();
-        let swapped = tokio::spawn(async move { agents.stop_and_swap(&agent, &rebuild).await });
-        let mut info = swapped.await.map_err(|_| stopping())??;
-        info.warnings.extend(remarks.into_iter().chain(lost).chain(held_back).chain(doubts));
-        Ok(info)
-    }
-
-    async fn stop_and_swap(
-        &self,
-        agent: &AgentHandle,
-        rebuild: &AgentHandle,
-    ) -> Result<AgentInfo, ErrorBody> {
-        let (space, name) = (&agent.space, &agent.definition.name);
-        let too_long =
-            || error(Code::Busy, "the events before the exchange take too long: try again");
-        let stopped = timeout(STOP_TIMEOUT, stop_together(agent, rebuild)).await;
-        let (old, new) =
-            (self.run_request(&agent.definition), self.run_request(&rebuild.definition));
-        // While a paused agent still says so.
-        let warnings = self.warn_of_exchange(agent, rebuild).await;
-        self.end(agent, Release::No).await;
-        self.end(rebuild, Release::No).await;
-        let exchanged = async {
-            let last = stopped.map_err(|_| too_long())??;
-            pass_handled_changes(agent, rebuild, last).await?;
-            drop_unanswered(agent, rebuild).await?;
-            let warnings = warnings?;
-            self.exchange(agent, rebuild).await.map(|()| warnings)
-        };
-        let warnings = match exchanged.await {
-            Ok(warnings) => warnings,
-            Err(why) => {
-                // Both go on as they were. An exchange that is still open is finished when the node starts.
-                for run in [old, new].into_iter().filter(|_| !self.is_exchanging(name)) {
-                    if let Err(e) = self.start_for(space.clone(), run, StartReason::Requested).await
-                    {
-                        tracing::error!(
-                            "an agent was not started after a rebuild was refused: {e}"
-                        );
-                    }
-                }
-                return Err(why);
-            }
-        };
-        let run = RunRequest { program: new.program, from: None, ..old };
-        let mut info = self.start_for(space.clone(), run, StartReason::Requested).await?;
-        self.release_rebuild(space, name).await;
-        info.warnings.extend(warnings);
-        info.warnings.extend(self.warn_of_standbys(&info.name, &info.program, space));
-        Ok(info)
-    }
-
-    /// Returns a warning if an agent that has just got another program stands by on other nodes, whose files stay as they are.
-    pub(crate) fn warn_of_standbys(
-        &self,
-        name: &str,
-        file: &str,
-        space: &Space,
-    ) -> Option<Problem> {
-        let others = self.context.net()?.nodes_where(|record| {
-            let is_here = |n: usize| record.spaces.get(n).is_some_and(|of| of.id == space.id());
-            let mut agents = record.agents.iter();
-            record.node != self.context.node
-                && agents.any(|known| known.name == name && known.space.is_some_and(is_here))
-        });
-        let others: Vec<String> = others.into_iter().map(|place| place.node).collect();
+/// Has the program and the facts from before the last exchange take the agent's place again. They handle first what has
+/// come since.
+pub async fn take_back(agents: &Agents, name: &str) -> Result<AgentInfo, ErrorBody> {
+    let agent = rebuildable(&agents.context, name).await?;
+    // A rebuild that runs without this file is a new one, and no way back.
+    let folder = agents.context.folders.of(&format!("{name}{REBUILD_SUFFIX}"));
+    let previous = std::fs::read(folder.join(PREVIOUS_FILE)).map_err(|_| {
         let text = format!(
-            "{name} stands by on {}, and takes over there only with this program: change it there, too",
-            others.join(", ")
+            "there is no program from before for {name} to go back to: only the node of the exchange keeps it, and \
+             no backup does; `synod rebuild {name} FILE` with that program makes its facts anew"
         );
-        (!others.is_empty()).then(|| warning(file, text))
+        error(Code::NotFound, text)
+    })?;
+    nodes::check_no_other_rebuild(&agents.context.node, &agent.space, name).await?;
+    nodes::check_not_overtaken(&agents.context.node, &agent.space, name).await?;
+    let running = rebuild_of(&agents.context, name);
+    let is_fresh = running.is_none();
+    let rebuild = match running {
+        Some(rebuild) => rebuild,
+        None => {
+            let previous: Definition = serde_json::from_slice(&previous)
+                .map_err(|e| error(Code::Damaged, format!("{PREVIOUS_FILE}: {e}")))?;
+            let files = std::fs::read(folder.join(PREVIOUS_FILES)).unwrap_or_default();
+            let files = synod_store::json::decode(&files).unwrap_or_default();
+            check_way_back(&agent.space, name, &previous, files).await?;
+            let run = agents.run_request(&previous);
+            let run = RunRequest { keep: true, ..run };
+            agents.run(agent.space.clone(), run).await?;
+            rebuild_of(&agents.context, name).ok_or_else(stopping)?
+        }
+    };
+    catch_up(&agents.context, &rebuild).await?;
+    unsent::check_all_sent(agents, &agent, &rebuild, is_fresh).await?;
+    check_all_repeated(&agent, &rebuild).await?;
+    swap(agents, agent, rebuild).await
+}
+
+/// Waits until a rebuild has handled all that is there now, and has nearly caught up with what comes meanwhile.
+async fn catch_up(context: &Context, rebuild: &AgentHandle) -> Result<(), ErrorBody> {
+    let present = rebuild.space.feed().applied();
+    loop {
+        let wanted = rebuild.space.feed().applied().saturating_sub(MAX_LAG).max(present);
+        let reached = rebuild.status.wait_until_handled(wanted);
+        if timeout(Duration::from_secs(1), reached).await.is_ok() {
+            return Ok(());
+        }
+        if context.is_stopping() {
+            return Err(stopping());
+        }
+        if !rebuild.status.is_running() {
+            let why = rebuild.status.run_state().why.unwrap_or_default();
+            return Err(error(Code::Stopped, format!("the rebuild does not run: {why}")));
+        }
     }
+}
+
+/// Has a rebuild take the place of its agent. That goes on if the client does not wait, or both would stay stopped.
+async fn swap(
+    agents: &Agents,
+    agent: AgentHandle,
+    rebuild: AgentHandle,
+) -> Result<AgentInfo, ErrorBody> {
+    let lag = agent.space.feed().applied().saturating_sub(rebuild.status.handled_index());
+    if lag > MAX_LAG {
+        let text = format!("the rebuild is {lag} commands behind: wait until it has caught up");
+        return Err(error(Code::Behind, text));
+    }
+    let missed = rebuild.status.missed();
+    if missed > 0 {
+        let text = format!(
+            "retention has removed {missed} commands before the rebuild handled them, so its facts lack what came of \
+             these: `synod rebuild drop {}` gives it up",
+            agent.definition.name
+        );
+        return Err(error(Code::Refused, text));
+    }
+    // This reads all facts, so it is done while both still run.
+    let shared = shared_by(&rebuild.definition);
+    let difference = difference::of(&agent, Some(&rebuild), shared).await?;
+    let remarks = of_difference(&rebuild, &difference);
+    let undone = transactions::undone(&agent, &difference.predicates).await?;
+    let lost = transactions::warning_of(&rebuild, &undone);
+    let held_back = of_held_back(&rebuild, &difference);
+    let doubts = of_doubts(
+        &rebuild,
+        &doubts::doubts(&agents.letters, &agent, &rebuild, &difference.predicates).await?,
+    );
+    let agents = agents.clone();
+    let swapped = tokio::spawn(async move { stop_and_swap(&agents, &agent, &rebuild).await });
+    let mut info = swapped.await.map_err(|_| stopping())??;
+    info.warnings.extend(remarks.into_iter().chain(lost).chain(held_back).chain(doubts));
+    Ok(info)
+}
+
+async fn stop_and_swap(
+    agents: &Agents,
+    agent: &AgentHandle,
+    rebuild: &AgentHandle,
+) -> Result<AgentInfo, ErrorBody> {
+    let (space, name) = (&agent.space, &agent.definition.name);
+    let too_long = || error(Code::Busy, "the events before the exchange take too long: try again");
+    let stopped = timeout(STOP_TIMEOUT, stop_together(agent, rebuild)).await;
+    let (old, new) =
+        (agents.run_request(&agent.definition), agents.run_request(&rebuild.definition));
+    // While a paused agent still says so.
+    let warnings = warnings::of_exchange(agents, agent, rebuild).await;
+    agents.end(agent, Release::No).await;
+    agents.end(rebuild, Release::No).await;
+    let exchanged = async {
+        let last = stopped.map_err(|_| too_long())??;
+        pass_handled_changes(agent, rebuild, last).await?;
+        drop_unanswered(agent, rebuild).await?;
+        let warnings = warnings?;
+        agents.exchanges.exchange(agent, rebuild).await.map(|()| warnings)
+    };
+    let warnings = match exchanged.await {
+        Ok(warnings) => warnings,
+        Err(why) => {
+            // Both go on as they were. An exchange that is still open is finished when the node starts.
+            for run in [old, new].into_iter().filter(|_| !agents.exchanges.has_begun(name)) {
+                if let Err(e) = agents.run(space.clone(), run).await {
+                    tracing::error!("an agent was not started after a rebuild was refused: {e}");
+                }
+            }
+            return Err(why);
+        }
+    };
+    let run = RunRequest { program: new.program, from: None, ..old };
+    let mut info = agents.run(space.clone(), run).await?;
+    nodes::release_rebuild(&agents.context.node, space, name).await;
+    info.warnings.extend(warnings);
+    info.warnings.extend(agents.warn_of_standbys(&info.name, &info.program, space));
+    Ok(info)
 }
 
 /// Returns an error unless the program from before is still there, and so are the events that it has not handled.
@@ -306,17 +283,6 @@ async fn pass_handled_changes(
     commit(&agent.space, &Command::Transact(empty)).await
 }
 
-async fn commit(space: &Space, command: &Command) -> Result<(), ErrorBody> {
-    match space.commit(command).await {
-        Some(Ended::Applied(Outcome::Committed(_))) => Ok(()),
-        Some(Ended::Applied(Outcome::Refused(_, why))) => {
-            Err(error(Code::Refused, why.to_string()))
-        }
-        Some(Ended::NotProposed(why)) => Err(proposal_error(&why)),
-        None => Err(unknown_outcome()),
-    }
-}
-
 async fn stop_after(agent: &AgentHandle, index: u64) -> Result<(), ErrorBody> {
     let (done, known) = oneshot::channel();
     let sent = agent.requests.send(TaskRequest::StopAfter { index, done }).await;
@@ -336,7 +302,7 @@ async fn drop_unanswered(agent: &AgentHandle, rebuild: &AgentHandle) -> Result<(
     });
     let (next, old, new) = look.await.flatten().ok_or_else(stopping)?;
     let unanswered = opened(space, new).into_iter().filter(|(position, letter)| {
-        *position < next && !old.contains_key(position) && letter.reason.contains(NO_OUTSIDE)
+        *position < next && !old.contains_key(position) && is_no_outside(&letter.reason)
     });
     let positions: Vec<_> = unanswered.map(|(position, _)| position).collect();
     if positions.is_empty() {

@@ -8,52 +8,50 @@ use crate::program::rebuilt;
 use crate::{Agents, stopping};
 use synod_api::{Code, ErrorBody, error};
 
-impl Agents {
-    /// Describes such events, if there are any.
-    pub(super) async fn unsent(
-        &self,
-        agent: &AgentHandle,
-        rebuild: &AgentHandle,
-    ) -> Result<Vec<String>, ErrorBody> {
-        let name = &agent.definition.name;
-        let (mut old, new) =
-            (self.letters(name).await?, self.letters(&rebuild.definition.name).await?);
-        let of = name.clone();
-        let look = agent.space.read_state(move |state| {
-            (rebuilt::stopped_at(state, &of), state.agents().get(&of).map(|it| it.cursor.index))
-        });
-        let (exchanged_at, next) = look.await.ok_or_else(stopping)?;
-        if has_previous(&self.context.folders.of(&rebuild.definition.name)) {
-            // The program from before was the agent for the events of older letters, and has sent what was due.
-            old.retain(|letter| letter.index > exchanged_at.unwrap_or(0));
-        }
-        let letters = names(only_in(&old, &new)).map(|named| format!("the letters {named}"));
-        let waiting = next.filter(|_| agent.status.is_paused());
-        let waiting =
-            waiting.map(|next| format!("the events from index {next} on, where it has paused"));
-        Ok(letters.into_iter().chain(waiting).collect())
+/// Describes such events, if there are any.
+pub(super) async fn unsent(
+    agents: &Agents,
+    agent: &AgentHandle,
+    rebuild: &AgentHandle,
+) -> Result<Vec<String>, ErrorBody> {
+    let name = &agent.definition.name;
+    let (mut old, new) =
+        (agents.letters.list(name).await?, agents.letters.list(&rebuild.definition.name).await?);
+    let of = name.clone();
+    let look = agent.space.read_state(move |state| {
+        (rebuilt::stopped_at(state, &of), state.agents().get(&of).map(|it| it.cursor.index))
+    });
+    let (exchanged_at, next) = look.await.ok_or_else(stopping)?;
+    if has_previous(&agents.context.folders.of(&rebuild.definition.name)) {
+        // The program from before was the agent for the events of older letters, and has sent what was due.
+        old.retain(|letter| letter.index > exchanged_at.unwrap_or(0));
     }
+    let letters = names(only_in(&old, &new)).map(|named| format!("the letters {named}"));
+    let waiting = next.filter(|_| agent.status.is_paused());
+    let waiting =
+        waiting.map(|next| format!("the events from index {next} on, where it has paused"));
+    Ok(letters.into_iter().chain(waiting).collect())
+}
 
-    /// Refuses to go back if terms may be lost. `is_fresh`: the rebuild has counted all that it held back for those events.
-    pub(super) async fn check_all_sent(
-        &self,
-        agent: &AgentHandle,
-        rebuild: &AgentHandle,
-        is_fresh: bool,
-    ) -> Result<(), ErrorBody> {
-        let unsent = self.unsent(agent, rebuild).await?;
-        if unsent.is_empty() || is_fresh && !may_send(rebuild) {
-            return Ok(());
-        }
-        let (name, file) = (&agent.definition.name, rebuild.definition.program.display());
-        let text = format!(
-            "nothing has changed, since what the program from before would broadcast, publish or send would never be sent \
-             for {}. To have it sent, `synod agent stop {name}` and run {file} as {name}, on the facts as they are. To go \
-             back all the same: synod rebuild accept {name}",
-            unsent.join(", and ")
-        );
-        Err(error(Code::Refused, text))
+/// Refuses to go back if terms may be lost. `is_fresh`: the rebuild has counted all that it held back for those events.
+pub(super) async fn check_all_sent(
+    agents: &Agents,
+    agent: &AgentHandle,
+    rebuild: &AgentHandle,
+    is_fresh: bool,
+) -> Result<(), ErrorBody> {
+    let unsent = unsent(agents, agent, rebuild).await?;
+    if unsent.is_empty() || is_fresh && !may_send(rebuild) {
+        return Ok(());
     }
+    let (name, file) = (&agent.definition.name, rebuild.definition.program.display());
+    let text = format!(
+        "nothing has changed, since what the program from before would broadcast, publish or send would never be sent \
+         for {}. To have it sent, `synod agent stop {name}` and run {file} as {name}, on the facts as they are. To go \
+         back all the same: synod rebuild accept {name}",
+        unsent.join(", and ")
+    );
+    Err(error(Code::Refused, text))
 }
 
 /// Whether a rebuild has held something back, or has passed over an event at which it might have.
@@ -61,7 +59,7 @@ pub(super) fn may_send(rebuild: &AgentHandle) -> bool {
     rebuild.status.held_back() > 0 || rebuild.status.doubts().skipped.is_some()
 }
 
-/// The warning about what [`Agents::unsent`] has found.
+/// The warning about what [`unsent`] has found.
 pub(super) fn warning_of(agent: &str, unsent: &str) -> String {
     format!(
         "{agent} does not handle these after the exchange, and what their handlers would broadcast, publish or send is \

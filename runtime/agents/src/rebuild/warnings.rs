@@ -1,13 +1,12 @@
 //! What somebody who exchanges an agent and its rebuild would not expect.
 
 use super::difference::Difference;
-use super::letters::{MAX_NAMED, names, only_in};
+use super::letters::{MAX_NAMED, added, names};
 use super::loaded_files::LoadedFiles;
 use super::predicates::{declared, pairs, shared_by};
 use super::unsent;
 use crate::ask::outside;
 use crate::context::AgentHandle;
-use crate::errors::NO_OUTSIDE;
 use crate::load::hash_of;
 use crate::program::warning;
 use crate::{Agents, stopping};
@@ -19,57 +18,28 @@ use synod_space::Space;
 const RESUMED: &str = "it began before the node started, and handlers that failed until then are not counted: drop it and \
                                   rebuild again to be sure";
 
-impl Agents {
-    /// Returns warnings of what an exchange of the two would do now.
-    pub(super) async fn warn_of_exchange(
-        &self,
-        agent: &AgentHandle,
-        rebuild: &AgentHandle,
-    ) -> Result<Vec<Problem>, ErrorBody> {
-        let mut texts = of_predicates(agent, rebuild).await?;
-        texts.extend(of_failures(rebuild));
-        texts.extend(rebuild.status.doubts().is_resumed.then(|| RESUMED.to_owned()));
-        texts.extend(of_dropped_letters(rebuild));
-        texts.extend(of_calls(rebuild));
-        let (name, unsent) = (&agent.definition.name, self.unsent(agent, rebuild).await?);
-        texts.extend(unsent.iter().map(|events| unsent::warning_of(name, events)));
-        texts.extend(self.of_letters(agent, rebuild).await?);
-        texts.extend(of_programs(agent, rebuild).await?);
-        let file = rebuild.definition.program.display().to_string();
-        Ok(texts.into_iter().map(|text| warning(&file, text)).collect())
-    }
-
-    /// Returns the index of the first event that only the rebuild has as a letter, because its handler threw `error(_, _)`.
-    pub(super) async fn first_erring_letter(
-        &self,
-        agent: &str,
-        rebuild: &AgentHandle,
-    ) -> Result<Option<u64>, ErrorBody> {
-        let (old, new) =
-            (self.letters(agent).await?, self.letters(&rebuild.definition.name).await?);
-        let erring = only_in(&new, &old)
-            .filter(|it| it.reason.contains("error(") && !it.reason.contains(NO_OUTSIDE));
-        Ok(erring.filter_map(|letter| letter.position.split('.').next()?.parse().ok()).min())
-    }
-
-    /// Names the letters that only the rebuild has.
-    async fn of_letters(
-        &self,
-        agent: &AgentHandle,
-        rebuild: &AgentHandle,
-    ) -> Result<Option<String>, ErrorBody> {
-        let name = &agent.definition.name;
-        let old = self.letters(name).await?;
-        let mut new = self.letters(&rebuild.definition.name).await?;
-        // The exchange drops these.
-        new.retain(|letter| !letter.reason.contains(NO_OUTSIDE));
-        Ok(names(only_in(&new, &old)).map(|named| {
-            format!(
-                "events become letters with the exchange, although {name} may have handled them, or their letters were \
-                 retried or dropped; the facts lack what came of them, and a retry sends their terms again: {named}"
-            )
-        }))
-    }
+/// Returns warnings of what an exchange of the two would do now.
+pub(super) async fn of_exchange(
+    agents: &Agents,
+    agent: &AgentHandle,
+    rebuild: &AgentHandle,
+) -> Result<Vec<Problem>, ErrorBody> {
+    let mut texts = of_predicates(agent, rebuild).await?;
+    texts.extend(of_failures(rebuild));
+    texts.extend(rebuild.status.doubts().is_resumed.then(|| RESUMED.to_owned()));
+    texts.extend(of_dropped_letters(rebuild));
+    texts.extend(of_calls(rebuild));
+    let (name, unsent) = (&agent.definition.name, unsent::unsent(agents, agent, rebuild).await?);
+    texts.extend(unsent.iter().map(|events| unsent::warning_of(name, events)));
+    texts.extend(names(added(&agents.letters, agent, rebuild).await?.iter()).map(|named| {
+        format!(
+            "events become letters with the exchange, although {name} may have handled them, or their letters were \
+             retried or dropped; the facts lack what came of them, and a retry sends their terms again: {named}"
+        )
+    }));
+    texts.extend(of_programs(agent, rebuild).await?);
+    let file = rebuild.definition.program.display().to_string();
+    Ok(texts.into_iter().map(|text| warning(&file, text)).collect())
 }
 
 /// Names the forgotten subjects that a rebuild brings back, the predicates that may lack their events, and those in another order.

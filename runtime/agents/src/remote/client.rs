@@ -13,7 +13,7 @@ use synod_api::{Code, ErrorBody, Once, error};
 use synod_net::{Net, Place};
 use synod_prolog::frame::{Caller, GoalKind};
 use synod_space::Space;
-use tokio::sync::{Notify, mpsc};
+use tokio::sync::mpsc;
 use wire::{CallRequest, Remark};
 
 /// Capacity of the queue of events from another node. When it is full, the stream waits.
@@ -29,34 +29,26 @@ pub(crate) struct RemoteGoal {
 
 impl RemoteGoal {
     fn note(&self, remark: Remark) {
-        match (remark, &self.goal.agent_behind, &self.goal.for_rebuild) {
-            (Remark::AgentBehind, Some(is_behind), _) => is_behind.store(true, Ordering::Relaxed),
-            (Remark::RebuildRefused, _, Some(rebuild)) => rebuild.note_refusal(&self.agent),
+        match (remark, &self.goal.for_rebuild) {
+            (Remark::AgentBehind, _) => self.goal.agent_behind.store(true, Ordering::Relaxed),
+            (Remark::RebuildRefused, Some(rebuild)) => rebuild.note_refusal(&self.agent),
             _ => {}
         }
     }
 }
 
-/// Solves a goal on the first of these nodes that can. After [`SideEvent::More`] it waits for `resume`. Dropping
+/// Solves a goal on the first of these nodes that can. After [`SideEvent::More`] it waits for its step. Dropping
 /// the receiver ends the goal.
 pub(crate) fn solve(
     context: &Context,
-    net: Arc<Net>,
-    locations: Vec<Location>,
+    (net, locations): (Arc<Net>, Vec<Location>),
     remote: RemoteGoal,
-    resume: Arc<Notify>,
 ) -> mpsc::Receiver<SideEvent> {
     let (events, receiver) = mpsc::channel(MAX_QUEUED_EVENTS);
     let streams = Arc::clone(&context.call_streams);
     let known = Arc::clone(&context.locations);
     tokio::spawn(async move {
-        let call = Call {
-            net: &net,
-            streams: &streams,
-            remote: &remote,
-            resume: &resume,
-            events: &events,
-        };
+        let call = Call { net: &net, streams: &streams, remote: &remote, events: &events };
         let mut solved = call.solve_at_first(&locations).await;
         if let Err(Failed::NotBegun(_)) = solved {
             // It may have moved since it was found.
@@ -93,7 +85,6 @@ struct Call<'a> {
     net: &'a Net,
     streams: &'a Arc<IdleStreams>,
     remote: &'a RemoteGoal,
-    resume: &'a Notify,
     events: &'a mpsc::Sender<SideEvent>,
 }
 
@@ -185,9 +176,11 @@ impl Call<'_> {
                 break;
             }
             if is_waiting {
-                tokio::select! {
-                    () = self.resume.notified() => {}
-                    () = self.events.closed() => break,
+                if let Some(step) = &self.remote.goal.step {
+                    tokio::select! {
+                        () = step.resumed() => {}
+                        () = self.events.closed() => break,
+                    }
                 }
                 let more = stream.control(Control::More);
                 with_timeout(more).await.map_err(|e| self.interrupted(place, &e, has_answered))?;

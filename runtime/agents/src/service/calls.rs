@@ -1,7 +1,6 @@
 //! The side that is asked: it solves goals for peers that are members of the agent's space.
 
-use crate::Agents;
-use crate::context::AgentHandle;
+use crate::context::{AgentHandle, Context};
 use crate::goal::rebuild_calls::CallingRebuild;
 use crate::goal::{Goal, SideEvent};
 use crate::peers::stream::{CallStream, Control, IDLE_TIMEOUT};
@@ -18,183 +17,174 @@ use synod_prolog::frame::{Caller, GoalKind};
 use synod_space::Space;
 use tokio::time::timeout;
 
-impl Agents {
-    /// Solves the goals that a peer sends on a stream.
-    pub(crate) async fn serve_calls(
-        &self,
-        net: &Net,
-        peer: PeerId,
-        stream: Stream,
-        protocol: &str,
-    ) -> io::Result<()> {
-        let mut stream = CallStream::new(stream, protocol);
-        let mut request = with_timeout(stream.receive()).await?;
-        loop {
-            self.serve_call(net, peer, &mut stream, &request).await?;
-            if !stream.is_lasting {
-                return Ok(());
-            }
-            request = loop {
-                match timeout(2 * IDLE_TIMEOUT, stream.receive()).await {
-                    // About the goal that has ended meanwhile.
-                    Ok(Ok(control)) if control.len() == 1 => {}
-                    Ok(Ok(request)) => break request,
-                    // The client has no further goal.
-                    Ok(Err(_)) | Err(_) => return Ok(()),
-                }
-            };
+/// Solves the goals that a peer sends on a stream.
+pub(crate) async fn serve_calls(
+    context: &Arc<Context>,
+    net: &Net,
+    peer: PeerId,
+    stream: Stream,
+    protocol: &str,
+) -> io::Result<()> {
+    let mut stream = CallStream::new(stream, protocol);
+    let mut request = with_timeout(stream.receive()).await?;
+    loop {
+        serve_call(context, net, peer, &mut stream, &request).await?;
+        if !stream.is_lasting {
+            return Ok(());
         }
-    }
-
-    async fn serve_call(
-        &self,
-        net: &Net,
-        peer: PeerId,
-        stream: &mut CallStream,
-        request: &[u8],
-    ) -> io::Result<()> {
-        let refusal = |body| wire::encode(&SideEvent::Failed(body), false);
-        let request = CallRequest::decode(request).map_err(io::Error::other)?;
-        let open = self.context.running_agent(&request.agent);
-        let is_open = open.is_some_and(|agent| agent.status.is_open_to_anyone());
-        let rights = match is_open {
-            true => Some(net.rights_of_anyone(peer, &request.tokens)),
-            false => net.rights_of(peer, &request.tokens),
-        };
-        let Some(rights) = rights else {
-            let text =
-                "the node that was asked shares no space with this one: only members may call";
-            return stream.send(&refusal(error(Code::Refused, text))).await;
-        };
-        let is_requested =
-            |agent: &AgentHandle| request.space.is_none_or(|space| space == agent.space.id());
-        let found = self.context.running_agent(&request.agent).filter(is_requested);
-        let found = found.filter(|agent| is_open || rights.cover(&agent.space));
-        let Some(agent) = found else {
-            let (name, node) = (&request.agent, &self.context.node);
-            if self.context.running_agent(name).is_some() {
-                net.count_refusal("call");
-                tracing::warn!("{peer} called {name}, and is no member of its space");
+        request = loop {
+            match timeout(2 * IDLE_TIMEOUT, stream.receive()).await {
+                // About the goal that has ended meanwhile.
+                Ok(Ok(control)) if control.len() == 1 => {}
+                Ok(Ok(request)) => break request,
+                // The client has no further goal.
+                Ok(Err(_)) | Err(_) => return Ok(()),
             }
-            let text = format!(
-                "no agent {name} runs on node {node} in a space that the node which asks is a member of"
-            );
-            return stream.send(&refusal(error(Code::NotFound, text))).await;
         };
-        let caller = Caller {
-            agent: request.caller.clone(),
-            node: net.node_of(peer).unwrap_or_else(|| peer.to_string()),
-            role: match rights.cover(&agent.space) {
-                true if request.is_visitor => Caller::VISITOR.to_owned(),
-                true => role_of(&agent.space, &peer.to_bytes()).to_owned(),
-                false => "stranger".to_owned(),
+    }
+}
+
+async fn serve_call(
+    context: &Arc<Context>,
+    net: &Net,
+    peer: PeerId,
+    stream: &mut CallStream,
+    request: &[u8],
+) -> io::Result<()> {
+    let refusal = |body| wire::encode(&SideEvent::Failed(body), false);
+    let request = CallRequest::decode(request).map_err(io::Error::other)?;
+    let open = context.running_agent(&request.agent);
+    let is_open = open.is_some_and(|agent| agent.status.is_open_to_anyone());
+    let rights = match is_open {
+        true => Some(net.rights_of_anyone(peer, &request.tokens)),
+        false => net.rights_of(peer, &request.tokens),
+    };
+    let Some(rights) = rights else {
+        let text = "the node that was asked shares no space with this one: only members may call";
+        return stream.send(&refusal(error(Code::Refused, text))).await;
+    };
+    let is_requested =
+        |agent: &AgentHandle| request.space.is_none_or(|space| space == agent.space.id());
+    let found = context.running_agent(&request.agent).filter(is_requested);
+    let found = found.filter(|agent| is_open || rights.cover(&agent.space));
+    let Some(agent) = found else {
+        let (name, node) = (&request.agent, &context.node);
+        if context.running_agent(name).is_some() {
+            net.count_refusal("call");
+            tracing::warn!("{peer} called {name}, and is no member of its space");
+        }
+        let text = format!(
+            "no agent {name} runs on node {node} in a space that the node which asks is a member of"
+        );
+        return stream.send(&refusal(error(Code::NotFound, text))).await;
+    };
+    let caller = Caller {
+        agent: request.caller.clone(),
+        node: net.node_of(peer).unwrap_or_else(|| peer.to_string()),
+        role: match rights.cover(&agent.space) {
+            true if request.is_visitor => Caller::VISITOR.to_owned(),
+            true => role_of(&agent.space, &peer.to_bytes()).to_owned(),
+            false => "stranger".to_owned(),
+        },
+    };
+    // The tokens keep the goal to a space already.
+    let scope = request.is_for_agent.then(|| Scope {
+        space: agent.definition.space.clone(),
+        agent: Some(agent.definition.name.clone()),
+    });
+    let rights = rights.within(scope);
+    let goal = match goal_of(request, agent.space.id(), rights.clone(), caller) {
+        Ok(goal) => goal,
+        Err(body) => return stream.send(&refusal(body)).await,
+    };
+    let is_query = matches!(goal.kind, GoalKind::Query);
+    let read = if is_query { Some(agent.space.begin_local_read().await) } else { None };
+    let step = goal.step.clone();
+    let new_remarks = remarks_of(&goal);
+    let mut events = match agent.solve(context, goal) {
+        Ok(events) => events,
+        Err(body) => return stream.send(&refusal(body)).await,
+    };
+    loop {
+        let event = tokio::select! {
+            event = events.recv() => event,
+            // An error means that the peer is gone. Then the goal ends as well.
+            control = stream.controlled() => match control? {
+                Control::Stop => {
+                    // Dropping the events ends the goal.
+                    return stream.send(&wire::encode(&SideEvent::stopped(), true)).await;
+                }
+                Control::More if !is_open && !rights.cover(&agent.space) => {
+                    let text = "the node that asks is no member of the agent's space any more";
+                    return stream.send(&refusal(error(Code::Refused, text))).await;
+                }
+                Control::More => {
+                    if let Some(step) = &step {
+                        step.resume();
+                    }
+                    continue;
+                }
             },
         };
-        // The tokens keep the goal to a space already.
-        let scope = request.is_for_agent.then(|| Scope {
-            space: agent.definition.space.clone(),
-            agent: Some(agent.definition.name.clone()),
-        });
-        let rights = rights.within(scope);
-        let goal = match self.goal_of(request, agent.space.id(), rights.clone(), caller) {
-            Ok(goal) => goal,
-            Err(body) => return stream.send(&refusal(body)).await,
-        };
-        let is_query = matches!(goal.kind, GoalKind::Query);
-        let read = if is_query { Some(agent.space.begin_local_read().await) } else { None };
-        let step = goal.step.clone();
-        let new_remarks = remarks_of(&goal);
-        let mut events = match agent.solve(&self.context, goal) {
-            Ok(events) => events,
-            Err(body) => return stream.send(&refusal(body)).await,
-        };
-        loop {
-            let event = tokio::select! {
-                event = events.recv() => event,
-                // An error means that the peer is gone. Then the goal ends as well.
-                control = stream.controlled() => match control? {
-                    Control::Stop => {
-                        // Dropping the events ends the goal.
-                        return stream.send(&wire::encode(&SideEvent::stopped(), true)).await;
-                    }
-                    Control::More if !is_open && !rights.cover(&agent.space) => {
-                        let text = "the node that asks is no member of the agent's space any more";
-                        return stream.send(&refusal(error(Code::Refused, text))).await;
-                    }
-                    Control::More => {
-                        if let Some(step) = &step {
-                            step.resume();
-                        }
-                        continue;
-                    }
-                },
-            };
-            let Some(mut event) = event else { return Ok(()) };
-            if let SideEvent::End { stale_ms, .. } = &mut event {
-                *stale_ms = read.as_ref().and_then(|read| read.stale_ms());
-            }
-            let mut messages = wire::encode(&event, stream.is_lasting);
-            if let Some(large) = messages.iter().position(|message| message.len() > MAX_BYTES) {
-                messages.truncate(large);
-                let text = format!("an answer is over the bound of {MAX_BYTES} bytes");
-                messages.append(&mut refusal(error(Code::TooLarge, text)));
-            }
-            if stream.is_lasting {
-                messages.splice(..0, new_remarks().into_iter().map(|it| it.encode().to_vec()));
-            }
-            // Without a timeout: the peer may take its time.
-            stream.send(&messages).await?;
-            if messages.last().is_some_and(|message| wire::is_last(message)) {
-                return Ok(());
-            }
+        let Some(mut event) = event else { return Ok(()) };
+        if let SideEvent::End { stale_ms, .. } = &mut event {
+            *stale_ms = read.as_ref().and_then(|read| read.stale_ms());
+        }
+        let mut messages = wire::encode(&event, stream.is_lasting);
+        if let Some(large) = messages.iter().position(|message| message.len() > MAX_BYTES) {
+            messages.truncate(large);
+            let text = format!("an answer is over the bound of {MAX_BYTES} bytes");
+            messages.append(&mut refusal(error(Code::TooLarge, text)));
+        }
+        if stream.is_lasting {
+            messages.splice(..0, new_remarks().into_iter().map(|it| it.encode().to_vec()));
+        }
+        // Without a timeout: the peer may take its time.
+        stream.send(&messages).await?;
+        if messages.last().is_some_and(|message| wire::is_last(message)) {
+            return Ok(());
         }
     }
+}
 
-    fn goal_of(
-        &self,
-        request: CallRequest,
-        here: [u8; 32],
-        rights: Rights,
-        caller: Caller,
-    ) -> Result<Goal, ErrorBody> {
-        let CallRequest { space, kind, goal, chunk, limit, at_least, as_of, once, depth, .. } =
-            request;
-        // Indexes and sessions are meaningful only in the space that they are from.
-        let is_local = space == Some(here);
-        if !is_local && (once.is_some() || as_of.is_some()) {
-            let text = "the agent is of another space than the request: say which with --space";
-            return Err(error(Code::BadRequest, text));
-        }
-        if depth > crate::goal::MAX_CALL_DEPTH {
-            return Err(error(Code::Refused, "too many nested calls between agents"));
-        }
-        Ok(Goal {
-            kind,
-            text: goal,
-            chunk,
-            limit,
-            at_least: if is_local { at_least } else { 0 },
-            as_of,
-            once,
-            depth,
-            caller: Some(caller),
-            rights,
-            step: Some(Arc::new(self.context.steps.unnamed())),
-            reads: None,
-            is_read_only: request.is_for_rebuild,
-            for_rebuild: request.is_for_rebuild.then(CallingRebuild::default),
-            agent_behind: Some(Arc::default()),
-            has_written: Arc::default(),
-        })
+fn goal_of(
+    request: CallRequest,
+    here: [u8; 32],
+    rights: Rights,
+    caller: Caller,
+) -> Result<Goal, ErrorBody> {
+    let CallRequest { space, kind, goal, chunk, limit, at_least, as_of, once, depth, .. } = request;
+    // Indexes and sessions are meaningful only in the space that they are from.
+    let is_local = space == Some(here);
+    if !is_local && (once.is_some() || as_of.is_some()) {
+        let text = "the agent is of another space than the request: say which with --space";
+        return Err(error(Code::BadRequest, text));
     }
+    if depth > crate::goal::MAX_CALL_DEPTH {
+        return Err(error(Code::Refused, "too many nested calls between agents"));
+    }
+    Ok(Goal {
+        kind,
+        text: goal,
+        limit,
+        at_least: if is_local { at_least } else { 0 },
+        as_of,
+        once,
+        caller: Some(caller),
+        rights,
+        step: Some(Arc::default()),
+        is_read_only: request.is_for_rebuild,
+        for_rebuild: request.is_for_rebuild.then(CallingRebuild::default),
+        ..Goal::call(Vec::new(), chunk, depth)
+    })
 }
 
 /// Returns a function that returns the remarks on a goal since its last call.
 fn remarks_of(goal: &Goal) -> impl Fn() -> Vec<Remark> + use<> {
-    let (behind, rebuild) = (goal.agent_behind.clone(), goal.for_rebuild.clone());
+    let (behind, rebuild) = (Arc::clone(&goal.agent_behind), goal.for_rebuild.clone());
     move || {
         let mut remarks = Vec::new();
-        if behind.as_ref().is_some_and(|it| it.swap(false, Ordering::Relaxed)) {
+        if behind.swap(false, Ordering::Relaxed) {
             remarks.push(Remark::AgentBehind);
         }
         if rebuild.as_ref().is_some_and(CallingRebuild::take_refusals) {

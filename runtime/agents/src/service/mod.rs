@@ -6,7 +6,7 @@ pub(crate) mod place;
 mod place_wire;
 
 use crate::Agents;
-use crate::context::AgentHandle;
+use crate::context::{AgentHandle, Context};
 use crate::effects::topics;
 use crate::peers::messages::{self, Message};
 use crate::peers::outbox::SEND;
@@ -21,7 +21,7 @@ impl Service for Agents {
     fn start(&self, net: &Arc<Net>) {
         // Set once: a node takes part in one network.
         drop(self.context.net.set(Arc::downgrade(net)));
-        tokio::spawn(subscribe(Arc::downgrade(net), self.clone()));
+        tokio::spawn(subscribe(Arc::downgrade(net), Arc::clone(&self.context)));
     }
 
     fn protocols(&self) -> &'static [&'static str] {
@@ -37,9 +37,9 @@ impl Service for Agents {
     ) -> Serving {
         Box::pin(async move {
             match protocol {
-                SEND => self.receive_messages(&net, peer, stream).await,
-                PLACE => self.serve_place(&net, peer, stream).await,
-                _ => self.serve_calls(&net, peer, stream, protocol).await,
+                SEND => inbox::receive_messages(&self.context, &net, peer, stream).await,
+                PLACE => place::serve_place(&self, &net, peer, stream).await,
+                _ => calls::serve_calls(&self.context, &net, peer, stream, protocol).await,
             }
         })
     }
@@ -67,12 +67,11 @@ impl Service for Agents {
 }
 
 /// Keeps the bridge subscribed to the topics that agents or clients of this node listen to.
-async fn subscribe(net: Weak<Net>, agents: Agents) {
-    let changed = Arc::clone(&agents.context.topics_changed);
+async fn subscribe(net: Weak<Net>, context: Arc<Context>) {
     let mut followed = BTreeSet::new();
     loop {
-        let notified = changed.notified();
-        let wanted = agents.topics();
+        let notified = context.topics_changed.notified();
+        let wanted = topics::listened_to(&context);
         {
             let Some(net) = net.upgrade() else { return };
             let Some(bridge) = net.bridge() else { return };

@@ -5,6 +5,7 @@
 
 use super::place_wire::{Request, decode, encode, read_reply};
 use crate::agent::request::Release;
+use crate::lifecycle::info::info;
 use crate::program::modules::write_files;
 use crate::program::sources;
 use crate::program::versions::{self, ModuleVersion};
@@ -13,7 +14,6 @@ use crate::{Agents, Committed};
 use std::collections::BTreeMap;
 use std::io;
 use std::path::Path;
-use std::sync::atomic::Ordering;
 use std::time::Duration;
 use synod_api::{AgentInfo, AgentOptions, Code, ErrorBody, Placed, RunRequest, error, rfc3339};
 use synod_bridge::{PeerId, Stream};
@@ -45,303 +45,293 @@ struct Program {
     options: AgentOptions,
 }
 
-impl Agents {
-    /// Starts a program as an agent of a member: on `on`, on the first that accepts it if that is `any`, and on this node
-    /// without it. It then stands by on `standby` further members, on this one last.
-    pub async fn place(
-        &self,
-        space: &Space,
-        run: RunRequest,
-        on: Option<&str>,
-        standby: usize,
-        author: &str,
-    ) -> Result<Placed, ErrorBody> {
-        let program = self.publish_program(space, &run, author).await?;
-        let others = self.others(space);
-        let mut refused = Vec::new();
-        let (node, info) = match on {
-            None => (self.context.node.clone(), self.run_here(space, &run).await?),
-            Some("any") => {
-                let first = self.start_at_first(&program, others.values(), &mut refused).await;
-                first.ok_or_else(|| {
-                    let text = format!("the space {} has no other member", space.name());
-                    refused.pop().unwrap_or_else(|| error(Code::NotFound, text))
-                })?
-            }
-            Some(node) => {
-                let place = others.get(node).ok_or_else(|| no_member(space, node, &others))?;
-                (place.node.clone(), self.start_at(&program, place).await?.0)
-            }
+/// Starts a program as an agent of a member: on `on`, on the first that accepts it if that is `any`, and on this node
+/// without it. It then stands by on `standby` further members, on this one last.
+pub async fn place(
+    agents: &Agents,
+    space: &Space,
+    run: RunRequest,
+    on: Option<&str>,
+    standby: usize,
+    author: &str,
+) -> Result<Placed, ErrorBody> {
+    let program = publish_program(space, &run, author).await?;
+    let others = others(agents, space);
+    let mut refused = Vec::new();
+    let (node, info) = match on {
+        None => (agents.context.node.clone(), run_here(agents, space, &run).await?),
+        Some("any") => {
+            let first = start_at_first(agents, &program, others.values(), &mut refused).await;
+            first.ok_or_else(|| {
+                let text = format!("the space {} has no other member", space.name());
+                refused.pop().unwrap_or_else(|| error(Code::NotFound, text))
+            })?
+        }
+        Some(node) => {
+            let place = others.get(node).ok_or_else(|| no_member(space, node, &others))?;
+            (place.node.clone(), start_at(agents, &program, place).await?.0)
+        }
+    };
+    let mut left: Vec<&Place> = others.values().filter(|place| place.node != node).collect();
+    let mut copies = Vec::new();
+    while copies.len() < standby {
+        let Some((copy, _)) =
+            start_at_first(agents, &program, left.iter().copied(), &mut refused).await
+        else {
+            break;
         };
-        let mut left: Vec<&Place> = others.values().filter(|place| place.node != node).collect();
-        let mut copies = Vec::new();
-        while copies.len() < standby {
-            let Some((copy, _)) =
-                self.start_at_first(&program, left.iter().copied(), &mut refused).await
-            else {
-                break;
-            };
-            // Those before it have refused.
-            left.retain(|place| place.node > copy);
-            copies.push(copy);
+        // Those before it have refused.
+        left.retain(|place| place.node > copy);
+        copies.push(copy);
+    }
+    if copies.len() < standby && node != agents.context.node {
+        run_here(agents, space, &run).await?;
+        copies.push(agents.context.node.clone());
+    }
+    if copies.len() < standby {
+        let why = refused.pop().map(|why| format!(": {}", why.message)).unwrap_or_default();
+        let text = format!(
+            "{} runs on {node} all the same, and stands by on {} instead of {standby} nodes{why}",
+            program.agent,
+            copies.len()
+        );
+        return Err(error(Code::Refused, text));
+    }
+    Ok(Placed { node, agent: info, standby: copies })
+}
+
+/// Hands an agent of this node over to another member, between two events. If it stood by there, it then stands by
+/// here.
+pub async fn hand_over(
+    agents: &Agents,
+    name: &str,
+    node: &str,
+    author: &str,
+) -> Result<AgentInfo, ErrorBody> {
+    let agent = agents.context.find(name)?;
+    let space = agent.space.clone();
+    let here = &agents.context.node;
+    if !agent.status.is_running() {
+        let text = format!("{name} does not run on {here}: move it from the node that has it");
+        return Err(error(Code::Stopped, text));
+    }
+    let run = agents.run_request(&agent.definition);
+    drop(agent);
+    let others = others(agents, &space);
+    let place = others.get(node).ok_or_else(|| no_member(&space, node, &others))?;
+    let program = publish_program(&space, &run, author).await?;
+    // It stands by there, since it is held here.
+    let (info, stood_by) = start_at(agents, &program, place).await?;
+    agents.stop_for(name, Release::To(node.to_owned())).await?;
+    let is_there = async {
+        loop {
+            let (agent, wanted) = (name.to_owned(), node.to_owned());
+            let look = space.read_state(move |state| {
+                state.agents().get(&agent).is_some_and(|a| a.holder.as_ref() == Some(&wanted))
+            });
+            match look.await {
+                Some(true) => return true,
+                Some(false) => tokio::time::sleep(POLL_INTERVAL).await,
+                None => return false,
+            }
         }
-        if copies.len() < standby && node != self.context.node {
-            self.run_here(space, &run).await?;
-            copies.push(self.context.node.clone());
+    };
+    if !matches!(timeout(MOVE_TIMEOUT, is_there).await, Ok(true)) {
+        let text = format!(
+            "{name} has left {here}, and {node} has not taken it over yet: `synod agent list` on {node} says why"
+        );
+        return Err(error(Code::Unreachable, text));
+    }
+    if stood_by {
+        run_here(agents, &space, &run).await?;
+    }
+    Ok(AgentInfo { state: "running".to_owned(), holder: Some(node.to_owned()), ..info })
+}
+
+/// Puts the program of an agent into the log, for other members.
+async fn publish_program(
+    space: &Space,
+    run: &RunRequest,
+    author: &str,
+) -> Result<Program, ErrorBody> {
+    let path = Path::new(&run.program);
+    let stem = path.file_stem().map(|stem| stem.to_string_lossy().into_owned());
+    let agent = run.name.clone().or(stem).unwrap_or_default();
+    check_options(&run.options)?;
+    let owned = path.to_owned();
+    let text = tokio::task::spawn_blocking(move || sources::bundle(&owned)).await;
+    let text = text.map_err(|e| error(Code::Internal, e.to_string()))??;
+    let index = record(space, &agent, &text, author).await?;
+    Ok(Program { space: space.clone(), agent, index, options: run.options.clone() })
+}
+
+/// Starts an agent on this node, which stands by if another one runs it.
+async fn run_here(
+    agents: &Agents,
+    space: &Space,
+    run: &RunRequest,
+) -> Result<AgentInfo, ErrorBody> {
+    agents.run(space.clone(), RunRequest { keep: true, ..run.clone() }).await
+}
+
+/// Starts an agent on the first of these members that accepts it.
+async fn start_at_first(
+    agents: &Agents,
+    program: &Program,
+    places: impl Iterator<Item = &Place>,
+    refused: &mut Vec<ErrorBody>,
+) -> Option<(String, AgentInfo)> {
+    for place in places {
+        match start_at(agents, program, place).await {
+            Ok((info, _)) => return Some((place.node.clone(), info)),
+            Err(why) => refused.push(why),
         }
-        if copies.len() < standby {
-            let why = refused.pop().map(|why| format!(": {}", why.message)).unwrap_or_default();
+    }
+    None
+}
+
+/// Starts an agent for a peer that is a member of its space.
+pub(crate) async fn serve_place(
+    agents: &Agents,
+    net: &Net,
+    peer: PeerId,
+    mut stream: Stream,
+) -> io::Result<()> {
+    let bytes = with_timeout(read_message(&mut stream, MAX_BYTES)).await?;
+    let request = decode(&bytes).map_err(io::Error::other)?;
+    let mut w = Writer::new();
+    match start_for_peer(agents, net, peer, request).await {
+        Ok((info, was_there)) => {
+            let info = serde_json::to_string(&info).map_err(io::Error::other)?;
+            w.array(3).uint(0).text(&info).bool(was_there);
+        }
+        Err(ErrorBody { code, message, .. }) => {
+            w.array(3).uint(1).text(code.as_str()).text(&message);
+        }
+    }
+    write_message(&mut stream, w.as_slice()).await
+}
+
+async fn start_for_peer(
+    agents: &Agents,
+    net: &Net,
+    peer: PeerId,
+    request: Request,
+) -> Result<(AgentInfo, bool), ErrorBody> {
+    let Request { tokens, space, agent, index, options } = request;
+    let here = &agents.context.node;
+    let rights = net.rights_of(peer, &tokens);
+    let spaces = net.spaces();
+    let space = rights.and_then(|rights| {
+        spaces.into_iter().find(|known| known.id() == space && rights.cover(known))
+    });
+    let Some(space) = space else {
+        let text = format!("node {here} shares no such space with the one that asks");
+        return Err(error(Code::Refused, text));
+    };
+    if !agents.accepts_programs {
+        let text = format!(
+            "node {here} accepts no programs: its owner lets members start agents there with `synod up --accept \
+             members`"
+        );
+        return Err(error(Code::Refused, text));
+    }
+    check_options(&options)?;
+    if !space.wait_for_index(index).await {
+        let text = format!("node {here} has not got the program yet: try again");
+        return Err(error(Code::Behind, text));
+    }
+    let known = versions::versions(&space, &format!("{PROGRAM}{agent}")).await;
+    let version = known.unwrap_or_default().pop().ok_or_else(|| {
+        error(Code::NotFound, format!("the space {} has no program of {agent}", space.name()))
+    })?;
+    // It may stand by here already.
+    let known = agents.context.agent(&agent).filter(|known| known.status.is_alive());
+    if let Some(known) = known.filter(|known| known.space.id() == space.id()) {
+        let path = known.definition.program.clone();
+        let text = tokio::task::spawn_blocking(move || sources::bundle(&path)).await;
+        if !text.is_ok_and(|text| text.is_ok_and(|text| text == version.text)) {
             let text = format!(
-                "{} runs on {node} all the same, and stands by on {} instead of {standby} nodes{why}",
-                program.agent,
-                copies.len()
+                "node {here} has {agent} already, with another program: `synod agent stop {agent}` there, and ask again"
             );
-            return Err(error(Code::Refused, text));
+            return Err(error(Code::Exists, text));
         }
-        Ok(Placed { node, agent: info, standby: copies })
+        return Ok((info(&agents.context.node, &known).await, true));
     }
+    let (folder, name) = (agents.context.folders.of(&agent).join("placed"), agent.clone());
+    let written =
+        tokio::task::spawn_blocking(move || write_files(&folder, &name, &version.text)).await;
+    let written = written.map_err(|e| error(Code::Internal, e.to_string()))?;
+    let program = written.map_err(|e| error(Code::Disk, format!("the program of {agent}: {e}")))?;
+    let run = RunRequest {
+        program: program.to_string_lossy().into_owned(),
+        name: Some(agent),
+        space: Some(space.name().to_owned()),
+        options,
+        keep: true,
+        from: None,
+    };
+    tracing::info!("{peer} starts {:?} here", run.name);
+    Ok((agents.run(space, run).await?, false))
+}
 
-    /// Hands an agent of this node over to another member, between two events. If it stood by there, it then stands by
-    /// here.
-    pub async fn hand_over(
-        &self,
-        name: &str,
-        node: &str,
-        author: &str,
-    ) -> Result<AgentInfo, ErrorBody> {
-        let agent = self.agent(name)?;
-        let space = agent.space.clone();
-        let here = &self.context.node;
-        if !agent.status.is_running() {
-            let text = format!("{name} does not run on {here}: move it from the node that has it");
-            return Err(error(Code::Stopped, text));
-        }
-        let run = self.run_request(&agent.definition);
-        drop(agent);
-        let others = self.others(&space);
-        let place = others.get(node).ok_or_else(|| no_member(&space, node, &others))?;
-        let program = self.publish_program(&space, &run, author).await?;
-        // It stands by there, since it is held here.
-        let (info, stood_by) = self.start_at(&program, place).await?;
-        self.stop_for(name, Release::To(node.to_owned())).await?;
-        let is_there = async {
-            loop {
-                let (agent, wanted) = (name.to_owned(), node.to_owned());
-                let look = space.read_state(move |state| {
-                    state.agents().get(&agent).is_some_and(|a| a.holder.as_ref() == Some(&wanted))
-                });
-                match look.await {
-                    Some(true) => return true,
-                    Some(false) => tokio::time::sleep(POLL_INTERVAL).await,
-                    None => return false,
-                }
-            }
-        };
-        if !matches!(timeout(MOVE_TIMEOUT, is_there).await, Ok(true)) {
-            let text = format!(
-                "{name} has left {here}, and {node} has not taken it over yet: `synod agent list` on {node} says why"
-            );
-            return Err(error(Code::Unreachable, text));
-        }
-        if stood_by {
-            self.run_here(&space, &run).await?;
-        }
-        Ok(AgentInfo { state: "running".to_owned(), holder: Some(node.to_owned()), ..info })
-    }
+/// Starts an agent on another member. Returns also whether it was there before.
+async fn start_at(
+    agents: &Agents,
+    program: &Program,
+    place: &Place,
+) -> Result<(AgentInfo, bool), ErrorBody> {
+    let Program { space, agent, index, options } = program;
+    let unreachable = |why: String| {
+        error(Code::Unreachable, format!("node {} cannot be reached: {why}", place.node))
+    };
+    let net = agents.context.net().ok_or_else(|| unreachable("the network is down".to_owned()))?;
+    let tokens = net.tokens_for(place.peer, |known| known.id() == space.id());
+    let request = Request {
+        tokens,
+        space: space.id(),
+        agent: agent.clone(),
+        index: *index,
+        options: options.clone(),
+    };
+    let asked = async {
+        let mut stream = net.open_to(place, PLACE).await?;
+        let failed = |e: io::Error| e.to_string();
+        write_message(&mut stream, &encode(&request)?).await.map_err(failed)?;
+        read_message(&mut stream, MAX_BYTES).await.map_err(failed)
+    };
+    let reply = timeout(START_TIMEOUT, asked).await;
+    let reply = reply.map_err(|_| unreachable("it does not answer".to_owned()))?;
+    read_reply(&reply.map_err(unreachable)?).map_err(|e| unreachable(e.to_string()))?
+}
 
-    /// Puts the program of an agent into the log, for other members.
-    async fn publish_program(
-        &self,
-        space: &Space,
-        run: &RunRequest,
-        author: &str,
-    ) -> Result<Program, ErrorBody> {
-        let path = Path::new(&run.program);
-        let stem = path.file_stem().map(|stem| stem.to_string_lossy().into_owned());
-        let agent = run.name.clone().or(stem).unwrap_or_default();
-        check_options(&run.options)?;
-        let owned = path.to_owned();
-        let text = tokio::task::spawn_blocking(move || sources::bundle(&owned)).await;
-        let text = text.map_err(|e| error(Code::Internal, e.to_string()))??;
-        let index = self.record(space, &agent, &text, author).await?;
-        Ok(Program { space: space.clone(), agent, index, options: run.options.clone() })
-    }
+/// Puts a program into the log. Returns the index.
+async fn record(space: &Space, agent: &str, text: &str, author: &str) -> Result<u64, ErrorBody> {
+    let version = ModuleVersion {
+        index: space.feed().applied(),
+        hash: versions::hash_of(text),
+        author: author.to_owned(),
+        at: rfc3339::now(),
+        text: text.to_owned(),
+    };
+    let why = match versions::record(space, &format!("{PROGRAM}{agent}"), &version).await {
+        Committed::At(index) => return Ok(index),
+        Committed::Refused(why) => why,
+        Committed::NotProposed(why) => why.to_string(),
+        Committed::Conflict(_) | Committed::Unknown(_) => "no quorum has answered".to_owned(),
+    };
+    Err(error(Code::Refused, format!("the program of {agent} cannot be put into the log: {why}")))
+}
 
-    /// Starts an agent on this node, which stands by if another one runs it.
-    async fn run_here(&self, space: &Space, run: &RunRequest) -> Result<AgentInfo, ErrorBody> {
-        self.run(space.clone(), RunRequest { keep: true, ..run.clone() }).await
-    }
-
-    /// Starts an agent on the first of these members that accepts it.
-    async fn start_at_first(
-        &self,
-        program: &Program,
-        places: impl Iterator<Item = &Place>,
-        refused: &mut Vec<ErrorBody>,
-    ) -> Option<(String, AgentInfo)> {
-        for place in places {
-            match self.start_at(program, place).await {
-                Ok((info, _)) => return Some((place.node.clone(), info)),
-                Err(why) => refused.push(why),
-            }
-        }
-        None
-    }
-
-    /// Starts an agent for a peer that is a member of its space.
-    pub(crate) async fn serve_place(
-        &self,
-        net: &Net,
-        peer: PeerId,
-        mut stream: Stream,
-    ) -> io::Result<()> {
-        let bytes = with_timeout(read_message(&mut stream, MAX_BYTES)).await?;
-        let request = decode(&bytes).map_err(io::Error::other)?;
-        let mut w = Writer::new();
-        match self.start_for_peer(net, peer, request).await {
-            Ok((info, was_there)) => {
-                let info = serde_json::to_string(&info).map_err(io::Error::other)?;
-                w.array(3).uint(0).text(&info).bool(was_there);
-            }
-            Err(ErrorBody { code, message, .. }) => {
-                w.array(3).uint(1).text(code.as_str()).text(&message);
-            }
-        }
-        write_message(&mut stream, w.as_slice()).await
-    }
-
-    async fn start_for_peer(
-        &self,
-        net: &Net,
-        peer: PeerId,
-        request: Request,
-    ) -> Result<(AgentInfo, bool), ErrorBody> {
-        let Request { tokens, space, agent, index, options } = request;
-        let here = &self.context.node;
-        let rights = net.rights_of(peer, &tokens);
-        let spaces = net.spaces();
-        let space = rights.and_then(|rights| {
-            spaces.into_iter().find(|known| known.id() == space && rights.cover(known))
-        });
-        let Some(space) = space else {
-            let text = format!("node {here} shares no such space with the one that asks");
-            return Err(error(Code::Refused, text));
-        };
-        if !self.context.accepts_programs.load(Ordering::Relaxed) {
-            let text = format!(
-                "node {here} accepts no programs: its owner lets members start agents there with `synod up --accept \
-                 members`"
-            );
-            return Err(error(Code::Refused, text));
-        }
-        check_options(&options)?;
-        if !space.wait_for_index(index).await {
-            let text = format!("node {here} has not got the program yet: try again");
-            return Err(error(Code::Behind, text));
-        }
-        let known = versions::versions(&space, &format!("{PROGRAM}{agent}")).await;
-        let version = known.unwrap_or_default().pop().ok_or_else(|| {
-            error(Code::NotFound, format!("the space {} has no program of {agent}", space.name()))
-        })?;
-        // It may stand by here already.
-        let known = self.context.agent(&agent).filter(|known| known.status.is_alive());
-        if let Some(known) = known.filter(|known| known.space.id() == space.id()) {
-            let path = known.definition.program.clone();
-            let text = tokio::task::spawn_blocking(move || sources::bundle(&path)).await;
-            if !text.is_ok_and(|text| text.is_ok_and(|text| text == version.text)) {
-                let text = format!(
-                    "node {here} has {agent} already, with another program: `synod agent stop {agent}` there, and ask again"
-                );
-                return Err(error(Code::Exists, text));
-            }
-            return Ok((self.info(&known).await, true));
-        }
-        let (folder, name) = (self.context.folders.of(&agent).join("placed"), agent.clone());
-        let written =
-            tokio::task::spawn_blocking(move || write_files(&folder, &name, &version.text)).await;
-        let written = written.map_err(|e| error(Code::Internal, e.to_string()))?;
-        let program =
-            written.map_err(|e| error(Code::Disk, format!("the program of {agent}: {e}")))?;
-        let run = RunRequest {
-            program: program.to_string_lossy().into_owned(),
-            name: Some(agent),
-            space: Some(space.name().to_owned()),
-            options,
-            keep: true,
-            from: None,
-        };
-        tracing::info!("{peer} starts {:?} here", run.name);
-        Ok((self.run(space, run).await?, false))
-    }
-
-    /// Starts an agent on another member. Returns also whether it was there before.
-    async fn start_at(
-        &self,
-        program: &Program,
-        place: &Place,
-    ) -> Result<(AgentInfo, bool), ErrorBody> {
-        let Program { space, agent, index, options } = program;
-        let unreachable = |why: String| {
-            error(Code::Unreachable, format!("node {} cannot be reached: {why}", place.node))
-        };
-        let net =
-            self.context.net().ok_or_else(|| unreachable("the network is down".to_owned()))?;
-        let tokens = net.tokens_for(place.peer, |known| known.id() == space.id());
-        let request = Request {
-            tokens,
-            space: space.id(),
-            agent: agent.clone(),
-            index: *index,
-            options: options.clone(),
-        };
-        let asked = async {
-            let mut stream = net.open_to(place, PLACE).await?;
-            let failed = |e: io::Error| e.to_string();
-            write_message(&mut stream, &encode(&request)?).await.map_err(failed)?;
-            read_message(&mut stream, MAX_BYTES).await.map_err(failed)
-        };
-        let reply = timeout(START_TIMEOUT, asked).await;
-        let reply = reply.map_err(|_| unreachable("it does not answer".to_owned()))?;
-        read_reply(&reply.map_err(unreachable)?).map_err(|e| unreachable(e.to_string()))?
-    }
-
-    /// Puts a program into the log. Returns the index.
-    async fn record(
-        &self,
-        space: &Space,
-        agent: &str,
-        text: &str,
-        author: &str,
-    ) -> Result<u64, ErrorBody> {
-        let version = ModuleVersion {
-            index: space.feed().applied(),
-            hash: versions::hash_of(text),
-            author: author.to_owned(),
-            at: rfc3339::now(),
-            text: text.to_owned(),
-        };
-        let why = match versions::record(space, &format!("{PROGRAM}{agent}"), &version).await {
-            Committed::At(index) => return Ok(index),
-            Committed::Refused(why) => why,
-            Committed::NotProposed(why) => why.to_string(),
-            Committed::Conflict(_) | Committed::Unknown(_) => "no quorum has answered".to_owned(),
-        };
-        Err(error(
-            Code::Refused,
-            format!("the program of {agent} cannot be put into the log: {why}"),
-        ))
-    }
-
-    /// Returns the other members of a space, by name.
-    fn others(&self, space: &Space) -> BTreeMap<String, Place> {
-        let membership = space.membership();
-        let members = membership.members().values().filter(|m| m.part != MemberRole::Admitted);
-        let place = |member: &synod_core::apply::Member| {
-            let peer = PeerId::from_bytes(&member.peer).ok()?;
-            Some((member.node.clone(), Place { peer, node: member.node.clone() }))
-        };
-        members.filter_map(place).filter(|(node, _)| *node != self.context.node).collect()
-    }
+/// Returns the other members of a space, by name.
+fn others(agents: &Agents, space: &Space) -> BTreeMap<String, Place> {
+    let membership = space.membership();
+    let members = membership.members().values().filter(|m| m.part != MemberRole::Admitted);
+    let place = |member: &synod_core::apply::Member| {
+        let peer = PeerId::from_bytes(&member.peer).ok()?;
+        Some((member.node.clone(), Place { peer, node: member.node.clone() }))
+    };
+    members.filter_map(place).filter(|(node, _)| *node != agents.context.node).collect()
 }
 
 fn no_member(space: &Space, node: &str, others: &BTreeMap<String, Place>) -> ErrorBody {

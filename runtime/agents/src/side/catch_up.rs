@@ -1,5 +1,6 @@
 //! A goal that names an index waits for the agent's handlers of the events up to there.
 
+use crate::agent::status::State;
 use crate::context::{AgentHandle, Context};
 use std::time::Duration;
 use synod_core::apply::{Change, Effect};
@@ -23,7 +24,7 @@ pub(super) async fn wait(
 ) -> (AgentHandle, bool) {
     let (mut agent, since) = (agent.clone(), Instant::now());
     // An agent that does not go on is behind the events of others, too, and that costs no waiting.
-    let is_paused = agent.status.run_state().state == "paused";
+    let is_paused = agent.status.state() == State::Paused;
     let index = if is_paused { index.max(agent.space.feed().applied()) } else { index };
     if index > 0 && agent.status.is_running() {
         drop(timeout(SHORT_TIMEOUT, agent.status.wait_until_handled(index)).await);
@@ -51,11 +52,11 @@ pub(super) async fn wait(
 /// The command line and pages name an index with every goal, so an agent that is stuck must not hold up each of them.
 async fn patience(agent: &AgentHandle, context: &Context) -> Duration {
     let AgentHandle { status, space, .. } = agent;
-    let state = status.run_state().state;
-    if matches!(state, "paused" | "stopped" | "failed") {
+    let state = status.state();
+    if matches!(state, State::Paused | State::Stopped | State::Failed) {
         return Duration::ZERO;
     }
-    let is_late = state == "waiting"
+    let is_late = state == State::Waiting
         || space.leaderless_for().is_some()
         || status.catching_up(space.feed().applied()).is_some()
         || is_behind(agent, context, status.overdue_index()).await;
@@ -76,7 +77,7 @@ async fn is_behind(agent: &AgentHandle, context: &Context, index: u64) -> bool {
         return false;
     };
     let mut after = cursor.index.saturating_sub(1).max(status.handled_index());
-    if status.run_state().state == "standby" {
+    if status.state() == State::Standby {
         // The cursor of an idle agent may stay before the feed, and nothing here would ever say that it is through.
         after = after.max(space.feed().base());
     }

@@ -1,18 +1,14 @@
 //! Runs one goal in a side engine.
 
-use super::kept;
 use super::outcome::{committed_before, confirmed};
-use super::unavailable;
-use crate::ask;
+use super::{kept, unavailable};
 use crate::context::{AgentHandle, Context};
 use crate::draft::{Committed, commit_or_find};
-use crate::effects;
 use crate::engine::{Engine, EngineError};
 use crate::errors::resource_error;
-use crate::goal::frames::reply;
-use crate::goal::frames::{halted, past_error, problems, read_only_error};
-use crate::goal::rebuild_calls;
-use crate::goal::{Goal, SideEvent};
+use crate::goal::frames::{halted, past_error, problems, read_only_error, reply};
+use crate::goal::{Goal, SideEvent, rebuild_calls};
+use crate::{ask, effects};
 use bytes::Bytes;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
@@ -215,7 +211,6 @@ impl<'a> GoalRun<'a> {
             match frame {
                 // The client is gone, and learns nothing of it.
                 FromEngine::Propose { .. } if self.events.is_closed() => return Ok(false),
-                FromEngine::Pull { since } => engine.answer_pull(since).await?,
                 FromEngine::Propose { proposal, draft, effects, answers, .. } => {
                     let numbers = self.goal.transaction_number();
                     self.commit(engine, numbers.as_slice(), proposal, draft, effects, answers)

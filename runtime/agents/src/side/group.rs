@@ -200,7 +200,6 @@ async fn exchange(
     engine.send(&ToEngine::Group { goals, at_least }).await?;
     loop {
         match engine.receive().await? {
-            FromEngine::Pull { since } => engine.answer_pull(since).await?,
             FromEngine::Propose { proposal, run, draft, effects, answers } => {
                 let done = match run {
                     Run::Group { done } => done,

@@ -116,9 +116,7 @@ async fn solve_in_side_engine(
         return Ok(());
     }
     let (agent, is_behind) = &catch_up::wait(agent, context, goal.at_least).await;
-    if let Some(told) = &goal.agent_behind {
-        told.store(*is_behind, Ordering::Relaxed);
-    }
+    goal.agent_behind.store(*is_behind, Ordering::Relaxed);
     if let Some(told) = group::transact(agent, context, goal, label).await {
         for event in told {
             drop(events.send(event).await);

@@ -17,6 +17,7 @@ use std::path::{Path, PathBuf};
 use std::sync::atomic::Ordering;
 use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
+use synod_agents::autostart;
 use synod_api::ErrorBody;
 use synod_api::hex::hex;
 use synod_capability::lock;
@@ -151,7 +152,7 @@ async fn retry_rejoin(memberships: Weak<Memberships>, lost: LostSpace) {
             return;
         }
         match try_rejoin(&memberships, &lost).await {
-            Attempt::Opened(space) => return memberships.agents.autostart_in(&space),
+            Attempt::Opened(space) => return autostart::start_in(&memberships.agents, &space),
             Attempt::Left => return,
             Attempt::Failed(why) => {
                 tracing::debug!("{} is not rejoined yet: {why}", lost.name);
@@ -257,7 +258,7 @@ async fn rejoin_open(
         }
     }
     if let Ok(space) = spaces.get(Some(&name)) {
-        agents.autostart_in(&space);
+        autostart::start_in(agents, &space);
     }
     // Last, since clients that follow an agent's log wait for this and then expect the agent to run.
     spaces.closed.remove(&name);

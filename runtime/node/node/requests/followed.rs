@@ -26,7 +26,7 @@ impl Followed {
     /// Returns what a stream of an agent's lines follows.
     pub(crate) fn agent(agents: &Agents, name: &str) -> Result<Self, ErrorBody> {
         let goal = GoalRequest { agent: Some(name.to_owned()), ..GoalRequest::default() };
-        Ok(Self::Agent(agents.space_for_goal(&goal)?.name().to_owned()))
+        Ok(Self::Agent(agents.goals.space_for_goal(&goal)?.name().to_owned()))
     }
 
     /// Returns a warning while the node is cut off from what is followed. Fails if nothing can come of it any more.

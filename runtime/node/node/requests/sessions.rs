@@ -122,7 +122,7 @@ pub(crate) async fn keep_to_session(
     goal: &mut GoalRequest,
 ) -> Result<(), ErrorBody> {
     let Some(Once { session, proof: Some(proof), .. }) = goal.once else { return Ok(()) };
-    let space = match (&goal.space, agents.space_for_goal(goal)) {
+    let space = match (&goal.space, agents.goals.space_for_goal(goal)) {
         (Some(name), _) => spaces.get(Some(name))?,
         (None, Ok(space)) => space,
         (None, Err(why)) if goal.agent.is_none() => return Err(why),

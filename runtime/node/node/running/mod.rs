@@ -34,7 +34,7 @@ pub(crate) async fn solve(
         keep_to_session(spaces, agents, &mut goal).await?;
     }
     let space = goal.space.clone();
-    let solved = agents.solve(kind, goal).await;
+    let solved = agents.goals.solve(kind, goal).await;
     solved.map_err(|e| match spaces.get(space.as_deref()) {
         Ok(space) if space.is_observed() && e.code == Code::NotFound => {
             synod_agents::only_observed(&space)

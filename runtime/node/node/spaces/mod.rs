@@ -17,6 +17,7 @@ use std::path::PathBuf;
 use std::sync::{Arc, Mutex, PoisonError, RwLock};
 use std::time::Duration;
 use synod_agents::Agents;
+use synod_agents::autostart;
 use synod_api::{Code, ErrorBody, SpaceInfo, error, implied_default, no_default};
 use synod_core::log::disk::Disk;
 use synod_net::Net;
@@ -194,7 +195,7 @@ impl Spaces {
         name: &str,
         agents: &Agents,
     ) -> Result<Adding<'_>, ErrorBody> {
-        let has_agents = agents.autostart_spaces().iter().any(|space| space == LOCAL)
+        let has_agents = autostart::spaces(agents).iter().any(|space| space == LOCAL)
             || agents.run_requests_of(LOCAL).iter().any(|run| !run.options.toplevel);
         if has_agents || !self.shared_names().is_empty() {
             self.default.keep(&self.folder, || self.implied_name())?;

@@ -3,15 +3,14 @@
 use super::modules::Modules;
 use super::run::{Line, NewRun};
 use crate::agent::record::{UNRECORDED, sent_term};
-use crate::errors::existence_error;
-use crate::errors::no_outside;
+use crate::errors::{existence_error, no_outside};
 use crate::goal::frames::reply;
+use crate::offline::process::{EngineFailure, Process, plain_start};
 use crate::offline::{self, Answer};
 use crate::program::definition::COPY_AFTER;
 use crate::program::modules::write_files;
 use bytes::Bytes;
 use std::collections::{BTreeMap, BTreeSet};
-use std::os::unix::net::UnixStream;
 use std::path::PathBuf;
 use std::process::Stdio;
 use std::sync::Arc;
@@ -21,10 +20,10 @@ use synod_core::kb::{Indicator, Kb};
 use synod_core::subject::Subjects;
 use synod_core::transaction::Draft;
 use synod_prolog::frame::{
-    Ask, Changes, Declaration, Effect, Failed, Frame, FrameError, FromEngine, Limits, Outcome,
-    Problem, Role, Run, Sandbox, Severity, Start, ToEngine, Trigger, VERSION,
+    Ask, Changes, Declaration, Effect, Failed, FromEngine, Limits, Outcome, Role, Run, Start,
+    ToEngine, Trigger,
 };
-use synod_prolog::{Death, Process, Spawned, spawn};
+use synod_prolog::spawn;
 use synod_term::Term;
 use synod_term::cbor::Writer;
 
@@ -55,29 +54,6 @@ pub struct Program {
     pub max_memory: u64,
 }
 
-/// Why an engine cannot start or go on.
-#[derive(Debug, thiserror::Error)]
-pub enum EngineFailure {
-    /// The program is wrong.
-    #[error("{}", error_text(.0))]
-    Program(Vec<Problem>),
-    /// The engine has ended.
-    #[error("the engine {0}")]
-    Died(String),
-    /// No process can be started.
-    #[error("an engine cannot be started: {0}; `ulimit -a` shows what this user may have")]
-    Spawn(#[from] std::io::Error),
-    /// The engine violates its protocol.
-    #[error("the engine cannot be understood: {0}")]
-    Frame(String),
-}
-
-fn error_text(problems: &[Problem]) -> String {
-    let errors = problems.iter().filter(|problem| problem.severity == Severity::Error);
-    let lines = errors.map(|p| format!("{}:{}:{}: {}", p.file, p.line, p.column, p.text));
-    lines.collect::<Vec<_>>().join("\n")
-}
-
 /// The result of a batch of triggers.
 pub(super) struct Handled {
     pub(super) would: NewRun,
@@ -89,8 +65,7 @@ pub(super) struct Handled {
 
 /// A running engine, killed when dropped.
 pub(super) struct Engine {
-    child: Process,
-    socket: UnixStream,
+    process: Process,
     declared: BTreeSet<Indicator>,
     records: bool,
     /// Changes that were not sent to it yet.
@@ -111,15 +86,22 @@ impl Engine {
         kb: &Kb,
         version: u64,
     ) -> Result<Self, EngineFailure> {
-        let Spawned { child, socket } = spawn(&program.executable, ["engine"], Stdio::inherit())?;
+        let spawned = spawn(&program.executable, ["engine"], Stdio::inherit());
         let timeout = match program.max_time_ms {
             0 => None,
             ms => Some(Duration::from_millis(ms) + SILENCE_TIMEOUT),
         };
-        socket.set_read_timeout(timeout)?;
+        let role = Role::Agent { name: agent.to_owned(), epoch: 1, first: true };
+        let (time_ms, memory_bytes) = (program.max_time_ms, program.max_memory);
+        let start = Start {
+            space: program.space.clone(),
+            at: version,
+            limits: Limits { time_ms, memory_bytes, inferences: 0 },
+            copy_after: COPY_AFTER,
+            ..plain_start(role, "replay", &program.file, &program.modules)
+        };
         let mut engine = Self {
-            child,
-            socket,
+            process: Process::start(spawned, start, timeout)?,
             declared: BTreeSet::new(),
             records: false,
             pending: Writer::new(),
@@ -127,30 +109,6 @@ impl Engine {
             is_idle: false,
             modules: BTreeMap::new(),
         };
-        let text = |path: &PathBuf| path.to_string_lossy().into_owned();
-        let start = Start {
-            version: VERSION,
-            role: Role::Agent { name: agent.to_owned(), epoch: 1, first: true },
-            node: "replay".to_owned(),
-            space: program.space.clone(),
-            program: text(&program.file),
-            files: Vec::new(),
-            modules: text(&program.modules),
-            base: None,
-            at: version,
-            limits: Limits {
-                time_ms: program.max_time_ms,
-                memory_bytes: program.max_memory,
-                inferences: 0,
-            },
-            sandbox: Sandbox { on: true, read: vec![], write: vec![], net: false },
-            copy_after: COPY_AFTER,
-            evaluates: true,
-            letters: false,
-            alias: None,
-            subjects: None,
-        };
-        engine.send(&ToEngine::Start { start: Box::new(start) })?;
         engine.load(program, modules, kb, version)?;
         // Every fresh engine handles this first.
         let mut outside = |key: &[u8]| Err(no_outside(key));
@@ -183,7 +141,7 @@ impl Engine {
         version: u64,
     ) -> Result<(), EngineFailure> {
         loop {
-            match self.receive()? {
+            match self.process.receive()? {
                 FromEngine::Wants { predicates } => self.set_declared(&predicates),
                 FromEngine::Pull { .. } => self.send_facts(kb, version)?,
                 FromEngine::Loaded { declared, records, .. } => {
@@ -217,7 +175,7 @@ impl Engine {
         let new = || Handled { would: NewRun::default(), watches: Vec::new(), is_over: false };
         let mut before = new();
         while !self.is_idle {
-            let frame = self.receive()?;
+            let frame = self.process.receive()?;
             self.handle_frame(frame, version, (kb, modules), outside, &mut before)?;
         }
         self.is_idle = false;
@@ -226,9 +184,15 @@ impl Engine {
         let sequence = std::mem::take(&mut self.pending).into_vec();
         let changes = Changes { to: version, more: false, sequence };
         let (batch, watched) = (self.batches, Vec::new());
-        self.send(&ToEngine::Triggers { batch, changes, items, watched, is_fixed: true })?;
+        self.process.send(&ToEngine::Triggers {
+            batch,
+            changes,
+            items,
+            watched,
+            is_fixed: true,
+        })?;
         while !self.is_idle && !handled.is_over {
-            let frame = self.receive()?;
+            let frame = self.process.receive()?;
             self.handle_frame(frame, version, (kb, modules), outside, &mut handled)?;
         }
         Ok(handled)
@@ -258,12 +222,8 @@ impl Engine {
                 self.outcome(proposal, Outcome::Committed { index: version }, version)?;
             }
             FromEngine::Effects { run, effects } => handled.add_run(&run, effects),
-            FromEngine::Pull { .. } => {
-                let changes = Changes { to: version, more: false, sequence: Vec::new() };
-                self.send(&ToEngine::Changes { changes })?;
-            }
             FromEngine::Ask { ask: Ask::Outside { key } } => {
-                self.send(&reply(outside(&key)))?;
+                self.process.send(&reply(outside(&key)))?;
             }
             other => self.answer(other, modules, version, None)?,
         }
@@ -284,7 +244,7 @@ impl Engine {
         }
         let module = |name: &str| module(modules, program, name);
         match offline::answer(frame, version, module) {
-            Answer::Frame(answer) => self.send(&answer),
+            Answer::Frame(answer) => self.process.send(&answer),
             Answer::NotNeeded => Ok(()),
             Answer::Unhandled(other) => {
                 Err(EngineFailure::Frame(format!("unexpected frame {other:?}")))
@@ -298,8 +258,8 @@ impl Engine {
         outcome: Outcome,
         version: u64,
     ) -> Result<(), EngineFailure> {
-        let changes = Changes { to: version, more: false, sequence: Vec::new() };
-        self.send(&ToEngine::Outcome { proposal, outcome, changes })
+        let changes = offline::no_changes(version);
+        self.process.send(&ToEngine::Outcome { proposal, outcome, changes })
     }
 
     fn set_declared(&mut self, declared: &[Declaration]) {
@@ -332,7 +292,7 @@ impl Engine {
                 .write(&mut w);
             let (more, to) = (n < last, if n < last { 0 } else { version });
             let changes = Changes { to, more, sequence: w.into_vec() };
-            self.send(&ToEngine::Changes { changes })?;
+            self.process.send(&ToEngine::Changes { changes })?;
             if more {
                 self.expect_pull()?;
             }
@@ -341,36 +301,10 @@ impl Engine {
     }
 
     fn expect_pull(&mut self) -> Result<(), EngineFailure> {
-        match self.receive()? {
+        match self.process.receive()? {
             FromEngine::Pull { .. } => Ok(()),
             other => Err(EngineFailure::Frame(format!("unexpected frame {other:?}"))),
         }
-    }
-
-    fn send(&mut self, frame: &ToEngine) -> Result<(), EngineFailure> {
-        match frame.write_to(&mut self.socket) {
-            Ok(()) => Ok(()),
-            Err(FrameError::Io(_)) => Err(self.death()),
-            Err(e) => Err(EngineFailure::Frame(e.to_string())),
-        }
-    }
-
-    fn receive(&mut self) -> Result<FromEngine, EngineFailure> {
-        match FromEngine::read_from(&mut self.socket) {
-            Ok(Some(frame)) => Ok(frame),
-            Ok(None) => Err(self.death()),
-            Err(FrameError::Io(e)) if e.kind() == std::io::ErrorKind::WouldBlock => {
-                self.child.kill();
-                Err(EngineFailure::Died("has been silent for too long".to_owned()))
-            }
-            Err(FrameError::Io(_)) => Err(self.death()),
-            Err(e) => Err(EngineFailure::Frame(e.to_string())),
-        }
-    }
-
-    fn death(&mut self) -> EngineFailure {
-        let death = self.child.wait().map_or(Death::Ended, Death::from);
-        EngineFailure::Died(death.to_string())
     }
 }
 
@@ -426,18 +360,5 @@ mod tests {
             Run::Batch { batch: 1, first: 0, done: 1, failed: Vec::new(), skipped: Vec::new() };
         handled.add_run(&run, vec![Effect::UdpSend { scope, term }]);
         assert_eq!(handled.would.sent.first().unwrap().to_string(), "udp_send(g,a)");
-    }
-
-    #[test]
-    fn problems_are_told_with_their_places() {
-        let problem = |severity, line| Problem {
-            severity,
-            file: "a.pl".to_owned(),
-            line,
-            column: 2,
-            text: "x".to_owned(),
-        };
-        let problems = [problem(Severity::Warning, 1), problem(Severity::Error, 3)];
-        assert_eq!(error_text(&problems), "a.pl:3:2: x");
     }
 }

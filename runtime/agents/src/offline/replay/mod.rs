@@ -11,11 +11,12 @@ mod engine;
 mod modules;
 mod run;
 
+pub use super::process::EngineFailure;
 use crate::agent::triggers::trigger_of;
 use crate::ask::outside::known_in;
 use bytes::Bytes;
 use engine::Engine;
-pub use engine::{EngineFailure, Program};
+pub use engine::Program;
 use modules::Modules;
 pub use run::{Comparison, Line, Mark};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
