@@ -1,21 +1,21 @@
 //! `synod bench call`: goals that a program has the agent of another node solve.
 
+use super::clients::{Turns, at_once};
 use super::latency::median;
 use super::local_cluster::{LocalCluster, SPACE};
 use super::machine::{resident, with_children};
-use super::node::{BenchNode, Folder};
+use super::node::{AGENT, BenchNode, Folder};
 use super::pengines::Pengines;
 use super::report::Report;
+use crate::rivals::without;
 use bytes::Bytes;
 use clap::Args;
 use hyper::Method;
+use serde_json::json;
 use std::process::{Command, Stdio};
-use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Instant;
-use synod_api::{Answers, GoalRequest};
-use synod_cli::{Client, Failure, say, units};
-use tokio::task::JoinSet;
+use synod_api::Answers;
+use synod_cli::{Client, Failure, units};
 
 const CALLEE: &str = include_str!("shop.pl");
 const CALLER: &str = include_str!("caller.pl");
@@ -46,12 +46,10 @@ impl Call {
         let cluster = LocalCluster::start(folder, 2).await?;
         let (here, there) = (cluster.node(0)?, cluster.node(1)?);
         there.run_named(SHOP, CALLEE, Some(SPACE), true).await?;
-        here.run_in(CALLER, Some(SPACE), true).await?;
+        here.run_named(AGENT, CALLER, Some(SPACE), true).await?;
         let rival = Pengines::start(folder)?;
         if rival.is_none() {
-            say(format_args!(
-                "synod: without pengines beside it: install swipl (Debian's swi-prolog-nox) for the comparison"
-            ));
+            without("pengines", "install swipl (Debian's swi-prolog-nox) for the comparison");
         }
         // The first call starts an engine.
         micros(here, "calls(100)", 1).await?;
@@ -90,7 +88,7 @@ impl Call {
             let ours = median(times);
             report.figure(name, ours, "µs")?;
             if let Some(rival) = &rival {
-                let theirs = rival.micros(goals.min(20), goal, options)?;
+                let theirs = rival.micros(None, goals.min(20), goal, options)?;
                 report.figure(&format!("  {name}, pengine_rpc"), theirs, "µs")?;
                 report.figure("  times as fast", theirs / ours, "times")?;
             }
@@ -103,9 +101,9 @@ impl Call {
                 ("1,000 answers", 1, "between(1, 1000, _)", "[chunk(1000)]"),
             ];
             for (name, count, goal, options) in calls {
-                let ours = rival.micros_of_agent(&socket, count, goal, options)?;
+                let ours = rival.micros(Some(&socket), count, goal, options)?;
                 report.figure(&format!("pengine_rpc to an agent, {name}"), ours, "µs")?;
-                let theirs = rival.micros(count, goal, options)?;
+                let theirs = rival.micros(None, count, goal, options)?;
                 report.figure(&format!("  to swipl, {name}"), theirs, "µs")?;
                 report.figure("  times as fast", theirs / ours, "times")?;
             }
@@ -120,16 +118,9 @@ impl Call {
     async fn clients(&self, node: &BenchNode) -> Result<f64, Failure> {
         let mut rates = Vec::new();
         for _ in 0..5 {
-            let left = Arc::new(AtomicU64::new(self.clients as u64 * CALLS_PER_RUN));
-            let (start, mut running) = (Instant::now(), JoinSet::new());
-            for _ in 0..self.clients {
-                running.spawn(ask(node.client.clone(), Arc::clone(&left)));
-            }
-            while let Some(asked) = running.join_next().await {
-                asked.map_err(|e| Failure::error(e.to_string()))??;
-            }
-            let calls = self.clients as f64 * CALLS_PER_RUN as f64;
-            rates.push(calls / start.elapsed().as_secs_f64());
+            let calls = self.clients as u64 * CALLS_PER_RUN;
+            let client = |_, turns| ask(node.client.clone(), turns);
+            rates.push(at_once(self.clients, calls, client).await?.rate);
         }
         Ok(median(rates))
     }
@@ -160,9 +151,7 @@ impl Call {
 
 /// Has the caller handle an event. Returns the microseconds that each of its goals takes.
 async fn micros(node: &BenchNode, event: &str, goals: u64) -> Result<f64, Failure> {
-    let start = Instant::now();
-    node.handled(node.broadcast_in(event, Some(SPACE)).await?).await?;
-    let took = start.elapsed();
+    let took = node.took(event, Some(SPACE)).await?;
     // Fails if a handler has.
     node.agent().await?;
     Ok(took.as_secs_f64() * 1e6 / goals as f64)
@@ -190,24 +179,17 @@ fn printed(data: &std::path::Path) -> Result<f64, Failure> {
     Ok(median(times))
 }
 
-async fn ask(client: Client, left: Arc<AtomicU64>) -> Result<(), Failure> {
-    let request = GoalRequest {
-        goal: "stock(apple, N)".to_owned(),
-        agent: Some(SHOP.to_owned()),
-        ..GoalRequest::default()
-    };
-    let request = serde_json::to_vec(&request).map_err(|e| Failure::error(e.to_string()))?;
-    let (request, mut connection) = (Bytes::from(request), client.connect().await?);
-    let is_left = || {
-        left.fetch_update(Ordering::Relaxed, Ordering::Relaxed, |left| left.checked_sub(1)).is_ok()
-    };
-    while is_left() {
-        let answers: Answers = connection.call(Method::POST, "/v1/query", request.clone()).await?;
+async fn ask(client: Client, mut turns: Turns) -> Result<Turns, Failure> {
+    let request = Bytes::from(json!({"goal": "stock(apple, N)", "agent": SHOP}).to_string());
+    let mut connection = client.connect().await?;
+    while turns.take().is_some() {
+        let call = connection.call(Method::POST, "/v1/query", request.clone());
+        let answers: Answers = turns.timed(call).await?;
         if answers.answers.len() != 1 {
             return Err(Failure::error("a call has no answer: what was measured is wrong"));
         }
     }
-    Ok(())
+    Ok(turns)
 }
 
 /// Returns the resident memory of all processes that the bench has started, without the rival's.

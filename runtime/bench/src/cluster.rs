@@ -9,8 +9,7 @@ use super::report::Report;
 use super::stream::{Stream, event};
 use clap::Args;
 use std::time::{Duration, Instant};
-use synod_api::{BroadcastRequest, Outcome};
-use synod_cli::{Failure, say, units};
+use synod_cli::{Failure, units};
 use synod_term::Term;
 use tokio::time::sleep;
 
@@ -48,11 +47,6 @@ impl Cluster {
     pub(crate) async fn run(self, folder: &Folder, report: &mut Report) -> Result<(), Failure> {
         let mut cluster = LocalCluster::start(folder, self.nodes).await?;
         let etcd = Etcd::start(folder, cluster.nodes.len()).await?;
-        if etcd.is_none() {
-            say(format_args!(
-                "synod: without etcd beside it: install it (Debian's etcd-server) for the comparison"
-            ));
-        }
         self.one_at_a_time(folder, &cluster, etcd.as_ref(), report).await?;
         self.in_flight(&cluster, etcd.as_ref(), report).await?;
         drop(etcd);
@@ -86,12 +80,8 @@ impl Cluster {
         let mut ratios = Vec::new();
         for round in 0..ROUNDS {
             floor.append(appends.run(each)?);
-            stream.latencies = Latencies::default();
-            stream.run(each, 1, blob, |_| {}).await?;
-            let written = std::mem::take(&mut stream.latencies);
-            follower.latencies = Latencies::default();
-            follower.run(each, 1, blob, |_| {}).await?;
-            elsewhere.append(std::mem::take(&mut follower.latencies));
+            let written = stream.run(each, 1, blob, |_| {}).await?;
+            elsewhere.append(follower.run(each, 1, blob, |_| {}).await?);
             if let Some(rival) = &mut rival {
                 let put = rival.run(each).await?;
                 ratios.push(put.total() / written.total());
@@ -123,17 +113,11 @@ impl Cluster {
         etcd: Option<&Etcd>,
         report: &mut Report,
     ) -> Result<(), Failure> {
-        let mut stream = Stream::open(&cluster.leader().await?.client).await?;
+        let stream = Stream::open(&cluster.leader().await?.client).await?;
         let in_flight = self.in_flight.max(1);
-        stream.run(self.count.div_ceil(10), in_flight, blob, |_| {}).await?;
-        stream.latencies = Latencies::default();
-        let start = Instant::now();
-        let progress = |done| report.progress("many in flight", done, self.count);
-        stream.run(self.count, in_flight, blob, progress).await?;
-        let rate = self.count as f64 / start.elapsed().as_secs_f64();
-        let name = format!("{in_flight} in flight, 256-byte events");
-        report.latencies(&name, &mut stream.latencies)?;
-        report.figure(&name, rate, "events/s")?;
+        let load = stream.measure(self.count, in_flight, blob, report).await?;
+        let rate = load.rate;
+        report.load(&format!("{in_flight} in flight, 256-byte events"), load, "events/s")?;
         if let Some(etcd) = etcd {
             let puts = (self.count / 20).clamp(1_000, 50_000);
             let rival = etcd.puts().await?;
@@ -160,23 +144,12 @@ impl Cluster {
         for kill in 0..self.kills {
             let leader = cluster.leader_place().await?;
             let other = (leader + 1) % cluster.nodes.len();
-            let client = cluster.node(other)?.client.clone();
             // Dropping the node kills it.
             cluster.nodes[leader] = None;
             let start = Instant::now();
-            let request = BroadcastRequest {
-                term: "tick(1)".to_owned(),
-                space: Some(SPACE.to_owned()),
-                once: None,
-                bindings: std::collections::BTreeMap::new(),
-            };
-            match client.post("/v1/broadcast", &request).await? {
-                Outcome::Committed { .. } => latencies.add(start.elapsed()),
-                other => {
-                    return Err(Failure::error(format!("an event was not committed: {other:?}")));
-                }
-            }
-            cluster.nodes[leader] = Some(BenchNode::start_in(folder, leader, true)?);
+            cluster.node(other)?.broadcast("tick(1)", Some(SPACE)).await?;
+            latencies.add(start.elapsed());
+            cluster.nodes[leader] = Some(BenchNode::listening(folder, leader, &[])?);
             cluster.all_agree().await?;
             report.progress("leaders killed", u64::from(kill) + 1, u64::from(self.kills));
         }

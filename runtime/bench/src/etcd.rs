@@ -4,6 +4,7 @@
 mod grpc;
 
 use super::node::Folder;
+use super::rivals::{Process, free_ports, without};
 use bytes::Bytes;
 use grpc::Puts;
 use http_body_util::{BodyExt, Full};
@@ -12,8 +13,7 @@ use hyper::header::{CONTENT_TYPE, HOST};
 use hyper::{Method, Request};
 use hyper_util::rt::TokioIo;
 use std::fs::File;
-use std::net::TcpListener;
-use std::process::{Child, Command, Stdio};
+use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
 use synod_cli::Failure;
 use tokio::net::TcpStream;
@@ -24,7 +24,7 @@ const READY_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// An etcd cluster, killed when dropped.
 pub(crate) struct Etcd {
-    members: Vec<Child>,
+    _members: Vec<Process>,
     /// The client ports of the members.
     ports: Vec<u16>,
     /// The client port of the leader.
@@ -38,13 +38,14 @@ pub(crate) struct EtcdClient {
 }
 
 impl Etcd {
-    /// Starts a cluster of `nodes` members. Returns `None` if etcd is not installed.
+    /// Starts a cluster of `nodes` members. Says so and returns `None` if etcd is not installed.
     pub(crate) async fn start(folder: &Folder, nodes: usize) -> Result<Option<Self>, Failure> {
         let version = Command::new("etcd").arg("--version").output();
         if version.is_err() {
+            without("etcd", "install it (Debian's etcd-server) for the comparison");
             return Ok(None);
         }
-        let ports = free_ports(2 * nodes)?;
+        let ports = free_ports(2 * nodes).map_err(failed)?;
         let name = |n: usize| format!("m{n}");
         let peer = |n: usize| format!("http://127.0.0.1:{}", ports[n]);
         let client = |n: usize| format!("http://127.0.0.1:{}", ports[nodes + n]);
@@ -53,23 +54,18 @@ impl Etcd {
         for n in 0..nodes {
             let data = folder.path().join(format!("etcd{n}"));
             let log = File::create(folder.path().join(format!("etcd{n}.log"))).map_err(failed)?;
-            let member = Command::new("etcd")
-                .args(["--name", &name(n), "--initial-cluster-state", "new"])
+            let mut etcd = Command::new("etcd");
+            etcd.args(["--name", &name(n), "--initial-cluster-state", "new"])
                 .args(["--initial-cluster", &all.join(","), "--data-dir"])
                 .arg(&data)
                 .args(["--listen-peer-urls", &peer(n), "--initial-advertise-peer-urls", &peer(n)])
                 .args(["--listen-client-urls", &client(n), "--advertise-client-urls", &client(n)])
-                .stdin(Stdio::null())
                 .stdout(Stdio::null())
-                .stderr(log)
-                .spawn()
-                .map_err(failed)?;
-            members.push(member);
+                .stderr(log);
+            members.push(Process::start(&mut etcd).map_err(failed)?);
         }
         let ports = ports.get(nodes..).unwrap_or_default().to_vec();
-        let mut etcd = Self { members, ports, leader: 0 };
-        etcd.leader = find_leader(&etcd.ports).await?;
-        Ok(Some(etcd))
+        Ok(Some(Self { leader: find_leader(&ports).await?, ports, _members: members }))
     }
 
     /// Opens a connection for writes to the leader.
@@ -77,19 +73,9 @@ impl Etcd {
         Puts::connect(self.leader).await
     }
 
-    /// Opens a connection for reads. The numbers `n` are distributed over the members.
-    pub(crate) async fn connect_to(&self, n: usize) -> Result<EtcdClient, Failure> {
-        let port = self.ports.get(n % self.ports.len().max(1));
-        connect(port.copied().unwrap_or(self.leader)).await
-    }
-}
-
-impl Drop for Etcd {
-    fn drop(&mut self) {
-        for member in &mut self.members {
-            drop(member.kill());
-            drop(member.wait());
-        }
+    /// Returns the port for reads of a client. The numbers `n` are distributed over the members.
+    pub(crate) fn port(&self, n: usize) -> u16 {
+        self.ports.get(n % self.ports.len().max(1)).copied().unwrap_or(self.leader)
     }
 }
 
@@ -124,7 +110,7 @@ impl EtcdClient {
     }
 }
 
-async fn connect(port: u16) -> Result<EtcdClient, Failure> {
+pub(crate) async fn connect(port: u16) -> Result<EtcdClient, Failure> {
     let stream = TcpStream::connect(("127.0.0.1", port)).await.map_err(failed)?;
     stream.set_nodelay(true).map_err(failed)?;
     let handshake = hyper::client::conn::http1::handshake(TokioIo::new(stream)).await;
@@ -153,13 +139,6 @@ async fn find_leader(ports: &[u16]) -> Result<u16, Failure> {
     Err(Failure::error(
         "etcd has not elected a leader in time; its logs are removed with the bench's folder",
     ))
-}
-
-fn free_ports(count: usize) -> Result<Vec<u16>, Failure> {
-    let bind = || TcpListener::bind(("127.0.0.1", 0)).map_err(failed);
-    let listeners = (0..count).map(|_| bind()).collect::<Result<Vec<_>, _>>()?;
-    let port = |listener: &TcpListener| Ok(listener.local_addr().map_err(failed)?.port());
-    listeners.iter().map(port).collect()
 }
 
 fn failed(error: impl std::fmt::Display) -> Failure {

@@ -32,7 +32,6 @@ pub(crate) struct Export {
 
 impl Export {
     pub(crate) fn run(self, folder: &Folder, report: &mut Report) -> Result<(), Failure> {
-        let failed = |e: &dyn std::fmt::Display| Failure::error(e.to_string());
         let (made, copy) = (folder.path().join("made.cbor"), folder.path().join("copy.cbor"));
         let data = folder.path().join("n");
         let kind = Kind::Event(usize::try_from(self.event).unwrap_or(usize::MAX));
@@ -44,10 +43,9 @@ impl Export {
         report.figure("bytes of the export", written.bytes as f64 / MB, "MB")?;
 
         let start = Instant::now();
-        let source = File::open(&made).map_err(|e| failed(&e))?;
+        let source = File::open(&made).map_err(Failure::of)?;
         let progress = |index| report.progress("imported", index, self.count);
-        import(&data, synod_store::folder::LOCAL, source, &made, progress)
-            .map_err(|e| failed(&e))?;
+        import(&data, synod_store::folder::LOCAL, source, &made, progress).map_err(Failure::of)?;
         report.figure("import into an empty space", rate(start), "MB/s")?;
 
         let seconds = read(&made)?.as_secs_f64();
@@ -60,28 +58,28 @@ impl Export {
         )?;
 
         let past = Past::of_folder(&data.join("spaces").join(synod_store::folder::LOCAL));
-        let past = past.map_err(|e| failed(&e))?;
+        let past = past.map_err(Failure::of)?;
         for to in [Path::new("/dev/null"), &copy] {
             let start = Instant::now();
-            let file = File::create(to).map_err(|e| failed(&e))?;
-            let mut spool = Spool::start(file).map_err(|e| failed(&e))?;
-            let mut exporter = Exporter::open(&past, Span::default()).map_err(|e| failed(&e))?;
+            let file = File::create(to).map_err(Failure::of)?;
+            let mut spool = Spool::start(file).map_err(Failure::of)?;
+            let mut exporter = Exporter::open(&past, Span::default()).map_err(Failure::of)?;
             let piece = |exporter: &mut Exporter, spool: &Spool<File>| {
-                exporter.next_piece_into(|| spool.spare()).map_err(|e| failed(&e))
+                exporter.next_piece_into(|| spool.spare()).map_err(Failure::of)
             };
             while let Some(piece) = piece(&mut exporter, &spool)? {
-                spool.write(piece).map_err(|e| failed(&e))?;
+                spool.write(piece).map_err(Failure::of)?;
                 report.progress("exported", exporter.place().index, self.count);
             }
-            spool.write(exporter.finish()).map_err(|e| failed(&e))?;
-            spool.finish().map_err(|e| failed(&e))?;
+            spool.write(exporter.finish()).map_err(Failure::of)?;
+            spool.finish().map_err(Failure::of)?;
             let name = format!("export to {}", if to == copy { "a file" } else { "/dev/null" });
             report.figure(&name, rate(start), "MB/s")?;
         }
         let start = Instant::now();
-        let source = File::open(&copy).map_err(|e| failed(&e))?;
+        let source = File::open(&copy).map_err(Failure::of)?;
         let progress = |index| report.progress("verified", index, self.count);
-        verify_export(source, progress).map_err(|e| failed(&e))?;
+        verify_export(source, progress).map_err(Failure::of)?;
         report.figure("verify", rate(start), "MB/s")
     }
 }

@@ -1,5 +1,6 @@
 //! Logs for benchmarks, generated without a node as exports.
 
+use super::stream::{assert, encoded};
 use bytes::Bytes;
 use std::fs::File;
 use std::io::{Read, Write};
@@ -9,7 +10,7 @@ use synod_cli::Failure;
 use synod_core::apply::{Chain, link};
 use synod_core::command::{Command, Op, Origin, Transaction};
 use synod_core::export::{Item, Parser, Writer};
-use synod_core::kb::{End, Indicator};
+use synod_core::kb::Indicator;
 use synod_term::Term;
 
 /// The id of the generated space.
@@ -37,8 +38,7 @@ impl Kind {
         let seq = index - 1;
         let n = seq - 1;
         let fact = |key: u64, value: u64| {
-            let fact = Term::structure("item", [Term::integer(key), Term::integer(value)]);
-            encoded(&fact).map(|fact| Op::Assert { end: End::Last, fact })
+            assert(&Term::structure("item", [Term::integer(key), Term::integer(value)]))
         };
         let ops = match self {
             Self::Assertz => vec![fact(n, n)?],
@@ -137,8 +137,4 @@ pub(crate) fn hash(path: &Path) -> Result<Duration, Failure> {
         time += start.elapsed();
         std::hint::black_box(chain);
     }
-}
-
-fn encoded(term: &Term) -> Result<Bytes, Failure> {
-    term.encode().map(Bytes::from).map_err(|e| Failure::error(e.to_string()))
 }

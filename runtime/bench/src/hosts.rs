@@ -1,5 +1,6 @@
 //! Network namespaces that act as hosts on one network segment. They are removed when [`Hosts`] is dropped.
 
+use super::node::{BenchNode, Folder};
 use std::fs::File;
 use std::net::{Ipv4Addr, SocketAddrV4, UdpSocket};
 use std::os::fd::AsFd;
@@ -47,6 +48,17 @@ impl Hosts {
         let mut command = Command::new("ip");
         command.args(["netns", "exec", &self.name(n)]).arg(program).stdin(Stdio::null());
         command
+    }
+
+    /// Starts the node of a host, which connects with that of the first.
+    pub fn node(&self, folder: &Folder, n: usize) -> Result<BenchNode, Failure> {
+        let synod = std::env::current_exe().map_err(Failure::of)?;
+        let [own, first] = [n, 0].map(|n| format!("/ip4/{}/tcp/4001", Self::address(n)));
+        let mut arguments = vec!["--listen", &own];
+        if n > 0 {
+            arguments.extend(["--peer", &first]);
+        }
+        BenchNode::start_by(self.command(n, synod.as_os_str()), folder, n, &arguments)
     }
 
     /// Opens a socket that is a member of a group.

@@ -83,6 +83,22 @@ impl Latencies {
     }
 }
 
+/// What was measured of many requests.
+pub(crate) struct Load {
+    pub(crate) latencies: Latencies,
+    /// Requests a second.
+    pub(crate) rate: f64,
+}
+
+impl Load {
+    /// Joins rounds: all their latencies, and the median of their rates.
+    pub(crate) fn of_rounds(rounds: Vec<Self>) -> Self {
+        let rate = median(rounds.iter().map(|round| round.rate).collect());
+        let nanos = rounds.into_iter().flat_map(|round| round.latencies.nanos).collect();
+        Self { latencies: Latencies { nanos }, rate }
+    }
+}
+
 /// Returns the median, or NaN if there are no numbers.
 pub(crate) fn median(mut of: Vec<f64>) -> f64 {
     of.sort_by(f64::total_cmp);

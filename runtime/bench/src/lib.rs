@@ -6,6 +6,7 @@
 
 mod call;
 mod capabilities;
+mod clients;
 mod cluster;
 mod contended;
 mod etcd;
@@ -31,15 +32,13 @@ mod transact;
 mod update;
 mod web;
 mod write;
-
-pub use capabilities::CAPABILITY_BENCHES;
-use clap::Subcommand;
+use clap::{ArgMatches, Subcommand};
 pub use hosts::Hosts;
 pub use latency::Latencies;
 pub use machine::{allow_files, processor_time, resident};
 pub use node::{BenchNode, Folder};
 pub use report::Report;
-pub use rivals::{Processes, is_installed};
+pub use rivals::{Process, is_installed};
 use synod_cli::client::block_on;
 use synod_cli::{Failure, Global, Signals, Verb, Verdict};
 
@@ -47,7 +46,7 @@ use synod_cli::{Failure, Global, Signals, Verb, Verdict};
 pub const BENCH: Verb = Verb {
     path: &["bench"],
     command: || Bench::augment_subcommands(Verb::with_subcommands("bench")),
-    run: |matches, global| block_on(Verb::parse::<Bench>(matches)?.run(global)),
+    run: |matches, global| block_on(measure(matches, global)),
     examples: &[
         ("bench write", &["synod bench write"]),
         ("bench read", &["synod bench read"]),
@@ -64,6 +63,21 @@ pub const BENCH: Verb = Verb {
         ("bench export", &["synod bench export"]),
         ("bench replay", &["synod bench replay"]),
         ("bench web", &["synod bench web", "synod bench web --only transfers --time 3s"]),
+        #[cfg(feature = "tunnels")]
+        ("bench tunnel", &["synod bench tunnel", "synod bench tunnel --time 5s"]),
+        #[cfg(feature = "mesh")]
+        ("bench net", &["synod bench net", "synod bench net --time 5s"]),
+        #[cfg(feature = "groups")]
+        ("bench groups", &["synod bench groups"]),
+        #[cfg(feature = "introducer")]
+        (
+            "bench introducer",
+            &["synod bench introducer", "synod bench introducer --registrations 5000"],
+        ),
+        #[cfg(feature = "files")]
+        ("bench files", &["synod bench files", "synod bench files --size 10GiB"]),
+        #[cfg(feature = "gateway")]
+        ("bench gateway", &["synod bench gateway"]),
     ],
     summary: "",
 };
@@ -83,25 +97,23 @@ enum Bench {
     Export(export::Export),
     Replay(replay::Replay),
     Web(web::Web),
+    #[cfg(feature = "tunnels")]
+    Tunnel(capabilities::tunnels::Tunnel),
+    #[cfg(feature = "mesh")]
+    Net(capabilities::mesh::Net),
+    #[cfg(feature = "groups")]
+    Groups(capabilities::groups::Bench),
+    #[cfg(feature = "introducer")]
+    Introducer(capabilities::introducer::Introducer),
+    #[cfg(feature = "files")]
+    Files(capabilities::files::Bench),
+    #[cfg(feature = "gateway")]
+    Gateway(capabilities::gateway::Bench),
 }
 
 impl Bench {
-    async fn run(self, global: &Global) -> Result<Verdict, Failure> {
-        let name = match self {
-            Self::Write(_) => "write",
-            Self::Read(_) => "read",
-            Self::Publish(_) => "publish",
-            Self::Cluster(_) => "cluster",
-            Self::Call(_) => "call",
-            Self::Transact(_) => "transact",
-            Self::Update(_) => "update",
-            Self::Lookup(_) => "lookup",
-            Self::Reach(_) => "reach",
-            Self::Export(_) => "export",
-            Self::Replay(_) => "replay",
-            Self::Web(_) => "web",
-        };
-        measure(name, global, async |folder: &Folder, report: &mut Report| match self {
+    async fn run(self, folder: &Folder, report: &mut Report) -> Result<(), Failure> {
+        match self {
             Self::Write(write) => write.run(folder, report).await,
             Self::Read(read) => read.run(folder, report).await,
             Self::Publish(publish) => publish.run(folder, report).await,
@@ -114,23 +126,31 @@ impl Bench {
             Self::Export(export) => export.run(folder, report),
             Self::Replay(replay) => replay.run(folder, report).await,
             Self::Web(web) => web.run(folder, report).await,
-        })
-        .await
+            #[cfg(feature = "tunnels")]
+            Self::Tunnel(bench) => bench.run(folder, report).await,
+            #[cfg(feature = "mesh")]
+            Self::Net(bench) => bench.run(folder, report).await,
+            #[cfg(feature = "groups")]
+            Self::Groups(bench) => bench.run(folder, report).await,
+            #[cfg(feature = "introducer")]
+            Self::Introducer(bench) => bench.run(folder, report).await,
+            #[cfg(feature = "files")]
+            Self::Files(bench) => bench.run(folder, report).await,
+            #[cfg(feature = "gateway")]
+            Self::Gateway(bench) => bench.run(report).await,
+        }
     }
 }
 
 /// Runs a bench with a temporary folder, and a report that begins with a description of the machine.
-pub async fn measure(
-    name: &'static str,
-    global: &Global,
-    bench: impl AsyncFnOnce(&Folder, &mut Report) -> Result<(), Failure>,
-) -> Result<Verdict, Failure> {
+async fn measure(matches: &ArgMatches, global: &Global) -> Result<Verdict, Failure> {
+    let bench: Bench = Verb::parse(matches)?;
     let mut signals = Signals::new()?;
     let folder = Folder::create(&global.data()?)?;
-    let mut report = Report::new(global.out(), name);
+    let mut report = Report::new(global.out(), matches.subcommand_name().unwrap_or_default());
     let measured = async {
         report.machine(folder.path())?;
-        bench(&folder, &mut report).await
+        bench.run(&folder, &mut report).await
     };
     tokio::select! {
         measured = measured => measured.map(|()| Verdict::Yes),

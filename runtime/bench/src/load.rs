@@ -29,15 +29,33 @@ pub(crate) async fn run(
     term: impl Fn(u64) -> Term,
     report: &mut Report,
 ) -> Result<Vec<Sample>, Failure> {
-    let mut stream = Stream::open(&node.client).await?;
+    let stream = Stream::open(&node.client).await?;
     // Includes the trigger `start`.
     let before = node.agent().await?.handled;
     let mut samples = vec![sample(node, before).await?];
+    let look = async || {
+        let sample = sample(node, before).await?;
+        samples.push(sample);
+        report.progress("handled", sample.handled, count);
+        Ok(sample.handled)
+    };
+    feed(stream, count, MAX_AHEAD, term, look).await?;
+    Ok(samples)
+}
+
+/// Writes events until `ask` says that `count` are handled, and never more than `max_ahead` that are not.
+pub(crate) async fn feed(
+    mut stream: Stream,
+    count: u64,
+    max_ahead: u64,
+    term: impl Fn(u64) -> Term,
+    mut ask: impl AsyncFnMut() -> Result<u64, Failure>,
+) -> Result<(), Failure> {
     let (mut made, mut handled) = (0, 0);
     let mut look = interval(POLL_INTERVAL);
     look.set_missed_tick_behavior(MissedTickBehavior::Delay);
     while handled < count {
-        let upto = count.min(handled + MAX_AHEAD);
+        let upto = count.min(handled + max_ahead);
         while made < upto && stream.in_flight() < IN_FLIGHT {
             stream.propose(&event(&term(made))?);
             made += 1;
@@ -45,16 +63,11 @@ pub(crate) async fn run(
         stream.send();
         tokio::select! {
             biased;
-            _ = look.tick() => {
-                let sample = sample(node, before).await?;
-                handled = sample.handled;
-                samples.push(sample);
-                report.progress("handled", handled, count);
-            }
+            _ = look.tick() => handled = ask().await?,
             answered = stream.answered(), if stream.in_flight() > 0 => answered?,
         }
     }
-    Ok(samples)
+    Ok(())
 }
 
 async fn sample(node: &BenchNode, before: u64) -> Result<Sample, Failure> {

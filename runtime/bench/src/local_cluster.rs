@@ -25,7 +25,7 @@ impl LocalCluster {
         let mut nodes = Vec::new();
         let count = count.clamp(1, MAX_NODES);
         for n in 0..count {
-            nodes.push(Some(BenchNode::start_in(folder, n, true)?));
+            nodes.push(Some(BenchNode::listening(folder, n, &[])?));
         }
         let cluster = Self { nodes };
         let first = &cluster.node(0)?.client;

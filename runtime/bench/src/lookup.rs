@@ -87,11 +87,7 @@ impl Lookup {
             let _ = writeln!(program, "{clause}.");
         }
         node.run_with(&program, copies).await?;
-        let took = async |of: &str| -> Result<Duration, Failure> {
-            let start = Instant::now();
-            node.handled(node.broadcast(&format!("hot({of},{ROUNDS})")).await?).await?;
-            Ok(start.elapsed())
-        };
+        let took = async |of: &str| node.took(&format!("hot({of},{ROUNDS})"), None).await;
         // Warm-up, since keys are copied only after many lookups.
         took("facts").await?;
         took("facts").await?;
@@ -120,7 +116,7 @@ impl Lookup {
             let node = BenchNode::start(folder)?;
             // Lookups are measured without copies.
             node.run_with(PROGRAM, false).await?;
-            node.handled(node.broadcast("nothing").await?).await?;
+            node.took("nothing", None).await?;
             starts.push(start.elapsed());
             if n == REPETITIONS {
                 report.figure(
@@ -173,13 +169,8 @@ impl Lookup {
 
     async fn read(&self, node: &BenchNode, report: &mut Report) -> Result<(), Failure> {
         // The agent was kept in the folder by the last node, and starts with this one.
-        let last = node.broadcast("nothing").await?;
-        node.handled(last).await?;
-        let took = async |event: &str| -> Result<Duration, Failure> {
-            let start = Instant::now();
-            node.handled(node.broadcast(event).await?).await?;
-            Ok(start.elapsed())
-        };
+        node.took("nothing", None).await?;
+        let took = async |event: &str| node.took(event, None).await;
         let lookups = SAMPLES * ROUNDS;
         let (mut keyed, mut each) = (Vec::new(), Vec::new());
         for n in 0..REPETITIONS {
@@ -206,7 +197,7 @@ impl Lookup {
         for n in 1..=REPETITIONS {
             let start = Instant::now();
             let node = BenchNode::start(folder)?;
-            node.handled(node.broadcast("nothing").await?).await?;
+            node.took("nothing", None).await?;
             starts.push(start.elapsed());
             node.stop().await?;
             report.progress("starting", n as u64, REPETITIONS as u64);

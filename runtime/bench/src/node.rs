@@ -1,14 +1,15 @@
 //! The node that is measured, in a process and a temporary folder of its own.
 
 use super::machine::{processor_time, resident};
+use super::rivals::Process;
+use serde_json::json;
 use std::fs::{DirBuilder, File};
-use std::io::{BufRead, BufReader};
 use std::os::unix::fs::DirBuilderExt;
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command, Stdio};
+use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
 use synod_api::{
-    AgentInfo, AgentOptions, BroadcastRequest, GoalEvent, GoalRequest, Outcome, RunRequest,
+    AgentInfo, AgentOptions, GoalEvent, GoalRequest, MeInfo, Outcome, PeerAnswer, RunRequest,
 };
 use synod_cli::{Client, Failure, say};
 use tokio::time::sleep;
@@ -38,13 +39,11 @@ pub struct Folder {
 impl Folder {
     /// Creates a folder in a data folder, so that the disk is that of a node.
     pub(crate) fn create(data: &Path) -> Result<Self, Failure> {
-        let failed =
-            |path: &Path, e: std::io::Error| Failure::error(format!("{}: {e}", path.display()));
         let created = (!data.exists()).then(|| data.to_owned());
         let path = data.join(format!("bench-{}", std::process::id()));
         let mut builder = DirBuilder::new();
-        builder.mode(0o700).recursive(true).create(data).map_err(|e| failed(data, e))?;
-        builder.recursive(false).create(&path).map_err(|e| failed(&path, e))?;
+        builder.mode(0o700).recursive(true).create(data).map_err(|e| Failure::in_file(data, e))?;
+        builder.recursive(false).create(&path).map_err(|e| Failure::in_file(&path, e))?;
         Ok(Self { path, created })
     }
 
@@ -69,7 +68,7 @@ impl Drop for Folder {
 /// A node in a separate process, killed when dropped.
 #[derive(Debug)]
 pub struct BenchNode {
-    child: Child,
+    process: Process,
     data: PathBuf,
     /// The client of its control socket.
     pub client: Client,
@@ -78,14 +77,17 @@ pub struct BenchNode {
 impl BenchNode {
     /// Starts a node and returns when its control socket is open.
     pub(crate) fn start(folder: &Folder) -> Result<Self, Failure> {
-        Self::start_in(folder, 0, false)
+        Self::start_with(folder, 0, &[])
     }
 
-    /// Starts node number `n`, which may listen for others on this machine.
-    pub(crate) fn start_in(folder: &Folder, n: usize, listens: bool) -> Result<Self, Failure> {
-        let listen: &[&str] = if listens { &["--listen", "/ip4/127.0.0.1/tcp/0"] } else { &[] };
-        let program = std::env::current_exe().map_err(failed)?;
-        Self::start_by(Command::new(program), folder, n, listen)
+    /// Starts node number `n` with further arguments, which listens for others on this machine.
+    pub(crate) fn listening(folder: &Folder, n: usize, more: &[&str]) -> Result<Self, Failure> {
+        Self::start_with(folder, n, &[&["--listen", "/ip4/127.0.0.1/tcp/0"], more].concat())
+    }
+
+    /// Starts node number `n` with further arguments.
+    pub(crate) fn start_with(folder: &Folder, n: usize, more: &[&str]) -> Result<Self, Failure> {
+        Self::start_by(Command::new(std::env::current_exe().map_err(failed)?), folder, n, more)
     }
 
     /// Starts node number `n` by a command that executes Synod, with further arguments.
@@ -97,7 +99,7 @@ impl BenchNode {
     ) -> Result<Self, Failure> {
         let data = folder.path().join(format!("n{n}"));
         let log = File::options().create(true).append(true).open(folder.path().join("node.log"));
-        let mut child = command
+        command
             .args(["up", "--no-mdns", "--node", &format!("bench{n}"), "--data"])
             .arg(&data)
             .args(arguments)
@@ -106,16 +108,11 @@ impl BenchNode {
             .env_remove("SYNOD_DETACH")
             .env_remove("SYNOD_JSON")
             .env_remove("SYNOD_VERBOSE")
-            .stdin(Stdio::null())
             .stdout(Stdio::piped())
-            .stderr(log.map_err(failed)?)
-            .spawn()
-            .map_err(failed)?;
-        let mut line = String::new();
-        if let Some(stdout) = child.stdout.take() {
-            BufReader::new(stdout).read_line(&mut line).map_err(failed)?;
-        }
-        let node = Self { child, client: Client::new(&data), data };
+            .stderr(log.map_err(failed)?);
+        let mut process = Process::start(&mut command).map_err(failed)?;
+        let line = process.first_line().map_err(failed)?;
+        let node = Self { process, client: Client::new(&data), data };
         if line.is_empty() {
             let log = std::fs::read_to_string(folder.path().join("node.log")).unwrap_or_default();
             let why = log.lines().last().unwrap_or("its log is empty");
@@ -124,14 +121,21 @@ impl BenchNode {
         Ok(node)
     }
 
+    /// Connects with a node that listens.
+    pub(crate) async fn connect(&self, to: &Self) -> Result<PeerAnswer, Failure> {
+        let MeInfo { listening, .. } = to.client.get("/v1/peers/id").await?;
+        let address = listening.first().ok_or_else(|| Failure::error("a node has no address"))?;
+        Ok(self.client.post("/v1/peers/connect", &json!({ "address": address })).await?)
+    }
+
     /// Returns the process id of the node.
     pub fn pid(&self) -> u32 {
-        self.child.id()
+        self.process.0.id()
     }
 
     /// Returns the processor time of the node.
     pub(crate) fn processor_time(&self) -> Result<Duration, Failure> {
-        processor_time(self.child.id()).ok_or_else(|| Failure::error("the node is gone"))
+        processor_time(self.pid()).ok_or_else(|| Failure::error("the node is gone"))
     }
 
     /// Shuts the node down.
@@ -140,8 +144,7 @@ impl BenchNode {
             self.client.post("/v1/shutdown", &serde_json::Value::Null).await?;
         let deadline = Instant::now() + STOP_TIMEOUT;
         while Instant::now() < deadline {
-            let ended = self.child.try_wait();
-            if ended.map_err(|e| Failure::error(format!("the node: {e}")))?.is_some() {
+            if self.process.0.try_wait().map_err(failed)?.is_some() {
                 return Ok(());
             }
             sleep(POLL_INTERVAL).await;
@@ -156,20 +159,10 @@ impl BenchNode {
 
     /// As [`BenchNode::run`], with native copies of facts or without.
     pub(crate) async fn run_with(&self, program: &str, copies: bool) -> Result<(), Failure> {
-        self.run_in(program, None, copies).await
+        self.run_named(AGENT, program, None, copies).await
     }
 
-    /// As [`BenchNode::run_with`], in a space.
-    pub(crate) async fn run_in(
-        &self,
-        program: &str,
-        space: Option<&str>,
-        copies: bool,
-    ) -> Result<(), Failure> {
-        self.run_named(AGENT, program, space, copies).await
-    }
-
-    /// As [`BenchNode::run_in`], under a name.
+    /// As [`BenchNode::run_with`], under a name and in a space.
     pub(crate) async fn run_named(
         &self,
         name: &str,
@@ -178,8 +171,7 @@ impl BenchNode {
         copies: bool,
     ) -> Result<(), Failure> {
         let path = self.data.join(format!("{name}.pl"));
-        std::fs::write(&path, program)
-            .map_err(|error| Failure::error(format!("{}: {error}", path.display())))?;
+        std::fs::write(&path, program).map_err(|e| Failure::in_file(&path, e))?;
         let request = RunRequest {
             program: path.to_string_lossy().into_owned(),
             name: Some(name.to_owned()),
@@ -217,35 +209,19 @@ impl BenchNode {
     }
 
     /// Broadcasts an event; returns its index.
-    pub(crate) async fn broadcast(&self, term: &str) -> Result<u64, Failure> {
-        self.broadcast_in(term, None).await
+    pub(crate) async fn broadcast(&self, term: &str, space: Option<&str>) -> Result<u64, Failure> {
+        committed(self.client.post("/v1/broadcast", &json!({"term": term, "space": space})).await?)
     }
 
-    /// As [`BenchNode::broadcast`], to the agents of a space.
-    pub(crate) async fn broadcast_in(
-        &self,
-        term: &str,
-        space: Option<&str>,
-    ) -> Result<u64, Failure> {
-        let request = BroadcastRequest {
-            term: term.to_owned(),
-            space: space.map(str::to_owned),
-            once: None,
-            bindings: std::collections::BTreeMap::new(),
-        };
-        match self.client.post("/v1/broadcast", &request).await? {
-            Outcome::Committed { index } => Ok(index),
-            other => Err(Failure::error(format!("an event was not committed: {other:?}"))),
-        }
-    }
-
-    /// Waits until the agent has handled the event at this index.
-    pub(crate) async fn handled(&self, index: u64) -> Result<(), Failure> {
+    /// Broadcasts an event, and returns the time until the agent has handled it.
+    pub(crate) async fn took(&self, term: &str, space: Option<&str>) -> Result<Duration, Failure> {
+        let start = Instant::now();
+        let index = self.broadcast(term, space).await?;
         loop {
             let agents: Vec<AgentInfo> = self.client.get("/v1/agents").await?;
             let agent = agents.iter().find(|agent| is_measured(&agent.name));
             if agent.and_then(cursor).is_some_and(|(at, n)| at > index || at == index && n > 0) {
-                return Ok(());
+                return Ok(start.elapsed());
             }
             sleep(POLL_INTERVAL).await;
         }
@@ -255,7 +231,7 @@ impl BenchNode {
     pub(crate) async fn progress(&self) -> Result<(u64, Usage), Failure> {
         let agent = self.agent().await?;
         let engine = agent.pid.ok_or_else(|| Failure::error("no engine runs"))?;
-        Ok((agent.handled, Usage::of([self.child.id(), engine])?))
+        Ok((agent.handled, Usage::of([self.pid(), engine])?))
     }
 
     /// Checks that a goal succeeds.
@@ -263,15 +239,8 @@ impl BenchNode {
         let request = GoalRequest {
             goal: goal.to_owned(),
             agent: Some(self.agent().await?.name),
-            space: None,
             limit: Some(1),
-            min_index: 0,
-            as_of: None,
-            read_only: false,
-            once: None,
-            step: None,
-            bindings: std::collections::BTreeMap::new(),
-            visitor: None,
+            ..GoalRequest::default()
         };
         let mut events = self.client.post_events::<GoalEvent>("/v1/query", &request).await?;
         while let Some(event) = events.next().await? {
@@ -283,14 +252,6 @@ impl BenchNode {
             }
         }
         Err(Failure::error(format!("{goal} is false: what was measured is wrong")))
-    }
-}
-
-impl Drop for BenchNode {
-    fn drop(&mut self) {
-        // Fails if the process has ended.
-        drop(self.child.kill());
-        drop(self.child.wait());
     }
 }
 
@@ -338,4 +299,12 @@ fn is_measured(name: &str) -> bool {
 fn cursor(agent: &AgentInfo) -> Option<(u64, u64)> {
     let (index, n) = agent.cursor.split_once('.')?;
     Some((index.parse().ok()?, n.parse().ok()?))
+}
+
+/// Returns the index of an event, which must have been committed.
+pub(crate) fn committed(outcome: Outcome) -> Result<u64, Failure> {
+    match outcome {
+        Outcome::Committed { index } => Ok(index),
+        other => Err(Failure::error(format!("an event was not committed: {other:?}"))),
+    }
 }

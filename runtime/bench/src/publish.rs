@@ -5,7 +5,7 @@ use super::report::Report;
 use clap::Args;
 use std::sync::{Arc, Condvar, Mutex, PoisonError};
 use std::time::{Duration, Instant};
-use synod_api::{AddressRequest, MeInfo, PeerAnswer, PublishedLines, TopicMessage};
+use synod_api::{PublishedLines, TopicMessage};
 use synod_cli::{Events, Failure, client::parse_json, units, upload};
 use tokio::time::timeout;
 
@@ -35,13 +35,9 @@ pub(crate) struct Publish {
 
 impl Publish {
     pub(crate) async fn run(self, folder: &Folder, report: &mut Report) -> Result<(), Failure> {
-        let from = BenchNode::start_in(folder, 0, true)?;
-        let to = BenchNode::start_in(folder, 1, true)?;
-        let there: MeInfo = to.client.get("/v1/peers/id").await?;
-        let address = there.listening.first().cloned();
-        let address = address.ok_or_else(|| Failure::error("a node has no address"))?;
-        let _: PeerAnswer =
-            from.client.post("/v1/peers/connect", &AddressRequest { address }).await?;
+        let from = BenchNode::listening(folder, 0, &[])?;
+        let to = BenchNode::listening(folder, 1, &[])?;
+        from.connect(&to).await?;
         let path = format!("/v1/subscribe?topic={TOPIC}");
         let mut messages: Events<TopicMessage> = to.client.get_events(&path).await?;
         // It takes a moment until the other node knows the subscription.

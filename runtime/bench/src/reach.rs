@@ -7,7 +7,7 @@ use super::stream::Stream;
 use clap::Args;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 use synod_cli::{Failure, units};
 use synod_term::Term;
 
@@ -83,11 +83,7 @@ fn report_times(report: &mut Report, what: &str, took: Times) -> Result<(), Fail
 }
 
 async fn measure(node: &BenchNode, reached: usize, report: &mut Report) -> Result<Times, Failure> {
-    let took = async |event: String| -> Result<Duration, Failure> {
-        let start = Instant::now();
-        node.handled(node.broadcast(&event).await?).await?;
-        Ok(start.elapsed())
-    };
+    let took = async |event: String| node.took(&event, None).await;
     let lookup = |what: &str| format!("lookup({what},{LOOKUP_ROUNDS},{KEYS})");
     let reach = |what: &str| format!("reach({what},{REACH_ROUNDS},{reached})");
     // Warm-up, since facts are copied only after many lookups.

@@ -1,7 +1,8 @@
 //! `synod bench read`: reads of facts by key, one request each, from a space of several nodes.
 
-use super::etcd::Etcd;
-use super::latency::Latencies;
+use super::clients::{Turns, at_once};
+use super::etcd::{Etcd, connect};
+use super::latency::{Load, median};
 use super::local_cluster::{LocalCluster, SPACE};
 use super::node::Folder;
 use super::report::Report;
@@ -9,13 +10,9 @@ use super::stream::Stream;
 use bytes::Bytes;
 use clap::Args;
 use hyper::Method;
-use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
-use std::time::Instant;
 use synod_api::{Facts, FactsRequest};
-use synod_cli::{Client, Failure, say, units};
+use synod_cli::{Client, Failure, units};
 use synod_term::Term;
-use tokio::task::JoinSet;
 
 /// Synod and etcd alternate, so that other load affects both.
 const ROUNDS: u64 = 5;
@@ -48,11 +45,8 @@ impl Read {
         let cluster = LocalCluster::start(folder, self.nodes).await?;
         self.fill(&cluster).await?;
         let etcd = Etcd::start(folder, cluster.nodes.len()).await?;
-        match &etcd {
-            Some(etcd) => self.fill_etcd(etcd).await?,
-            None => say(format_args!(
-                "synod: without etcd beside it: install it (Debian's etcd-server) for the comparison"
-            )),
+        if let Some(etcd) = &etcd {
+            self.fill_etcd(etcd).await?;
         }
         let each = self.count.div_ceil(ROUNDS).max(1);
         // Both warm up.
@@ -60,37 +54,25 @@ impl Read {
         if let Some(etcd) = &etcd {
             self.theirs(etcd, each.div_ceil(4)).await?;
         }
-        let (mut linearizable, mut local) = (Latencies::default(), Latencies::default());
-        let (mut rival, mut ratios) = (Latencies::default(), Vec::new());
-        let (mut rates, mut local_rates, mut rival_rates) = (Vec::new(), Vec::new(), Vec::new());
+        let (mut linearizable, mut local, mut rival) = (Vec::new(), Vec::new(), Vec::new());
         for round in 0..ROUNDS {
-            let (took, rate) = self.ours(&cluster, each, false).await?;
-            linearizable.append(took);
-            rates.push(rate);
-            let (took, local_rate) = self.ours(&cluster, each, true).await?;
-            local.append(took);
-            local_rates.push(local_rate);
+            linearizable.push(self.ours(&cluster, each, false).await?);
+            local.push(self.ours(&cluster, each, true).await?);
             if let Some(etcd) = &etcd {
-                let (took, theirs) = self.theirs(etcd, each.div_ceil(4)).await?;
-                rival.append(took);
-                ratios.push(rate / theirs);
-                rival_rates.push(theirs);
+                rival.push(self.theirs(etcd, each.div_ceil(4)).await?);
             }
             report.progress("reads", (round + 1) * each, ROUNDS * each);
         }
-        let clients = self.clients;
-        let median = super::latency::median;
-        let name = format!("linearizable reads, {clients} clients");
-        report.latencies(&name, &mut linearizable)?;
-        report.figure(&name, median(rates), "reads/s")?;
-        let name = format!("local reads, {clients} clients");
-        report.latencies(&name, &mut local)?;
-        report.figure(&name, median(local_rates), "reads/s")?;
+        let ratios = linearizable.iter().zip(&rival).map(|(ours, theirs)| ours.rate / theirs.rate);
+        let ratio = median(ratios.collect());
+        let mut tell = |kind: &str, rounds| {
+            let name = format!("{kind} reads, {} clients", self.clients);
+            report.load(&name, Load::of_rounds(rounds), "reads/s")
+        };
+        tell("linearizable", linearizable)?;
+        tell("local", local)?;
         if etcd.is_some() {
-            let name = format!("etcd: linearizable reads, {clients} clients");
-            report.latencies(&name, &mut rival)?;
-            report.figure(&name, median(rival_rates), "reads/s")?;
-            let ratio = median(ratios);
+            tell("etcd: linearizable", rival)?;
             report.figure("rate / etcd's, median of the rounds", ratio, "times")?;
         }
         Ok(())
@@ -113,53 +95,39 @@ impl Read {
     }
 
     /// Makes `count` reads from all clients. Returns their latencies and the rate.
-    async fn ours(
-        &self,
-        cluster: &LocalCluster,
-        count: u64,
-        local: bool,
-    ) -> Result<(Latencies, f64), Failure> {
-        let left = Arc::new(AtomicU64::new(count));
-        let (start, mut running) = (Instant::now(), JoinSet::new());
-        for n in 0..self.clients {
-            let client = cluster.node(n % cluster.nodes.len())?.client.clone();
-            running.spawn(read(client, Arc::clone(&left), self.facts, n as u64, local));
-        }
-        all(running, count, start).await
+    async fn ours(&self, cluster: &LocalCluster, count: u64, local: bool) -> Result<Load, Failure> {
+        let nodes: Vec<_> = cluster.nodes.iter().flatten().map(|node| &node.client).collect();
+        let of = |n: usize| nodes[n % nodes.len()].clone();
+        let client = |n, turns| read(of(n), turns, self.facts, n as u64, local);
+        at_once(self.clients, count, client).await
     }
 
-    async fn theirs(&self, etcd: &Etcd, count: u64) -> Result<(Latencies, f64), Failure> {
-        let left = Arc::new(AtomicU64::new(count));
-        let (start, mut running) = (Instant::now(), JoinSet::new());
-        for n in 0..self.clients {
-            let (mut client, left) = (etcd.connect_to(n).await?, Arc::clone(&left));
-            let (facts, mut key) = (self.facts, n as u64);
-            running.spawn(async move {
-                let mut latencies = Latencies::default();
-                while take(&left) {
-                    let start = Instant::now();
-                    client.get(key % facts).await?;
-                    latencies.add(start.elapsed());
+    async fn theirs(&self, etcd: &Etcd, count: u64) -> Result<Load, Failure> {
+        let client = |n, mut turns: Turns| {
+            let (port, facts, mut key) = (etcd.port(n), self.facts, n as u64);
+            async move {
+                let mut client = connect(port).await?;
+                while turns.take().is_some() {
+                    turns.timed(client.get(key % facts)).await?;
                     key += STRIDE;
                 }
-                Ok(latencies)
-            });
-        }
-        all(running, count, start).await
+                Ok(turns)
+            }
+        };
+        at_once(self.clients, count, client).await
     }
 }
 
 /// Reads facts one by one on one connection, until no reads are left.
 async fn read(
     client: Client,
-    left: Arc<AtomicU64>,
+    mut turns: Turns,
     facts: u64,
     mut key: u64,
     local: bool,
-) -> Result<Latencies, Failure> {
-    let mut latencies = Latencies::default();
+) -> Result<Turns, Failure> {
     let mut connection = client.connect().await?;
-    while take(&left) {
+    while turns.take().is_some() {
         let request = FactsRequest {
             pattern: format!("item({}, _)", key % facts),
             space: Some(SPACE.to_owned()),
@@ -170,30 +138,11 @@ async fn read(
         };
         let body = serde_json::to_vec(&request);
         let body: Bytes = body.map_err(|error| Failure::error(format!("JSON: {error}")))?.into();
-        let start = Instant::now();
-        let found: Facts = connection.call(Method::POST, "/v1/facts", body).await?;
-        latencies.add(start.elapsed());
+        let found: Facts = turns.timed(connection.call(Method::POST, "/v1/facts", body)).await?;
         if found.facts.len() != 1 {
             return Err(Failure::error(format!("{} found {found:?}", request.pattern)));
         }
         key += STRIDE;
     }
-    Ok(latencies)
-}
-
-fn take(left: &AtomicU64) -> bool {
-    let one = |left: u64| left.checked_sub(1);
-    left.fetch_update(Ordering::Relaxed, Ordering::Relaxed, one).is_ok()
-}
-
-async fn all(
-    mut running: JoinSet<Result<Latencies, Failure>>,
-    count: u64,
-    start: Instant,
-) -> Result<(Latencies, f64), Failure> {
-    let mut latencies = Latencies::default();
-    while let Some(ended) = running.join_next().await {
-        latencies.append(ended.map_err(|error| Failure::error(error.to_string()))??);
-    }
-    Ok((latencies, count as f64 / start.elapsed().as_secs_f64()))
+    Ok(turns)
 }

@@ -50,7 +50,6 @@ impl Replay {
     }
 
     fn replay(&self, file: &Path, report: &mut Report) -> Result<(), Failure> {
-        let failed = |e: &dyn std::fmt::Display| Failure::error(e.to_string());
         let written = generated_log::write(file, Kind::Assertz, self.count, |index| {
             report.progress("commands made", index, self.count);
         })?;
@@ -61,10 +60,10 @@ impl Replay {
         for _ in 0..REPETITIONS {
             floor.push(read(file)?.as_secs_f64());
             hashes.push(hash(file)?.as_secs_f64());
-            let source = File::open(file).map_err(|e| failed(&e))?;
+            let source = File::open(file).map_err(Failure::of)?;
             let start = Instant::now();
             let progress = |index| report.progress("replayed", index, self.count);
-            let replayed = replay(source, None, progress).map_err(|e| failed(&e))?;
+            let replayed = replay(source, None, progress).map_err(Failure::of)?;
             replays.push(start.elapsed().as_secs_f64());
             if replayed.state.kb().len() as u64 + 1 != self.count {
                 return Err(Failure::error("the replay has other facts than were written"));
@@ -80,15 +79,13 @@ impl Replay {
     }
 
     async fn past(&self, file: &Path, folder: &Folder, report: &mut Report) -> Result<(), Failure> {
-        let failed = |e: &dyn std::fmt::Display| Failure::error(e.to_string());
         generated_log::write(file, Kind::Update(self.facts.max(1)), self.past, |index| {
             report.progress("commands made", index, self.past);
         })?;
-        let source = File::open(file).map_err(|e| failed(&e))?;
+        let source = File::open(file).map_err(Failure::of)?;
         let data = folder.path().join("n0");
         let progress = |index| report.progress("imported", index, self.past);
-        import(&data, synod_store::folder::LOCAL, source, file, progress)
-            .map_err(|e| failed(&e))?;
+        import(&data, synod_store::folder::LOCAL, source, file, progress).map_err(Failure::of)?;
         let node = BenchNode::start(folder)?;
         node.run(PROGRAM).await?;
         let mut taken = Vec::new();

@@ -1,26 +1,21 @@
 //! The output of a bench: a line for each figure as soon as it is known, and the progress meanwhile.
 
-use super::latency::Latencies;
+use super::latency::{Latencies, Load};
 use super::machine;
 use serde_json::json;
-use std::io::{IsTerminal, Write, stderr};
 use std::path::Path;
-use std::time::{Duration, Instant};
-use synod_cli::{Failure, Out};
-
-const SHOW_INTERVAL: Duration = Duration::from_millis(200);
+use synod_cli::{Failure, Out, Progress};
 
 /// Prints figures to stdout and progress to a terminal's stderr.
 pub struct Report {
     out: Out,
-    bench: &'static str,
-    is_terminal: bool,
-    shown: Option<Instant>,
+    bench: String,
+    progress: Progress,
 }
 
 impl Report {
-    pub(crate) fn new(out: Out, bench: &'static str) -> Self {
-        Self { out, bench, is_terminal: stderr().is_terminal(), shown: None }
+    pub(crate) fn new(out: Out, bench: &str) -> Self {
+        Self { out, bench: bench.to_owned(), progress: Progress::new("") }
     }
 
     /// Prints the machine and its load, which influences all figures.
@@ -34,7 +29,7 @@ impl Report {
 
     /// Prints a number and its unit.
     pub fn figure(&mut self, name: &str, value: f64, unit: &str) -> Result<(), Failure> {
-        self.clear();
+        self.progress.clear();
         if self.out.is_json() {
             let figure =
                 json!({ "bench": self.bench, "figure": name, "value": value, "unit": unit });
@@ -46,7 +41,7 @@ impl Report {
 
     /// Prints percentiles and a histogram.
     pub fn latencies(&mut self, name: &str, of: &mut Latencies) -> Result<(), Failure> {
-        self.clear();
+        self.progress.clear();
         if self.out.is_json() {
             let times = of.json();
             let figure =
@@ -57,20 +52,15 @@ impl Report {
         of.bars().iter().try_for_each(|bar| self.out.line(format_args!("    {bar}")))
     }
 
-    /// Shows the progress on a terminal.
-    pub(crate) fn progress(&mut self, what: &str, done: u64, of: u64) {
-        let is_due = self.shown.is_none_or(|shown| shown.elapsed() >= SHOW_INTERVAL);
-        if self.is_terminal && is_due {
-            let percent = done * 100 / of.max(1);
-            drop(write!(stderr(), "\r\x1b[K{what}: {percent} %"));
-            self.shown = Some(Instant::now());
-        }
+    /// Prints the latencies and the rate of one load.
+    pub(crate) fn load(&mut self, name: &str, mut of: Load, unit: &str) -> Result<(), Failure> {
+        self.latencies(name, &mut of.latencies)?;
+        self.figure(name, of.rate, unit)
     }
 
-    fn clear(&mut self) {
-        if self.shown.take().is_some() {
-            drop(write!(stderr(), "\r\x1b[K"));
-        }
+    /// Shows the progress on a terminal.
+    pub(crate) fn progress(&mut self, what: &str, done: u64, of: u64) {
+        self.progress.show(|| format!("{what}: {} %", done * 100 / of.max(1)));
     }
 }
 

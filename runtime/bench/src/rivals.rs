@@ -1,34 +1,51 @@
-//! Processes of other programs, which are measured beside Synod.
+//! Processes of nodes, and of other programs that are measured beside Synod.
 
+use std::io::{self, BufRead, BufReader};
+use std::net::TcpListener;
 use std::process::{Child, Command, Stdio};
-use synod_cli::Failure;
+use synod_cli::{Failure, say};
 
-/// Processes that are killed when this is dropped.
-#[derive(Debug, Default)]
-pub struct Processes(Vec<Child>);
+/// A process that is killed when this is dropped.
+#[derive(Debug)]
+pub struct Process(pub(crate) Child);
 
-impl Processes {
-    /// Starts another one.
-    pub fn start(&mut self, command: &mut Command) -> Result<&mut Child, Failure> {
-        let failed = |e: std::io::Error| Failure::error(format!("a rival: {e}"));
-        self.0.push(command.stdin(Stdio::null()).spawn().map_err(failed)?);
-        self.0.last_mut().ok_or_else(|| Failure::error("a rival is gone"))
+impl Process {
+    pub(crate) fn start(command: &mut Command) -> io::Result<Self> {
+        command.stdin(Stdio::null()).spawn().map(Self)
     }
 
-    /// The ids of all.
-    pub fn ids(&self) -> Vec<u32> {
-        self.0.iter().map(Child::id).collect()
+    /// Starts a program that is compared with.
+    pub(crate) fn rival(command: &mut Command) -> Result<Self, Failure> {
+        Self::start(command).map_err(|e| Failure::error(format!("a rival: {e}")))
+    }
+
+    /// Waits for the line by which it says that it is ready. That is empty if it has ended.
+    pub(crate) fn first_line(&mut self) -> io::Result<String> {
+        let mut line = String::new();
+        if let Some(stdout) = self.0.stdout.take() {
+            BufReader::new(stdout).read_line(&mut line)?;
+        }
+        Ok(line)
     }
 }
 
-impl Drop for Processes {
+impl Drop for Process {
     fn drop(&mut self) {
-        for child in &mut self.0 {
-            // Both fail only if the process has ended already.
-            drop(child.kill());
-            drop(child.wait());
-        }
+        // Both fail only if the process has ended already.
+        drop(self.0.kill());
+        drop(self.0.wait());
     }
+}
+
+/// Returns different ports that are free on loopback.
+pub(crate) fn free_ports(count: usize) -> io::Result<Vec<u16>> {
+    let held: io::Result<Vec<_>> = (0..count).map(|_| TcpListener::bind("127.0.0.1:0")).collect();
+    held?.iter().map(|listener| Ok(listener.local_addr()?.port())).collect()
+}
+
+/// Says that a comparison is left out.
+pub(crate) fn without(rival: &str, why: &str) {
+    say(format_args!("synod: without {rival} beside it: {why}"));
 }
 
 /// Whether a program is in the `PATH`.

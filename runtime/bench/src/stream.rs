@@ -1,6 +1,7 @@
 //! A client of `POST /v1/propose`, with any number of proposals in flight.
 
-use super::latency::Latencies;
+use super::latency::{Latencies, Load};
+use super::report::Report;
 use bytes::{Buf, Bytes, BytesMut};
 use http_body_util::BodyExt;
 use hyper::body::Incoming;
@@ -36,8 +37,6 @@ pub(crate) struct Stream {
     in_flight: VecDeque<Instant>,
     /// The latencies of answered proposals.
     pub(crate) latencies: Latencies,
-    /// The index of the last answered proposal.
-    pub(crate) index: u64,
 }
 
 impl Stream {
@@ -57,7 +56,6 @@ impl Stream {
             seq: 0,
             in_flight: VecDeque::new(),
             latencies: Latencies::default(),
-            index: 0,
         };
         while stream.take_opened()?.is_none() {
             stream.receive().await?;
@@ -104,14 +102,14 @@ impl Stream {
         }
     }
 
-    /// Proposes `count` drafts with at most `in_flight` at a time, and waits for all answers.
+    /// Proposes `count` drafts with at most `in_flight` at a time, and returns the latencies of all answers.
     pub(crate) async fn run(
         &mut self,
         count: u64,
         in_flight: usize,
         mut draft: impl FnMut(u64) -> Result<Vec<u8>, Failure>,
         mut progress: impl FnMut(u64),
-    ) -> Result<(), Failure> {
+    ) -> Result<Latencies, Failure> {
         let mut made = 0;
         while made < count || self.in_flight() > 0 {
             while made < count && self.in_flight() < in_flight {
@@ -122,7 +120,22 @@ impl Stream {
             self.answered().await?;
             progress(made - self.in_flight() as u64);
         }
-        Ok(())
+        Ok(std::mem::take(&mut self.latencies))
+    }
+
+    /// Measures [`Stream::run`], after a tenth as many drafts to warm up.
+    pub(crate) async fn measure(
+        mut self,
+        count: u64,
+        in_flight: usize,
+        draft: fn(u64) -> Result<Vec<u8>, Failure>,
+        report: &mut Report,
+    ) -> Result<Load, Failure> {
+        self.run(count.div_ceil(10), in_flight, draft, |_| {}).await?;
+        let start = Instant::now();
+        let progress = |done| report.progress("many in flight", done, count);
+        let latencies = self.run(count, in_flight, draft, progress).await?;
+        Ok(Load { latencies, rate: count as f64 / start.elapsed().as_secs_f64() })
     }
 
     /// Proposes `count` drafts at a fixed rate (an open loop), and waits for all answers. Latencies count from when a
@@ -166,7 +179,7 @@ impl Stream {
             (from..upto).map(|n| assert(&fact(n))).collect::<Result<Vec<_>, _>>().map(draft)
         };
         let done = |done| progress(count.min(done * FACTS_PER_TRANSACTION));
-        self.run(count.div_ceil(FACTS_PER_TRANSACTION), in_flight, some, done).await
+        self.run(count.div_ceil(FACTS_PER_TRANSACTION), in_flight, some, done).await.map(drop)
     }
 
     async fn receive(&mut self) -> Result<(), Failure> {
@@ -208,9 +221,8 @@ impl Stream {
         let expected = self.seq + 1 - self.in_flight.len() as u64;
         let made = self.in_flight.pop_front();
         match (result, made) {
-            (Ok(index), Some(made)) if seq == expected => {
+            (Ok(_), Some(made)) if seq == expected => {
                 self.latencies.add(made.elapsed());
-                self.index = index;
                 Ok(true)
             }
             (Ok(_), _) => Err(Failure::error(format!("answer {seq} came out of order"))),

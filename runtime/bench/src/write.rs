@@ -1,20 +1,17 @@
 //! `synod bench write`: latency and rate of events that no agent handles.
 
+use super::clients::{Turns, at_once};
 use super::floor::Appends;
 use super::latency::{Latencies, median};
-use super::node::{BenchNode, Folder};
+use super::node::{BenchNode, Folder, committed};
 use super::report::Report;
 use super::stream::{Stream, event};
 use bytes::Bytes;
 use clap::Args;
 use hyper::Method;
-use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Instant;
-use synod_api::{BroadcastRequest, Outcome};
 use synod_cli::{Client, Failure, units};
 use synod_term::Term;
-use tokio::task::JoinSet;
 
 /// Single writes and bare appends alternate, so that other load affects both.
 const ROUNDS: u64 = 20;
@@ -73,9 +70,7 @@ impl Write {
         let mut ratios = Vec::new();
         for round in 0..ROUNDS {
             let mut bare = appends.run(each)?;
-            stream.latencies = Latencies::default();
-            stream.run(each, 1, tick, |_| {}).await?;
-            let mut written = std::mem::take(&mut stream.latencies);
+            let mut written = stream.run(each, 1, tick, |_| {}).await?;
             ratios.push(written.quantile(0.5) / bare.quantile(0.5));
             floor.append(bare);
             writes.append(written);
@@ -105,45 +100,16 @@ impl Write {
     }
 
     async fn in_flight(&self, node: &BenchNode, report: &mut Report) -> Result<(), Failure> {
-        let mut stream = Stream::open(&node.client).await?;
-        let in_flight = self.in_flight.max(1);
-        stream.run(self.count.div_ceil(10), in_flight, tick, |_| {}).await?;
-        stream.latencies = Latencies::default();
-        let start = Instant::now();
-        let progress = |done| report.progress("many in flight", done, self.count);
-        stream.run(self.count, in_flight, tick, progress).await?;
-        let seconds = start.elapsed().as_secs_f64();
-        let name = format!("{in_flight} in flight, /v1/propose");
-        report.latencies(&name, &mut stream.latencies)?;
-        report.figure(&name, self.count as f64 / seconds, "events/s")
+        let (stream, in_flight) = (Stream::open(&node.client).await?, self.in_flight.max(1));
+        let load = stream.measure(self.count, in_flight, tick, report).await?;
+        report.load(&format!("{in_flight} in flight, /v1/propose"), load, "events/s")
     }
 
     async fn requests(&self, node: &BenchNode, report: &mut Report) -> Result<(), Failure> {
-        let body = BroadcastRequest {
-            term: "tick(1)".to_owned(),
-            space: None,
-            once: None,
-            bindings: std::collections::BTreeMap::new(),
-        };
-        let body: Bytes = serde_json::to_vec(&body)
-            .map_err(|error| Failure::error(format!("JSON: {error}")))?
-            .into();
-        let left = Arc::new(AtomicU64::new(self.requests));
-        let start = Instant::now();
-        let mut clients = JoinSet::new();
-        for _ in 0..self.in_flight.max(1) {
-            clients.spawn(broadcast(node.client.clone(), body.clone(), Arc::clone(&left)));
-        }
-        let mut latencies = Latencies::default();
-        while let Some(ended) = clients.join_next().await {
-            latencies.append(ended.map_err(|error| Failure::error(error.to_string()))??);
-            let done = self.requests - left.load(Ordering::Relaxed).min(self.requests);
-            report.progress("requests", done, self.requests);
-        }
-        let seconds = start.elapsed().as_secs_f64();
-        let name = format!("{} at once, POST /v1/broadcast each", self.in_flight.max(1));
-        report.latencies(&name, &mut latencies)?;
-        report.figure(&name, self.requests as f64 / seconds, "events/s")
+        let clients = self.in_flight.max(1);
+        let client = |_, turns| broadcast(node.client.clone(), turns);
+        let load = at_once(clients, self.requests, client).await?;
+        report.load(&format!("{clients} at once, POST /v1/broadcast each"), load, "events/s")
     }
 }
 
@@ -153,21 +119,11 @@ fn tick(n: u64) -> Result<Vec<u8>, Failure> {
 }
 
 /// Broadcasts events one by one on one connection, until none are left.
-async fn broadcast(
-    client: Client,
-    body: Bytes,
-    left: Arc<AtomicU64>,
-) -> Result<Latencies, Failure> {
-    let mut latencies = Latencies::default();
+async fn broadcast(client: Client, mut turns: Turns) -> Result<Turns, Failure> {
     let mut connection = client.connect().await?;
-    let take = |left: u64| left.checked_sub(1);
-    while left.fetch_update(Ordering::Relaxed, Ordering::Relaxed, take).is_ok() {
-        let start = Instant::now();
-        let outcome = connection.call(Method::POST, "/v1/broadcast", body.clone()).await?;
-        let Outcome::Committed { .. } = outcome else {
-            return Err(Failure::error(format!("an event was not committed: {outcome:?}")));
-        };
-        latencies.add(start.elapsed());
+    while turns.take().is_some() {
+        let body = Bytes::from_static(br#"{"term":"tick(1)"}"#);
+        committed(turns.timed(connection.call(Method::POST, "/v1/broadcast", body)).await?)?;
     }
-    Ok(latencies)
+    Ok(turns)
 }

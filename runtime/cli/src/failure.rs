@@ -1,7 +1,9 @@
 //! Errors of verbs, and how they are reported.
 
 use crate::stderr::say;
+use std::fmt::Display;
 use std::io;
+use std::path::Path;
 use std::process::ExitCode;
 use synod_api::{Code, ErrorBody, Problem};
 
@@ -30,6 +32,16 @@ impl Failure {
     /// Returns an error without details.
     pub fn error(line: impl Into<String>) -> Self {
         Self::Error { line: line.into(), details: Vec::new() }
+    }
+
+    /// The failure that another error describes.
+    pub fn of(error: impl Display) -> Self {
+        Self::error(error.to_string())
+    }
+
+    /// An error about a file or a folder.
+    pub fn in_file(path: &Path, error: impl Display) -> Self {
+        Self::error(format!("{}: {error}", path.display()))
     }
 
     /// Returns an error of the node about a text from the command line, with an excerpt that shows the place.

@@ -36,16 +36,20 @@ impl Progress {
 
     /// Shows the index that the work has reached.
     pub fn at(&mut self, index: u64) {
-        if self.is_terminal && self.shown.elapsed() >= SHOW_INTERVAL {
-            drop(write!(stderr(), "\r\x1b[K{}: index {index}", self.label));
-            (self.shown, self.is_shown) = (Instant::now(), true);
-        }
+        let label = self.label;
+        self.show(|| format!("{label}: index {index}"));
     }
 
     /// Shows how much of the work is done, from 0 to 1, and for how many seconds it still takes.
     pub fn share(&mut self, done: f64, seconds_left: Option<u64>) {
+        let label = self.label;
+        self.show(|| format!("{label} {}", bar(done, seconds_left)));
+    }
+
+    /// Shows any line, if one is due.
+    pub fn show(&mut self, line: impl FnOnce() -> String) {
         if self.is_terminal && self.shown.elapsed() >= SHOW_INTERVAL {
-            drop(write!(stderr(), "\r\x1b[K{} {}", self.label, bar(done, seconds_left)));
+            drop(write!(stderr(), "\r\x1b[K{}", line()));
             (self.shown, self.is_shown) = (Instant::now(), true);
         }
     }

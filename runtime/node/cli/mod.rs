@@ -23,7 +23,7 @@ use clap::error::{ContextKind, ContextValue, ErrorKind};
 use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
 use std::process::ExitCode;
 use synod::capabilities::CAPABILITIES;
-use synod_bench::{BENCH, CAPABILITY_BENCHES};
+use synod_bench::BENCH;
 use synod_cli::client::block_on;
 use synod_cli::{Failure, Global, Verb as Registered, Verdict};
 
@@ -85,9 +85,7 @@ const ENGINE_SOCKET: std::os::fd::RawFd = 0;
 
 /// Returns the registered verbs: the benches, and those of this build's capabilities.
 fn registered() -> impl Iterator<Item = &'static Registered> {
-    std::iter::once(&BENCH)
-        .chain(CAPABILITY_BENCHES)
-        .chain(CAPABILITIES.iter().flat_map(|capability| capability.verbs))
+    std::iter::once(&BENCH).chain(CAPABILITIES.iter().flat_map(|capability| capability.verbs))
 }
 
 fn help() -> String {

@@ -1,32 +1,17 @@
 //! `synod bench gateway`: two pages that speak through their hosts, and many that are held.
 
-use crate::{Latencies, Processes, Report, allow_files, measure, resident};
+use crate::{Latencies, Process, Report, allow_files, resident};
 use bytes::Bytes;
-use clap::{Args, Command};
+use clap::Args;
 use futures_util::{SinkExt, StreamExt};
-use std::io::{BufRead, BufReader};
 use std::process::Stdio;
 use std::time::{Duration, Instant};
-use synod_cli::client::block_on;
-use synod_cli::{Failure, Verb, units};
+use synod_cli::{Failure, units};
 use synod_gateway::HELLO;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
 use tokio_tungstenite::tungstenite::Message;
 use tokio_tungstenite::{WebSocketStream, client_async};
-
-pub(crate) const BENCH: Verb = Verb {
-    path: &["bench", "gateway"],
-    command: || Bench::augment_args(Command::new("gateway")),
-    run: |given, global| {
-        let bench: Bench = Verb::parse(given)?;
-        block_on(measure("gateway", global, async |_: &_, report: &mut Report| {
-            bench.run(report).await
-        }))
-    },
-    examples: &[("bench gateway", &["synod bench gateway"])],
-    summary: "",
-};
 
 const PROTOCOL: &[u8] = b"/x/bench";
 const MESSAGE_BYTES: usize = 64 << 10;
@@ -34,7 +19,7 @@ const ROUND_TRIPS: usize = 2000;
 
 /// Bytes between two pages of a gateway, and many pages that are held
 #[derive(Debug, Args)]
-struct Bench {
+pub(crate) struct Bench {
     /// How many pages are held, each with a stream to the one before it
     #[arg(long, env = "SYNOD_PAGES", value_name = "N", default_value_t = 500, hide_env = true)]
     pages: usize,
@@ -45,10 +30,10 @@ struct Bench {
 }
 
 impl Bench {
-    async fn run(self, report: &mut Report) -> Result<(), Failure> {
+    pub(crate) async fn run(self, report: &mut Report) -> Result<(), Failure> {
         allow_files()?;
-        let (mut processes, time) = (Processes::default(), Duration::from_millis(self.time));
-        let (at, pid) = start(&mut processes)?;
+        let (at, gateway) = start()?;
+        let (pid, time) = (gateway.0.id(), Duration::from_millis(self.time));
         let (mut one, mut other) = (Page::open(&at).await?, Page::open(&at).await?);
         let ids = one.connect(&mut other).await?;
         let mut trips = Latencies::default();
@@ -90,7 +75,7 @@ impl Bench {
 }
 
 /// Starts a gateway. Returns its address and its process.
-fn start(processes: &mut Processes) -> Result<(String, u32), Failure> {
+fn start() -> Result<(String, Process), Failure> {
     let mut command = std::process::Command::new(std::env::current_exe().map_err(failed)?);
     command.args([
         "gateway",
@@ -102,10 +87,10 @@ fn start(processes: &mut Processes) -> Result<(String, u32), Failure> {
         "/ip4/127.0.0.1/tcp/0",
     ]);
     command.args(["--listen", "/ip4/127.0.0.1/udp/0/quic-v1"]).env_remove("SYNOD_JSON");
-    let child = processes.start(command.stdout(Stdio::piped()))?;
-    let link = child.stdout.take().and_then(|out| BufReader::new(out).lines().next()?.ok());
-    let at = link.as_deref().and_then(|link| link.split('/').nth(2));
-    Ok((at.ok_or_else(|| failed("it has not started"))?.to_owned(), child.id()))
+    let mut gateway = Process::start(command.stdout(Stdio::piped())).map_err(failed)?;
+    let link = gateway.first_line().map_err(failed)?;
+    let at = link.trim_end().split('/').nth(2);
+    Ok((at.ok_or_else(|| failed("it has not started"))?.to_owned(), gateway))
 }
 
 /// Sends for a time, and returns the megabits a second that have arrived.

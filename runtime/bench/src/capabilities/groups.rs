@@ -1,30 +1,16 @@
 //! `synod bench groups`: two nodes, and members that are simulated by a bridge each, which gossips what a node would.
 
-use crate::{BenchNode, Folder, Latencies, Report, allow_files, measure};
-use clap::{Args, Command};
+use crate::{BenchNode, Folder, Latencies, Report, allow_files};
+use clap::Args;
 use serde_json::{Value, json};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 use synod_api::MeInfo;
-use synod_bridge::{Config, Deliver, Event, Identity, Multiaddr};
-use synod_cli::client::block_on;
-use synod_cli::{Events, Failure, Verb};
+use synod_bridge::{Config, Event, Identity, Multiaddr};
+use synod_cli::{Events, Failure};
 use synod_groups::{PUBLISH_INTERVAL, Record, TOPIC};
 use tokio::task::JoinSet;
 use tokio::time::{interval, sleep, timeout};
-
-pub(crate) const BENCH: Verb = Verb {
-    path: &["bench", "groups"],
-    command: || Bench::augment_args(Command::new("groups")),
-    run: |given, global| {
-        let bench: Bench = Verb::parse(given)?;
-        block_on(measure("groups", global, async |folder: &_, report: &mut Report| {
-            bench.run(folder, report).await
-        }))
-    },
-    examples: &[("bench groups", &["synod bench groups"])],
-    summary: "",
-};
 
 const GROUP: &str = "chat";
 const SEARCHES: usize = 500;
@@ -33,7 +19,7 @@ const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// A search among many members of a group, and the time until a joiner is seen on another node
 #[derive(Debug, Args)]
-struct Bench {
+pub(crate) struct Bench {
     /// The members that are simulated
     #[arg(long, env = "SYNOD_MEMBERS", value_name = "N", default_value_t = 200, hide_env = true,
           value_parser = clap::value_parser!(u16).range(1..=250))]
@@ -41,21 +27,12 @@ struct Bench {
 }
 
 impl Bench {
-    async fn run(self, folder: &Folder, report: &mut Report) -> Result<(), Failure> {
+    pub(crate) async fn run(self, folder: &Folder, report: &mut Report) -> Result<(), Failure> {
         allow_files()?;
-        let start = |n, more: &[&str]| {
-            let program = std::process::Command::new(std::env::current_exe().map_err(failed)?);
-            BenchNode::start_by(
-                program,
-                folder,
-                n,
-                &[&["--listen", "/ip4/127.0.0.1/tcp/0"], more].concat(),
-            )
-        };
-        let joiner = start(0, &[])?;
+        let joiner = BenchNode::listening(folder, 0, &[])?;
         let MeInfo { listening, .. } = joiner.client.get("/v1/peers/id").await?;
         let address = listening.first().ok_or_else(|| failed("the node does not listen"))?;
-        let searcher = start(1, &["--peer", address])?;
+        let searcher = BenchNode::listening(folder, 1, &["--peer", address])?;
         let mut changes =
             searcher.client.get_events(&format!("/v1/groups/watch?group={GROUP}")).await?;
         let mut members = JoinSet::new();
@@ -94,18 +71,12 @@ impl Bench {
     }
 }
 
-struct Deaf;
-
-impl Deliver for Deaf {
-    fn deliver(&self, _: Event) {}
-}
-
 fn start_bridge(folder: &Folder, n: u16, node: Multiaddr) -> Result<synod_bridge::Bridge, Failure> {
     let own = folder.path().join(format!("member{n}"));
     std::fs::create_dir(&own).map_err(failed)?;
     let mut config = Config { peers: vec![node], ..Config::new(Identity::generate(), own) };
     config.limits.peers = 0;
-    synod_bridge::start_with(config, Arc::new(Deaf)).map_err(failed)
+    synod_bridge::start_with(config, Arc::new(drop::<Event>)).map_err(failed)
 }
 
 async fn simulate(n: u16, bridge: synod_bridge::Bridge) {

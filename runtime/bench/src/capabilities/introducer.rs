@@ -1,38 +1,22 @@
 //! `synod bench introducer`: an introducer with many registrations.
 
-use crate::{BenchNode, Folder, Latencies, Report, measure, resident};
-use clap::{Args, Command};
+use crate::{BenchNode, Folder, Latencies, Report, resident};
+use clap::Args;
 use std::path::Path;
 use std::time::Instant;
 use synod_api::MeInfo;
 use synod_bridge::raw::{Host, Key};
-use synod_cli::client::block_on;
-use synod_cli::{Failure, Verb};
+use synod_cli::Failure;
 use synod_introducer::load::{self, AT_ONCE, MAX_REGISTRATIONS};
 
 /// The discoveries that are timed.
 const DISCOVERIES: usize = 200;
 const MIB: f64 = (1 << 20) as f64;
 
-pub(crate) const BENCH: Verb = Verb {
-    path: &["bench", "introducer"],
-    command: || Introducer::augment_args(Command::new("introducer")),
-    run: |given, global| {
-        let bench = Verb::parse::<Introducer>(given)?;
-        let run = async |folder: &Folder, report: &mut Report| bench.run(folder, report).await;
-        block_on(measure("introducer", global, run))
-    },
-    examples: &[(
-        "bench introducer",
-        &["synod bench introducer", "synod bench introducer --registrations 5000"],
-    )],
-    summary: "",
-};
-
 /// An introducer: registrations a second, checked and on disk, without the network, since one host
 /// may not have so many; then a node with them: its start after kill -9, and discoveries by TCP
 #[derive(Debug, Args)]
-struct Introducer {
+pub(crate) struct Introducer {
     /// How many peers register
     #[arg(long, env = "SYNOD_REGISTRATIONS", value_name = "N", default_value = "100000", hide_env = true,
           value_parser = clap::value_parser!(u32).range(1..=MAX_REGISTRATIONS))]
@@ -44,12 +28,10 @@ fn failed(why: impl ToString) -> Failure {
 }
 
 impl Introducer {
-    async fn run(self, folder: &Folder, report: &mut Report) -> Result<(), Failure> {
+    pub(crate) async fn run(self, folder: &Folder, report: &mut Report) -> Result<(), Failure> {
         let start = |n| {
-            let program = std::process::Command::new(std::env::current_exe().map_err(failed)?);
-            let (flags, started) =
-                (["--introducer", "--listen", "/ip4/127.0.0.1/tcp/0"], Instant::now());
-            let node = BenchNode::start_by(program, folder, n, &flags)?;
+            let started = Instant::now();
+            let node = BenchNode::listening(folder, n, &["--introducer"])?;
             Ok::<_, Failure>((node, started.elapsed().as_secs_f64() * 1000.0))
         };
         // Creates the data folder. Dropping a node kills it.

@@ -1,7 +1,8 @@
 //! `synod bench net`: a private network between hosts, compared with `wireguard-go` in the same run.
 
-use crate::{BenchNode, Folder, Hosts, Processes, Report, is_installed, measure, processor_time};
-use clap::{Args, Command};
+use crate::rivals::without;
+use crate::{BenchNode, Folder, Hosts, Process, Report, is_installed, processor_time};
+use clap::Args;
 use serde_json::{Value, json};
 use std::ffi::OsStr;
 use std::io::{ErrorKind, Read, Write};
@@ -9,13 +10,11 @@ use std::net::{IpAddr, Ipv4Addr, SocketAddr, TcpListener, TcpStream, UdpSocket};
 use std::process::Stdio;
 use std::thread;
 use std::time::{Duration, Instant};
-use synod_cli::client::{Client, block_on};
-use synod_cli::{Failure, Verb, say, units};
+use synod_cli::client::Client;
+use synod_cli::{Failure, units};
 use synod_mesh::{NetworkInfo, NetworkRequest, ReachRequest, Reached};
 use tokio::time::sleep;
 
-/// The port that the nodes listen on.
-const PORT: u16 = 4001;
 const BUFFER_BYTES: usize = 256 << 10;
 const PINGS: usize = 2000;
 /// How long the nodes may take to reach each other.
@@ -23,23 +22,11 @@ const READY_TIMEOUT: Duration = Duration::from_secs(60);
 /// The addresses of the rival's ends.
 const RIVALS: [Ipv4Addr; 2] = [Ipv4Addr::new(10, 99, 0, 1), Ipv4Addr::new(10, 99, 0, 2)];
 
-pub(super) const BENCH: Verb = Verb {
-    path: &["bench", "net"],
-    command: || Net::augment_args(Command::new("net")),
-    run: |given, global| {
-        let bench = Verb::parse::<Net>(given)?;
-        let run = async |folder: &Folder, report: &mut Report| bench.run(folder, report).await;
-        block_on(measure("net", global, run))
-    },
-    examples: &[("bench net", &["synod bench net", "synod bench net --time 5s"])],
-    summary: "",
-};
-
 /// A private network between hosts that are network namespaces: TCP, its processor time, and round
 /// trips, directly and by a relay, beside wireguard-go if that is installed. Needs root to create
 /// the namespaces, and removes them afterwards
 #[derive(Debug, Args)]
-struct Net {
+pub(crate) struct Net {
     /// How long each stream is sent
     #[arg(long, env = "SYNOD_TIME", value_name = "TIME", default_value = "3s",
           value_parser = units::milliseconds, hide_env = true)]
@@ -57,16 +44,14 @@ struct Figures {
 }
 
 impl Net {
-    async fn run(self, folder: &Folder, report: &mut Report) -> Result<(), Failure> {
+    pub(crate) async fn run(self, folder: &Folder, report: &mut Report) -> Result<(), Failure> {
         let hosts = Hosts::create(3)?;
         let floor = self.measure(&hosts, Hosts::address(1), &[])?;
         tell(report, "floor: the segment itself", &floor)?;
         let rival = self.rival(&hosts)?;
         match &rival {
             Some(rival) => tell(report, "rival: wireguard-go", rival)?,
-            None => say(format_args!(
-                "synod: without wireguard-go beside it: install it with wireguard-tools for the comparison"
-            )),
+            None => without("wireguard-go", "install it with wireguard-tools for the comparison"),
         }
         let (nodes, join) = start(&hosts, folder).await?;
         report.figure("from `net add` on the second host to the first answer", join, "ms")?;
@@ -105,7 +90,7 @@ impl Net {
 
     fn rival(&self, hosts: &Hosts) -> Result<Option<Figures>, Failure> {
         let Some(processes) = start_rival(hosts)? else { return Ok(None) };
-        let measured = self.measure(hosts, RIVALS[1], &processes.ids());
+        let measured = self.measure(hosts, RIVALS[1], &[processes[0].0.id(), processes[1].0.id()]);
         drop(processes);
         for n in 0..RIVALS.len() {
             // A killed one leaves its socket.
@@ -187,16 +172,9 @@ fn ping(hosts: &Hosts, to: Ipv4Addr) -> Result<f64, Failure> {
 /// Starts nodes that are members of a space and of a network. Returns how long the second needed to be reached, in
 /// milliseconds.
 async fn start(hosts: &Hosts, folder: &Folder) -> Result<(Vec<BenchNode>, f64), Failure> {
-    let synod = std::env::current_exe().map_err(|e| Failure::error(e.to_string()))?;
-    let at = |n: usize| format!("/ip4/{}/tcp/{PORT}", Hosts::address(n));
     let (mut nodes, mut ticket) = (Vec::new(), Value::Null);
     for n in 0..3 {
-        let (listen, first) = (at(n), at(0));
-        let mut arguments = vec!["--listen", &listen];
-        if n > 0 {
-            arguments.extend(["--peer", &first]);
-        }
-        let node = BenchNode::start_by(hosts.command(n, synod.as_os_str()), folder, n, &arguments)?;
+        let node = hosts.node(folder, n)?;
         if n == 0 {
             let _: Value = node.client.post("/v1/spaces", &json!({"name": "bench"})).await?;
             ticket = node.client.post("/v1/spaces/tickets?space=bench", &json!({})).await?;
@@ -260,7 +238,7 @@ fn rival(n: usize) -> String {
 }
 
 /// Starts the two ends of the rival. `None` if it is not installed.
-fn start_rival(hosts: &Hosts) -> Result<Option<Processes>, Failure> {
+fn start_rival(hosts: &Hosts) -> Result<Option<Vec<Process>>, Failure> {
     let failed = |e: std::io::Error| Failure::error(format!("wireguard-go: {e}"));
     let wg = |n: usize, arguments: &[&str], input: &str| -> Result<Option<String>, Failure> {
         let mut command = hosts.command(n, OsStr::new("wg"));
@@ -282,11 +260,11 @@ fn start_rival(hosts: &Hosts) -> Result<Option<Processes>, Failure> {
         let public = wg(n, &["pubkey"], &secret)?.unwrap_or_default();
         keys.push((secret, public));
     }
-    let mut processes = Processes::default();
+    let mut processes = Vec::new();
     for n in 0..2 {
         let mut command = hosts.command(n, OsStr::new("wireguard-go"));
         command.args(["-f", &rival(n)]).stdout(Stdio::null()).stderr(Stdio::null());
-        processes.start(&mut command)?;
+        processes.push(Process::rival(&mut command)?);
     }
     for n in 0..2 {
         let other = 1 - n;

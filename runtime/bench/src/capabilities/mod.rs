@@ -1,30 +1,14 @@
 //! The benches of the capabilities that this build has.
 
 #[cfg(feature = "files")]
-mod files;
+pub(crate) mod files;
 #[cfg(feature = "gateway")]
-mod gateway;
+pub(crate) mod gateway;
 #[cfg(feature = "groups")]
-mod groups;
+pub(crate) mod groups;
 #[cfg(feature = "introducer")]
-mod introducer;
+pub(crate) mod introducer;
 #[cfg(feature = "mesh")]
-mod mesh;
+pub(crate) mod mesh;
 #[cfg(feature = "tunnels")]
-mod tunnels;
-
-/// Their verbs, which stand below `bench`.
-pub static CAPABILITY_BENCHES: &[synod_cli::Verb] = &[
-    #[cfg(feature = "tunnels")]
-    tunnels::BENCH,
-    #[cfg(feature = "mesh")]
-    mesh::BENCH,
-    #[cfg(feature = "groups")]
-    groups::BENCH,
-    #[cfg(feature = "introducer")]
-    introducer::BENCH,
-    #[cfg(feature = "files")]
-    files::BENCH,
-    #[cfg(feature = "gateway")]
-    gateway::BENCH,
-];
+pub(crate) mod tunnels;

@@ -4,6 +4,7 @@
 //! only message has two fields, so it is encoded here instead of by generated code.
 
 use super::failed;
+use crate::clients::{Turns, at_once};
 use crate::latency::Latencies;
 use bytes::{BufMut, Bytes, BytesMut};
 use http_body_util::{BodyExt, Full};
@@ -11,12 +12,9 @@ use hyper::client::conn::http2::{SendRequest, handshake};
 use hyper::header::{CONTENT_TYPE, HeaderMap, HeaderValue, TE};
 use hyper::{Method, Request};
 use hyper_util::rt::{TokioExecutor, TokioIo};
-use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Instant;
 use synod_cli::Failure;
 use tokio::net::TcpStream;
-use tokio::task::JoinSet;
 
 /// Number of keys that are written in turn.
 const KEYS: u64 = 1_000;
@@ -73,23 +71,16 @@ impl Puts {
 
     /// Makes `count` writes, `in_flight` at a time. Returns the rate per second.
     pub(crate) async fn run_many(&self, in_flight: usize, count: u64) -> Result<f64, Failure> {
-        let left = Arc::new(AtomicU64::new(count));
-        let mut running = JoinSet::new();
-        let start = Instant::now();
-        for _ in 0..in_flight {
-            let (mut puts, left) = (self.clone(), Arc::clone(&left));
-            running.spawn(async move {
-                let take = |left: u64| left.checked_sub(1);
-                while let Ok(n) = left.fetch_update(Ordering::Relaxed, Ordering::Relaxed, take) {
-                    puts.put(n % KEYS).await?;
+        let client = |_, mut turns: Turns| {
+            let mut puts = self.clone();
+            async move {
+                while let Some(n) = turns.take() {
+                    turns.timed(puts.put(n % KEYS)).await?;
                 }
-                Ok::<(), Failure>(())
-            });
-        }
-        while let Some(ended) = running.join_next().await {
-            ended.map_err(|error| Failure::error(error.to_string()))??;
-        }
-        Ok(count as f64 / start.elapsed().as_secs_f64())
+                Ok(turns)
+            }
+        };
+        Ok(at_once(in_flight, count, client).await?.rate)
     }
 }
 

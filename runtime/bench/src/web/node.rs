@@ -2,7 +2,6 @@
 
 use crate::node::{BenchNode, Folder};
 use serde_json::{Value, json};
-use std::process::Command;
 use synod_cli::{Client, Failure};
 
 /// A node, and a token for it.
@@ -16,9 +15,7 @@ pub(super) struct WebNode {
 impl WebNode {
     /// Starts node number `n` with an agent.
     pub(super) async fn start(folder: &Folder, n: usize, program: &str) -> Result<Self, Failure> {
-        let synod = std::env::current_exe().map_err(|e| Failure::error(e.to_string()))?;
-        let listen = ["--web", "127.0.0.1:0"];
-        let node = BenchNode::start_by(Command::new(synod), folder, n, &listen)?;
+        let node = BenchNode::start_with(folder, n, &["--web", "127.0.0.1:0"])?;
         node.run(program).await?;
         let web: Value = node.client.get("/v1/web").await?;
         let made: Value = node.client.post("/v1/web/tokens", &json!({ "role": "admin" })).await?;

@@ -2,15 +2,15 @@
 
 mod rivals;
 
-use crate::{BenchNode, Folder, Report, measure};
-use clap::{Args, Command};
+use crate::rivals::without;
+use crate::{BenchNode, Folder, Report};
+use clap::Args;
 use serde_json::{Value, json};
 use std::fs::File;
 use std::io::{self, Read};
 use std::path::Path;
 use std::time::Instant;
-use synod_cli::client::block_on;
-use synod_cli::{Client, Failure, Verb, say, units};
+use synod_cli::{Client, Failure, units};
 use synod_files::client::{fetch, save, share};
 
 /// The limit of each slow peer, in bits a second.
@@ -18,22 +18,10 @@ const SLOW_RATE: u64 = 100_000_000;
 /// The largest file that slow peers send: one takes 11 s for it.
 const MAX_SLOW_BYTES: u64 = 128 << 20;
 
-pub(crate) const BENCH: Verb = Verb {
-    path: &["bench", "files"],
-    command: || Bench::augment_args(Command::new("files")),
-    run: |given, global| {
-        let bench = Verb::parse::<Bench>(given)?;
-        let run = async |folder: &Folder, report: &mut Report| bench.run(folder, report).await;
-        block_on(measure("files", global, run))
-    },
-    examples: &[("bench files", &["synod bench files", "synod bench files --size 10GiB"])],
-    summary: "",
-};
-
 /// A file from one peer, beside scp and curl if they are installed; from three peers with 100 Mbit/s
 /// each; after an interruption; and the memory of the nodes. Needs four times the size on the disk
 #[derive(Debug, Args)]
-struct Bench {
+pub(crate) struct Bench {
     /// The size of the file
     #[arg(long, env = "SYNOD_SIZE", value_name = "SIZE", default_value = "1GiB",
           value_parser = units::bytes, hide_env = true)]
@@ -45,11 +33,11 @@ fn failed(e: io::Error) -> Failure {
 }
 
 impl Bench {
-    async fn run(self, folder: &Folder, report: &mut Report) -> Result<(), Failure> {
+    pub(crate) async fn run(self, folder: &Folder, report: &mut Report) -> Result<(), Failure> {
         let (source, copy) = (folder.path().join("large"), folder.path().join("copy"));
         generate(&source, self.size).map_err(failed)?;
         let (giver, taker) = (start(folder, 0)?, start(folder, 1)?);
-        connect(&taker, &giver).await?;
+        taker.connect(&giver).await?;
         report.figure("memory of a node before", peak_memory(&taker), "MB")?;
         let rate = |seconds: f64| self.size as f64 / 1e6 / seconds;
         let started = Instant::now();
@@ -82,7 +70,7 @@ impl Bench {
                     report.figure(&format!("rival: {name}"), rate(seconds), "MB/s")?;
                     report.figure("  `file get`, of its rate", seconds / ours, "times")?;
                 }
-                Err(why) => say(format_args!("synod: without {name} beside it: {why}")),
+                Err(why) => without(name, &why),
             }
         }
         drop(std::fs::remove_file(&copy));
@@ -124,7 +112,7 @@ impl Bench {
         let others = [start(folder, 2)?, start(folder, 3)?];
         for node in &others {
             offer(node).await?;
-            connect(taker, node).await?;
+            taker.connect(node).await?;
         }
         let three = timed_fetch(client, &hash).await?;
         report.figure("from three peers with 100 Mbit/s each", megabits / three, "Mbit/s")?;
@@ -144,14 +132,7 @@ fn generate(path: &Path, size: u64) -> io::Result<()> {
 }
 
 fn start(folder: &Folder, n: usize) -> Result<BenchNode, Failure> {
-    let synod = std::process::Command::new(std::env::current_exe().map_err(failed)?);
-    BenchNode::start_by(synod, folder, n, &["--listen", "/ip4/127.0.0.1/tcp/0"])
-}
-
-async fn connect(from: &BenchNode, to: &BenchNode) -> Result<(), Failure> {
-    let me: Value = to.client.get("/v1/peers/id").await?;
-    let request = json!({"address": me["listening"][0]});
-    Ok(from.client.post::<Value>("/v1/peers/connect", &request).await.map(drop)?)
+    BenchNode::listening(folder, n, &[])
 }
 
 async fn remove(client: &Client, hash: &str) -> Result<(), Failure> {

@@ -1,7 +1,7 @@
 //! Other programs that copy a file over loopback, each with a server of the bench's own.
 
-use crate::Processes;
-use std::net::{Ipv4Addr, TcpListener, TcpStream};
+use crate::Process;
+use std::net::{Ipv4Addr, TcpStream};
 use std::path::Path;
 use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
@@ -25,16 +25,15 @@ fn timed(command: &mut Command) -> Result<f64, String> {
 }
 
 fn free_port() -> Result<u16, String> {
-    let bound = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).and_then(|it| it.local_addr());
-    bound.map(|address| address.port()).map_err(|e| e.to_string())
+    Ok(crate::rivals::free_ports(1).map_err(|e| e.to_string())?[0])
 }
 
 /// Starts a server, and waits until it listens.
-fn serve(command: &mut Command, port: u16) -> Result<Processes, String> {
-    let (mut server, started) = (Processes::default(), Instant::now());
+fn serve(command: &mut Command, port: u16) -> Result<Process, String> {
+    let started = Instant::now();
     let program = command.get_program().display().to_string();
-    let child = server.start(command.stdout(Stdio::null()).stderr(Stdio::null()));
-    child.map_err(|_| format!("{program} is not installed"))?;
+    let server = Process::start(command.stdout(Stdio::null()).stderr(Stdio::null()));
+    let server = server.map_err(|_| format!("{program} is not installed"))?;
     while TcpStream::connect((Ipv4Addr::LOCALHOST, port)).is_err() {
         if started.elapsed() > START_TIMEOUT {
             return Err(format!("{program} does not start"));

@@ -3,21 +3,18 @@
 mod load;
 mod rivals;
 
-use crate::{BenchNode, Folder, Hosts, Latencies, Report, is_installed, measure};
-use clap::{Args, Command};
+use crate::{BenchNode, Folder, Hosts, Latencies, Report, is_installed};
+use clap::Args;
 use load::Load;
 use rivals::{QUORUM, Relay};
 use serde_json::{Value, json};
 use std::net::{Ipv4Addr, SocketAddrV4};
 use std::time::{Duration, Instant};
-use synod_cli::client::block_on;
-use synod_cli::{Failure, Verb};
+use synod_cli::Failure;
 use synod_tunnels::{TunnelInfo, TunnelRequest};
 use tokio::time::sleep;
 
 const TO: SocketAddrV4 = SocketAddrV4::new(Ipv4Addr::new(239, 0, 0, 2), 20005);
-/// The port that the nodes listen on.
-const PORT: u16 = 4001;
 /// The lengths of the datagrams.
 const SMALL: usize = 100;
 const LARGE: usize = 1400;
@@ -31,23 +28,11 @@ const BURST: u64 = 2000;
 /// How long the nodes may take to connect.
 const READY_TIMEOUT: Duration = Duration::from_secs(60);
 
-pub(super) const BENCH: Verb = Verb {
-    path: &["bench", "tunnel"],
-    command: || Tunnel::augment_args(Command::new("tunnel")),
-    run: |given, global| {
-        let bench = Verb::parse::<Tunnel>(given)?;
-        let run = async |folder: &Folder, report: &mut Report| bench.run(folder, report).await;
-        block_on(measure("tunnel", global, run))
-    },
-    examples: &[("bench tunnel", &["synod bench tunnel", "synod bench tunnel --time 5s"])],
-    summary: "",
-};
-
 /// Datagrams through a tunnel between hosts that are network namespaces: the highest rate without
 /// loss, compared with a relay by socat; the added latency; a burst; library(paxos) of stock
 /// SWI-Prologs. Needs root to create the namespaces, and removes them afterwards
 #[derive(Debug, Args)]
-struct Tunnel {
+pub(crate) struct Tunnel {
     /// How long each rate is kept up
     #[arg(long, env = "SYNOD_TIME", value_name = "TIME", default_value = "2s",
           value_parser = synod_cli::units::milliseconds, hide_env = true)]
@@ -55,7 +40,7 @@ struct Tunnel {
 }
 
 impl Tunnel {
-    async fn run(self, folder: &Folder, report: &mut Report) -> Result<(), Failure> {
+    pub(crate) async fn run(self, folder: &Folder, report: &mut Report) -> Result<(), Failure> {
         let hosts = Hosts::create(QUORUM)?;
         let (sender, member) = (hosts.sender(0)?, hosts.member(1, TO)?);
         let time = Duration::from_millis(self.time);
@@ -215,13 +200,8 @@ fn carried(name: &str, to: SocketAddrV4, carry: &str) -> TunnelRequest {
         name: name.to_owned(),
         groups: vec![(*to.ip()).into()],
         ports: vec![to.port().to_string()],
-        capture: None,
         carry: Some(carry.to_owned()),
-        ttl: 0,
-        idle_ms: None,
-        peers: Vec::new(),
-        order: None,
-        tcp: Vec::new(),
+        ..TunnelRequest::default()
     }
 }
 
@@ -232,17 +212,9 @@ async fn open(
     hosts: &Hosts,
     folder: &Folder,
 ) -> Result<(), Failure> {
-    let synod = std::env::current_exe().map_err(|e| Failure::error(e.to_string()))?;
-    let at = |n: usize| format!("/ip4/{}/tcp/{PORT}", Hosts::address(n));
     let request = carried("bench", TO, "streams");
     for n in nodes.len()..count {
-        let (listen, first) = (at(n), at(0));
-        let mut arguments = vec!["--listen", &listen];
-        if n > 0 {
-            arguments.extend(["--peer", &first]);
-        }
-        let command = hosts.command(n, synod.as_os_str());
-        let node = BenchNode::start_by(command, folder, n, &arguments)?;
+        let node = hosts.node(folder, n)?;
         let _: TunnelInfo = node.client.post("/v1/tunnels", &request).await?;
         nodes.push(node);
     }

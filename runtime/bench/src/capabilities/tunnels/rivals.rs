@@ -1,6 +1,6 @@
 //! The programs that the tunnel is compared with in the same run: a relay by `socat`, and stock SWI-Prologs.
 
-use crate::{Folder, Hosts, Processes};
+use crate::{Folder, Hosts, Process};
 use std::io::{BufRead, BufReader};
 use std::net::SocketAddrV4;
 use std::process::Stdio;
@@ -26,9 +26,9 @@ pub(crate) enum Relay {
 }
 
 /// Starts the two halves of a relay, which carries datagrams to a group from the first host to the second.
-pub(crate) fn relay(hosts: &Hosts, to: SocketAddrV4, how: Relay) -> Result<Processes, Failure> {
+pub(crate) fn relay(hosts: &Hosts, to: SocketAddrV4, how: Relay) -> Result<Vec<Process>, Failure> {
     let (group, port) = (to.ip(), to.port());
-    let mut halves = Processes::default();
+    let mut halves = Vec::new();
     let (from, other) = (Hosts::address(0), Hosts::address(1));
     let (one_way, receive, fork) = match how {
         Relay::OneWay => (&["-u"][..], "UDP4-RECV", ""),
@@ -43,8 +43,8 @@ pub(crate) fn relay(hosts: &Hosts, to: SocketAddrV4, how: Relay) -> Result<Proce
     ];
     for (n, ends) in [first, second].into_iter().enumerate() {
         let mut command = hosts.command(n, "socat".as_ref());
-        halves
-            .start(command.args(one_way).args(["-b", "65507"]).args(ends).stdout(Stdio::null()))?;
+        command.args(one_way).args(["-b", "65507"]).args(ends).stdout(Stdio::null());
+        halves.push(Process::rival(&mut command)?);
     }
     Ok(halves)
 }
@@ -54,7 +54,7 @@ pub(crate) fn paxos(hosts: &Hosts, folder: &Folder) -> Result<Result<f64, String
     let failed = |e: std::io::Error| Failure::error(format!("swipl: {e}"));
     let path = folder.path().join("paxos.pl");
     std::fs::write(&path, PAXOS).map_err(failed)?;
-    let mut all = Processes::default();
+    let mut all = Vec::new();
     for n in 0..QUORUM {
         let goal = match n + 1 {
             QUORUM => format!("lead({n},{SETS})"),
@@ -62,8 +62,8 @@ pub(crate) fn paxos(hosts: &Hosts, folder: &Folder) -> Result<Result<f64, String
         };
         let mut command = hosts.command(n, "swipl".as_ref());
         command.args(["-q", "-g", &goal, "-t", "halt"]).arg(&path);
-        let child = all.start(command.stdout(Stdio::piped()).stderr(Stdio::null()))?;
-        let Some(stdout) = child.stdout.take() else { continue };
+        all.push(Process::rival(command.stdout(Stdio::piped()).stderr(Stdio::null()))?);
+        let Some(stdout) = all[n].0.stdout.take() else { continue };
         let started = Instant::now();
         for line in BufReader::new(stdout).lines() {
             let line = line.map_err(failed)?;

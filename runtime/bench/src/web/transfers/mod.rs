@@ -8,9 +8,11 @@ mod server;
 
 use super::Web;
 use super::node::WebNode;
-use crate::latency::Latencies;
+use crate::clients::{Turns, at_once};
+use crate::latency::Load;
 use crate::node::Folder;
 use crate::report::Report;
+use crate::rivals::without;
 use crate::stream::Stream;
 use bank::{Bank, Kind};
 use choice::Choice;
@@ -20,9 +22,8 @@ use server::{Server, works};
 use std::ffi::OsStr;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
-use synod_cli::{Failure, say};
+use synod_cli::Failure;
 use synod_term::Term;
-use tokio::task::JoinSet;
 
 const PROGRAM: &str = include_str!("transfer.pl");
 const POSTGRES: (&str, &str) = ("postgres.mjs", include_str!("postgres.mjs"));
@@ -60,7 +61,7 @@ pub(super) async fn run(web: &Web, folder: &Folder, report: &mut Report) -> Resu
         measure.run("SQLite", &bank, report).await?;
     } else {
         let install = "install node and npm's better-sqlite3, and set NODE_PATH=$(npm root -g)";
-        say(format_args!("synod: without SQLite beside it: {install}"));
+        without("SQLite", install);
     }
     let postgres = match works("require('pg')") {
         true => Postgres::start(folder, web.clients).await?,
@@ -76,7 +77,7 @@ pub(super) async fn run(web: &Web, folder: &Folder, report: &mut Report) -> Resu
         }
     } else {
         let install = "install postgresql, node and npm's pg, and set NODE_PATH=$(npm root -g)";
-        say(format_args!("synod: without PostgreSQL beside it: {install}"));
+        without("PostgreSQL", install);
     }
     Ok(())
 }
@@ -97,9 +98,7 @@ impl Measure<'_> {
         let time = Duration::from_millis(self.web.time);
         for (n, (which, choice)) in self.choices.iter().enumerate() {
             self.transfers(bank, choice, time.mul_f64(WARM_UP)).await?;
-            let start = Instant::now();
-            let mut latencies = self.transfers(bank, choice, time).await?;
-            let rate = latencies.count() as f64 / start.elapsed().as_secs_f64();
+            let Load { mut latencies, rate } = self.transfers(bank, choice, time).await?;
             if bank.total().await? != Some(self.accounts * BALANCE) {
                 return Err(Failure::error(format!("{name}: the sum of all balances has changed")));
             }
@@ -121,25 +120,18 @@ impl Measure<'_> {
         bank: &Bank,
         choice: &Arc<Choice>,
         time: Duration,
-    ) -> Result<Latencies, Failure> {
-        let (until, mut clients) = (Instant::now() + time, JoinSet::new());
-        for n in 0..self.web.clients.max(1) {
+    ) -> Result<Load, Failure> {
+        let until = Instant::now() + time;
+        let client = |n: usize, mut turns: Turns| {
             let (bank, choice) = (bank.clone(), Arc::clone(choice));
-            clients.spawn(async move {
-                let mut teller = bank.teller().await?;
-                let (mut latencies, mut random) = (Latencies::default(), Rng::with_seed(n as u64));
+            async move {
+                let (mut teller, mut random) = (bank.teller().await?, Rng::with_seed(n as u64));
                 while Instant::now() < until {
-                    let start = Instant::now();
-                    teller.transfer(choice.pair(&mut random)).await?;
-                    latencies.add(start.elapsed());
+                    turns.timed(teller.transfer(choice.pair(&mut random))).await?;
                 }
-                Ok::<_, Failure>(latencies)
-            });
-        }
-        let mut latencies = Latencies::default();
-        while let Some(ended) = clients.join_next().await {
-            latencies.append(ended.map_err(|e| Failure::error(e.to_string()))??);
-        }
-        Ok(latencies)
+                Ok(turns)
+            }
+        };
+        at_once(self.web.clients.max(1), u64::MAX, client).await
     }
 }

@@ -1,9 +1,8 @@
 //! HTTP servers in Node.js before the databases that are compared with.
 
 use crate::node::Folder;
-use crate::rivals::Processes;
+use crate::rivals::Process;
 use std::ffi::OsStr;
-use std::io::{BufRead, BufReader};
 use std::process::{Command, Stdio};
 use synod_cli::{Client, Failure};
 
@@ -13,7 +12,7 @@ const HTTP: (&str, &str) = ("http.mjs", include_str!("http.mjs"));
 /// A server, killed when dropped.
 #[derive(Debug)]
 pub(super) struct Server {
-    _process: Processes,
+    _process: Process,
     pub(super) client: Client,
 }
 
@@ -28,13 +27,10 @@ impl Server {
         for (name, text) in [HTTP, (name, script)] {
             std::fs::write(folder.path().join(name), text).map_err(|e| failed(&e))?;
         }
-        let mut process = Processes::default();
         let mut command = Command::new("node");
         command.arg(folder.path().join(name)).args(arguments).stdout(Stdio::piped());
-        let mut port = String::new();
-        if let Some(stdout) = process.start(&mut command)?.stdout.take() {
-            BufReader::new(stdout).read_line(&mut port).map_err(|e| failed(&e))?;
-        }
+        let mut process = Process::rival(&mut command)?;
+        let port = process.first_line().map_err(|e| failed(&e))?;
         let port: u16 = port.trim().parse().map_err(|_| failed(&"it did not start"))?;
         // It asks for no token.
         let client = Client::remote(&format!("http://127.0.0.1:{port}"), Some("none"), None)?;
