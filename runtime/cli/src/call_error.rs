@@ -1,7 +1,6 @@
 //! Why a request to a node has failed.
 
-use crate::stderr::say;
-use crate::{Failure, Verdict};
+use crate::Failure;
 use synod_api::{Code, ErrorBody};
 
 /// The reason why a request failed.
@@ -16,14 +15,19 @@ pub enum CallError {
 }
 
 impl CallError {
-    /// Converts `not_found` to exit status 1, and all other errors to failures.
-    pub fn into_verdict(self) -> Result<Verdict, Failure> {
+    /// Converts `not_found` to exit status 1, and all other errors as usual.
+    pub fn or_no(self) -> Failure {
         match self {
-            Self::ErrorReply(error) if error.code == Code::NotFound => {
-                say(format_args!("synod: {}", error.message));
-                Ok(Verdict::No)
-            }
-            error => Err(error.into()),
+            Self::ErrorReply(error) if error.code == Code::NotFound => Failure::No(error.message),
+            error => error.into(),
+        }
+    }
+
+    /// Converts the error of a request that had a text, in which it shows the place.
+    pub fn in_text(self, text: &str) -> Failure {
+        match self {
+            Self::ErrorReply(error) => Failure::in_text(error, text),
+            error => error.into(),
         }
     }
 

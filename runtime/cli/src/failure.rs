@@ -19,6 +19,8 @@ pub enum Failure {
     PipeClosed,
     /// An error that has been printed already.
     Reported,
+    /// What was asked about is not there, as this message says. That is the answer "no", with exit status 1.
+    No(String),
     /// An error.
     Error {
         /// The message, which says what to do. `synod: ` is printed before it.
@@ -90,6 +92,10 @@ impl Failure {
         match self {
             Self::PipeClosed => ExitCode::SUCCESS,
             Self::Reported => ExitCode::from(2),
+            Self::No(line) => {
+                say(format_args!("synod: {line}"));
+                ExitCode::from(1)
+            }
             Self::Error { line, details } => {
                 say(format_args!("synod: {line}"));
                 details.iter().for_each(|detail| say(format_args!("{detail}")));

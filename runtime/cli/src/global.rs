@@ -3,6 +3,8 @@
 use crate::{Client, Failure, Out, units};
 use clap::parser::ValueSource;
 use clap::{ArgMatches, Args, FromArgMatches};
+use serde::Serialize;
+use std::fmt::Display;
 use std::path::PathBuf;
 
 /// The options that every verb takes.
@@ -97,6 +99,11 @@ impl Global {
     /// Returns stdout in the requested format.
     pub fn out(&self) -> Out {
         Out::new(self.json)
+    }
+
+    /// Ends a verb with its answer: a value with `--json`, and otherwise a line.
+    pub fn answer(&self, value: &impl Serialize, line: impl Display) -> Result<Verdict, Failure> {
+        self.out().either(value, line).map(|()| Verdict::Yes)
     }
 
     /// The number of `-v` flags.

@@ -29,7 +29,7 @@ pub use global::{Global, Verdict};
 pub use out::Out;
 pub use progress::{Progress, bar};
 pub use replacing::{BACKUP_MAGIC, check_replaceable, is_backup, is_data_folder};
-pub use signals::Signals;
+pub use signals::{Signals, until_stopped};
 pub use stderr::{eprint, say};
 pub use table::Table;
 pub use upload::{SourceReader, growing_body, upload};

@@ -110,4 +110,9 @@ impl Out {
         let text = serde_json::to_string(value);
         self.line(text.map_err(|error| Failure::error(format!("JSON: {error}")))?)
     }
+
+    /// Prints a value with `--json`, and otherwise a line.
+    pub fn either(&mut self, value: &impl Serialize, line: impl Display) -> Result<(), Failure> {
+        if self.is_json { self.json(value) } else { self.line(line) }
+    }
 }

@@ -1,6 +1,8 @@
 //! Signals that ask a process to end.
 
 use crate::Failure;
+use crate::global::Verdict;
+use crate::out::Out;
 use std::io;
 use tokio::signal::unix::{Signal, SignalKind, signal};
 
@@ -45,5 +47,17 @@ impl Signals {
             _ = terminate.recv() => SignalKind::terminate(),
             _ = hangup.recv() => SignalKind::hangup(),
         }
+    }
+}
+
+/// Runs a verb that goes on printing, until it ends, a signal comes, or nobody reads.
+pub async fn until_stopped(
+    verb: impl Future<Output = Result<Verdict, Failure>>,
+) -> Result<Verdict, Failure> {
+    let mut signals = Signals::new()?;
+    tokio::select! {
+        ended = verb => ended,
+        () = signals.next() => Ok(Verdict::Yes),
+        () = Out::closed() => Ok(Verdict::Yes),
     }
 }

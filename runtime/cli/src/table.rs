@@ -1,6 +1,8 @@
 //! Tables with aligned columns.
 
+use crate::global::Verdict;
 use crate::{Failure, Out};
+use serde::Serialize;
 
 /// The width up to which all columns are printed.
 const WIDTH: usize = 80;
@@ -44,6 +46,15 @@ impl Table {
             }
         }
         Ok(())
+    }
+
+    /// Ends a verb with its answer: what the table is made of with `--json`, and otherwise the table.
+    pub fn answer(&self, values: &[impl Serialize], out: &mut Out) -> Result<Verdict, Failure> {
+        match out.is_json() {
+            true => values.iter().try_for_each(|value| out.json(value))?,
+            false => self.print(out)?,
+        }
+        Ok(Verdict::Yes)
     }
 
     fn lines(&self) -> Vec<String> {

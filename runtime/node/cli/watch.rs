@@ -67,7 +67,7 @@ impl Watch {
                     say(format_args!("[watch] {names} changed: {line}"));
                     details.iter().for_each(|detail| say(format_args!("{detail}")));
                 }
-                Err(failure @ (Failure::PipeClosed | Failure::Reported)) => return failure,
+                Err(failure) => return failure,
             }
         }
     }

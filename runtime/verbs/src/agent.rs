@@ -6,7 +6,8 @@ use clap::{Args, Subcommand};
 use serde_json::Value;
 use synod_api::{AgentInfo, ExportInfo, LogLine, MoveRequest, Reloaded};
 use synod_cli::{
-    Client, Failure, Global, Out, Signals, Table, Verdict, encode, say, table::bytes, units,
+    CallError, Client, Failure, Global, Table, Verdict, encode, say, table::bytes, units,
+    until_stopped,
 };
 
 /// List, stop, restart or reload agents; their logs and letters
@@ -99,13 +100,7 @@ impl Agent {
 
 async fn list(client: &Client, global: &Global) -> Result<Verdict, Failure> {
     let agents: Vec<AgentInfo> = client.get("/v1/agents").await?;
-    let mut out = global.out();
-    if out.is_json() {
-        agents.iter().try_for_each(|agent| out.json(agent))?;
-    } else {
-        table(&agents).print(&mut out)?;
-    }
-    Ok(Verdict::Yes)
+    table(&agents).answer(&agents, &mut global.out())
 }
 
 /// Returns a table of agents.
@@ -135,30 +130,24 @@ pub(crate) fn table(agents: &[AgentInfo]) -> Table {
 
 async fn stop(client: &Client, name: &str) -> Result<Verdict, Failure> {
     let path = format!("/v1/agents/{}/stop", encode(name));
-    match client.post::<Value>(&path, &Value::Null).await {
-        Ok(_) => Ok(Verdict::Yes),
-        Err(error) => error.into_verdict(),
-    }
+    client.post::<Value>(&path, &Value::Null).await.map_err(CallError::or_no)?;
+    Ok(Verdict::Yes)
 }
 
 async fn load(client: &Client, name: &str, how: &str, global: &Global) -> Result<Verdict, Failure> {
     let path = format!("/v1/agents/{}/{how}", encode(name));
-    let loaded: Reloaded = match client.post(&path, &Value::Null).await {
-        Ok(loaded) => loaded,
-        Err(error) => return error.into_verdict(),
-    };
+    let loaded: Reloaded = client.post(&path, &Value::Null).await.map_err(CallError::or_no)?;
     lines::print_warnings(&loaded.warnings);
-    let mut out = global.out();
     let Reloaded { agent, epoch, is_new_epoch, .. } = &loaded;
-    if out.is_json() {
-        out.json(&loaded)?;
-    } else if *is_new_epoch {
-        out.line(format_args!("agent {agent} goes on in epoch {epoch}"))?;
+    if *is_new_epoch {
+        global.answer(&loaded, format_args!("agent {agent} goes on in epoch {epoch}"))
     } else {
         // The epoch follows the program's own file. Those that it uses may have changed.
-        out.line(format_args!("agent {agent} has loaded its files again; its epoch stays"))?;
+        global.answer(
+            &loaded,
+            format_args!("agent {agent} has loaded its files again; its epoch stays"),
+        )
     }
-    Ok(Verdict::Yes)
 }
 
 async fn move_to(
@@ -170,14 +159,8 @@ async fn move_to(
     let author = std::env::var("USER").ok().filter(|user| !user.is_empty());
     let path = format!("/v1/agents/{}/move", encode(name));
     let info: AgentInfo = client.post(&path, &MoveRequest { node, author }).await?;
-    let mut out = global.out();
-    if out.is_json() {
-        out.json(&info)?;
-    } else {
-        let holder = info.holder.as_deref().unwrap_or("another node");
-        out.line(format_args!("agent {name} runs on {holder}"))?;
-    }
-    Ok(Verdict::Yes)
+    let holder = info.holder.as_deref().unwrap_or("another node");
+    global.answer(&info, format_args!("agent {name} runs on {holder}"))
 }
 
 async fn exports(client: &Client, name: &str, global: &Global) -> Result<Verdict, Failure> {
@@ -208,10 +191,7 @@ impl Logs {
     async fn run(self, client: &Client, global: &Global) -> Result<Verdict, Failure> {
         let Self { name, follow, tail } = self;
         let path = format!("/v1/agents/{}/logs?tail={tail}&follow={follow}", encode(&name));
-        let mut events = match client.get_events::<LogLine>(&path).await {
-            Ok(events) => events,
-            Err(error) => return error.into_verdict(),
-        };
+        let mut events = client.get_events::<LogLine>(&path).await.map_err(CallError::or_no)?;
         let mut out = global.out();
         let print_all = async {
             while let Some(line) = events.next().await? {
@@ -219,11 +199,6 @@ impl Logs {
             }
             Ok(Verdict::Yes)
         };
-        let mut signals = Signals::new()?;
-        tokio::select! {
-            ended = print_all => ended,
-            () = signals.next() => Ok(Verdict::Yes),
-            () = Out::closed() => Ok(Verdict::Yes),
-        }
+        until_stopped(print_all).await
     }
 }

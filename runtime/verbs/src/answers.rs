@@ -1,7 +1,7 @@
 //! Prints the answers of a goal as they arrive: `X = 100.`, `true.`, `false.`, or one JSON object each.
 
-use synod_api::GoalEvent;
-use synod_cli::{CallError, Events, Failure, Global, Out, Verdict, eprint, say};
+use synod_api::{Code, GoalEvent, GoalRequest};
+use synod_cli::{CallError, Client, Events, Failure, Global, Out, Verdict, eprint, say};
 
 /// How a goal ended.
 #[derive(Clone, Copy, Debug)]
@@ -41,12 +41,9 @@ impl From<CallError> for GoalError {
 pub(crate) async fn print(
     out: &mut Out,
     goal: &str,
-    events: Result<Events<GoalEvent>, CallError>,
+    events: Result<Events<GoalEvent>, GoalError>,
 ) -> Result<Ended, GoalError> {
-    let mut events = match events {
-        Err(CallError::ErrorReply(error)) => return Err(Failure::in_text(error, goal).into()),
-        events => events?,
-    };
+    let mut events = events?;
     while let Some(event) = events.next().await? {
         if let Some(ended) = print_event(out, goal, event)? {
             return Ok(ended);
@@ -61,7 +58,7 @@ pub(crate) async fn print(
 pub(crate) async fn print_all(
     global: &Global,
     goal: &str,
-    events: Result<Events<GoalEvent>, CallError>,
+    events: Result<Events<GoalEvent>, GoalError>,
 ) -> Result<Ended, Failure> {
     let ended = print(&mut global.out(), goal, events).await.map_err(|error| match error {
         GoalError::Failure(failure) => failure,
@@ -99,8 +96,7 @@ pub(crate) fn say_warnings(end: &GoalEvent) {
 /// Prints an event of a goal. Returns how the goal ended if this was the last event.
 pub fn print_event(out: &mut Out, goal: &str, event: GoalEvent) -> Result<Option<Ended>, Failure> {
     match event {
-        GoalEvent::Answer(answer) if out.is_json() => out.json(&answer)?,
-        GoalEvent::Answer(answer) => out.line(format_args!("{}.", answer.text))?,
+        GoalEvent::Answer(answer) => out.either(&answer, format_args!("{}.", answer.text))?,
         GoalEvent::Output { text } if out.is_json() => eprint(&text),
         GoalEvent::Output { text } => out.text(&text)?,
         // Sent only if `step` is set in the request.
@@ -116,4 +112,20 @@ pub fn print_event(out: &mut Out, goal: &str, event: GoalEvent) -> Result<Option
         }
     }
     Ok(None)
+}
+
+/// Sends a goal. If it `may_miss` its agent, that is the answer "no".
+pub(crate) async fn ask(
+    client: &Client,
+    path: &str,
+    request: &GoalRequest,
+    may_miss: bool,
+) -> Result<Events<GoalEvent>, GoalError> {
+    client.post_events(path, request).await.map_err(|error| match error {
+        CallError::ErrorReply(error) if may_miss && error.code == Code::NotFound => {
+            Failure::No(error.message).into()
+        }
+        CallError::ErrorReply(error) => Failure::in_text(error, &request.goal).into(),
+        error => error.into(),
+    })
 }

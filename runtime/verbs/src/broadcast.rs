@@ -63,12 +63,8 @@ impl Broadcast {
                 count += 1;
                 once = Once { seq: once.seq + 1, acked: once.seq, ..once };
             }
-            let mut out = global.out();
-            match out.is_json() {
-                true => out.json(&json!({"events": count, "index": index}))?,
-                false => out.line(format_args!("{count} events committed, up to index {index}"))?,
-            }
-            return Ok(Verdict::Yes);
+            let line = format!("{count} events committed, up to index {index}");
+            return global.answer(&json!({"events": count, "index": index}), line);
         }
         let bindings = args.into_bindings();
         let index = send(&client, &term, space.space, once, bindings).await?;
@@ -126,18 +122,11 @@ async fn send(
     bindings: BTreeMap<String, Binding>,
 ) -> Result<u64, Failure> {
     let request = BroadcastRequest { term: term.to_owned(), space, once: Some(once), bindings };
-    let outcome: Outcome = match client.post("/v1/broadcast", &request).await {
-        Ok(outcome) => outcome,
-        Err(CallError::ErrorReply(error)) => {
-            let failure = Failure::in_text(error, &request.term);
-            return Err(failure.in_space(request.space.as_deref()));
-        }
-        Err(error) => {
-            let failure = error.for_proposal(&format!("{}-{}", once.session, once.seq));
-            return Err(failure.in_space(request.space.as_deref()));
-        }
-    };
-    match outcome {
+    let sent = client.post("/v1/broadcast", &request).await.map_err(|error| match error {
+        CallError::ErrorReply(error) => Failure::in_text(error, term),
+        error => error.for_proposal(&format!("{}-{}", once.session, once.seq)),
+    });
+    match sent.map_err(|failure| failure.in_space(request.space.as_deref()))? {
         Outcome::Committed { index } => {
             if let Some(warning) = request.warning() {
                 say(format_args!("synod: {warning}"));

@@ -5,8 +5,8 @@ use super::last_index::LastIndex;
 use super::space_arg::space_running;
 use super::text_args::TextArgs;
 use clap::Args;
-use synod_api::{Code, GoalRequest};
-use synod_cli::{CallError, Failure, Global, Verdict, say};
+use synod_api::GoalRequest;
+use synod_cli::{Failure, Global, Verdict};
 
 /// Print the answers of a goal, solved by an agent on the node where it runs, whichever that is
 #[derive(Debug, Args)]
@@ -41,20 +41,10 @@ impl Call {
             space: self.space.or(space.map(|space| space.name)),
             limit: self.limit,
             min_index: last_index.as_ref().map_or(0, LastIndex::get),
-            as_of: None,
-            read_only: false,
-            once: None,
-            step: None,
             bindings: self.args.into_bindings(),
-            visitor: None,
+            ..GoalRequest::default()
         };
-        let events = client.post_events("/v1/call", &request).await;
-        if let Err(CallError::ErrorReply(error)) = &events
-            && error.code == Code::NotFound
-        {
-            say(format_args!("synod: {}", error.message));
-            return Ok(Verdict::No);
-        }
+        let events = answers::ask(&client, "/v1/call", &request, true).await;
         let ended = answers::print_all(global, &request.goal, events).await?;
         if let Some(mut last_index) = last_index {
             last_index.update_by_read(ended.index, ended.is_stale);

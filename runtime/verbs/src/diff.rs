@@ -71,9 +71,6 @@ impl Diff {
 }
 
 fn print(out: &mut Out, change: &FactDiff) -> Result<(), Failure> {
-    if out.is_json() {
-        return out.json(change);
-    }
     let sign = if change.what == "assert" { '+' } else { '-' };
-    out.line(format_args!("{sign}{}", change.term))
+    out.either(change, format_args!("{sign}{}", change.term))
 }

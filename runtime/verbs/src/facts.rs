@@ -40,22 +40,14 @@ impl Facts {
             local: self.local,
             all: false,
         };
-        let (mut found, mut rest) = match read(&client, &request).await {
-            Ok(read) => read,
-            Err(CallError::ErrorReply(error)) => {
-                return Err(Failure::in_text(error, &request.pattern));
-            }
-            Err(error) => return Err(error.into()),
-        };
+        let (mut found, mut rest) =
+            read(&client, &request).await.map_err(|e| e.in_text(&request.pattern))?;
         last_index.update_by_read(found.index, found.stale_ms.is_some());
         let verdict = if found.facts.is_empty() { Verdict::No } else { Verdict::Yes };
         let (mut out, mut left) = (global.out(), self.limit.unwrap_or(u64::MAX));
         loop {
             for (fact, _) in found.facts.iter().zip(0..left) {
-                match out.is_json() {
-                    true => out.json(fact)?,
-                    false => out.line(format_args!("{}.", fact.text))?,
-                }
+                out.either(fact, format_args!("{}.", fact.text))?;
             }
             left = left.saturating_sub(found.facts.len() as u64);
             let Some(rest) = rest.as_mut().filter(|_| found.more && left > 0) else { break };

@@ -2,7 +2,7 @@
 
 use clap::Args;
 use synod_api::{LetterInfo, LettersRequest, RetriedLetter};
-use synod_cli::{Client, Failure, Global, Out, Verdict, encode, units};
+use synod_cli::{CallError, Client, Failure, Global, Out, Verdict, encode, units};
 
 /// Print an agent's dead letters: events that it could not handle, and why; retry or drop them
 ///
@@ -39,29 +39,21 @@ impl Letters {
         match (retry, drop) {
             (Some(positions), _) => {
                 let request = letters_request("--retry", &name, positions, all)?;
-                match client.post(&format!("{path}/retry"), &request).await {
-                    Ok(retried) => print_retried(&mut out, retried),
-                    Err(error) => error.into_verdict(),
-                }
+                let retried = client.post(&format!("{path}/retry"), &request).await;
+                print_retried(&mut out, retried.map_err(CallError::or_no)?)
             }
             (None, Some(positions)) => {
                 let request = letters_request("--drop", &name, positions, all)?;
-                match client.post(&format!("{path}/drop"), &request).await {
-                    Ok(dropped) => print(&mut out, dropped, |letter| {
-                        format!("{}  {}  dropped", letter.position, letter.event)
-                    }),
-                    Err(error) => error.into_verdict(),
-                }
+                let dropped = client.post(&format!("{path}/drop"), &request).await;
+                print(&mut out, dropped.map_err(CallError::or_no)?, |_| "dropped")
             }
             (None, None) if all => Err(Failure::error(format!(
                 "--all of what? synod agent letters {name} --retry --all"
             ))),
-            (None, None) => match client.get(&path).await {
-                Ok(letters) => print(&mut out, letters, |letter| {
-                    format!("{}  {}  {}", letter.position, letter.event, letter.reason)
-                }),
-                Err(error) => error.into_verdict(),
-            },
+            (None, None) => {
+                let letters = client.get(&path).await.map_err(CallError::or_no)?;
+                print(&mut out, letters, |letter| &letter.reason)
+            }
         }
     }
 }
@@ -83,28 +75,22 @@ fn letters_request(
 fn print(
     out: &mut Out,
     letters: Vec<LetterInfo>,
-    line: impl Fn(&LetterInfo) -> String,
+    note: fn(&LetterInfo) -> &str,
 ) -> Result<Verdict, Failure> {
     for letter in &letters {
-        if out.is_json() {
-            out.json(letter)?;
-        } else {
-            out.line(line(letter))?;
-        }
+        out.either(letter, format!("{}  {}  {}", letter.position, letter.event, note(letter)))?;
     }
     Ok(Verdict::Yes)
 }
 
 fn print_retried(out: &mut Out, retried: Vec<RetriedLetter>) -> Result<Verdict, Failure> {
     for letter in &retried {
-        if out.is_json() {
-            out.json(letter)?;
-            continue;
-        }
         let RetriedLetter { position, event, outcome, why } = letter;
         match why {
-            None => out.line(format_args!("{position}  {event}  {outcome}"))?,
-            Some(why) => out.line(format_args!("{position}  {event}  {outcome}: {why}"))?,
+            None => out.either(letter, format_args!("{position}  {event}  {outcome}"))?,
+            Some(why) => {
+                out.either(letter, format_args!("{position}  {event}  {outcome}: {why}"))?
+            }
         }
     }
     let all_handled = retried.iter().all(|letter| letter.why.is_none());

@@ -21,10 +21,8 @@ pub(crate) async fn follow(
     client: &Client,
     request: &LiveRequest,
 ) -> Result<Verdict, Failure> {
-    let mut events: Events<LiveEvent> = match client.post_events("/v1/live", request).await {
-        Err(CallError::ErrorReply(error)) => return Err(Failure::in_text(error, &request.goal)),
-        events => events?,
-    };
+    let events = client.post_events("/v1/live", request).await;
+    let mut events: Events<LiveEvent> = events.map_err(|error| error.in_text(&request.goal))?;
     let (mut out, mut request) = (global.out(), request.clone());
     let mut known: Option<Known> = None;
     loop {

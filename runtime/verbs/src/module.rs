@@ -7,7 +7,7 @@ use std::fmt::Display;
 use std::io::Read;
 use std::path::{Path, PathBuf};
 use synod_api::{ModuleInfo, ModuleText, ModuleVersionInfo, PublishRequest, Published};
-use synod_cli::{Client, Failure, Global, Table, Verdict, encode, table::bytes, units};
+use synod_cli::{CallError, Client, Failure, Global, Table, Verdict, encode, table::bytes, units};
 use synod_core::command::MAX_MODULE_BYTES;
 use synod_core::module_text;
 use synod_core::plain_text::decode;
@@ -119,15 +119,9 @@ async fn publish(
     let author = std::env::var("USER").ok().filter(|user| !user.is_empty());
     let request = PublishRequest { name, text, space, author };
     let published: Published = client.post("/v1/modules", &request).await?;
-    let mut out = global.out();
-    if out.is_json() {
-        out.json(&published)?;
-    } else {
-        let version = published.version.map(|version| format!(" as version {version}"));
-        let version = version.unwrap_or_default();
-        out.line(format_args!("published at index {}{version}", published.index))?;
-    }
-    Ok(Verdict::Yes)
+    let version = published.version.map(|version| format!(" as version {version}"));
+    let version = version.unwrap_or_default();
+    global.answer(&published, format_args!("published at index {}{version}", published.index))
 }
 
 /// Reads the text of a file that is not too long for a module.
@@ -180,24 +174,15 @@ fn read_folder(folder: &Path, name: &str) -> Result<String, Failure> {
 async fn list(client: &Client, space: &SpaceArg, global: &Global) -> Result<Verdict, Failure> {
     let path = format!("/v1/modules{}", space.as_query());
     let modules: Vec<ModuleInfo> = client.get(&path).await?;
-    let mut out = global.out();
-    if out.is_json() {
-        modules.iter().try_for_each(|module| out.json(module))?;
-    } else {
-        let mut table = Table::new(["MODULE", "SIZE"]);
-        modules.iter().for_each(|it| table.row([it.name.clone(), bytes(it.bytes)]));
-        table.print(&mut out)?;
-    }
-    Ok(Verdict::Yes)
+    let mut table = Table::new(["MODULE", "SIZE"]);
+    modules.iter().for_each(|it| table.row([it.name.clone(), bytes(it.bytes)]));
+    table.answer(&modules, &mut global.out())
 }
 
 impl Get {
     async fn run(self, client: &Client, global: &Global) -> Result<Verdict, Failure> {
         let path = format!("/v1/modules/{}{}", encode(&self.name), self.space.as_query());
-        let module: ModuleText = match client.get(&path).await {
-            Ok(module) => module,
-            Err(error) => return error.into_verdict(),
-        };
+        let module: ModuleText = client.get(&path).await.map_err(CallError::or_no)?;
         let mut out = global.out();
         if out.is_json() {
             out.json(&module)?
@@ -230,13 +215,8 @@ async fn history(
     global: &Global,
 ) -> Result<Verdict, Failure> {
     let versions = versions(client, name, space).await?;
-    let mut out = global.out();
-    if out.is_json() {
-        versions.iter().try_for_each(|version| out.json(version))?;
-        return Ok(Verdict::Yes);
-    }
     let mut table = Table::new(["VERSION", "INDEX", "PUBLISHED", "BY", "SIZE", "HASH"]);
-    for it in versions {
+    for it in versions.clone() {
         let number =
             if it.current { format!("{} (present)", it.version) } else { it.version.to_string() };
         let known = |text: String| if text.is_empty() { "unknown".to_owned() } else { text };
@@ -252,8 +232,7 @@ async fn history(
             hash,
         ]);
     }
-    table.print(&mut out)?;
-    Ok(Verdict::Yes)
+    table.answer(&versions, &mut global.out())
 }
 
 /// Returns the number of the version before the present one.

@@ -3,7 +3,7 @@
 use super::broadcast;
 use super::space_arg::SpaceArg;
 use clap::Args;
-use synod_cli::{Failure, Global, Verdict, encode, units};
+use synod_cli::{CallError, Failure, Global, Verdict, encode, units};
 
 /// Ask how a transaction ended whose outcome was unknown
 #[derive(Debug, Args)]
@@ -23,10 +23,7 @@ impl Outcome {
     pub(crate) async fn run(self, global: &Global) -> Result<Verdict, Failure> {
         let client = global.client()?;
         let path = format!("/v1/outcome/{}{}", encode(&self.id), self.space.as_query());
-        let outcome: synod_api::Outcome = match client.get(&path).await {
-            Ok(outcome) => outcome,
-            Err(error) => return error.into_verdict(),
-        };
+        let outcome: synod_api::Outcome = client.get(&path).await.map_err(CallError::or_no)?;
         broadcast::print(&mut global.out().for_verdict(), &outcome)?;
         let is_committed = matches!(outcome, synod_api::Outcome::Committed { .. });
         Ok(if is_committed { Verdict::Yes } else { Verdict::No })

@@ -10,7 +10,7 @@ use synod_api::{
 };
 use synod_bridge::{IDENTITY_FILE, Identity, PrivateKey};
 use synod_cli::{
-    Client, Failure, Global, Table, Verdict, say,
+    CallError, Client, Failure, Global, Table, Verdict, say,
     table::{bytes, seconds},
 };
 
@@ -100,14 +100,9 @@ impl Peer {
 
 /// Prints the node's id, which is read from the data folder if the node does not run.
 async fn id(client: &Client, global: &Global) -> Result<Verdict, Failure> {
-    let mut out = global.out();
     if client.is_up().await? {
         let me: MeInfo = client.get("/v1/peers/id").await?;
-        match out.is_json() {
-            true => out.json(&me)?,
-            false => out.line(&me.peer)?,
-        }
-        return Ok(Verdict::Yes);
+        return global.answer(&me, &me.peer);
     }
     let data = &global.data()?;
     let file = data.join(IDENTITY_FILE);
@@ -120,20 +115,11 @@ async fn id(client: &Client, global: &Global) -> Result<Verdict, Failure> {
         return Ok(Verdict::No);
     }
     let identity = Identity::of_folder(data).map_err(|e| Failure::error(e.to_string()))?;
-    match out.is_json() {
-        true => out.json(&json!({ "peer": identity.id().to_string() }))?,
-        false => out.line(identity.id())?,
-    }
-    Ok(Verdict::Yes)
+    global.answer(&json!({ "peer": identity.id().to_string() }), identity.id())
 }
 
 async fn known(client: &Client, global: &Global) -> Result<Verdict, Failure> {
     let known: Vec<KnownPeer> = client.get("/v1/peers/known").await?;
-    let mut out = global.out();
-    if out.is_json() {
-        known.iter().try_for_each(|peer| out.json(peer))?;
-        return Ok(Verdict::Yes);
-    }
     let mut table = Table::new(["PEER", "NODE", "STATE", "REACHED", "FAILED", "ADDRESS"]);
     for known in &known {
         let state = match (known.connected, known.wanted) {
@@ -155,8 +141,7 @@ async fn known(client: &Client, global: &Global) -> Result<Verdict, Failure> {
             row(address.successes.to_string(), address.failures.to_string(), &address.address);
         }
     }
-    table.print(&mut out)?;
-    Ok(Verdict::Yes)
+    table.answer(&known, &mut global.out())
 }
 
 async fn connections(client: &Client, global: &Global) -> Result<Verdict, Failure> {
@@ -199,11 +184,6 @@ async fn connections(client: &Client, global: &Global) -> Result<Verdict, Failur
 
 async fn nodes(client: &Client, global: &Global) -> Result<Verdict, Failure> {
     let nodes: Vec<NodeRecord> = client.get("/v1/peers/directory").await?;
-    let mut out = global.out();
-    if out.is_json() {
-        nodes.iter().try_for_each(|node| out.json(node))?;
-        return Ok(Verdict::Yes);
-    }
     let mut table = Table::new(["NODE", "SPACES", "AGENTS", "CLOCK", "PEER"]);
     for node in &nodes {
         let agent = |agent: &synod_api::RecordedAgent| match agent.runs {
@@ -219,8 +199,7 @@ async fn nodes(client: &Client, global: &Global) -> Result<Verdict, Failure> {
             node.peer.clone(),
         ]);
     }
-    table.print(&mut out)?;
-    Ok(Verdict::Yes)
+    table.answer(&nodes, &mut global.out())
 }
 
 async fn change(
@@ -229,10 +208,8 @@ async fn change(
     request: &impl serde::Serialize,
     global: &Global,
 ) -> Result<Verdict, Failure> {
-    let reply: PeerAnswer = match client.post(&format!("/v1/peers/{action}"), request).await {
-        Ok(reply) => reply,
-        Err(error) => return error.into_verdict(),
-    };
+    let reply: PeerAnswer =
+        client.post(&format!("/v1/peers/{action}"), request).await.map_err(CallError::or_no)?;
     let mut out = global.out();
     if out.is_json() {
         out.json(&reply)?;
@@ -244,11 +221,6 @@ async fn change(
 
 async fn stats(client: &Client, global: &Global) -> Result<Verdict, Failure> {
     let stats: PeerStats = client.get("/v1/peers/stats").await?;
-    let mut out = global.out();
-    if out.is_json() {
-        out.json(&stats)?;
-        return Ok(Verdict::Yes);
-    }
     let mut table = Table::new(["COUNTED", "N"]);
     for (name, n) in &stats.counters {
         table.row([name.replace('_', " "), n.to_string()]);
@@ -256,18 +228,12 @@ async fn stats(client: &Client, global: &Global) -> Result<Verdict, Failure> {
     for (reason, n) in &stats.refusals {
         table.row([format!("refused: {}", reason.replace('_', " ")), n.to_string()]);
     }
-    table.print(&mut out)?;
-    Ok(Verdict::Yes)
+    table.answer(&[stats], &mut global.out())
 }
 
 fn key(file: &Path, global: &Global) -> Result<Verdict, Failure> {
     let key = PrivateKey::generate();
     key.write(file).map_err(|e| Failure::error(format!("no key was made: {e}")))?;
-    let mut out = global.out();
-    if out.is_json() {
-        out.json(&json!({ "file": file, "fingerprint": key.fingerprint() }))?;
-    } else {
-        out.line(format_args!("{}  fingerprint {}", file.display(), key.fingerprint()))?;
-    }
-    Ok(Verdict::Yes)
+    let value = json!({ "file": file.to_string_lossy(), "fingerprint": key.fingerprint() });
+    global.answer(&value, format_args!("{}  fingerprint {}", file.display(), key.fingerprint()))
 }

@@ -4,7 +4,7 @@ use clap::Args;
 use serde::Serialize;
 use serde_json::json;
 use std::net::IpAddr;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use synod_api::{MeInfo, NodeRecord};
 use synod_bridge::{Identity, Multiaddr, Protocol, host, is_websocket};
 use synod_cli::{Client, Failure, Global, Verdict, say};
@@ -41,14 +41,14 @@ impl Files {
                 "browsers reach no node: start this one with --listen /ip4/0.0.0.0/tcp/4002/ws --relay",
             ));
         }
-        let failed = |e: &dyn std::fmt::Display| Failure::error(e.to_string());
         let (identity_file, peers_file) = (self.out.join(IDENTITY), self.out.join(PEERS));
-        std::fs::create_dir_all(&self.out).map_err(|e| unwritable(&self.out, &e))?;
-        let identity = Identity::of_file(&identity_file).map_err(|e| failed(&e))?;
-        write_bare_json(&peers_file, &peers).map_err(|e| failed(&e))?;
+        std::fs::create_dir_all(&self.out).map_err(|e| Failure::in_file(&self.out, e))?;
+        let identity = Identity::of_file(&identity_file).map_err(Failure::of)?;
+        write_bare_json(&peers_file, &peers).map_err(Failure::of)?;
         // A web server that runs as another user has to read it.
         let readable = std::os::unix::fs::PermissionsExt::from_mode(0o644);
-        std::fs::set_permissions(&peers_file, readable).map_err(|e| unwritable(&peers_file, &e))?;
+        std::fs::set_permissions(&peers_file, readable)
+            .map_err(|e| Failure::in_file(&peers_file, e))?;
         if peers.signallers.is_empty() {
             say(format_args!(
                 "synod: there is no signaller, so tabs do not find each other: that takes a node with --relay"
@@ -64,10 +64,6 @@ impl Files {
         }
         Ok(Verdict::Yes)
     }
-}
-
-fn unwritable(path: &Path, error: &std::io::Error) -> Failure {
-    Failure::error(format!("{}: {error}", path.display()))
 }
 
 fn host_of(text: &str) -> Result<Protocol<'static>, String> {

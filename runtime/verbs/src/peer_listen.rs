@@ -23,7 +23,7 @@ impl Listen {
             match client.post::<Value>("/v1/peers/listen/stop", &request).await {
                 Ok(reply) if out.is_json() => out.json(&reply)?,
                 Ok(_) => {}
-                Err(error) => return error.into_verdict(),
+                Err(error) => return Err(error.or_no()),
             }
             return Ok(Verdict::Yes);
         }

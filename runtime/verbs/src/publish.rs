@@ -5,8 +5,8 @@ use clap::Args;
 use serde_json::Value;
 use synod_api::{PublishTerm, PublishedLines, TopicMessage};
 use synod_cli::{
-    CallError, Events, Failure, Global, Out, Signals, Verdict, client::parse_json, encode, say,
-    upload,
+    CallError, Events, Failure, Global, Out, Verdict, client::parse_json, encode, say,
+    until_stopped, upload,
 };
 
 /// Gossip a term to the subscribers of a topic, on all nodes: at most once, in no order
@@ -47,11 +47,7 @@ impl Publish {
         }
         let request = PublishTerm { topic, term, from: Some(label.label) };
         let published: Result<Value, CallError> = client.post("/v1/publish", &request).await;
-        match published {
-            Ok(_) => Ok(Verdict::Yes),
-            Err(CallError::ErrorReply(error)) => Err(Failure::in_text(error, &request.term)),
-            Err(error) => Err(error.into()),
-        }
+        published.map(|_| Verdict::Yes).map_err(|error| error.in_text(&request.term))
     }
 }
 
@@ -60,13 +56,7 @@ impl Subscribe {
         let client = global.client()?;
         let path = format!("/v1/subscribe?topic={}", encode(&self.topic));
         let events = client.get_events(&path).await?;
-        let mut signals = Signals::new()?;
-        let mut out = global.out();
-        tokio::select! {
-            ended = print(&mut out, events, self.count) => ended,
-            () = signals.next() => Ok(Verdict::Yes),
-            () = Out::closed() => Ok(Verdict::Yes),
-        }
+        until_stopped(print(&mut global.out(), events, self.count)).await
     }
 }
 

@@ -6,8 +6,8 @@ use super::live;
 use super::space_arg::SpaceArg;
 use super::text_args::TextArgs;
 use clap::Args;
-use synod_api::{Code, GoalRequest, LiveRequest};
-use synod_cli::{CallError, Failure, Global, Verdict, say, units};
+use synod_api::{GoalRequest, LiveRequest};
+use synod_cli::{Failure, Global, Verdict, units};
 use synod_store::past::At;
 
 /// Print the answers of a goal, solved in an agent's program on the facts of its space
@@ -70,20 +70,11 @@ impl Query {
             min_index: if as_of.is_some() { 0 } else { last_index.get() },
             as_of,
             read_only: self.read_only,
-            once: None,
-            step: None,
             bindings: self.args.into_bindings(),
-            visitor: None,
+            ..GoalRequest::default()
         };
-        let events = client.post_events("/v1/query", &request).await;
-        if let Err(CallError::ErrorReply(error)) = &events
-            && request.agent.is_some()
-            && as_of.is_none()
-            && error.code == Code::NotFound
-        {
-            say(format_args!("synod: {}", error.message));
-            return Ok(Verdict::No);
-        }
+        let may_miss = request.agent.is_some() && as_of.is_none();
+        let events = answers::ask(&client, "/v1/query", &request, may_miss).await;
         let ended = answers::print_all(global, &request.goal, events).await?;
         if as_of.is_none() {
             last_index.update_by_read(ended.index, ended.is_stale);

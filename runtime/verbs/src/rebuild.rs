@@ -5,7 +5,9 @@ use serde_json::Value;
 use std::path::PathBuf;
 use std::time::Duration;
 use synod_api::{AgentInfo, FactsDifference, Problem, RebuildInfo, RebuildRequest};
-use synod_cli::{Client, Failure, Global, Out, Progress, Table, Verdict, encode, say, units};
+use synod_cli::{
+    CallError, Client, Failure, Global, Out, Progress, Table, Verdict, encode, say, units,
+};
 use tokio::time::sleep;
 
 /// How often the progress is shown.
@@ -70,10 +72,7 @@ impl Rebuild {
         let mut out = global.out();
         match self.then {
             Some(Then::Diff { name }) => {
-                let info: RebuildInfo = match client.get(&path(&name)).await {
-                    Ok(info) => info,
-                    Err(error) => return error.into_verdict(),
-                };
+                let info: RebuildInfo = client.get(&path(&name)).await.map_err(CallError::or_no)?;
                 return show(&info, &[], &mut out);
             }
             Some(Then::Accept { name }) => {
@@ -196,10 +195,7 @@ fn check_swap(info: &RebuildInfo) -> Result<(), Failure> {
 }
 
 async fn took_place(client: &Client, path: &str, out: &mut Out) -> Result<Verdict, Failure> {
-    let agent: AgentInfo = match client.post(path, &Value::Null).await {
-        Ok(agent) => agent,
-        Err(error) => return error.into_verdict(),
-    };
+    let agent: AgentInfo = client.post(path, &Value::Null).await.map_err(CallError::or_no)?;
     if out.is_json() {
         out.json(&agent)?;
     } else {

@@ -247,15 +247,14 @@ async fn leave(client: &Client, name: &str, global: &Global) -> Result<Verdict, 
         ));
     }
     remark_on_networks(client, name).await;
-    let mut out = global.out();
-    if out.is_json() {
-        out.json(&left)?;
-    } else if left.aside.is_empty() {
-        out.line(format_args!("left {name}; this node had nothing of it any more"))?;
+    if left.aside.is_empty() {
+        global.answer(&left, format_args!("left {name}; this node had nothing of it any more"))
     } else {
-        out.line(format_args!("left {name}; what this node had of it is in {}", left.aside))?;
+        global.answer(
+            &left,
+            format_args!("left {name}; what this node had of it is in {}", left.aside),
+        )
     }
-    Ok(Verdict::Yes)
 }
 
 /// Names the private networks of a space that was left. A node may be built without them, and then has no such route.
@@ -302,14 +301,8 @@ async fn set_retention(
 async fn correct_time(client: &Client, name: &str, global: &Global) -> Result<Verdict, Failure> {
     let path = format!("/v1/spaces/{}/correct-time", encode(name));
     let place: LogPlace = client.post(&path, &Value::Null).await?;
-    let mut out = global.out();
-    if out.is_json() {
-        out.json(&place)?;
-    } else {
-        let (index, time) = (place.index, rfc3339::format(place.micros));
-        out.line(format_args!("the time of {name} is {time} at index {index}"))?;
-    }
-    Ok(Verdict::Yes)
+    let (index, time) = (place.index, rfc3339::format(place.micros));
+    global.answer(&place, format_args!("the time of {name} is {time} at index {index}"))
 }
 
 async fn default(
@@ -322,22 +315,11 @@ async fn default(
         let _: Value = client.post(&path, &Value::Null).await?;
     }
     let SpaceInfo { name, .. } = SpaceArg { space: None }.find(client).await?;
-    let mut out = global.out();
-    if out.is_json() {
-        out.json(&serde_json::json!({ "space": name }))?;
-    } else {
-        out.line(&name)?;
-    }
-    Ok(Verdict::Yes)
+    global.answer(&serde_json::json!({ "space": name }), &name)
 }
 
 async fn list(client: &Client, global: &Global) -> Result<Verdict, Failure> {
     let spaces: Vec<ListedSpace> = client.get("/v1/spaces").await?;
-    let mut out = global.out();
-    if out.is_json() {
-        spaces.iter().try_for_each(|space| out.json(space))?;
-        return Ok(Verdict::Yes);
-    }
     let mut table = Table::new(["SPACE", "ROLE", "TERM", "INDEX", "FACTS", "KEEPS", "ID"]);
     for ListedSpace { info: space, .. } in &spaces {
         let id = space.id.get(..16).unwrap_or(&space.id).to_owned();
@@ -345,6 +327,5 @@ async fn list(client: &Client, global: &Global) -> Result<Verdict, Failure> {
         let (name, role, keeps) = (&space.name, &space.role, &space.retain);
         table.row([name.clone(), role.clone(), term, index, facts, keeps.clone(), id]);
     }
-    table.print(&mut out)?;
-    Ok(Verdict::Yes)
+    table.answer(&spaces, &mut global.out())
 }

@@ -4,9 +4,9 @@ use clap::Args;
 use std::time::Duration;
 use synod_api::{AgentInfo, DATA_LOSS, MonitorInfo, Ready, SpaceInfo};
 use synod_cli::{
-    Client, Failure, Global, Out, Signals, Table, Verdict, bar, say,
+    Client, Failure, Global, Out, Table, Verdict, bar, say,
     table::{bytes, seconds},
-    units,
+    units, until_stopped,
 };
 
 const REFRESH_INTERVAL: Duration = Duration::from_secs(1);
@@ -47,12 +47,7 @@ impl Status {
                 tokio::time::sleep(REFRESH_INTERVAL).await;
             }
         };
-        let mut signals = Signals::new()?;
-        tokio::select! {
-            ended = show_on => ended,
-            () = signals.next() => Ok(Verdict::Yes),
-            () = Out::closed() => Ok(Verdict::Yes),
-        }
+        until_stopped(show_on).await
     }
 }
 

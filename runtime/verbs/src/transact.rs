@@ -74,24 +74,13 @@ impl Transact {
             goal: self.goal,
             agent: self.agent,
             space: space.space.clone(),
-            limit: None,
             // It follows the handlers of events that were broadcast on other nodes, too.
             min_index: last_index.get().max(info.index),
-            as_of: None,
-            read_only: false,
             once: Some(once),
-            step: None,
             bindings: self.args.into_bindings(),
-            visitor: None,
+            ..GoalRequest::default()
         };
-        let events = client.post_events("/v1/transact", &request).await;
-        if let Err(CallError::ErrorReply(error)) = &events
-            && request.agent.is_some()
-            && error.code == Code::NotFound
-        {
-            say(format_args!("synod: {}", error.message));
-            return Ok(Verdict::No);
-        }
+        let events = answers::ask(&client, "/v1/transact", &request, request.agent.is_some()).await;
         let ended = answers::print(&mut global.out().for_verdict(), &request.goal, events).await;
         let ended = ended.map_err(|error| match error {
             GoalError::Failure(failure) => failure,

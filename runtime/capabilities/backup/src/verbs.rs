@@ -11,7 +11,6 @@ use super::target::{Target, TargetError};
 use clap::{Args, Subcommand};
 use http_body_util::BodyExt;
 use serde::Serialize;
-use std::fmt::Display;
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -146,7 +145,7 @@ fn name_in(data: &Path) -> Result<String, Failure> {
         let data = data.display();
         return Err(Failure::error(format!("{data} is no data folder: name one with --data")));
     }
-    super::source::node_name(data).map_err(failure)
+    super::source::node_name(data).map_err(Failure::of)
 }
 
 /// Has a running node read its logs, so that it finds their damage, too: it then warns, and joins its space again.
@@ -183,7 +182,7 @@ async fn back_up(
             }),
         }
     };
-    let (mut target, base) = Target::open(to, is_full, subject).map_err(failure)?;
+    let (mut target, base) = Target::open(to, is_full, subject).map_err(Failure::of)?;
     if is_up {
         let request = BackupRequest { space, base: Some(base) };
         let mut body = client.post_body("/v1/backup", &request, MEDIA_TYPE).await?;
@@ -191,22 +190,22 @@ async fn back_up(
         loop {
             let frame = tokio::select! {
                 frame = body.frame() => frame,
-                () = signals.next() => return Err(failure(INTERRUPTED)),
+                () = signals.next() => return Err(Failure::of(INTERRUPTED)),
             };
             // A body that breaks off has no valid end, which `finish` finds.
             let Some(Ok(frame)) = frame else { break };
             if let Ok(chunk) = frame.into_data() {
-                target.push(&chunk).map_err(failure)?;
+                target.push(&chunk).map_err(Failure::of)?;
             }
         }
     } else {
         let data = global.data()?;
         target = interruptible(move |is_stopped| {
             let mut producer = of_folder(&data, space, base)?;
-            while let Some(item) = producer.next_item().map_err(failure)? {
-                target.push(&item).map_err(failure)?;
+            while let Some(item) = producer.next_item().map_err(Failure::of)? {
+                target.push(&item).map_err(Failure::of)?;
                 if is_stopped.load(Ordering::Relaxed) {
-                    return Err(failure(INTERRUPTED));
+                    return Err(Failure::of(INTERRUPTED));
                 }
             }
             Ok(target)
@@ -225,7 +224,7 @@ async fn back_up(
             ref
             e @ (TargetError::Incomplete(ref path) | TargetError::Behind { aside: ref path, .. }),
         ) => {
-            let archive = Archive::open(path).map_err(failure)?;
+            let archive = Archive::open(path).map_err(Failure::of)?;
             print(&archive.volumes[0], &mut global.out())?;
             if let Err(e) = archive.check_logs(true) {
                 match archive.volumes[1..].iter().try_for_each(|volume| volume.check(|_| ())) {
@@ -243,7 +242,7 @@ async fn back_up(
             say(format_args!("synod: {e}"));
             Ok(Verdict::No)
         }
-        Err(e) => Err(failure(e)),
+        Err(e) => Err(Failure::of(e)),
     }
 }
 
@@ -269,7 +268,7 @@ async fn interruptible<T: Send + 'static>(
             task.await
         }
     };
-    done.map_err(failure)?
+    done.map_err(Failure::of)?
 }
 
 /// Begins a backup of a node that does not run, which cannot start meanwhile.
@@ -277,7 +276,7 @@ fn of_folder(data: &Path, only: Option<String>, base: Base) -> Result<Producer, 
     let held = match Folder::open(data, None) {
         // A disk that the kernel has given up is when a backup is needed most, and no node starts on it.
         Err(FolderError::Io(_, e)) if e.kind() == std::io::ErrorKind::ReadOnlyFilesystem => None,
-        held => Some(held.map_err(failure)?),
+        held => Some(held.map_err(Failure::of)?),
     };
     let mut source = Source::default();
     let spaces = std::fs::read_dir(data.join("spaces")).into_iter().flatten().flatten();
@@ -290,11 +289,11 @@ fn of_folder(data: &Path, only: Option<String>, base: Base) -> Result<Producer, 
     }
     for name in names {
         let folder = data.join("spaces").join(&name);
-        check_format_of(&folder).map_err(failure)?;
-        let id = genesis_id(&folder).map_err(failure)?;
+        check_format_of(&folder).map_err(Failure::of)?;
+        let id = genesis_id(&folder).map_err(Failure::of)?;
         let disk = FsDisk::new(&folder);
         let (found, _, reader) = log::inspect(&disk, Path::new("log"), Some(id))
-            .map_err(|e| failure(format!("the space {name}: {e}")))?;
+            .map_err(|e| Failure::of(format!("the space {name}: {e}")))?;
         let (last, closed) = (found.last.index, closed_index(&folder));
         if last < closed {
             source.remarks.push(format!(
@@ -303,25 +302,25 @@ fn of_folder(data: &Path, only: Option<String>, base: Base) -> Result<Producer, 
         } else if let Some(why) = SyncedEnd::read(&folder).lost_by(&reader) {
             source.remarks.push(format!("the end of the space {name} {LEFT_OUT}: {why}"));
         }
-        source.add_space(data, SpaceEntry::new(&name, id, None), &reader).map_err(failure)?;
-        source.add_stored_keys(data, &name).map_err(failure)?;
+        source.add_space(data, SpaceEntry::new(&name, id, None), &reader).map_err(Failure::of)?;
+        source.add_stored_keys(data, &name).map_err(Failure::of)?;
     }
     if only.is_none() {
         source.add_gone(data);
-        source.add_agents(data, None).map_err(failure)?;
-        source.add_settings(data).map_err(failure)?;
+        source.add_agents(data, None).map_err(Failure::of)?;
+        source.add_settings(data).map_err(Failure::of)?;
     }
-    let (id, node) = (random().map_err(failure)?, name_in(data)?);
+    let (id, node) = (random().map_err(Failure::of)?, name_in(data)?);
     let label = Label { id, made: rfc3339::now(), node, only };
     Ok(Producer::new(source, label, base).holding(held))
 }
 
 fn list(path: &Path, out: &mut Out) -> Result<Verdict, Failure> {
     if !path.is_dir() {
-        print(&Volume::open(path).map_err(failure)?, out)?;
+        print(&Volume::open(path).map_err(Failure::of)?, out)?;
         return Ok(Verdict::Yes);
     }
-    let paths = files(path).map_err(failure)?;
+    let paths = files(path).map_err(Failure::of)?;
     let mut verdict = if paths.is_empty() { Verdict::No } else { Verdict::Yes };
     let mut table = Table::new(["FILE", "MADE", "SIZE", "NEEDS", "SPACES"]);
     let mut volumes: Vec<Volume> = Vec::new();
@@ -357,7 +356,7 @@ fn verify(path: &Path, out: &mut Out) -> Result<Verdict, Failure> {
         Ok(archive)
     });
     let archive = match checked {
-        Err(e @ (ArchiveError::Io(..) | ArchiveError::Empty(_))) => return Err(failure(e)),
+        Err(e @ (ArchiveError::Io(..) | ArchiveError::Empty(_))) => return Err(Failure::of(e)),
         Err(e) => {
             say(format_args!("synod: {e}"));
             return Ok(Verdict::No);
@@ -414,7 +413,7 @@ impl Restore {
         let owner = data.metadata().map(|data| data.uid()).ok();
         let other_owner = owner.filter(|owner| *owner != 0 && rustix::process::geteuid().is_root());
         let restored = interruptible(move |is_stopped| {
-            let archive = Archive::open(&from).map_err(failure)?;
+            let archive = Archive::open(&from).map_err(Failure::of)?;
             let mut shown = Progress::new("restoring");
             let mut progress = |index| {
                 shown.at(index);
@@ -429,7 +428,7 @@ impl Restore {
                 now: unix_micros(),
                 progress: &mut progress,
             };
-            Ok((restore.run().map_err(failure)?, archive.index().clone()))
+            Ok((restore.run().map_err(Failure::of)?, archive.index().clone()))
         });
         let (restored, index) = restored.await?;
         index
@@ -464,8 +463,4 @@ impl Restore {
         out.line(format_args!("start it with: synod up --no-mdns --data {data}"))?;
         Ok(verdict_on(&index))
     }
-}
-
-fn failure(e: impl Display) -> Failure {
-    Failure::error(e.to_string())
 }

@@ -3,7 +3,7 @@
 use clap::Args;
 use synod_api::{AgentBehind, ForgetRequest, Forgotten, Unsealed};
 use synod_cli::client::block_on;
-use synod_cli::{CallError, Failure, Global, Verb, Verdict, say};
+use synod_cli::{Failure, Global, Verb, Verdict, say};
 
 pub(super) const FORGET: Verb = Verb {
     path: &["forget"],
@@ -31,13 +31,8 @@ impl Forget {
     async fn run(self, global: &Global) -> Result<Verdict, Failure> {
         let client = global.client()?;
         let request = ForgetRequest { subject: self.subject, space: self.space };
-        let forgotten: Forgotten = match client.post("/v1/forget", &request).await {
-            Ok(forgotten) => forgotten,
-            Err(CallError::ErrorReply(error)) => {
-                return Err(Failure::in_text(error, &request.subject));
-            }
-            Err(error) => return Err(error.into()),
-        };
+        let forgotten = client.post("/v1/forget", &request).await;
+        let forgotten: Forgotten = forgotten.map_err(|error| error.in_text(&request.subject))?;
         let facts: u64 = forgotten.facts.values().sum();
         if facts == 0 && forgotten.letters == 0 {
             say(format_args!(

@@ -4,7 +4,7 @@ use crate::routes::{GroupInfo, Join, MemberInfo, Named};
 use clap::{Args, Subcommand};
 use serde_json::Value;
 use synod_cli::client::block_on;
-use synod_cli::{Client, Failure, Global, Out, Signals, Table, Verb, Verdict, encode, say};
+use synod_cli::{Client, Failure, Global, Out, Signals, Table, Verb, Verdict, encode};
 
 pub(crate) const GROUP: Verb = Verb {
     path: &["group"],
@@ -64,52 +64,40 @@ async fn run(verb: Group, global: &Global) -> Result<Verdict, Failure> {
         Group::Search(Name { group }) => return search(&client, &group, &mut out).await,
         Group::Watch(Name { group }) => return watch(&client, &group, &mut out).await,
     };
-    changed.map_or_else(|error| error.into_verdict(), |_| Ok(Verdict::Yes))
+    changed.map(|_| Verdict::Yes).map_err(|error| error.or_no())
 }
 
 async fn list(client: &Client, out: &mut Out) -> Result<Verdict, Failure> {
     let all: Vec<GroupInfo> = client.get("/v1/groups").await?;
-    if out.is_json() {
-        all.iter().try_for_each(|group| out.json(group))?;
-        return Ok(Verdict::Yes);
-    }
     let mut table = Table::new(["GROUP", "MEMBERS", "JOINED", "ADDRESS"]);
-    for GroupInfo { group, members, joined, address } in all {
+    for GroupInfo { group, members, joined, address } in &all {
         table.row([
-            group,
+            group.clone(),
             members.to_string(),
-            if joined { "yes" } else { "no" }.to_owned(),
+            if *joined { "yes" } else { "no" }.to_owned(),
             or_dash(address),
         ]);
     }
-    table.print(out)?;
-    Ok(Verdict::Yes)
+    table.answer(&all, out)
 }
 
 async fn search(client: &Client, group: &str, out: &mut Out) -> Result<Verdict, Failure> {
     let all: Vec<MemberInfo> =
         client.get(&format!("/v1/groups/members?group={}", encode(group))).await?;
     if all.is_empty() {
-        say(format_args!(
-            "synod: nobody is in {group}; `synod group list` has the groups that there are"
-        ));
-        return Ok(Verdict::No);
-    }
-    if out.is_json() {
-        all.iter().try_for_each(|member| out.json(member))?;
-        return Ok(Verdict::Yes);
+        let why = format!("nobody is in {group}; `synod group list` has the groups that there are");
+        return Err(Failure::No(why));
     }
     let mut table = Table::new(["NODE", "ADDRESS", "ROUND TRIP", "PEER"]);
-    for MemberInfo { node, peer, address, rtt_us, .. } in all {
+    for MemberInfo { node, peer, address, rtt_us, .. } in &all {
         let trip = match rtt_us {
             Some(0) => "this node".to_owned(),
-            Some(us) => format!("{:.1} ms", us as f64 / 1000.0),
+            Some(us) => format!("{:.1} ms", *us as f64 / 1000.0),
             None => "-".to_owned(),
         };
-        table.row([node, or_dash(address), trip, peer]);
+        table.row([node.clone(), or_dash(address), trip, peer.clone()]);
     }
-    table.print(out)?;
-    Ok(Verdict::Yes)
+    table.answer(&all, out)
 }
 
 async fn watch(client: &Client, group: &str, out: &mut Out) -> Result<Verdict, Failure> {
@@ -123,15 +111,12 @@ async fn watch(client: &Client, group: &str, out: &mut Out) -> Result<Verdict, F
             () = Out::closed() => return Err(Failure::PipeClosed),
         };
         let change = change.ok_or_else(|| Failure::error("the node has stopped"))?;
-        if out.is_json() {
-            out.json(&change)?;
-        } else {
-            let MemberInfo { event, node, address, .. } = change;
-            out.line(format!("{:6} {node} {address}", event.unwrap_or_default()).trim_end())?;
-        }
+        let MemberInfo { event, node, address, .. } = &change;
+        let line = format!("{:6} {node} {address}", event.as_deref().unwrap_or_default());
+        out.either(&change, line.trim_end())?;
     }
 }
 
-fn or_dash(address: String) -> String {
-    if address.is_empty() { "-".to_owned() } else { address }
+fn or_dash(address: &str) -> String {
+    if address.is_empty() { "-" } else { address }.to_owned()
 }

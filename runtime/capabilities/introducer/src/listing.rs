@@ -14,7 +14,7 @@ use synod_api::{Code, rfc3339};
 use synod_capability::Role::Read;
 use synod_capability::{ApiError, Routes};
 use synod_cli::client::{block_on, encode};
-use synod_cli::{Failure, Global, Table, Verb, Verdict, say};
+use synod_cli::{CallError, Failure, Global, Table, Verb, Verdict, say};
 
 const DEFAULT_LIMIT: usize = 100;
 /// The registrations in one listing, during which peers wait.
@@ -104,10 +104,8 @@ fn listed(Row { namespace, network, expires, record, .. }: Row) -> Option<Listed
 async fn print(Asked { namespace, limit }: Asked, global: &Global) -> Result<Verdict, Failure> {
     let namespace = namespace.map(|it| format!("&namespace={}", encode(&it))).unwrap_or_default();
     let path = format!("/v1/peers/registered?limit={}{namespace}", limit.unwrap_or(DEFAULT_LIMIT));
-    let Listing { count, registrations } = match global.client()?.get(&path).await {
-        Ok(listing) => listing,
-        Err(error) => return error.into_verdict(),
-    };
+    let Listing { count, registrations } =
+        global.client()?.get(&path).await.map_err(CallError::or_no)?;
     let (mut out, listed) = (global.out(), registrations.len());
     if out.is_json() {
         registrations.iter().try_for_each(|it| out.json(it))?;

@@ -187,18 +187,13 @@ impl Net {
                 if change == NetworkChange::default() {
                     return Err(Failure::error("say what to change: --ip, --route or --accept"));
                 }
-                match client.post(&path, &change).await {
-                    Ok(network) => added(&network, &mut out),
-                    Err(error) => error.into_verdict(),
-                }
+                added(&client.post(&path, &change).await.map_err(CallError::or_no)?, &mut out)
             }
             Self::Key(KeyArgs { name, valid, now }) => {
                 let path = format!("/v1/networks/{}/key", encode(&name));
                 let request = KeyRequest { now, valid_ms: valid };
-                match client.post::<KeyInfo>(&path, &request).await {
-                    Ok(key) => tell_key(&key, &request, &mut out),
-                    Err(error) => error.into_verdict(),
-                }
+                let key = client.post(&path, &request).await.map_err(CallError::or_no)?;
+                tell_key(&key, &request, &mut out)
             }
             Self::Export(Export { name, guest, at, remove }) => {
                 let path = format!("/v1/networks/{}/export", encode(&name));
@@ -206,7 +201,7 @@ impl Net {
                 match client.post::<GuestSettings>(&path, &request).await {
                     Ok(settings) if out.is_json() => out.json(&settings)?,
                     Ok(settings) => out.text(&settings.settings)?,
-                    Err(error) => return error.into_verdict(),
+                    Err(error) => return Err(error.or_no()),
                 }
                 Ok(Verdict::Yes)
             }
@@ -382,7 +377,11 @@ async fn check(
             say(format_args!("synod: {}", error.message));
             Ok(Some(Verdict::No))
         }
-        Err(error) => error.into_verdict().map(|_| None),
+        Err(CallError::ErrorReply(error)) if error.code == Code::NotFound => {
+            say(format_args!("synod: {}", error.message));
+            Ok(None)
+        }
+        Err(error) => Err(error.into()),
     }
 }
 
@@ -417,10 +416,7 @@ fn told(reached: &Reached, out: &mut Out) -> Result<(), Failure> {
 
 async fn rm(client: &Client, name: &str, out: &mut Out) -> Result<Verdict, Failure> {
     let path = format!("/v1/networks/{}/remove", encode(name));
-    let removed = match client.post::<Value>(&path, &json!({})).await {
-        Ok(removed) => removed,
-        Err(error) => return error.into_verdict(),
-    };
+    let removed = client.post::<Value>(&path, &json!({})).await.map_err(CallError::or_no)?;
     let remarks = removed["remarks"].as_array().into_iter().flatten().filter_map(Value::as_str);
     remarks.for_each(|remark| say(format_args!("synod: network {name}: {remark}")));
     if out.is_json() {

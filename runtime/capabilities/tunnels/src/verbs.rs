@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 use std::net::IpAddr;
 use synod_cli::client::{Client, block_on, encode};
 use synod_cli::table::{Table, bytes};
-use synod_cli::{Failure, Global, Verb, Verdict, say, units};
+use synod_cli::{CallError, Failure, Global, Verb, Verdict, say, units};
 use synod_udp_shim::network::Mode;
 use synod_udp_shim::tunnel::{GroupsError, groups_of};
 
@@ -303,10 +303,7 @@ fn remarks(tunnel: &TunnelInfo) {
 
 async fn rm(client: &Client, name: &str, global: &Global) -> Result<Verdict, Failure> {
     let path = format!("/v1/tunnels/{}/remove", encode(name));
-    let removed = match client.post::<Value>(&path, &json!({})).await {
-        Ok(removed) => removed,
-        Err(error) => return error.into_verdict(),
-    };
+    let removed = client.post::<Value>(&path, &json!({})).await.map_err(CallError::or_no)?;
     let remarks = removed["remarks"].as_array().into_iter().flatten().filter_map(Value::as_str);
     remarks.for_each(|remark| say(format_args!("synod: tunnel {name}: {remark}")));
     let mut out = global.out();

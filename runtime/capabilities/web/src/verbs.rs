@@ -118,16 +118,12 @@ async fn run(verb: Web, global: &Global) -> Result<Verdict, Failure> {
             let made: TokenInfo = client.post("/v1/web/tokens", &request).await?;
             // What is behind the # stays in the browser.
             let link = format!("{url}/#{}", made.token.unwrap_or_default());
-            if out.is_json() {
-                out.json(&json!({ "link": link }))?
-            } else {
-                out.line(&link)?
-            }
+            out.either(&json!({ "link": link }), &link)?;
             browse(&link);
         }
         Web::Url => {
             let Some(url) = url_of(&client).await? else { return Ok(Verdict::No) };
-            if out.is_json() { out.json(&json!({ "url": url }))? } else { out.line(url)? }
+            out.either(&json!({ "url": url }), url)?;
         }
         Web::Revoke(Revoke { id }) => {
             let path = format!("/v1/web/tokens/{}/revoke", encode(&id));

@@ -4,7 +4,7 @@ use super::super::space_arg::SpaceArg;
 use super::source::{Source, past, path, with_warnings};
 use synod_api::LogEntry;
 use synod_cli::{Client, Events, Failure, Progress};
-use synod_store::past::{FactChanges, Filter, PastError, Span, Told, filter};
+use synod_store::past::{FactChanges, Filter, Span, Told, filter};
 
 /// A stream of entries.
 pub(super) enum Entries {
@@ -35,9 +35,9 @@ impl Entries {
             let goal = filter::fact(fact).map_err(Failure::error)?;
             let mut progress = Progress::new("indexing");
             let changes = FactChanges::open(&folder, span, &goal, |index| progress.at(index));
-            return Ok(Self::Facts(Box::new(changes.map_err(failure)?), filter));
+            return Ok(Self::Facts(Box::new(changes.map_err(Failure::of)?), filter));
         }
-        Ok(Self::Folder(Box::new(Told::open(&folder, span, filter).map_err(failure)?)))
+        Ok(Self::Folder(Box::new(Told::open(&folder, span, filter).map_err(Failure::of)?)))
     }
 
     /// Returns the next entry, or `None` at the end.
@@ -48,22 +48,18 @@ impl Entries {
                 Err(error) => Err(with_warnings(client, error).await),
             },
             Self::Folder(told) => {
-                let next = told.next_entry().map_err(failure)?;
+                let next = told.next_entry().map_err(Failure::of)?;
                 if next.is_none() {
-                    told.check_begun().map_err(failure)?;
+                    told.check_begun().map_err(Failure::of)?;
                 }
                 Ok(next)
             }
             Self::Facts(changes, filter) => loop {
-                match changes.next_entry().map_err(failure)? {
+                match changes.next_entry().map_err(Failure::of)? {
                     Some(entry) if !filter.admits(&entry) => {}
                     next => return Ok(next),
                 }
             },
         }
     }
-}
-
-fn failure(e: PastError) -> Failure {
-    Failure::error(e.to_string())
 }

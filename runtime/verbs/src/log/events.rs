@@ -73,14 +73,13 @@ impl EventArgs {
         for space in std::iter::once(space).chain(others) {
             merged.add(Source::open(global, &space, span.clone(), filter.clone()).await?)?;
         }
-        let failed = |e: csv::Error| Failure::error(e.to_string());
         let mut target = Target::open(file)?;
         let mut progress = Progress::new("exporting");
         let mut writer =
-            RowWriter::new(self.format.unwrap_or(by_name), self.term).map_err(failed)?;
+            RowWriter::new(self.format.unwrap_or(by_name), self.term).map_err(Failure::of)?;
         let mut events = 0;
         while let Some(row) = merged.next().await? {
-            events += u64::from(writer.add(&row).map_err(failed)?);
+            events += u64::from(writer.add(&row).map_err(Failure::of)?);
             progress.at(row.index);
             if writer.len() >= PIECE {
                 target.write(writer.take(target.spare()))?;
@@ -93,14 +92,8 @@ impl EventArgs {
             return Ok(Verdict::Yes);
         }
         let exported = Exported { file: file.display().to_string(), events, bytes: written };
-        let mut out = global.out();
-        if out.is_json() {
-            out.json(&exported)?;
-        } else {
-            let Exported { file, events, bytes: size } = exported;
-            out.line(format_args!("{file}: {events} events, {}", bytes(size)))?;
-        }
-        Ok(Verdict::Yes)
+        let Exported { file, events, bytes: size } = &exported;
+        global.answer(&exported, format_args!("{file}: {events} events, {}", bytes(*size)))
     }
 }
 

@@ -73,17 +73,14 @@ impl Export {
             first,
             last: end.index,
             bytes: written,
-            chain: end.chain.iter().map(|byte| format!("{byte:02x}")).collect(),
+            chain: synod_api::hex::hex(&end.chain),
         };
-        let mut out = global.out();
-        if out.is_json() {
-            out.json(&exported)?;
-        } else {
-            let Exported { file, first, last, bytes: size, chain } = exported;
-            let size = bytes(size);
-            out.line(format_args!("{file}: index {first} to {last}, {size}, chain {chain}"))?;
-        }
-        Ok(Verdict::Yes)
+        let Exported { file, first, last, bytes: size, chain } = &exported;
+        let size = bytes(*size);
+        global.answer(
+            &exported,
+            format_args!("{file}: index {first} to {last}, {size}, chain {chain}"),
+        )
     }
 }
 
@@ -93,10 +90,9 @@ fn export_folder(
     target: &mut Target,
     progress: &mut Progress,
 ) -> Result<(u64, End), Failure> {
-    let failed = |e: synod_store::past::PastError| Failure::error(e.to_string());
-    let mut exporter = Exporter::open(&past(folder)?, span).map_err(failed)?;
+    let mut exporter = Exporter::open(&past(folder)?, span).map_err(Failure::of)?;
     let first = exporter.place().index + 1;
-    while let Some(chunk) = exporter.next_piece_into(|| target.spare()).map_err(failed)? {
+    while let Some(chunk) = exporter.next_piece_into(|| target.spare()).map_err(Failure::of)? {
         target.write(chunk)?;
         progress.at(exporter.place().index);
     }

@@ -51,14 +51,11 @@ impl Import {
                 imported.space
             ));
         }
-        let mut out = global.out();
-        if out.is_json() {
-            out.json(&imported)?;
-        } else {
-            let Imported { space, commands, chain, digest, .. } = imported;
-            out.line(format_args!("{space}: {commands} commands, chain {chain}, digest {digest}"))?;
-        }
-        Ok(Verdict::Yes)
+        let Imported { space, commands, chain, digest, .. } = &imported;
+        global.answer(
+            &imported,
+            format_args!("{space}: {commands} commands, chain {chain}, digest {digest}"),
+        )
     }
 
     /// Sends the file to the node.

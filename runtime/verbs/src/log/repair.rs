@@ -29,14 +29,12 @@ impl Repair {
         let data = Folder::open(&data, None).map_err(|e| failure(e.to_string()))?;
         let Repaired { parts, index, kept } =
             repair(&data, &name, &other).map_err(|e| failure(e.to_string()))?;
-        let mut out = global.out();
-        match out.is_json() {
-            true => out.json(&json!({"space": name, "parts": parts, "index": index, "kept": kept.to_string_lossy()}))?,
-            false => out.line(format_args!(
-                "{name}: whole up to index {index}; damaged parts: {parts}. Start the node, then remove {}",
-                kept.display()
-            ))?,
-        }
-        Ok(Verdict::Yes)
+        let line = format!(
+            "{name}: whole up to index {index}; damaged parts: {parts}. Start the node, then remove {}",
+            kept.display()
+        );
+        let value =
+            json!({"space": name, "parts": parts, "index": index, "kept": kept.to_string_lossy()});
+        global.answer(&value, line)
     }
 }

@@ -37,9 +37,9 @@ impl Target {
             let mut name = path.as_os_str().to_owned();
             name.push(format!(".{}.part", std::process::id()));
             let name = PathBuf::from(name);
-            let file = File::create(&name).map_err(|e| file_error(&name, &e))?;
+            let file = File::create(&name).map_err(|e| Failure::in_file(&name, e))?;
             let temporary = Temporary(name);
-            let file = Spool::start(file).map_err(|e| file_error(path, &e))?;
+            let file = Spool::start(file).map_err(|e| Failure::in_file(path, e))?;
             Sink::File { file, temporary, path: path.to_owned() }
         };
         Ok(Self { sink, written: 0 })
@@ -50,7 +50,9 @@ impl Target {
         self.written += chunk.len() as u64;
         match &mut self.sink {
             Sink::Stdout(stdout) => Ok(stdout.write(chunk)?),
-            Sink::File { file, path, .. } => file.write(chunk).map_err(|e| file_error(path, &e)),
+            Sink::File { file, path, .. } => {
+                file.write(chunk).map_err(|e| Failure::in_file(path, e))
+            }
         }
     }
 
@@ -71,7 +73,7 @@ impl Target {
             Sink::File { file, temporary, path } => {
                 let synced = file.finish().and_then(|file| file.sync_all());
                 let renamed = synced.and_then(|()| std::fs::rename(&temporary.0, &path));
-                renamed.map_err(|e| file_error(&path, &e))?;
+                renamed.map_err(|e| Failure::in_file(&path, e))?;
             }
         }
         Ok(self.written)
@@ -83,8 +85,4 @@ impl Drop for Temporary {
         // Fails if the file has been renamed.
         drop(std::fs::remove_file(&self.0));
     }
-}
-
-fn file_error(path: &Path, e: &io::Error) -> Failure {
-    Failure::error(format!("{}: {e}", path.display()))
 }

@@ -393,15 +393,14 @@ impl Session<'_> {
                 }
             }
             Command::Letters => {
-                Letters::of(&self.agent.name).run(&self.client, self.global).await?;
+                match Letters::of(&self.agent.name).run(&self.client, self.global).await {
+                    Err(Failure::No(why)) => say(format_args!("synod: {why}")),
+                    listed => listed.map(drop)?,
+                }
             }
             Command::Agents => {
                 let agents: Vec<AgentInfo> = self.client.get("/v1/agents").await?;
-                if self.out.is_json() {
-                    agents.iter().try_for_each(|agent| self.out.json(agent))?;
-                } else {
-                    table(&agents).print(&mut self.out)?;
-                }
+                table(&agents).answer(&agents, &mut self.out)?;
             }
             Command::Help => self.out.line(command::HELP)?,
         }

@@ -5,7 +5,7 @@ use std::fs::File;
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 use synod_api::{AgentInfo, AgentOptions, Answers, GoalRequest, Reloaded, RunRequest};
-use synod_cli::{CallError, Client, Failure, format_problem, lock, say};
+use synod_cli::{CallError, Client, Failure, lock};
 use synod_term::Term;
 use synod_term::text::{self, Dialect};
 
@@ -121,10 +121,7 @@ impl Scratch {
         let path = format!("/v1/agents/{}/reload", self.name);
         match client.post::<Reloaded>(&path, &Value::Null).await {
             Ok(reloaded) => {
-                reloaded
-                    .warnings
-                    .iter()
-                    .for_each(|problem| say(format_args!("{}", format_problem(problem))));
+                crate::lines::print_warnings(&reloaded.warnings);
                 self.text = text;
                 for goal in self.declarations.iter().cloned().chain(typed) {
                     // What the new program defines itself may be refused.

@@ -49,15 +49,10 @@ impl Goal<'_> {
         let request = GoalRequest {
             goal: self.goal.to_owned(),
             agent: Some(self.agent.to_owned()),
-            space: None,
-            limit: None,
             min_index: if self.as_of.is_some() { 0 } else { self.last_index.get() },
             as_of: self.as_of,
-            read_only: false,
-            once: None,
             step: Some(id.clone()),
-            bindings: std::collections::BTreeMap::new(),
-            visitor: None,
+            ..GoalRequest::default()
         };
         // Signals from before the goal do not concern it.
         if let Some(interrupts) = &mut self.interrupts {

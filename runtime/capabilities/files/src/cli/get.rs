@@ -179,8 +179,7 @@ impl Get {
             progress.share((stored as f64 / bytes.max(1) as f64).min(1.0), seconds);
             true
         };
-        let got =
-            fetch(client, &self.file, show).await.or_else(|e| e.into_verdict().map(|_| None))?;
+        let got = fetch(client, &self.file, show).await.map_err(CallError::or_no)?;
         if let Some(text) = got.as_ref().and_then(|got| unasked_text(&got.unasked)) {
             say(format_args!("synod: there may be a newer {:?}, since {text}", self.file));
         }

@@ -4,7 +4,7 @@ use super::name_or_hash;
 use crate::types::{FileInfo, Kind, Removal};
 use clap::Args;
 use synod_cli::table::bytes;
-use synod_cli::{Client, Failure, Out, Verdict, say, units};
+use synod_cli::{CallError, Client, Failure, Out, Verdict, say, units};
 
 /// Remove a file from this node, for all its audiences or for one. Nodes that have fetched it keep it
 #[derive(Debug, Args)]
@@ -44,10 +44,10 @@ impl Remove {
             .or(self.group.map(|name| format!("group {name}")))
             .or(self.open.then(|| "open".to_owned()));
         let removal = Removal { file: self.file, audience, force: self.force };
-        let removed = match client.post::<Vec<FileInfo>>("/v1/files/remove", &removal).await {
-            Ok(removed) => removed,
-            Err(e) => return e.into_verdict(),
-        };
+        let removed = client
+            .post::<Vec<FileInfo>>("/v1/files/remove", &removal)
+            .await
+            .map_err(CallError::or_no)?;
         for file in removed {
             if out.is_json() {
                 out.json(&file)?;
