@@ -57,8 +57,6 @@ pub(crate) enum Command {
     RemovePeer(PeerId, Reply<bool>),
     RemoveAddress(Multiaddr, Reply<bool>),
     AddressBook(Reply<Book>),
-    Block(PeerId, Option<Duration>, String, Reply<()>),
-    Unblock(PeerId, Reply<bool>),
     Subscribe(String, Reply<Result<(), SubscribeError>>),
     Unsubscribe(String, Reply<bool>),
     Guests(Reply<Vec<Guest>>),
@@ -332,16 +330,6 @@ impl Bridge {
     /// Returns the counters.
     pub fn stats(&self) -> Stats {
         self.counters.read()
-    }
-
-    /// Disconnects a peer and refuses it for a time, or for good. The reason is logged.
-    pub async fn block(&self, peer: PeerId, time: Option<Duration>, reason: &str) {
-        let _ = self.request(|reply| Command::Block(peer, time, reason.to_owned(), reply)).await;
-    }
-
-    /// Unblocks a peer. Returns whether it was blocked.
-    pub async fn unblock(&self, peer: PeerId) -> bool {
-        self.request(|reply| Command::Unblock(peer, reply)).await.unwrap_or(false)
     }
 
     /// Ends all connections, writes the address book, and waits until that is done.

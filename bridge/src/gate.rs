@@ -15,11 +15,11 @@ const MAX_VIOLATIONS: u32 = 3;
 /// …if each follows the last one within this time.
 const VIOLATION_MEMORY: Duration = Duration::from_secs(60);
 
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(crate) struct Gate {
     allow: Option<BTreeSet<PeerId>>,
-    /// Blocked peers and when their block ends, or `None` if it does not.
-    blocked: BTreeMap<PeerId, Option<Instant>>,
+    /// Blocked peers and when their block ends.
+    blocked: BTreeMap<PeerId, Instant>,
     violations: BTreeMap<PeerId, (u32, Instant)>,
     pending: HashMap<ConnectionId, IpAddr>,
     established: HashMap<ConnectionId, IpAddr>,
@@ -34,15 +34,11 @@ impl Gate {
     pub(crate) fn new(allow: Option<BTreeSet<PeerId>>, limits: &Limits) -> Self {
         Self {
             allow,
-            blocked: BTreeMap::new(),
-            violations: BTreeMap::new(),
-            pending: HashMap::new(),
-            established: HashMap::new(),
-            websockets: HashSet::new(),
             max_websockets: limits.websockets,
             pending_per_host: limits.pending_per_host,
             connections_per_host: limits.connections_per_host,
             block_time: limits.block,
+            ..Self::default()
         }
     }
 
@@ -52,8 +48,7 @@ impl Gate {
             return Err(Refusal::NotAllowed);
         }
         match self.blocked.get(peer) {
-            Some(None) => Err(Refusal::Blocked),
-            Some(Some(until)) if *until > now => Err(Refusal::Blocked),
+            Some(until) if *until > now => Err(Refusal::Blocked),
             _ => Ok(()),
         }
     }
@@ -93,22 +88,15 @@ impl Gate {
         self.websockets.remove(&id);
     }
 
-    /// Blocks a peer until a time, or for good.
-    pub(crate) fn block(&mut self, peer: PeerId, until: Option<Instant>) {
+    /// Blocks a peer until a time.
+    pub(crate) fn block(&mut self, peer: PeerId, until: Instant) {
         if self.blocked.len() >= MAX_BLOCKED && !self.blocked.contains_key(&peer) {
-            let first = self.blocked.iter().filter_map(|(peer, until)| Some(((*until)?, *peer)));
-            // Only the user blocks for good, so those blocks stay.
+            let first = self.blocked.iter().map(|(peer, until)| (*until, *peer));
             if let Some((_, first)) = first.min() {
                 self.blocked.remove(&first);
             }
         }
         self.blocked.insert(peer, until);
-    }
-
-    /// Unblocks a peer. Returns whether it was blocked.
-    pub(crate) fn unblock(&mut self, peer: &PeerId) -> bool {
-        self.violations.remove(peer);
-        self.blocked.remove(peer).is_some()
     }
 
     /// Records that a peer broke the protocol. Returns whether it is blocked for that.
@@ -126,7 +114,7 @@ impl Gate {
             return false;
         }
         self.violations.remove(&peer);
-        self.block(peer, Some(now + self.block_time));
+        self.block(peer, now + self.block_time);
         true
     }
 }
@@ -153,15 +141,11 @@ mod tests {
     }
 
     #[test]
-    fn a_block_ends_by_time_or_by_hand() {
+    fn a_block_ends_by_time() {
         let (mut gate, peer, now) = (gate(), PeerId::random(), Instant::now());
-        gate.block(peer, Some(now + Duration::from_secs(5)));
+        gate.block(peer, now + Duration::from_secs(5));
         assert_eq!(gate.check_peer(&peer, now), Err(Refusal::Blocked));
         assert_eq!(gate.check_peer(&peer, now + Duration::from_secs(6)), Ok(()));
-        gate.block(peer, None);
-        assert_eq!(gate.check_peer(&peer, now + Duration::from_secs(999)), Err(Refusal::Blocked));
-        assert!(gate.unblock(&peer));
-        assert_eq!(gate.check_peer(&peer, now), Ok(()));
     }
 
     #[test]
@@ -209,14 +193,14 @@ mod tests {
     }
 
     #[test]
-    fn blocks_are_bounded_and_those_made_by_hand_stay() {
+    fn blocks_are_bounded_and_the_longest_stay() {
         let (mut gate, now) = (gate(), Instant::now());
-        let by_hand = PeerId::random();
-        gate.block(by_hand, None);
+        let longest = PeerId::random();
+        gate.block(longest, now + Duration::from_secs(2));
         for _ in 0..MAX_BLOCKED + 10 {
-            gate.block(PeerId::random(), Some(now + Duration::from_secs(1)));
+            gate.block(PeerId::random(), now + Duration::from_secs(1));
         }
         assert_eq!(gate.blocked.len(), MAX_BLOCKED);
-        assert_eq!(gate.check_peer(&by_hand, now), Err(Refusal::Blocked));
+        assert_eq!(gate.check_peer(&longest, now), Err(Refusal::Blocked));
     }
 }

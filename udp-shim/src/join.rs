@@ -15,9 +15,7 @@
 //!   (`ip route add 239.0.0.0/8 dev lo`); others can use `IP_MULTICAST_IF`.
 
 use crate::interface::{InterfaceInfo, Interfaces};
-use crate::lock;
 use crate::spec::{Interface, JoinSpec};
-use crate::sys;
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use rustix::io::Errno;
 use rustix::net::sockopt;
@@ -25,9 +23,7 @@ use socket2::{Domain, InterfaceIndexOrAddress, Protocol, Socket, Type};
 use std::fmt;
 use std::io;
 use std::net::{Ipv4Addr, SocketAddr, SocketAddrV4, UdpSocket};
-use std::os::fd::{AsFd, AsRawFd, BorrowedFd, RawFd};
-use std::sync::Mutex;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::os::fd::{AsFd, BorrowedFd};
 use std::time::{Duration, Instant};
 
 /// The largest payload of a UDP datagram over IPv4: 65535 bytes without both headers.
@@ -44,9 +40,6 @@ pub struct Join {
     spec: JoinSpec,
     receive_buffer: ReceiveBuffer,
     warnings: Vec<Warning>,
-    datagrams: AtomicU64,
-    bytes: AtomicU64,
-    dropped: Mutex<DropCounter>,
 }
 
 /// A received datagram.
@@ -56,17 +49,6 @@ pub struct Datagram<'a> {
     pub source: SocketAddr,
     /// The payload, which may be empty.
     pub bytes: &'a [u8],
-}
-
-/// What was received since the group was joined.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Counters {
-    /// Datagrams.
-    pub datagrams: u64,
-    /// Bytes of payload.
-    pub bytes: u64,
-    /// Datagrams that the kernel dropped because the receive buffer was full or the checksum wrong.
-    pub dropped: u64,
 }
 
 /// The receive buffer of a socket.
@@ -153,15 +135,11 @@ impl Join {
     pub(crate) fn from_socket(socket: Socket, spec: &JoinSpec) -> Result<Self, JoinError> {
         let interface = find_interface(spec.interface())?;
         let receive_buffer = receive_buffer(&socket)?;
-        let dropped = DropCounter::new(&socket).map_err(kernel("reading SO_MEMINFO"))?;
         Ok(Self {
             warnings: warnings(interface.as_ref(), receive_buffer),
             socket: socket.into(),
             spec: spec.clone(),
             receive_buffer,
-            datagrams: AtomicU64::new(0),
-            bytes: AtomicU64::new(0),
-            dropped: Mutex::new(dropped),
         })
     }
 
@@ -192,7 +170,7 @@ impl Join {
         // A timeout that overflows is as good as none.
         let deadline = timeout.and_then(|timeout| Instant::now().checked_add(timeout));
         loop {
-            match self.recv_now(buffer) {
+            match self.socket.recv_from(buffer) {
                 Ok((len, source)) => return Ok(Some(Datagram { source, bytes: &buffer[..len] })),
                 Err(error) if error.kind() == io::ErrorKind::WouldBlock => {}
                 Err(error) => return Err(error),
@@ -210,22 +188,8 @@ impl Join {
         &self,
         buffer: &'a mut [u8; MAX_DATAGRAM_BYTES],
     ) -> io::Result<Datagram<'a>> {
-        let (len, source) = self.recv_now(buffer)?;
+        let (len, source) = self.socket.recv_from(buffer)?;
         Ok(Datagram { source, bytes: &buffer[..len] })
-    }
-
-    /// What was received since the group was joined.
-    pub fn counters(&self) -> Counters {
-        let mut dropped = lock(&self.dropped);
-        // Reading it worked when the socket was opened, and cannot fail later.
-        if let Ok(now) = sys::drop_count(self.socket.as_fd()) {
-            dropped.update(now);
-        }
-        Counters {
-            datagrams: self.datagrams.load(Ordering::Relaxed),
-            bytes: self.bytes.load(Ordering::Relaxed),
-            dropped: dropped.total,
-        }
     }
 
     /// What was joined.
@@ -243,14 +207,6 @@ impl Join {
         &self.warnings
     }
 
-    /// One recvfrom(2) for each datagram: recvmmsg(2) measured no faster.
-    fn recv_now(&self, buffer: &mut [u8; MAX_DATAGRAM_BYTES]) -> io::Result<(usize, SocketAddr)> {
-        let (len, source) = self.socket.recv_from(buffer)?;
-        self.datagrams.fetch_add(1, Ordering::Relaxed);
-        self.bytes.fetch_add(len as u64, Ordering::Relaxed);
-        Ok((len, source))
-    }
-
     /// Waits for datagrams. Returns false if the deadline passes.
     fn wait_until(&self, deadline: Option<Instant>) -> io::Result<bool> {
         let remaining = deadline.map(|at| at.saturating_duration_since(Instant::now()));
@@ -266,12 +222,6 @@ impl Join {
 impl AsFd for Join {
     fn as_fd(&self) -> BorrowedFd<'_> {
         self.socket.as_fd()
-    }
-}
-
-impl AsRawFd for Join {
-    fn as_raw_fd(&self) -> RawFd {
-        self.socket.as_raw_fd()
     }
 }
 
@@ -383,38 +333,4 @@ fn warnings(interface: Option<&InterfaceInfo>, buffer: ReceiveBuffer) -> Vec<War
 
 fn kernel(call: &'static str) -> impl FnOnce(io::Error) -> JoinError {
     move |source| JoinError::Kernel { call, source }
-}
-
-/// Extends the kernel's 32-bit counter of dropped datagrams to 64 bits. It must be read at least once in 2^32 drops.
-#[derive(Debug)]
-struct DropCounter {
-    last: u32,
-    total: u64,
-}
-
-impl DropCounter {
-    fn new(socket: &Socket) -> io::Result<Self> {
-        Ok(Self { last: sys::drop_count(socket.as_fd())?, total: 0 })
-    }
-
-    fn update(&mut self, now: u32) {
-        self.total += u64::from(now.wrapping_sub(self.last));
-        self.last = now;
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn the_count_of_drops_outlives_the_kernels_wrapping() {
-        let mut dropped = DropCounter { last: u32::MAX - 1, total: 10 };
-        dropped.update(u32::MAX);
-        assert_eq!(dropped.total, 11);
-        dropped.update(4);
-        assert_eq!(dropped.total, 16);
-        dropped.update(4);
-        assert_eq!(dropped.total, 16);
-    }
 }

@@ -37,8 +37,7 @@ mod sys;
 pub mod tunnel;
 
 pub use join::{
-    Counters, Datagram, Join, JoinError, MAX_DATAGRAM_BYTES, RECEIVE_BUFFER_BYTES, ReceiveBuffer,
-    Warning,
+    Datagram, Join, JoinError, MAX_DATAGRAM_BYTES, RECEIVE_BUFFER_BYTES, ReceiveBuffer, Warning,
 };
 pub use spec::{Interface, JoinSpec, ParseJoinSpecError};
 

@@ -59,10 +59,7 @@ fn every_size_arrives_whole_and_with_its_source() {
         assert_eq!(sender.send_to(&pattern(size), group).unwrap(), size);
         assert_eq!(receive(&join, 1), [(from, pattern(size))], "{size} bytes");
     }
-    let counters = join.counters();
-    assert_eq!(counters.datagrams, sizes.len() as u64);
-    assert_eq!(counters.bytes, sizes.iter().sum::<usize>() as u64);
-    assert_eq!(counters.dropped, 0);
+    assert!(drained(&join));
     assert!(sender.send_to(&pattern(MAX_DATAGRAM_BYTES + 1), group).is_err(), "there are larger");
 }
 
@@ -105,7 +102,6 @@ fn an_application_on_the_port_loses_nothing() {
         assert_eq!((&buffer[..len], source), (&b"for all"[..], from));
     }
     assert_eq!(receive(&join, 1), [(from, b"for all".to_vec())]);
-    assert_eq!(join.counters().datagrams, 1);
 }
 
 #[test]
@@ -186,25 +182,6 @@ fn a_burst_that_nobody_reads_meanwhile_is_kept_whole() {
         bytes[..8].copy_from_slice(&i.to_be_bytes());
         assert!(source == from && received == bytes, "datagram {i}");
     }
-    assert_eq!(join.counters().dropped, 0);
-}
-
-#[test]
-fn what_the_kernel_drops_is_counted() {
-    let (group, spec) = group(7);
-    let join = join(&spec);
-    let (sender, _) = sender();
-    let bytes = pattern(60_000);
-    // Four times what the kernel stores.
-    let sent = 4 * 2 * RECEIVE_BUFFER_BYTES / bytes.len();
-    for _ in 0..sent {
-        sender.send_to(&bytes, group).unwrap();
-    }
-    while !drained(&join) {}
-    let counters = join.counters();
-    assert!(counters.dropped > 0, "{counters:?}");
-    assert_eq!(counters.datagrams + counters.dropped, sent as u64, "{counters:?}");
-    assert_eq!(join.counters(), counters, "drops are counted once");
 }
 
 #[test]

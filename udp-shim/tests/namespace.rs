@@ -100,7 +100,6 @@ fn a_membership_holds_on_its_own_interface_only() {
             }
             for join in [&on_lo, &by_name, &by_address] {
                 assert!(drained(join));
-                assert_eq!(join.counters().datagrams, 1);
             }
         },
     );

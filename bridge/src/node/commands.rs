@@ -4,13 +4,11 @@ use super::Node;
 use super::dialing::{Dial, Lookup};
 use crate::book::split_peer_id;
 use crate::bridge::{Command, ConnectError};
-use crate::event::Refusal;
 use crate::guests::Fault;
-use crate::journal::Kind;
 use crate::policy::Target;
 use crate::{Identified, Origin};
 use libp2p::{Multiaddr, PeerId};
-use std::time::{Duration, Instant};
+use std::time::Instant;
 use tokio::sync::oneshot;
 
 impl Node {
@@ -48,15 +46,6 @@ impl Node {
             }
             Command::AddressBook(reply) => {
                 let _ = reply.send(self.book.clone());
-            }
-            Command::Block(peer, time, reason, reply) => {
-                self.block(peer, time, &reason);
-                let _ = reply.send(());
-            }
-            Command::Unblock(peer, reply) => {
-                let was_blocked = self.swarm.behaviour_mut().links.gate.unblock(&peer);
-                self.dial_at = Instant::now();
-                let _ = reply.send(was_blocked);
             }
             Command::Subscribe(topic, reply) => {
                 let _ = reply.send(self.subscribe(&topic));
@@ -107,14 +96,5 @@ impl Node {
             }
         }
         self.resolve(Lookup::Dial(Dial::Address(address.clone(), reply)), vec![address]);
-    }
-
-    fn block(&mut self, peer: PeerId, time: Option<Duration>, reason: &str) {
-        tracing::warn!("{peer} is blocked: {reason}");
-        self.counters.refuse(Refusal::Blocked.name());
-        self.journal.add(Kind::Refused, Some(peer), None, &format!("it is blocked: {reason}"));
-        let until = time.map(|time| Instant::now() + time);
-        self.swarm.behaviour_mut().links.gate.block(peer, until);
-        self.disconnect(peer);
     }
 }

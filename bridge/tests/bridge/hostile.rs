@@ -69,19 +69,6 @@ async fn who_is_not_on_the_list_is_let_in_neither_way() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_blocked_peer_is_cut_off_and_stays_out_until_it_is_let_in() {
-    let (mut one, other) = pair(&defaults, &defaults).await;
-    one.bridge.block(other.id(), None, "a test").await;
-    one.until_disconnected(other.id()).await;
-    let address = one.address().await;
-    // The peer may have dialed again by itself before the event.
-    let _ = other.bridge.connect(address.clone()).await;
-    until("it is turned away", async || one.bridge.stats().refusals.contains_key("blocked")).await;
-    assert!(one.bridge.unblock(other.id()).await);
-    until("it is let in", async || other.bridge.connect(address.clone()).await.is_ok()).await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
 async fn random_bytes_on_the_port_harm_nobody() {
     let (one, mut other) = pair(&defaults, &defaults).await;
     let socket = socket(&one.address().await);

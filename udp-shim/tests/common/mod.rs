@@ -58,7 +58,7 @@ pub(crate) fn receive(join: &Join, count: usize) -> Vec<Received> {
     let mut buffer = [0; MAX_DATAGRAM_BYTES];
     let mut next = |i| match join.recv(&mut buffer, Some(TIMEOUT)).unwrap() {
         Some(datagram) => (datagram.source, datagram.bytes.to_vec()),
-        None => panic!("{i} of {count} came, then nothing; {:?}", join.counters()),
+        None => panic!("{i} of {count} came, then nothing"),
     };
     (0..count).map(&mut next).collect()
 }
