@@ -6,7 +6,6 @@ use crate::limits::MAX_EVENTS;
 use crate::stats::Counters;
 use crate::stream::Stream;
 use libp2p::{Multiaddr, PeerId};
-use std::fmt;
 use std::ops::{Deref, RangeInclusive};
 use std::sync::Arc;
 use tokio::sync::mpsc;
@@ -91,10 +90,18 @@ pub enum Event {
 }
 
 /// Why a peer was refused.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum Refusal {
     /// There is no common protocol version.
+    #[error(
+        "it speaks versions {} to {} of the protocol and this node {} to {}: upgrade {}",
+        theirs.start(),
+        theirs.end(),
+        ours.start(),
+        ours.end(),
+        if theirs.end() < ours.start() { "it" } else { "this node" }
+    )]
     Version {
         /// The versions of the peer.
         theirs: RangeInclusive<u16>,
@@ -102,20 +109,30 @@ pub enum Refusal {
         ours: RangeInclusive<u16>,
     },
     /// It is not on the allow list.
+    #[error("it is not among the peers that --allow names")]
     NotAllowed,
     /// It is blocked, by the user or for breaking the protocol.
+    #[error("it is blocked")]
     Blocked,
     /// It sent bytes that are no frame of the protocol.
+    #[error("what it sent is no frame of the protocol")]
     Malformed,
     /// It sent a message of so many bytes, which is over the limit.
+    #[error("it sent a message of {0} bytes")]
     Oversized(usize),
     /// It no longer receives gossip although it is connected, so the connection was closed.
+    #[error("it is connected but does not receive gossip: reconnecting")]
     GossipStalled,
     /// There are too many connections.
+    #[error("there are too many connections")]
     TooMany,
     /// It opened too many streams.
+    #[error("it opened too many streams")]
     TooManyStreams,
     /// The handshake failed: it is no node of this network, or has another network key.
+    #[error(
+        "no connection could be agreed on ({0}): it is no node of this network, or has another network key"
+    )]
     HandshakeFailed(String),
 }
 
@@ -135,39 +152,6 @@ impl Refusal {
         }
     }
 }
-
-impl fmt::Display for Refusal {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Version { theirs, ours } => {
-                let older = if theirs.end() < ours.start() { "it" } else { "this node" };
-                write!(
-                    f,
-                    "it speaks versions {} to {} of the protocol and this node {} to {}: upgrade {older}",
-                    theirs.start(),
-                    theirs.end(),
-                    ours.start(),
-                    ours.end(),
-                )
-            }
-            Self::NotAllowed => f.write_str("it is not among the peers that --allow names"),
-            Self::Blocked => f.write_str("it is blocked"),
-            Self::Malformed => f.write_str("what it sent is no frame of the protocol"),
-            Self::Oversized(length) => write!(f, "it sent a message of {length} bytes"),
-            Self::GossipStalled => {
-                f.write_str("it is connected but does not receive gossip: reconnecting")
-            }
-            Self::TooMany => f.write_str("there are too many connections"),
-            Self::TooManyStreams => f.write_str("it opened too many streams"),
-            Self::HandshakeFailed(why) => write!(
-                f,
-                "no connection could be agreed on ({why}): it is no node of this network, or has another network key"
-            ),
-        }
-    }
-}
-
-impl std::error::Error for Refusal {}
 
 /// The bytes of a received message. They count against their sender's budget until they are dropped or taken by
 /// [`into_vec`](Self::into_vec).

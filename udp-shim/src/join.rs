@@ -20,7 +20,6 @@ use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use rustix::io::Errno;
 use rustix::net::sockopt;
 use socket2::{Domain, InterfaceIndexOrAddress, Protocol, Socket, Type};
-use std::fmt;
 use std::io;
 use std::net::{Ipv4Addr, SocketAddr, SocketAddrV4, UdpSocket};
 use std::os::fd::{AsFd, BorrowedFd};
@@ -61,19 +60,32 @@ pub struct ReceiveBuffer {
 }
 
 /// A condition that does not prevent joining, but may prevent datagrams from arriving.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Warning {
     /// The interface is down.
+    #[error(
+        "interface {interface} is down, and nothing comes in by it until \
+         `ip link set dev {interface} up`"
+    )]
     Down {
         /// The interface's name.
         interface: Box<str>,
     },
     /// The interface lacks the `MULTICAST` flag.
+    #[error(
+        "interface {interface} is not marked as carrying multicast; should nothing come \
+         in, try `ip link set dev {interface} multicast on`"
+    )]
     NotMulticast {
         /// The interface's name.
         interface: Box<str>,
     },
     /// The receive buffer is smaller than requested.
+    #[error(
+        "the receive buffer is {bytes} bytes of {wanted}, and bursts beyond it are lost; \
+         `sysctl -w net.core.rmem_max={wanted}` or CAP_NET_ADMIN gives the whole",
+        bytes = .0.bytes, wanted = .0.wanted
+    )]
     SmallBuffer(ReceiveBuffer),
 }
 
@@ -229,28 +241,6 @@ impl ReceiveBuffer {
     /// Whether it is smaller than requested.
     pub fn is_small(self) -> bool {
         self.bytes < self.wanted
-    }
-}
-
-impl fmt::Display for Warning {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Down { interface } => write!(
-                f,
-                "interface {interface} is down, and nothing comes in by it until \
-                 `ip link set dev {interface} up`"
-            ),
-            Self::NotMulticast { interface } => write!(
-                f,
-                "interface {interface} is not marked as carrying multicast; should nothing come \
-                 in, try `ip link set dev {interface} multicast on`"
-            ),
-            Self::SmallBuffer(ReceiveBuffer { bytes, wanted }) => write!(
-                f,
-                "the receive buffer is {bytes} bytes of {wanted}, and bursts beyond it are lost; \
-                 `sysctl -w net.core.rmem_max={wanted}` or CAP_NET_ADMIN gives the whole"
-            ),
-        }
     }
 }
 

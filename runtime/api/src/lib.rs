@@ -14,6 +14,7 @@ mod log;
 pub mod mark;
 pub mod moment;
 mod monitor;
+mod mutex;
 pub mod near;
 mod peers;
 pub mod quorum;
@@ -36,6 +37,7 @@ pub use facts::{FactInfo, Facts, FactsRequest, ForgetRequest, Forgotten, Unseale
 pub use goal::{Answer, GoalEvent, GoalRequest, LiveEvent, LiveRequest};
 pub use log::{FactDiff, HandledEvent, Handler, Imported, LogEffect, LogEntry, LogPlace};
 pub use monitor::MonitorInfo;
+pub use mutex::lock;
 pub use peers::{
     AddressRequest, ConnectionInfo, GuestInfo, KnownAddress, KnownPeer, ListenerInfo,
     ListenerOrigin, MeInfo, NetInfo, NodeRecord, OwnAddress, PeerAnswer, PeerEvent, PeerLogEntry,

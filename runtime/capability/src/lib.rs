@@ -29,6 +29,7 @@ pub use metrics::{Kind, Metric, Metrics};
 pub use routes::{Access, AccessTable, Reach, Role, Routes};
 use std::path::Path;
 use std::sync::Arc;
+pub use synod_api::lock;
 use synod_api::{ErrorBody, Finding, GoalRequest, Members, RunRequest, Solved};
 use synod_cli::{Client, Failure, Verb};
 use synod_net::{Net, Service};
@@ -36,7 +37,7 @@ use synod_space::Space;
 use synod_term::Term;
 use synod_udp_shim::network::monitor::Monitor;
 pub use term::{read_text, text_of};
-pub use threads::{blocking, lock};
+pub use threads::blocking;
 
 /// The entry of a capability in the node's list.
 #[derive(Clone, Copy)]

@@ -32,10 +32,7 @@ struct ListenFile {
 
 /// A file that is not there counts as one that says nothing.
 fn read(root: &Path) -> io::Result<ListenFile> {
-    match std::fs::read(root.join(LISTEN_FILE)) {
-        Err(e) if e.kind() == io::ErrorKind::NotFound => Ok(ListenFile::default()),
-        bytes => Ok(serde_json::from_slice(&bytes?)?),
-    }
+    synod_store::json::read_or_default(&root.join(LISTEN_FILE))
 }
 
 fn write(root: &Path, file: &ListenFile) {

@@ -3,7 +3,6 @@
 use super::Net;
 use super::peers::{read_address, stopping};
 use serde::{Deserialize, Serialize};
-use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use synod_api::{Code, ErrorBody, ListenerInfo, ListenerOrigin, error};
@@ -51,15 +50,9 @@ pub fn check_address(text: &str) -> Result<(), ErrorBody> {
     read_address(text).map(drop)
 }
 
-fn read(file: &Path) -> Result<Vec<Kept>, String> {
-    match std::fs::read(file) {
-        Ok(bytes) => {
-            let file: KeptFile = serde_json::from_slice(&bytes).map_err(|e| e.to_string())?;
-            Ok(file.listeners.into_iter().take(MAX_KEPT).collect())
-        }
-        Err(e) if e.kind() == ErrorKind::NotFound => Ok(Vec::new()),
-        Err(e) => Err(e.to_string()),
-    }
+fn read(file: &Path) -> std::io::Result<Vec<Kept>> {
+    let KeptFile { listeners } = synod_store::json::read_or_default(file)?;
+    Ok(listeners.into_iter().take(MAX_KEPT).collect())
 }
 
 impl Listeners {

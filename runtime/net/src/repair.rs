@@ -1,13 +1,15 @@
 //! Repair of a space's damaged log with the log of another member, without a running node.
 
 use crate::verify::{VerifyError, verify_log};
+use std::fs;
 use std::path::{Path, PathBuf};
-use std::{fs, io};
 use synod_core::log::{self, OpenError};
 use synod_space::SyncedEnd;
 use synod_store::FsDisk;
 use synod_store::files::{HAS_SYNCED, SYNCED};
-use synod_store::folder::{Folder, FolderError, check_format_of, exchange, replace_file, sync};
+use synod_store::folder::{
+    Folder, FolderError, check_format_of, exchange, remove, replace_file, sync,
+};
 
 /// The folder in a space's that has the new log until that is verified, and the damaged one afterwards.
 const BESIDE: &str = "log.replaced";
@@ -87,13 +89,6 @@ fn without_mark(
             drop(bytes.map(|bytes| replace_file(file, &bytes)));
         }
     })
-}
-
-fn remove(file: &Path) -> Result<(), FolderError> {
-    match fs::remove_file(file) {
-        Err(e) if e.kind() != io::ErrorKind::NotFound => Err(FolderError::Io(file.to_owned(), e)),
-        _ => Ok(()),
-    }
 }
 
 #[cfg(test)]

@@ -2,8 +2,9 @@
 //! that was paused does not know it yet. So a read has the leader confirm the state if it has not done that lately.
 
 use super::Space;
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::Mutex;
 use std::time::{Duration, Instant};
+use synod_api::lock;
 
 /// How long a confirmation counts, and how long one is waited for.
 const FRESH_FOR: Duration = Duration::from_secs(2);
@@ -21,10 +22,6 @@ struct Confirmed {
 impl Freshness {
     pub(super) fn new() -> Self {
         Self(Mutex::new(Confirmed { at: Instant::now(), missed: None, is_new: true }))
-    }
-
-    fn lock(&self) -> MutexGuard<'_, Confirmed> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
@@ -53,7 +50,7 @@ impl Space {
 
     async fn confirm_state(&self) {
         let is_due = {
-            let Confirmed { at, missed, is_new } = *self.inner.freshness.lock();
+            let Confirmed { at, missed, is_new } = *lock(&self.inner.freshness.0);
             missed.map_or(is_new || at.elapsed() >= FRESH_FOR, |at| at.elapsed() >= FRESH_FOR)
         };
         if !is_due || self.is_alone() || self.leaderless_for().is_some() {
@@ -62,7 +59,7 @@ impl Space {
         let asked = Instant::now();
         let is_confirmed =
             matches!(tokio::time::timeout(FRESH_FOR, self.read_index()).await, Ok(Some(_)));
-        let mut confirmed = self.inner.freshness.lock();
+        let mut confirmed = lock(&self.inner.freshness.0);
         match is_confirmed {
             true => {
                 *confirmed = Confirmed { at: asked.max(confirmed.at), missed: None, is_new: false }
@@ -72,7 +69,7 @@ impl Space {
     }
 
     fn stale_for(&self) -> Option<Duration> {
-        let Confirmed { at, missed, .. } = *self.inner.freshness.lock();
+        let Confirmed { at, missed, .. } = *lock(&self.inner.freshness.0);
         self.leaderless_for().max(missed.map(|_| at.elapsed()))
     }
 }

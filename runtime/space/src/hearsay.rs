@@ -5,7 +5,8 @@
 
 use super::Space;
 use std::collections::BTreeSet;
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::Mutex;
+use synod_api::lock;
 
 /// The ids of such members.
 #[derive(Default)]
@@ -13,11 +14,7 @@ pub(super) struct Hearsay(Mutex<BTreeSet<u64>>);
 
 impl Hearsay {
     pub(super) fn has_removed(&self, id: u64) -> bool {
-        self.lock().contains(&id)
-    }
-
-    fn lock(&self) -> MutexGuard<'_, BTreeSet<u64>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        lock(&self.0).contains(&id)
     }
 }
 
@@ -25,17 +22,15 @@ impl Space {
     /// Notes that another member knows these to be removed.
     pub fn hear_of_removals(&self, ids: impl IntoIterator<Item = u64>) {
         let membership = self.membership();
-        self.inner
-            .hearsay
-            .lock()
+        lock(&self.inner.hearsay.0)
             .extend(ids.into_iter().filter(|id| membership.members().contains_key(id)));
     }
 
     /// Forgets what was heard, once the log says who is a member.
     pub async fn settle_removals(&self) {
-        let heard = self.inner.hearsay.lock().clone();
+        let heard = lock(&self.inner.hearsay.0).clone();
         if !heard.is_empty() && self.read_index().await.is_some() {
-            self.inner.hearsay.lock().retain(|id| !heard.contains(id));
+            lock(&self.inner.hearsay.0).retain(|id| !heard.contains(id));
         }
     }
 }

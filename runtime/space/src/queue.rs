@@ -2,8 +2,9 @@
 //! node's monotonic clock, so no clock of another node matters.
 
 use std::collections::BTreeSet;
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::Mutex;
 use std::time::{Duration, Instant};
+use synod_api::lock;
 use synod_core::apply::{Queued, State};
 use synod_core::command::Wanted;
 use tokio::sync::Notify;
@@ -16,7 +17,7 @@ pub(super) struct Queue {
 
 impl Queue {
     pub(super) fn follow(&self, state: &State) {
-        let (mut entries, new) = (self.lock(), state.reservations());
+        let (mut entries, new) = (lock(&self.entries), state.reservations());
         if entries.iter().map(|(it, _)| it.renewed).eq(new.iter().map(|it| it.renewed)) {
             return;
         }
@@ -30,45 +31,45 @@ impl Queue {
 
     /// Returns the reservations before `own`, or all, that exclude what is wanted.
     pub(super) fn ahead(&self, own: Option<u64>, wanted: &Wanted) -> Vec<(Queued, Instant)> {
-        let entries = self.lock();
+        let entries = lock(&self.entries);
         let older = entries.iter().take_while(|(it, _)| Some(it.reservation.id) != own);
         older.filter(|(it, _)| it.reservation.wanted.excludes(wanted)).cloned().collect()
     }
 
     /// Whether a reservation before `own`, or any, is for reading keys.
     pub(super) fn has_reader_before(&self, own: Option<u64>) -> bool {
-        let entries = self.lock();
+        let entries = lock(&self.entries);
         let mut older = entries.iter().take_while(|(it, _)| Some(it.reservation.id) != own);
         older.any(|(it, _)| !it.reservation.wanted.reads.is_empty())
     }
 
     pub(super) fn reads(&self) -> BTreeSet<u64> {
-        self.lock().iter().flat_map(|(it, _)| &it.reservation.wanted.reads).copied().collect()
+        lock(&self.entries)
+            .iter()
+            .flat_map(|(it, _)| &it.reservation.wanted.reads)
+            .copied()
+            .collect()
     }
 
     pub(super) fn has(&self, id: u64) -> bool {
-        self.lock().iter().any(|(it, _)| it.reservation.id == id)
+        lock(&self.entries).iter().any(|(it, _)| it.reservation.id == id)
     }
 
     /// Lets the silence of all locks begin anew.
     pub(super) fn excuse_locks(&self) {
-        let mut entries = self.lock();
+        let mut entries = lock(&self.entries);
         let locks = entries.iter_mut().filter(|(it, _)| it.reservation.wanted.lock.is_some());
         locks.for_each(|(_, heard)| *heard = Instant::now());
     }
 
     /// Returns those that were silent for so long, and lets their silence begin anew.
     pub(super) fn take_silent(&self, silence: Duration) -> Vec<Queued> {
-        let mut entries = self.lock();
+        let mut entries = lock(&self.entries);
         let silent = entries.iter_mut().filter(|(_, heard)| heard.elapsed() >= silence);
         let take = |(queued, heard): &mut (Queued, Instant)| {
             *heard = Instant::now();
             queued.clone()
         };
         silent.map(take).collect()
-    }
-
-    fn lock(&self) -> MutexGuard<'_, Vec<(Queued, Instant)>> {
-        self.entries.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

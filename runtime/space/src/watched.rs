@@ -2,7 +2,8 @@
 //! handlers into one command if one of them would hide a change of another.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex};
+use synod_api::lock;
 use synod_core::kb::Indicator;
 
 /// The number of watches for each filter.
@@ -29,13 +30,13 @@ impl Watched {
     /// Watches a predicate, or all, except for the changes of one agent.
     pub fn watch(self: &Arc<Self>, predicate: Option<Indicator>, except: Option<&str>) -> Watch {
         let filter = Filter { predicate, except: except.map(str::to_owned) };
-        *self.lock().entry(filter.clone()).or_default() += 1;
+        *lock(&self.0).entry(filter.clone()).or_default() += 1;
         Watch { all: Arc::clone(self), filter }
     }
 
     /// Returns those of an agent's declared predicates for which changes by this agent are reported.
     pub fn among(&self, declared: &BTreeSet<Indicator>, by: &str) -> Vec<Indicator> {
-        let all = self.lock();
+        let all = lock(&self.0);
         let mut watched = BTreeSet::new();
         for filter in all.keys().filter(|filter| filter.except.as_deref() != Some(by)) {
             match &filter.predicate {
@@ -45,15 +46,11 @@ impl Watched {
         }
         watched.into_iter().cloned().collect()
     }
-
-    fn lock(&self) -> MutexGuard<'_, BTreeMap<Filter, usize>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
-    }
 }
 
 impl Drop for Watch {
     fn drop(&mut self) {
-        let mut all = self.all.lock();
+        let mut all = lock(&self.all.0);
         if let Some(watchers) = all.get_mut(&self.filter) {
             *watchers -= 1;
             if *watchers == 0 {
@@ -82,6 +79,6 @@ mod tests {
         let everything = all.watch(None, None);
         assert_eq!(all.among(&declared, "x"), [of("a"), of("b")]);
         drop(everything);
-        assert!(all.lock().is_empty());
+        assert!(lock(&all.0).is_empty());
     }
 }

@@ -537,3 +537,11 @@ fn advice(e: &io::Error) -> &'static str {
         _ => "",
     }
 }
+
+/// Removes a file if it is there.
+pub fn remove(file: &Path) -> Result<(), FolderError> {
+    match fs::remove_file(file) {
+        Err(e) if e.kind() != io::ErrorKind::NotFound => Err(FolderError::Io(file.to_owned(), e)),
+        _ => Ok(()),
+    }
+}

@@ -6,8 +6,8 @@
 use serde::Serialize;
 use serde::de::{DeserializeOwned, Error};
 use serde_json::Value;
-use std::fs;
 use std::path::{Path, PathBuf};
+use std::{fs, io};
 
 /// The version that is written, and the highest that is read.
 pub const VERSION: u64 = 1;
@@ -83,8 +83,16 @@ pub fn check_folder(folder: &Path) -> Result<(), Newer> {
 }
 
 /// The entries of a folder, as far as it can be read.
-pub(crate) fn paths_in(folder: &Path) -> impl Iterator<Item = PathBuf> + use<> {
+pub fn paths_in(folder: &Path) -> impl Iterator<Item = PathBuf> + use<> {
     fs::read_dir(folder).into_iter().flatten().flatten().map(|entry| entry.path())
+}
+
+/// Reads a file whatever its version. One that is not there stands for the default.
+pub fn read_or_default<T: DeserializeOwned + Default>(path: &Path) -> io::Result<T> {
+    match fs::read(path) {
+        Err(e) if e.kind() == io::ErrorKind::NotFound => Ok(T::default()),
+        bytes => Ok(serde_json::from_slice(&bytes?)?),
+    }
 }
 
 #[cfg(test)]

@@ -74,16 +74,9 @@ pub(super) fn move_route(group: Ipv4Addr, interface: u32, source: Ipv4Addr) -> i
 /// The interface that the route to a group leads to; none if there is no route.
 pub(super) fn interface_to(group: IpAddr) -> io::Result<Option<u32>> {
     let mut body = vec![0; ROUTE_BYTES];
-    match group {
-        IpAddr::V4(group) => {
-            (body[0], body[1]) = (AF_INET as u8, 32);
-            push_attribute(&mut body, RTA_DST, &group.octets());
-        }
-        IpAddr::V6(group) => {
-            (body[0], body[1]) = (AF_INET6 as u8, 128);
-            push_attribute(&mut body, RTA_DST, &group.octets());
-        }
-    }
+    let (family, octets) = octets(group);
+    (body[0], body[1]) = (family, 8 * octets.len() as u8);
+    push_attribute(&mut body, RTA_DST, &octets);
     let mut found = None;
     let replied = request(ROUTE, RTM_GETROUTE, NLM_F_ACK, &body, |body| {
         let interface = body.get(ROUTE_BYTES..).and_then(|attributes| find(attributes, RTA_OIF));
@@ -110,10 +103,15 @@ pub(super) fn remove_route(group: Ipv4Addr, source: Ipv4Addr) -> io::Result<bool
 
 /// The group and the source of each route that [`add_route`] has added, in whichever process.
 pub(super) fn own_routes() -> io::Result<Vec<(Ipv4Addr, Ipv4Addr)>> {
+    routes(AF_INET, own_route)
+}
+
+/// Returns what `pick` makes of the routes of a family.
+fn routes<T>(family: c_int, pick: impl Fn(&[u8]) -> Option<T>) -> io::Result<Vec<T>> {
     let mut body = vec![0; ROUTE_BYTES];
-    body[0] = AF_INET as u8;
+    body[0] = family as u8;
     let mut found = Vec::new();
-    request(ROUTE, RTM_GETROUTE, NLM_F_DUMP, &body, |body| found.extend(own_route(body)))?;
+    request(ROUTE, RTM_GETROUTE, NLM_F_DUMP, &body, |body| found.extend(pick(body)))?;
     Ok(found)
 }
 
@@ -166,16 +164,12 @@ pub(super) fn remove_range(range: Prefix, interface: u32) -> io::Result<()> {
 
 /// Returns the ranges that [`add_range`] leads to an interface.
 pub(super) fn routes_by(interface: u32) -> io::Result<Vec<Prefix>> {
-    let mut body = vec![0; ROUTE_BYTES];
-    body[0] = AF_INET as u8;
-    let mut found = Vec::new();
-    request(ROUTE, RTM_GETROUTE, NLM_F_DUMP, &body, |body| {
+    routes(AF_INET, |body| {
         let by = body.get(ROUTE_BYTES..).and_then(|attributes| find(attributes, RTA_OIF));
         let is_own = body.get(ROUTE_PROTOCOL_AT) == Some(&ROUTE_PROTOCOL)
             && by == Some(interface.to_ne_bytes().as_slice());
-        found.extend(range_of(body).filter(|_| is_own));
-    })?;
-    Ok(found)
+        range_of(body).filter(|_| is_own)
+    })
 }
 
 fn range_route(Prefix { address, bits }: Prefix, interface: u32) -> Vec<u8> {
@@ -190,13 +184,7 @@ fn range_route(Prefix { address, bits }: Prefix, interface: u32) -> Vec<u8> {
 
 /// Returns the ranges that this host reaches in a way of their own: not by a default route.
 pub fn routed() -> io::Result<Vec<Prefix>> {
-    let mut found = Vec::new();
-    for family in [AF_INET, AF_INET6] {
-        let mut body = vec![0; ROUTE_BYTES];
-        body[0] = family as u8;
-        request(ROUTE, RTM_GETROUTE, NLM_F_DUMP, &body, |body| found.extend(range_of(body)))?;
-    }
-    Ok(found)
+    Ok([routes(AF_INET, range_of)?, routes(AF_INET6, range_of)?].concat())
 }
 
 /// The destination of a route to other hosts.

@@ -12,7 +12,6 @@ use crate::store::Store;
 use blobs::BlobFetches;
 use fetch::Jobs;
 use serve::Server;
-use std::fmt;
 use std::path::Path;
 use std::sync::{Arc, Mutex, OnceLock, Weak};
 use std::time::Instant;
@@ -32,12 +31,6 @@ pub(crate) struct Files {
     pub(crate) net: Mutex<Weak<Net>>,
     /// When the node came to the network.
     pub(crate) joined_at: OnceLock<Instant>,
-}
-
-impl fmt::Debug for Files {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Files").field("data", &self.store.data).finish_non_exhaustive()
-    }
 }
 
 impl Files {

@@ -1,7 +1,8 @@
 //! The tasks that tell agents of the members of their groups.
 
 use std::collections::BTreeMap;
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::Mutex;
+use synod_capability::lock;
 use tokio::task::AbortHandle;
 
 /// Tasks by group and agent, each with the run of the agent that it is for.
@@ -20,7 +21,7 @@ impl Followers {
         run: u64,
         task: impl Future<Output = ()> + Send + 'static,
     ) {
-        let (mut all, key) = (self.lock(), (group, agent));
+        let (mut all, key) = (lock(&self.0), (group, agent));
         all.retain(|_, (_, task)| !task.is_finished());
         if all.get(&key).is_none_or(|(of, _)| *of != run)
             && let Some((_, earlier)) = all.insert(key, (run, tokio::spawn(task).abort_handle()))
@@ -30,11 +31,7 @@ impl Followers {
     }
 
     pub(crate) fn end(&self, group: &str) {
-        let mut all = self.lock();
+        let mut all = lock(&self.0);
         all.extract_if(.., |(of, _), _| of == group).for_each(|(_, (_, task))| task.abort());
-    }
-
-    fn lock(&self) -> MutexGuard<'_, Tasks> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

@@ -1,7 +1,6 @@
 //! `networks.json`: the networks of this node, which it opens again at each start.
 
 use serde::{Deserialize, Serialize};
-use std::io;
 use std::net::{IpAddr, Ipv4Addr};
 use std::path::{Path, PathBuf};
 use synod_api::hex::{fixed, hex};
@@ -9,12 +8,13 @@ use synod_api::{Code, ErrorBody, error};
 use synod_capability::Host;
 use synod_space::Space;
 use synod_store::folder::{FolderError, random_key, write_json};
+use synod_store::json::read_or_default;
 use synod_udp_shim::network::{DEVICE_PREFIX, MAX_DEVICE_NAME, Prefix};
 
 const FILE: &str = "networks.json";
 
 /// A network of this node.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Config {
     pub(crate) name: String,
     pub(crate) space: String,
@@ -59,17 +59,7 @@ impl Config {
     ) -> Result<Self, FolderError> {
         let secret = hex(&random_key()?);
         let (name, space, space_id) = (name.to_owned(), space.to_owned(), hex(&id));
-        Ok(Self {
-            name,
-            space,
-            space_id,
-            secret,
-            address: String::new(),
-            port,
-            guests: Vec::new(),
-            ranges: Vec::new(),
-            accepts: false,
-        })
+        Ok(Self { name, space, space_id, secret, port, ..Self::default() })
     }
 
     pub(crate) fn space_id(&self) -> Result<[u8; 32], ErrorBody> {
@@ -180,12 +170,8 @@ impl File {
     }
 
     pub(crate) fn read(&self) -> Result<Vec<Config>, ErrorBody> {
-        let damaged = |e: String| error(Code::Disk, format!("{}: {e}", self.0.display()));
-        match std::fs::read(&self.0) {
-            Ok(bytes) => serde_json::from_slice(&bytes).map_err(|e| damaged(e.to_string())),
-            Err(e) if e.kind() == io::ErrorKind::NotFound => Ok(Vec::new()),
-            Err(e) => Err(damaged(e.to_string())),
-        }
+        read_or_default(&self.0)
+            .map_err(|e| error(Code::Disk, format!("{}: {e}", self.0.display())))
     }
 
     pub(crate) fn write(&self, networks: &[Config]) -> Result<(), ErrorBody> {

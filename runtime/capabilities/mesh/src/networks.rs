@@ -12,10 +12,10 @@ use super::worker::Siblings;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::Ipv4Addr;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use synod_api::{Code, ErrorBody, error, rfc3339};
-use synod_capability::Host;
+use synod_capability::{Host, lock};
 use synod_net::Net;
 use synod_space::Space;
 use synod_udp_shim::network::monitor::Monitor;
@@ -71,7 +71,7 @@ impl Networks {
                 tracing::error!("network {name}: {}", why.message);
                 (config, why.message)
             });
-            self.lock().insert(name, entry);
+            lock(&self.all).insert(name, entry);
         }
         self.retry_closed(net, host);
     }
@@ -106,11 +106,11 @@ impl Networks {
         if opened.is_ok() {
             tracing::info!("network {name} is open now");
         }
-        self.lock().insert(name, opened.map_err(|why| (config, why.message)));
+        lock(&self.all).insert(name, opened.map_err(|why| (config, why.message)));
     }
 
     fn closed_ones(&self) -> Vec<Config> {
-        let all = self.lock();
+        let all = lock(&self.all);
         all.values().filter_map(|entry| Some(entry.as_ref().err()?.0.clone())).collect()
     }
 
@@ -154,7 +154,7 @@ impl Networks {
         };
         networks.push(running.config.clone());
         let written = self.file.write(&networks);
-        self.lock().insert(request.name, Ok(Arc::clone(&running)));
+        lock(&self.all).insert(request.name, Ok(Arc::clone(&running)));
         written?;
         let theirs = networks_of_others(net, &space).await;
         let mut added = info(&running);
@@ -177,7 +177,7 @@ impl Networks {
         let config = networks.iter_mut().find(|known| known.name == name);
         let config = config.ok_or_else(|| unknown(name))?;
         let space = config.space_on(&**host)?;
-        let before = self.lock().remove(name);
+        let before = lock(&self.all).remove(name);
         let was_open = matches!(before, Some(Ok(_)));
         close(before.and_then(Result::ok)).await;
         let mut other = config.clone();
@@ -194,7 +194,7 @@ impl Networks {
         if let (Ok(running), None) = (&entry, &refused) {
             *config = running.config.clone();
         }
-        self.lock().insert(name.to_owned(), entry);
+        lock(&self.all).insert(name.to_owned(), entry);
         if was_open && described.is_none() {
             self.retry_closed(net, host);
         }
@@ -219,7 +219,7 @@ impl Networks {
         let at = networks.iter().position(|known| known.name == name);
         let config = networks.remove(at.ok_or_else(|| unknown(name))?);
         self.file.write(&networks)?;
-        let removed = self.lock().remove(name);
+        let removed = lock(&self.all).remove(name);
         close(removed.and_then(Result::ok)).await;
         if let Err(e) = std::fs::remove_file(self.keys_file(name)) {
             tracing::debug!("the keys of the network {name} are not there: {e}");
@@ -238,13 +238,13 @@ impl Networks {
     }
 
     pub(crate) fn list(&self) -> Vec<NetworkInfo> {
-        let all = self.lock();
+        let all = lock(&self.all);
         all.values().map(|entry| entry.as_ref().map_or_else(closed_info, |it| info(it))).collect()
     }
 
     /// Those that are open, or the one with this name.
     pub(crate) fn open_ones(&self, name: Option<&str>) -> Vec<Arc<Running>> {
-        let all = self.lock();
+        let all = lock(&self.all);
         let chosen = all.iter().filter(|(known, _)| name.is_none_or(|name| name == *known));
         chosen.filter_map(|(_, entry)| entry.as_ref().ok().cloned()).collect()
     }
@@ -269,7 +269,7 @@ impl Networks {
     }
 
     pub(crate) fn warnings(&self) -> Vec<String> {
-        let all = self.lock();
+        let all = lock(&self.all);
         let trouble = |entry: &Entry| match entry {
             Ok(running) => running.trouble(),
             Err((_, why)) => Some(why.clone()),
@@ -281,7 +281,7 @@ impl Networks {
     /// Closes all networks. They are opened again at the next start.
     pub(crate) async fn shut_down(&self) {
         let _changing = self.changing.lock().await;
-        let all = std::mem::take(&mut *self.lock());
+        let all = std::mem::take(&mut *lock(&self.all));
         for running in all.into_values().filter_map(Result::ok) {
             close(Some(running)).await;
         }
@@ -323,10 +323,6 @@ impl Networks {
     /// Returns whether this node's claim is gone.
     async fn withdraw(&self, net: &Arc<Net>, space: &Space, name: &str) -> bool {
         matches!(timeout(WITHDRAW_TIMEOUT, withdraw(net, space, name)).await, Ok(Ok(())))
-    }
-
-    fn lock(&self) -> MutexGuard<'_, BTreeMap<String, Entry>> {
-        self.all.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

@@ -11,12 +11,13 @@ use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::path::PathBuf;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 use synod_api::clock::unix_micros;
 use synod_api::hex::{fixed, hex};
 use synod_api::{Code, ErrorBody, error};
 use synod_bridge::{PeerId, Stream};
+use synod_capability::lock;
 use synod_core::command::Op;
 use synod_core::kb::End;
 use synod_core::transaction::Draft;
@@ -106,12 +107,12 @@ impl Rotation {
 
     /// Has another key made.
     pub(crate) fn want(&self, valid: Option<Duration>) {
-        self.lock().wanted = Some(valid);
+        lock(&self.state).wanted = Some(valid);
     }
 
     /// The key that counts.
     pub(crate) fn current(&self) -> Option<Epoch> {
-        self.lock().epochs.iter().find(|epoch| epoch.from > 0).copied()
+        lock(&self.state).epochs.iter().find(|epoch| epoch.from > 0).copied()
     }
 
     /// Follows the space, and exchanges keys with the others. Returns those that may be used, the one that counts first.
@@ -124,13 +125,13 @@ impl Rotation {
             }
             self.share(group, &epochs).await;
         }
-        let state = self.lock();
+        let state = lock(&self.state);
         usable(&state.epochs, &state.secrets)
     }
 
     /// Notes the epochs. Returns the keys that this node has.
     fn note(&self, version: u64, epochs: &[Epoch]) -> Secrets {
-        let mut state = self.lock();
+        let mut state = lock(&self.state);
         state.version = version;
         state.epochs = epochs.to_vec();
         let newest = epochs.first().filter(|epoch| epoch.from == 0).map(|epoch| epoch.number);
@@ -165,7 +166,7 @@ impl Rotation {
     /// Gives the newest key to those who are there, before it counts.
     async fn share(&self, group: Group<'_>, epochs: &[Epoch]) {
         let (secret, given) = {
-            let state = self.lock();
+            let state = lock(&self.state);
             let newest = epochs.first().filter(|epoch| epoch.from == 0 && state.is_maker);
             let secret =
                 newest.and_then(|epoch| Some((epoch.number, *state.secrets.get(&epoch.number)?)));
@@ -175,7 +176,7 @@ impl Rotation {
         for peer in group.connected.iter().filter(|peer| !given.contains(*peer)) {
             let keys = BTreeMap::from([(number, hex(&secret))]);
             if exchange(group, *peer, Keys { keys, ..Keys::default() }).await.is_ok() {
-                self.lock().given.insert(*peer);
+                lock(&self.state).given.insert(*peer);
             }
         }
     }
@@ -183,7 +184,7 @@ impl Rotation {
     /// Makes the next key, or has it used, if it is time for that and this node's task. To be called after [`Self::follow`].
     pub(crate) async fn advance(&self, group: Group<'_>) -> Result<(), ErrorBody> {
         let (version, epochs) = {
-            let state = self.lock();
+            let state = lock(&self.state);
             (state.version, state.epochs.clone())
         };
         let now = unix_micros() / 1000;
@@ -193,7 +194,7 @@ impl Rotation {
             Step::Make(number) => {
                 let secret = random_key().map_err(|e| error(Code::Internal, e.to_string()))?;
                 let valid = {
-                    let mut state = self.lock();
+                    let mut state = lock(&self.state);
                     let before = epochs.first().map(|epoch| Duration::from_millis(epoch.valid));
                     state.wanted.take().flatten().or(before).unwrap_or(VALID)
                 };
@@ -226,7 +227,7 @@ impl Rotation {
         let fact = fact.map_err(|e| error(Code::Internal, e.to_string()))?.into();
         ops.push(Op::Assert { end: End::Last, fact });
         if commit(group.space, Draft { version, reads: vec![read_key()], ops }).await? {
-            let mut state = self.lock();
+            let mut state = lock(&self.state);
             state.is_maker = matches!(step, Step::Make(_));
             // The key is older than its new fact, which hides a removal that came just before.
             if step == Step::Begin && group.space.membership().last_removal() > version {
@@ -237,7 +238,7 @@ impl Rotation {
     }
 
     fn choose(&self, group: Group<'_>, epochs: &[Epoch], now: u64) -> Step {
-        let state = self.lock();
+        let state = lock(&self.state);
         let waited = state.waiting.map_or(Duration::ZERO, |(_, since)| since.elapsed());
         let has_newest = missing(epochs, &state.secrets).first() != epochs.first();
         let is_ready = match state.is_maker {
@@ -260,7 +261,7 @@ impl Rotation {
 
     /// Keeps keys, also for the next start.
     fn keep(&self, keys: Secrets) {
-        let mut state = self.lock();
+        let mut state = lock(&self.state);
         state.secrets.extend(keys);
         while state.secrets.len() > MAX_SECRETS {
             state.secrets.pop_first();
@@ -277,20 +278,16 @@ impl Rotation {
     fn answer(&self, request: &Keys) -> Keys {
         let mut given = read_keys(&request.keys);
         // One that this node has already is not replaced by what somebody says.
-        given.retain(|number, _| !self.lock().secrets.contains_key(number));
+        given.retain(|number, _| !lock(&self.state).secrets.contains_key(number));
         if !given.is_empty() {
             self.keep(given);
         }
-        let state = self.lock();
+        let state = lock(&self.state);
         let wanted = request
             .wanted
             .iter()
             .filter_map(|number| Some((*number, hex(state.secrets.get(number)?))));
         Keys { keys: wanted.collect(), ..Keys::default() }
-    }
-
-    fn lock(&self) -> MutexGuard<'_, State> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

@@ -3,11 +3,11 @@
 use crate::event::{Answer, Event};
 use crate::request::Asked;
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
+use std::sync::{Arc, Mutex, Weak};
 use std::time::{Duration, Instant};
 use synod_api::hex::hex;
 use synod_api::{Code, ErrorBody, GoalRequest, Solved, Visitor, error};
-use synod_capability::{Host, SolvedGoal};
+use synod_capability::{Host, SolvedGoal, lock};
 use synod_store::folder::random;
 use synod_term::Term;
 use synod_term::text::{self, Dialect};
@@ -60,7 +60,7 @@ impl Pengines {
         let id = hex(&random().map_err(|e| error(Code::Internal, e.to_string()))?);
         let (state, used) = (tokio::sync::Mutex::default(), Mutex::new(Instant::now()));
         let pengine = Arc::new(Pengine { id: id.clone(), agent, source, ends, state, used });
-        let mut all = self.lock();
+        let mut all = lock(&self.0);
         if all.len() >= MAX_PENGINES {
             let text = format!("{MAX_PENGINES} pengines are there already: try again later");
             return Err(error(Code::Busy, text));
@@ -73,18 +73,14 @@ impl Pengines {
     }
 
     pub(crate) fn get(&self, id: &str) -> Option<Arc<Pengine>> {
-        let pengine = self.lock().get(id).cloned()?;
+        let pengine = lock(&self.0).get(id).cloned()?;
         pengine.touch();
         Some(pengine)
     }
 
     /// Ends a pengine. Returns whether there was one.
     pub(crate) fn destroy(&self, id: &str) -> bool {
-        self.lock().remove(id).is_some()
-    }
-
-    fn lock(&self) -> MutexGuard<'_, BTreeMap<String, Arc<Pengine>>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        lock(&self.0).remove(id).is_some()
     }
 }
 
@@ -93,7 +89,7 @@ async fn drop_idle(pengines: Weak<Pengines>) {
     loop {
         tokio::time::sleep(IDLE_TIMEOUT / 10).await;
         let Some(pengines) = pengines.upgrade() else { return };
-        let mut all = pengines.lock();
+        let mut all = lock(&pengines.0);
         all.retain(|_, pengine| pengine.idle_for() < IDLE_TIMEOUT);
         if all.is_empty() {
             return;
@@ -103,11 +99,11 @@ async fn drop_idle(pengines: Weak<Pengines>) {
 
 impl Pengine {
     fn touch(&self) {
-        *self.used.lock().unwrap_or_else(PoisonError::into_inner) = Instant::now();
+        *lock(&self.used) = Instant::now();
     }
 
     fn idle_for(&self) -> Duration {
-        self.used.lock().unwrap_or_else(PoisonError::into_inner).elapsed()
+        lock(&self.used).elapsed()
     }
 
     /// Begins a goal, and returns its first event.

@@ -55,6 +55,7 @@ use synod_bridge::PeerId;
 use synod_capability::Host;
 use synod_net::{Net, peer_id};
 use synod_store::folder::{NETWORK, random, write_json};
+use synod_store::json::read_or_default;
 use synod_udp_shim::network::monitor::Monitor;
 use synod_udp_shim::network::{self, Kept, Mode, Network, NetworkSpec};
 use synod_udp_shim::tunnel::{Tunnel, virtual_address};
@@ -72,6 +73,7 @@ const MAX_TUNNELS: usize = 64;
 const MAX_ITEMS: usize = 56;
 
 /// The node's tunnels.
+#[derive(Default)]
 pub(crate) struct Tunnels {
     root: PathBuf,
     /// The process that holds the privileges; none if this process has its own.
@@ -137,17 +139,7 @@ impl Tunnels {
                 }
             }
         }
-        Self {
-            root: root.to_owned(),
-            monitor,
-            monitor_watch: OnceLock::new(),
-            running: Mutex::default(),
-            kept: Arc::default(),
-            changing: tokio::sync::Mutex::default(),
-            reachability: Arc::default(),
-            peers_changed: Arc::default(),
-            is_resumed: tokio::sync::watch::Sender::new(false),
-        }
+        Self { root: root.to_owned(), monitor, ..Self::default() }
     }
 
     /// Whether tunnels are configured.
@@ -448,12 +440,7 @@ impl Tunnels {
 
     fn read(&self) -> Result<File, ErrorBody> {
         let path = self.path();
-        let damaged = |e: String| error(Code::Disk, format!("{}: {e}", path.display()));
-        match std::fs::read(&path) {
-            Ok(bytes) => serde_json::from_slice(&bytes).map_err(|e| damaged(e.to_string())),
-            Err(e) if e.kind() == io::ErrorKind::NotFound => Ok(File::default()),
-            Err(e) => Err(damaged(e.to_string())),
-        }
+        read_or_default(&path).map_err(|e| error(Code::Disk, format!("{}: {e}", path.display())))
     }
 
     fn write(&self, file: &File) -> Result<(), ErrorBody> {

@@ -8,9 +8,10 @@ use std::collections::VecDeque;
 use std::convert::Infallible;
 use std::io;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
+use std::sync::{Arc, Mutex, MutexGuard, Weak};
 use std::time::{Duration, Instant};
 use synod_bridge::PeerId;
+use synod_capability::lock;
 use synod_net::{Net, Place};
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use tokio::runtime::Handle;
@@ -93,7 +94,7 @@ impl Link {
 
     /// Queues a frame.
     pub(super) fn send(&self, frame: Queued) {
-        let mut waiting = self.queue.lock();
+        let mut waiting = lock(&self.queue.waiting);
         waiting.bytes += frame.bytes.len();
         waiting.frames.push_back(frame);
         while waiting.bytes > MAX_QUEUE_BYTES {
@@ -138,21 +139,17 @@ impl Drop for Link {
 }
 
 impl Queue {
-    fn lock(&self) -> MutexGuard<'_, Waiting> {
-        self.waiting.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     fn closed(&self) -> MutexGuard<'_, Option<Instant>> {
-        self.closed.lock().unwrap_or_else(PoisonError::into_inner)
+        lock(&self.closed)
     }
 
     fn excluded(&self) -> MutexGuard<'_, Option<Instant>> {
-        self.excluded.lock().unwrap_or_else(PoisonError::into_inner)
+        lock(&self.excluded)
     }
 
     /// Returns the next frame that is not too old, if one is waiting.
     fn pop(&self) -> Option<Queued> {
-        let mut waiting = self.lock();
+        let mut waiting = lock(&self.waiting);
         while let Some(frame) = waiting.frames.pop_front() {
             waiting.bytes -= frame.bytes.len();
             if frame.at.elapsed() < MAX_AGE {
@@ -281,14 +278,14 @@ mod tests {
         // These do not grow too old, however slowly the test runs.
         let at = Instant::now() + Duration::from_secs(3600);
         let frame = Queued { bytes: vec![0; WRITE_BYTES].into(), datagrams: 1, at };
-        *queue.lock() = Waiting { frames: vec![frame; 4].into(), bytes: 4 * WRITE_BYTES };
+        *lock(&queue.waiting) = Waiting { frames: vec![frame; 4].into(), bytes: 4 * WRITE_BYTES };
         let (stream, mut slow) = tokio::io::duplex(1024);
         let mut half = vec![0; 2 * WRITE_BYTES];
         tokio::select! {
             ended = write_to(stream, &queue, &latency, b"first") => panic!("{ended:?}"),
             read = slow.read_exact(&mut half) => assert_eq!(read.unwrap(), 2 * WRITE_BYTES),
         }
-        assert!(!queue.lock().frames.is_empty());
+        assert!(!lock(&queue.waiting).frames.is_empty());
         assert!(latency.quantile(0.5).is_some());
     }
 }

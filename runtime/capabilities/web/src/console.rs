@@ -10,6 +10,7 @@ use axum::routing::get;
 use serde_json::{Value, json};
 use std::sync::Arc;
 use synod_api::Code;
+use synod_capability::site::content_type;
 use synod_capability::{ApiError, Tab};
 
 /// What the page may load, and who may show it in a frame.
@@ -90,11 +91,7 @@ async fn file(
 }
 
 fn page(name: &str, text: impl Into<Body>) -> Response {
-    let kind = match name.rsplit_once('.') {
-        Some((_, "html")) => "text/html; charset=utf-8",
-        Some((_, "css")) => "text/css; charset=utf-8",
-        _ => "text/javascript; charset=utf-8",
-    };
+    let kind = content_type(name);
     ([(CONTENT_TYPE, kind), (CONTENT_SECURITY_POLICY, POLICY)], text.into()).into_response()
 }
 

@@ -3,7 +3,6 @@
 use data_encoding::BASE64URL_NOPAD;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 use std::time::Duration;
@@ -242,11 +241,7 @@ impl Tokens {
                 );
                 error(Code::Disk, text)
             };
-            *all = Some(match std::fs::read(&self.file) {
-                Ok(bytes) => serde_json::from_slice(&bytes).map_err(|e| broken(&e))?,
-                Err(e) if e.kind() == ErrorKind::NotFound => Vec::new(),
-                Err(e) => return Err(broken(&e)),
-            });
+            *all = Some(synod_store::json::read_or_default(&self.file).map_err(|e| broken(&e))?);
         }
         Ok(all)
     }

@@ -12,7 +12,6 @@
 //! `synod-store` implements this for real disks, and the simulator for one that loses and tears writes. Paths are
 //! relative to the root of the disk, which is the empty path.
 
-use std::fmt;
 use std::path::{Path, PathBuf};
 
 /// A folder tree.
@@ -73,7 +72,8 @@ pub trait File: Send + Sync {
 }
 
 /// An error of a disk.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("cannot {operation} {}: {why}", path.display())]
 pub struct DiskError {
     /// The operation, as it reads after "cannot".
     pub operation: &'static str,
@@ -99,11 +99,3 @@ pub enum Why {
     #[error("{0}")]
     Other(String),
 }
-
-impl fmt::Display for DiskError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "cannot {} {}: {}", self.operation, self.path.display(), self.why)
-    }
-}
-
-impl std::error::Error for DiskError {}

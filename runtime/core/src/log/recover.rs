@@ -16,7 +16,6 @@ use super::index::{Index, Segment};
 use super::record::{self, Flaw, Header, HeaderFlaw, MAX_HEADER, MAX_RECORD, Record, VERSION};
 use super::scan::{Scan, Step};
 use super::{HardState, Position, READ_CHUNK, SpaceId};
-use std::fmt::Write as _;
 use std::path::{Path, PathBuf};
 
 /// The number of places after an invalid part that may look like a proof of damage before it counts as proven. In
@@ -394,8 +393,5 @@ pub(super) fn proven<F: File>(scan: &mut Scan<F>, bad: u64) -> Result<bool, Disk
 }
 
 fn hex(id: &SpaceId) -> String {
-    id.iter().fold(String::with_capacity(64), |mut text, byte| {
-        let _ = write!(text, "{byte:02x}");
-        text
-    })
+    blake3::Hash::from(*id).to_string()
 }

@@ -51,7 +51,7 @@ pub enum WriteError {
 }
 
 /// A running goal's view of the knowledge base.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub struct View {
     version: u64,
     /// Advances with each write, and never goes back.
@@ -84,14 +84,7 @@ impl View {
     /// Creates a view of a replica at index `version`. All calls must use the same replica, which must not change
     /// meanwhile.
     pub fn new(version: u64) -> Self {
-        Self {
-            version,
-            clock: 0,
-            writes: BTreeMap::new(),
-            steps: Vec::new(),
-            reads: ReadSet::default(),
-            bytes: 0,
-        }
+        Self { version, ..Self::default() }
     }
 
     /// The index of the state that the view reads.

@@ -12,7 +12,7 @@ use std::ops::Bound;
 const OWN_BEFORE_INDEX: usize = 32;
 
 /// The writes of one predicate.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct PredicateWrites {
     /// The clause orders that the next writes at the two ends would get if the transaction were applied now. Own facts
     /// are outside of the replica's ends, so the clause order shows whose a fact is.
@@ -41,14 +41,7 @@ pub(super) struct Retracted {
 
 impl PredicateWrites {
     pub(super) fn new(ends: (i64, i64)) -> Self {
-        Self {
-            ends,
-            own: BTreeMap::new(),
-            indexes: Vec::new(),
-            retracted: Vec::new(),
-            removed: BTreeMap::new(),
-            skipped: BTreeMap::new(),
-        }
+        Self { ends, ..Self::default() }
     }
 
     /// The own fact with this order.

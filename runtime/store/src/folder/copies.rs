@@ -1,6 +1,6 @@
 //! Copied data folders: two nodes with the same identity. The user has to decide which of them is the copy.
 
-use super::{Folder, FolderError, NodeFile, check_name, random, sync, write_json};
+use super::{Folder, FolderError, NodeFile, check_name, random, remove, sync, write_json};
 use crate::files::RESTORED;
 use serde::{Deserialize, Serialize};
 use std::fs;
@@ -97,14 +97,5 @@ fn read(path: &Path) -> Result<Option<String>, FolderError> {
         },
         Err(e) if e.kind() == io::ErrorKind::NotFound => Ok(None),
         Err(e) => Err(FolderError::Io(path.to_path_buf(), e)),
-    }
-}
-
-fn remove(path: &Path) -> Result<(), FolderError> {
-    match fs::remove_file(path) {
-        Err(e) if e.kind() != io::ErrorKind::NotFound => {
-            Err(FolderError::Io(path.to_path_buf(), e))
-        }
-        _ => Ok(()),
     }
 }

@@ -149,7 +149,7 @@ impl Import {
         }
         let imported = Imported {
             space: self.name.clone(),
-            id: hex(&genesis_of(&self.aside)?),
+            id: hex(&folder::genesis_id(&self.aside)?),
             commands: index,
             chain: hex(&chain),
             digest: hex(&self.state.digest()),
@@ -220,7 +220,8 @@ impl Import {
         if let Some(log) = &mut self.log {
             log.sync()?;
         }
-        let snapshots = Snapshots::read_only(FsDisk::new(&self.aside), genesis_of(&self.aside)?);
+        let snapshots =
+            Snapshots::read_only(FsDisk::new(&self.aside), folder::genesis_id(&self.aside)?);
         let at = Position { term: TERM, index: self.entries };
         Ok(snapshots.write_now(&mut self.state, at).map_err(PastError::from)?)
     }
@@ -267,10 +268,6 @@ pub fn is_empty(folder: &Path, name: &str) -> Result<(), ImportError> {
         0 => Ok(()),
         index => Err(ImportError::NotEmpty { space: name.to_owned(), index }),
     }
-}
-
-fn genesis_of(folder: &Path) -> Result<[u8; 32], ImportError> {
-    Ok(folder::genesis_id(folder)?)
 }
 
 fn remove(folder: &Path) -> Result<(), ImportError> {

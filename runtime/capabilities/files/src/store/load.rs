@@ -7,14 +7,10 @@ use crate::pieces::Content;
 use crate::types::{Audience, Hash, Kind};
 use std::collections::BTreeSet;
 use std::fs;
-use std::path::{Path, PathBuf};
 use std::sync::atomic::Ordering::Relaxed;
 use synod_api::{Code, ErrorBody};
 use synod_capability::lock;
-
-fn paths_in(folder: &Path) -> impl Iterator<Item = PathBuf> + use<> {
-    fs::read_dir(folder).into_iter().flatten().flatten().map(|entry| entry.path())
-}
+use synod_store::json::paths_in;
 
 impl Store {
     pub(crate) fn load(&self) -> Result<(), ErrorBody> {

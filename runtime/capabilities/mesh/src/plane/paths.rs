@@ -67,7 +67,7 @@ pub(super) enum Due {
     Search,
 }
 
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(super) struct Paths {
     current: Option<Path>,
     /// Since when it is used.
@@ -94,21 +94,7 @@ pub(super) struct Paths {
 
 impl Paths {
     pub(super) fn new() -> Self {
-        Self {
-            current: None,
-            since: None,
-            is_lost: true,
-            is_proven: false,
-            is_guest: false,
-            waits_since: None,
-            direct_at: None,
-            seen: VecDeque::new(),
-            probed: None,
-            searched: None,
-            probes: VecDeque::new(),
-            latency: None,
-            answers: 0,
-        }
+        Self { is_lost: true, ..Self::default() }
     }
 
     /// The path on which the peer was heard of lately, and since when it is used.

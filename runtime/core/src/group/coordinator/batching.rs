@@ -70,7 +70,7 @@ pub(super) struct Share {
 }
 
 /// The proposals of other members, and the batches that Raft has not appended yet.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(super) struct Batching {
     max_forwarded_bytes: usize,
     /// Other members' proposals.
@@ -103,13 +103,7 @@ impl Pending {
 
 impl Batching {
     pub(super) fn new(max_forwarded_bytes: usize) -> Self {
-        Self {
-            max_forwarded_bytes,
-            pending: VecDeque::new(),
-            pending_bytes: 0,
-            proposed: BTreeMap::new(),
-            seen: BTreeMap::new(),
-        }
+        Self { max_forwarded_bytes, ..Self::default() }
     }
 
     /// Forgets the numbers of former members.
