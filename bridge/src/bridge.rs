@@ -173,16 +173,6 @@ impl Bridge {
         self.peers.get(&peer).map(|conn| conn.out[lane as usize].free())
     }
 
-    /// Waits until half of a lane's queue is free.
-    ///
-    /// # Errors
-    /// If the peer is not connected, or disconnects.
-    pub async fn ready(&self, peer: PeerId, lane: Lane) -> Result<(), SendError> {
-        let conn = self.peers.get(&peer).ok_or(SendError::NotConnected(peer))?;
-        conn.out[lane as usize].ready().await;
-        self.peers.get(&peer).map(|_| ()).ok_or(SendError::NotConnected(peer))
-    }
-
     /// Opens a stream. The peer receives it as [`Event::Incoming`](crate::Event::Incoming).
     ///
     /// # Errors

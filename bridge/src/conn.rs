@@ -28,7 +28,7 @@ pub enum SendError {
     /// The peer is not connected.
     #[error("{0} is not connected")]
     NotConnected(PeerId),
-    /// The queue is full. [`Event::Drained`](crate::Event::Drained) reports when there is room.
+    /// The queue is full.
     #[error("the queue to {peer} is full: {free} bytes are free")]
     Full {
         /// The peer.
@@ -205,21 +205,18 @@ impl Conn {
 pub(crate) struct SendQueue {
     queue: Mutex<Queue>,
     max: usize,
-    room: Notify,
 }
 
 #[derive(Debug, Default)]
 struct Queue {
     frames: VecDeque<(Kind, Vec<u8>)>,
     bytes: usize,
-    /// Whether a sender was refused or waits, and is to be notified when there is room.
-    has_waiting: bool,
     is_closed: bool,
 }
 
 impl SendQueue {
     fn new(max: usize) -> Self {
-        Self { queue: Mutex::default(), max, room: Notify::new() }
+        Self { queue: Mutex::default(), max }
     }
 
     fn push(&self, peer: PeerId, kind: Kind, bytes: Vec<u8>) -> Result<(), SendError> {
@@ -230,7 +227,6 @@ impl SendQueue {
         let size = bytes.len() + HEADER_BYTES;
         // An empty queue accepts any message, however low the limit.
         if !queue.frames.is_empty() && queue.bytes + size > self.max {
-            queue.has_waiting = true;
             let free = self.max.saturating_sub(queue.bytes + HEADER_BYTES);
             return Err(SendError::Full { peer, free });
         }
@@ -243,26 +239,8 @@ impl SendQueue {
         self.max.saturating_sub(lock(&self.queue).bytes + HEADER_BYTES)
     }
 
-    /// Waits until half of the queue is free, or it is closed.
-    pub(crate) async fn ready(&self) {
-        loop {
-            let notified = self.room.notified();
-            let mut notified = std::pin::pin!(notified);
-            notified.as_mut().enable();
-            {
-                let mut queue = lock(&self.queue);
-                if queue.is_closed || queue.bytes <= self.max / 2 {
-                    return;
-                }
-                queue.has_waiting = true;
-            }
-            notified.await;
-        }
-    }
-
-    /// Moves queued messages into a buffer for one write. Returns how many, and whether half of the queue is free
-    /// after a sender was refused.
-    pub(crate) fn fill(&self, buffer: &mut Vec<u8>) -> (u64, bool) {
+    /// Moves queued messages into a buffer for one write. Returns how many.
+    pub(crate) fn fill(&self, buffer: &mut Vec<u8>) -> u64 {
         let mut queue = lock(&self.queue);
         let mut taken = 0;
         while buffer.len() < WRITE_BYTES {
@@ -274,19 +252,13 @@ impl SendQueue {
             buffer.extend_from_slice(&bytes);
             taken += 1;
         }
-        let is_drained = queue.has_waiting && queue.bytes <= self.max / 2;
-        if is_drained {
-            queue.has_waiting = false;
-            self.room.notify_waiters();
-        }
-        (taken, is_drained)
+        taken
     }
 
     fn close(&self) -> u64 {
         let mut queue = lock(&self.queue);
         queue.is_closed = true;
         queue.bytes = 0;
-        self.room.notify_waiters();
         std::mem::take(&mut queue.frames).len() as u64
     }
 }
@@ -409,14 +381,8 @@ impl From<&Conn> for Connection {
 mod tests {
     use super::*;
 
-    fn fill(out: &SendQueue) -> (usize, bool) {
-        let mut buffer = Vec::new();
-        let (_, drained) = out.fill(&mut buffer);
-        (buffer.len(), drained)
-    }
-
     #[test]
-    fn a_full_queue_refuses_and_says_once_when_half_of_it_is_free() {
+    fn a_full_queue_refuses_until_some_of_it_is_written() {
         let out = SendQueue::new(300 << 10);
         let peer = PeerId::random();
         let mut sent = 0;
@@ -426,9 +392,10 @@ mod tests {
         assert_eq!(sent, 5);
         let full = out.push(peer, Kind::Message, vec![0; 50 << 10]);
         assert_eq!(full, Err(SendError::Full { peer, free: out.free() }));
-        assert_eq!(fill(&out), (2 * ((50 << 10) + HEADER_BYTES), false));
-        assert!(fill(&out).1, "four of five are written");
-        assert!(!fill(&out).1, "it is said once");
+        let mut buffer = Vec::new();
+        assert_eq!(out.fill(&mut buffer), 2);
+        assert_eq!(buffer.len(), 2 * ((50 << 10) + HEADER_BYTES));
+        assert_eq!(out.push(peer, Kind::Message, vec![0; 50 << 10]), Ok(()));
     }
 
     #[test]

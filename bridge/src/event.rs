@@ -36,13 +36,6 @@ pub enum Event {
         /// The message.
         bytes: Payload,
     },
-    /// Half of a lane's queue is free again after it was full.
-    Drained {
-        /// The peer.
-        peer: PeerId,
-        /// The lane.
-        lane: Lane,
-    },
     /// A gossip message has arrived.
     Gossip {
         /// Its topic.
@@ -111,7 +104,7 @@ pub enum Refusal {
     /// It is not on the allow list.
     #[error("it is not among the peers that --allow names")]
     NotAllowed,
-    /// It is blocked, by the user or for breaking the protocol.
+    /// It is blocked for breaking the protocol.
     #[error("it is blocked")]
     Blocked,
     /// It sent bytes that are no frame of the protocol.

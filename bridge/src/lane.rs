@@ -55,17 +55,13 @@ impl Writer {
         cx: &mut Context<'_>,
         conn: &Conn,
         counters: &Counters,
-        deliver: &dyn Deliver,
     ) -> Result<(), LaneError> {
         loop {
             if self.written == self.buffer.len() {
                 self.buffer.clear();
                 self.buffer.shrink_to(MAX_IDLE_CAPACITY);
                 self.written = 0;
-                let (messages, is_drained) = conn.out[self.lane as usize].fill(&mut self.buffer);
-                if is_drained {
-                    deliver.deliver(Event::Drained { peer: conn.peer, lane: self.lane });
-                }
+                let messages = conn.out[self.lane as usize].fill(&mut self.buffer);
                 if self.buffer.is_empty() {
                     break;
                 }

@@ -118,7 +118,7 @@ impl LaneDriver {
             reader.poll(cx, &mut self.buffer, &self.conn, counters, deliver, reports)?;
         }
         for writer in &mut self.writers {
-            writer.poll(cx, &self.conn, counters, deliver)?;
+            writer.poll(cx, &self.conn, counters)?;
         }
         Ok(())
     }

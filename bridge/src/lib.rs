@@ -20,7 +20,7 @@
 //!
 //! - **Messages** ([`Bridge::send`]) use two long-lived streams a connection, one for each [`Lane`], so an urgent
 //!   message never waits behind a normal one. They arrive complete and in order while the connection lasts. Sending
-//!   never blocks: a full queue returns an error, and [`Event::Drained`] reports when there is room again. A receiver
+//!   never blocks: a full queue returns an error. A receiver
 //!   that keeps the messages it got is sent no more.
 //! - **Streams** ([`Bridge::open`]) are for bulk data and dialogues. Each has its own flow control.
 //! - **Gossip** ([`Bridge::publish`]) reaches all subscribers of a topic at most once, in no order, signed by its

@@ -4,7 +4,7 @@ use crate::group::{Group, Place, SPACE};
 use crate::world::wait_for;
 use serde_json::Value;
 use std::time::Duration;
-use synod_bridge::{Bridge, Config, Identity, Lane, Multiaddr, PeerId};
+use synod_bridge::{Bridge, Config, Identity, Lane, Multiaddr, PeerId, SendError};
 use synod_core::group::{Frame, LeaderRequest, token};
 use synod_sim::rng::Rng;
 use synod_term::cbor::Writer;
@@ -47,8 +47,10 @@ impl Attacker {
             for lane in [Lane::Urgent, Lane::Normal] {
                 if bytes.len() <= lane.max_message() {
                     // A refused connection is an expected result.
-                    let _ = self.runtime.block_on(self.bridge.ready(*target, lane));
-                    let _ = self.bridge.send(*target, lane, bytes.to_vec());
+                    let send = || self.bridge.send(*target, lane, bytes.to_vec());
+                    while matches!(send(), Err(SendError::Full { .. })) {
+                        std::thread::yield_now();
+                    }
                 }
             }
         }

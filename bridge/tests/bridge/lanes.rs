@@ -1,6 +1,6 @@
 //! Messages on lanes.
 
-use crate::{Node, defaults, pair};
+use crate::{Node, defaults, pair, until};
 use synod_bridge::limits::{MAX_NORMAL, MAX_URGENT};
 use synod_bridge::{Event, Lane, SendError};
 
@@ -86,16 +86,9 @@ async fn a_reader_that_keeps_what_it_gets_stops_its_sender_and_nobody_else() {
     assert_eq!(one.bridge.stats().queue_full, 1);
     // Dropping the messages lets the sender continue.
     kept.clear();
-    let mut one = one;
-    let (drained, ready) = (one.bridge.clone(), other.id());
+    let peer = other.id();
     tokio::spawn(async move { while other.events.recv().await.is_some() {} });
-    one.until("room", |event| match event {
-        Event::Drained { lane: Lane::Normal, .. } => Some(()),
-        _ => None,
-    })
-    .await;
-    drained.ready(ready, Lane::Normal).await.unwrap();
-    assert!(drained.free(ready, Lane::Normal).unwrap() >= 8 << 20);
+    until("room", async || one.bridge.free(peer, Lane::Normal).unwrap() >= 8 << 20).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
