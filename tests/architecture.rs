@@ -27,7 +27,12 @@ const PACKAGES: &[(&str, &str, &str)] = &[
         "agents api backup bench bridge capability cli core erasure files gateway groups \
          introducer mesh net pengines prolog space store term tunnels udp-shim verbs web",
     ),
-    ("synod-agents", "runtime/agents", "api bridge core net prolog space store term udp-shim"),
+    ("synod-agent-core", "runtime/agent-core", "api core prolog term"),
+    (
+        "synod-agents",
+        "runtime/agents",
+        "agent-core api bridge core net prolog space store term udp-shim",
+    ),
     ("synod-api", "runtime/api", "term"),
     (
         "synod-backup",
@@ -64,7 +69,7 @@ const PACKAGES: &[(&str, &str, &str)] = &[
     ("synod-net", "runtime/net", "api bridge core space store term"),
     ("synod-pengines", "runtime/capabilities/pengines", "api capability net store term"),
     ("synod-prolog", "prolog", "core term"),
-    ("synod-sim", "tests/sim", "core term"),
+    ("synod-sim", "tests/sim", "agent-core api core prolog term"),
     ("synod-space", "runtime/space", "api core store term"),
     ("synod-store", "runtime/store", "api core term"),
     ("synod-term", "runtime/term", ""),
@@ -89,7 +94,7 @@ const ORDER: &str = "runtime/core/src/order";
 const ORDER_ONLY: &[&str] = &["raft", "protobuf"];
 
 /// Modules of `std` that do I/O, and types that read clocks.
-const CORE: [&str; 2] = ["runtime/core/src/", "runtime/term/src/"];
+const CORE: [&str; 3] = ["runtime/agent-core/src/", "runtime/core/src/", "runtime/term/src/"];
 const CORE_MODULES: &[&str] = &["env", "fs", "net", "os", "process", "thread"];
 const CORE_WORDS: &[&str] = &["Instant", "SystemTime", "thread_local", "tokio"];
 

@@ -97,6 +97,28 @@ fn an_idle_agent_that_was_released_by_mistake_is_held_again() {
 }
 
 #[test]
+fn a_reload_handles_nothing_again_that_another_node_has_handled_meanwhile() {
+    let group = Group::of_three();
+    let (alpha, beta) = (&group.places[0], &group.places[1]);
+    let program = format!("{HEARD}on(event(_, _, bad)) :- throw(bad).\n");
+    let file = beta.world.program("c.pl", &program);
+    beta.world.run_ok(["run", "--detach", "--pause-after", "1", &file]);
+    assert_eq!(alpha.run("c", &program).0, 200);
+    assert_eq!(alpha.try_broadcast("bad").0, 200);
+    beta.node().wait_agent("c", |info| info["state"] == "paused");
+    kill(beta.node().pid(), Signal::STOP);
+    check_handled(&group, 1, &[(0, "c")]);
+    kill(beta.node().pid(), Signal::CONT);
+    alpha.world.run_ok(["agent", "stop", "c"]);
+    // Through the node that reloads, which has the other's claim then.
+    wait_for("a write", || beta.try_broadcast("e(2)").0 == 200);
+    beta.world.program("c.pl", HEARD);
+    beta.world.run_ok(["agent", "reload", "c"]);
+    beta.node().wait_query("c", "heard(c, beta, 2, 1)");
+    assert_eq!(beta.node().query("c", "heard(c, Node, 1, _)"), ["Node = alpha"]);
+}
+
+#[test]
 fn who_stood_still_under_load_stands_by_for_who_has_taken_over() {
     let group = Group::of_three_with("seen", SEEN);
     let holder = group.holder("seen");

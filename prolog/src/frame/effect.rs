@@ -181,6 +181,11 @@ impl Effect {
         sends.then(|| self.goal()?.encode().ok())
     }
 
+    /// Whether there are triggers that it [cancels](Self::cancels).
+    pub fn is_cancellation(&self) -> bool {
+        matches!(self, Self::Cancel { .. } | Self::UnwatchGoal { .. } | Self::Unsubscribe { .. })
+    }
+
     /// Whether it takes back a trigger without a position that waits.
     pub fn cancels(&self, trigger: &Trigger) -> bool {
         match (self, trigger) {

@@ -4,26 +4,22 @@
 //! So it is handled once, whatever fails meanwhile. If the handler does not succeed, or the engine dies again, the
 //! letter stays.
 
-use crate::agent::record::UNRECORDED;
-use crate::agent::request::{Retry, TaskRequest};
+use crate::agent::request::{Reply, request};
 use crate::agent::status::State;
 use crate::context::{AgentHandle, Context};
 use crate::draft::commit;
 use crate::stopping;
-use bytes::Bytes;
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use synod_agent_core::Request;
 use synod_api::json::text_of as term_text;
 use synod_api::{Code, ErrorBody, LetterInfo, LettersRequest, RetriedLetter, error};
 use synod_core::apply::DeadLetter;
-use synod_core::command::{Command, MAX_COMMAND_BYTES, MAX_NAME_BYTES, MAX_REASON_BYTES};
+use synod_core::command::Command;
 use synod_core::kb::Position;
 use synod_core::subject::Opened;
-use synod_prolog::frame::Trigger;
-use synod_prolog::trigger_term;
 use synod_space::Space;
 use synod_term::Term;
-use tokio::sync::mpsc;
 
 /// An agent's name in the space, and its letters.
 type Known = (String, BTreeMap<Position, DeadLetter>);
@@ -67,27 +63,11 @@ impl Letters {
         if !agent.status.is_running() {
             return Err(not_running());
         }
-        let (results, mut received) = mpsc::unbounded_channel();
-        let retry = |(&position, letter): (&Position, &DeadLetter)| {
-            let (trigger, results) = (letter.event.to_vec(), results.clone());
-            Retry { position, trigger, results }
-        };
-        let retries = chosen.iter().map(retry).collect();
-        drop(results);
-        let sent = agent.requests.send(TaskRequest::Retry(retries)).await;
-        sent.map_err(|_| not_running())?;
+        let retry = Request::Retry(chosen.keys().copied().collect());
         let mut outcomes = BTreeMap::new();
-        loop {
-            let end = tokio::select! {
-                // Results that were sent before the task ended count.
-                biased;
-                end = received.recv() => end,
-                // A request that the task never received may stay in the queue.
-                () = agent.requests.closed() => None,
-            };
-            match end {
-                Some((position, end)) => drop(outcomes.insert(position, end)),
-                None => break,
+        for reply in request(&agent.requests, retry).await.ok_or_else(not_running)? {
+            if let Reply::Retried(position, outcome) = reply {
+                outcomes.insert(position, outcome);
             }
         }
         let mut all = Vec::new();
@@ -205,32 +185,5 @@ fn event_text(trigger: &[u8]) -> String {
             arguments[2].encode().map_or_else(|_| term_text(trigger), |bytes| term_text(&bytes))
         }
         _ => term_text(trigger),
-    }
-}
-
-/// Returns a trigger as a letter keeps it, or `None` if it cannot become a letter.
-pub(crate) fn letter_content(trigger: &Trigger) -> Option<Bytes> {
-    let fits =
-        |term: &Vec<u8>| term.len() + MAX_REASON_BYTES + 2 * MAX_NAME_BYTES <= MAX_COMMAND_BYTES;
-    match trigger {
-        Trigger::Event { .. }
-        | Trigger::OrderedDatagram { .. }
-        | Trigger::OrderedUdp { .. }
-        | Trigger::Timer { .. }
-        | Trigger::Changed { .. }
-        | Trigger::Start
-        | Trigger::Gap { .. } => {
-            let term = trigger_term(trigger).filter(fits);
-            let term = term.or_else(|| Term::atom(UNRECORDED).encode().ok());
-            term.map(Bytes::from)
-        }
-        Trigger::Engine
-        | Trigger::Message { .. }
-        | Trigger::Sent { .. }
-        | Trigger::Live { .. }
-        | Trigger::Capability { .. }
-        | Trigger::Datagram { .. }
-        | Trigger::Udp { .. }
-        | Trigger::Recorded { .. } => None,
     }
 }

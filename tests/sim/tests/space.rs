@@ -5,7 +5,7 @@
 //! and repeat requests whose outcome they do not know. In the end there are no more faults, and the space must recover.
 //!
 //! In some scenarios most voters are lost and one goes on alone, disks lose synced data, states are corrupted, or nodes
-//! are paused while single links are slow.
+//! are paused while single links are slow. In one, an agent handles the events of the clients.
 //!
 //! `SEED=n` runs that seed alone and prints what happens. `SEEDS=n` runs that many.
 #![allow(
@@ -15,6 +15,8 @@
     reason = "a test that cannot go on has failed"
 )]
 
+#[path = "space/agents/mod.rs"]
+mod agents;
 #[path = "space/branch.rs"]
 mod branch;
 #[path = "space/check.rs"]
@@ -130,6 +132,21 @@ const LEAST_CORRUPTION: &[(&str, u64)] = &[
     ("operations checked", 2_000),
 ];
 
+/// The same where an agent runs.
+const LEAST_AGENTS: &[(&str, u64)] = &[
+    ("events handled", 5_000),
+    ("changes handled", 200),
+    ("conflicts of handlers", 100),
+    ("engines died", 700),
+    ("letters", 400),
+    ("letters handled", 100),
+    ("timers", 1_000),
+    ("gaps", 3),
+    ("agents paused", 30),
+    ("takeovers", 100),
+    ("claims by the holder", 100),
+];
+
 fn is_alone() -> bool {
     std::env::var_os("SEED").is_some()
 }
@@ -203,10 +220,17 @@ fn no_read_is_stale_when_nodes_are_paused_and_single_links_are_slow() {
 }
 
 #[test]
+fn an_agent_handles_each_event_once_and_in_order_and_catches_up() {
+    let scenario = |seed: u64| if seed % 4 == 3 { Scenario::Pauses } else { Scenario::Faults };
+    let counts = run_seeds(24, |seed| World::with(seed, scenario(seed)).with_agents());
+    assert_enough(&counts, LEAST_AGENTS);
+}
+
+#[test]
 fn the_same_seed_gives_the_same_trace() {
     for seed in 0..2 {
         let trace = || {
-            let mut world = World::new(seed);
+            let mut world = World::new(seed).with_agents();
             world.trace = Some(String::new());
             world.add_observers(seed, 3);
             world.run();

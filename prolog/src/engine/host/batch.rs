@@ -176,7 +176,7 @@ impl Host {
             Effect::Watch { .. } | Effect::Unwatch { .. } => {
                 waiting.iter().any(Trigger::has_position)
             }
-            _ => effect.is_of_agent() && waiting.iter().any(|trigger| effect.cancels(trigger)),
+            _ => effect.is_cancellation() && waiting.iter().any(|trigger| effect.cancels(trigger)),
         };
         let effects = self.batch.mark.map_or(&[][..], |mark| self.run.effects_since(mark));
         !self.batch.is_fixed && effects.iter().any(outdates)

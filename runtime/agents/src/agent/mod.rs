@@ -1,11 +1,8 @@
 //! The parts of one agent that its task shares with others: its status, its queues and its sockets.
 
-pub(crate) mod claim;
 pub(crate) mod mailbox;
 pub(crate) mod missed;
 pub(crate) mod multicast;
-pub(crate) mod record;
 pub(crate) mod request;
 pub(crate) mod status;
-pub(crate) mod triggers;
 pub(crate) mod udp_group;

@@ -1,58 +1,34 @@
 //! Requests to an agent's task.
 
+use synod_agent_core::Request;
 use synod_api::{ErrorBody, Reloaded};
 use synod_core::kb::Position;
-use tokio::sync::{mpsc, oneshot};
+use tokio::sync::mpsc;
 
-/// A request to an agent's task.
-pub(crate) enum TaskRequest {
-    /// Ends the agent.
-    Stop { release: Release, done: oneshot::Sender<()> },
-    /// Loads the program again. If that fails, nothing changes.
-    Load { reason: LoadReason, done: LoadReply },
-    /// Hands letters to the handler again.
-    Retry(Vec<Retry>),
-    /// Has the agent begin no event after an index. `done` is dropped when it knows.
-    StopAfter { index: u64, done: oneshot::Sender<()> },
-    /// Checks whether this node still holds the agent.
-    CheckHeld,
+pub(crate) type TaskRequest = (Request, Client);
+/// Takes the replies to a request, which is over when this is dropped.
+pub(crate) type Client = mpsc::UnboundedSender<Reply>;
+
+pub(crate) enum Reply {
+    Loaded(Result<Reloaded, ErrorBody>),
+    Retried(Position, Result<(), String>),
 }
 
-/// Which node may run an agent that ends on this one.
-pub(crate) enum Release {
-    /// This one, when it is back.
-    No,
-    /// Any that stands by.
-    ToAny,
-    To(String),
-}
-
-/// Why a fresh engine takes over. Of several reasons, the last in this order counts.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum LoadReason {
-    /// The old engine has grown too large or has died.
-    #[default]
-    Renew,
-    /// A client asked for the program as it is now.
-    Reload,
-    /// A client asked for the agent to begin anew.
-    Restart,
-}
-
-/// Receives the result of a takeover that a client asked for.
-pub(crate) type LoadReply = oneshot::Sender<Result<Reloaded, ErrorBody>>;
-
-/// A letter to be retried, and where the result is sent.
-#[derive(Debug)]
-pub(crate) struct Retry {
-    pub(crate) position: Position,
-    pub(crate) trigger: Vec<u8>,
-    pub(crate) results: mpsc::UnboundedSender<(Position, Result<(), String>)>,
-}
-
-impl Retry {
-    pub(crate) fn report(self, outcome: Result<(), String>) {
-        // The client may be gone.
-        drop(self.results.send((self.position, outcome)));
+/// Returns the replies to a request when it is over, or the task has ended. `None` if that was before the request.
+///
+/// A request waits while a commit does, for a quorum or for room on the disk. What only reads should use the agent's status.
+pub(crate) async fn request(to: &mpsc::Sender<TaskRequest>, it: Request) -> Option<Vec<Reply>> {
+    let (client, mut received) = mpsc::unbounded_channel();
+    to.send((it, client)).await.ok()?;
+    let mut replies = Vec::new();
+    loop {
+        let reply = tokio::select! {
+            biased;
+            reply = received.recv() => reply,
+            // A request that the task never received stays in the queue while there are senders.
+            () = to.closed() => None,
+        };
+        let Some(reply) = reply else { return Some(replies) };
+        replies.push(reply);
     }
 }

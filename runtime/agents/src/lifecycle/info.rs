@@ -1,10 +1,10 @@
 //! Agents as `agent list` and `status` show them.
 
-use crate::agent::mailbox::MAILBOX_BYTES;
 use crate::agent::status::{RunState, State};
 use crate::context::AgentHandle;
 use std::sync::atomic::Ordering;
 use std::time::Instant;
+use synod_agent_core::MAILBOX_BYTES;
 use synod_api::{AgentInfo, near};
 use synod_core::apply::{MAX_LETTER_BYTES, MAX_LETTERS};
 use synod_space::Unavailable;
@@ -29,7 +29,8 @@ pub(crate) async fn info(node: &str, agent: &AgentHandle) -> AgentInfo {
     });
     let (memory, max_memory) =
         (run_state.pid.and_then(resident), agent.definition.options.max_memory);
-    let queue_bytes = agent.mailbox.bytes() as u64;
+    let dropped_triggers = agent.mailbox.lock().dropped();
+    let queue_bytes = agent.mailbox.lock().bytes() as u64;
     let behind = (lag >= near::LAG).then(|| format!("behind: {lag} commands"));
     let dropped = agent.status.doubts().dropped_letters;
     let near = [
@@ -64,7 +65,7 @@ pub(crate) async fn info(node: &str, agent: &AgentHandle) -> AgentInfo {
         missed: agent.status.missed(),
         letters,
         max_letters: MAX_LETTERS as u64,
-        dropped: agent.mailbox.dropped(),
+        dropped: dropped_triggers,
         queue_bytes,
         max_queue_bytes: MAILBOX_BYTES as u64,
         pid: run_state.pid,

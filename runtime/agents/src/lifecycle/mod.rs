@@ -3,7 +3,7 @@
 pub(crate) mod info;
 pub(crate) mod retention;
 
-use crate::agent::request::{LoadReason, Release, TaskRequest};
+use crate::agent::request::{Reply, request};
 use crate::agent::{missed, multicast};
 use crate::clients::udp;
 use crate::context::AgentHandle;
@@ -11,16 +11,17 @@ use crate::load::beginning;
 use crate::log::AgentLog;
 use crate::program::definition::{Definition, definition_of};
 use crate::program::{LoadError, describe, warning};
-use crate::task::HALTED;
+use crate::task::{self, HALTED};
 use crate::{Agents, MAX_QUEUED_EVENTS, StartReason};
 use info::info;
 use std::sync::Arc;
 use std::time::Instant;
+use synod_agent_core::{LoadReason, Release, Request};
 use synod_api::{AgentInfo, Code, ErrorBody, LogLine, Problem, Reloaded, RunRequest, error};
 use synod_space::Space;
 use synod_store::folder::LOCAL;
 use synod_udp_shim::Join;
-use tokio::sync::{mpsc, oneshot};
+use tokio::sync::mpsc;
 use tokio::task::spawn_blocking;
 
 /// Capacity of the queue of requests to an agent's task.
@@ -70,10 +71,7 @@ impl Agents {
             StartReason::Requested => missed::clear(&folder),
         }
         let was_known = has_autostart || before.is_some();
-        match self
-            .start(&definition, &space, &handle, receiver, (reason, run.keep, begins_at))
-            .await
-        {
+        match task::start(&self.context, &handle, receiver, (reason, run.keep, begins_at)).await {
             Ok(mut warnings) => {
                 warnings.extend(beginning::warning_of_cut(&run, begins_at));
                 warn(&handle, warnings);
@@ -191,17 +189,11 @@ impl Agents {
         reason: LoadReason,
     ) -> Option<Result<Reloaded, ErrorBody>> {
         agent.drop_warm();
-        let (done, loaded) = oneshot::channel();
-        agent.requests.send(TaskRequest::Load { reason, done }).await.ok()?;
-        let result = tokio::select! {
-            biased;
-            result = loaded => result.ok(),
-            // A request that the task never received stays in the queue while there are senders.
-            () = agent.requests.closed() => None,
-        };
+        let reply = request(&agent.requests, Request::Load(reason)).await?.pop();
         agent.drop_warm();
         self.context.live.solve_again(&agent.definition.name);
-        result
+        let Reply::Loaded(result) = reply? else { return None };
+        Some(result)
     }
 
     /// Loads an agent's program as it is now, and begins a new epoch with it.
@@ -295,15 +287,30 @@ impl Agents {
 
     pub(crate) async fn end(&self, agent: &AgentHandle, release: Release) {
         agent.drop_warm();
-        let (done, ended) = oneshot::channel();
-        if agent.requests.send(TaskRequest::Stop { release, done }).await.is_ok() {
-            // The task may have ended by itself. A request that it never received stays in the queue while there
-            // are senders.
-            tokio::select! {
-                ended = ended => drop(ended),
-                () = agent.requests.closed() => {}
-            }
+        request(&agent.requests, Request::Stop(release)).await;
+    }
+
+    /// Has the running agents of a space check whether this node still holds them, if the space says that it does not.
+    pub async fn check_held(&self, space: &Space) {
+        let of_space = self.context.agents().into_iter().filter(|agent| agent.space.is(space));
+        let held: Vec<_> =
+            of_space.filter_map(|it| Some((it.status.held()?, it.requests))).collect();
+        if held.is_empty() {
+            return;
         }
+        let look = space.read_state(move |state| {
+            for ((name, epoch), requests) in held {
+                if state
+                    .agents()
+                    .get(&name)
+                    .is_none_or(|it| it.epoch != epoch || it.holder.is_none())
+                {
+                    // If its queue is full, the agent's next commit shows it.
+                    drop(requests.try_send((Request::CheckHeld, mpsc::unbounded_channel().0)));
+                }
+            }
+        });
+        look.await;
     }
 
     /// Returns a warning if an agent that has just got another program stands by on other nodes, whose files stay as they are.

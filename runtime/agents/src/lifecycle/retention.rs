@@ -2,10 +2,10 @@
 
 use crate::Agents;
 use crate::agent::status;
-use crate::agent::triggers::has_event_from;
 use crate::context::Context;
 use crate::program::alias::prefix;
-use crate::task::dispatch::MAX_CURSOR_LAG;
+use crate::task::has_event_from;
+use synod_agent_core::MAX_CURSOR_LAG;
 use synod_api::{AgentBehind, REBUILD_SUFFIX};
 use synod_core::apply::{Agent, State};
 use synod_core::kb::Position;

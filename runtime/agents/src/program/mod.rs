@@ -12,6 +12,7 @@ use std::io::{self, Read};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
+use synod_agent_core::Program;
 use synod_api::{Code, ErrorBody, Problem, error};
 use synod_core::command::{Declaration, Mode};
 use synod_prolog::{decoded_source, frame};
@@ -48,10 +49,35 @@ pub(crate) struct Loaded {
 }
 
 impl Loaded {
-    /// Whether the claim of another program also describes this one.
-    pub(crate) fn is_same_as(&self, claimed: &Self) -> bool {
-        (self.program, self.mode, &self.declared)
-            == (claimed.program, claimed.mode, &claimed.declared)
+    /// Returns what an agent's decisions depend on.
+    pub(crate) fn for_core(&self) -> Program {
+        let Self { program: hash, mode, records, letters, datagrams, .. } = *self;
+        let (files, declared) = (self.files_hash(), self.declared.clone());
+        let events = self.events.as_ref().is_none_or(|events| !events.is_empty());
+        Program { hash, files, mode, declared, records, letters, events, datagrams }
+    }
+
+    pub(crate) fn files_hash(&self) -> [u8; 32] {
+        let mut hasher = blake3::Hasher::new();
+        self.files.iter().for_each(|file| _ = hasher.update(&file.bytes));
+        hasher.finalize().into()
+    }
+
+    /// Returns its warnings, with those about what it lacks of the program that it replaces.
+    pub(crate) fn warnings_after(&self, before: &Self, file: &Path) -> Vec<Problem> {
+        let mut warnings = self.warnings.clone();
+        let mut warn = |text: String| warnings.push(warning(&file.display().to_string(), text));
+        if self.exports.is_empty() && !before.exports.is_empty() {
+            let text = "it no longer has exported/1: members and the holders of tokens may call all of its predicates now";
+            warn(text.to_owned());
+        }
+        let mut lost = before.events.clone().unwrap_or_default();
+        lost.retain(|event| self.events.as_ref().is_some_and(|now| !now.contains(event)));
+        if !lost.is_empty() {
+            let lost = lost.join(", ");
+            warn(format!("it no longer has a clause for {lost}: such events are passed over now"));
+        }
+        warnings
     }
 }
 
@@ -99,6 +125,10 @@ pub(crate) enum LoadError {
 }
 
 impl LoadError {
+    pub(crate) fn given_up() -> Self {
+        Self::Died("was given up".to_owned())
+    }
+
     pub(crate) fn body(&self) -> ErrorBody {
         let (code, problems) = match self {
             Self::Program(problems) => (Code::Program, problems.clone()),

@@ -9,7 +9,7 @@ use crate::load::subjects::declare_subjects;
 use crate::program::definition::Definition;
 use crate::program::rebuilt::Rebuilt;
 use crate::stopping;
-use crate::task::last_files;
+use crate::task::kept;
 use serde::{Deserialize, Serialize};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -183,7 +183,7 @@ impl Exchanges {
         let folders = &self.context.folders;
         save(&folders.of(&rebuild.name).join(PREVIOUS_FILE), &previous)?;
         for name in [&agent.name, &rebuild.name] {
-            last_files::forget(&folders.of(name));
+            kept::forget_files(&folders.of(name));
         }
         if folders.has_autostart(&agent.name) {
             let definition = Definition { program: rebuild.program.clone(), ..agent.clone() };

@@ -7,7 +7,7 @@ use super::predicates::shared_by;
 use super::warnings::{has_changed, of_difference, of_doubts, of_held_back};
 use super::{difference, doubts, events, not_rebuilt, transactions};
 use super::{nodes, rebuild_of, rebuildable, unsent, warnings};
-use crate::agent::request::{Release, TaskRequest};
+use crate::agent::request::request;
 use crate::context::{AgentHandle, Context};
 use crate::draft::commit;
 use crate::errors::is_no_outside;
@@ -16,12 +16,12 @@ use crate::program::definition::Definition;
 use crate::program::rebuilt;
 use crate::{Agents, stopping};
 use std::time::Duration;
+use synod_agent_core::{Release, Request};
 use synod_api::{AgentInfo, Code, ErrorBody, FactsDifference, REBUILD_SUFFIX, RunRequest, error};
 use synod_core::command::{Command, Origin, Record, Transaction};
 use synod_core::kb::Position;
 use synod_space::Space;
 use synod_store::past::PastError;
-use tokio::sync::oneshot;
 use tokio::time::timeout;
 
 /// How far a rebuild may be behind when it takes the agent's place: the agent pauses for as long as that takes.
@@ -284,11 +284,8 @@ async fn pass_handled_changes(
 }
 
 async fn stop_after(agent: &AgentHandle, index: u64) -> Result<(), ErrorBody> {
-    let (done, known) = oneshot::channel();
-    let sent = agent.requests.send(TaskRequest::StopAfter { index, done }).await;
-    sent.map_err(|_| error(Code::Stopped, format!("{} does not run", agent.definition.name)))?;
-    drop(known.await);
-    Ok(())
+    let stopped = || error(Code::Stopped, format!("{} does not run", agent.definition.name));
+    request(&agent.requests, Request::StopAfter(index)).await.map(drop).ok_or_else(stopped)
 }
 
 /// Drops the letters that a rebuild has because the agent has not called another system for the event, unless the agent has

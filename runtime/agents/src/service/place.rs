@@ -4,7 +4,6 @@
 //! told to start it; its owner decides whether it does (`synod up --accept`).
 
 use super::place_wire::{Request, decode, encode, read_reply};
-use crate::agent::request::Release;
 use crate::lifecycle::info::info;
 use crate::program::modules::write_files;
 use crate::program::sources;
@@ -15,6 +14,7 @@ use std::collections::BTreeMap;
 use std::io;
 use std::path::Path;
 use std::time::Duration;
+use synod_agent_core::Release;
 use synod_api::{AgentInfo, AgentOptions, Code, ErrorBody, Placed, RunRequest, error, rfc3339};
 use synod_bridge::{PeerId, Stream};
 use synod_core::apply::MemberRole;

@@ -1,230 +1,211 @@
 //! Begins an agent's task: loads the program, and claims the agent or stands by.
 
-use super::Task;
-use super::failures::Failures;
-use super::shared_program::SharedProgram;
-use super::standby::{self, Holder};
-use crate::agent::claim::claim_after;
+use super::questions::{claim, standing};
+use super::{Task, kept};
+use crate::StartReason;
 use crate::agent::request::TaskRequest;
-use crate::agent::triggers::{Scan, Watches};
-use crate::context::AgentHandle;
+use crate::context::{AgentHandle, Context};
 use crate::engine::Engine;
-use crate::load::beginning;
-use crate::load::declare_subjects_of;
-use crate::load::load_agent;
-use crate::program::definition::{Definition, too_long};
+use crate::load::{beginning, declare_subjects_of, load_agent};
+use crate::program::alias::prefix;
+use crate::program::definition::too_long;
 use crate::program::{LoadError, Loaded};
-use crate::{Agents, StartReason};
 use std::sync::Arc;
+use synod_agent_core::{Agent, Holder, LettersFirst, Note, Program, Settings, Standing, Tenure};
 use synod_api::Problem;
 use synod_core::command::{MAX_NAME_BYTES, Mode};
 use synod_core::kb::Position;
-use synod_space::Space;
 use tokio::sync::mpsc;
+use tokio::time::Instant;
 
-/// How an agent is to start.
-#[derive(Clone, Copy)]
-struct Wish {
+/// An agent that is to start.
+struct Start<'a> {
+    context: &'a Arc<Context>,
+    handle: &'a AgentHandle,
     /// Whether somebody has asked for it. Otherwise it starts with the node.
     is_requested: bool,
     /// Whether it is to begin in the past, as only an agent can that the space does not know.
     is_new: bool,
     /// The last program here that was the agent's.
-    last_shared: Option<[u8; 32]>,
+    shared: Option<[u8; 32]>,
 }
 
-impl Agents {
-    pub(crate) async fn start(
-        &self,
-        definition: &Arc<Definition>,
-        space: &Space,
-        handle: &AgentHandle,
-        requests: mpsc::Receiver<TaskRequest>,
-        (reason, keep, begins_at): (StartReason, bool, Option<Position>),
-    ) -> Result<Vec<Problem>, LoadError> {
-        let (is_requested, permit) = match reason {
-            StartReason::Requested => (true, None),
-            StartReason::Autostart(permit) => (false, Some(permit)),
-        };
-        handle.status.set_next_index(match begins_at {
-            Some(first) => first.index,
-            None => beginning::cursor_index(&self.context.node, &definition.name, space).await,
-        });
-        let is_new = begins_at.is_some() && definition.options.rebuild.is_none();
-        let mut shared_program = SharedProgram::read(&self.context, space, &definition.name);
-        let wish = Wish { is_requested, is_new, last_shared: shared_program.get() };
-        let (engine, loaded, agent) = tokio::select! {
-            loaded = self.load_first(handle, wish) => loaded?,
-            () = self.context.wait_for_stop() => {
-                return Err(LoadError::Died("was given up".to_owned()));
-            }
-        };
-        // The next agent may load its program.
-        drop(permit);
-        let is_autostart = self.context.folders.has_autostart(&definition.name);
-        let mut refused: Option<(u64, LoadError)> = None;
-        let was_mended = loaded.letters && has_other_program(space, &agent, loaded.program).await;
-        let twin = beginning::warning_of_twin(space, definition, &loaded).await;
-        let (epoch, cursor, is_standby) = loop {
-            let epoch = match self.holder_for(space, &agent, &loaded, wish).await? {
-                Holder::Node { node, .. } => {
-                    // The answer to the request says so, and does not wait for the task.
-                    if is_requested {
-                        handle.status.set_standby(&node, engine.pid);
-                    }
-                    break (0, Position::default(), true);
-                }
-                Holder::Free { outdated: Some(_), .. } | Holder::Free { has_gap: true, .. }
-                    if !is_requested =>
-                {
-                    break (0, Position::default(), true);
-                }
-                Holder::Free { epoch, .. } => epoch,
-            };
-            // A claim may be refused because of another node's claim that is not applied here yet.
-            match refused.take_if(|(before, _)| *before == epoch) {
-                // It takes over once there is a quorum.
-                Some(_) if is_autostart => break (0, Position::default(), true),
-                Some((_, why)) => return Err(why),
-                None => {}
-            }
-            let node = &self.context.node;
-            match claim_after(space, node, &agent, &loaded, epoch).await {
-                Ok((epoch, cursor)) => break (epoch, cursor, false),
-                Err(why) => refused = Some((epoch, why)),
-            }
-        };
-        // Who is asked to stand by has the holder's program.
-        if !is_standby || is_requested {
-            shared_program.set(loaded.program).await;
-        }
-        let warnings = loaded.warnings.iter().cloned().chain(twin).collect();
-        handle.status.doubts().is_resumed = !is_requested;
-        let (cursor, seq) = match begins_at {
-            Some(to) if !is_standby => {
-                beginning::rewind(space, &agent, epoch, (cursor, to)).await?;
-                handle.status.begin_catch_up(to.index);
-                handle.status.doubts().begins_at = Some(to.index);
-                (to, 1)
-            }
-            _ => (cursor, 0),
-        };
-        let mut task = Task {
-            context: Arc::clone(&self.context),
-            definition: Arc::clone(definition),
-            space: space.clone(),
-            handle: handle.clone(),
-            requests,
-            failures: Failures::new(&definition.options, loaded.letters),
-            watches: Watches::default(),
-            watched_goals: Default::default(),
-            cursor_due: None,
-            timers: Default::default(),
-            due: Default::default(),
-            scan: Scan::new(&agent, cursor),
-            agent,
-            epoch,
-            is_standby,
-            claimed: loaded,
-            shared_program,
-            seq,
-            cursor,
-            is_started: false,
-            batch: None,
-            batches: 0,
-            suspects: Default::default(),
-            retries: Default::default(),
-            retrying: None,
-            next_engine: None,
-            deferred: Default::default(),
-            engine_deaths: 0,
-            start_deaths: 0,
-            has_progressed: false,
-            is_used: false,
-            skips_engine: false,
-        };
-        task.show_program();
-        if !is_standby {
-            handle.status.set_running(engine.pid);
-            if was_mended || task.claimed.letters && task.has_other_files().await {
-                task.begin_with_letters().await;
-            } else if task.claimed.letters {
-                task.note_files().await;
-            }
-        }
-        // Done before the task can be stopped, which undoes it.
-        if keep && let Err(why) = self.context.folders.enable_autostart(definition) {
-            tracing::error!("{} will not start with the node: {why}", definition.name);
-        }
-        let (context, name) = (Arc::clone(&self.context), definition.name.clone());
-        tokio::spawn(async move {
-            task.run(engine).await;
-            // The clients of its live goals learn so that it has ended.
-            if !context.is_stopping() {
-                context.live.solve_again(&name);
-            }
-        });
-        self.context.live.solve_again(&definition.name);
-        Ok(warnings)
+/// Returns the warnings about the program, once the node that holds the agent is known.
+pub(crate) async fn start(
+    context: &Arc<Context>,
+    handle: &AgentHandle,
+    requests: mpsc::Receiver<TaskRequest>,
+    (reason, keep, begins_at): (StartReason, bool, Option<Position>),
+) -> Result<Vec<Problem>, LoadError> {
+    let AgentHandle { definition, space, status, .. } = handle;
+    let (name, options) = (definition.name.clone(), definition.options.clone());
+    let folder = context.folders.of(&name);
+    status.set_next_index(match begins_at {
+        Some(first) => first.index,
+        None => beginning::cursor_index(&context.node, &name, space).await,
+    });
+    let (is_requested, permit) = match reason {
+        StartReason::Requested => (true, None),
+        StartReason::Autostart(permit) => (false, Some(permit)),
+    };
+    let is_new = begins_at.is_some() && options.rebuild.is_none();
+    let mut shared = kept::read(&folder.join(kept::SHARED_PROGRAM)).flatten();
+    let start = Start { context, handle, is_requested, is_new, shared };
+    let (engine, loaded, mut tenure) = tokio::select! {
+        loaded = start.load() => loaded?,
+        () = context.wait_for_stop() => return Err(LoadError::given_up()),
+    };
+    // The next agent may load its program.
+    drop(permit);
+    let (program, mut warnings) = (loaded.for_core(), loaded.warnings.clone());
+    warnings.extend(beginning::warning_of_twin(space, definition, &loaded).await);
+    let before = start.claim(&mut tenure, &program, engine.pid).await?;
+    let is_held = tenure.epoch > 0;
+    status.doubts().is_resumed = !is_requested;
+    let mut task = Task::new(context, handle, &tenure, requests, (engine, loaded));
+    // Who is asked to stand by has the holder's program.
+    if is_held || is_requested {
+        task.note(Note::Shared(*shared.insert(program.hash))).await;
     }
+    if let Some(to) = begins_at.filter(|_| is_held) {
+        beginning::rewind(space, &tenure.agent, tenure.epoch, (tenure.cursor, to)).await?;
+        status.begin_catch_up(to.index);
+        status.doubts().begins_at = Some(to.index);
+        (tenure.cursor, tenure.seq) = (to, 1);
+    }
+    task.show_program();
+    let is_edited = before.is_some_and(|hash| hash != program.hash)
+        || kept::read(&folder.join(kept::LAST_FILES)).is_some_and(|it| it != Some(program.files));
+    if is_held && program.letters {
+        let first = if is_edited { LettersFirst::Due } else { LettersFirst::Done };
+        task.note(Note::LettersFirst(first)).await;
+    }
+    if is_held {
+        task.note(Note::Running).await;
+        tracing::info!("agent {name}: runs in epoch {}, from {}", tenure.epoch, tenure.cursor);
+    } else {
+        tracing::info!("agent {name}: stands by");
+    }
+    // Done before the task can be stopped, which undoes it.
+    if keep && let Err(why) = context.folders.enable_autostart(definition) {
+        tracing::error!("{name} will not start with the node: {why}");
+    }
+    let rebuild_prefix = options.rebuild.as_ref().map(|of| prefix(&of.agent));
+    let is_mended = is_held && program.letters && is_edited;
+    let settings = Settings { name, options, rebuild_prefix, shared, is_mended };
+    let agent = Agent::new(settings, program, tenure, task.now());
+    tokio::spawn(task.run(agent));
+    context.live.solve_again(&definition.name);
+    Ok(warnings)
+}
 
-    /// Starts an agent's first engine. Returns it, the program, and the agent's name in the space.
-    async fn load_first(
-        &self,
-        handle: &AgentHandle,
-        wish: Wish,
-    ) -> Result<(Engine, Loaded, String), LoadError> {
-        let (definition, space) = (&handle.definition, &handle.space);
+impl Start<'_> {
+    /// Starts the first engine.
+    async fn load(&self) -> Result<(Engine, Loaded, Tenure), LoadError> {
+        let (name, node) = (&self.handle.definition.name, self.context.node.clone());
         loop {
-            let (engine, loaded) = load_agent(&self.context, handle, 0, None).await?;
+            let (engine, loaded) = load_agent(self.context, self.handle, 0, None).await?;
             let agent = match loaded.mode {
-                Mode::One => definition.name.clone(),
-                Mode::Each => format!("{}@{}", definition.name, self.context.node),
+                Mode::One => name.clone(),
+                Mode::Each => format!("{name}@{node}"),
             };
             if agent.len() > MAX_NAME_BYTES {
                 return Err(LoadError::Name(too_long(&agent)));
             }
-            let holder = self.holder_for(space, &agent, &loaded, wish).await?;
-            if wish.is_new && matches!(holder, Holder::Free { .. }) {
-                beginning::check_own_facts(space, &definition.name, &loaded).await?;
+            let (holder, _) = self.holder(&agent, &loaded.for_core()).await?;
+            if self.is_new && !matches!(holder, Holder::Node(_)) {
+                beginning::check_own_facts(&self.handle.space, name, &loaded).await?;
             }
-            if !declare_subjects_of(&self.context, handle, &loaded).await? {
-                return Ok((engine, loaded, agent));
+            if !declare_subjects_of(self.context, self.handle, &loaded).await? {
+                return Ok((engine, loaded, Tenure { agent, node, ..Tenure::default() }));
             }
+        }
+    }
+
+    /// Gives the tenure an epoch, unless the agent is to stand by. Returns the hash of its program before.
+    async fn claim(
+        &self,
+        tenure: &mut Tenure,
+        program: &Program,
+        pid: u32,
+    ) -> Result<Option<[u8; 32]>, LoadError> {
+        let is_autostart = self.context.folders.has_autostart(&self.handle.definition.name);
+        let (mut refused, mut before) = (None, None);
+        loop {
+            let (holder, standing) = self.holder(&tenure.agent, program).await?;
+            before = before.or(standing.program);
+            let is_fit =
+                holder == Holder::Free && standing.outdated(program, self.shared).is_none();
+            // A claim may be refused because of another node's claim that is not applied here yet.
+            match (holder, refused.take_if(|(epoch, _)| *epoch == standing.epoch)) {
+                // The answer to the request says so, and does not wait for the task.
+                (Holder::Node(node), _) if self.is_requested => {
+                    self.handle.status.set_standby(&node, pid)
+                }
+                _ if !is_fit && !self.is_requested => {}
+                // It takes over once there is a quorum.
+                (_, Some(_)) if is_autostart => {}
+                (_, Some((_, why))) => return Err(why),
+                (_, None) => {
+                    match claim(&self.handle.space, tenure.claim(program, standing.epoch)).await {
+                        Ok(claimed) => (tenure.epoch, tenure.cursor) = claimed,
+                        Err(why) => {
+                            refused = Some((standing.epoch, why));
+                            continue;
+                        }
+                    }
+                }
+            }
+            return Ok(before);
         }
     }
 
     /// Returns which node runs an agent. The error is why this program cannot start under its name.
-    async fn holder_for(
+    async fn holder(
         &self,
-        space: &Space,
         agent: &str,
-        loaded: &Loaded,
-        wish: Wish,
-    ) -> Result<Holder, LoadError> {
-        match standby::holder(&self.context, space, agent, loaded, wish.last_shared).await {
-            None => Err(LoadError::NotClaimed("the space is closed".to_owned())),
-            Some(Holder::Node { node, program, .. })
-                if program != loaded.program && wish.is_requested =>
-            {
-                Err(standby::other_program(agent, &node))
-            }
-            Some(Holder::Free { epoch, .. }) if epoch > 0 && wish.is_new => {
-                Err(LoadError::NotClaimed(format!(
-                    "{agent} has been here before and goes on where it was: `synod rebuild` has it handle its \
-                     history again"
-                )))
-            }
-            Some(holder) => Ok(holder),
-        }
+        program: &Program,
+    ) -> Result<(Holder, Standing), LoadError> {
+        let standing = standing(&self.handle.space, agent, &self.context.node, program.hash).await;
+        let is_other = standing.program != Some(program.hash);
+        Err(LoadError::NotClaimed(match standing.holder(&self.context.node, program) {
+            _ if standing.index.is_none() => "the space is closed".to_owned(),
+            Holder::Node(node) if is_other && self.is_requested => format!(
+                "{agent} runs on node {node} with another program: give this one another name (--agent NAME), or \
+                 put the same program on both"
+            ),
+            Holder::Free | Holder::FreeWithGap if standing.epoch > 0 && self.is_new => format!(
+                "{agent} has been here before and goes on where it was: `synod rebuild` has it handle its \
+                 history again"
+            ),
+            holder => return Ok((holder, standing)),
+        }))
     }
 }
 
-/// Whether an agent was last claimed with another program.
-async fn has_other_program(space: &Space, agent: &str, program: [u8; 32]) -> bool {
-    let agent = agent.to_owned();
-    let look = space.read_state(move |state| {
-        state.agents().get(&agent).is_some_and(|known| known.program != program)
-    });
-    look.await.unwrap_or(false)
+impl Task {
+    fn new(
+        context: &Arc<Context>,
+        handle: &AgentHandle,
+        tenure: &Tenure,
+        requests: mpsc::Receiver<TaskRequest>,
+        (engine, loaded): (Engine, Loaded),
+    ) -> Self {
+        Self {
+            context: Arc::clone(context),
+            handle: handle.clone(),
+            name: tenure.agent.clone(),
+            origin: Instant::now(),
+            requests,
+            applied: handle.space.feed().follow(),
+            engine: Some(engine),
+            loaded,
+            warnings: Vec::new(),
+            loading: None,
+            fresh: None,
+            log_end: None,
+            reader: Default::default(),
+            watches: Default::default(),
+        }
+    }
 }

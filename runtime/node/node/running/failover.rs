@@ -3,7 +3,7 @@
 //!
 //! If such a node was only disconnected, nothing that its agents have done meanwhile commits, since their epoch is
 //! over. So a false alarm costs a takeover and no more. If no standby has claimed an agent, the node claims it again
-//! (`agents/src/task/reclaim.rs`).
+//! (`agent-core/src/agent/commit.rs`).
 
 use crate::node::network::Network;
 use crate::node::spaces::Spaces;

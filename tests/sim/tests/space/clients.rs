@@ -64,6 +64,7 @@ enum Kind {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Requester {
     Client(usize),
+    Agent,
     /// A node that joins.
     Join(u64),
     /// A read that has to see this index.
@@ -81,18 +82,18 @@ pub(crate) fn decode(state: &State) -> Vec<(Box<str>, Vec<i64>)> {
     facts.filter_map(|(_, fact)| arguments(&fact.bytes)).collect()
 }
 
-fn arguments(fact: &Bytes) -> Option<(Box<str>, Vec<i64>)> {
+pub(crate) fn arguments(fact: &Bytes) -> Option<(Box<str>, Vec<i64>)> {
     let Ok(Term::Compound(name, args)) = Term::decode(fact) else { return None };
     let integer = |term: &Term| if let Term::Integer(n) = term { Some(*n) } else { None };
     Some((name, args.iter().map(integer).collect::<Option<_>>()?))
 }
 
-fn fact(name: &str, args: &[i64]) -> Bytes {
+pub(crate) fn fact(name: &str, args: &[i64]) -> Bytes {
     let args = args.iter().map(|&n| Term::Integer(n)).collect();
     Term::compound(name, args).expect("it has arguments").encode().expect("it is short").into()
 }
 
-fn assert(name: &str, args: &[i64]) -> Op {
+pub(crate) fn assert(name: &str, args: &[i64]) -> Op {
     Op::Assert { end: End::Last, fact: fact(name, args) }
 }
 

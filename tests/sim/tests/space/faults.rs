@@ -71,7 +71,7 @@ impl World {
     }
 
     /// Proposes a command whose result no client waits for.
-    fn propose_as_admin(&mut self, m: u64, command: Bytes) {
+    pub(crate) fn propose_as_admin(&mut self, m: u64, command: Bytes) {
         let request = self.request(m, Requester::Nobody);
         self.propose(m, command, request);
     }

@@ -52,6 +52,9 @@ impl World {
         for c in 0..self.clients.len() {
             assert!(self.clients[c].is_done, "client {c} cannot write when all is well");
         }
+        if self.agents.are_used {
+            self.check_agents();
+        }
         self.check_observers();
         self.checker.check_histories();
     }

@@ -82,12 +82,14 @@ pub(crate) fn open(disk: SimDisk, me: Me, boot: u64, is_wrong: bool) -> Result<R
             effects.push(Effect::Chosen(at, data.clone()));
         }
         let batch = Batch::decode(&data).expect("a batch that was committed");
-        let (first, mut commands) = (state.index() + 1, Vec::new());
+        let (first, mut commands, mut changes) = (state.index() + 1, Vec::new(), Vec::new());
         for command in &batch.commands {
-            commands.push((command.clone(), state.apply(batch.time, command).outcome));
+            let applied = state.apply(batch.time, command);
+            commands.push((command.clone(), applied.outcome));
+            changes.extend(applied.change);
         }
         let state = (!is_wrong).then(|| digests(&state));
-        effects.push(Effect::Applied { first, commands, state });
+        effects.push(Effect::Applied { first, commands, changes, state });
     };
     let resumed = resume(&log, me.member, &snapshot, false, apply).map_err(|e| e.to_string())?;
     let Resumed { recovered, through, members } = resumed;

@@ -20,7 +20,7 @@ impl World {
     /// For how many microseconds an event is held up. Those that are keep their order.
     pub(crate) fn held_for(&self, event: &Event) -> Option<u64> {
         let until = match event {
-            Event::Node(m, ..) => self.pauses.nodes.get(m),
+            Event::Node(m, ..) | Event::Agent(m) => self.pauses.nodes.get(m),
             Event::Deliver { from, to, .. } => self.pauses.links.get(&(*from, *to)),
             _ => None,
         };

@@ -32,6 +32,7 @@ impl World {
             Requester::Client(c) => self.complete_client(c, m, request, &completion),
             Requester::Join(joiner) => self.complete_join(joiner, m, &completion),
             Requester::Probe(applied) => self.complete_probe(m, applied, &completion),
+            Requester::Agent => drop(self.agents.completed.insert(request, completion)),
             Requester::Nobody => {}
             Requester::OldGeneration => self.complete_old_generation(m, &completion),
         }
@@ -66,7 +67,7 @@ impl World {
     }
 
     /// Returns the members, as known to the node that has applied most.
-    fn members(&self) -> BTreeSet<u64> {
+    pub(crate) fn members(&self) -> BTreeSet<u64> {
         let running = self.machines.values().filter_map(|machine| machine.run.as_ref());
         let newest = running.max_by_key(|run| (run.generation(), run.state().index()));
         newest.map(|run| run.membership().members().keys().copied().collect()).unwrap_or_default()

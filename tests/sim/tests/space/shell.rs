@@ -6,7 +6,7 @@ use bytes::Bytes;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::path::Path;
 use std::sync::Arc;
-use synod_core::apply::{Applied, Membership, Outcome, State, link};
+use synod_core::apply::{Applied, Change, Membership, Outcome, State, link};
 use synod_core::command::{Batch, Tag};
 use synod_core::group::{ProposalError, Proposals};
 use synod_core::level::Level;
@@ -72,6 +72,7 @@ pub(crate) enum Effect {
     Applied {
         first: u64,
         commands: Vec<(Bytes, Outcome)>,
+        changes: Vec<Change>,
         /// The chain and the digest after it; `None` if the state was corrupted on purpose.
         state: Option<([u8; 32], [u8; 32])>,
     },
@@ -362,7 +363,8 @@ impl ApplierDriver for Shell {
         let outcomes = applied.iter().map(|applied| applied.outcome.clone());
         let commands = batch.commands.iter().cloned().zip(outcomes).collect();
         let state = (!self.is_corrupt).then(|| (state.chain(), state.digest()));
-        self.effects.push(Effect::Applied { first, commands, state });
+        let changes = applied.iter_mut().filter_map(|applied| applied.change.take()).collect();
+        self.effects.push(Effect::Applied { first, commands, changes, state });
     }
 
     fn end(

@@ -1,5 +1,6 @@
 //! The simulation: its clock, its queue of events, and the machines. The seed decides everything.
 
+use super::agents::Agents;
 use super::check::Checker;
 use super::clients::{Client, Requester};
 use super::costs::Costs;
@@ -50,6 +51,9 @@ pub(crate) enum Event {
     /// A task of a node: the machine, which start of the node it belongs to, and the task.
     Node(u64, u64, Task),
     Client(usize),
+    /// The agent of a node takes some steps.
+    Agent(u64),
+    Agents,
     Deliver {
         from: u64,
         to: u64,
@@ -175,6 +179,7 @@ pub(crate) struct World {
     pub(crate) observers: Observers,
     pub(crate) costs: Costs,
     pub(crate) pauses: Pauses,
+    pub(crate) agents: Agents,
 }
 
 impl World {
@@ -207,6 +212,7 @@ impl World {
             observers: Observers::new(seed, 0),
             costs: Costs::default(),
             pauses: Pauses::default(),
+            agents: Agents::default(),
         };
         world.found();
         world
@@ -289,6 +295,8 @@ impl World {
         }
         match event {
             Event::Pause(m) => self.pause(m),
+            Event::Agent(m) => self.step_agent(m),
+            Event::Agents => self.tend_agents(),
             Event::Probe => self.probe(),
             Event::Node(m, boot, task) => {
                 self.busy.remove(&(m, boot, task.name()));
@@ -462,15 +470,25 @@ impl World {
             }
             Effect::Committed(at) => self.checker.branch(generation).committed(member, at),
             Effect::Chosen(at, data) => self.checker.branch(generation).chosen(member, at, &data),
-            Effect::Applied { first, commands, state } => {
+            Effect::Applied { first, commands, changes, state } => {
                 let last = first + commands.len() as u64 - 1;
                 self.checker.applied(generation, member, first, &commands);
+                if self.agents.are_used {
+                    self.agents.oracle.applied(
+                        (self.now, &mut self.checker),
+                        first,
+                        &commands,
+                        changes,
+                    );
+                }
                 let Some(state) = state else { return };
                 self.checker.branch(generation).state(member, last, state);
                 self.note(|| {
                     format!("node {m} has applied {first} to {last}: {:02x?}", &state.0[..4])
                 });
-                if let Some(run) = &self.machines[&m].run {
+                // An agent writes many facts, and the other scenarios check those of the clients.
+                if let Some(run) = self.machines[&m].run.as_ref().filter(|_| !self.agents.are_used)
+                {
                     self.checker.check_facts(generation, run.state());
                 }
                 self.follow_generation(m);

@@ -2,7 +2,6 @@
 
 use super::modules::Modules;
 use super::run::{Line, NewRun};
-use crate::agent::record::{UNRECORDED, sent_term};
 use crate::errors::{existence_error, no_outside};
 use crate::goal::frames::reply;
 use crate::offline::process::{EngineFailure, Process, plain_start};
@@ -15,6 +14,7 @@ use std::path::PathBuf;
 use std::process::Stdio;
 use std::sync::Arc;
 use std::time::Duration;
+use synod_agent_core::UNRECORDED;
 use synod_core::apply::{Change, Effect as Changed};
 use synod_core::kb::{Indicator, Kb};
 use synod_core::subject::Subjects;
@@ -57,8 +57,8 @@ pub struct Program {
 /// The result of a batch of triggers.
 pub(super) struct Handled {
     pub(super) would: NewRun,
-    /// Predicates that the program has begun to watch, with `others`, or watches no longer.
-    pub(super) watches: Vec<(Indicator, Option<bool>)>,
+    /// The effects that concern the agent itself, such as its watches.
+    pub(super) own: Vec<Effect>,
     /// Whether the engine must be replaced.
     pub(super) is_over: bool,
 }
@@ -172,7 +172,7 @@ impl Engine {
         modules: &Modules,
         outside: Outside<'_>,
     ) -> Result<Handled, EngineFailure> {
-        let new = || Handled { would: NewRun::default(), watches: Vec::new(), is_over: false };
+        let new = || Handled { would: NewRun::default(), own: Vec::new(), is_over: false };
         let mut before = new();
         while !self.is_idle {
             let frame = self.process.receive()?;
@@ -317,19 +317,11 @@ impl Handled {
             self.would.notes.extend(failed.iter().map(note));
         }
         for effect in effects {
-            if let Some(term) = sent_term(&effect) {
+            if let Some(term) = effect.sent_term() {
                 let unrecorded = || Term::atom(UNRECORDED).encode().unwrap_or_default();
                 self.would.sent.push(Line::sent(&term.unwrap_or_else(unrecorded)));
             }
-            match effect {
-                Effect::Watch { name, arity, others } => {
-                    self.watches.push((Indicator::new(&name, arity), Some(others)));
-                }
-                Effect::Unwatch { name, arity } => {
-                    self.watches.push((Indicator::new(&name, arity), None));
-                }
-                _ => {}
-            }
+            self.own.extend(Some(effect).filter(Effect::is_of_agent));
         }
     }
 }
@@ -354,7 +346,7 @@ mod tests {
 
     #[test]
     fn what_is_sent_to_a_multicast_group_is_compared() {
-        let mut handled = Handled { would: NewRun::default(), watches: Vec::new(), is_over: false };
+        let mut handled = Handled { would: NewRun::default(), own: Vec::new(), is_over: false };
         let (scope, term) = ("g".to_owned(), Term::atom("a").encode().unwrap());
         let run =
             Run::Batch { batch: 1, first: 0, done: 1, failed: Vec::new(), skipped: Vec::new() };

@@ -12,7 +12,6 @@ mod modules;
 mod run;
 
 pub use super::process::EngineFailure;
-use crate::agent::triggers::trigger_of;
 use crate::ask::outside::known_in;
 use bytes::Bytes;
 use engine::Engine;
@@ -21,9 +20,10 @@ use modules::Modules;
 pub use run::{Comparison, Line, Mark};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
+use synod_agent_core::{Watches, trigger_of};
 use synod_core::apply::{Change, Effect, Outcome, State};
 use synod_core::command::{Command, Exchange, Origin, Record};
-use synod_core::kb::{Indicator, Kb, Position};
+use synod_core::kb::{Kb, Position};
 use synod_core::subject::{FORGOTTEN, KeyId, Opened, find_keys, number_in};
 use synod_prolog::frame::Trigger;
 use synod_term::Term;
@@ -48,7 +48,7 @@ pub struct Replay {
     cursor: Position,
     /// The position of the newest event.
     last_event: Option<Position>,
-    watches: BTreeMap<Indicator, bool>,
+    watches: Watches,
     modules: Modules,
     engine: Option<Engine>,
     /// Whether sent messages are compared: one of the two programs asks for a record of them.
@@ -127,7 +127,7 @@ impl Replay {
             is_claimed: false,
             cursor: Position::default(),
             last_event: None,
-            watches: BTreeMap::new(),
+            watches: Watches::default(),
             modules: Modules::default(),
             engine: None,
             knows_sent: false,
@@ -251,7 +251,7 @@ impl Replay {
             && self.waiting_bytes < MAX_WAITING_BYTES / 16;
         may_be_watched
             || last_event(change).is_some()
-            || change.predicates().any(|predicate| self.watches.contains_key(predicate))
+            || change.predicates().any(|predicate| self.watches.includes(predicate, false))
     }
 
     fn compare(
@@ -266,7 +266,7 @@ impl Replay {
                 if let Some(agent) = self.state.agents().get(&self.agent) {
                     self.cursor = agent.cursor;
                 }
-                self.watches.clear();
+                self.watches = Watches::default();
                 self.follow(index);
                 self.is_claimed = true;
                 return Ok(None);
@@ -338,8 +338,7 @@ impl Replay {
         let is_selected = match effect {
             Effect::Emitted { .. } => true,
             Effect::Asserted { predicate, .. } | Effect::Retracted { predicate, .. } => {
-                let others = self.watches.get(predicate);
-                others.is_some_and(|&others| !(others && change.is_by(&self.agent)))
+                self.watches.includes(predicate, change.is_by(&self.agent))
             }
         };
         is_selected.then(|| trigger_of(&change.by, at, effect).0)
@@ -384,14 +383,7 @@ impl Replay {
         let mut outside = |key: &[u8]| known_in(state, agent, key);
         match engine.handle(version, triggers.to_vec(), replica, modules, &mut outside) {
             Ok(handled) => {
-                for watched in &handled.watches {
-                    match watched {
-                        (predicate, Some(others)) => {
-                            self.watches.insert(predicate.clone(), *others);
-                        }
-                        (predicate, None) => drop(self.watches.remove(predicate)),
-                    }
-                }
+                handled.own.iter().for_each(|effect| _ = self.watches.apply(effect));
                 // An engine that is to be renewed, or has called halt, is dropped.
                 if !handled.is_over {
                     self.engine = Some(engine);

@@ -1,6 +1,6 @@
 //! Counts the events in a row whose handlers did not succeed, after which an agent pauses.
 
-use crate::agent::triggers::Item;
+use crate::triggers::Item;
 use synod_api::AgentOptions;
 use synod_prolog::frame::{Failed, Trigger};
 
@@ -9,7 +9,7 @@ const PAUSE_AFTER: u64 = 100;
 
 /// Failures since the last handler that has succeeded.
 #[derive(Debug)]
-pub(super) struct Failures {
+pub(crate) struct Failures {
     in_a_row: u64,
     /// The same among events and letters: a timer that succeeds between them does not show that they can be handled.
     events_in_a_row: u64,
@@ -19,7 +19,7 @@ pub(super) struct Failures {
 }
 
 impl Failures {
-    pub(super) fn new(options: &AgentOptions, makes_letters: bool) -> Self {
+    pub(crate) fn new(options: &AgentOptions, makes_letters: bool) -> Self {
         let default = if makes_letters { PAUSE_AFTER } else { 0 };
         let most = options.pause_after.unwrap_or(default);
         // A rebuild meets all events at once that have become letters over time.
@@ -28,12 +28,12 @@ impl Failures {
     }
 
     /// Whether the agent pauses before a letter takes the place of an older one.
-    pub(super) fn keeps_all_letters(&self) -> bool {
+    pub(crate) fn keeps_all_letters(&self) -> bool {
         self.keeps_all_letters
     }
 
     /// Notes the handlers of the items `first..first + done`. Those without a clause show nothing.
-    pub(super) fn note(
+    pub(crate) fn note(
         &mut self,
         items: &[Item],
         done: u32,
@@ -53,7 +53,7 @@ impl Failures {
     }
 
     /// Returns why the agent is to pause, if it is.
-    pub(super) fn pause_reason(&self) -> Option<String> {
+    pub(crate) fn pause_reason(&self) -> Option<String> {
         let row = self.in_a_row.max(self.events_in_a_row);
         let is_reached = self.most > 0 && row >= self.most;
         is_reached.then(|| format!("the handlers of {row} events in a row did not succeed"))

@@ -1,22 +1,27 @@
 //! An agent's timers. They belong to the node, so they survive the engine.
+//!
+//! A timer stays behind the events that were committed before it was due. This node may not have heard of them yet, so
+//! the leader is asked where the log ends. Until the agent is there the timer stays armed, and their handlers can cancel it.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::time::Instant;
+use synod_core::time::Time;
 
 /// Timers of one agent, at most.
-pub(super) const MAX_TIMERS: usize = 65_536;
+pub(crate) const MAX_TIMERS: usize = 65_536;
 /// The shortest period of a timer that repeats.
-pub(super) const MIN_PERIOD: Duration = Duration::from_millis(1);
+const MIN_PERIOD: Duration = Duration::from_millis(1);
 
 /// Timers by the time at which they are due.
 #[derive(Debug, Default)]
-pub(super) struct Timers {
-    by_time: BTreeMap<(Instant, u64), Timer>,
+pub(crate) struct Timers {
+    by_time: BTreeMap<(Time, u64), Timer>,
     /// When they are due, by their term, whether they repeat, and their id.
-    by_term: BTreeMap<(Arc<[u8]>, bool, u64), Instant>,
+    by_term: BTreeMap<(Arc<[u8]>, bool, u64), Time>,
     next_id: u64,
+    /// A time at which some were due, and where the log ended then, once that is known.
+    waiting: Option<(Time, Option<u64>)>,
 }
 
 #[derive(Debug)]
@@ -27,13 +32,7 @@ struct Timer {
 
 impl Timers {
     /// Starts a timer. A repeating one replaces another with the same term. Returns false if there are too many.
-    pub(super) fn arm(
-        &mut self,
-        now: Instant,
-        after: Duration,
-        every: bool,
-        term: Vec<u8>,
-    ) -> bool {
+    pub(crate) fn arm(&mut self, now: Time, after: Duration, every: bool, term: Vec<u8>) -> bool {
         let term = Arc::from(term);
         if every {
             self.remove(&term, true);
@@ -42,27 +41,43 @@ impl Timers {
             return false;
         }
         let every = every.then_some(after.max(MIN_PERIOD));
-        // A time that the clock cannot represent never comes.
-        if let Some(at) = now.checked_add(every.unwrap_or(after)) {
-            self.insert(at, Timer { term, every });
-        }
+        self.insert(now + every.unwrap_or(after), Timer { term, every });
         true
     }
 
     /// Cancels all timers with this term.
-    pub(super) fn cancel(&mut self, term: &[u8]) {
+    pub(crate) fn cancel(&mut self, term: &[u8]) {
         let term = Arc::from(term);
         self.remove(&term, false);
         self.remove(&term, true);
     }
 
-    /// Returns when the next timer is due.
-    pub(super) fn next(&self) -> Option<Instant> {
-        self.by_time.first_key_value().map(|(&(at, _), _)| at)
+    /// Returns when the next timer is due, unless some wait for the log.
+    pub(crate) fn next(&self) -> Option<Time> {
+        self.by_time.keys().next().map(|(at, _)| *at).filter(|_| self.waiting.is_none())
+    }
+
+    /// Returns whether timers have become due, and wait for [`Timers::set_log_end`].
+    pub(crate) fn expire(&mut self, now: Time) -> bool {
+        let is_due = self.next().is_some_and(|at| at <= now);
+        self.waiting = if is_due { Some((now, None)) } else { self.waiting };
+        is_due
+    }
+
+    pub(crate) fn set_log_end(&mut self, at: Time, index: u64) {
+        if self.waiting == Some((at, None)) {
+            self.waiting = Some((at, Some(index)));
+        }
+    }
+
+    /// Returns the terms of the timers that are due for an agent that has handled all up to an index.
+    pub(crate) fn take(&mut self, handled: u64, now: Time) -> Vec<Vec<u8>> {
+        let reached = self.waiting.take_if(|(_, end)| end.is_some_and(|end| end <= handled));
+        reached.map_or_else(Vec::new, |(until, _)| self.due(until, now))
     }
 
     /// Returns the terms of the timers that were due by `until`, and schedules repeating ones again.
-    pub(super) fn due(&mut self, until: Instant, now: Instant) -> Vec<Vec<u8>> {
+    fn due(&mut self, until: Time, now: Time) -> Vec<Vec<u8>> {
         let mut due = Vec::new();
         while let Some(entry) = self.by_time.first_entry() {
             let (at, id) = *entry.key();
@@ -74,18 +89,15 @@ impl Timers {
             due.push(timer.term.to_vec());
             if let Some(period) = timer.every {
                 // Periods that were missed are skipped, and the later ones stay in step with the first.
-                let missed = (now - at).as_nanos() / period.as_nanos();
+                let missed = now.since(at).as_nanos() / period.as_nanos();
                 let missed = u32::try_from(missed).unwrap_or(u32::MAX).saturating_add(1);
-                let next = period.checked_mul(missed).and_then(|late| at.checked_add(late));
-                if let Some(next) = next {
-                    self.insert(next, timer);
-                }
+                self.insert(at + period.saturating_mul(missed), timer);
             }
         }
         due
     }
 
-    fn insert(&mut self, at: Instant, timer: Timer) {
+    fn insert(&mut self, at: Time, timer: Timer) {
         self.next_id += 1;
         self.by_term.insert((Arc::clone(&timer.term), timer.every.is_some(), self.next_id), at);
         self.by_time.insert((at, self.next_id), timer);
@@ -107,13 +119,13 @@ mod tests {
 
     const SECOND: Duration = Duration::from_secs(1);
 
-    fn due(timers: &mut Timers, now: Instant) -> Vec<Vec<u8>> {
+    fn due(timers: &mut Timers, now: Time) -> Vec<Vec<u8>> {
         timers.due(now, now)
     }
 
     #[test]
     fn a_timer_is_due_once_and_a_repeating_one_stays_in_step() {
-        let (mut timers, start) = (Timers::default(), Instant::now());
+        let (mut timers, start) = (Timers::default(), Time::ZERO);
         timers.arm(start, SECOND, false, b"once".to_vec());
         timers.arm(start, SECOND, true, b"tick".to_vec());
         assert!(due(&mut timers, start).is_empty());
@@ -126,7 +138,7 @@ mod tests {
 
     #[test]
     fn a_repeating_timer_takes_the_place_of_its_like() {
-        let (mut timers, start) = (Timers::default(), Instant::now());
+        let (mut timers, start) = (Timers::default(), Time::ZERO);
         timers.arm(start, SECOND, true, b"tick".to_vec());
         timers.arm(start, 3 * SECOND, true, b"tick".to_vec());
         assert!(due(&mut timers, start + 2 * SECOND).is_empty());
@@ -135,7 +147,7 @@ mod tests {
 
     #[test]
     fn as_many_as_there_may_be_are_replaced_and_cancelled_and_leave_nothing() {
-        let (mut timers, start) = (Timers::default(), Instant::now());
+        let (mut timers, start) = (Timers::default(), Time::ZERO);
         let term = |n: usize| n.to_be_bytes().to_vec();
         assert!((0..MAX_TIMERS).all(|n| timers.arm(start, SECOND, n > 0, term(n))));
         assert!(!timers.arm(start, SECOND, true, term(0)), "it replaces none that is due once");
@@ -147,7 +159,7 @@ mod tests {
 
     #[test]
     fn cancelling_ends_all_of_a_term() {
-        let (mut timers, start) = (Timers::default(), Instant::now());
+        let (mut timers, start) = (Timers::default(), Time::ZERO);
         timers.arm(start, SECOND, true, b"a".to_vec());
         timers.arm(start, SECOND, false, b"a".to_vec());
         timers.arm(start, SECOND, false, b"b".to_vec());

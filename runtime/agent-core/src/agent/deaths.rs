@@ -1,0 +1,179 @@
+//! What follows the end of an engine: a fresh one after a delay, a letter for the trigger that kills them, or a pause.
+
+use super::{Agent, Pending, Phase, Purpose};
+use crate::action::{Action, Failure, LettersFirst, Note, Question};
+use crate::input::View;
+use crate::letters::NewLetter;
+use crate::standing::Standing;
+use crate::triggers::Item;
+use std::time::Duration;
+use synod_core::command::Command;
+use synod_core::kb::Position;
+use synod_prolog::Death;
+use synod_prolog::frame::{Level, Trigger};
+
+/// Deaths of engines on one trigger, after which it becomes a letter.
+const MAX_DEATHS: u32 = 3;
+/// The shortest and the longest delay before the next engine.
+const BACK_OFF: (Duration, Duration) = (Duration::from_millis(20), Duration::from_secs(5));
+
+/// How many engines have died.
+#[derive(Default)]
+pub(super) struct Deaths {
+    /// Since the agent last made progress.
+    pub(super) in_a_row: u32,
+    /// While they loaded the program, since one has succeeded.
+    pub(super) on_load: u32,
+    pub(super) on_engine: u32,
+    pub(super) on_start: u32,
+}
+
+impl Deaths {
+    pub(super) fn skips_engine(&self) -> bool {
+        self.on_engine >= MAX_DEATHS
+    }
+}
+
+/// Counts a failure, and returns the delay after it.
+pub(super) fn back_off(count: &mut u32) -> Duration {
+    let before = std::mem::replace(count, count.saturating_add(1));
+    (BACK_OFF.0 * 2_u32.saturating_pow(before)).min(BACK_OFF.1)
+}
+
+impl<C: Clone> Agent<C> {
+    pub(super) fn on_death(&mut self, view: &impl View, death: Death) {
+        let is_used = matches!(self.phase, Phase::Serving(serving) if serving.is_used);
+        // Earlier triggers may have left it too little of a limited resource. Then its batch is not to blame.
+        match death {
+            Death::Memory if is_used => self.note(Note::Died(death.to_string())),
+            Death::Spent => {}
+            _ => return self.engine_died(&death.to_string()),
+        }
+        self.replace_engine(view);
+        self.log(Level::Info, format!("the engine {death}; a fresh one goes on"));
+    }
+
+    /// Has a fresh engine handle what is left of the batch.
+    pub(super) fn replace_engine(&mut self, view: &impl View) {
+        self.end_engine(Duration::ZERO);
+        self.put_back(view);
+    }
+
+    pub(super) fn put_back(&mut self, view: &impl View) {
+        self.retries.put_back();
+        self.queue.put_back(&mut view.mailbox());
+    }
+
+    fn end_engine(&mut self, delay: Duration) {
+        self.phase = Phase::Down(self.now + delay);
+        self.act(Action::Kill);
+        self.drop_renewal();
+    }
+
+    /// Handles nothing until somebody has the program loaded again.
+    pub(super) fn pause(&mut self, view: &impl View, why: &str) {
+        self.replace_engine(view);
+        self.drop_retries("the agent has paused");
+        (self.phase, self.retries.first) = (Phase::Paused, LettersFirst::Done);
+        let remedy = format!("mend the program, then: synod agent reload {}", self.settings.name);
+        self.note(Note::Paused(format!("{why}: it is paused; {remedy}")));
+    }
+
+    pub(super) fn engine_died(&mut self, why: &str) {
+        let delay = back_off(&mut self.deaths.in_a_row);
+        self.end_engine(delay);
+        self.note(Note::Died(why.to_owned()));
+        self.log(Level::Warning, format!("the engine {why}; a fresh one follows"));
+        let blamed = self.queue.blame();
+        if self.retries.current().is_some() {
+            return self.end_retry(Err(format!("the engine {why} once more")));
+        }
+        let Some(mut item) = blamed else { return };
+        let deaths = match item.trigger {
+            // Every engine is sent these again.
+            Trigger::Engine => &mut self.deaths.on_engine,
+            Trigger::Start => &mut self.deaths.on_start,
+            _ if item.position.is_some() => &mut item.deaths,
+            _ => {
+                let text = "what the engine died on has no position and is not handed out again";
+                return self.log(Level::Error, text);
+            }
+        };
+        *deaths += 1;
+        if *deaths < MAX_DEATHS {
+            return self.keep_suspect(item);
+        }
+        match NewLetter::of(&item.trigger, format!("three engines died on it; the last one {why}"))
+        {
+            Some(letter) => self.ask(Question::Standing, Pending::Letter(item, letter)),
+            None => self.log(Level::Error, "on(engine) killed three engines and is passed over"),
+        }
+    }
+
+    /// Without this, the next commit would move the cursor over the item.
+    fn keep_suspect(&mut self, item: Item) {
+        if item.position.is_some() {
+            self.queue.suspects.push_front(item);
+        }
+    }
+
+    pub(super) fn give_up(
+        &mut self,
+        view: &impl View,
+        item: Item,
+        mut new: NewLetter,
+        among: &Standing,
+    ) {
+        match self.letter_command(view, &mut new, item.position.map(|(_, to)| to), among) {
+            Ok(command) => {
+                self.is_started |= item.trigger == Trigger::Start;
+                self.commit(command, Purpose::Letter(Box::new(item), new));
+            }
+            Err(full) => {
+                self.keep_suspect(item);
+                self.pause(view, &full);
+            }
+        }
+    }
+
+    /// Returns the command that writes a letter. The error is why the agent is to pause instead.
+    pub(super) fn letter_command(
+        &mut self,
+        view: &impl View,
+        letter: &mut NewLetter,
+        to: Option<Position>,
+        among: &Standing,
+    ) -> Result<Command, String> {
+        letter.place(among, to, view.subjects().as_deref());
+        if !letter.displaced.is_empty() && self.failures.keeps_all_letters() {
+            let remedy =
+                format!("`synod agent letters {}` lists and drops them", self.settings.name);
+            return Err(format!("it has no room for another letter ({remedy})"));
+        }
+        Ok(self.tenure.letter(letter.event.clone(), &letter.why, to.unwrap_or(self.tenure.cursor)))
+    }
+
+    pub(super) fn on_letter(&mut self, item: Item, letter: &NewLetter, is_written: bool) {
+        if !is_written {
+            let text = format!("an event waits, for its letter is not written: {}", letter.why);
+            self.log(Level::Error, text);
+            return self.keep_suspect(item);
+        }
+        self.tenure.cursor = item.position.map_or(self.tenure.cursor, |(_, to)| to);
+        // The delay before the next engine does not grow over a series of such events.
+        self.deaths.in_a_row = 0;
+        self.phase = Phase::Down(self.now + back_off(&mut self.deaths.in_a_row));
+        self.note(Note::Handled(0, vec![Failure::default()]));
+        self.log_letter(letter);
+    }
+
+    pub(super) fn log_letter(&mut self, NewLetter { why, displaced, .. }: &NewLetter) {
+        self.log(Level::Error, format!("an event is put aside as a letter: {why}"));
+        self.note(Note::Letter(displaced.len()));
+        if !displaced.is_empty() {
+            let positions: Vec<String> = displaced.iter().map(Position::to_string).collect();
+            let text = "the letters are at their limit, and the oldest are dropped";
+            self.log(Level::Warning, format!("{text}: {}", positions.join(", ")));
+        }
+    }
+}

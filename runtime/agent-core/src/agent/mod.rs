@@ -1,0 +1,315 @@
+//! The state of an agent, and which step each input leads to.
+
+mod commit;
+mod deaths;
+mod dispatch;
+mod retries;
+mod runs;
+mod standby;
+mod takeover;
+
+pub use dispatch::MAX_CURSOR_LAG;
+
+use crate::action::{Action, Interest, LettersFirst, Note, Order, Question};
+use crate::failures::Failures;
+use crate::input::{Answer, Input, LoadReason, Release, Request, View};
+use crate::letters::NewLetter;
+use crate::tenure::{Program, Tenure};
+use crate::triggers::{Item, Queue, Timers};
+use commit::{Commit, Stage};
+use deaths::Deaths;
+use dispatch::Serving;
+use retries::Retries;
+use runs::Proposal;
+use standby::Standby;
+use std::collections::VecDeque;
+use synod_api::AgentOptions;
+use synod_core::command::Claim;
+use synod_core::kb::Position;
+use synod_core::time::Time;
+use synod_prolog::frame::Level;
+use takeover::NextEngine;
+
+/// How an agent was started.
+#[derive(Clone, Debug, Default)]
+pub struct Settings {
+    /// Its name on this node.
+    pub name: String,
+    /// Its limits, and whether it is a rebuild.
+    pub options: AgentOptions,
+    /// What the names of its facts begin with, if it is a rebuild.
+    pub rebuild_prefix: Option<String>,
+    /// The hash of the last program on this node that was the agent's in the log.
+    pub shared: Option<[u8; 32]>,
+    /// Whether its program has changed since it last had its letters.
+    pub is_mended: bool,
+}
+
+/// One agent on one node. `C` stands for a client.
+pub struct Agent<C> {
+    settings: Settings,
+    /// The program that its engine has.
+    program: Program,
+    tenure: Tenure,
+    phase: Phase,
+    pending: Option<Pending>,
+    next_engine: Option<NextEngine<C>>,
+    queue: Queue,
+    timers: Timers,
+    retries: Retries<C>,
+    failures: Failures,
+    deaths: Deaths,
+    /// Whether `on(start)` has been handled since it began anew.
+    is_started: bool,
+    /// The number of the last batch.
+    batches: u64,
+    /// Requests that wait for the open question.
+    requests: VecDeque<(Request, C)>,
+    actions: VecDeque<Action<C>>,
+    now: Time,
+}
+
+enum Phase {
+    /// An engine handles its triggers.
+    Serving(Serving),
+    /// It has no engine, and starts one at this time.
+    Down(Time),
+    /// It has no engine until somebody has the program loaded again.
+    Paused,
+    /// Another node may run it.
+    Standby(Standby),
+    Ended,
+}
+
+/// What the open question is for.
+enum Pending {
+    /// The next batch, with the index that the question is about.
+    Batch(u64),
+    Retry,
+    Run(Box<Proposal>),
+    /// Telling the engine of a proposal's conflict.
+    Conflict(u64),
+    /// Giving up a trigger on which engines have died.
+    Letter(Item, NewLetter),
+    Commit(Box<Commit>, Stage),
+    CheckHeld,
+    /// A new epoch for the next engine's program.
+    Epoch(Program),
+    Standby,
+}
+
+/// What a command of the agent is for.
+enum Purpose {
+    Run(Box<Proposal>),
+    Letter(Box<Item>, NewLetter),
+    /// Moving the cursor of an idle agent.
+    Cursor(Position),
+    /// It is the claim of an agent that was released while it had nothing to write.
+    Reclaim,
+}
+
+impl<C: Clone> Agent<C> {
+    /// Returns an agent whose first engine has loaded its program. It stands by unless the tenure has an epoch.
+    pub fn new(settings: Settings, program: Program, tenure: Tenure, now: Time) -> Self {
+        let mut agent = Self {
+            phase: Phase::Standby(Standby::with_engine()),
+            pending: None,
+            next_engine: None,
+            queue: Queue::new(&tenure.agent, tenure.cursor, program.datagrams),
+            timers: Timers::default(),
+            retries: Retries::new(settings.is_mended),
+            failures: Failures::new(&settings.options, program.letters),
+            deaths: Deaths::default(),
+            is_started: false,
+            batches: 0,
+            requests: VecDeque::new(),
+            actions: VecDeque::new(),
+            settings,
+            program,
+            tenure,
+            now,
+        };
+        if agent.tenure.epoch > 0 {
+            agent.serve();
+        }
+        agent
+    }
+
+    /// Takes in what has happened.
+    pub fn handle(&mut self, now: Time, view: &impl View, input: Input<C>) {
+        self.now = now;
+        match input {
+            // The commit shows whether the agent is held, and these would pile up while it waits.
+            Input::Request(Request::CheckHeld, _) if self.pending.is_some() => {}
+            Input::Request(request, client) => self.requests.push_back((request, client)),
+            Input::Answer(answer) => self.on_answer(view, answer),
+            Input::Frame(frame) => self.on_frame(view, frame),
+            Input::Died(death) => self.on_death(view, death),
+            Input::Behind => self.replace_engine(view),
+            Input::Loaded(loaded) => self.on_loaded(loaded),
+            Input::LogEnd(at, index) => self.on_log_end(view, at, index),
+            Input::Changed => self.wake(view),
+            Input::Timeout => match self.pending.take() {
+                Some(Pending::Commit(commit, Stage::Delayed(_))) => self.try_again(view, commit),
+                None => self.on_timeout(view),
+                open => self.pending = open,
+            },
+        }
+    }
+
+    /// Returns what is to be done next. All that was returned before has to be done.
+    pub fn poll(&mut self, now: Time, view: &impl View) -> Option<Action<C>> {
+        self.now = now;
+        while self.actions.is_empty() && self.pending.is_none() && self.advance(view) {}
+        self.actions.pop_front()
+    }
+
+    /// Returns what it waits for, once there is nothing to be done.
+    pub fn interest(&self) -> Interest {
+        let until = |at: &Time| Interest { timeout: Some(*at), ..Interest::default() };
+        match (&self.pending, &self.phase) {
+            (Some(Pending::Commit(_, Stage::Delayed(at))), _) => until(at),
+            (None, Phase::Serving(serving)) => self.serving_interest(serving),
+            (None, Phase::Down(at)) if self.next_engine.is_none() => until(at),
+            (None, Phase::Standby(standby)) if self.next_engine.is_none() => standby.interest(),
+            _ => Interest::default(),
+        }
+    }
+
+    /// Whether something has come up that waits neither for a turn nor for a quorum.
+    pub fn is_ending(&self, view: &impl View) -> bool {
+        let ends =
+            |it: &Request| matches!(it, Request::Stop(_) | Request::Load(LoadReason::Restart));
+        view.is_stopping() || self.requests.iter().any(|(request, _)| ends(request))
+    }
+
+    /// Takes the most urgent step that is due. Returns false if there is none.
+    fn advance(&mut self, view: &impl View) -> bool {
+        match &self.phase {
+            Phase::Ended => return false,
+            _ if !self.requests.is_empty() => self.next_request(view),
+            _ if self.is_takeover_due() => self.take_over(view),
+            Phase::Serving(_) if self.retries.first == LettersFirst::Due => {
+                self.ask(Question::Standing, Pending::Retry);
+            }
+            Phase::Serving(serving) if serving.may_have_batch() => self.dispatch(view),
+            _ if self.next_engine.is_some() => return false,
+            Phase::Down(at) if *at <= self.now => self.load(view, LoadReason::Renew, None),
+            Phase::Standby(standby) if standby.next_check() <= self.now => self.check_holder(view),
+            _ => return false,
+        }
+        true
+    }
+
+    fn next_request(&mut self, view: &impl View) {
+        let Some((request, client)) = self.requests.pop_front() else { return };
+        match (request, &self.phase) {
+            (Request::Stop(release), _) => {
+                // The client waits until the agent is dropped.
+                self.requests.push_back((Request::Stop(Release::No), client));
+                // The engine may be in the middle of a handler, whose writes are lost then.
+                self.order(Order::Shutdown);
+                return self.end(release, Note::Stopped("stopped".to_owned()));
+            }
+            (Request::Load(reason), _) => self.load(view, reason, Some(client)),
+            (Request::Retry(_), Phase::Standby(_)) => {
+                self.log(Level::Warning, "letters are retried where the agent runs");
+            }
+            (Request::Retry(letters), _) => self.queue_retries(letters, Some(client)),
+            (Request::StopAfter(index), _) => self.queue.scan.last = Some(index),
+            (Request::CheckHeld, Phase::Serving(_)) => {
+                self.ask(Question::Standing, Pending::CheckHeld);
+            }
+            // The next engine's first commit shows whether this node holds the agent.
+            (Request::CheckHeld, _) => {}
+        }
+        self.wake(view);
+    }
+
+    fn on_answer(&mut self, view: &impl View, answer: Answer) {
+        use {Answer as A, Pending as P};
+        let Some(pending) = self.pending.take() else { return };
+        // The time that an engine waits for the node is not its own.
+        self.hear_engine();
+        match (pending, answer) {
+            (P::Batch(index), A::NewerModule(newer)) => self.on_modules(index, newer),
+            (P::Batch(after), A::Changes(read)) => self.on_changes(view, after, read),
+            (P::Retry, A::Standing(standing)) => self.retry(view, &standing),
+            (P::Run(run), A::Turn(turn)) => self.on_turn(view, run, turn),
+            (P::Run(run), A::Standing(standing)) => self.set_aside(view, run, &standing),
+            (P::Conflict(number), A::Turn(turn)) => self.after_conflict(number, turn),
+            (P::Letter(item, new), A::Standing(among)) => self.give_up(view, item, new, &among),
+            (P::Commit(commit, _), A::Propose(verdict)) => self.on_verdict(view, commit, verdict),
+            (P::Commit(commit, stage), A::Standing(it)) => self.on_hold(view, commit, stage, it),
+            (P::CheckHeld, A::Standing(standing)) => self.check_held(&standing),
+            (P::Epoch(program), A::Standing(standing)) => {
+                let claim = self.tenure.claim(&program, standing.epoch);
+                self.ask(Question::Claim(claim), P::Epoch(program));
+            }
+            (P::Epoch(program), A::Claim(claimed)) => self.on_epoch(view, program, claimed),
+            (P::Standby, answer) => self.on_standby_answer(view, answer),
+            (_, answer) => unreachable!("{answer:?} answers another question"),
+        }
+    }
+
+    /// Has it look at the log and the mailbox again.
+    fn wake(&mut self, view: &impl View) {
+        match &mut self.phase {
+            Phase::Serving(serving) => serving.unread = Some(view.applied()),
+            Phase::Standby(standby) => standby.has_news = true,
+            _ => {}
+        }
+    }
+
+    /// Begins to hand triggers to a fresh engine.
+    fn serve(&mut self) {
+        self.phase = Phase::Serving(Serving::since(self.now));
+        self.note(Note::Held(self.tenure.epoch));
+        self.note(Note::Engine);
+    }
+
+    /// Drops what is left of an earlier epoch, and goes on at the cursor.
+    fn reset(&mut self) {
+        self.queue = Queue::new(&self.tenure.agent, self.tenure.cursor, self.program.datagrams);
+        (self.is_started, self.timers) = (false, Timers::default());
+        self.act(Action::Reset);
+    }
+
+    fn end(&mut self, release: Release, why: Note) {
+        self.act(Action::Kill);
+        let (epoch, was) = (self.tenure.epoch, std::mem::replace(&mut self.phase, Phase::Ended));
+        match release {
+            _ if matches!(was, Phase::Standby(_)) => {}
+            Release::No => {}
+            Release::ToAny => self.act(Action::Release(epoch, None)),
+            // With a claim, no third node can be faster.
+            Release::To(node) => {
+                let claim = Claim { node, ..self.tenure.claim(&self.program, epoch) };
+                self.act(Action::Release(epoch, Some(claim)));
+            }
+        }
+        self.note(why);
+        self.act(Action::End);
+    }
+
+    fn ask(&mut self, question: Question, pending: Pending) {
+        self.pending = Some(pending);
+        self.act(Action::Ask(question));
+    }
+
+    fn act(&mut self, action: Action<C>) {
+        self.actions.push_back(action);
+    }
+
+    fn order(&mut self, order: Order) {
+        self.act(Action::Engine(order));
+    }
+
+    fn note(&mut self, note: Note) {
+        self.act(Action::Note(note));
+    }
+
+    fn log(&mut self, level: Level, text: impl Into<String>) {
+        self.note(Note::Log(level, text.into()));
+    }
+}

@@ -1,0 +1,345 @@
+//! What becomes of the runs of an engine: their commands, which also move the cursor, and then their effects.
+
+use super::{Agent, Pending, Purpose};
+use crate::action::{Action, Failure, Note, Order, Question};
+use crate::input::{LoadReason, Release, Verdict, View};
+use crate::letters::{NewLetter, recorded};
+use crate::standing::Standing;
+use crate::triggers::{Item, MAX_TIMERS};
+use std::ops::Range;
+use std::sync::Arc;
+use std::time::Duration;
+use synod_api::json::text_of;
+use synod_core::apply::{Outcome, Refusal};
+use synod_core::command::{
+    Command, Draft, MAX_RECORD_BYTES, MAX_RECORD_TERMS, OnCommit, Op, Record, Transaction,
+};
+use synod_core::kb::{Indicator, Position};
+use synod_core::subject::Subjects;
+use synod_prolog::frame::{self, Effect, Failed, FromEngine, Level, Run, Trigger};
+use synod_prolog::trigger_term;
+
+/// Bytes of a trigger's text in a log line, at most.
+const MAX_TEXT_BYTES: usize = 200;
+
+/// A run on its way into the log.
+#[derive(Default)]
+pub(super) struct Proposal {
+    /// Its number and draft, if the engine waits for the outcome.
+    draft: Option<(u64, Arc<Draft>)>,
+    /// The items of the batch that it has handled; those that have failed, and those without a clause.
+    items: Range<usize>,
+    failed: Vec<Failed>,
+    skipped: Vec<u32>,
+    effects: Vec<Effect>,
+    letter: Option<NewLetter>,
+}
+
+impl<C: Clone> Agent<C> {
+    pub(super) fn on_frame(&mut self, view: &impl View, frame: FromEngine) {
+        self.hear_engine();
+        match frame {
+            FromEngine::Next => {
+                self.end_retry(Err("its handler was not run".to_owned()));
+                self.queue.put_back(&mut view.mailbox());
+                self.with_engine(|it| it.is_idle = true);
+                self.wake(view);
+            }
+            FromEngine::Propose { proposal, run, draft, effects, .. } => {
+                let Ok(draft) = Draft::read(&draft.into()) else {
+                    return self.engine_died("proposed what cannot be read");
+                };
+                let (draft, mut run) =
+                    (Arc::new(self.own_writes(draft)), self.proposal(run, effects));
+                run.draft = Some((proposal, Arc::clone(&draft)));
+                self.ask(Question::Turn(draft, None), Pending::Run(run));
+            }
+            FromEngine::Effects { run, effects } => self.record(view, self.proposal(run, effects)),
+            FromEngine::Renew { why } => {
+                self.log(Level::Info, format!("the engine is renewed: {why:?}"));
+                if self.next_engine.is_none() {
+                    self.load(view, LoadReason::Renew, None);
+                }
+            }
+            FromEngine::Halted { status: 0, .. } => self.end(Release::ToAny, Note::Halted),
+            FromEngine::Halted { status, .. } => {
+                self.engine_died(&format!("called halt({status})"))
+            }
+            frame => self.order(Order::Serve(frame)),
+        }
+    }
+
+    fn proposal(&self, run: Run, effects: Vec<Effect>) -> Box<Proposal> {
+        let mut new = Box::new(Proposal { effects, ..Proposal::default() });
+        if let Run::Batch { batch, first, done, failed, skipped } = run
+            && batch == self.batches
+        {
+            let within = |n: u32| self.queue.batch.items.len().min(n as usize);
+            new.items = within(first)..within(first.saturating_add(done));
+            (new.failed, new.skipped) = (failed, skipped);
+        }
+        new
+    }
+
+    fn items_of(&self, run: &Proposal) -> &[Item] {
+        self.queue.batch.items.get(run.items.clone()).unwrap_or_default()
+    }
+
+    /// Returns the cursor after a run, or `None` if no trigger of it has a position.
+    fn cursor_after(&self, run: &Proposal) -> Option<Position> {
+        self.items_of(run).iter().rev().find_map(|item| item.position).map(|(_, after)| after)
+    }
+
+    /// Returns the position of the letter that a run has handled successfully.
+    fn retried_by(&self, run: &Proposal) -> Option<Position> {
+        self.retries.current().filter(|_| !run.items.is_empty() && run.failed.is_empty())
+    }
+
+    /// Returns what a draft writes to the agent's own facts. A rebuild emits no events, and writes no facts of others.
+    fn own_writes(&mut self, mut draft: Draft) -> Draft {
+        let Some(prefix) = &self.settings.rebuild_prefix else { return draft };
+        let is_own = |predicate: &Indicator| predicate.name.starts_with(&**prefix);
+        let others = draft.ops.extract_if(.., |op| match op {
+            Op::Assert { fact, .. } => !Indicator::of(fact).is_some_and(|of| is_own(&of)),
+            Op::Retract { predicate, .. } => !is_own(predicate),
+            Op::Emit { .. } => true,
+        });
+        self.actions.extend(others.map(|op| Action::Note(Note::HeldWrite(op))));
+        draft
+    }
+
+    /// Takes a run that wrote nothing, of triggers without a position. The log records it only if the program
+    /// asks for that, if it handled a letter, or if it changes the watches, which a replay has to know.
+    fn record(&mut self, view: &impl View, run: Box<Proposal>) {
+        let (letter, watches) = (self.retried_by(&run), &self.queue.scan.watches);
+        let changes_watches = run.effects.iter().any(|it| watches.change_by(it).is_some());
+        let is_of_note = self.program.records || letter.is_some() || changes_watches;
+        let record = is_of_note.then(|| self.record_of(&run));
+        let Some(record) = record.filter(|it| *it != Record::default()) else {
+            return self.finish(view, *run, 0);
+        };
+        let origin = self.tenure.origin(self.tenure.cursor, record, letter);
+        let empty = Transaction::new(origin, view.engine_version(), Vec::new(), Vec::new());
+        self.commit(Command::Transact(empty), Purpose::Run(run));
+    }
+
+    /// Returns what the log has to record of a run beside its writes.
+    fn record_of(&self, run: &Proposal) -> Record {
+        let (mut record, mut room) = (Record::default(), MAX_RECORD_BYTES);
+        let mut fit = |term: Option<Vec<u8>>| {
+            let term = recorded(term, room);
+            room = room.saturating_sub(term.len());
+            term
+        };
+        let is_of_note = |it: &&Item| it.position.is_none() && it.trigger != Trigger::Engine;
+        let of_note = self.items_of(run).iter().filter(is_of_note);
+        record.triggers.extend(of_note.map(|item| fit(trigger_term(&item.trigger))));
+        if self.program.records {
+            let sent = run.effects.iter().filter_map(Effect::sent_term).take(MAX_RECORD_TERMS);
+            record.sent.extend(sent.map(fit));
+        }
+        record
+    }
+
+    pub(super) fn on_turn(
+        &mut self,
+        view: &impl View,
+        mut run: Box<Proposal>,
+        turn: Result<Option<u64>, frame::Outcome>,
+    ) {
+        let Some((number, draft)) = &run.draft else { return };
+        let ends = match turn {
+            Ok(reservation) => reservation,
+            Err(outcome) => return self.order(Order::Outcome(*number, outcome)),
+        };
+        run.letter = self.letter_of(&run);
+        if run.letter.is_some() {
+            return self.ask(Question::Standing, Pending::Run(run));
+        }
+        let to = self.cursor_after(&run).unwrap_or(self.tenure.cursor);
+        let origin = self.tenure.origin(to, self.record_of(&run), self.retried_by(&run));
+        let Draft { version, reads, ops } = Draft::clone(draft);
+        let on_commit = OnCommit { ends, ..OnCommit::NONE };
+        let transaction = Transaction { origin, version, reads, ops, on_commit };
+        self.commit_run(view, run, Command::Transact(transaction));
+    }
+
+    fn letter_of(&self, run: &Proposal) -> Option<NewLetter> {
+        let failure = run.failed.iter().find(|failure| failure.is_letter)?;
+        let why = match self.program.letters {
+            true => "its handler did not succeed",
+            false => "it cannot be handled, even by itself",
+        };
+        let item = self.queue.batch.items.get(failure.item as usize)?;
+        NewLetter::of(&item.trigger, format!("{why}: {}", failure.text))
+    }
+
+    /// Commits the letter of a run in place of its writes.
+    pub(super) fn set_aside(&mut self, view: &impl View, mut run: Box<Proposal>, among: &Standing) {
+        let to = self.cursor_after(&run);
+        let Some(letter) = &mut run.letter else { return };
+        match self.letter_command(view, letter, to, among) {
+            Ok(command) => self.commit_run(view, run, command),
+            Err(full) => {
+                self.log(Level::Error, format!("an event waits: {}", letter.why));
+                self.pause(view, &full);
+            }
+        }
+    }
+
+    fn commit_run(&mut self, view: &impl View, run: Box<Proposal>, command: Command) {
+        let (about, applied) = (self.queue.batch.about.as_ref(), view.applied());
+        let keys = about.filter(|ids| !ids.is_empty()).and_then(|_| view.subjects());
+        let is_destroyed =
+            |of: &Subjects| about.into_iter().flatten().any(|id| of.keys.only([*id]).is_missing());
+        let is_forgotten = self.queue.destroyed != view.destroyed_keys()
+            && (about.is_none() || view.subjects().is_some_and(|now| is_destroyed(&now)));
+        if is_forgotten || view.has_engine_old_subjects() {
+            return self.replace_engine(view);
+        }
+        if command.check_terms().is_err() {
+            return self.engine_died("proposed a term that is not in canonical form");
+        }
+        // Sealed once, with the keys from before the check: else a subject that is forgotten meanwhile would come back with
+        // another key. What cannot be sealed is refused when it is proposed.
+        let sealed = keys.and_then(|keys| keys.seal_command(&command, applied).ok()?);
+        self.commit(sealed.unwrap_or(command), Purpose::Run(run));
+    }
+
+    pub(super) fn on_outcome(&mut self, view: &impl View, run: Proposal, verdict: Verdict) {
+        let refusal = match verdict {
+            Verdict::Applied(Outcome::Committed(index)) => return self.finish(view, run, index),
+            Verdict::Applied(Outcome::Refused(_, Refusal::NoLetter)) => {
+                self.cancel_retry();
+                "the letter is gone".to_owned()
+            }
+            other if run.draft.is_none() => {
+                self.log(Level::Warning, format!("a run is not in the log: {other:?}"));
+                return self.finish(view, run, 0);
+            }
+            Verdict::Applied(Outcome::Refused(_, why)) => match why {
+                Refusal::Conflict(keys) => return self.on_conflict(run, keys),
+                Refusal::TooOld => return self.on_conflict(run, Vec::new()),
+                why => why.to_string(),
+            },
+            Verdict::Refused(why) => why,
+            // The engine's replica may be wrong, so a fresh one handles the batch again.
+            Verdict::Rebuilding => return self.replace_engine(view),
+            // Its outcome is not known, and so neither is the cursor.
+            _ => return self.end(Release::No, Note::Stopped("stopped".to_owned())),
+        };
+        if let Some((number, _)) = run.draft {
+            self.order(Order::Refuse(number, refusal));
+        }
+    }
+
+    fn on_conflict(&mut self, run: Proposal, keys: Vec<u64>) {
+        let Some((number, draft)) = run.draft else { return };
+        self.ask(Question::Turn(draft, Some(keys)), Pending::Conflict(number));
+    }
+
+    pub(super) fn after_conflict(
+        &mut self,
+        number: u64,
+        turn: Result<Option<u64>, frame::Outcome>,
+    ) {
+        let outcome = turn.err().unwrap_or(frame::Outcome::Conflict { keys: Vec::new() });
+        self.order(Order::Outcome(number, outcome));
+    }
+
+    /// Ends a run that was committed at an index, or that needs no commit.
+    fn finish(&mut self, view: &impl View, run: Proposal, index: u64) {
+        if run.draft.is_some() {
+            self.tenure.cursor = self.cursor_after(&run).unwrap_or(self.tenure.cursor);
+        }
+        if !run.items.is_empty() {
+            self.mark_handled(&run);
+        }
+        run.letter.iter().for_each(|letter| self.log_letter(letter));
+        run.effects.into_iter().for_each(|effect| self.perform(effect));
+        if let Some(why) = self.failures.pause_reason() {
+            return self.pause(view, &why);
+        }
+        if let Some((number, _)) = run.draft {
+            self.order(Order::Outcome(number, frame::Outcome::Committed { index }));
+        }
+    }
+
+    fn mark_handled(&mut self, run: &Proposal) {
+        let batch = &mut self.queue.batch;
+        batch.done = batch.done.max(run.items.end);
+        let (first, done) = (run.items.start as u32, run.items.len() as u32);
+        self.failures.note(&batch.items, done, first, &run.failed, &run.skipped);
+        let failed =
+            run.failed.iter().filter_map(|it| Some((it, batch.items.get(it.item as usize)?)));
+        let (failures, lines): (Vec<Failure>, Vec<Note>) = failed.map(report).unzip();
+        let mut notes = vec![Note::Handled(done.into(), failures)];
+        notes.extend(lines);
+        if let Some(of) = &self.settings.options.rebuild {
+            notes.extend(self.items_of(run).iter().filter_map(|item| match &item.trigger {
+                Trigger::Event { from, term, .. } if *from == of.agent => {
+                    Some(Note::OwnEvent(term.clone()))
+                }
+                _ => None,
+            }));
+        }
+        self.actions.extend(notes.into_iter().map(Action::Note));
+        match self.items_of(run).first().map(|item| &item.trigger) {
+            // Every fresh engine handles it first, so it is no sign of progress.
+            Some(Trigger::Engine) => self.deaths.on_engine = 0,
+            first => {
+                self.is_started |= first == Some(&Trigger::Start);
+                self.deaths.in_a_row = 0;
+                self.with_engine(|it| it.is_used = true);
+            }
+        }
+        let why = |it: &Failed| Err(format!("its handler did not succeed: {}", it.text));
+        self.end_retry(run.failed.first().map_or(Ok(()), why));
+    }
+
+    /// Carries out the part of an effect that decides which triggers come, and leaves the rest to the driver.
+    fn perform(&mut self, effect: Effect) {
+        let repeats = matches!(effect, Effect::Every { .. });
+        match effect {
+            Effect::Output { .. } | Effect::Log { .. } => {}
+            // The old agent did it long ago.
+            _ if self.settings.options.rebuild.is_some() => {
+                return self.note(Note::HeldEffect(effect));
+            }
+            Effect::After { micros, term } | Effect::Every { micros, term } => {
+                if !self.timers.arm(self.now, Duration::from_micros(micros), repeats, term) {
+                    let text = format!("a timer was not armed: there are {MAX_TIMERS} already");
+                    self.log(Level::Error, text);
+                }
+                return;
+            }
+            Effect::Cancel { ref term } => self.timers.cancel(term),
+            _ if self.queue.scan.watches.apply(&effect) => {
+                self.queue.select_again(self.tenure.cursor)
+            }
+            _ => {}
+        }
+        if effect.is_cancellation() {
+            self.queue.drop_taken(|item| effect.cancels(&item.trigger));
+        }
+        self.act(Action::Perform(effect));
+    }
+}
+
+/// Returns what is counted of a handler that has not succeeded, and what is logged.
+fn report((failed, item): (&Failed, &Item)) -> (Failure, Note) {
+    let mut of = trigger_term(&item.trigger).map_or_else(String::new, |term| text_of(&term));
+    if of.len() > MAX_TEXT_BYTES {
+        of.truncate(of.floor_char_boundary(MAX_TEXT_BYTES));
+        of.push('…');
+    }
+    let missed = match item.trigger {
+        Trigger::Gap { from, to } => to.saturating_sub(from) + 1,
+        _ => 0,
+    };
+    let skipped = item.position.filter(|_| !failed.is_letter).map(|(at, _)| at);
+    let line = format!("the handler of {of} did not succeed: {}", failed.text);
+    // The text is the ball as a written term.
+    let is_error = failed.text.starts_with("error(");
+    (Failure { skipped, is_error, missed }, Note::Log(Level::Error, line))
+}

@@ -1,0 +1,187 @@
+//! Replaces an agent's engine. The fresh engine loads the program beside the old one, and takes over between two
+//! events.
+//!
+//! | | program unchanged | program changed |
+//! |---|---|---|
+//! | renewal, reload | the epoch goes on | a new epoch; timers, watches and subscriptions go on |
+//! | restart | a new epoch, from nothing | a new epoch, from nothing |
+//!
+//! A changed program is claimed in the log by the same holder: all nodes must know what it declares, and by which
+//! keys it reads, before its first handler runs. A claim keeps the cursor and the letters. `on(start)` runs again
+//! only after a restart or a change of the holder, and `on(engine)` in every engine.
+
+use super::deaths::back_off;
+use super::{Agent, Pending, Phase};
+use crate::action::{Action, LettersFirst, Note, Order, Question};
+use crate::failures::Failures;
+use crate::input::{LoadReason, View};
+use crate::tenure::Program;
+use synod_api::ErrorBody;
+use synod_core::kb::Position;
+use synod_prolog::frame::Level;
+
+/// An engine that loads the program, or waits to take over.
+pub(super) struct NextEngine<C> {
+    loaded: Option<Result<Program, ErrorBody>>,
+    reason: LoadReason,
+    /// Those that wait for the result; none for a renewal.
+    clients: Vec<C>,
+}
+
+impl<C: Clone> Agent<C> {
+    /// Starts an engine. One that is still loading is dropped, since the program may have changed.
+    pub(super) fn load(&mut self, view: &impl View, reason: LoadReason, client: Option<C>) {
+        let first = NextEngine { loaded: None, reason, clients: Vec::new() };
+        let next = self.next_engine.get_or_insert(first);
+        (next.loaded, next.reason) = (None, reason.max(next.reason));
+        next.clients.extend(client);
+        let (is_requested, at) = (next.reason != LoadReason::Renew, self.queue.next().index);
+        let (epoch, begins_at) = match self.phase {
+            Phase::Standby(_) => (0, None),
+            _ => (self.tenure.epoch, Some(if at <= view.applied() { at } else { 0 })),
+        };
+        self.act(Action::Load { epoch, is_requested, begins_at });
+    }
+
+    pub(super) fn on_loaded(&mut self, loaded: Result<Program, ErrorBody>) {
+        if let Some(next) = &mut self.next_engine {
+            next.loaded = Some(loaded);
+        }
+    }
+
+    /// Drops a fresh engine that only renews the old one, which has ended.
+    pub(super) fn drop_renewal(&mut self) {
+        if self.next_engine.take_if(|next| next.clients.is_empty()).is_some() {
+            self.act(Action::Discard);
+        }
+    }
+
+    pub(super) fn is_takeover_due(&self) -> bool {
+        let is_busy = matches!(self.phase, Phase::Serving(serving) if !serving.is_idle);
+        let ready = self.next_engine.as_ref().filter(|next| next.loaded.is_some());
+        // A restart does not wait for a handler to end.
+        ready.is_some_and(|next| !is_busy || next.reason == LoadReason::Restart)
+    }
+
+    pub(super) fn take_over(&mut self, view: &impl View) {
+        let Some(next) = &mut self.next_engine else { return };
+        let is_restart = next.reason == LoadReason::Restart;
+        match (next.loaded.take(), &mut self.phase) {
+            (None, _) => {}
+            (Some(Err(why)), _) => self.reject(view, why),
+            (Some(Ok(program)), Phase::Standby(standby)) => {
+                standby.on_load(self.now, true);
+                self.accept(program);
+                self.tell_clients(&Ok((self.tenure.epoch, false)));
+            }
+            (Some(Ok(program)), _) if is_restart || !program.is_same_as(&self.program) => {
+                self.ask(Question::Standing, Pending::Epoch(program));
+            }
+            // The program's own text is the same, but files that it loads may have changed.
+            (Some(Ok(program)), _) => self.adopt(view, program, false),
+        }
+    }
+
+    pub(super) fn on_epoch(
+        &mut self,
+        view: &impl View,
+        program: Program,
+        claimed: Result<(u64, Position), (ErrorBody, bool)>,
+    ) {
+        let (epoch, cursor) = match claimed {
+            Ok(claimed) => claimed,
+            Err((why, _)) => return self.reject(view, why),
+        };
+        // Another node has run the agent meanwhile, and has handled what waits here.
+        let was_elsewhere = cursor != self.tenure.cursor;
+        self.begin_epoch(epoch, cursor, program.hash);
+        self.deaths.on_engine = 0;
+        let is_restart =
+            self.next_engine.as_ref().is_some_and(|it| it.reason == LoadReason::Restart);
+        if is_restart || was_elsewhere {
+            (self.deaths.on_start, self.deaths.in_a_row) = (0, 0);
+            self.reset();
+        }
+        if !is_restart {
+            self.note(Note::Changed(epoch));
+        }
+        self.adopt(view, program, true);
+    }
+
+    pub(super) fn begin_epoch(&mut self, epoch: u64, cursor: Position, program: [u8; 32]) {
+        (self.tenure.epoch, self.tenure.seq, self.tenure.cursor) = (epoch, 0, cursor);
+        self.set_shared(program);
+    }
+
+    /// Notes that a program of this node is the agent's in the log.
+    pub(super) fn set_shared(&mut self, program: [u8; 32]) {
+        if self.settings.shared.replace(program) != Some(program) {
+            self.note(Note::Shared(program));
+        }
+    }
+
+    fn adopt(&mut self, view: &impl View, program: Program, is_new_epoch: bool) {
+        let reason = self.next_engine.as_ref().map_or(LoadReason::Renew, |next| next.reason);
+        let is_edited = !program.is_same_as(&self.program) || program.files != self.program.files;
+        self.put_back(view);
+        self.accept(program);
+        self.note(Note::Takeover(reason, is_edited));
+        if reason != LoadReason::Renew {
+            self.failures = Failures::new(&self.settings.options, self.program.letters);
+        }
+        if is_edited {
+            // Events that killed the old program may be harmless for the new one.
+            self.queue.suspects.iter_mut().for_each(|suspect| suspect.deaths = 0);
+        }
+        if is_edited && self.program.letters {
+            self.set_letters_first(LettersFirst::Due);
+        }
+        self.serve();
+        self.tell_clients(&Ok((self.tenure.epoch, is_new_epoch)));
+    }
+
+    /// Makes the fresh engine and its program the agent's.
+    fn accept(&mut self, program: Program) {
+        // Also if a renewal or a standby has loaded it. Otherwise its letters would be dropped for newer ones.
+        if program.letters != self.program.letters {
+            self.failures = Failures::new(&self.settings.options, program.letters);
+        }
+        (self.queue.scan.datagrams, self.deaths.on_load) = (program.datagrams, 0);
+        self.program = program;
+        self.actions.extend([Action::Engine(Order::Shutdown), Action::Kill, Action::Adopt]);
+    }
+
+    /// Goes on without the fresh engine, as before.
+    fn reject(&mut self, view: &impl View, why: ErrorBody) {
+        let is_renewal = self.next_engine.as_ref().is_some_and(|next| next.clients.is_empty());
+        let line = |text: &str| Note::Log(Level::Error, format!("{text}: {}", why.message));
+        let goes_on = vec![line("no fresh engine, the old one goes on")];
+        let waits = |text: &str| vec![line(text), Note::Waiting(why.message.clone())];
+        let notes = match &mut self.phase {
+            Phase::Serving(serving) if is_renewal => {
+                serving.modules = (0, None);
+                self.order(Order::KeepModules);
+                goes_on
+            }
+            Phase::Serving(_) => goes_on,
+            Phase::Standby(standby) => {
+                standby.on_load(self.now, false);
+                if standby.has_engine { goes_on } else { waits("it does not stand by") }
+            }
+            Phase::Down(until) if is_renewal => {
+                *until = self.now + back_off(&mut self.deaths.on_load);
+                waits("no fresh engine")
+            }
+            _ => Vec::new(),
+        };
+        self.act(Action::Discard);
+        self.actions.extend(notes.into_iter().map(Action::Note));
+        self.tell_clients(&Err(why));
+        self.wake(view);
+    }
+
+    fn tell_clients(&mut self, result: &Result<(u64, bool), ErrorBody>) {
+        let clients = self.next_engine.take().into_iter().flat_map(|next| next.clients);
+        self.actions.extend(clients.map(|client| Action::Loaded(client, result.clone())));
+    }
+}

@@ -1,0 +1,91 @@
+//! Dead letters: what they keep, and which ones a new one displaces.
+
+use crate::standing::Standing;
+use bytes::Bytes;
+use std::collections::{BTreeMap, BTreeSet};
+use synod_core::apply::{MAX_LETTER_BYTES, MAX_LETTERS};
+use synod_core::command::{MAX_COMMAND_BYTES, MAX_NAME_BYTES, MAX_REASON_BYTES};
+use synod_core::kb::Position;
+use synod_core::subject::Subjects;
+use synod_prolog::frame::Trigger;
+use synod_prolog::trigger_term;
+use synod_term::Term;
+
+/// Replaces a term that is too large for a letter or a record.
+pub const UNRECORDED: &str = "unrecorded";
+
+/// Returns a term if it has at most so many bytes, or else [`UNRECORDED`].
+pub(crate) fn recorded(term: Option<Vec<u8>>, room: usize) -> Bytes {
+    let fits = term.filter(|term| term.len() <= room);
+    fits.or_else(|| Term::atom(UNRECORDED).encode().ok()).unwrap_or_default().into()
+}
+
+/// A trigger that is to become a letter.
+#[derive(Debug)]
+pub(crate) struct NewLetter {
+    pub(crate) event: Bytes,
+    pub(crate) why: String,
+    /// The letters that the space drops for it.
+    pub(crate) displaced: Vec<Position>,
+}
+
+impl NewLetter {
+    /// Returns `None` for a trigger that cannot become a letter.
+    pub(crate) fn of(trigger: &Trigger, why: String) -> Option<Self> {
+        let room = MAX_COMMAND_BYTES - MAX_REASON_BYTES - 2 * MAX_NAME_BYTES;
+        let event = trigger.can_be_letter().then(|| recorded(trigger_term(trigger), room))?;
+        Some(Self { event, why, displaced: Vec::new() })
+    }
+
+    /// Finds the letters that it displaces. `to` is the cursor after it, if it has a position.
+    pub(crate) fn place(
+        &mut self,
+        among: &Standing,
+        to: Option<Position>,
+        keys: Option<&Subjects>,
+    ) {
+        // The limit is on what is stored.
+        let sealed =
+            keys.and_then(|keys| keys.seal_event(&self.event, &mut BTreeSet::new()).ok()?);
+        let len = sealed.map_or(self.event.len(), |sealed| sealed.len());
+        let position = match to {
+            Some(to) => Position { n: to.n.saturating_sub(1), ..to },
+            None => Position { index: among.index.unwrap_or(0) + 1, n: 0 },
+        };
+        let sizes = among.letters.iter().map(|(position, event)| (*position, event.len()));
+        self.displaced = beyond_limits(&sizes.chain([(position, len)]).collect());
+    }
+}
+
+/// Returns the oldest letters, without which the others keep the limits. The newest always stays.
+fn beyond_limits(sizes: &BTreeMap<Position, usize>) -> Vec<Position> {
+    let (mut count, mut bytes) = (sizes.len(), sizes.values().sum::<usize>());
+    let mut beyond = Vec::new();
+    for (position, size) in sizes {
+        if count == 1 || (count <= MAX_LETTERS && bytes <= MAX_LETTER_BYTES) {
+            break;
+        }
+        (count, bytes) = (count - 1, bytes - size);
+        beyond.push(*position);
+    }
+    beyond
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_oldest_letters_are_beyond_either_limit() {
+        let beyond = |sizes: &[usize]| -> Vec<u64> {
+            let positions = (1..).map(|index| Position { index, n: 0 });
+            let beyond = beyond_limits(&positions.zip(sizes.iter().copied()).collect());
+            beyond.iter().map(|position| position.index).collect()
+        };
+        assert!(beyond(&[1; MAX_LETTERS]).is_empty());
+        assert_eq!(beyond(&[1; MAX_LETTERS + 1]), [1]);
+        assert!(beyond(&[1, MAX_LETTER_BYTES - 1]).is_empty());
+        assert_eq!(beyond(&[1, 1, 1, MAX_LETTER_BYTES - 1]), [1, 2]);
+        assert_eq!(beyond(&[1, MAX_LETTER_BYTES + 1]), [1]);
+    }
+}

@@ -1,0 +1,92 @@
+//! What a space says of an agent, and so which node may run it.
+
+use crate::tenure::Program;
+use bytes::Bytes;
+use std::collections::BTreeMap;
+use synod_core::apply::{Outcome, State};
+use synod_core::command::Mode;
+use synod_core::kb::Position;
+
+/// An agent in the state of its space. The default is what is known of a closed space.
+#[derive(Clone, Debug, Default)]
+pub struct Standing {
+    /// The index of the state; none if the space is closed.
+    pub index: Option<u64>,
+    /// 0 if it was never claimed.
+    pub epoch: u64,
+    /// The hash of the program of that epoch.
+    pub program: Option<[u8; 32]>,
+    /// The nodes of the space, if others can join it.
+    pub members: Vec<String>,
+    /// Whether this node's program is from before a rebuild on another node.
+    pub is_rebuilt: bool,
+    pub(crate) holder: Option<String>,
+    /// The number of the epoch's last command, and its outcome.
+    pub(crate) last: Option<(u64, Outcome)>,
+    /// As they are stored, and so perhaps sealed.
+    pub(crate) letters: BTreeMap<Position, Bytes>,
+    /// Whether this node lacks events that the agent has not handled.
+    has_gap: bool,
+}
+
+/// Which node runs an agent.
+#[derive(Debug, PartialEq, Eq)]
+pub enum Holder {
+    /// No other node. What this one held before it was started again is free.
+    Free,
+    /// The same, but this node lacks events that the agent has not handled, and another may have them.
+    FreeWithGap,
+    /// This other node.
+    Node(String),
+}
+
+/// Why a node's program may not take an agent over.
+#[derive(Clone, Copy, Debug)]
+pub enum Outdated {
+    /// It is from before a rebuild.
+    Rebuilt,
+    /// It has been the agent's, and another node has put another in its place.
+    Replaced,
+}
+
+impl Standing {
+    /// Reads an agent's standing on a node that `has_changes_from` some indexes on.
+    pub fn of(state: &State, agent: &str, has_changes_from: impl Fn(u64) -> bool) -> Self {
+        let members = state.membership().members().values().map(|it| it.node.clone()).collect();
+        let unknown = Self { index: Some(state.index()), members, ..Self::default() };
+        let Some(agent) = state.agents().get(agent) else { return unknown };
+        let seq = agent.next_seq() - 1;
+        Self {
+            epoch: agent.epoch,
+            program: Some(agent.program),
+            holder: agent.holder.clone(),
+            last: agent.outcome(seq).map(|outcome| (seq, outcome.clone())),
+            letters: agent.letters.iter().map(|(at, it)| (*at, it.event.clone())).collect(),
+            has_gap: !has_changes_from(agent.cursor.index),
+            ..unknown
+        }
+    }
+
+    /// Returns which node runs the agent, as seen from `node`.
+    pub fn holder(&self, node: &str, program: &Program) -> Holder {
+        // A node that is no member holds nothing, such as the one that an imported space comes from.
+        match self.holder.as_ref().filter(|it| *it != node && self.members.contains(it)) {
+            Some(other) if program.mode == Mode::One => Holder::Node(other.clone()),
+            _ if self.has_gap && self.has_standbys(program) => Holder::FreeWithGap,
+            _ => Holder::Free,
+        }
+    }
+
+    /// Returns why a program may not take the agent over. `shared` is the last one on its node that was the agent's. The log has
+    /// only the newest, so that tells a program that the agent has left behind from one that it has not got yet.
+    pub fn outdated(&self, program: &Program, shared: Option<[u8; 32]>) -> Option<Outdated> {
+        let was_shared = self.has_standbys(program) && shared == Some(program.hash);
+        let replaced = self.program.filter(|it| was_shared && *it != program.hash);
+        self.is_rebuilt.then_some(Outdated::Rebuilt).or(replaced.and(Some(Outdated::Replaced)))
+    }
+
+    /// Whether other nodes may stand by.
+    pub(crate) fn has_standbys(&self, program: &Program) -> bool {
+        program.mode == Mode::One && self.members.len() > 1
+    }
+}

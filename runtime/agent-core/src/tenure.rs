@@ -1,0 +1,90 @@
+//! A node's hold on an agent, and the commands that it makes under it.
+
+use bytes::Bytes;
+use synod_core::command::{
+    Claim, Command, Declaration, Letter, MAX_REASON_BYTES, Mode, Origin, Record, Transaction,
+};
+use synod_core::kb::Position;
+
+/// What decisions depend on of a program.
+#[derive(Clone, Debug)]
+pub struct Program {
+    /// BLAKE3 of its text.
+    pub hash: [u8; 32],
+    /// A hash of all files that its engine has read.
+    pub files: [u8; 32],
+    /// On how many nodes it runs.
+    pub mode: Mode,
+    /// Its replicated predicates.
+    pub declared: Vec<Declaration>,
+    /// Whether the log is to record all that it handles and sends.
+    pub records: bool,
+    /// Whether an event becomes a letter if its handler throws or fails.
+    pub letters: bool,
+    /// Whether it may have a clause for events.
+    pub events: bool,
+    /// Whether it may have a clause for ordered datagrams.
+    pub datagrams: bool,
+}
+
+impl Program {
+    /// Whether the claim of another program also describes this one.
+    pub(crate) fn is_same_as(&self, claimed: &Self) -> bool {
+        (self.hash, self.mode, &self.declared) == (claimed.hash, claimed.mode, &claimed.declared)
+    }
+}
+
+/// Where an agent stands in its epoch.
+#[derive(Clone, Debug, Default)]
+pub struct Tenure {
+    /// The agent's name in the space: `NAME@NODE` if each node runs an instance.
+    pub agent: String,
+    /// This node's name.
+    pub node: String,
+    /// The last epoch in which this node has held it; 0 if there is none.
+    pub epoch: u64,
+    /// The number of the epoch's last command.
+    pub seq: u64,
+    /// The first position that is not handled.
+    pub cursor: Position,
+}
+
+impl Tenure {
+    /// Returns a claim for this node, which is refused if the agent was claimed after the epoch `after`.
+    pub fn claim(&self, program: &Program, after: u64) -> Claim {
+        let (agent, node) = (self.agent.clone(), self.node.clone());
+        let Program { hash, mode, declared, .. } = program.clone();
+        Claim { agent, node, program: hash, mode, after, declared }
+    }
+
+    /// Returns the origin of the epoch's next command, which moves the cursor to `to`.
+    pub(crate) fn origin(
+        &mut self,
+        to: Position,
+        record: Record,
+        letter: Option<Position>,
+    ) -> Origin {
+        self.seq += 1;
+        let Self { epoch, seq, cursor: from, .. } = *self;
+        Origin::Agent { name: self.agent.clone(), epoch, seq, from, to, record, letter }
+    }
+
+    /// Returns the epoch's next command, which makes an event a letter and moves the cursor to `to`.
+    pub(crate) fn letter(&mut self, event: Bytes, why: &str, to: Position) -> Command {
+        self.seq += 1;
+        let reason = why[..why.floor_char_boundary(MAX_REASON_BYTES)].to_owned();
+        let (agent, epoch, seq, from) = (self.agent.clone(), self.epoch, self.seq, self.cursor);
+        Command::Letter(Letter { agent, epoch, seq, from, to, event, reason })
+    }
+
+    /// Makes a command of an earlier epoch the next one of this.
+    pub(crate) fn renumber(&mut self, command: &mut Command) {
+        self.seq += 1;
+        if let Command::Letter(Letter { epoch, seq, .. })
+        | Command::Transact(Transaction { origin: Origin::Agent { epoch, seq, .. }, .. }) =
+            command
+        {
+            (*epoch, *seq) = (self.epoch, self.seq);
+        }
+    }
+}

@@ -1,0 +1,52 @@
+//! A trigger on its way to an engine, and the room that it takes.
+
+use synod_core::kb::Position;
+use synod_prolog::frame::Trigger;
+
+/// Triggers of one batch, at most.
+pub(super) const MAX_BATCH: usize = 256;
+/// The most bytes of a batch, unless its first trigger alone has more.
+const MAX_BATCH_BYTES: usize = 16 << 20;
+/// Bytes that a trigger counts besides its content.
+pub(super) const TRIGGER_OVERHEAD: usize = 96;
+
+/// A trigger, and its position in the log if it has one.
+#[derive(Clone, Debug, PartialEq)]
+pub(crate) struct Item {
+    pub(crate) trigger: Trigger,
+    /// The trigger's position, and the cursor after it.
+    pub(crate) position: Option<(Position, Position)>,
+    /// Engines that died on this trigger when it was alone in its batch.
+    pub(crate) deaths: u32,
+}
+
+impl Item {
+    /// Returns the item of a trigger without a position in the log.
+    pub(crate) fn unpositioned(trigger: Trigger) -> Self {
+        Self { trigger, position: None, deaths: 0 }
+    }
+
+    /// Returns the item of a trigger at position `at`. Handling it moves the cursor to `after`.
+    pub(crate) fn positioned(trigger: Trigger, at: Position, after: Position) -> Self {
+        Self { trigger, position: Some((at, after)), deaths: 0 }
+    }
+
+    /// Whether it was selected from the changes in the log.
+    pub(crate) fn is_selected(&self) -> bool {
+        self.position.is_some() && !matches!(self.trigger, Trigger::Gap { .. })
+    }
+}
+
+pub(super) fn size(trigger: &Trigger) -> usize {
+    TRIGGER_OVERHEAD + trigger.size()
+}
+
+/// Returns how many of these triggers fit into a batch.
+pub(super) fn batch_len<'a>(triggers: impl Iterator<Item = &'a Trigger>) -> usize {
+    let mut bytes = 0;
+    let fits = |(n, trigger): &(usize, &Trigger)| {
+        bytes += size(trigger);
+        *n == 0 || bytes <= MAX_BATCH_BYTES
+    };
+    triggers.take(MAX_BATCH).enumerate().take_while(fits).count()
+}

@@ -1,0 +1,94 @@
+//! The triggers that were taken and are not handled yet, in their order: the engine's batch, suspects, and what is read ahead.
+
+use super::item::Item;
+use super::mailbox::Mailbox;
+use super::scan::Scan;
+use std::collections::{BTreeSet, VecDeque};
+use synod_core::kb::Position;
+use synod_core::subject::KeyId;
+use synod_prolog::frame::{Source, Trigger};
+
+/// Triggers that were sent to an engine together.
+#[derive(Debug, Default)]
+pub(crate) struct Batch {
+    pub(crate) items: Vec<Item>,
+    /// How many of the items are handled.
+    pub(crate) done: usize,
+    /// The keys of the subjects that the items name. Not known if one was forgotten while the batch was made.
+    pub(crate) about: Option<BTreeSet<KeyId>>,
+}
+
+#[derive(Debug, Default)]
+pub(crate) struct Queue {
+    pub(crate) batch: Batch,
+    /// Items of batches in which an engine died, to be sent one at a time.
+    pub(crate) suspects: VecDeque<Item>,
+    pub(crate) scan: Scan,
+    /// How many keys of subjects had been destroyed before the waiting triggers were read.
+    pub(crate) destroyed: u64,
+}
+
+impl Queue {
+    pub(crate) fn new(agent: &str, from: Position, datagrams: bool) -> Self {
+        Self { scan: Scan::new(agent, from, datagrams), ..Self::default() }
+    }
+
+    /// Returns the first position after the batch that may have a trigger.
+    pub(crate) fn next(&self) -> Position {
+        self.suspects.iter().find_map(|item| item.position).map_or(self.scan.next(), |(at, _)| at)
+    }
+
+    /// Drops what waits of the log, and has it read from a position.
+    pub(crate) fn go_to(&mut self, from: Position) {
+        self.drop_taken(|item| item.position.is_some());
+        self.scan.go_to(from);
+    }
+
+    /// Goes on at the first index that the log has, with a trigger for what is gone since the cursor.
+    pub(crate) fn skip_to(&mut self, cursor: Position, first: u64) -> Item {
+        let after = Position { index: first, n: 0 };
+        self.go_to(after);
+        let gap = Trigger::Gap { from: cursor.index, to: first.saturating_sub(1) };
+        Item::positioned(gap, cursor, after)
+    }
+
+    /// Drops items that were taken and are not handled yet. The engine leaves the rest of a batch that has one of them.
+    pub(crate) fn drop_taken(&mut self, is_it: impl Fn(&Item) -> bool) {
+        self.suspects.retain(|item| !is_it(item));
+        self.batch.items.extract_if(self.batch.done.., |item| is_it(item)).for_each(drop);
+    }
+
+    /// Selects anew what was read ahead, since the last handler has changed the watches.
+    pub(crate) fn select_again(&mut self, cursor: Position) {
+        // A trigger without a position comes after all that was passed over.
+        let has_position = self.batch.items.first().is_some_and(|item| item.position.is_some());
+        let from = if has_position { cursor } else { self.next() };
+        self.drop_taken(Item::is_selected);
+        self.scan.select_again(from);
+    }
+
+    /// Ends the batch. The items that are not handled go back to where they came from.
+    pub(crate) fn put_back(&mut self, mailbox: &mut Mailbox) {
+        let Batch { items, done, .. } = std::mem::take(&mut self.batch);
+        let (unpositioned, positioned): (Vec<Item>, Vec<Item>) =
+            items.into_iter().skip(done).partition(|item| item.position.is_none());
+        let triggers = unpositioned.into_iter().map(|item| item.trigger);
+        let is_mail = |it: &Trigger| !matches!(it.source(), Source::Agent | Source::Record);
+        mailbox.put_back(triggers.filter(is_mail));
+        let front =
+            if self.suspects.is_empty() { &mut self.scan.ready } else { &mut self.suspects };
+        positioned.into_iter().rev().for_each(|item| front.push_front(item));
+    }
+
+    /// Ends a batch in which an engine has died. Returns the cause if it was alone. Of several, any may be the cause.
+    pub(crate) fn blame(&mut self) -> Option<Item> {
+        let Batch { items, done, .. } = std::mem::take(&mut self.batch);
+        let was_alone = items.len() == 1;
+        let mut left = items.into_iter().skip(done);
+        if was_alone {
+            return left.next();
+        }
+        left.rev().for_each(|item| self.suspects.push_front(item));
+        None
+    }
+}

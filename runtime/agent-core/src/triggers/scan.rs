@@ -1,0 +1,105 @@
+//! Reads ahead in the log for one agent.
+
+use super::item::{Item, MAX_BATCH, batch_len};
+use super::selection::{Watches, trigger_of};
+use std::collections::VecDeque;
+use std::sync::Arc;
+use synod_core::apply::{Change, Effect};
+use synod_core::datagrams::Datagram;
+use synod_core::kb::Position;
+
+/// Reads whose changes are kept while their triggers wait.
+const MAX_READS: usize = 4;
+/// Warnings about the unreadable datagrams of one read, at most.
+const MAX_WARNINGS: usize = 16;
+
+/// The triggers of the log that are read and not taken yet.
+#[derive(Debug, Default)]
+pub(crate) struct Scan {
+    agent: String,
+    pub(crate) watches: Watches,
+    /// Whether the program may have a clause for ordered datagrams.
+    pub(crate) datagrams: bool,
+    /// The last index whose triggers are taken, if the agent is to stop there.
+    pub(crate) last: Option<u64>,
+    /// The first position that was not read yet.
+    next: Position,
+    pub(super) ready: VecDeque<Item>,
+    /// What the waiting triggers and the last batch were selected from, each with its last index.
+    reads: VecDeque<(Vec<Arc<Change>>, u64)>,
+}
+
+impl Scan {
+    pub(super) fn new(agent: &str, from: Position, datagrams: bool) -> Self {
+        Self { agent: agent.to_owned(), next: from, datagrams, ..Self::default() }
+    }
+
+    /// Returns the position of the first waiting trigger, or where reading goes on if none waits.
+    pub(crate) fn next(&self) -> Position {
+        self.ready.front().and_then(|item| item.position).map_or(self.next, |(at, _)| at)
+    }
+
+    /// Returns the index after which changes are to be read, unless there are enough for a batch, or all up to `until`.
+    pub(crate) fn wanted(&mut self, until: u64) -> Option<u64> {
+        let (first, after) = (self.next().index, self.next.index.saturating_sub(1));
+        self.reads.retain(|(_, to)| *to >= first);
+        let has_room = self.ready.len() < MAX_BATCH && self.reads.len() < MAX_READS;
+        (has_room && after < until).then_some(after)
+    }
+
+    /// Drops what was read, and goes on at a position.
+    pub(super) fn go_to(&mut self, from: Position) {
+        self.next = from;
+        self.ready.clear();
+        self.reads.clear();
+    }
+
+    /// Selects the waiting triggers anew, from a position in or after the last batch.
+    pub(super) fn select_again(&mut self, from: Position) {
+        self.ready.retain(|item| !item.is_selected());
+        let end = std::mem::replace(&mut self.next, from);
+        for (changes, to) in std::mem::take(&mut self.reads) {
+            self.read(changes, to);
+        }
+        self.next = end;
+    }
+
+    /// Takes a batch of triggers, up to an index.
+    pub(crate) fn take(&mut self, until: u64) -> Vec<Item> {
+        let until = until.min(self.last.unwrap_or(u64::MAX));
+        let is_wanted = |item: &&Item| item.position.is_none_or(|(at, _)| at.index <= until);
+        let len = batch_len(self.ready.iter().take_while(is_wanted).map(|item| &item.trigger));
+        self.ready.drain(..len).collect()
+    }
+
+    /// Selects triggers from the changes up to an index. Returns warnings about datagrams of SWI-Prolog that cannot be read.
+    pub(crate) fn read(&mut self, changes: Vec<Arc<Change>>, to: u64) -> Vec<String> {
+        let mut warnings = Vec::new();
+        for change in &changes {
+            for (n, effect) in &change.effects {
+                let at = Position { index: change.index, n: *n };
+                if at >= self.next && self.selects(change, effect) {
+                    let (trigger, why) = trigger_of(&change.by, at, effect);
+                    warnings.extend(why.filter(|_| warnings.len() < MAX_WARNINGS));
+                    let after = Position { n: at.n + 1, ..at };
+                    self.ready.push_back(Item::positioned(trigger, at, after));
+                }
+            }
+            self.next = self.next.max(Position { index: change.index, n: u32::MAX });
+        }
+        self.next = self.next.max(Position { index: to + 1, n: 0 });
+        if !changes.is_empty() {
+            self.reads.push_back((changes, to));
+        }
+        warnings
+    }
+
+    fn selects(&self, change: &Change, effect: &Effect) -> bool {
+        match effect {
+            Effect::Emitted { event } => self.datagrams || !Datagram::is_one(&change.by, event),
+            Effect::Asserted { predicate, .. } | Effect::Retracted { predicate, .. } => {
+                self.watches.includes(predicate, change.is_by(&self.agent))
+            }
+        }
+    }
+}

@@ -1,0 +1,125 @@
+//! Which changes in the log are triggers of an agent: events, and changes of the predicates that it watches.
+
+use std::collections::BTreeMap;
+use synod_core::apply::Effect;
+use synod_core::datagrams::Datagram;
+use synod_core::kb::{Indicator, Position};
+use synod_prolog::frame::{self, Trigger, What};
+use synod_term::swi::{self, DatagramError, Swi};
+
+/// The predicates that an agent watches, each with whether only the changes of others count.
+#[derive(Debug, Default)]
+pub struct Watches(BTreeMap<Indicator, bool>);
+
+impl Watches {
+    /// Follows an effect of a run. Returns whether it has changed them.
+    pub fn apply(&mut self, effect: &frame::Effect) -> bool {
+        match self.change_by(effect) {
+            Some((predicate, Some(others))) => self.0.insert(predicate, others),
+            Some((predicate, None)) => self.0.remove(&predicate),
+            None => return false,
+        };
+        true
+    }
+
+    pub(crate) fn change_by(&self, effect: &frame::Effect) -> Option<(Indicator, Option<bool>)> {
+        let (name, arity, wanted) = match effect {
+            frame::Effect::Watch { name, arity, others } => (name, arity, Some(*others)),
+            frame::Effect::Unwatch { name, arity } => (name, arity, None),
+            _ => return None,
+        };
+        let predicate = Indicator::new(name, *arity);
+        (self.0.get(&predicate).copied() != wanted).then_some((predicate, wanted))
+    }
+
+    pub(crate) fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
+    /// Whether a change of a predicate counts, which may be the agent's own.
+    pub fn includes(&self, predicate: &Indicator, is_own: bool) -> bool {
+        self.0.get(predicate).is_some_and(|others| !(*others && is_own))
+    }
+}
+
+/// Returns the trigger of an effect at a position, and why the term of a datagram of SWI-Prolog could not be read.
+pub fn trigger_of(by: &str, at: Position, effect: &Effect) -> (Trigger, Option<String>) {
+    let position = frame::Position { index: at.index, n: at.n };
+    let (what, fact) = match effect {
+        Effect::Emitted { event } => {
+            return match Datagram::read(by, event) {
+                Some(datagram) => ordered(position, datagram),
+                None => {
+                    let (from, term) = (by.to_owned(), event.to_vec());
+                    (Trigger::Event { position, from, term }, None)
+                }
+            };
+        }
+        Effect::Asserted { order, fact, .. } if *order < 0 => (What::Asserta, fact),
+        Effect::Asserted { fact, .. } => (What::Assertz, fact),
+        Effect::Retracted { fact, .. } => (What::Retract, fact),
+    };
+    (Trigger::Changed { position, what, fact: fact.to_vec() }, None)
+}
+
+/// The same for a datagram of a tunnel: a term if `udp_broadcast` sent it, else its bytes.
+fn ordered(position: frame::Position, datagram: Datagram) -> (Trigger, Option<String>) {
+    let Datagram { tunnel: _, node: _, to, from, bytes } = datagram;
+    let from = from.to_string();
+    let why = match swi_term(&bytes) {
+        Ok(Some(term)) => {
+            let scope = to.to_string();
+            return (Trigger::OrderedUdp { position, scope, from, term }, None);
+        }
+        Ok(None) => None,
+        Err(why) => Some(format!("from {from}: {why}")),
+    };
+    let group = to.ip.map(|octet| octet.to_string()).join(".");
+    (Trigger::OrderedDatagram { position, group, port: to.port, from, bytes }, why)
+}
+
+/// Returns the encoded term of a datagram of SWI-Prolog, or `None` for any other datagram.
+pub fn swi_term(bytes: &[u8]) -> Result<Option<Vec<u8>>, String> {
+    match swi::read(bytes) {
+        Ok(Swi::Send(term) | Swi::Request { term, .. } | Swi::Reply { term, .. }) => {
+            term.encode().map(Some).map_err(|e| e.to_string())
+        }
+        Err(DatagramError::NotSwi) => Ok(None),
+        Err(e) => Err(format!("SWI-Prolog's, and not read: {e}")),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use synod_core::datagrams::Endpoint;
+    use synod_term::Term;
+
+    #[test]
+    fn one_that_is_an_event_is_a_term_or_bytes_as_any_other() {
+        let of = |bytes: &[u8]| {
+            let to = Endpoint { ip: [239, 0, 0, 2], port: 20005 };
+            let from = Endpoint { ip: [127, 64, 0, 1], port: 7 };
+            let (tunnel, node) = ("t".to_owned(), "n".to_owned());
+            let bytes = bytes.to_vec();
+            ordered(frame::Position { index: 4, n: 2 }, Datagram { tunnel, node, to, from, bytes })
+        };
+        let position = frame::Position { index: 4, n: 2 };
+        let from = "127.64.0.1:7".to_owned();
+        let term = Term::atom("caf\u{e9}").encode().unwrap();
+        let (trigger, why) = of(b"%-prolog-\nsend('caf\xe9')");
+        let scope = "239.0.0.2:20005".to_owned();
+        assert_eq!(why, None);
+        let expected =
+            Trigger::OrderedUdp { position: position.clone(), scope, from: from.clone(), term };
+        assert_eq!(trigger, expected);
+        for (bytes, is_told) in [(&b"\0\xff"[..], false), (b"", false), (b"%-prolog-\nsend(", true)]
+        {
+            let (trigger, why) = of(bytes);
+            assert_eq!(why.is_some_and(|why| why.starts_with("from 127.64.0.1:7: ")), is_told);
+            let (group, port) = ("239.0.0.2".to_owned(), 20005);
+            let (position, from, bytes) = (position.clone(), from.clone(), bytes.to_vec());
+            assert_eq!(trigger, Trigger::OrderedDatagram { position, group, port, from, bytes });
+        }
+    }
+}

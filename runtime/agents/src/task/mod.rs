@@ -1,0 +1,218 @@
+//! The task that runs one agent. [`synod_agent_core`] decides; this waits for what happens, and does what it is told.
+
+mod effects;
+mod held_back;
+pub(crate) mod kept;
+mod notes;
+mod questions;
+mod start;
+mod view;
+
+pub(crate) use notes::HALTED;
+pub(crate) use start::start;
+pub(crate) use view::has_event_from;
+
+use crate::agent::request::{Client, Reply, TaskRequest};
+use crate::ask;
+use crate::context::{AgentHandle, Context};
+use crate::engine::{Engine, EngineError};
+use crate::errors::resource_error;
+use crate::load::load;
+use crate::log::Seal;
+use crate::program::{LoadError, Loaded};
+use std::sync::Arc;
+use std::time::Duration;
+use synod_agent_core::{Action, Agent, Input, Interest, Order};
+use synod_api::{Problem, Reloaded};
+use synod_core::time::Time;
+use synod_prolog::frame::{FromEngine, Outcome, ToEngine};
+use synod_space::Space;
+use tokio::sync::{mpsc, oneshot, watch};
+use tokio::time::{Instant, sleep, sleep_until};
+
+/// Delay before the leader is asked again where the log ends.
+const RETRY_INTERVAL: Duration = Duration::from_millis(50);
+
+/// What one agent has of this node.
+struct Task {
+    context: Arc<Context>,
+    handle: AgentHandle,
+    /// The agent's name in the space.
+    name: String,
+    origin: Instant,
+    requests: mpsc::Receiver<TaskRequest>,
+    applied: watch::Receiver<u64>,
+    engine: Option<Engine>,
+    /// The program of the last engine that was adopted, and the warnings about it.
+    loaded: Loaded,
+    warnings: Vec<Problem>,
+    loading: Option<oneshot::Receiver<Result<(Engine, Loaded), LoadError>>>,
+    fresh: Option<(Engine, Loaded)>,
+    log_end: Option<oneshot::Receiver<(Time, u64)>>,
+    reader: questions::Reader,
+    watches: effects::Watches,
+}
+
+impl Task {
+    async fn run(mut self, mut agent: Agent<Client>) {
+        loop {
+            let input = match agent.poll(self.now(), &self) {
+                Some(Action::End) => break,
+                Some(Action::Ask(it)) => Some(Input::Answer(self.answer(&mut agent, it).await)),
+                Some(action) => self.act(action).await.err().map(ended),
+                None => Some(self.wait(agent.interest()).await),
+            };
+            input.into_iter().for_each(|input| agent.handle(self.now(), &self, input));
+        }
+        // This ends the streams of the log's readers.
+        self.handle.log.close();
+        // The clients of its live goals learn so that it has ended.
+        if !self.context.is_stopping() {
+            self.context.live.solve_again(&self.handle.definition.name);
+        }
+    }
+
+    fn now(&self) -> Time {
+        Time::ZERO + self.origin.elapsed()
+    }
+
+    async fn wait(&mut self, interest: Interest) -> Input<Client> {
+        self.handle.mailbox.tell_of_room();
+        let engine = self.engine.as_mut().filter(|_| interest.engine);
+        let timeout = interest.timeout.and_then(|at| self.origin.checked_add(at.since(Time::ZERO)));
+        tokio::select! {
+            biased;
+            Some((request, client)) = self.requests.recv() => Input::Request(request, client),
+            loaded = or_never(self.loading.as_mut()) => {
+                self.loading = None;
+                let loaded = loaded.unwrap_or_else(|_| Err(LoadError::given_up()));
+                let program = loaded.map(|fresh| self.fresh.insert(fresh).1.for_core());
+                Input::Loaded(program.map_err(|e| e.body()))
+            }
+            end = or_never(self.log_end.as_mut()) => {
+                self.log_end = None;
+                end.map_or(Input::Changed, |(at, index)| Input::LogEnd(at, index))
+            }
+            frame = or_never(engine.map(Engine::receive)) => frame.map_or_else(ended, Input::Frame),
+            () = or_never(timeout.map(sleep_until)) => Input::Timeout,
+            Ok(()) = self.applied.changed(), if interest.changes => Input::Changed,
+            () = self.handle.mailbox.arrived(), if interest.changes => Input::Changed,
+        }
+    }
+
+    async fn act(&mut self, action: Action<Client>) -> Result<(), EngineError> {
+        match action {
+            Action::FindLogEnd(at) => {
+                let (reply, end) = oneshot::channel();
+                tokio::spawn(find_log_end(self.handle.space.clone(), at, reply));
+                self.log_end = Some(end);
+            }
+            Action::Load { epoch, is_requested, begins_at } => {
+                begins_at.into_iter().for_each(|index| self.handle.status.set_next_index(index));
+                let (context, handle) = (Arc::clone(&self.context), self.handle.clone());
+                let (mode, known) =
+                    (self.loaded.mode, (!is_requested).then_some(self.loaded.program));
+                let (reply, loading) = oneshot::channel();
+                // If there is no receiver, the engine is dropped, which ends its process.
+                tokio::spawn(async move {
+                    drop(reply.send(load(&context, &handle, epoch, mode, known).await));
+                });
+                (self.loading, self.fresh) = (Some(loading), None);
+            }
+            Action::Adopt => self.adopt(),
+            Action::Discard => (self.loading, self.fresh) = (None, None),
+            Action::Kill => self.engine.take().into_iter().for_each(|_| self.handle.log.end_line()),
+            Action::Perform(effect) => self.perform(effect).await,
+            Action::Reset => self.reset(),
+            Action::Release(epoch, claim) => self.release(epoch, claim).await,
+            // A client may be gone.
+            Action::Loaded(client, result) => {
+                let (agent, warnings) =
+                    (self.handle.definition.name.clone(), self.warnings.clone());
+                let reloaded =
+                    |(epoch, is_new_epoch)| Reloaded { agent, epoch, is_new_epoch, warnings };
+                drop(client.send(Reply::Loaded(result.map(reloaded))));
+            }
+            Action::Retried(client, at, result) => drop(client.send(Reply::Retried(at, result))),
+            Action::Note(note) => self.note(note).await,
+            Action::Engine(order) => return self.tell_engine(order).await,
+            Action::Ask(_) | Action::End => {}
+        }
+        Ok(())
+    }
+
+    async fn tell_engine(&mut self, order: Order) -> Result<(), EngineError> {
+        let (Some(engine), space) = (&mut self.engine, &self.handle.space) else { return Ok(()) };
+        match order {
+            Order::Batch(batch, items, about) => {
+                // What is logged from now on is sealed by the keys of the batch's subjects.
+                let subjects = (!about.is_empty()).then(|| Arc::clone(space.subjects()));
+                let seal =
+                    subjects.map(|of| -> Seal { Box::new(move |it| of.seal_text(it, &about)) });
+                self.handle.log.set_seal(seal);
+                let (changes, watched) = (engine.changes()?, engine.watched(&self.name));
+                let is_fixed = false;
+                engine
+                    .send(&ToEngine::Triggers { batch, changes, items, watched, is_fixed })
+                    .await?;
+            }
+            Order::Outcome(proposal, outcome) => engine.send_outcome(proposal, outcome).await?,
+            Order::Refuse(proposal, why) => {
+                let error = resource_error(&why);
+                engine.send_outcome(proposal, Outcome::Refused { error }).await?;
+            }
+            Order::Serve(FromEngine::Pull { since }) => engine.answer_pull(since).await?,
+            Order::Serve(frame) => {
+                ask::answer(&self.context, space, &self.name, engine, frame).await?
+            }
+            Order::KeepModules => engine.keep_modules(),
+            Order::Shutdown => drop(engine.send(&ToEngine::Shutdown).await),
+        }
+        Ok(())
+    }
+
+    fn adopt(&mut self) {
+        let Some((engine, loaded)) = self.fresh.take() else { return };
+        self.warnings = loaded.warnings_after(&self.loaded, &self.handle.definition.program);
+        (self.engine, self.loaded) = (Some(engine), loaded);
+        self.show_program();
+    }
+
+    /// Makes the agent's program the one that goals are solved with, and that its status tells of.
+    fn show_program(&self) {
+        self.handle.side_engines.set_accepted(&self.loaded.files);
+        self.handle.status.set_events(self.loaded.events.clone());
+        self.handle.status.doubts().impure.clone_from(&self.loaded.impure);
+        self.handle.status.set_exports(self.loaded.exports.clone());
+    }
+
+    fn log(&self, level: &str, text: &str) {
+        // Only at debug level, since the program decides how much it logs.
+        tracing::debug!("agent {}: {level}: {text}", self.handle.definition.name);
+        self.handle.log.line(level, text);
+    }
+}
+
+fn ended(how: EngineError) -> Input<Client> {
+    match how {
+        EngineError::Dead(death) => Input::Died(death),
+        EngineError::Behind => Input::Behind,
+    }
+}
+
+async fn or_never<T>(future: Option<impl Future<Output = T>>) -> T {
+    match future {
+        Some(future) => future.await,
+        None => std::future::pending().await,
+    }
+}
+
+async fn find_log_end(space: Space, at: Time, reply: oneshot::Sender<(Time, u64)>) {
+    while !reply.is_closed() {
+        if let Some(index) = space.read_index().await {
+            let _ = reply.send((at, index));
+            return;
+        }
+        sleep(RETRY_INTERVAL).await;
+    }
+}

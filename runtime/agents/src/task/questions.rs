@@ -1,0 +1,209 @@
+//! Answers an agent's questions from its space.
+
+use super::Task;
+use crate::agent::request::Client;
+use crate::load::hash_of;
+use crate::program::LoadError;
+use crate::program::rebuilt::is_outdated;
+use bytes::Bytes;
+use std::sync::Arc;
+use std::time::Duration;
+use synod_agent_core::{Agent, Answer, Input, Question, Standing, Unread, Verdict};
+use synod_core::apply::{Change, Outcome};
+use synod_core::command::{Claim, Command, Draft};
+use synod_core::kb::Position;
+use synod_prolog::frame;
+use synod_space::{Ended, History, NotProposed, Space, Unavailable};
+use synod_store::past::PastError;
+use tokio::time::{sleep, timeout};
+
+/// How long a commit may take when the agent or the node ends.
+const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(2);
+/// How often an agent that waits for its turn looks for requests.
+const REQUEST_INTERVAL: Duration = Duration::from_millis(100);
+/// Changes read from the log's files at a time.
+const MAX_HISTORY_CHANGES: usize = 4096;
+/// Bytes of changes taken from the feed at a time.
+const MAX_FEED_BYTES: usize = 4 << 20;
+
+type Changes = (Vec<Arc<Change>>, u64);
+
+impl Task {
+    pub(super) async fn answer(&mut self, agent: &mut Agent<Client>, question: Question) -> Answer {
+        let space = &self.handle.space;
+        match question {
+            Question::Standing => {
+                let (node, program) = (&self.context.node, self.loaded.program);
+                Answer::Standing(standing(space, &self.name, node, program).await)
+            }
+            Question::Changes(after) => Answer::Changes(self.reader.read(space, after).await),
+            Question::NewerModule => Answer::NewerModule(match &self.engine {
+                Some(engine) => engine.newer_module().await,
+                None => None,
+            }),
+            Question::FileHash => {
+                Answer::FileHash(hash_of(&self.handle.definition.program).await.ok())
+            }
+            Question::Turn(draft, conflict) => {
+                Answer::Turn(self.turn(agent, draft, conflict).await)
+            }
+            Question::Propose(command) => Answer::Propose(self.propose(command).await),
+            Question::Claim(it) => Answer::Claim(
+                claim(space, it).await.map_err(|e| (e.body(), space.why_disk_is_low().is_some())),
+            ),
+        }
+    }
+
+    async fn turn(
+        &mut self,
+        agent: &mut Agent<Client>,
+        draft: Arc<Draft>,
+        conflict: Option<Vec<u64>>,
+    ) -> Result<Option<u64>, frame::Outcome> {
+        let Some(mut engine) = self.engine.take() else { return Ok(None) };
+        let ending = async {
+            while !agent.is_ending(self) {
+                sleep(REQUEST_INTERVAL).await;
+                while let Ok((request, client)) = self.requests.try_recv() {
+                    agent.handle(self.now(), self, Input::Request(request, client));
+                }
+            }
+        };
+        let contention = &mut engine.contention;
+        let turn = async {
+            match conflict {
+                Some(keys) => Some(contention.after_conflict(Draft::clone(&draft), &keys).await),
+                None if contention.has_to_wait(&draft).await => {
+                    contention.queue(Draft::clone(&draft)).await
+                }
+                None => None,
+            }
+        };
+        let instead = tokio::select! {
+            biased;
+            instead = turn => instead,
+            () = ending => None,
+        };
+        instead.map_or(Ok(self.engine.insert(engine).contention.reservation()), Err)
+    }
+
+    async fn propose(&mut self, command: Bytes) -> Verdict {
+        use {NotProposed as N, Unavailable as U};
+        // On a full disk this may take long, and the node may shut down meanwhile.
+        let abandoned = async {
+            self.context.wait_for_stop().await;
+            sleep(SHUTDOWN_TIMEOUT).await;
+        };
+        let ended = tokio::select! {
+            ended = self.handle.space.commit_encoded(command) => ended,
+            () = abandoned => return Verdict::Abandoned,
+        };
+        let why = match ended {
+            Some(Ended::Applied(outcome)) => return Verdict::Applied(outcome),
+            Some(Ended::NotProposed(why)) => why,
+            None => return Verdict::Again("its outcome is not known yet".to_owned()),
+        };
+        let text = why.to_string();
+        match why {
+            N::Busy | N::NoQuorum | N::Unavailable(U::Shortened(_) | U::NoKeys(_)) => {
+                Verdict::Again(text)
+            }
+            N::Unavailable(U::DiskFull(_)) => Verdict::DiskFull(text),
+            N::Unavailable(U::Rebuilding(_)) => Verdict::Rebuilding,
+            N::Unavailable(U::Removed(_)) => Verdict::Removed(text),
+            _ => Verdict::Refused(text),
+        }
+    }
+
+    pub(super) async fn release(&mut self, epoch: u64, for_other: Option<Claim>) {
+        let space = &self.handle.space;
+        if let Some(it) = for_other
+            && let Ok(Ok(_)) = timeout(SHUTDOWN_TIMEOUT, claim(space, it)).await
+        {
+            return;
+        }
+        // Without a quorum, the leader releases the agent when it notices that this node is gone.
+        drop(timeout(SHUTDOWN_TIMEOUT, space.release_agent(self.name.clone(), epoch)).await);
+    }
+}
+
+/// Returns the standing of an agent whose program on a node has this hash.
+pub(super) async fn standing(
+    space: &Space,
+    agent: &str,
+    node: &str,
+    program: [u8; 32],
+) -> Standing {
+    let (agent, node, here) = (agent.to_owned(), node.to_owned(), space.clone());
+    let look = space.read_state(move |state| {
+        let mut standing = Standing::of(state, &agent, |index| here.has_changes_from(index));
+        standing.is_rebuilt = is_outdated(state, &agent, &node, program);
+        standing
+    });
+    let mut standing = look.await.unwrap_or_default();
+    standing.members.retain(|_| !space.is_alone());
+    standing
+}
+
+/// Proposes a claim once. Returns the new epoch and the cursor.
+pub(super) async fn claim(space: &Space, claim: Claim) -> Result<(u64, Position), LoadError> {
+    let closed = || LoadError::NotClaimed("the space did not answer in time".to_owned());
+    let name = claim.agent.clone();
+    match space.commit(&Command::Claim(claim)).await.ok_or_else(closed)? {
+        Ended::Applied(Outcome::Committed(epoch)) => {
+            let look = space.read_state(move |state| state.agents().get(&name).map(|a| a.cursor));
+            Ok((epoch, look.await.flatten().ok_or_else(closed)?))
+        }
+        Ended::Applied(Outcome::Refused(_, why)) => Err(LoadError::NotClaimed(why.to_string())),
+        Ended::NotProposed(NotProposed::NoQuorum) => Err(LoadError::NoQuorum),
+        Ended::NotProposed(why) => Err(LoadError::NotClaimed(why.to_string())),
+    }
+}
+
+/// Reads changes from the feed or, if the agent is far behind, from the log's files.
+#[derive(Default)]
+pub(super) struct Reader {
+    /// The index of the space at the first read.
+    begun: Option<u64>,
+    /// Kept open between reads, since opening it reads the log from a snapshot on.
+    history: Option<History>,
+}
+
+impl Reader {
+    async fn read(&mut self, space: &Space, after: u64) -> Result<Changes, Unread> {
+        let (subjects, feed) = (space.subjects(), space.feed());
+        let (lacked, begun) = (subjects.lacks_keys(), *self.begun.get_or_insert(feed.applied()));
+        let open = self.history.take().filter(|history| history.index() == after);
+        let (changes, history) = match subjects.changes_after(feed, after, MAX_FEED_BYTES, begun) {
+            Some(read) => ((read.changes, read.to), None),
+            None => read_history(space, open, after).await.map_err(|e| match e {
+                PastError::Gone { first } => Unread::Gone(first),
+                e => Unread::Failed(e.to_string()),
+            })?,
+        };
+        if subjects.has_unread_from(after + 1) || lacked && !subjects.lacks_keys() {
+            return Err(Unread::Sealed);
+        }
+        self.history = history;
+        Ok(changes)
+    }
+}
+
+/// Also returns the history, unless it is at its end.
+async fn read_history(
+    space: &Space,
+    open: Option<History>,
+    after: u64,
+) -> Result<(Changes, Option<History>), PastError> {
+    let mut history = match open {
+        Some(history) => history,
+        None => space.history(after).await?,
+    };
+    let read = tokio::task::spawn_blocking(move || {
+        let next = std::iter::from_fn(|| history.next_change().transpose());
+        let changes = next.take(MAX_HISTORY_CHANGES).collect::<Result<Vec<_>, _>>()?;
+        let has_more = changes.len() == MAX_HISTORY_CHANGES;
+        Ok(((changes, history.index()), has_more.then_some(history)))
+    });
+    read.await.map_err(|_| PastError::Closed)?
+}

@@ -1,0 +1,177 @@
+//! What is promised of an agent, checked against the log: each event and each watched change is handled once and in order,
+//! or is a letter, or lies in a gap that the program is told of.
+
+use super::engine::{WATCHED, kills, position_in, throws};
+use crate::check::Checker;
+use crate::clients::arguments;
+use bytes::Bytes;
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::sync::Arc;
+use synod_core::apply::{Change, Effect, Outcome};
+use synod_core::command::{Command, Letter, Op, Origin, Transaction};
+use synod_core::kb::Position;
+use synod_core::time::Time;
+use synod_prolog::frame::Trigger;
+
+#[derive(Debug)]
+struct Due {
+    at: Position,
+    /// Otherwise it is a change, which counts only while the holder watches.
+    is_event: bool,
+    committed: Time,
+}
+
+#[derive(Default)]
+pub(crate) struct Oracle {
+    /// The changes of the log, up to `last`.
+    pub(super) changes: BTreeMap<u64, Arc<Change>>,
+    last: u64,
+    /// The node of the last claim.
+    holder: Option<String>,
+    watching: BTreeSet<Option<String>>,
+    due: VecDeque<Due>,
+    letters: BTreeSet<Position>,
+    /// What committed handlers have to send, and is not sent yet.
+    unsent: BTreeSet<Vec<u8>>,
+    /// How often an engine was lost with this trigger in its hands.
+    pub(super) deaths: BTreeMap<Position, u32>,
+    pub(super) last_timer: Time,
+}
+
+impl Oracle {
+    /// A node has applied commands from an index on.
+    pub(crate) fn applied(
+        &mut self,
+        (now, checker): (Time, &mut Checker),
+        first: u64,
+        commands: &[(Bytes, Outcome)],
+        changes: Vec<Change>,
+    ) {
+        self.changes.extend(changes.into_iter().map(|change| (change.index, Arc::new(change))));
+        let known = self.last;
+        for (index, (bytes, outcome)) in (first..).zip(commands).filter(|(index, _)| *index > known)
+        {
+            self.last = index;
+            match Command::decode(bytes).ok().filter(|_| *outcome == Outcome::Committed(index)) {
+                Some(Command::Claim(claim)) => {
+                    let is_same = self.holder.replace(claim.node) == self.holder;
+                    checker.count(if is_same { "claims by the holder" } else { "takeovers" }, 1);
+                }
+                Some(Command::Transact(Transaction {
+                    origin: Origin::Agent { to, letter, .. },
+                    ops,
+                    ..
+                })) => {
+                    ops.iter().for_each(|op| self.wrote(checker, op, letter));
+                    self.pass(to);
+                }
+                Some(Command::Letter(letter)) => self.set_aside(checker, &letter),
+                _ => self.expect(now, index),
+            }
+        }
+    }
+
+    fn expect(&mut self, committed: Time, index: u64) {
+        let change = self.changes.get(&index).filter(|_| self.holder.is_some());
+        for (n, effect) in change.into_iter().flat_map(|change| &change.effects) {
+            let is_event = match effect {
+                Effect::Emitted { .. } => true,
+                Effect::Asserted { predicate, .. } | Effect::Retracted { predicate, .. }
+                    if &*predicate.name == WATCHED =>
+                {
+                    false
+                }
+                _ => continue,
+            };
+            self.due.push_back(Due { at: Position { index, n: *n }, is_event, committed });
+        }
+    }
+
+    fn wrote(&mut self, checker: &mut Checker, op: &Op, letter: Option<Position>) {
+        let Op::Assert { fact, .. } = op else { return };
+        let (name, args) = arguments(fact).expect("the model writes numbers");
+        match (&*name, &args[..]) {
+            ("watching", [1]) => drop(self.watching.insert(self.holder.clone())),
+            ("watching", _) => drop(self.watching.remove(&self.holder)),
+            ("gap", &[from, to]) => {
+                self.due.retain(|due| !(from as u64..=to as u64).contains(&due.at.index));
+                checker.count("gaps", 1);
+            }
+            (_, &[index, n]) => {
+                let at = Position { index: index as u64, n: n as u32 };
+                self.unsent.insert(fact.to_vec());
+                if letter.is_some() {
+                    assert!(
+                        self.letters.remove(&at) && letter == Some(at),
+                        "{at} is not {letter:?}"
+                    );
+                    return checker.count("letters handled", 1);
+                }
+                checker.count(if self.take(at) { "events handled" } else { "changes handled" }, 1);
+            }
+            _ => panic!("{name} is written"),
+        }
+    }
+
+    fn set_aside(&mut self, checker: &mut Checker, letter: &Letter) {
+        if let Some(at) = position_in(&letter.event) {
+            let deaths = self.deaths.get(&at).copied().unwrap_or(0);
+            assert!(
+                deaths >= 3 || throws(at) && !kills(at),
+                "{at} is a letter after {deaths} deaths"
+            );
+            self.take(at);
+            self.letters.insert(at);
+            checker.count("letters", 1);
+        }
+        self.pass(letter.to);
+    }
+
+    /// Checks that a trigger is the next one. Returns whether it is an event.
+    fn take(&mut self, at: Position) -> bool {
+        self.pass(at);
+        let due = self.due.pop_front().filter(|due| due.at == at);
+        let due = due.unwrap_or_else(|| panic!("{at} is handled twice, or out of order"));
+        assert!(due.is_event || self.watching.contains(&self.holder), "{at} is not watched");
+        due.is_event
+    }
+
+    /// Checks that nothing before a position is left to handle.
+    fn pass(&mut self, to: Position) {
+        while let Some(due) = self.due.pop_front_if(|due| due.at < to) {
+            assert!(
+                !due.is_event && !self.watching.contains(&self.holder),
+                "{due:?} is passed over"
+            );
+        }
+    }
+
+    pub(super) fn sent(&mut self, term: &[u8]) {
+        assert!(self.unsent.remove(term), "an effect comes twice, or without its commit");
+    }
+
+    /// Returns the first index in a range at which the program's module is taken to be published.
+    pub(super) fn module_in(&self, after: u64, last: u64) -> Option<u64> {
+        (after + 1..=last)
+            .find(|index| index.is_multiple_of(17) && !self.changes.contains_key(index))
+    }
+
+    /// Checks a trigger for an engine whose module was current at an index.
+    pub(super) fn check_trigger(&mut self, now: Time, trigger: &Trigger, module: u64) {
+        if let Some(at) = trigger.position() {
+            assert_eq!(self.module_in(module, at.index), None, "{at:?} meets an old module");
+        }
+        if let Trigger::Timer { term } = trigger {
+            let (_, args) = arguments(&term.clone().into()).expect("it has its time");
+            let due = Time::from_micros(args[0] as u64);
+            assert!(due <= now, "a timer is early");
+            self.check_handled_before(due);
+            self.last_timer = now;
+        }
+    }
+
+    pub(super) fn check_handled_before(&self, time: Time) {
+        let late = self.due.iter().find(|due| due.is_event && due.committed < time);
+        assert!(late.is_none(), "{late:?} is not handled, and it is {time}");
+    }
+}
