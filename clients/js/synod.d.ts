@@ -160,6 +160,8 @@ export type Request = {
 export declare class SynodError extends Error {
     /** What programs should look at; docs/api.md lists the codes. */
     code: string;
+    /** What tells errors of one code apart, if anything does. */
+    reason: string | undefined;
     /** What is wrong in a text. @type {Problem[]} */
     problems: Problem[];
     /** The HTTP status, if the node has answered. */
@@ -169,12 +171,13 @@ export declare class SynodError extends Error {
     /** Its number, to send it again. */
     once: Once | undefined;
     /**
-     * @param {{ code: string, message: string, problems?: Problem[], id?: string, once?: Once }} body
+     * @param {{ code: string, message: string, reason?: string, problems?: Problem[], id?: string, once?: Once }} body
      * @param {{ status?: number, cause?: unknown }} [more]
      */
     constructor(body: {
         code: string;
         message: string;
+        reason?: string;
         problems?: Problem[];
         id?: string;
         once?: Once;

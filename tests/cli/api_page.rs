@@ -323,6 +323,25 @@ fn every_example_answers_what_the_page_shows() {
     assert_eq!(node.wait(), 0);
 }
 
+#[test]
+fn errors_give_their_reasons_as_data() {
+    let world = World::new();
+    let node = world.up_with("a", SHOP);
+    let session = node.post("/v1/session", &json!({"label": "test"}))["session"].clone();
+    let over = json!({"session": 4711, "seq": 1});
+    let ahead = json!({"session": session, "seq": 1_000_000});
+    for (path, body, reason) in [
+        ("/v1/broadcast", json!({"term": "a", "once": over}), Some("no_session")),
+        ("/v1/broadcast", json!({"term": "a", "once": ahead}), Some("out_of_window")),
+        ("/v1/transact", json!({"goal": "broadcast(a)", "once": over}), Some("no_session")),
+        ("/v1/query", json!({"goal": "broadcast(a)", "read_only": true}), Some("would_write")),
+        ("/v1/query", json!({"goal": "throw('may only read')"}), None),
+    ] {
+        let (_, answer) = node.ask("POST", path, &body).unwrap();
+        assert_eq!(answer["reason"].as_str(), reason, "{body}: {answer}");
+    }
+}
+
 /// Returns the error codes that a text names, as in `code`.
 fn named(text: &str) -> BTreeSet<String> {
     let quoted = text.split('`').skip(1).step_by(2);

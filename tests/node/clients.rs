@@ -81,4 +81,5 @@ fn a_write_is_known_by_its_proof_when_the_default_space_has_changed() {
     // A new event is for the new default, where its client has to open a session.
     let (status, why) = node.ask("POST", "/v1/broadcast", &event(2)).unwrap();
     assert_eq!((status, why["code"].as_str()), (409, Some("refused")));
+    assert_eq!(why["reason"], "no_session");
 }

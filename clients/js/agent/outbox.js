@@ -89,10 +89,10 @@ export class Outbox {
     try {
       await this.#synod.broadcast(term, { space: this.#space, once });
     } catch (error) {
-      const why = String(/** @type {Error} */ (error).message);
+      const { reason } = /** @type {SynodError} */ (error);
       // Only what was settled is outside of the numbers that the node knows.
-      if (/its number is outside of what the session keeps/.test(why)) return;
-      if (!/its session is over/.test(why)) throw error;
+      if (reason === 'out_of_window') return;
+      if (reason !== 'no_session') throw error;
       this.#session = undefined;
       // The space forgets a session that was not used for long. What an earlier page has sent may have arrived.
       if (isNew) return this.#send({ seq, term, isNew });

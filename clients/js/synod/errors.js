@@ -8,12 +8,16 @@ const UNSETTLED = new Set([
 ]);
 /** Statuses that another attempt would get, too. */
 export const FINAL = new Set([400, 401, 403, 405, 410, 413, 421]);
-export const NO_ANSWER = 'the node does not answer';
+/** Nodes of 0.2.0 give these reasons only in words. */
+const WORDS = Object.entries({
+  no_session: 'its session is over; open another',
+  out_of_window: 'its number is outside of what the session keeps',
+});
 
 /** An error of the API, or `unreachable`, `closed`, `unknown` or `other_log` from the client itself. */
 export class SynodError extends Error {
   /**
-   * @param {{ code: string, message: string, problems?: Problem[], id?: string, once?: Once }} body
+   * @param {{ code: string, message: string, reason?: string, problems?: Problem[], id?: string, once?: Once }} body
    * @param {{ status?: number, cause?: unknown }} [more]
    */
   constructor(body, { status, cause } = {}) {
@@ -21,6 +25,8 @@ export class SynodError extends Error {
     this.name = 'SynodError';
     /** What programs should look at; docs/api.md lists the codes. */
     this.code = body.code;
+    /** What tells errors of one code apart, if anything does. */
+    this.reason = body.reason ?? WORDS.find(([, words]) => this.message.includes(words))?.[0];
     /** What is wrong in a text. @type {Problem[]} */
     this.problems = body.problems ?? [];
     /** The HTTP status, if the node has answered. */
@@ -55,6 +61,10 @@ export function unreachable(message, cause) {
   return new SynodError({ code: 'unreachable', message }, { cause });
 }
 
+export function noAnswer() {
+  return new SynodError({ code: 'unreachable', message: 'the node does not answer', reason: 'no_answer' });
+}
+
 export function closed() {
   return new SynodError({ code: 'closed', message: 'the client was closed' });
 }
@@ -66,7 +76,7 @@ export function isUnsettled(error) {
 
 /** @param {unknown} error */
 export function isSilence(error) {
-  return error instanceof SynodError && error.message === NO_ANSWER;
+  return error instanceof SynodError && error.reason === 'no_answer';
 }
 
 /** @param {unknown} error */

@@ -1,6 +1,6 @@
 /** Asks a node by HTTP with a token, and notices when it falls silent. */
 
-import { NO_ANSWER, SynodError, codeOf, isSilence, refusal, unreachable } from './errors.js';
+import { SynodError, codeOf, isSilence, noAnswer, refusal, unreachable } from './errors.js';
 import { get } from './requests.js';
 import { Tasks } from './tasks.js';
 import { checkBindings } from './terms.js';
@@ -109,7 +109,7 @@ export class Http {
     let silences = 0;
     return new Promise((resolve, reject) => {
       const timer = setInterval(async () => {
-        if ((hasHeartbeat && ++silences > 1) || !(await this.isThere())) reject(unreachable(NO_ANSWER));
+        if ((hasHeartbeat && ++silences > 1) || !(await this.isThere())) reject(noAnswer());
       }, SILENCE);
       reached(part, signal).finally(() => clearInterval(timer)).then(resolve, reject);
     });

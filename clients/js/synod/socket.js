@@ -1,6 +1,6 @@
 /** Carries many requests on one WebSocket. */
 
-import { NO_ANSWER, SynodError, unreachable } from './errors.js';
+import { SynodError, noAnswer, unreachable } from './errors.js';
 import { SILENCE } from './time.js';
 import { CONNECTED } from './warnings.js';
 /** @import { Request } from '../synod.d.ts' */
@@ -29,12 +29,12 @@ export class Socket {
     this.opened = new Promise((resolve) => connection.addEventListener('open', resolve));
     this.opened.then(() => (this.wasOpen = true));
     const timer = setInterval(() => this.#check(), SILENCE);
-    this.end = (why = 'the WebSocket was closed') => {
+    this.end = (why = () => unreachable('the WebSocket was closed')) => {
       if (this.#isOver) return;
       this.#isOver = true;
       clearInterval(timer);
       ended();
-      for (const mailbox of this.#mailboxes.values()) mailbox.end(unreachable(why));
+      for (const mailbox of this.#mailboxes.values()) mailbox.end(why());
       connection.close();
     };
     connection.addEventListener('message', ({ data }) => this.#take(JSON.parse(data)));
@@ -105,7 +105,7 @@ export class Socket {
 
   /** Any answer will do, also a refusal. Browsers do not tell of connections that lead nowhere. */
   #check() {
-    if (this.#isQuiet || !this.wasOpen) return this.end(NO_ANSWER);
+    if (this.#isQuiet || !this.wasOpen) return this.end(noAnswer);
     this.#isQuiet = true;
     this.#connection.send(JSON.stringify({ id: 0, path: '/' }));
   }

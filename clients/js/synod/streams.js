@@ -1,6 +1,6 @@
 /** Chooses the connections of streams, and continues them after a break. */
 
-import { FINAL, NO_ANSWER, SynodError, codeOf, isSilence, isUnsettled, unreachable } from './errors.js';
+import { FINAL, SynodError, codeOf, isSilence, isUnsettled, noAnswer } from './errors.js';
 import { Socket } from './socket.js';
 import { waitFor } from './tasks.js';
 import { SHORTEST_PAUSE, inTime, longer, sleep } from './time.js';
@@ -56,7 +56,7 @@ export class Streams {
         let hasWorked = false;
         try {
           // A request that is lost now would pass for a slow one when the node is back.
-          if (wasSilent && !(await this.#isThere(task.signal))) throw unreachable(NO_ANSWER);
+          if (wasSilent && !(await this.#isThere(task.signal))) throw noAnswer();
           wasSilent = false;
           await prepare?.(task.signal);
           const request = ask();
@@ -121,7 +121,7 @@ export class Streams {
     const agents = await inTime((signal) => this.#http.request('GET', '/v1/agents', undefined, { signal }), signal).catch((error) => {
       if (error.status === 401 || error.status === 421) throw error;
     });
-    if (agents && !this.#hadSocket) throw unreachable(NO_SOCKETS);
+    if (agents && !this.#hadSocket) throw new SynodError({ code: 'unreachable', message: NO_SOCKETS, reason: 'no_sockets' });
   }
 
   /** Browsers open few connections, so that all streams share one. */
@@ -151,7 +151,7 @@ function patiently(patience) {
   return (error, pause) => {
     if (Date.now() + pause > until) return false;
     // Once it may be a node that has come back just after the WebSocket was refused.
-    if (error.message === NO_SOCKETS && ++refusals > 1) return false;
+    if (error.reason === 'no_sockets' && ++refusals > 1) return false;
     wasAway ||= isUnsettled(error);
     // An agent starts after its node.
     return isUnsettled(error) || error.code === 'stopped' || (wasAway && error.code === 'not_found');

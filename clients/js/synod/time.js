@@ -1,6 +1,6 @@
 /** Pauses and deadlines, in milliseconds. */
 
-import { NO_ANSWER, isUnsettled, unreachable } from './errors.js';
+import { isUnsettled, noAnswer } from './errors.js';
 import { endWith } from './tasks.js';
 
 export const SHORTEST_PAUSE = 100;
@@ -42,7 +42,7 @@ export async function persist(attempt, until, signal, isTransient = isUnsettled)
 export async function inTime(attempt, signal, limit = LONGEST_ATTEMPT) {
   const task = new AbortController();
   if (signal) endWith(task, signal);
-  const timer = setTimeout(() => task.abort(unreachable(NO_ANSWER)), Math.min(limit, LONGEST_TIMER));
+  const timer = setTimeout(() => task.abort(noAnswer()), Math.min(limit, LONGEST_TIMER));
   try {
     return await attempt(task.signal);
   } finally {

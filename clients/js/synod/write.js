@@ -164,6 +164,6 @@ function numberOf({ session, seq, proof }) {
  * @param {unknown} error
  */
 export function isOver(error) {
-  const why = /its session is over; open another|its number is outside of what the session keeps/;
-  return ['refused', 'threw'].includes(codeOf(error)) && why.test(/** @type {SynodError} */ (error).message);
+  const reason = ['refused', 'threw'].includes(codeOf(error)) && /** @type {SynodError} */ (error).reason;
+  return reason === 'no_session' || reason === 'out_of_window';
 }

@@ -21,6 +21,8 @@ class Problem:
 class SynodError(Exception):
     """An error of the API. `code` is for programs, `message` for people."""
 
+    reason: str | None = None
+
     def __init__(
         self,
         code: str,
@@ -77,4 +79,6 @@ def error_of(body: Any, status: int = 0) -> SynodError:
         )
         for problem in body.get("problems") or ()
     )
-    return SynodError(code, message, problems, body.get("id"))
+    error = SynodError(code, message, problems, body.get("id"))
+    error.reason = body.get("reason")
+    return error

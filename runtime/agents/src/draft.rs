@@ -4,7 +4,7 @@ use synod_api::{Code, ErrorBody, Once, error};
 use synod_core::apply::{Outcome, Refusal};
 use synod_core::command::{ClientNumber, Command, OnCommit, Origin, Transaction};
 use synod_core::transaction::Draft;
-use synod_space::{Ended, NotProposed, Space, proposal_error, unknown_outcome};
+use synod_space::{Ended, NotProposed, Space, proposal_error, refusal_error, unknown_outcome};
 
 /// The outcome of a draft.
 pub enum Committed {
@@ -13,7 +13,7 @@ pub enum Committed {
     /// It has read what was written since: the fingerprints of these keys.
     Conflict(Vec<u64>),
     /// It was refused for this reason.
-    Refused(String),
+    Refused(ErrorBody),
     /// It is not in the log, and may be sent again under its number.
     NotProposed(NotProposed),
     /// The outcome is unknown. A client can ask for it by this id.
@@ -41,7 +41,7 @@ pub(crate) async fn commit_or_find(
         Ok(number) => number,
         Err(Some(Ended::NotProposed(why))) => return Ok(Committed::NotProposed(why)),
         Err(Some(Ended::Applied(Outcome::Refused(_, why)))) => {
-            return Ok(Committed::Refused(why.to_string()));
+            return Ok(Committed::Refused(refusal_error(&why)));
         }
         Err(Some(Ended::Applied(_))) => return Ok(Committed::NotProposed(NotProposed::Stopping)),
         // Whether there is a session is unknown, but nothing was written in it.
@@ -63,7 +63,8 @@ pub(crate) async fn commit_or_find(
     };
     let mut command = Command::Transact(Transaction { origin, version, reads, ops, on_commit });
     if let Err(e) = command.check_terms() {
-        return Ok(Committed::Refused(format!("a term is not in canonical form: {e}")));
+        let why = format!("a term is not in canonical form: {e}");
+        return Ok(Committed::Refused(error(Code::Refused, why)));
     }
     let mut ended = space.commit_with_index(command.encode()).await;
     // Sealed writes may leave no room for the answers.
@@ -88,7 +89,7 @@ pub(crate) async fn commit_or_find(
         Some(Ended::Applied(Outcome::Refused(_, Refusal::TooOld))) => {
             Committed::Conflict(Vec::new())
         }
-        Some(Ended::Applied(Outcome::Refused(_, why))) => Committed::Refused(why.to_string()),
+        Some(Ended::Applied(Outcome::Refused(_, why))) => Committed::Refused(refusal_error(&why)),
         Some(Ended::NotProposed(why)) => Committed::NotProposed(why),
         None => {
             if let Some(own) = &own {

@@ -30,6 +30,3 @@ impl Finding {
         Self { what: what.to_owned(), state: state.to_owned(), found: found.into(), mend }
     }
 }
-
-/// What the warnings of a status begin with that are about lost or damaged data.
-pub const DATA_LOSS: &str = "data loss: ";

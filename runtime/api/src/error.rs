@@ -18,11 +18,36 @@ pub struct ErrorBody {
     /// The id of the proposal, if its outcome is unknown.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub id: Option<String>,
+    /// What programs can tell apart within a code. 0.2.0 does not say.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub reason: Option<Reason>,
+}
+
+/// Why a request has failed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "snake_case")]
+pub enum Reason {
+    /// Its session is not open.
+    NoSession,
+    /// Its number is outside of what its session keeps.
+    OutOfWindow,
+    /// Its goal may only read, and would write or send something.
+    WouldWrite,
+    /// One of a later release.
+    #[serde(other)]
+    Other,
+}
+
+impl ErrorBody {
+    /// Sets the reason.
+    pub fn because(self, reason: Option<Reason>) -> Self {
+        Self { reason, ..self }
+    }
 }
 
 /// Creates an error.
 pub fn error(code: Code, message: impl Into<String>) -> ErrorBody {
-    ErrorBody { code, message: message.into(), problems: Vec::new(), id: None }
+    ErrorBody { code, message: message.into(), problems: Vec::new(), id: None, reason: None }
 }
 
 /// An error or a warning in a program or a goal.

@@ -26,37 +26,27 @@ mod solved;
 mod space;
 mod visitor;
 
-pub use agent::{
-    AgentInfo, AgentOptions, CatchingUp, ExportInfo, Letters, MoveRequest, PlaceRequest, Placed,
-};
+pub use agent::*;
 pub use binding::Binding;
 pub use code::Code;
-pub use doctor::{DATA_LOSS, Finding};
-pub use error::{ErrorBody, Problem, error};
-pub use facts::{FactInfo, Facts, FactsRequest, ForgetRequest, Forgotten, Unsealed};
-pub use goal::{Answer, GoalEvent, GoalRequest, LiveEvent, LiveRequest};
-pub use log::{FactDiff, HandledEvent, Handler, Imported, LogEffect, LogEntry, LogPlace};
+pub use doctor::*;
+pub use error::*;
+pub use facts::*;
+pub use goal::*;
+pub use log::*;
 pub use monitor::MonitorInfo;
 pub use mutex::lock;
-pub use peers::{
-    AddressRequest, ConnectionInfo, GuestInfo, KnownAddress, KnownPeer, ListenerInfo,
-    ListenerOrigin, MeInfo, NetInfo, NodeRecord, OwnAddress, PeerAnswer, PeerEvent, PeerLogEntry,
-    PeerRequest, PeerStats, PublishTerm, PublishedLines, Ready, RecordedAgent, TopicMessage,
-};
-pub use rebuild::{FactsDifference, REBUILD_SUFFIX, RebuildInfo, RebuildOf, RebuildRequest};
+pub use peers::*;
+pub use rebuild::*;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-pub use session::{AbortRequest, Once, Proof, SessionOpened, SessionRequest};
-pub use socket::{PathTooLong, SOCKET_NAME, socket_path};
+pub use session::*;
+pub use socket::*;
 pub use solved::Solved;
-pub use space::{
-    AgentBehind, CreateSpace, JoinSpace, LeftSpace, ListedSpace, MemberInfo, MemberRequest,
-    Members, ObserverInfo, RecoverSpace, Recovered, RetainRequest, Retained, TicketInfo,
-    TicketRequest, VotersRequest, implied_default, no_default, recovery_words,
-};
+pub use space::*;
 use std::collections::BTreeMap;
 use synod_term::text::{self, Dialect};
-pub use visitor::{Scope, Visitor};
+pub use visitor::*;
 
 /// The maximum number of concurrent proposals in a stream of `POST /v1/propose`.
 pub const MAX_IN_FLIGHT: usize = 1024;
@@ -271,12 +261,27 @@ pub struct Status {
     pub agents: Vec<AgentInfo>,
     /// Problems that the user should examine.
     pub warnings: Vec<String>,
+    /// Those of the warnings that are about lost or damaged data. 0.2.0 does not say.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub losses: Option<Vec<String>>,
     /// Its state in the network, if it takes part.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub net: Option<NetInfo>,
     /// The process that has the node's privileges, if it was started with any.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub monitor: Option<MonitorInfo>,
+}
+
+/// What the warnings about lost or damaged data begin with. The nodes and verbs of 0.2.0 tell them apart by nothing else.
+pub const DATA_LOSS: &str = "data loss: ";
+
+impl Status {
+    /// Whether one of its warnings is about lost or damaged data.
+    pub fn is_loss(&self, warning: &String) -> bool {
+        self.losses
+            .as_ref()
+            .map_or_else(|| warning.starts_with(DATA_LOSS), |it| it.contains(warning))
+    }
 }
 
 /// The state of a space, for `status`.

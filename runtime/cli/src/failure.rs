@@ -9,8 +9,6 @@ use synod_api::{Code, ErrorBody, Problem};
 
 /// Characters of a source line that are shown around an error.
 const MAX_EXCERPT: usize = 120;
-/// Stands before the id of a transaction whose outcome is unknown. The id ends the line.
-const OUTCOME_HINT: &str = "; ask with: synod outcome ";
 
 /// The reason why a verb ended early.
 #[derive(Debug)]
@@ -27,13 +25,20 @@ pub enum Failure {
         line: String,
         /// Lines that are printed below it.
         details: Vec<String>,
+        /// Whether the line ends with the command that asks for an unknown outcome.
+        is_unknown: bool,
     },
 }
 
 impl Failure {
     /// Returns an error without details.
     pub fn error(line: impl Into<String>) -> Self {
-        Self::Error { line: line.into(), details: Vec::new() }
+        Self::detailed(line.into(), Vec::new())
+    }
+
+    /// Returns an error with lines below it.
+    pub fn detailed(line: String, details: Vec<String>) -> Self {
+        Self::Error { line, details, is_unknown: false }
     }
 
     /// The failure that another error describes.
@@ -59,32 +64,28 @@ impl Failure {
             _ => line_of(&error),
         };
         let details = error.problems.iter().flat_map(|problem| excerpt(problem, text)).collect();
-        Self::Error { line, details }
+        Self::Error { line, details, is_unknown: error.id.is_some() }
     }
 
     /// Returns the error for a transaction that may or may not have been committed.
     pub fn unknown(why: &str, id: &str) -> Self {
-        Self::error(format!("unknown: {why}{OUTCOME_HINT}{id}"))
+        ErrorBody { id: Some(id.to_owned()), ..synod_api::error(Code::Unknown, why) }.into()
     }
 
     /// Adds the space to the command that asks for an unknown outcome.
-    pub fn in_space(self, space: Option<&str>) -> Self {
-        match (self, space) {
-            (Self::Error { line, details }, Some(space)) if line.contains(OUTCOME_HINT) => {
-                Self::Error { line: format!("{line} --space {space}"), details }
-            }
-            (failure, _) => failure,
+    pub fn in_space(mut self, space: Option<&str>) -> Self {
+        if let (Self::Error { line, is_unknown: true, .. }, Some(space)) = (&mut self, space) {
+            *line = format!("{line} --space {space}");
         }
+        self
     }
 
     /// Puts the place of an error before it.
-    pub fn at(self, place: &str) -> Self {
-        match self {
-            Self::Error { line, details } => {
-                Self::Error { line: format!("{place}: {line}"), details }
-            }
-            failure => failure,
+    pub fn at(mut self, place: &str) -> Self {
+        if let Self::Error { line, .. } = &mut self {
+            *line = format!("{place}: {line}");
         }
+        self
     }
 
     /// Prints the error to stderr and returns the exit status.
@@ -96,7 +97,7 @@ impl Failure {
                 say(format_args!("synod: {line}"));
                 ExitCode::from(1)
             }
-            Self::Error { line, details } => {
+            Self::Error { line, details, .. } => {
                 say(format_args!("synod: {line}"));
                 details.iter().for_each(|detail| say(format_args!("{detail}")));
                 ExitCode::from(2)
@@ -119,7 +120,7 @@ impl From<ErrorBody> for Failure {
                 others.map(|(_, problem)| format_problem(problem)).collect()
             }
         };
-        Self::Error { line: line_of(&error), details }
+        Self::Error { line: line_of(&error), details, is_unknown: error.id.is_some() }
     }
 }
 
@@ -137,7 +138,7 @@ impl From<io::Error> for Failure {
 fn line_of(error: &ErrorBody) -> String {
     let ErrorBody { code, message, id, .. } = error;
     match id {
-        Some(id) => format!("unknown: {message}{OUTCOME_HINT}{id}"),
+        Some(id) => format!("unknown: {message}; ask with: synod outcome {id}"),
         None if *code == Code::Threw => format!("the goal threw {message}"),
         None => message.clone(),
     }
@@ -207,7 +208,7 @@ mod tests {
     fn a_problem_in_the_program_is_not_shown_in_the_goal() {
         let problems = vec![Problem { file: "a.pl".into(), ..problem(1, 2) }];
         let error = ErrorBody { problems, ..synod_api::error(Code::Program, "a.pl:1:2: no") };
-        let Failure::Error { line, details } = Failure::in_text(error, "today(X)") else {
+        let Failure::Error { line, details, .. } = Failure::in_text(error, "today(X)") else {
             panic!("no error")
         };
         assert_eq!((&*line, details.len()), ("a.pl:1:2: no", 0));
@@ -223,8 +224,8 @@ mod tests {
 
     #[test]
     fn an_outcome_that_is_unknown_can_be_asked_for() {
-        let (code, message) = (Code::Unknown, "the node went away".into());
-        let error = ErrorBody { code, message, problems: Vec::new(), id: Some("4-1".into()) };
+        let error = synod_api::error(Code::Unknown, "the node went away");
+        let error = ErrorBody { id: Some("4-1".into()), ..error };
         let line = |failure| match failure {
             Failure::Error { line, .. } => line,
             failure => panic!("{failure:?}"),

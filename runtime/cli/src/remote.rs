@@ -12,10 +12,12 @@ use tokio_rustls::TlsConnector;
 use tokio_rustls::rustls::crypto::ring;
 use tokio_rustls::rustls::pki_types::pem::PemObject;
 use tokio_rustls::rustls::pki_types::{CertificateDer, ServerName};
-use tokio_rustls::rustls::{ClientConfig, RootCertStore};
+use tokio_rustls::rustls::{self, ClientConfig, InvalidMessage, RootCertStore};
 
 /// How long connecting may take.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
+/// The error if the other side speaks something else.
+const NO_TLS: rustls::Error = rustls::Error::InvalidMessage(InvalidMessage::InvalidContentType);
 
 /// A connection to it.
 pub(crate) trait Link: AsyncRead + AsyncWrite + Send + Unpin {}
@@ -93,8 +95,9 @@ impl Remote {
                 ErrorKind::ConnectionRefused => {
                     failed(&"nobody answers there: does the node run with `synod up --web`?")
                 }
-                // What is no TLS.
-                ErrorKind::InvalidData if e.to_string().contains("InvalidContentType") => {
+                ErrorKind::InvalidData
+                    if e.get_ref().and_then(|it| it.downcast_ref()) == Some(&NO_TLS) =>
+                {
                     failed(&"the node does not encrypt: its address begins with http://")
                 }
                 _ => failed(&e),

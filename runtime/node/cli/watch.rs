@@ -63,7 +63,7 @@ impl Watch {
                 Ok(Reloaded { epoch, .. }) => {
                     say(format_args!("[watch] {names} changed: reloaded, epoch {epoch}"));
                 }
-                Err(Failure::Error { line, details }) => {
+                Err(Failure::Error { line, details, .. }) => {
                     say(format_args!("[watch] {names} changed: {line}"));
                     details.iter().for_each(|detail| say(format_args!("{detail}")));
                 }

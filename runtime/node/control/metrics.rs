@@ -6,7 +6,7 @@
 use axum::http::header;
 use axum::response::{IntoResponse, Response};
 use std::sync::Arc;
-use synod_api::{AgentInfo, DATA_LOSS, NetInfo, SpaceInfo, Status};
+use synod_api::{AgentInfo, NetInfo, SpaceInfo, Status};
 use synod_capability::{Kind, Metric, Metrics, Part};
 
 /// The format's media type.
@@ -132,7 +132,7 @@ fn text(status: &Status, parts: &[Arc<dyn Part>]) -> String {
     out.value("synod_uptime_seconds", &[], status.uptime_s as f64);
     out.head("synod_memory_bytes", Kind::Gauge, "Resident memory of the node.");
     out.value("synod_memory_bytes", &[], status.memory as f64);
-    let losses = status.warnings.iter().filter(|warning| warning.starts_with(DATA_LOSS));
+    let losses = status.warnings.iter().filter(|warning| status.is_loss(warning));
     out.head("synod_data_losses", Kind::Gauge, "Warnings of lost or unreadable writes.");
     out.value("synod_data_losses", &[], losses.count() as f64);
     out.head("synod_rejoins_total", Kind::Counter, "Spaces joined anew after damage or a loss.");

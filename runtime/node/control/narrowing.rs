@@ -16,6 +16,7 @@ pub(super) fn status(by: &By, mut status: Status) -> Status {
         default_space: Some(scope.space.clone()),
         // These may name others.
         warnings: Vec::new(),
+        losses: Some(Vec::new()),
         net: None,
         monitor: None,
         ..status

@@ -107,8 +107,8 @@ async fn publish_with_retry(
 }
 
 fn at_line(mut error: ApiError, line: u64, published: u64) -> ApiError {
-    let why = std::mem::take(&mut error.0.message);
-    let place = why.strip_prefix("line 1, ").unwrap_or(&why);
+    let place = error.0.problems.first().map(|it| format!("column {}: {}", it.column, it.text));
+    let place = place.unwrap_or(error.0.message);
     error.0.message = format!("line {line}, {place}; the {published} terms before were published");
     for problem in &mut error.0.problems {
         problem.line = u32::try_from(line).unwrap_or(u32::MAX);

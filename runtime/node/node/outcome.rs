@@ -2,15 +2,13 @@
 
 use synod_api::{Code, ErrorBody, error};
 use synod_core::apply::Outcome;
-use synod_space::{Ended, Space, proposal_error, unknown_outcome};
+use synod_space::{Ended, Space, proposal_error, refusal_error, unknown_outcome};
 
 /// Returns the index at which a proposal was committed, or why it was not.
 pub(super) fn committed(ended: Option<Ended>) -> Result<u64, ErrorBody> {
     match ended {
         Some(Ended::Applied(Outcome::Committed(index))) => Ok(index),
-        Some(Ended::Applied(Outcome::Refused(_, why))) => {
-            Err(error(Code::Refused, why.to_string()))
-        }
+        Some(Ended::Applied(Outcome::Refused(_, why))) => Err(refusal_error(&why)),
         Some(Ended::NotProposed(why)) => Err(proposal_error(&why)),
         None => Err(unknown_outcome()),
     }

@@ -26,7 +26,8 @@ pub(crate) async fn status(node: &Node) -> Status {
     spaces.extend(node.spaces.closed_infos());
     let agents = node.agents.list().await;
     let mut warnings = once_each(&spaces, |space| space.read_only.as_slice());
-    warnings.extend(loss_warnings(&node.spaces));
+    let mut losses = loss_warnings(&node.spaces);
+    warnings.extend(losses.clone());
     warnings.extend(node.parts.iter().flat_map(|part| part.warnings()));
     let near = |name: &str, near: &[String]| -> Vec<String> {
         near.iter().map(|near| format!("{name}: {near}")).collect()
@@ -34,7 +35,7 @@ pub(crate) async fn status(node: &Node) -> Status {
     warnings.extend(node.network.joined().map(|net| net.warnings()).unwrap_or_default());
     let open = node.spaces.all();
     for name in open.keys() {
-        warnings.extend(lost_end(&node.spaces, name));
+        warnings.extend(lost_end(&node.spaces, name).inspect(|it| losses.push(it.clone())));
         warnings.extend(two_histories(&node.spaces, name).map(|two| format!("{name}: {two}")));
     }
     for space in open.values() {
@@ -76,6 +77,7 @@ pub(crate) async fn status(node: &Node) -> Status {
         spaces,
         agents,
         warnings,
+        losses: Some(losses),
         net: node.network.joined().map(|net| net.info()),
         monitor: node.monitor.as_ref().map(|it| MonitorInfo { pid: it.pid(), ended: it.ended() }),
     }

@@ -71,7 +71,7 @@ pub use order_thread::closed_index;
 pub use polling::BUSY_POLL;
 pub use progress::MemberProgress;
 pub use proposal::{Ended, MAX_PROPOSAL_BYTES, MAX_PROPOSALS, NotProposed, Reply, unknown_outcome};
-pub use proposing::proposal_error;
+pub use proposing::{proposal_error, refusal_error};
 pub use received_snapshot::ReceivedSnapshot;
 pub use reserving::Reserved;
 use scrub::Scrubber;

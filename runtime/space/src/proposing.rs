@@ -6,7 +6,8 @@ use super::{Ended, NotProposed, Reply, Space, Unavailable};
 use bytes::Bytes;
 use std::sync::mpsc::SendError;
 use std::time::Instant;
-use synod_api::{Code, ErrorBody, error};
+use synod_api::{Code, ErrorBody, Reason, error};
+use synod_core::apply::Refusal;
 use synod_core::command::Command;
 use synod_core::member::Input;
 use synod_core::subject::SealError;
@@ -73,6 +74,15 @@ impl Space {
             Err(why) => Some((None, Ended::NotProposed(why))),
         }
     }
+}
+
+/// The error for the control API of a command that was refused.
+pub fn refusal_error(why: &Refusal) -> ErrorBody {
+    error(Code::Refused, why.to_string()).because(match why {
+        Refusal::NoSession => Some(Reason::NoSession),
+        Refusal::OutOfWindow => Some(Reason::OutOfWindow),
+        _ => None,
+    })
 }
 
 /// The error for the control API of a command that did not enter the log.

@@ -2,7 +2,7 @@
 
 use clap::Args;
 use std::time::Duration;
-use synod_api::{AgentInfo, DATA_LOSS, MonitorInfo, Ready, SpaceInfo};
+use synod_api::{AgentInfo, MonitorInfo, Ready, SpaceInfo};
 use synod_cli::{
     Client, Failure, Global, Out, Table, Verdict, bar, say,
     table::{bytes, seconds},
@@ -54,9 +54,9 @@ impl Status {
 async fn ready(client: &Client, out: &mut Out, is_strict: bool) -> Result<Verdict, Failure> {
     let mut ready: Ready = client.check("/v1/ready").await?;
     if is_strict {
-        let synod_api::Status { agents, warnings, .. } = client.check("/v1/status").await?;
-        ready.why.extend(warnings.into_iter().filter(|warning| warning.starts_with(DATA_LOSS)));
-        ready.why.extend(agents.iter().filter_map(passed_over));
+        let status: synod_api::Status = client.check("/v1/status").await?;
+        ready.why.extend(status.warnings.iter().filter(|it| status.is_loss(it)).cloned());
+        ready.why.extend(status.agents.iter().filter_map(passed_over));
         ready.ready = ready.why.is_empty();
     }
     if out.is_json() {

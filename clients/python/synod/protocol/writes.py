@@ -130,5 +130,5 @@ def _was_sent(failure: SynodError) -> bool:
 
 def _is_over(failure: SynodError) -> bool:
     """Whether the node has closed the session."""
-    # Transactions report it as the exception of their goal, so only the text tells.
-    return "session is over" in failure.message
+    # A node of 0.2.0 says so only in words.
+    return failure.reason == "no_session" or "session is over" in failure.message

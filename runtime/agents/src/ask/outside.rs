@@ -126,7 +126,7 @@ pub(crate) async fn keep(
         let on_commit = OnCommit { ends, ..OnCommit::NONE };
         match commit_or_find(space, &[], draft, on_commit).await.unwrap_or_else(Committed::At) {
             Committed::At(_) => return Ok(Term::atom("true")),
-            Committed::Refused(why) => return Err(resource_error_term(&why)),
+            Committed::Refused(why) => return Err(resource_error_term(&why.message)),
             // A second fact of the same answer does no harm.
             Committed::Conflict(_) | Committed::NotProposed(_) | Committed::Unknown(_) => {}
         }

@@ -8,7 +8,7 @@ use crate::remote::{self, RemoteGoal, locate};
 use crate::{MAX_QUEUED_EVENTS, live};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use synod_api::{Answer, Code, ErrorBody, GoalEvent, GoalRequest, Scope, error};
+use synod_api::{Answer, Code, ErrorBody, GoalEvent, GoalRequest, Reason, Scope, error};
 use synod_api::{LiveEvent, LiveRequest};
 use synod_net::Rights;
 use synod_prolog::frame::{GoalKind, GoalText};
@@ -204,7 +204,7 @@ pub(crate) fn check_elsewhere(request: &GoalRequest) -> Result<(), ErrorBody> {
         (Some(visitor), Some(agent)) if !visitor.may_write => {
             let text =
                 format!("{agent} does not run on this node, where this client may only read");
-            Err(error(Code::Forbidden, text))
+            Err(error(Code::Forbidden, text).because(Some(Reason::WouldWrite)))
         }
         (_, Some(agent)) if request.read_only => {
             let text =
@@ -293,7 +293,10 @@ fn goal_events(event: SideEvent, of: &Circumstances) -> Vec<GoalEvent> {
             );
             GoalEvent::Error(error(Code::Threw, text))
         }
-        SideEvent::Threw { text, .. } => GoalEvent::Error(error(Code::Threw, text)),
+        SideEvent::Threw { text, term } => GoalEvent::Error(
+            error(Code::Threw, text)
+                .because(term.as_deref().and_then(crate::goal::frames::reason_of)),
+        ),
         SideEvent::Failed(body) => GoalEvent::Error(body),
     };
     events.push(last);

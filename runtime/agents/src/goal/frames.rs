@@ -1,7 +1,7 @@
 //! Converts what engines send into types of the control API.
 
 use crate::errors::error_term;
-use synod_api::{Code, ErrorBody, Problem, error, json};
+use synod_api::{Code, ErrorBody, Problem, Reason, error, json};
 use synod_prolog::frame::{self, Severity, ToEngine};
 use synod_term::Term;
 
@@ -42,6 +42,15 @@ pub(crate) fn past_error() -> Term {
 pub(crate) fn read_only_error() -> Term {
     let formal = [Term::atom("modify"), Term::atom("read_only"), Term::atom("goal")];
     error_term(Term::structure("permission_error", formal))
+}
+
+/// Returns what an encoded exception says to clients: whether the goal would have to be a transaction.
+pub(crate) fn reason_of(thrown: &[u8]) -> Option<Reason> {
+    let thrown = Term::decode(thrown).ok()?;
+    let formal =
+        thrown.parts().next().filter(|it| it.predicate() == Some(("permission_error", 3)))?;
+    let marks = ["read_only", "outside_transaction", "agent_of_other_node"].map(Term::atom);
+    formal.parts().any(|it| marks.contains(it)).then_some(Reason::WouldWrite)
 }
 
 /// Returns the error for a goal that has called `halt`.

@@ -70,7 +70,7 @@ pub(crate) async fn declare_subjects(
         let ops = encoded.map(|fact| Op::Assert { end: End::Last, fact: fact.into() }).collect();
         match commit_draft(space, &[], Draft { version, reads, ops }).await {
             Committed::At(index) => drop(space.wait_for_index(index).await),
-            Committed::Refused(why) => return Err(LoadError::NotClaimed(why)),
+            Committed::Refused(why) => return Err(LoadError::NotClaimed(why.message)),
             Committed::Conflict(_) | Committed::NotProposed(_) | Committed::Unknown(_) => {
                 sleep(RETRY_INTERVAL).await;
             }
@@ -162,7 +162,7 @@ async fn seal_facts(space: &Space, of: &Indicator, is_new: bool) -> Result<(), L
                     "the first fact of {of} is too large to be sealed: retract it, and try again"
                 )));
             }
-            Committed::Refused(why) => return Err(LoadError::NotClaimed(why)),
+            Committed::Refused(why) => return Err(LoadError::NotClaimed(why.message)),
             Committed::Conflict(_) | Committed::NotProposed(_) | Committed::Unknown(_) => {
                 sleep(RETRY_INTERVAL).await;
             }

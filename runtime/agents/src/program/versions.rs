@@ -4,6 +4,7 @@
 use crate::draft::{Committed, commit_draft};
 use bytes::Bytes;
 use std::collections::BTreeMap;
+use synod_api::{Code, error};
 use synod_core::apply::{Change, Goal, State};
 use synod_core::command::Op;
 use synod_core::kb::{End, Indicator, Kb};
@@ -95,7 +96,7 @@ pub async fn record(space: &Space, name: &str, version: &ModuleVersion) -> Commi
         ];
         match Term::structure(PREDICATE, args).encode() {
             Ok(fact) => ops.push(Op::Assert { end: End::Last, fact: fact.into() }),
-            Err(e) => return Committed::Refused(e.to_string()),
+            Err(e) => return Committed::Refused(error(Code::Refused, e.to_string())),
         }
     }
     let draft = Draft { version: space.feed().applied(), reads: Vec::new(), ops };

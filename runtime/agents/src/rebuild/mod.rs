@@ -275,7 +275,7 @@ fn written(committed: Committed) -> Result<bool, ErrorBody> {
     match committed {
         Committed::At(_) => Ok(true),
         Committed::Conflict(_) => Ok(false),
-        Committed::Refused(why) => Err(error(Code::Refused, why)),
+        Committed::Refused(why) => Err(why),
         Committed::NotProposed(why) => Err(synod_space::proposal_error(&why)),
         Committed::Unknown(_) => Err(synod_space::unknown_outcome()),
     }

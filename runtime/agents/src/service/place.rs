@@ -316,7 +316,7 @@ async fn record(space: &Space, agent: &str, text: &str, author: &str) -> Result<
     };
     let why = match versions::record(space, &format!("{PROGRAM}{agent}"), &version).await {
         Committed::At(index) => return Ok(index),
-        Committed::Refused(why) => why,
+        Committed::Refused(why) => why.message,
         Committed::NotProposed(why) => why.to_string(),
         Committed::Conflict(_) | Committed::Unknown(_) => "no quorum has answered".to_owned(),
     };

@@ -12,7 +12,7 @@ use crate::{ask, effects};
 use bytes::Bytes;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
-use synod_api::{Code, ErrorBody, Once, error};
+use synod_api::{Code, ErrorBody, Once, Reason, error};
 use synod_core::command::OnCommit;
 use synod_core::transaction::Draft;
 use synod_prolog::Death;
@@ -44,7 +44,7 @@ pub(super) struct GoalRun<'a> {
     /// The index at which another run of it was committed, under the same number.
     earlier: Option<u64>,
     /// Why the space has refused its transaction.
-    refused: Option<String>,
+    refused: Option<ErrorBody>,
     /// The id of its transaction, if the outcome is unknown.
     unknown: Option<String>,
     /// What the client of a transaction is told, if the space has not taken or not confirmed it.
@@ -151,7 +151,7 @@ impl<'a> GoalRun<'a> {
     }
 
     /// Returns why the space has refused its transaction, if it has.
-    pub(super) fn take_refusal(&mut self) -> Option<String> {
+    pub(super) fn take_refusal(&mut self) -> Option<ErrorBody> {
         self.refused.take()
     }
 
@@ -199,7 +199,8 @@ impl<'a> GoalRun<'a> {
                     Some(_) => rebuild_calls::WHY,
                     None => "the goal may only read, and would send something",
                 };
-                self.send(SideEvent::Failed(error(Code::Refused, text))).await;
+                let why = error(Code::Refused, text).because(Some(Reason::WouldWrite));
+                self.send(SideEvent::Failed(why)).await;
                 return Ok(false);
             }
             if is_call && may_act(&frame) {
@@ -296,7 +297,7 @@ impl<'a> GoalRun<'a> {
                         }
                         End::Error { text, term } => {
                             let lost = self.lost_answer(&format!("the goal threw {text}"));
-                            let refused = self.refused.take().map(|why| error(Code::Refused, why));
+                            let refused = self.refused.take();
                             let failure = self.failure.take().or_else(|| {
                                 unavailable::thrown(
                                     self.context,
@@ -406,7 +407,7 @@ impl<'a> GoalRun<'a> {
                 // The answers and effects of this run are not those of the committed one.
                 Err(index) => {
                     let why = "it was committed before";
-                    (self.earlier, self.refused) = (Some(index), Some(why.to_owned()));
+                    (self.earlier, self.refused) = (Some(index), Some(error(Code::Refused, why)));
                     refused(why)
                 }
                 Ok(Committed::At(index)) => {
@@ -423,7 +424,7 @@ impl<'a> GoalRun<'a> {
                 Ok(Committed::Refused(why)) => {
                     let is_transaction = matches!(self.goal.kind, GoalKind::Transact);
                     self.refused = is_transaction.then(|| why.clone());
-                    refused(&why)
+                    refused(&why.message)
                 }
                 Ok(Committed::NotProposed(why)) => {
                     self.note_failure(proposal_error(&why));

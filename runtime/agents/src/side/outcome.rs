@@ -3,7 +3,7 @@
 use super::kept;
 use crate::goal::{Goal, SideEvent};
 use bytes::Bytes;
-use synod_api::{Code, Once, error};
+use synod_api::Once;
 use synod_core::apply::{Outcome, State};
 use synod_prolog::frame::Answer;
 use synod_space::Space;
@@ -52,7 +52,7 @@ impl Earlier {
             Outcome::Committed(index) => {
                 committed_before(index, self.answer.and_then(|it| kept::answer(space, &it)))
             }
-            Outcome::Refused(_, why) => SideEvent::Failed(error(Code::Refused, why.to_string())),
+            Outcome::Refused(_, why) => SideEvent::Failed(synod_space::refusal_error(&why)),
         }
     }
 }

@@ -31,6 +31,18 @@ pub struct Index {
     /// What could not be backed up, for the user.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub remarks: Vec<String>,
+    /// What the remarks come to. Backups of 0.2.0 have only the remarks.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub gaps: Option<Gaps>,
+}
+
+/// What a backup may lack.
+#[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
+pub struct Gaps {
+    /// Something that the node has, or should have.
+    pub left_out: bool,
+    /// What other members have of a space.
+    pub no_leader: bool,
 }
 
 /// A space in a backup.
@@ -82,20 +94,25 @@ pub struct Base {
     pub files: BTreeMap<String, (u64, Ends)>,
 }
 
-/// What a remark says if the backup lacks something that the node has, or should have.
+/// The words of a remark by which 0.2.0 writes and reads [`Gaps::left_out`].
 pub const LEFT_OUT: &str = "is left out";
-/// What a remark says if other members may have more of a space.
+/// The same for [`Gaps::no_leader`].
 pub const NO_LEADER: &str = "has no leader at the moment";
 
 impl Index {
+    fn gaps(&self) -> Gaps {
+        let says = |words| self.remarks.iter().any(|remark| remark.contains(words));
+        self.gaps.unwrap_or_else(|| Gaps { left_out: says(LEFT_OUT), no_leader: says(NO_LEADER) })
+    }
+
     /// Whether a leader has confirmed each space, as far as the node ran.
     pub fn is_confirmed(&self) -> bool {
-        !self.remarks.iter().any(|remark| remark.contains(NO_LEADER))
+        !self.gaps().no_leader
     }
 
     /// Whether nothing was left out.
     pub fn is_whole(&self) -> bool {
-        !self.remarks.iter().any(|remark| remark.contains(LEFT_OUT))
+        !self.gaps().left_out
     }
 
     /// Says what an earlier backup has and this one lacks, if there is anything. `left` are the ids of the spaces that
@@ -168,6 +185,14 @@ mod tests {
             "spaces": spaces.collect::<Vec<_>>(),
         });
         serde_json::from_value(index).unwrap()
+    }
+
+    #[test]
+    fn the_words_of_remarks_count_only_in_a_backup_that_does_not_name_its_gaps() {
+        let old = Index { remarks: vec!["the agent a is left out".to_owned()], ..of("a", &[]) };
+        assert!(!old.is_whole() && old.is_confirmed());
+        let new = Index { gaps: Some(Gaps { left_out: false, no_leader: true }), ..old };
+        assert!(new.is_whole() && !new.is_confirmed());
     }
 
     #[test]

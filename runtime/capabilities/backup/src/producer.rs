@@ -50,6 +50,7 @@ impl Producer {
             agents: source.agents,
             files: Vec::new(),
             remarks: source.remarks,
+            gaps: Some(source.gaps),
         };
         let waiting = source.files.into();
         Self {

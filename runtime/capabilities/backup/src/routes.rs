@@ -85,11 +85,11 @@ async fn backup(
         Some(name) => vec![host.space(name)?],
         None => host.spaces(),
     };
-    let (mut opened, mut remarks, mut known) = (Vec::new(), Vec::new(), Vec::new());
+    let (mut opened, mut source, mut known) = (Vec::new(), Source::default(), Vec::new());
     for space in &spaces {
         // So the backup has what other members have acknowledged before it.
         if space.read_index().await.is_none() {
-            remarks.push(what_is_missing(space));
+            note_missing(&mut source, space);
         }
         let programs = space.read_state(|state| {
             state.agents().iter().map(|(name, it)| (name.clone(), it.program)).collect::<Vec<_>>()
@@ -105,8 +105,7 @@ async fn backup(
     let running: Vec<_> = spaces.iter().flat_map(|space| host.agents_of(space.name())).collect();
     let data = backups.data.clone();
     let begun = spawn_blocking(move || {
-        let (mut source, node) =
-            (Source { remarks, known, ..Source::default() }, node_name(&data)?);
+        let (mut source, node) = (Source { known, ..source }, node_name(&data)?);
         let is_whole = request.space.is_none();
         if is_whole {
             source.add_gone(&data);
@@ -145,17 +144,22 @@ async fn backup(
     Ok(([(CONTENT_TYPE, MEDIA_TYPE)], body).into_response())
 }
 
-/// The remark on a space whose leader has not confirmed that this node has all of it.
-fn what_is_missing(space: &Space) -> String {
+/// Remarks on a space whose leader has not confirmed that this node has all of it.
+fn note_missing(source: &mut Source, space: &Space) {
     let name = space.name();
     match space.check_reads(Reading::Newest) {
         // The node will never catch up, so regular backups must not go on as if they were whole.
         Err(
             why @ (Unavailable::Removed(_) | Unavailable::Superseded(_) | Unavailable::Restored(_)),
-        ) => format!("what the members of {name} write {LEFT_OUT}, so back up one of them: {why}"),
-        _ => format!(
-            "{name} {NO_LEADER}: what other nodes have of it and this one has not is missing"
-        ),
+        ) => source.leave_out(format!(
+            "what the members of {name} write {LEFT_OUT}, so back up one of them: {why}"
+        )),
+        _ => {
+            source.gaps.no_leader = true;
+            source.remarks.push(format!(
+                "{name} {NO_LEADER}: what other nodes have of it and this one has not is missing"
+            ));
+        }
     }
 }
 

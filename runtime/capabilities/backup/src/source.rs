@@ -1,6 +1,6 @@
 //! What is backed up: the files of spaces, as far as they are safe on the disk, and the programs of agents.
 
-use super::index::{ENDS_BYTES, Ends, LEFT_OUT, SpaceEntry, keys_path};
+use super::index::{ENDS_BYTES, Ends, Gaps, LEFT_OUT, SpaceEntry, keys_path};
 use serde_json::{Value, json};
 use std::fs::{self, File};
 use std::io;
@@ -37,6 +37,8 @@ pub struct Source {
     pub files: Vec<SourceFile>,
     /// What could not be read, for the user.
     pub remarks: Vec<String>,
+    /// What the remarks come to.
+    pub gaps: Gaps,
     /// The agents that the node's open spaces know, each with the hash of its program.
     pub known: Vec<(String, [u8; 32])>,
     /// A level that none of its spaces has passed.
@@ -83,7 +85,7 @@ impl Source {
         for entry in fs::read_dir(data.join("spaces")).into_iter().flatten().flatten() {
             let name = entry.file_name().to_string_lossy().into_owned();
             if !open.contains(&&*name) && entry.path().is_dir() {
-                self.remarks.push(format!(
+                self.leave_out(format!(
                     "the space {name} {LEFT_OUT}, for it is closed: see `synod status`"
                 ));
             }
@@ -94,7 +96,7 @@ impl Source {
     pub fn add_gone(&mut self, data: &Path) {
         for name in opened_spaces(data) {
             if !data.join("spaces").join(&name).is_dir() {
-                self.remarks.push(format!("the space {name} {LEFT_OUT}, for its folder is gone"));
+                self.leave_out(format!("the space {name} {LEFT_OUT}, for its folder is gone"));
             }
         }
     }
@@ -118,7 +120,7 @@ impl Source {
         }
         let snapshots = snapshots(&folder, reader.first_index())?;
         if snapshots.is_empty() && reader.first_index() > 1 {
-            self.remarks.push(format!(
+            self.leave_out(format!(
                 "the beginning of the space {} {LEFT_OUT}, so it cannot be restored: retention has cut its log, and \
                  no snapshot reaches to there. Back up another member",
                 entry.name
@@ -165,8 +167,14 @@ impl Source {
         Ok(())
     }
 
+    /// Notes that the backup is not whole.
+    pub(crate) fn leave_out(&mut self, remark: String) {
+        self.gaps.left_out = true;
+        self.remarks.push(remark);
+    }
+
     fn note_no_keys(&mut self, space: &str, why: &str) {
-        self.remarks.push(format!(
+        self.leave_out(format!(
             "what the space {space} says of subjects {LEFT_OUT}, for it needs their keys, and {why}: back up another \
              member, or put the file back"
         ));
@@ -215,7 +223,7 @@ impl Source {
                     self.files.extend(missed.map(|count| SourceFile::of_bytes(path, count)));
                     self.agents.push(name);
                 }
-                None => self.remarks.push(format!(
+                None => self.leave_out(format!(
                     "the agent {name} {LEFT_OUT}: its program, or {}, cannot be read",
                     path.display()
                 )),

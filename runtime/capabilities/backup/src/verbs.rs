@@ -296,11 +296,11 @@ fn of_folder(data: &Path, only: Option<String>, base: Base) -> Result<Producer, 
             .map_err(|e| Failure::of(format!("the space {name}: {e}")))?;
         let (last, closed) = (found.last.index, closed_index(&folder));
         if last < closed {
-            source.remarks.push(format!(
+            source.leave_out(format!(
                 "the end of the space {name} {LEFT_OUT}: its log ends at entry {last}, and had come to {closed}"
             ));
         } else if let Some(why) = SyncedEnd::read(&folder).lost_by(&reader) {
-            source.remarks.push(format!("the end of the space {name} {LEFT_OUT}: {why}"));
+            source.leave_out(format!("the end of the space {name} {LEFT_OUT}: {why}"));
         }
         source.add_space(data, SpaceEntry::new(&name, id, None), &reader).map_err(Failure::of)?;
         source.add_stored_keys(data, &name).map_err(Failure::of)?;

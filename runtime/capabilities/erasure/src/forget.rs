@@ -277,7 +277,7 @@ impl Traces {
                 }
                 // Somebody else has retracted one of them.
                 Committed::Conflict(_) => {}
-                Committed::Refused(why) => return Err(error(Code::Refused, why)),
+                Committed::Refused(why) => return Err(why),
                 Committed::NotProposed(why) => return Err(proposal_error(&why)),
                 Committed::Unknown(id) => {
                     let text = "it is not known whether the subject is forgotten: do it again";

@@ -183,7 +183,7 @@ pub(crate) async fn commit(space: &Space, draft: Draft) -> Result<bool, ErrorBod
         }
         // After an unknown outcome, the next look at the claims shows it.
         Committed::Conflict(_) | Committed::Unknown(_) => Ok(false),
-        Committed::Refused(why) => Err(error(Code::Refused, why)),
+        Committed::Refused(why) => Err(why),
         Committed::NotProposed(why) => Err(proposal_error(&why)),
     }
 }

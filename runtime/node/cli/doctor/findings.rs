@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::io::{self, ErrorKind};
 use std::time::Duration;
 use synod::node::{CLOSED, JOINING};
-use synod_api::{DATA_LOSS, Finding, KnownPeer, MonitorInfo, SpaceInfo};
+use synod_api::{Finding, KnownPeer, MonitorInfo, SpaceInfo};
 use synod_cli::table::bytes;
 
 pub(super) const OK: &str = Finding::OK;
@@ -271,8 +271,8 @@ pub(super) fn clock_of(node: &str, ahead_ms: i64) -> Finding {
     }
 }
 
-pub(super) fn warning(text: &str) -> Finding {
-    Finding::new("node", if text.starts_with(DATA_LOSS) { BAD } else { WARN }, text, None)
+pub(super) fn warning(is_loss: bool, text: &str) -> Finding {
+    Finding::new("node", if is_loss { BAD } else { WARN }, text, None)
 }
 
 pub(super) fn spaces(spaces: &[SpaceInfo]) -> Vec<Finding> {

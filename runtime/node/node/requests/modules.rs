@@ -170,7 +170,7 @@ async fn commit(space: &Space, name: &str, text: &str) -> Result<u64, ErrorBody>
 async fn record(space: &Space, name: &str, version: &ModuleVersion) -> Result<(), ErrorBody> {
     let why = match versions::record(space, name, version).await {
         Committed::At(_) => return Ok(()),
-        Committed::Refused(why) => why,
+        Committed::Refused(why) => why.message,
         Committed::NotProposed(why) => why.to_string(),
         Committed::Conflict(_) | Committed::Unknown(_) => "nobody has answered in time".to_owned(),
     };

@@ -14,7 +14,9 @@ use synod_core::apply::Refusal;
 use synod_core::command::{Command, MAX_NAME_BYTES, Op, Origin, Transaction};
 use synod_core::datagrams::SESSION_PREFIX;
 use synod_core::transaction::Draft;
-use synod_space::{Ended, NotProposed, Reading, Reply, Space, proposal_error, unknown_outcome};
+use synod_space::{
+    Ended, NotProposed, Reading, Reply, Space, proposal_error, refusal_error, unknown_outcome,
+};
 use synod_store::folder::random;
 use synod_term::shape::is_variable;
 use tokio::sync::mpsc;
@@ -60,7 +62,7 @@ pub(crate) async fn broadcast(
     let draft = Draft { version: 0, reads: Vec::new(), ops };
     Ok(match commit_draft(&space, once.as_slice(), draft).await {
         Committed::At(index) => Outcome::Committed { index },
-        Committed::Refused(why) => return Err(error(Code::Refused, why)),
+        Committed::Refused(why) => return Err(why),
         Committed::NotProposed(why) => return Err(proposal_error(&why)),
         // Cannot happen, since an event reads nothing.
         Committed::Conflict(_) => {
@@ -106,9 +108,7 @@ pub(crate) async fn abort(
     let draft = Draft { version: u64::MAX, reads: Vec::new(), ops: Vec::new() };
     match commit_draft(&space, &[once], draft).await {
         Committed::At(index) => Ok(Outcome::Committed { index }),
-        Committed::Refused(why) => {
-            applied(&space, once.session, once.seq).await?.ok_or_else(|| error(Code::Refused, why))
-        }
+        Committed::Refused(why) => applied(&space, once.session, once.seq).await?.ok_or(why),
         Committed::NotProposed(why) => Err(proposal_error(&why)),
         Committed::Conflict(_) | Committed::Unknown(_) => Err(unknown_outcome()),
     }
@@ -201,7 +201,7 @@ pub(crate) async fn check(space: &Space, once: Option<Once>) -> Result<(), Error
     let Some(Once { session, proof: Some(proof), .. }) = once else { return Ok(()) };
     match is_open(space, session, proof).await? {
         true => Ok(()),
-        false => Err(error(Code::Refused, Refusal::NoSession.to_string())),
+        false => Err(refusal_error(&Refusal::NoSession)),
     }
 }
 

@@ -297,16 +297,16 @@ impl Stop {
                 let advice = format!(
                     "if `synod log show` has none of them, add this to the same command: --resume {fresh}"
                 );
-                return Failure::Error { line, details: vec![advice] };
+                return Failure::detailed(line, vec![advice]);
             }
         };
         match failure {
-            Failure::Error { line, mut details } => {
+            Failure::Error { line, mut details, .. } => {
                 let file = file.display();
                 details.push(format!(
                     "to send the rest, and no line twice, add this to the same command: --resume {mark}"
                 ));
-                Failure::Error { line: format!("{file}: {line}; {committed}, {rest}"), details }
+                Failure::detailed(format!("{file}: {line}; {committed}, {rest}"), details)
             }
             failure => failure,
         }
@@ -347,6 +347,7 @@ fn wrong_lines(file: &Path, mut wrong: Vec<ReadError>) -> Failure {
         named => Failure::Error {
             line: format!("{file}: {count} lines are wrong, and nothing was broadcast"),
             details: named.iter().map(|e| format!("  line {}: {}", e.line, e.why)).collect(),
+            is_unknown: false,
         },
     }
 }

@@ -217,7 +217,7 @@ pub(super) async fn with_warnings(client: &Client, error: CallError) -> Failure 
         && !warnings.is_empty()
     {
         let line = "the node broke off while it read the log, and warns:".to_owned();
-        return Failure::Error { line, details: warnings };
+        return Failure::detailed(line, warnings);
     }
     error.into()
 }

@@ -12,8 +12,6 @@ import { past } from '../past.js';
 const PAGE = 100;
 const ALIVE = ['running', 'starting', 'standby', 'waiting'];
 const NOT_TAKEN = 'The node has not taken the transaction. Nothing was written.';
-/** How the node refuses a goal that only a transaction may run. */
-const WOULD_WRITE = /permission_error\((modify,read_only|(modify,facts|call),outside_transaction|call,agent_of_other_node)|may only read/;
 
 /** @type {import('./list.js').TabModule['create']} */
 export function create(panel, api) {
@@ -137,7 +135,7 @@ export function create(panel, api) {
   /** @param {SynodError} why */
   function refuse(why) {
     const hint = 'Asking only reads, and nothing was changed. To let the goal write, press “Run as transaction”.';
-    fail(WOULD_WRITE.test(why.message) ? new Error(`${hint} ${why.message}`) : why);
+    fail(why.reason === 'would_write' ? new Error(`${hint} ${why.message}`) : why);
   }
 
   /** @param {any} event of a goal */
