@@ -430,7 +430,9 @@ fn the_errors_that_the_page_names_can_be_provoked() {
         let elsewhere = ELSEWHERE.iter().find(|(of, _)| *of == route).map_or(&[][..], |(_, it)| it);
         for code in named(errors) {
             let is_provoked = provoked.get(route).is_some_and(|codes| codes.contains(&code));
-            let is_known = is_provoked || elsewhere.contains(&code.as_str());
+            // Examples are run, too.
+            let is_shown = blocks(text, "text").concat().contains(&format!(r#""code": "{code}""#));
+            let is_known = is_provoked || is_shown || elsewhere.contains(&code.as_str());
             assert!(is_known || route == "POST /v1/propose", "{route}: {code}");
         }
     }

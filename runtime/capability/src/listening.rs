@@ -6,7 +6,7 @@ use axum::response::Response;
 #[derive(Clone, Copy, Debug)]
 pub struct Listening;
 
-/// Marks a response that lasts until its client disconnects.
+/// Marks a response that lasts until its client disconnects. Otherwise it keeps a request's slot for all that time.
 pub fn mark_listening(mut response: Response) -> Response {
     response.extensions_mut().insert(Listening);
     response

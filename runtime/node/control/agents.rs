@@ -1,4 +1,8 @@
 //! Routes for agents.
+//!
+//! They answer from an agent's status where they can: its task takes no request while a commit waits for a quorum or for
+//! room on the disk, and may end without answering. Timers and the mailbox hold their terms unsealed, also after
+//! `synod forget`, so an answer with them would show forgotten subjects.
 
 use super::handler::{AgentName, By, InQuery, Reply};
 use super::limits::{MAX_TAIL, mark_listening};

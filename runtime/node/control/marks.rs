@@ -71,7 +71,7 @@ fn is_of_old_command(headers: &HeaderMap) -> bool {
     is(ACCEPT, EVENTS) && is(CONTENT_TYPE, "application/json") && !headers.contains_key(USER_AGENT)
 }
 
-/// Adds marks to a response that is a stream.
+/// Adds marks to a response that is a stream. One whose body ends without an error is marked as whole.
 pub(super) async fn add(State(node): State<Node>, request: Request, next: Next) -> Response {
     let are_asked = request.headers().get_all(ACCEPT).iter().any(|it| has_marks(it.as_bytes()));
     let is_old = is_of_old_command(request.headers());

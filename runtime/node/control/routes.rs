@@ -121,7 +121,8 @@ async fn open_session(
     Ok(Json(sessions::open(&node.spaces.get(request.space.as_deref())?, &request.label).await?))
 }
 
-/// Keeps visitors to their own sessions. Administrators may use any.
+/// Keeps visitors to their own sessions. Administrators may use any. Every handler that takes `once` calls it. It only sees
+/// that there is a proof: without [`sessions::check`], visitors can use the sessions of others.
 fn require_proof(is_visitor: bool, once: Option<Once>) -> Result<(), ApiError> {
     if is_visitor && once.is_some_and(|once| once.proof.is_none()) {
         let why = "with this token, `once` takes the `proof` that POST /v1/session has given";

@@ -16,6 +16,24 @@ fn operations(door: &Door) -> Vec<(String, Value)> {
     all
 }
 
+/// Returns a value that has only what its schema requires.
+fn least(document: &Value, schema: &Value) -> Value {
+    if let Some(name) = schema["$ref"].as_str() {
+        return least(document, document.pointer(&name[1..]).unwrap());
+    }
+    match schema["type"].as_str() {
+        Some("object") => {
+            let names = schema["required"].as_array().into_iter().flatten();
+            let names = names.filter_map(Value::as_str);
+            names.map(|name| (name, least(document, &schema["properties"][name]))).collect()
+        }
+        Some("array") => json!([]),
+        Some("boolean") => json!(true),
+        Some("integer" | "number") => json!(1),
+        _ => json!("true"),
+    }
+}
+
 #[test]
 fn a_lesser_token_is_refused_at_every_route() {
     let door = Door::open();
@@ -54,16 +72,9 @@ fn no_route_lets_a_token_for_one_space_into_another() {
         let needed = parameters.iter().filter(|it| it["in"] == "query" && it["required"] == true);
         let query: String =
             needed.map(|it| format!("&{}=1", it["name"].as_str().unwrap())).collect();
-        let mut body = json!({"space": "foreign"});
-        if let Some(name) =
-            operation["requestBody"]["content"]["application/json"]["schema"]["$ref"].as_str()
-        {
-            let fields = document.pointer(&name[1..]).unwrap()["required"].as_array();
-            for field in fields.into_iter().flatten().map(|it| it.as_str().unwrap()) {
-                body[field] =
-                    if field == "once" { json!({"session": 1, "seq": 1}) } else { json!("true") };
-            }
-        }
+        let schema = &operation["requestBody"]["content"]["application/json"]["schema"];
+        let mut body = if schema.is_null() { json!({}) } else { least(&document, schema) };
+        body["space"] = json!("foreign");
         let (status, answer) = door.ask(&token, &format!("{route}?space=foreign{query}"), &body);
         let is_kept_out = match status {
             403 => answer["message"] == "the token is for the space local only",

@@ -33,7 +33,8 @@ pub enum Role {
 }
 
 impl Role {
-    /// For a route that tokens for one space may use, too.
+    /// For a route that tokens for one space may use, too. Its handler takes `JsonInSpace`, `QueryInSpace` or `AgentName`,
+    /// which keep the request there, or narrows its answer.
     pub fn in_space(self) -> Access {
         Access::Token(self, Reach::Space)
     }

@@ -14,7 +14,8 @@ use std::process::{Command, Stdio};
 use std::sync::Arc;
 use synod_cli::say;
 
-/// The end of the token that a request has come with. It is among the extensions of such requests.
+/// The end of the token that a request has come with. It is among the extensions of such requests. Bodies break off by
+/// themselves then; a WebSocket, and a POST that waits before it answers, must wait for it.
 #[derive(Clone)]
 pub struct Expiry(Arc<dyn Fn() -> BoxFuture<'static, ()> + Send + Sync>);
 

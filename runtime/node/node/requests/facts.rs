@@ -94,7 +94,7 @@ impl FactReaders {
     /// Passes the state to `read` once it is recent enough for a request. Every read of facts for a client goes through
     /// here: `Space::read_state` alone gives what this node has, however old, still sealed, and too little if keys are
     /// missing. A read without a bound also needs a permit of `streams`.
-    async fn read_facts<T: Send + 'static>(
+    pub(crate) async fn read_facts<T: Send + 'static>(
         &self,
         space: &Space,
         request: &FactsRequest,
