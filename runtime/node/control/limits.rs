@@ -1,19 +1,16 @@
 //! Limits of the control API.
 
-use axum::body::{Body, HttpBody};
+use axum::body::Body;
 use axum::extract::{Request, State};
 use axum::middleware::Next;
 use axum::response::Response;
-use bytes::Bytes;
-use hyper::body::{Frame, SizeHint};
-use std::pin::Pin;
+use http_body_util::BodyExt;
 use std::sync::Arc;
-use std::task::{Context, Poll};
 use std::time::Duration;
 use synod_api::Code;
 pub(super) use synod_capability::mark_listening;
 use synod_capability::{ApiError, Listening};
-use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+use tokio::sync::Semaphore;
 
 pub use synod_capability::{BODY_TIMEOUT, HEAD_TIMEOUT, MAX_BODY_BYTES, MAX_HEAD_BYTES};
 
@@ -67,31 +64,10 @@ pub(super) async fn admit(
             ApiError::new(Code::Busy, why)
         })?;
     }
-    Ok(response.map(|body| Body::new(SlotBody { body, _slot: slot })))
-}
-
-/// A body that holds a slot.
-struct SlotBody {
-    body: Body,
-    _slot: OwnedSemaphorePermit,
-}
-
-impl HttpBody for SlotBody {
-    type Data = Bytes;
-    type Error = axum::Error;
-
-    fn poll_frame(
-        mut self: Pin<&mut Self>,
-        cx: &mut Context<'_>,
-    ) -> Poll<Option<Result<Frame<Bytes>, axum::Error>>> {
-        Pin::new(&mut self.body).poll_frame(cx)
-    }
-
-    fn is_end_stream(&self) -> bool {
-        self.body.is_end_stream()
-    }
-
-    fn size_hint(&self) -> SizeHint {
-        self.body.size_hint()
-    }
+    // The body owns this closure, and so the slot. Unlike other wrappers, `map_err` keeps the body's length known.
+    let holding = move |error| {
+        let _held = &slot;
+        error
+    };
+    Ok(response.map(|body| Body::new(body.map_err(holding))))
 }

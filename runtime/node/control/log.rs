@@ -2,7 +2,7 @@
 //! accepts `application/cbor-seq`.
 
 use super::cbor::accepts;
-use super::handler::{InSpace, stopping};
+use super::handler::{InSpace, Reply, stopping};
 use super::limits::mark_listening;
 use super::marks::following;
 use super::streaming::{results_response, until_stopped};
@@ -64,11 +64,8 @@ struct LogQuery {
 
 impl LogQuery {
     fn span(&self) -> Result<Span, ApiError> {
-        let time = |field: &str, text: &Option<String>| match text {
-            None => Ok(None),
-            Some(text) => filter::time(text)
-                .map(Some)
-                .map_err(|why| ApiError::new(Code::BadRequest, format!("{field}: {why}"))),
+        let time = |field, text: &Option<String>| {
+            text.as_deref().map(filter::time).transpose().map_err(wrong(field))
         };
         let (since, until) = (time("since", &self.since)?, time("until", &self.until)?);
         Ok(Span { from: self.from, to: self.to, since, until, ..Span::default() })
@@ -119,12 +116,9 @@ struct PlaceQuery {
     at: String,
 }
 
-async fn place(
-    State(node): State<Node>,
-    place: QueryInSpace<PlaceQuery>,
-) -> Result<Json<LogPlace>, ApiError> {
+async fn place(State(node): State<Node>, place: QueryInSpace<PlaceQuery>) -> Reply<LogPlace> {
     let QueryInSpace(PlaceQuery { space, at }) = place;
-    let at: At = at.parse().map_err(|why| ApiError::new(Code::BadRequest, format!("at: {why}")))?;
+    let at: At = at.parse().map_err(wrong("at"))?;
     Ok(Json(log::place(&node.spaces.get(space.as_deref())?, at).await?))
 }
 
@@ -144,10 +138,9 @@ async fn diff(
     query: QueryInSpace<DiffQuery>,
 ) -> Result<Response, ApiError> {
     let QueryInSpace(DiffQuery { space, from, to, fact }) = query;
-    let wrong = |name: &str, why: String| ApiError::new(Code::BadRequest, format!("{name}: {why}"));
-    let from: At = from.parse().map_err(|why| wrong("from", why))?;
-    let to: At = to.parse().map_err(|why| wrong("to", why))?;
-    let goal = fact.as_deref().map(filter::fact).transpose().map_err(|why| wrong("fact", why))?;
+    let from: At = from.parse().map_err(wrong("from"))?;
+    let to: At = to.parse().map_err(wrong("to"))?;
+    let goal = fact.as_deref().map(filter::fact).transpose().map_err(wrong("fact"))?;
     let changes = node.logs.fact_diff(node.spaces.get(space.as_deref())?, from, to, goal).await?;
     let size = |change: &FactDiff| change.term.len();
     results_response(&headers, changes, size, stopping(&node)).await
@@ -157,7 +150,11 @@ async fn import(
     State(node): State<Node>,
     QueryInSpace(InSpace { space }): QueryInSpace<InSpace>,
     export: Body,
-) -> Result<Json<Imported>, ApiError> {
+) -> Reply<Imported> {
     let export = export.into_data_stream();
     Ok(Json(importing::import(&node.spaces, &node.agents, space.as_deref(), export).await?))
+}
+
+fn wrong(field: &'static str) -> impl Fn(String) -> ApiError {
+    move |why| ApiError::new(Code::BadRequest, format!("{field}: {why}"))
 }

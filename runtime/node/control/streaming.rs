@@ -42,18 +42,11 @@ pub(super) async fn lines_response(
     headers: &HeaderMap,
     mut lines: Receiver<LogLine>,
 ) -> Result<Response, ApiError> {
+    let lines = stream::poll_fn(move |cx| lines.poll_recv(cx)).map(Ok);
     if !wants_one_object(headers) {
-        return Ok(sse(stream::poll_fn(move |cx| lines.poll_recv(cx)).map(Ok)));
+        return Ok(sse(lines));
     }
-    let (mut collected, mut bytes) = (Vec::new(), 0);
-    while let Some(line) = lines.recv().await {
-        bytes += size_of::<LogLine>() + line.text.len();
-        if bytes > MAX_COLLECTED_BYTES {
-            return Err(too_large());
-        }
-        collected.push(line);
-    }
-    Ok(Json(collected).into_response())
+    collect(lines, |line| line.text.len()).await
 }
 
 /// Returns results up to the first error, as events or as one array. `size` estimates the size of a result.
@@ -66,8 +59,15 @@ pub(super) async fn results_response<T: Serialize + Send + 'static>(
     if !wants_one_object(headers) {
         return Ok(sse(until_stopped(stopping, results).map(Result::flatten)));
     }
+    collect(stream::poll_fn(move |cx| results.poll_recv(cx)), size).await
+}
+
+async fn collect<T: Serialize>(
+    mut results: impl Stream<Item = Result<T, ErrorBody>> + Unpin,
+    size: impl Fn(&T) -> usize,
+) -> Result<Response, ApiError> {
     let (mut collected, mut bytes) = (Vec::new(), 0);
-    while let Some(result) = results.recv().await {
+    while let Some(result) = results.next().await {
         let value = result?;
         bytes += size_of::<T>() + size(&value);
         if bytes > MAX_COLLECTED_BYTES {

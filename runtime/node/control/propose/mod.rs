@@ -42,10 +42,10 @@
 mod exchange;
 mod wire;
 
+use super::handler::InQuery;
 use crate::node::Node;
 use crate::node::requests::sessions;
 use axum::body::Body;
-use axum::extract::rejection::QueryRejection;
 use axum::extract::{Query, State};
 use axum::http::header::CONTENT_TYPE;
 use axum::response::{IntoResponse, Response};
@@ -70,7 +70,7 @@ pub(super) struct ProposeQuery {
 /// Begins a stream, which is the body of the response.
 pub(super) async fn propose(
     State(node): State<Node>,
-    query: Result<Query<ProposeQuery>, QueryRejection>,
+    query: InQuery<ProposeQuery>,
     requests: Body,
 ) -> Result<Response, ApiError> {
     let Query(ProposeQuery { space, session, proof }) = query?;
@@ -78,5 +78,5 @@ pub(super) async fn propose(
     let space = node.spaces.get(space.as_deref())?;
     sessions::check(&space, once).await?;
     let answers = Body::new(Exchange::new(requests, space));
-    Ok(([(CONTENT_TYPE, "application/cbor-seq")], answers).into_response())
+    Ok(([(CONTENT_TYPE, synod_core::export::MEDIA_TYPE)], answers).into_response())
 }

@@ -18,7 +18,7 @@ use synod_store::past::{
     At, FactChanges, FactGoal, Filter, Past, PastError, Span, Told, diff, filter,
 };
 use tail::Tails;
-use tokio::sync::{mpsc, oneshot};
+use tokio::sync::mpsc;
 use tokio::task::spawn_blocking;
 
 /// Entries that are read before the client has received them.
@@ -27,7 +27,7 @@ const MAX_QUEUED_ENTRIES: usize = 256;
 const MAX_QUEUED_CHUNKS: usize = 4;
 
 /// A reader of the log that returns entries, or the chunks of an export. Only exports are followed by it.
-trait LogReader: Send + 'static {
+trait LogReader: Sized + Send + 'static {
     type Item: Send + 'static;
     fn next(&mut self) -> Result<Option<Self::Item>, PastError>;
 
@@ -44,11 +44,8 @@ trait LogReader: Send + 'static {
     }
 
     /// Returns the item after the last command, if there is one.
-    fn last(self) -> Result<Option<Self::Item>, PastError>
-    where
-        Self: Sized,
-    {
-        Ok(None)
+    fn last(self) -> Option<Self::Item> {
+        None
     }
 }
 
@@ -95,8 +92,8 @@ impl LogReader for Exporter {
         Self::is_over(self)
     }
 
-    fn last(self) -> Result<Option<Vec<u8>>, PastError> {
-        Ok(Some(self.finish()))
+    fn last(self) -> Option<Vec<u8>> {
+        Some(self.finish())
     }
 }
 
@@ -222,21 +219,16 @@ async fn stream<P: LogReader>(
 ) -> Result<mpsc::Receiver<Result<P::Item, ErrorBody>>, ErrorBody> {
     let past = space.past().await.map_err(|e| e.body())?;
     let (sender, receiver) = mpsc::channel(queue);
-    let (opened, is_open) = oneshot::channel();
+    // The permit lasts while the reader is opened, also if the client goes.
+    let opening = spawn_blocking(move || {
+        open(&past).map_err(|e| read_error(&space, &e)).map(|reader| (reader, permit, space))
+    });
+    let (reader, permit, space) = opening.await.map_err(|_| stopping_error())??;
     tokio::spawn(async move {
-        let opening = spawn_blocking(move || open(&past)).await;
-        let reader = match opening {
-            Ok(Ok(reader)) => reader,
-            Ok(Err(e)) => return drop(opened.send(Err(read_error(&space, &e)))),
-            Err(_) => return,
-        };
-        if opened.send(Ok(())).is_ok()
-            && let Err(e) = send_all(reader, permit, &space, follow, &sender).await
-        {
+        if let Err(e) = send_all(reader, permit, &space, follow, &sender).await {
             drop(sender.send(Err(e)).await);
         }
     });
-    is_open.await.map_err(|_| stopping_error())??;
     Ok(receiver)
 }
 
@@ -277,7 +269,7 @@ async fn send_all<P: LogReader>(
         let past = space.past().await.map_err(|e| e.body())?;
         reader.renew(&past).map_err(|e| e.body())?;
     }
-    if let Some(last) = reader.last().map_err(|e| e.body())? {
+    if let Some(last) = reader.last() {
         drop(sender.send(Ok(last)).await);
     }
     Ok(())

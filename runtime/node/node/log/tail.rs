@@ -1,8 +1,9 @@
 //! The end of a space's log, read and described once for all who follow it.
 
 use std::collections::{BTreeMap, VecDeque};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
+use std::sync::{Arc, Mutex, Weak};
 use synod_api::{ErrorBody, LogEntry};
+use synod_capability::lock;
 use synod_core::subject::FORGOTTEN;
 use synod_space::Space;
 use synod_store::past::{Filter, Past, PastError, Span, Told};
@@ -56,10 +57,10 @@ pub(super) enum Found {
 impl Tails {
     /// Returns the tail of a space, which begins with the first client.
     pub(super) fn of(&self, space: &Space) -> Arc<Tail> {
-        let mut all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut all = lock(&self.0);
         all.retain(|_, tail| tail.strong_count() > 0);
         let open = all.get(space.name()).and_then(Weak::upgrade);
-        if let Some(tail) = open.filter(|tail| tail.lock().end.is_none()) {
+        if let Some(tail) = open.filter(|tail| lock(&tail.kept).end.is_none()) {
             return tail;
         }
         let (reader, ended) = oneshot::channel();
@@ -74,12 +75,12 @@ impl Tails {
 impl Tail {
     /// Returns what there is from an index on.
     pub(super) fn from(&self, index: u64) -> Found {
-        self.lock().from(index)
+        lock(&self.kept).from(index)
     }
 
     /// Whether the log has been opened.
     pub(super) fn is_open(&self) -> bool {
-        self.lock().next.is_some()
+        lock(&self.kept).next.is_some()
     }
 
     /// Reports changes of what there is.
@@ -88,12 +89,8 @@ impl Tail {
     }
 
     fn change(&self, change: impl FnOnce(&mut Kept)) {
-        change(&mut self.lock());
+        change(&mut lock(&self.kept));
         self.changed.send_replace(());
-    }
-
-    fn lock(&self) -> MutexGuard<'_, Kept> {
-        self.kept.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
