@@ -8,99 +8,8 @@ use aide::openapi::Operation;
 use axum::extract::{FromRequest, FromRequestParts, Query, Request};
 use axum::http::request::Parts;
 use schemars::JsonSchema;
-use serde::de::DeserializeOwned;
-use synod_api::{
-    AbortRequest, BroadcastRequest, Code, FactsRequest, ForgetRequest, GoalRequest, LiveRequest,
-    PublishRequest, RunRequest, Scope, SessionRequest, Visitor,
-};
+use synod_api::{Code, NamesSpace, Visitor, confined};
 use synod_core::similar::similar;
-
-/// A request with the field `space`.
-pub trait NamesSpace: DeserializeOwned {
-    /// Returns that field.
-    fn space_mut(&mut self) -> &mut Option<String>;
-
-    /// Notes who asks, for a request that solves a goal.
-    fn asked_by(&mut self, _visitor: &Visitor) -> Result<(), ApiError> {
-        Ok(())
-    }
-}
-
-/// Implements [`NamesSpace`] for types with that field.
-#[macro_export]
-macro_rules! names_space {
-    ($($request:ty),*) => {$(
-        impl $crate::NamesSpace for $request {
-            fn space_mut(&mut self) -> &mut Option<String> {
-                &mut self.space
-            }
-        }
-    )*};
-}
-
-names_space!(
-    AbortRequest,
-    BroadcastRequest,
-    FactsRequest,
-    ForgetRequest,
-    PublishRequest,
-    RunRequest,
-    SessionRequest
-);
-
-impl NamesSpace for synod_api::PlaceRequest {
-    fn space_mut(&mut self) -> &mut Option<String> {
-        &mut self.run.space
-    }
-}
-
-impl NamesSpace for GoalRequest {
-    fn space_mut(&mut self) -> &mut Option<String> {
-        &mut self.space
-    }
-
-    fn asked_by(&mut self, visitor: &Visitor) -> Result<(), ApiError> {
-        if let (Some(agent), Some(_)) = (visitor.agent(), self.as_of) {
-            let text = format!(
-                "the token is for the agent {agent} only: as_of shows what was retracted, and takes one that was made \
-                 without --agent"
-            );
-            return Err(ApiError::new(Code::Forbidden, text));
-        }
-        self.step = self.step.as_deref().map(|name| visitor.own_step(name));
-        self.visitor = Some(visitor.clone());
-        keep_to("agent", visitor.agent(), &mut self.agent)
-    }
-}
-
-impl NamesSpace for LiveRequest {
-    fn space_mut(&mut self) -> &mut Option<String> {
-        &mut self.space
-    }
-
-    fn asked_by(&mut self, visitor: &Visitor) -> Result<(), ApiError> {
-        self.visitor = Some(visitor.clone());
-        keep_to("agent", visitor.agent(), &mut self.agent)
-    }
-}
-
-fn confined<T: NamesSpace>(mut request: T, visitor: Option<&Visitor>) -> Result<T, ApiError> {
-    if let Some(visitor) = visitor {
-        let own = visitor.scope.as_ref().map(|Scope { space, .. }| space.as_str());
-        keep_to("space", own, request.space_mut())?;
-        request.asked_by(visitor)?;
-    }
-    Ok(request)
-}
-
-fn keep_to(what: &str, own: Option<&str>, named: &mut Option<String>) -> Result<(), ApiError> {
-    match own {
-        Some(own) if named.get_or_insert_with(|| own.to_owned()) != own => {
-            Err(ApiError::new(Code::Forbidden, format!("the token is for the {what} {own} only")))
-        }
-        _ => Ok(()),
-    }
-}
 
 /// Extracts a `T` from the query string.
 pub struct QueryInSpace<T>(
@@ -112,7 +21,7 @@ impl<S: Sync, T: NamesSpace> FromRequestParts<S> for QueryInSpace<T> {
     type Rejection = ApiError;
 
     async fn from_request_parts(parts: &mut Parts, _: &S) -> Result<Self, ApiError> {
-        confined(Query::try_from_uri(&parts.uri)?.0, parts.extensions.get()).map(Self)
+        Ok(Self(confined(Query::try_from_uri(&parts.uri)?.0, parts.extensions.get())?))
     }
 }
 
