@@ -74,6 +74,8 @@ pub enum Order {
 pub enum Question {
     /// What does the space's state say of it?
     Standing,
+    /// What is its letter at a position, or what are all of them?
+    Letters(Option<Position>),
     /// Which changes follow an index?
     Changes(u64),
     /// Was one of the engine's modules published again?

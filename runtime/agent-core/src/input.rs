@@ -1,5 +1,6 @@
 //! What an agent is told, and what it can see.
 
+use crate::letters::Letters;
 use crate::standing::Standing;
 use crate::tenure::Program;
 use crate::triggers::Mailbox;
@@ -77,6 +78,8 @@ pub enum LoadReason {
 pub enum Answer {
     /// As far as the log is applied here.
     Standing(Standing),
+    /// See [`letters_of`](crate::letters_of).
+    Letters(Letters),
     /// Some changes, and the index of the space after them.
     Changes(Result<(Vec<Arc<Change>>, u64), Unread>),
     /// The index of its first publication.

@@ -1,9 +1,8 @@
 //! Dead letters: what they keep, and which ones a new one displaces.
 
-use crate::standing::Standing;
 use bytes::Bytes;
 use std::collections::{BTreeMap, BTreeSet};
-use synod_core::apply::{MAX_LETTER_BYTES, MAX_LETTERS};
+use synod_core::apply::{MAX_LETTER_BYTES, MAX_LETTERS, State};
 use synod_core::command::{MAX_COMMAND_BYTES, MAX_NAME_BYTES, MAX_REASON_BYTES};
 use synod_core::kb::Position;
 use synod_core::subject::Subjects;
@@ -18,6 +17,20 @@ pub const UNRECORDED: &str = "unrecorded";
 pub(crate) fn recorded(term: Option<Vec<u8>>, room: usize) -> Bytes {
     let fits = term.filter(|term| term.len() <= room);
     fits.or_else(|| Term::atom(UNRECORDED).encode().ok()).unwrap_or_default().into()
+}
+
+/// The events of letters as they are stored, and so perhaps sealed.
+pub(crate) type Letters = BTreeMap<Position, Bytes>;
+
+/// Reads the letter of an agent at a position, or all of them.
+pub fn letters_of(state: &State, agent: &str, only: Option<Position>) -> BTreeMap<Position, Bytes> {
+    let all = state
+        .agents()
+        .get(agent)
+        .into_iter()
+        .flat_map(|it| it.letters.range(only.unwrap_or_default()..));
+    let wanted = all.take_while(|(at, _)| only.is_none_or(|only| only == **at));
+    wanted.map(|(at, letter)| (*at, letter.event.clone())).collect()
 }
 
 /// A trigger that is to become a letter.
@@ -38,21 +51,16 @@ impl NewLetter {
     }
 
     /// Finds the letters that it displaces. `to` is the cursor after it, if it has a position.
-    pub(crate) fn place(
-        &mut self,
-        among: &Standing,
-        to: Option<Position>,
-        keys: Option<&Subjects>,
-    ) {
+    pub(crate) fn place(&mut self, among: &Letters, to: Option<Position>, keys: Option<&Subjects>) {
         // The limit is on what is stored.
         let sealed =
             keys.and_then(|keys| keys.seal_event(&self.event, &mut BTreeSet::new()).ok()?);
         let len = sealed.map_or(self.event.len(), |sealed| sealed.len());
         let position = match to {
             Some(to) => Position { n: to.n.saturating_sub(1), ..to },
-            None => Position { index: among.index.unwrap_or(0) + 1, n: 0 },
+            None => Position { index: u64::MAX, n: 0 },
         };
-        let sizes = among.letters.iter().map(|(position, event)| (*position, event.len()));
+        let sizes = among.iter().map(|(position, event)| (*position, event.len()));
         self.displaced = beyond_limits(&sizes.chain([(position, len)]).collect());
     }
 }

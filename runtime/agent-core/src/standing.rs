@@ -1,17 +1,14 @@
 //! What a space says of an agent, and so which node may run it.
 
 use crate::tenure::Program;
-use bytes::Bytes;
-use std::collections::BTreeMap;
 use synod_core::apply::{Outcome, State};
 use synod_core::command::Mode;
-use synod_core::kb::Position;
 
 /// An agent in the state of its space. The default is what is known of a closed space.
 #[derive(Clone, Debug, Default)]
 pub struct Standing {
-    /// The index of the state; none if the space is closed.
-    pub index: Option<u64>,
+    /// Whether the space is open.
+    pub is_open: bool,
     /// 0 if it was never claimed.
     pub epoch: u64,
     /// The hash of the program of that epoch.
@@ -23,8 +20,6 @@ pub struct Standing {
     pub(crate) holder: Option<String>,
     /// The number of the epoch's last command, and its outcome.
     pub(crate) last: Option<(u64, Outcome)>,
-    /// As they are stored, and so perhaps sealed.
-    pub(crate) letters: BTreeMap<Position, Bytes>,
     /// Whether this node lacks events that the agent has not handled.
     has_gap: bool,
 }
@@ -53,7 +48,7 @@ impl Standing {
     /// Reads an agent's standing on a node that `has_changes_from` some indexes on.
     pub fn of(state: &State, agent: &str, has_changes_from: impl Fn(u64) -> bool) -> Self {
         let members = state.membership().members().values().map(|it| it.node.clone()).collect();
-        let unknown = Self { index: Some(state.index()), members, ..Self::default() };
+        let unknown = Self { is_open: true, members, ..Self::default() };
         let Some(agent) = state.agents().get(agent) else { return unknown };
         let seq = agent.next_seq() - 1;
         Self {
@@ -61,7 +56,6 @@ impl Standing {
             program: Some(agent.program),
             holder: agent.holder.clone(),
             last: agent.outcome(seq).map(|outcome| (seq, outcome.clone())),
-            letters: agent.letters.iter().map(|(at, it)| (*at, it.event.clone())).collect(),
             has_gap: !has_changes_from(agent.cursor.index),
             ..unknown
         }

@@ -1,18 +1,20 @@
 //! A node's hold on an agent, and the commands that it makes under it.
 
 use bytes::Bytes;
+use std::sync::Arc;
 use synod_core::command::{
     Claim, Command, Declaration, Letter, MAX_REASON_BYTES, Mode, Origin, Record, Transaction,
 };
 use synod_core::kb::Position;
+use synod_prolog::frame::SourceFile;
 
 /// What decisions depend on of a program.
 #[derive(Clone, Debug)]
 pub struct Program {
     /// BLAKE3 of its text.
     pub hash: [u8; 32],
-    /// A hash of all files that its engine has read.
-    pub files: [u8; 32],
+    /// The files that its engine has read.
+    pub files: Arc<[SourceFile]>,
     /// On how many nodes it runs.
     pub mode: Mode,
     /// Its replicated predicates.

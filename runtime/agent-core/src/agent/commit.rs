@@ -56,7 +56,7 @@ impl<C: Clone> Agent<C> {
 
     pub(super) fn check_held(&mut self, standing: &Standing) {
         let is_held = standing.epoch == self.tenure.epoch && standing.holder.is_some();
-        if !is_held && standing.index.is_some() {
+        if !is_held && standing.is_open {
             self.commit(self.reclaim(), Purpose::Reclaim);
         }
     }

@@ -3,8 +3,7 @@
 use super::{Agent, Pending, Phase, Purpose};
 use crate::action::{Action, Failure, LettersFirst, Note, Question};
 use crate::input::View;
-use crate::letters::NewLetter;
-use crate::standing::Standing;
+use crate::letters::{Letters, NewLetter};
 use crate::triggers::Item;
 use std::time::Duration;
 use synod_core::command::Command;
@@ -105,7 +104,7 @@ impl<C: Clone> Agent<C> {
         }
         match NewLetter::of(&item.trigger, format!("three engines died on it; the last one {why}"))
         {
-            Some(letter) => self.ask(Question::Standing, Pending::Letter(item, letter)),
+            Some(letter) => self.ask(Question::Letters(None), Pending::Letter(item, letter)),
             None => self.log(Level::Error, "on(engine) killed three engines and is passed over"),
         }
     }
@@ -122,7 +121,7 @@ impl<C: Clone> Agent<C> {
         view: &impl View,
         item: Item,
         mut new: NewLetter,
-        among: &Standing,
+        among: &Letters,
     ) {
         match self.letter_command(view, &mut new, item.position.map(|(_, to)| to), among) {
             Ok(command) => {
@@ -142,7 +141,7 @@ impl<C: Clone> Agent<C> {
         view: &impl View,
         letter: &mut NewLetter,
         to: Option<Position>,
-        among: &Standing,
+        among: &Letters,
     ) -> Result<Command, String> {
         letter.place(among, to, view.subjects().as_deref());
         if !letter.displaced.is_empty() && self.failures.keeps_all_letters() {

@@ -80,7 +80,7 @@ impl<C: Clone> Agent<C> {
         }
         match self.next(view, serving) {
             Next::Batch(items) => self.send(view, items),
-            Next::Letter => self.ask(Question::Standing, Pending::Retry),
+            Next::Letter => self.ask(Question::Letters(self.retries.next()), Pending::Retry),
             Next::Unread(after) => self.ask(Question::Changes(after), Pending::Batch(after)),
             Next::Renewal if self.next_engine.is_none() => {
                 self.log(Level::Info, "a module was published anew: a fresh engine takes it over");
@@ -101,6 +101,7 @@ impl<C: Clone> Agent<C> {
         };
         let (checked, newer) = serving.modules;
         if self.is_started && newer.is_some_and(|at| self.queue.next().index > at) {
+            self.note(Note::Reached(self.queue.next().index - 1));
             return Next::Renewal;
         }
         if !serving.has_had_batch && !self.deaths.skips_engine() {
@@ -109,7 +110,7 @@ impl<C: Clone> Agent<C> {
         if !self.is_started {
             return alone(Trigger::Start);
         }
-        let has_letters = !self.retries.waiting.is_empty();
+        let has_letters = self.retries.next().is_some();
         match self.retries.first {
             LettersFirst::Begun if has_letters => return Next::Letter,
             LettersFirst::Begun => self.set_letters_first(LettersFirst::Done),
@@ -187,7 +188,6 @@ impl<C: Clone> Agent<C> {
         self.queue.batch = Batch { items, done: 0, about: is_known.then(|| named.clone()) };
         self.batches += 1;
         self.with_engine(|it| (it.is_idle, it.has_had_batch) = (false, true));
-        self.hear_engine();
         self.order(Order::Batch(self.batches, triggers, named));
     }
 

@@ -7,6 +7,8 @@ mod retries;
 mod runs;
 mod standby;
 mod takeover;
+#[cfg(test)]
+mod tests;
 
 pub use dispatch::MAX_CURSOR_LAG;
 
@@ -161,6 +163,10 @@ impl<C: Clone> Agent<C> {
     pub fn poll(&mut self, now: Time, view: &impl View) -> Option<Action<C>> {
         self.now = now;
         while self.actions.is_empty() && self.pending.is_none() && self.advance(view) {}
+        if let Some(Action::Engine(_)) = self.actions.front() {
+            // The time that an engine has waited for the node is not its own.
+            self.hear_engine();
+        }
         self.actions.pop_front()
     }
 
@@ -190,7 +196,7 @@ impl<C: Clone> Agent<C> {
             _ if !self.requests.is_empty() => self.next_request(view),
             _ if self.is_takeover_due() => self.take_over(view),
             Phase::Serving(_) if self.retries.first == LettersFirst::Due => {
-                self.ask(Question::Standing, Pending::Retry);
+                self.ask(Question::Letters(None), Pending::Retry);
             }
             Phase::Serving(serving) if serving.may_have_batch() => self.dispatch(view),
             _ if self.next_engine.is_some() => return false,
@@ -229,16 +235,14 @@ impl<C: Clone> Agent<C> {
     fn on_answer(&mut self, view: &impl View, answer: Answer) {
         use {Answer as A, Pending as P};
         let Some(pending) = self.pending.take() else { return };
-        // The time that an engine waits for the node is not its own.
-        self.hear_engine();
         match (pending, answer) {
             (P::Batch(index), A::NewerModule(newer)) => self.on_modules(index, newer),
             (P::Batch(after), A::Changes(read)) => self.on_changes(view, after, read),
-            (P::Retry, A::Standing(standing)) => self.retry(view, &standing),
+            (P::Retry, A::Letters(letters)) => self.retry(view, &letters),
             (P::Run(run), A::Turn(turn)) => self.on_turn(view, run, turn),
-            (P::Run(run), A::Standing(standing)) => self.set_aside(view, run, &standing),
+            (P::Run(run), A::Letters(among)) => self.set_aside(view, run, &among),
             (P::Conflict(number), A::Turn(turn)) => self.after_conflict(number, turn),
-            (P::Letter(item, new), A::Standing(among)) => self.give_up(view, item, new, &among),
+            (P::Letter(item, new), A::Letters(among)) => self.give_up(view, item, new, &among),
             (P::Commit(commit, _), A::Propose(verdict)) => self.on_verdict(view, commit, verdict),
             (P::Commit(commit, stage), A::Standing(it)) => self.on_hold(view, commit, stage, it),
             (P::CheckHeld, A::Standing(standing)) => self.check_held(&standing),

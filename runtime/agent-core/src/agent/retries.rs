@@ -3,8 +3,7 @@
 use super::Agent;
 use crate::action::{Action, LettersFirst, Note};
 use crate::input::View;
-use crate::letters::recorded;
-use crate::standing::Standing;
+use crate::letters::{Letters, recorded};
 use crate::triggers::Item;
 use bytes::Bytes;
 use std::collections::VecDeque;
@@ -15,7 +14,7 @@ use synod_prolog::frame::{Level, Trigger};
 
 /// The letters to be retried, each with the client that waits for its result.
 pub(super) struct Retries<C> {
-    pub(super) waiting: VecDeque<(Position, Option<C>)>,
+    waiting: VecDeque<(Position, Option<C>)>,
     /// The one that the engine has.
     current: Option<(Position, Option<C>)>,
     pub(super) first: LettersFirst,
@@ -25,6 +24,10 @@ impl<C> Retries<C> {
     pub(super) fn new(is_mended: bool) -> Self {
         let first = if is_mended { LettersFirst::Due } else { LettersFirst::Done };
         Self { waiting: VecDeque::new(), current: None, first }
+    }
+
+    pub(super) fn next(&self) -> Option<Position> {
+        self.waiting.front().map(|(position, _)| *position)
     }
 
     pub(super) fn current(&self) -> Option<Position> {
@@ -52,9 +55,9 @@ impl<C: Clone> Agent<C> {
     }
 
     /// Sends the next letter to the engine. A program that was mended has all of them queued first.
-    pub(super) fn retry(&mut self, view: &impl View, standing: &Standing) {
+    pub(super) fn retry(&mut self, view: &impl View, letters: &Letters) {
         let opened = |position: &Position| -> Option<Bytes> {
-            let stored = standing.letters.get(position)?;
+            let stored = letters.get(position)?;
             match view.subjects().map_or(Opened::Same, |keys| keys.open_event(stored)) {
                 Opened::Same => Some(stored.clone()),
                 Opened::As(event) => Some(event),
@@ -62,7 +65,7 @@ impl<C: Clone> Agent<C> {
             }
         };
         if self.retries.first == LettersFirst::Due {
-            let all = standing.letters.keys().copied().filter(|at| opened(at).is_some());
+            let all = letters.keys().copied().filter(|at| opened(at).is_some());
             return self.begin_with(all.collect());
         }
         self.retries.current = self.retries.waiting.pop_front();

@@ -3,8 +3,7 @@
 use super::{Agent, Pending, Purpose};
 use crate::action::{Action, Failure, Note, Order, Question};
 use crate::input::{LoadReason, Release, Verdict, View};
-use crate::letters::{NewLetter, recorded};
-use crate::standing::Standing;
+use crate::letters::{Letters, NewLetter, recorded};
 use crate::triggers::{Item, MAX_TIMERS};
 use std::ops::Range;
 use std::sync::Arc;
@@ -154,7 +153,7 @@ impl<C: Clone> Agent<C> {
         };
         run.letter = self.letter_of(&run);
         if run.letter.is_some() {
-            return self.ask(Question::Standing, Pending::Run(run));
+            return self.ask(Question::Letters(None), Pending::Run(run));
         }
         let to = self.cursor_after(&run).unwrap_or(self.tenure.cursor);
         let origin = self.tenure.origin(to, self.record_of(&run), self.retried_by(&run));
@@ -175,7 +174,7 @@ impl<C: Clone> Agent<C> {
     }
 
     /// Commits the letter of a run in place of its writes.
-    pub(super) fn set_aside(&mut self, view: &impl View, mut run: Box<Proposal>, among: &Standing) {
+    pub(super) fn set_aside(&mut self, view: &impl View, mut run: Box<Proposal>, among: &Letters) {
         let to = self.cursor_after(&run);
         let Some(letter) = &mut run.letter else { return };
         match self.letter_command(view, letter, to, among) {

@@ -87,7 +87,7 @@ impl<C: Clone> Agent<C> {
         standby.checked_at = Some(self.now);
         let before = std::mem::take(&mut standby.standing);
         match answer {
-            Answer::Standing(Standing { index: None, .. }) => {
+            Answer::Standing(Standing { is_open: false, .. }) => {
                 self.phase = Phase::Ended;
                 self.act(Action::End);
             }

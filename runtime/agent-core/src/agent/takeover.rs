@@ -35,7 +35,10 @@ impl<C: Clone> Agent<C> {
         let next = self.next_engine.get_or_insert(first);
         (next.loaded, next.reason) = (None, reason.max(next.reason));
         next.clients.extend(client);
-        let (is_requested, at) = (next.reason != LoadReason::Renew, self.queue.next().index);
+        let is_requested = next.reason != LoadReason::Renew;
+        // The fresh engine may get what is left of the batch.
+        let left = self.queue.batch.items.get(self.queue.batch.done).and_then(|it| it.position);
+        let at = left.map_or(self.queue.next(), |(at, _)| at).index;
         let (epoch, begins_at) = match self.phase {
             Phase::Standby(_) => (0, None),
             _ => (self.tenure.epoch, Some(if at <= view.applied() { at } else { 0 })),

@@ -12,7 +12,7 @@ use tokio::sync::watch;
 /// The status of an agent on this node.
 #[derive(Debug, Default)]
 pub(crate) struct Status {
-    state: Mutex<Present>,
+    state: Mutex<RunState>,
     handled: AtomicU64,
     failed: AtomicU64,
     /// Events whose handlers failed or threw, and that are no letters.
@@ -78,24 +78,21 @@ impl State {
     }
 }
 
-/// The part of a status that changes as a whole: the state, its reason, and the engine's process.
-type Present = (State, Option<String>, Option<u32>);
-
-/// The same, as it is shown.
+/// The part of a status that changes as a whole.
+#[derive(Clone, Debug, Default)]
 pub(crate) struct RunState {
-    pub(crate) state: &'static str,
+    pub(crate) state: State,
     pub(crate) why: Option<String>,
     pub(crate) pid: Option<u32>,
 }
 
 impl Status {
     pub(crate) fn run_state(&self) -> RunState {
-        let (state, why, pid) = self.lock().clone();
-        RunState { state: state.name(), why, pid }
+        self.lock().clone()
     }
 
     pub(crate) fn state(&self) -> State {
-        self.lock().0
+        self.lock().state
     }
 
     pub(crate) fn is_running(&self) -> bool {
@@ -108,7 +105,7 @@ impl Status {
     }
 
     pub(crate) fn set_starting(&self) {
-        *self.lock() = (State::Queued, None, None);
+        *self.lock() = RunState { state: State::Queued, why: None, pid: None };
     }
 
     /// Whether it is being started, or waits for its turn.
@@ -118,7 +115,7 @@ impl Status {
 
     /// Returns why the agent does not run, unless it was stopped.
     pub(crate) fn why_not_running(&self) -> Option<String> {
-        let (state, why, _) = self.lock().clone();
+        let RunState { state, why, .. } = self.run_state();
         match state {
             State::Loading | State::Queued => Some("it is being started".to_owned()),
             State::Waiting | State::Paused | State::Failed => Some(why.unwrap_or_default()),
@@ -127,7 +124,7 @@ impl Status {
     }
 
     pub(crate) fn set_running(&self, pid: u32) {
-        *self.lock() = (State::Running, None, Some(pid));
+        *self.lock() = RunState { state: State::Running, why: None, pid: Some(pid) };
     }
 
     pub(crate) fn set_held(&self, agent: &str, epoch: u64) {
@@ -152,23 +149,23 @@ impl Status {
 
     pub(crate) fn set_standby(&self, node: &str, pid: u32) {
         let why = Some(format!("runs on node {node}"));
-        *self.lock() = (State::Standby, why, Some(pid));
+        *self.lock() = RunState { state: State::Standby, why, pid: Some(pid) };
     }
 
     pub(crate) fn set_waiting(&self, why: &str) {
-        *self.lock() = (State::Waiting, Some(why.to_owned()), None);
+        *self.lock() = RunState { state: State::Waiting, why: Some(why.to_owned()), pid: None };
     }
 
     pub(crate) fn set_paused(&self, why: &str) {
-        *self.lock() = (State::Paused, Some(why.to_owned()), None);
+        *self.lock() = RunState { state: State::Paused, why: Some(why.to_owned()), pid: None };
     }
 
     pub(crate) fn set_failed(&self, why: &str) {
-        *self.lock() = (State::Failed, Some(why.to_owned()), None);
+        *self.lock() = RunState { state: State::Failed, why: Some(why.to_owned()), pid: None };
     }
 
     pub(crate) fn set_stopped(&self, why: &str) {
-        *self.lock() = (State::Stopped, Some(why.to_owned()), None);
+        *self.lock() = RunState { state: State::Stopped, why: Some(why.to_owned()), pid: None };
     }
 
     pub(crate) fn engine_died(&self, why: &str) {
@@ -354,7 +351,7 @@ impl Status {
         (read(&self.handled), read(&self.failed), read(&self.deaths))
     }
 
-    fn lock(&self) -> MutexGuard<'_, Present> {
+    fn lock(&self) -> MutexGuard<'_, RunState> {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

@@ -46,7 +46,7 @@ pub(crate) async fn info(node: &str, agent: &AgentHandle) -> AgentInfo {
     AgentInfo {
         name: agent.definition.name.clone(),
         space: agent.definition.space.clone(),
-        state: run_state.state.to_owned(),
+        state: run_state.state.name().to_owned(),
         why: run_state.why,
         program: agent.definition.program.display().to_string(),
         holder: known.as_ref().and_then(|known| known.holder.clone()),
@@ -86,11 +86,11 @@ fn shown_state(agent: &AgentHandle) -> RunState {
         agent.space.check_requests(),
         Err(Unavailable::Removed(_) | Unavailable::Superseded(_))
     );
-    if !is_out || !matches!(agent.status.state(), State::Running | State::Standby) {
+    if !is_out || !matches!(run_state.state, State::Running | State::Standby) {
         return run_state;
     }
     let why = format!("this node is no longer a member of the space {}", agent.space.name());
-    RunState { state: State::Waiting.name(), why: Some(why), ..run_state }
+    RunState { state: State::Waiting, why: Some(why), ..run_state }
 }
 
 /// Returns a process's resident memory in bytes.

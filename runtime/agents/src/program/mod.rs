@@ -52,7 +52,7 @@ impl Loaded {
     /// Returns what an agent's decisions depend on.
     pub(crate) fn for_core(&self) -> Program {
         let Self { program: hash, mode, records, letters, datagrams, .. } = *self;
-        let (files, declared) = (self.files_hash(), self.declared.clone());
+        let (files, declared) = (Arc::clone(&self.files), self.declared.clone());
         let events = self.events.as_ref().is_none_or(|events| !events.is_empty());
         Program { hash, files, mode, declared, records, letters, events, datagrams }
     }

@@ -8,7 +8,7 @@ use crate::program::rebuilt::is_outdated;
 use bytes::Bytes;
 use std::sync::Arc;
 use std::time::Duration;
-use synod_agent_core::{Agent, Answer, Input, Question, Standing, Unread, Verdict};
+use synod_agent_core::{Agent, Answer, Input, Question, Standing, Unread, Verdict, letters_of};
 use synod_core::apply::{Change, Outcome};
 use synod_core::command::{Claim, Command, Draft};
 use synod_core::kb::Position;
@@ -36,6 +36,11 @@ impl Task {
                 let (node, program) = (&self.context.node, self.loaded.program);
                 Answer::Standing(standing(space, &self.name, node, program).await)
             }
+            Question::Letters(only) => {
+                let name = self.name.clone();
+                let look = space.read_state(move |state| letters_of(state, &name, only));
+                Answer::Letters(look.await.unwrap_or_default())
+            }
             Question::Changes(after) => Answer::Changes(self.reader.read(space, after).await),
             Question::NewerModule => Answer::NewerModule(match &self.engine {
                 Some(engine) => engine.newer_module().await,
@@ -62,6 +67,7 @@ impl Task {
     ) -> Result<Option<u64>, frame::Outcome> {
         let Some(mut engine) = self.engine.take() else { return Ok(None) };
         let ending = async {
+            sleep(REQUEST_INTERVAL).await;
             while !agent.is_ending(self) {
                 sleep(REQUEST_INTERVAL).await;
                 while let Ok((request, client)) = self.requests.try_recv() {

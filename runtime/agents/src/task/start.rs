@@ -75,7 +75,8 @@ pub(crate) async fn start(
     }
     task.show_program();
     let is_edited = before.is_some_and(|hash| hash != program.hash)
-        || kept::read(&folder.join(kept::LAST_FILES)).is_some_and(|it| it != Some(program.files));
+        || kept::read(&folder.join(kept::LAST_FILES))
+            .is_some_and(|it| it != Some(task.loaded.files_hash()));
     if is_held && program.letters {
         let first = if is_edited { LettersFirst::Due } else { LettersFirst::Done };
         task.note(Note::LettersFirst(first)).await;
@@ -169,7 +170,7 @@ impl Start<'_> {
         let standing = standing(&self.handle.space, agent, &self.context.node, program.hash).await;
         let is_other = standing.program != Some(program.hash);
         Err(LoadError::NotClaimed(match standing.holder(&self.context.node, program) {
-            _ if standing.index.is_none() => "the space is closed".to_owned(),
+            _ if !standing.is_open => "the space is closed".to_owned(),
             Holder::Node(node) if is_other && self.is_requested => format!(
                 "{agent} runs on node {node} with another program: give this one another name (--agent NAME), or \
                  put the same program on both"

@@ -322,7 +322,8 @@ impl Memberships {
         let key = fixed(&member.key);
         let key = key.ok_or_else(|| error(Code::Damaged, "the space's key is none"))?;
         net.add_space(space.clone(), key);
-        tokio::spawn(renew_engines(self.agents.clone(), space.clone()));
+        let weak = Arc::downgrade(self);
+        tokio::spawn(renew_engines(move || Some(weak.upgrade()?.agents.clone()), space.clone()));
         if member.member == FOUNDER {
             tokio::spawn(propose_founder(space.clone(), member.clone(), Arc::clone(net)));
         }

@@ -45,12 +45,15 @@ pub(crate) async fn solve(
 }
 
 /// Restarts the agents of a space whenever its state has been rebuilt, since their engines have seen wrong facts.
-pub(super) async fn renew_engines(agents: Agents, space: Space) {
+/// It does not hold the agents meanwhile, which would keep the space open.
+pub(super) async fn renew_engines(agents: impl Fn() -> Option<Agents>, space: Space) {
     let mut rebuilds = space.rebuilds();
     let name = space.name().to_owned();
     // The channel closes with the space's threads.
     drop(space);
-    while rebuilds.changed().await.is_ok() {
+    while rebuilds.changed().await.is_ok()
+        && let Some(agents) = agents()
+    {
         for agent in agents.list().await.into_iter().filter(|agent| agent.space == name) {
             if let Err(e) = agents.restart(&agent.name).await {
                 tracing::error!("agent {} has no new engine: {}", agent.name, e.message);

@@ -13,7 +13,7 @@ use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 use synod_agent_core::{
     Action, Agent, Answer, Input, Mailbox, Note, Order, Program, Question, Settings, Standing,
-    Tenure, Unread, Verdict, View,
+    Tenure, Unread, Verdict, View, letters_of,
 };
 use synod_api::{AgentOptions, Code, error};
 use synod_core::apply::{Effect, Outcome};
@@ -63,7 +63,16 @@ pub(super) struct Shell {
 fn program(version: u8) -> Program {
     let (hash, mode, declared) = ([version; 32], Mode::One, Vec::new());
     let (records, letters) = (version % 3 == 2, version.is_multiple_of(2));
-    Program { hash, files: hash, mode, declared, records, letters, events: true, datagrams: false }
+    Program {
+        hash,
+        files: Arc::default(),
+        mode,
+        declared,
+        records,
+        letters,
+        events: true,
+        datagrams: false,
+    }
 }
 
 impl Host {
@@ -242,6 +251,7 @@ impl Shell {
             Question::Standing => {
                 Answer::Standing(Standing::of(view.run.state(), AGENT, |at| at >= self.first_kept))
             }
+            Question::Letters(only) => Answer::Letters(letters_of(view.run.state(), AGENT, only)),
             Question::Changes(after) if after + 1 < self.first_kept => {
                 Answer::Changes(Err(Unread::Gone(self.first_kept)))
             }
