@@ -47,6 +47,10 @@ impl World {
     }
 
     pub(crate) fn step_agent(&mut self, m: u64) {
+        // A program that records its timers writes for ever, and in the end all members are to be at one index.
+        if self.now > LAST + Duration::from_secs(9) {
+            return;
+        }
         let Some(mut host) = self.agents.hosts.remove(&m) else { return };
         if (0..=self.rng.below(8)).try_for_each(|_| host.step(self)).is_some() {
             self.agents.hosts.insert(m, host);
