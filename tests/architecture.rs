@@ -31,7 +31,7 @@ const PACKAGES: &[(&str, &str, &str)] = &[
     (
         "synod-agents",
         "runtime/agents",
-        "agent-core api bridge core net prolog space store term udp-shim",
+        "agent-core api bridge calendar core http net prolog space store term udp-shim",
     ),
     ("synod-api", "runtime/api", "term"),
     (
@@ -45,6 +45,7 @@ const PACKAGES: &[(&str, &str, &str)] = &[
         "api bridge cli core files gateway groups introducer mesh net store term tunnels",
     ),
     ("synod-bridge", "bridge", ""),
+    ("synod-calendar", "runtime/calendar", "term"),
     ("synod-capability", "runtime/capability", "api cli core net space term udp-shim"),
     ("synod-cli", "runtime/cli", "api store"),
     ("synod-core", "runtime/core", "term"),
@@ -60,6 +61,8 @@ const PACKAGES: &[(&str, &str, &str)] = &[
     ),
     ("synod-gateway", "runtime/capabilities/gateway", "api bridge capability cli net store"),
     ("synod-groups", "runtime/capabilities/groups", "api bridge capability cli net store term"),
+    ("synod-http", "runtime/http", "json term"),
+    ("synod-json", "runtime/json", "term"),
     ("synod-introducer", "runtime/capabilities/introducer", "api bridge capability cli net"),
     (
         "synod-mesh",
@@ -68,7 +71,7 @@ const PACKAGES: &[(&str, &str, &str)] = &[
     ),
     ("synod-net", "runtime/net", "api bridge core space store term"),
     ("synod-pengines", "runtime/capabilities/pengines", "api capability net store term"),
-    ("synod-prolog", "prolog", "core term"),
+    ("synod-prolog", "prolog", "calendar core json term"),
     ("synod-sim", "tests/sim", "agent-core api core prolog term"),
     ("synod-space", "runtime/space", "api core store term"),
     ("synod-store", "runtime/store", "api core term"),
@@ -79,7 +82,7 @@ const PACKAGES: &[(&str, &str, &str)] = &[
         "api bridge capability cli core net space store udp-shim",
     ),
     ("synod-udp-shim", "udp-shim", ""),
-    ("synod-verbs", "runtime/verbs", "api bridge cli core net store term"),
+    ("synod-verbs", "runtime/verbs", "api bridge cli core json net store term"),
     ("synod-web", "runtime/capabilities/web", "api capability cli net store"),
 ];
 

@@ -1,0 +1,1 @@
+//! Dates with time zones, and the times of schedules.

@@ -1,0 +1,1 @@
+//! The HTTP requests that a node makes for its agents.
