@@ -27,11 +27,11 @@ const PACKAGES: &[(&str, &str, &str)] = &[
         "agents api backup bench bridge capability cli core erasure files gateway groups \
          introducer mesh net pengines prolog space store term tunnels udp-shim verbs web",
     ),
-    ("synod-agent-core", "runtime/agent-core", "api core prolog term"),
+    ("synod-agent-core", "runtime/agent-core", "api calendar core prolog term"),
     (
         "synod-agents",
         "runtime/agents",
-        "agent-core api bridge calendar core http net prolog space store term udp-shim",
+        "agent-core api bridge core http net prolog space store term udp-shim",
     ),
     ("synod-api", "runtime/api", "term"),
     (
@@ -71,7 +71,7 @@ const PACKAGES: &[(&str, &str, &str)] = &[
     ),
     ("synod-net", "runtime/net", "api bridge core space store term"),
     ("synod-pengines", "runtime/capabilities/pengines", "api capability net store term"),
-    ("synod-prolog", "prolog", "calendar core json term"),
+    ("synod-prolog", "prolog", "calendar core http json term"),
     ("synod-sim", "tests/sim", "agent-core api core prolog term"),
     ("synod-space", "runtime/space", "api core store term"),
     ("synod-store", "runtime/store", "api core term"),

@@ -16,8 +16,8 @@ macro_rules! module {
 
 /// The text of `library(synod)`: one module, whose portable files are followed by Scryer's.
 pub const SYNOD: &str = text!(
-    "synod": "module" "declarations" "exports" "transactions" "outside" "events" "remote" "udp"
-        "timers" "places" "networks" "groups" "blobs";
+    "synod": "module" "declarations" "exports" "transactions" "invariants" "outside" "events" "replies"
+        "remote" "udp" "timers" "schedules" "dates" "activities" "http" "json" "places" "networks" "groups" "blobs";
     "scryer/synod": "expansions" "facts" "sources" "hooks"
 );
 

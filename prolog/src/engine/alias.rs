@@ -74,7 +74,7 @@ impl Alias {
                     let bytes = fact(&predicate, bytes);
                     Effect::Retracted { predicate, order, fact: bytes }
                 }
-                emitted @ Effect::Emitted { .. } => emitted,
+                Effect::Emitted { .. } | Effect::Noted { .. } => effect,
             };
             Some((n, effect))
         });
@@ -98,7 +98,7 @@ impl Alias {
             Op::Retract { predicate, order } => {
                 Op::Retract { predicate: self.stored(predicate), order: *order }
             }
-            Op::Emit { event } => Op::Emit { event: event.clone() },
+            Op::Emit { .. } | Op::Note { .. } => op.clone(),
         });
         Some(Draft { version: draft.version, reads: Vec::new(), ops: ops.collect() })
     }

@@ -6,6 +6,7 @@ use super::mirror::Mirror;
 use super::replica::Replica;
 use super::watched::Watched;
 use crate::frame::{Changes, Reading};
+use crate::terms::arguments::encoded;
 use crate::terms::errors::{self, Ball};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use synod_core::apply::Effect;
@@ -52,6 +53,8 @@ pub(crate) struct Facts {
     last: u64,
     /// Whether the node has further changes that did not fit into its last frame.
     pub(super) is_behind: bool,
+    /// The time of the space when the node sent that frame.
+    pub(super) time: u64,
     /// What the running goal has retracted in committed transactions. Enumerations that began earlier still return it.
     retracted: BTreeMap<Indicator, BTreeSet<i64>>,
     /// Replaces the replica and the view while `as_of/2` runs.
@@ -86,6 +89,7 @@ impl Facts {
             enumerations,
             last: 0,
             is_behind: false,
+            time: 0,
             retracted,
             past: None,
             earlier_reads: None,
@@ -127,12 +131,12 @@ impl Facts {
                 copies.replica_adds(predicate, end, fact);
             }
             Effect::Retracted { predicate, fact, .. } => copies.replica_removes(predicate, fact),
-            Effect::Emitted { .. } => {}
+            Effect::Emitted { .. } | Effect::Noted { .. } => {}
         };
         if let Err(error) = self.replica.apply(changes, written) {
             exit::fail(exit::SETUP, &format!("malformed changes: {error}"));
         }
-        self.is_behind = changes.more;
+        (self.is_behind, self.time) = (changes.more, changes.time);
     }
 
     /// Takes the updates that the machine has to make to its copies before it receives a reply.
@@ -272,6 +276,11 @@ impl Facts {
     /// Emits an event.
     pub(super) fn emit(&mut self, event: &[u8]) -> Result<(), Ball> {
         self.view.emit(event).map_err(errors::unwritable)
+    }
+
+    /// Writes a note into the log, if the run commits.
+    pub(super) fn note(&mut self, note: &Term) -> Result<(), Ball> {
+        self.view.add_note(encoded(note)?).map_err(errors::unwritable)
     }
 
     pub(super) fn savepoint(&self) -> Savepoint {

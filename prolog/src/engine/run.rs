@@ -278,7 +278,7 @@ impl Backoff {
 fn retracted(done: Draft) -> Vec<(Indicator, i64)> {
     let retracted = |op| match op {
         Op::Retract { predicate, order } => Some((predicate, order)),
-        Op::Assert { .. } | Op::Emit { .. } => None,
+        Op::Assert { .. } | Op::Emit { .. } | Op::Note { .. } => None,
     };
     done.ops.into_iter().filter_map(retracted).collect()
 }

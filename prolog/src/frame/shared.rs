@@ -9,6 +9,8 @@ wire_struct! {
         pub to: u64,
         /// Whether more changes follow.
         pub more: bool,
+        /// The time of the space, in microseconds since 1970. With triggers, it is that of those without a position.
+        pub time: u64,
         /// A CBOR sequence of `synod_core::apply::Change`, each with its index.
         pub sequence: Vec<u8>,
     }
@@ -31,6 +33,8 @@ wire_struct! {
         pub index: u64,
         /// The number of the event within the command, from 0.
         pub n: u32,
+        /// The command's time, in microseconds since 1970.
+        pub time: u64,
     }
 }
 

@@ -3,8 +3,8 @@ use proptest::prelude::*;
 
 /// One of each frame, and inside them one of each type and most variants.
 fn samples() -> (Vec<ToEngine>, Vec<FromEngine>) {
-    let changes = Changes { to: 7, more: true, sequence: vec![0x80] };
-    let position = Position { index: 6, n: 1 };
+    let changes = Changes { to: 7, more: true, sequence: vec![0x80], time: 0 };
+    let position = Position { index: 6, n: 1, time: 0 };
     let text = || "anna".to_owned();
     let term = || vec![0x01];
     let to_engine = vec![
@@ -50,7 +50,7 @@ fn samples() -> (Vec<ToEngine>, Vec<FromEngine>) {
                 },
                 Trigger::Udp { scope: "s".into(), from: "10.0.0.1:9".into(), term: term() },
                 Trigger::Gap { from: 1, to: 2 },
-                Trigger::Recorded { term: vec![1] },
+                Trigger::Recorded { term: vec![1], time: None },
                 Trigger::Capability { term: vec![1] },
                 Trigger::OrderedDatagram {
                     position: position.clone(),

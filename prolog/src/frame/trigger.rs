@@ -119,6 +119,16 @@ triggers! {
         fact: Vec<u8>,
     } is changed(tagged(what.name(), fact))
       from Log, letter: AtError, about: Some(fact), is_frequent: true;
+    /// `activity(Key, Result)`: an activity of the agent has ended.
+    15 => Activity {
+        /// The position of its result.
+        position: Position,
+        /// Its encoded key.
+        key: Vec<u8>,
+        /// `ok(Value)` or `error(Why)`, encoded.
+        result: Vec<u8>,
+    } is activity(Encoded(key), Encoded(result))
+      from Log, letter: AtError, about: Some(key), is_frequent: true;
     /// `live(Goal, added(Answer))` or `live(Goal, removed(Answer))`.
     13 => Live {
         /// The encoded goal.
@@ -212,6 +222,8 @@ triggers! {
     10 => Recorded {
         /// The argument of `on/1`, encoded.
         term: Vec<u8>,
+        /// The time of a letter's event, if that was kept.
+        time: Option<u64>,
     } is _(Encoded(term)) from Record;
     /// What a capability of the node tells, such as `group(Name, Change)`.
     14 => Capability {
@@ -357,7 +369,7 @@ mod tests {
 
     #[test]
     fn one_that_is_an_event_has_its_place_before_all_else() {
-        let position = Position { index: 17, n: 3 };
+        let position = Position { index: 17, n: 3, time: 0 };
         let (group, port, from) = ("239.0.0.2".to_owned(), 20005, "127.64.2.3:999".to_owned());
         let trigger = Trigger::OrderedDatagram {
             position: position.clone(),

@@ -241,7 +241,7 @@ fn every_kind_of_trigger_arrives() {
 on(T) :- writeq(T), nl.
 ";
     let mut node = Node::start(program, Options::agent());
-    let position = Position { index: 9, n: 2 };
+    let position = Position { index: 9, n: 2, time: 0 };
     let (from, term) = (|| "bert".to_owned(), || encoded("f(X,Y,X)"));
     node.handle(vec![Trigger::Start]);
     node.handle(vec![Trigger::Engine]);

@@ -314,7 +314,7 @@ impl Node {
         let mut w = Writer::new();
         let from = self.changes.partition_point(|change| change.index <= since);
         self.changes[from..].iter().for_each(|change| change.write(&mut w));
-        Changes { to: self.state.index(), more: false, sequence: w.into_vec() }
+        Changes { to: self.state.index(), more: false, sequence: w.into_vec(), time: 0 }
     }
 
     fn decide(&mut self, draft: Draft) -> Outcome {
@@ -386,7 +386,7 @@ impl Node {
 
     /// Returns an event with this term.
     pub(crate) fn event(&self, text: &str) -> Trigger {
-        let position = Position { index: self.state.index(), n: 0 };
+        let position = Position { index: self.state.index(), n: 0, time: 0 };
         Trigger::Event { position, from: "bert".into(), term: encoded(text) }
     }
 
@@ -407,7 +407,7 @@ impl Node {
     pub(crate) fn events_before_changes(&mut self, texts: &[&str]) {
         self.expect_next();
         self.batch += 1;
-        let changes = Changes { to: 0, more: true, sequence: Vec::new() };
+        let changes = Changes { to: 0, more: true, sequence: Vec::new(), time: 0 };
         let items = texts.iter().map(|text| self.event(text)).collect();
         self.send(&ToEngine::Triggers {
             batch: self.batch,

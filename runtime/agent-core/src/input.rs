@@ -132,6 +132,8 @@ pub trait View {
     fn applied(&self) -> u64;
     /// Whether there may be an event at a position or after it.
     fn has_event_from(&self, from: Position) -> bool;
+    /// Whether the space takes notes, and the other commands of the second feature level.
+    fn has_second_level(&self) -> bool;
     /// Whether this node knows a leader.
     fn has_leader(&self) -> bool;
     /// The index of the last change of the members, if the log here has lost its beginning.

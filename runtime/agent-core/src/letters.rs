@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use std::collections::{BTreeMap, BTreeSet};
-use synod_core::apply::{MAX_LETTER_BYTES, MAX_LETTERS, State};
+use synod_core::apply::{DeadLetter, MAX_LETTER_BYTES, MAX_LETTERS, State};
 use synod_core::command::{MAX_COMMAND_BYTES, MAX_NAME_BYTES, MAX_REASON_BYTES};
 use synod_core::kb::Position;
 use synod_core::subject::Subjects;
@@ -19,18 +19,22 @@ pub(crate) fn recorded(term: Option<Vec<u8>>, room: usize) -> Bytes {
     fits.or_else(|| Term::atom(UNRECORDED).encode().ok()).unwrap_or_default().into()
 }
 
-/// The events of letters as they are stored, and so perhaps sealed.
-pub(crate) type Letters = BTreeMap<Position, Bytes>;
+/// Letters as they are stored, and so perhaps sealed.
+pub(crate) type Letters = BTreeMap<Position, DeadLetter>;
 
 /// Reads the letter of an agent at a position, or all of them.
-pub fn letters_of(state: &State, agent: &str, only: Option<Position>) -> BTreeMap<Position, Bytes> {
+pub fn letters_of(
+    state: &State,
+    agent: &str,
+    only: Option<Position>,
+) -> BTreeMap<Position, DeadLetter> {
     let all = state
         .agents()
         .get(agent)
         .into_iter()
         .flat_map(|it| it.letters.range(only.unwrap_or_default()..));
     let wanted = all.take_while(|(at, _)| only.is_none_or(|only| only == **at));
-    wanted.map(|(at, letter)| (*at, letter.event.clone())).collect()
+    wanted.map(|(at, letter)| (*at, letter.clone())).collect()
 }
 
 /// A trigger that is to become a letter.
@@ -38,6 +42,7 @@ pub fn letters_of(state: &State, agent: &str, only: Option<Position>) -> BTreeMa
 pub(crate) struct NewLetter {
     pub(crate) event: Bytes,
     pub(crate) why: String,
+    pub(crate) time: Option<u64>,
     /// The letters that the space drops for it.
     pub(crate) displaced: Vec<Position>,
 }
@@ -47,20 +52,20 @@ impl NewLetter {
     pub(crate) fn of(trigger: &Trigger, why: String) -> Option<Self> {
         let room = MAX_COMMAND_BYTES - MAX_REASON_BYTES - 2 * MAX_NAME_BYTES;
         let event = trigger.can_be_letter().then(|| recorded(trigger_term(trigger), room))?;
-        Some(Self { event, why, displaced: Vec::new() })
+        Some(Self { event, why, time: trigger.position().map(|it| it.time), displaced: Vec::new() })
     }
 
     /// Finds the letters that it displaces. `to` is the cursor after it, if it has a position.
     pub(crate) fn place(&mut self, among: &Letters, to: Option<Position>, keys: Option<&Subjects>) {
         // The limit is on what is stored.
         let sealed =
-            keys.and_then(|keys| keys.seal_event(&self.event, &mut BTreeSet::new()).ok()?);
+            keys.and_then(|keys| keys.seal_note(&self.event, &mut BTreeSet::new()).ok()?);
         let len = sealed.map_or(self.event.len(), |sealed| sealed.len());
         let position = match to {
             Some(to) => Position { n: to.n.saturating_sub(1), ..to },
             None => Position { index: u64::MAX, n: 0 },
         };
-        let sizes = among.iter().map(|(position, event)| (*position, event.len()));
+        let sizes = among.iter().map(|(position, it)| (*position, it.event.len()));
         self.displaced = beyond_limits(&sizes.chain([(position, len)]).collect());
     }
 }

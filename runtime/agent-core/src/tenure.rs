@@ -1,6 +1,6 @@
 //! A node's hold on an agent, and the commands that it makes under it.
 
-use bytes::Bytes;
+use crate::letters::NewLetter;
 use std::sync::Arc;
 use synod_core::command::{
     Claim, Command, Declaration, Letter, MAX_REASON_BYTES, Mode, Origin, Record, Transaction,
@@ -72,11 +72,12 @@ impl Tenure {
     }
 
     /// Returns the epoch's next command, which makes an event a letter and moves the cursor to `to`.
-    pub(crate) fn letter(&mut self, event: Bytes, why: &str, to: Position) -> Command {
+    pub(crate) fn letter(&mut self, letter: &NewLetter, to: Position) -> Command {
+        let (event, why, time) = (letter.event.clone(), &letter.why, letter.time);
         self.seq += 1;
         let reason = why[..why.floor_char_boundary(MAX_REASON_BYTES)].to_owned();
         let (agent, epoch, seq, from) = (self.agent.clone(), self.epoch, self.seq, self.cursor);
-        Command::Letter(Letter { agent, epoch, seq, from, to, event, reason })
+        Command::Letter(Letter { agent, epoch, seq, from, to, event, reason, time })
     }
 
     /// Makes a command of an earlier epoch the next one of this.

@@ -33,6 +33,9 @@ pub struct LogEntry {
     /// Its changes of facts and its events, in order.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub effects: Vec<LogEffect>,
+    /// What it says to Synod itself, such as a schedule or the result of an activity, as text.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub notes: Vec<String>,
     /// The positions of the events that it handled: the first one, and the one after the last.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub handled: Option<String>,
@@ -152,13 +155,18 @@ impl LogEntry {
             };
             add(&format!("{sign}{}", effect.term));
         }
+        self.notes.iter().for_each(|note| add(note));
         if let Some(what) = &self.what {
             add(what);
         }
         match (&self.refused, self.first) {
             (Some(why), _) => add(&format!("refused: {why}")),
             (None, Some(first)) => add(&format!("again: it is that of index {first}")),
-            (None, None) if self.kind == "transaction" && self.effects.is_empty() => {
+            (None, None)
+                if self.kind == "transaction"
+                    && self.effects.is_empty()
+                    && self.notes.is_empty() =>
+            {
                 match &self.handled {
                     Some(handled) => add(&format!("(handled {handled})")),
                     None => add("(nothing)"),

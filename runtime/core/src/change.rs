@@ -10,6 +10,8 @@ use synod_term::cbor::{Error, Reader, Writer};
 pub struct Change {
     /// The index of the command.
     pub index: u64,
+    /// The time of the command, in microseconds since 1970. Engines are not told.
+    pub time: u64,
     /// The origin: the name of an agent, or the label of a session.
     pub by: String,
     /// Whether `by` names an agent. A session can have any label. Engines are not told.
@@ -44,11 +46,28 @@ pub enum Effect {
         /// The event, encoded.
         event: Bytes,
     },
+    /// A [note](crate::command::Op::Note) was written.
+    Noted {
+        /// The note, encoded.
+        note: Bytes,
+    },
+}
+
+impl Effect {
+    /// Whether it is a trigger of some agent without being watched: an event, or the result of an activity.
+    pub fn is_trigger(&self) -> bool {
+        match self {
+            Self::Emitted { .. } => true,
+            Self::Noted { note } => crate::agenda::result_in(note).is_some(),
+            Self::Asserted { .. } | Self::Retracted { .. } => false,
+        }
+    }
 }
 
 const ASSERTED: u64 = 0;
 const RETRACTED: u64 = 1;
 const EMITTED: u64 = 2;
+const NOTED: u64 = 3;
 
 impl Change {
     /// Writes one item: `[index, by, [n, kind, …]*]`.
@@ -63,7 +82,7 @@ impl Change {
             Effect::Asserted { predicate, .. } | Effect::Retracted { predicate, .. } => {
                 is_wanted(predicate)
             }
-            Effect::Emitted { .. } => false,
+            Effect::Emitted { .. } | Effect::Noted { .. } => false,
         });
     }
 
@@ -83,6 +102,9 @@ impl Change {
                 }
                 Effect::Emitted { event } => {
                     w.array(3).uint(u64::from(*n)).uint(EMITTED).raw(event);
+                }
+                Effect::Noted { note } => {
+                    w.array(3).uint(u64::from(*n)).uint(NOTED).raw(note);
                 }
             }
         }
@@ -112,11 +134,12 @@ impl Change {
                         Effect::Retracted { predicate, order, fact }
                     }
                     (EMITTED, 3) => Effect::Emitted { event: Bytes::copy_from_slice(r.item()?) },
+                    (NOTED, 3) => Effect::Noted { note: Bytes::copy_from_slice(r.item()?) },
                     _ => return Err(r.invalid("an unknown effect")),
                 },
             ));
         }
-        Ok(Self { index, by, is_by_agent: false, effects })
+        Ok(Self { index, time: 0, by, is_by_agent: false, effects })
     }
 
     /// Whether a handler of this agent has made the change.
@@ -130,7 +153,7 @@ impl Change {
             Effect::Asserted { predicate, .. } | Effect::Retracted { predicate, .. } => {
                 Some(predicate)
             }
-            Effect::Emitted { .. } => None,
+            Effect::Emitted { .. } | Effect::Noted { .. } => None,
         })
     }
 
@@ -149,7 +172,7 @@ impl Change {
                     kb.place(predicate, *order, Fact { id, bytes: fact.clone() });
                 }
                 Effect::Retracted { predicate, order, .. } => drop(kb.retract(predicate, *order)),
-                Effect::Emitted { .. } => {}
+                Effect::Emitted { .. } | Effect::Noted { .. } => {}
             }
         }
     }

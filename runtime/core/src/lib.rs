@@ -1,6 +1,7 @@
 //! Synod's core: the knowledge base, transactions, and the two state machines of a space, *order* (Raft) and
 //! *apply*. It uses no clock, thread, socket or file; time, randomness and identity are arguments.
 
+pub mod agenda;
 pub mod apply;
 mod change;
 pub mod command;

@@ -129,7 +129,13 @@ mod tests {
     fn change(fact: Vec<u8>) -> Change {
         let predicate = Indicator::new("p", 2);
         let effect = Effect::Retracted { predicate, order: 0, fact: fact.into() };
-        Change { index: 1, by: String::new(), is_by_agent: false, effects: vec![(0, effect)] }
+        Change {
+            index: 1,
+            by: String::new(),
+            is_by_agent: false,
+            effects: vec![(0, effect)],
+            time: 0,
+        }
     }
 
     #[test]

@@ -110,6 +110,7 @@ fn commands() -> Vec<(&'static str, Command)> {
         to: position(9, 1),
         event: term(&Term::structure("open", [Term::atom("x")])),
         reason: "killed three times".to_owned(),
+        time: None,
     };
     vec![
         ("open-session", Command::OpenSession { label: "cli".to_owned(), nonce: [1; 16] }),
@@ -279,6 +280,7 @@ fn state() -> (State, Vec<Change>) {
             to: position(index, 0),
             event: account("alice", 1),
             reason: "killed".to_owned(),
+            time: None,
         })
     };
     let next = apply(0, letter(1, epoch)) + 1;

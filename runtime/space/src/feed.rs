@@ -201,7 +201,8 @@ fn size(change: &Change) -> usize {
         .map(|(_, effect)| match effect {
             Effect::Asserted { fact: bytes, .. }
             | Effect::Retracted { fact: bytes, .. }
-            | Effect::Emitted { event: bytes } => CHANGE_OVERHEAD + bytes.len(),
+            | Effect::Emitted { event: bytes }
+            | Effect::Noted { note: bytes } => CHANGE_OVERHEAD + bytes.len(),
         })
         .sum();
     CHANGE_OVERHEAD + effects
@@ -215,7 +216,8 @@ mod tests {
 
     fn change(index: u64, bytes: usize) -> Published {
         let event = Effect::Emitted { event: Bytes::from(vec![0; bytes]) };
-        Change { index, by: String::new(), is_by_agent: false, effects: vec![(0, event)] }.into()
+        Change { index, by: String::new(), is_by_agent: false, effects: vec![(0, event)], time: 0 }
+            .into()
     }
 
     #[test]

@@ -9,6 +9,7 @@
 //! The queues between them are bounded by what *order* accepts: proposals by [`MAX_PROPOSALS`] and
 //! [`MAX_PROPOSAL_BYTES`], committed entries by Raft's limit of unapplied bytes.
 
+mod agenda;
 mod apply_thread;
 mod availability;
 mod change_stream;
@@ -53,6 +54,7 @@ mod watched;
 
 use crate::latency::Latency;
 use crate::rates::Meter;
+pub use agenda::Summaries;
 use apply_thread::ApplyInput;
 pub use availability::{Reading, Restrictions, Unavailable};
 use bytes::Bytes;
@@ -75,7 +77,7 @@ pub use proposing::{proposal_error, refusal_error};
 pub use received_snapshot::ReceivedSnapshot;
 pub use reserving::Reserved;
 use scrub::Scrubber;
-use session::NodeSession;
+pub use session::NodeSession;
 pub use shared::Leader;
 use shared::Shared;
 use std::collections::BTreeMap;
@@ -126,6 +128,7 @@ struct Inner {
     snapshots: Arc<Snapshots>,
     scrubber: Arc<Scrubber>,
     node_session: NodeSession,
+    schedule_session: NodeSession,
     freshness: freshness::Freshness,
     hearsay: hearsay::Hearsay,
     /// Set if this node is an observer.
@@ -421,6 +424,16 @@ impl Space {
         });
         self.inner.apply.send(ApplyInput::NotifyApplied { entry, notify }).ok()?;
         tokio::time::timeout(READ_TIMEOUT, applied).await.ok()?.ok()
+    }
+
+    /// Follows the schedules and activities that are pending.
+    pub fn agenda(&self) -> tokio::sync::watch::Receiver<Summaries> {
+        self.inner.shared.agenda.summaries.subscribe()
+    }
+
+    /// The session in which this node emits scheduled events.
+    pub fn schedule_session(&self) -> &NodeSession {
+        &self.inner.schedule_session
     }
 
     /// The node's own session.

@@ -21,6 +21,7 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError, mpsc};
 use std::thread;
 use std::time::Duration;
+use synod_core::agenda::SENDER;
 use synod_core::apply::State;
 use synod_core::command::Batch;
 use synod_core::group::observer::{Anchor, Observer};
@@ -450,6 +451,7 @@ impl OpenSpace {
         let shared = Arc::new(Shared::new(disk.clone(), self.min_free, membership, ids));
         shared.clock.set_log_time(state.time());
         shared.queue.follow(&state);
+        shared.agenda.replace(&state);
         shared.set_retention(opened.retention);
         shared.set_target_voters(opened.target_voters);
         let (feed, snapshots) = (Arc::new(feed), Arc::new(snapshots));
@@ -487,6 +489,7 @@ impl OpenSpace {
             freshness: super::freshness::Freshness::new(),
             hearsay: Default::default(),
             node_session: NodeSession::new(self.node.clone(), self.seed),
+            schedule_session: NodeSession::new(SENDER.to_owned(), self.seed.map(|byte| !byte)),
             observer: None,
             places: Default::default(),
             threads: Default::default(),

@@ -82,7 +82,7 @@ impl Space {
     /// Whether a draft may write what is reserved before `own`: a cheap test.
     pub fn may_have_to_wait(&self, own: Option<u64>, draft: &Draft) -> bool {
         self.inner.shared.queue.has_reader_before(own)
-            && !draft.ops.iter().all(|op| matches!(op, Op::Emit { .. }))
+            && !draft.ops.iter().all(|op| matches!(op, Op::Emit { .. } | Op::Note { .. }))
     }
 
     /// Returns the keys that a draft writes.

@@ -54,6 +54,7 @@ pub(super) struct Shared {
     writing_since: Mutex<Option<Instant>>,
     is_closing: AtomicBool,
     pub(super) queue: super::queue::Queue,
+    pub(super) agenda: super::agenda::Published,
     /// Why nothing can be written, if so, and when that was checked.
     full: Mutex<(Option<String>, Instant)>,
     /// The leader, and when it was heard last, or since when it is unknown.
@@ -120,6 +121,7 @@ impl Shared {
             writing_since: Mutex::default(),
             is_closing: AtomicBool::new(false),
             queue: Default::default(),
+            agenda: Default::default(),
             full: Mutex::new((None, Instant::now())),
             leader: Mutex::new((leader, Instant::now())),
             log_bytes: AtomicU64::new(0),

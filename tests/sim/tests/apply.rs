@@ -406,7 +406,7 @@ impl World {
                 let (epoch, seq, from, to) = self.turn(agent, turn);
                 let (agent, reason) = (agent.clone(), "died three times".to_owned());
                 let event = event.encode().unwrap().into();
-                Command::Letter(Letter { agent, epoch, seq, from, to, event, reason })
+                Command::Letter(Letter { agent, epoch, seq, from, to, event, reason, time: None })
             }
             steps::Other::Recover(ahead, voter) => {
                 let generation = self.model.members.generation + ahead;

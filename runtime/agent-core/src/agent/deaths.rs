@@ -149,7 +149,8 @@ impl<C: Clone> Agent<C> {
                 format!("`synod agent letters {}` lists and drops them", self.settings.name);
             return Err(format!("it has no room for another letter ({remedy})"));
         }
-        Ok(self.tenure.letter(letter.event.clone(), &letter.why, to.unwrap_or(self.tenure.cursor)))
+        letter.time.take_if(|_| !view.has_second_level());
+        Ok(self.tenure.letter(letter, to.unwrap_or(self.tenure.cursor)))
     }
 
     pub(super) fn on_letter(&mut self, item: Item, letter: &NewLetter, is_written: bool) {

@@ -57,7 +57,7 @@ impl<C: Clone> Agent<C> {
     /// Sends the next letter to the engine. A program that was mended has all of them queued first.
     pub(super) fn retry(&mut self, view: &impl View, letters: &Letters) {
         let opened = |position: &Position| -> Option<Bytes> {
-            let stored = letters.get(position)?;
+            let stored = &letters.get(position)?.event;
             match view.subjects().map_or(Opened::Same, |keys| keys.open_event(stored)) {
                 Opened::Same => Some(stored.clone()),
                 Opened::As(event) => Some(event),
@@ -76,7 +76,9 @@ impl<C: Clone> Agent<C> {
                 self.end_retry(Err(text.to_owned()));
             }
             Some(term) => {
-                self.send(view, vec![Item::unpositioned(Trigger::Recorded { term: term.into() })]);
+                let time = self.retries.current().and_then(|at| letters.get(&at)?.time);
+                let trigger = Trigger::Recorded { term: term.into(), time };
+                self.send(view, vec![Item::unpositioned(trigger)]);
             }
         }
     }

@@ -101,7 +101,7 @@ impl<C: Clone> Agent<C> {
         let others = draft.ops.extract_if(.., |op| match op {
             Op::Assert { fact, .. } => !Indicator::of(fact).is_some_and(|of| is_own(&of)),
             Op::Retract { predicate, .. } => !is_own(predicate),
-            Op::Emit { .. } => true,
+            Op::Emit { .. } | Op::Note { .. } => true,
         });
         self.actions.extend(others.map(|op| Action::Note(Note::HeldWrite(op))));
         draft

@@ -29,6 +29,10 @@ impl View for Space {
     fn has_event_from(&self, from: Position) -> bool {
         from.index <= EVENT
     }
+    fn has_second_level(&self) -> bool {
+        true
+    }
+
     fn has_leader(&self) -> bool {
         true
     }
@@ -131,7 +135,8 @@ fn answer(question: Question) -> Answer {
         Question::Changes(_) => {
             let effects =
                 vec![(0, Logged::Emitted { event: Term::atom("a").encode().unwrap().into() })];
-            let change = Change { index: EVENT, by: String::new(), is_by_agent: false, effects };
+            let change =
+                Change { index: EVENT, by: String::new(), is_by_agent: false, effects, time: 0 };
             Answer::Changes(Ok((vec![Arc::new(change)], END)))
         }
         other => panic!("{other:?}"),

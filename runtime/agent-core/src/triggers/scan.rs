@@ -4,6 +4,8 @@ use super::item::{Item, MAX_BATCH, batch_len};
 use super::selection::{Watches, trigger_of};
 use std::collections::VecDeque;
 use std::sync::Arc;
+use synod_api::REBUILD_SUFFIX;
+use synod_core::agenda::result_in;
 use synod_core::apply::{Change, Effect};
 use synod_core::datagrams::Datagram;
 use synod_core::kb::Position;
@@ -79,7 +81,7 @@ impl Scan {
             for (n, effect) in &change.effects {
                 let at = Position { index: change.index, n: *n };
                 if at >= self.next && self.selects(change, effect) {
-                    let (trigger, why) = trigger_of(&change.by, at, effect);
+                    let (trigger, why) = trigger_of(change, *n, effect);
                     warnings.extend(why.filter(|_| warnings.len() < MAX_WARNINGS));
                     let after = Position { n: at.n + 1, ..at };
                     self.ready.push_back(Item::positioned(trigger, at, after));
@@ -97,6 +99,10 @@ impl Scan {
     fn selects(&self, change: &Change, effect: &Effect) -> bool {
         match effect {
             Effect::Emitted { event } => self.datagrams || !Datagram::is_one(&change.by, event),
+            // A rebuild gets the results that its agent got.
+            Effect::Noted { note } => result_in(note).is_some_and(|(agent, ..)| {
+                agent == self.agent.strip_suffix(REBUILD_SUFFIX).unwrap_or(&self.agent)
+            }),
             Effect::Asserted { predicate, .. } | Effect::Retracted { predicate, .. } => {
                 self.watches.includes(predicate, change.is_by(&self.agent))
             }

@@ -1,9 +1,10 @@
-//! Which changes in the log are triggers of an agent: events, and changes of the predicates that it watches.
+//! Which changes in the log are triggers of an agent: events, results of its activities, and changes that it watches.
 
 use std::collections::BTreeMap;
-use synod_core::apply::Effect;
+use synod_core::agenda::result_in;
+use synod_core::apply::{Change, Effect};
 use synod_core::datagrams::Datagram;
-use synod_core::kb::{Indicator, Position};
+use synod_core::kb::Indicator;
 use synod_prolog::frame::{self, Trigger, What};
 use synod_term::swi::{self, DatagramError, Swi};
 
@@ -42,10 +43,18 @@ impl Watches {
     }
 }
 
-/// Returns the trigger of an effect at a position, and why the term of a datagram of SWI-Prolog could not be read.
-pub fn trigger_of(by: &str, at: Position, effect: &Effect) -> (Trigger, Option<String>) {
-    let position = frame::Position { index: at.index, n: at.n };
+/// Returns the trigger of an effect of a change, and why the term of a datagram of SWI-Prolog could not be read.
+pub fn trigger_of(change: &Change, n: u32, effect: &Effect) -> (Trigger, Option<String>) {
+    let (by, position) =
+        (&change.by, frame::Position { index: change.index, n, time: change.time });
     let (what, fact) = match effect {
+        Effect::Noted { note } => {
+            let (_, key, result) = result_in(note).unwrap_or_default();
+            return (
+                Trigger::Activity { position, key: key.to_vec(), result: result.to_vec() },
+                None,
+            );
+        }
         Effect::Emitted { event } => {
             return match Datagram::read(by, event) {
                 Some(datagram) => ordered(position, datagram),
@@ -102,9 +111,12 @@ mod tests {
             let from = Endpoint { ip: [127, 64, 0, 1], port: 7 };
             let (tunnel, node) = ("t".to_owned(), "n".to_owned());
             let bytes = bytes.to_vec();
-            ordered(frame::Position { index: 4, n: 2 }, Datagram { tunnel, node, to, from, bytes })
+            ordered(
+                frame::Position { index: 4, n: 2, time: 0 },
+                Datagram { tunnel, node, to, from, bytes },
+            )
         };
-        let position = frame::Position { index: 4, n: 2 };
+        let position = frame::Position { index: 4, n: 2, time: 0 };
         let from = "127.64.0.1:7".to_owned();
         let term = Term::atom("caf\u{e9}").encode().unwrap();
         let (trigger, why) = of(b"%-prolog-\nsend('caf\xe9')");

@@ -204,9 +204,10 @@ impl Engine {
 
     /// Returns the changes that the engine's replica lacks, as many as fit into a frame.
     pub(crate) fn changes(&mut self) -> Result<Changes, EngineError> {
+        let time = self.space.time();
         if let Some(to) = self.fixed_version {
             self.version = to;
-            return Ok(Changes { to, more: false, sequence: Vec::new() });
+            return Ok(Changes { to, more: false, time, sequence: Vec::new() });
         }
         let feed = self.space.feed();
         let behind =
@@ -218,7 +219,7 @@ impl Engine {
             });
         }
         self.version = behind.to;
-        Ok(Changes { to: behind.to, more: behind.more, sequence: w.into_vec() })
+        Ok(Changes { to: behind.to, more: behind.more, time, sequence: w.into_vec() })
     }
 
     /// Returns those of its predicates that others watch for changes by this agent.

@@ -67,7 +67,7 @@ pub(super) async fn meets_forgotten(
             Op::Assert { fact, .. } => {
                 (fact, Indicator::of(fact).is_some_and(|of| predicates.contains(&of)))
             }
-            Op::Retract { .. } => return false,
+            Op::Retract { .. } | Op::Note { .. } => return false,
         };
         is_concerned && subjects.open(term) == Opened::Forgotten
     };

@@ -5,7 +5,7 @@ use bytes::Bytes;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 use synod_api::ErrorBody;
-use synod_core::apply::{Change, Effect, State};
+use synod_core::apply::{Change, State};
 use synod_core::kb::{Indicator, Position};
 use synod_space::Space;
 use tokio::time::sleep;
@@ -60,8 +60,7 @@ fn are_apart(space: &Space, state: &State, names: &[String; 2]) -> bool {
     let between = one.min(other)..one.max(other);
     let has_event = |change: &Change| {
         change.effects.iter().any(|(n, effect)| {
-            matches!(effect, Effect::Emitted { .. })
-                && between.contains(&Position { index: change.index, n: *n })
+            effect.is_trigger() && between.contains(&Position { index: change.index, n: *n })
         })
     };
     state.index().saturating_sub(between.start.index) <= MAX_DISTANCE

@@ -52,7 +52,7 @@ async fn last_written(agent: &AgentHandle) -> Result<BTreeMap<Indicator, u64>, E
                 let predicates = transaction.ops.iter().filter_map(|op| match op {
                     Op::Assert { fact, .. } => Indicator::of(fact),
                     Op::Retract { predicate, .. } => Some(predicate.clone()),
-                    Op::Emit { .. } => None,
+                    Op::Emit { .. } | Op::Note { .. } => None,
                 });
                 written.extend(predicates.map(|of| (of, index)));
             }
@@ -81,7 +81,15 @@ fn is_repeated(transaction: &Transaction, own: [&str; 2], subjects: &Subjects) -
         let comes_again = |trigger: &[u8]| {
             let of = Indicator::of(trigger);
             let of = of.as_ref().map(|of| (&*of.name, of.arity));
-            matches!(of, Some(("start" | "engine", 0) | ("event", 3) | ("udp" | "datagram", 4)))
+            matches!(
+                of,
+                Some(
+                    ("start" | "engine", 0)
+                        | ("event", 3)
+                        | ("activity", 2)
+                        | ("udp" | "datagram", 4)
+                )
+            )
         };
         return own.contains(&name.as_str()) && record.triggers.iter().all(|it| comes_again(it));
     }

@@ -3,6 +3,7 @@
 use super::Task;
 use std::collections::BTreeMap;
 use synod_api::json::text_of;
+use synod_core::agenda::{Entry, SCHEDULES};
 use synod_core::command::Op;
 use synod_core::kb::Indicator;
 use synod_prolog::frame::Effect;
@@ -35,6 +36,11 @@ impl Task {
                 (format!("assertz({})", text_of(&fact)), Indicator::of(&fact))
             }
             Op::Retract { predicate, .. } => (format!("retract of {predicate}"), Some(predicate)),
+            Op::Note { note } => match Entry::decode(&note) {
+                Some(it) if it.owner == SCHEDULES => (format!("the schedule of {}", it.key), None),
+                Some(it) => (format!("the activity {}", it.key), None),
+                None => return,
+            },
             Op::Emit { event } => {
                 self.count_event(&event, &mut self.handle.status.doubts().broadcast);
                 (format!("broadcast({})", text_of(&event)), None)

@@ -4,8 +4,9 @@ use super::Task;
 use crate::engine::Engine;
 use std::sync::{Arc, MutexGuard};
 use synod_agent_core::{Mailbox, View};
-use synod_core::apply::{Change, Effect};
+use synod_core::apply::Change;
 use synod_core::kb::Position;
+use synod_core::level::Level;
 use synod_core::subject::Subjects;
 use synod_space::Space;
 
@@ -20,6 +21,10 @@ impl View for Task {
 
     fn has_event_from(&self, from: Position) -> bool {
         has_event_from(&self.handle.space, from)
+    }
+
+    fn has_second_level(&self) -> bool {
+        self.handle.space.level() >= Level::SECOND
     }
 
     fn has_leader(&self) -> bool {
@@ -66,7 +71,7 @@ pub(crate) fn has_event_from(space: &Space, from: Position) -> bool {
     let has_event = |change: &Change| {
         change.effects.iter().any(|(n, effect)| {
             let at = Position { index: change.index, n: *n };
-            matches!(effect, Effect::Emitted { .. }) && at >= from
+            effect.is_trigger() && at >= from
         })
     };
     space.feed().any_after(from.index.saturating_sub(1), has_event).unwrap_or(true)

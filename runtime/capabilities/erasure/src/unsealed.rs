@@ -131,6 +131,7 @@ fn terms_of(command: &Bytes) -> Vec<(&'static str, Bytes)> {
             let written = transaction.ops.into_iter().filter_map(|op| match op {
                 Op::Assert { fact, .. } => Some(("fact", fact)),
                 Op::Emit { event } => Some(("event", event)),
+                Op::Note { note } => Some(("record", note)),
                 Op::Retract { .. } => None,
             });
             let recorded = match transaction.origin {

@@ -81,4 +81,6 @@ pub struct DeadLetter {
     pub reason: String,
     /// The index of the command that added the letter.
     pub index: u64,
+    /// The time of the event, in microseconds since 1970. Spaces at the first level do not keep it.
+    pub time: Option<u64>,
 }

@@ -39,6 +39,7 @@ impl State {
         }
         let all = predicates.iter().flat_map(|(one, other)| [one, other]);
         let is_valid = predicates.iter().all(|(one, other)| one.arity == other.arity)
+            && all.clone().all(|it| &*it.name != crate::agenda::PLANNED)
             && all.clone().collect::<BTreeSet<_>>().len() == 2 * predicates.len();
         if !is_valid {
             return self.refused(Refusal::Malformed);

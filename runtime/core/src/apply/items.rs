@@ -119,9 +119,12 @@ pub(super) fn encode(state: &State) -> Vec<Bytes> {
     let mut items = ItemWriter::new(kind::LETTERS, &mut all);
     for (name, agent) in &state.agents {
         for (&position, letter) in &agent.letters {
-            let w = items.entry().array(5).text(name);
+            let w = items.entry().array(5 + usize::from(letter.time.is_some())).text(name);
             codec::write_position(w, position);
             w.raw(&letter.event).text(&letter.reason).uint(letter.index);
+            if let Some(time) = letter.time {
+                w.uint(time);
+            }
         }
     }
     drop(items);
@@ -290,7 +293,7 @@ fn read_agent(r: &mut Reader<'_>) -> Result<(String, Agent), Error> {
 
 /// Returns whether the letter is new.
 fn read_letter(state: &mut State, r: &mut Reader<'_>, item: &Bytes) -> Result<bool, Error> {
-    r.array_of(5)?;
+    let len @ (5 | 6) = r.array()? else { return Err(r.invalid("a letter of another length")) };
     let name = codec::read_name(r)?;
     let Some(agent) = state.agents.get_mut(&name) else {
         return Err(r.invalid("a letter of an agent that is not there"));
@@ -300,6 +303,11 @@ fn read_letter(state: &mut State, r: &mut Reader<'_>, item: &Bytes) -> Result<bo
     let reason = codec::read_reason(r)?;
     // A copy, since a slice would keep the whole item in memory.
     let event = Bytes::copy_from_slice(&event);
-    let letter = DeadLetter { event, reason, index: r.uint()? };
+    let letter = DeadLetter {
+        event,
+        reason,
+        index: r.uint()?,
+        time: (len == 6).then(|| r.uint()).transpose()?,
+    };
     Ok(agent.letters.insert(position, letter).is_none())
 }

@@ -10,9 +10,11 @@
 //! agent), and if no key that it read was written after the version at which it was read. Otherwise it is refused. A
 //! refused command has an index and is part of the chain, too.
 
+mod agenda;
 mod agents;
 mod answers;
 mod chain;
+mod claims;
 mod corrections;
 mod history;
 mod items;
@@ -29,12 +31,12 @@ mod snapshot;
 mod tests;
 mod validate;
 
+use crate::agenda::Agenda;
 pub use crate::change::{Change, Effect};
 pub use crate::command::MAX_ADMITTED;
 pub use crate::command::MAX_LETTERS;
-use crate::command::{Claim, ClientNumber, Command, Declaration, Letter, Op, Origin, Transaction};
-use crate::kb::key::Keyer;
-use crate::kb::{Fact, Indicator, Kb, MAX_KEYS, MAX_PREDICATES, Position};
+use crate::command::{ClientNumber, Command, Op, Origin, Transaction};
+use crate::kb::{Fact, Indicator, Kb, MAX_PREDICATES, Position};
 use crate::subject::FORGOTTEN;
 pub use agents::{Agent, DeadLetter, MAX_AGENTS, MAX_LETTER_BYTES};
 pub use answers::MAX_TOTAL_ANSWER_BYTES;
@@ -95,6 +97,7 @@ pub struct State {
     time: u64,
     chain: [u8; 32],
     kb: Kb,
+    agenda: Agenda,
     key_versions: KeyVersions,
     sessions: sessions::Sessions,
     reservations: Vec<Queued>,
@@ -119,6 +122,7 @@ impl Default for State {
             chain: [0; 32],
             // Calls read from replicas. This state is mostly written.
             kb: Kb::unindexed(),
+            agenda: Agenda::default(),
             key_versions: KeyVersions::default(),
             sessions: sessions::Sessions::default(),
             reservations: Vec::new(),
@@ -376,7 +380,13 @@ impl State {
             effects.extend(self.write(n, op).map(|effect| (n, effect)));
         }
         let is_by_agent = matches!(transaction.origin, Origin::Agent { .. });
-        let change = Change { index: self.index, by: by.unwrap_or_default(), is_by_agent, effects };
+        let change = Change {
+            index: self.index,
+            time: self.time,
+            by: by.unwrap_or_default(),
+            is_by_agent,
+            effects,
+        };
         (Outcome::Committed(self.index), (!transaction.ops.is_empty()).then_some(change))
     }
 
@@ -395,6 +405,11 @@ impl State {
         let index = self.index;
         match op {
             Op::Emit { event } => Some(Effect::Emitted { event: Bytes::copy_from_slice(event) }),
+            Op::Note { note } => {
+                let note = Bytes::copy_from_slice(note);
+                self.follow_note(Position { index, n }, &note);
+                Some(Effect::Noted { note })
+            }
             Op::Assert { end, fact } => {
                 // Decoding has rejected facts that are neither atoms nor compounds.
                 let predicate = self.predicate_of(fact)?;
@@ -434,111 +449,6 @@ impl State {
         let predicate = Indicator::new(name, arity);
         self.last_predicate = Some(predicate.clone());
         Some(predicate)
-    }
-
-    fn claim(&mut self, claim: Claim) -> Outcome {
-        if let Some(agent) = self.agents.get(&claim.agent) {
-            if agent.is_claimed_by(&claim) {
-                return Outcome::Committed(agent.epoch);
-            }
-            if agent.epoch != claim.after {
-                return self.refused(Refusal::StaleEpoch);
-            }
-        } else if claim.after != 0 {
-            return self.refused(Refusal::StaleEpoch);
-        } else if self.agents.len() >= MAX_AGENTS {
-            return self.refused(Refusal::Full(bound::AGENTS));
-        }
-        let declared = claim.declared.iter().map(|declaration| declaration.predicate.clone());
-        if !self.has_room_for(claim.declared.len(), declared) {
-            return self.refused(Refusal::Full(bound::PREDICATES));
-        }
-        if !self.has_room_for_keys(&claim.declared) {
-            return self.refused(Refusal::Full(bound::KEYS));
-        }
-        for Declaration { predicate, keys } in &claim.declared {
-            self.kb.define(predicate);
-            for &argument in keys {
-                if self.kb.declare_key(predicate, argument) {
-                    let key = Keyer::new(predicate, argument).declared();
-                    self.declared_since.insert(key.0, self.index);
-                }
-            }
-        }
-        let new = Agent {
-            holder: Some(claim.node.clone()),
-            epoch: self.index,
-            claimed_after: claim.after,
-            mode: claim.mode,
-            program: claim.program,
-            declared: claim.declared,
-            // A new agent does not handle earlier events.
-            cursor: Position { index: self.index, n: 0 },
-            last: None,
-            letters: BTreeMap::new(),
-        };
-        match self.agents.get_mut(&claim.agent) {
-            Some(agent) => {
-                let (cursor, letters) = (agent.cursor, std::mem::take(&mut agent.letters));
-                *agent = Agent { cursor, letters, ..new };
-            }
-            None => drop(self.agents.insert(claim.agent, new)),
-        }
-        Outcome::Committed(self.index)
-    }
-
-    /// Whether versions of all these keys are kept. A transaction that reads by another key is refused.
-    pub fn keeps_versions_of(&self, declared: &[Declaration]) -> bool {
-        declared.iter().all(|Declaration { predicate, keys }| {
-            let known = self.kb.predicate(predicate).map_or(&[][..], |known| known.declared());
-            keys.iter().all(|key| known.contains(key))
-        })
-    }
-
-    /// Whether versions of all declared keys can be kept. Otherwise all transactions of the agent's engine would be
-    /// refused, since it reads by all of them.
-    fn has_room_for_keys(&self, declared: &[Declaration]) -> bool {
-        let mut all: BTreeMap<&Indicator, BTreeSet<u32>> = BTreeMap::new();
-        for Declaration { predicate, keys } in declared {
-            let known = self.kb.predicate(predicate).map(|known| known.declared());
-            let all = all.entry(predicate).or_default();
-            let valid = keys.iter().filter(|key| (2..=predicate.arity).contains(key));
-            all.extend(known.unwrap_or_default().iter().chain(valid));
-        }
-        all.values().all(|keys| keys.len() <= MAX_KEYS)
-    }
-
-    fn letter(&mut self, letter: Letter) -> Outcome {
-        let Letter { agent: name, epoch, seq, from, to, event, reason } = letter;
-        if let Some(outcome) = self.check_agent(&name, epoch, seq, from, to) {
-            return outcome;
-        }
-        let outcome = Outcome::Committed(self.index);
-        let index = self.index;
-        if let Some(agent) = self.agents.get_mut(&name) {
-            let event = Bytes::copy_from_slice(&event);
-            let position = match to.n.checked_sub(1) {
-                // A trigger without a position gets that of the letter.
-                _ if from >= to => Position { index, n: 0 },
-                // The event is the last one before the new cursor. It need not be the first one after the old cursor.
-                Some(n) => Position { n, ..to },
-                None => from,
-            };
-            agent.add_letter(position, DeadLetter { event, reason, index });
-            agent.cursor = to;
-            agent.last = Some((seq, outcome.clone()));
-        }
-        outcome
-    }
-
-    fn release(&mut self, name: &str, epoch: u64) -> Outcome {
-        match self.agents.get_mut(name).filter(|agent| agent.epoch == epoch) {
-            Some(agent) => {
-                agent.holder = None;
-                Outcome::Committed(self.index)
-            }
-            None => self.refused(Refusal::StaleEpoch),
-        }
     }
 
     fn publish(&mut self, name: String, text: String, after: u64) -> Outcome {

@@ -189,6 +189,7 @@ impl Restore {
                 return Err(RestoreError::Digest);
             }
         }
+        state.index_agenda();
         state.key_versions = KeyVersions::restore(self.floor, self.dropped, self.key_versions);
         if self.wanted.is_none() && state.digest() != self.digest {
             return Err(RestoreError::Digest);

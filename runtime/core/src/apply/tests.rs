@@ -8,8 +8,10 @@ mod snapshots;
 
 use super::*;
 use crate::command::Draft;
+use crate::command::{Claim, Letter};
 use crate::command::{Declaration, Mode};
 use crate::kb::End;
+use crate::kb::MAX_KEYS;
 use crate::kb::key::{self, Key};
 use crate::transaction::View;
 use synod_term::Term;
@@ -193,8 +195,13 @@ fn a_change_says_what_was_done_where_and_by_whom() {
         (1, Effect::Asserted { predicate: p2(), order: 2, fact: p(3, 3) }),
         (3, Effect::Asserted { predicate: p2(), order: -1, fact: p(4, 4) }),
     ];
-    let change =
-        Change { index: applied.index, by: "client".to_owned(), is_by_agent: false, effects };
+    let change = Change {
+        index: applied.index,
+        time: applied.time,
+        by: "client".to_owned(),
+        is_by_agent: false,
+        effects,
+    };
     assert_eq!(applied.change, Some(change));
     let silent = by_session(space.session, 10, 9, nothing(2));
     assert_eq!(space.state.apply(0, &silent.encode()).change, None);

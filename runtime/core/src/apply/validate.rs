@@ -23,10 +23,13 @@ impl State {
         }
         let written = ops.iter().filter_map(|op| match op {
             Op::Assert { fact, .. } => Indicator::of(fact),
-            Op::Retract { .. } | Op::Emit { .. } => None,
+            Op::Retract { .. } | Op::Emit { .. } | Op::Note { .. } => None,
         });
         if !self.has_room_for(ops.len(), written) {
             return Some(Refusal::Full(bound::PREDICATES));
+        }
+        if let Some(refusal) = ops.iter().find_map(|op| self.check_agenda(op)) {
+            return Some(refusal);
         }
         let keys = self.stale_keys(*version, reads, ops);
         let keys: Vec<u64> = keys.into_iter().take(MAX_CONFLICT_KEYS).collect();
@@ -58,7 +61,7 @@ impl State {
                 Op::Retract { predicate, order } => {
                     self.kb.predicate(predicate).and_then(|of| Some(&of.fact(*order)?.bytes))
                 }
-                Op::Emit { .. } => continue,
+                Op::Emit { .. } | Op::Note { .. } => continue,
             };
             let Some((fact, predicate)) = fact.and_then(|it| Some((it, Indicator::of(it)?))) else {
                 lacks_fact = true;

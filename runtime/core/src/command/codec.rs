@@ -47,10 +47,14 @@ impl Command {
             Self::Unreserve { id, seen } => drop(w.array(3).uint(UNRESERVE).uint(*id).uint(*seen)),
             Self::Claim(claim) => write_claim(&mut w, claim),
             Self::Letter(letter) => {
-                w.array(8).uint(LETTER).text(&letter.agent).uint(letter.epoch).uint(letter.seq);
+                w.array(8 + usize::from(letter.time.is_some())).uint(LETTER);
+                w.text(&letter.agent).uint(letter.epoch).uint(letter.seq);
                 write_position(&mut w, letter.from);
                 write_position(&mut w, letter.to);
                 w.raw(&letter.event).text(&letter.reason);
+                if let Some(time) = letter.time {
+                    w.uint(time);
+                }
             }
             Self::Release { agent, epoch } => {
                 w.array(3).uint(RELEASE).text(agent).uint(*epoch);
@@ -148,7 +152,7 @@ impl Command {
                 Self::Claim(read_claim(&mut r)?)
             }
             LETTER => {
-                expect(8)?;
+                expect(len.clamp(8, 9))?;
                 Self::Letter(Letter {
                     agent: read_name(&mut r)?,
                     epoch: r.uint()?,
@@ -157,6 +161,7 @@ impl Command {
                     to: read_position(&mut r)?,
                     event: read_term(&mut r, bytes)?,
                     reason: read_reason(&mut r)?,
+                    time: (len == 9).then(|| r.uint()).transpose()?,
                 })
             }
             RELEASE => {
@@ -249,7 +254,9 @@ impl Command {
                 }
                 for op in &transaction.ops {
                     match op {
-                        Op::Assert { fact: term, .. } | Op::Emit { event: term } => {
+                        Op::Assert { fact: term, .. }
+                        | Op::Emit { event: term }
+                        | Op::Note { note: term } => {
                             synod_term::Term::decode(term)?;
                         }
                         Op::Retract { .. } => {}

@@ -1,7 +1,8 @@
 //! The feature levels of commands.
 
 use super::codec::{RAISE, TRANSACT};
-use super::{Command, OnCommit};
+use super::transaction_codec::may_have_note;
+use super::{Command, OnCommit, Op};
 use crate::level::{Level, TooNew};
 use bytes::Bytes;
 use synod_term::cbor::Reader;
@@ -13,6 +14,10 @@ impl Command {
         match self {
             Self::Reserve(_) | Self::Unreserve { .. } => Level::SECOND,
             Self::Transact(it) if it.on_commit != OnCommit::NONE => Level::SECOND,
+            Self::Transact(it) if it.ops.iter().any(|op| matches!(op, Op::Note { .. })) => {
+                Level::SECOND
+            }
+            Self::Letter(it) if it.time.is_some() => Level::SECOND,
             Self::OpenSession { .. }
             | Self::Transact(_)
             | Self::Claim(_)
@@ -35,7 +40,7 @@ impl Command {
 
     /// The level of an encoded command. A plain transaction, as nearly all commands are, is not decoded for it.
     pub fn level_of(command: &Bytes) -> Level {
-        if command.starts_with(&[0x86, TRANSACT as u8]) {
+        if command.starts_with(&[0x86, TRANSACT as u8]) && !may_have_note(command) {
             return Level::FIRST;
         }
         Self::decode(command).map_or(Level::FIRST, |command| command.level())

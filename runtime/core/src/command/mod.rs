@@ -263,6 +263,12 @@ pub enum Op {
         /// The term, encoded.
         event: Bytes,
     },
+    /// Says something to Synod itself, such as a change of the [agenda](crate::agenda). A note is sealed like an event, but
+    /// programs and clients can neither write it nor listen to it.
+    Note {
+        /// A compound whose name begins with `$`, encoded.
+        note: Bytes,
+    },
 }
 
 /// On how many nodes an agent runs.
@@ -317,4 +323,6 @@ pub struct Letter {
     pub event: Bytes,
     /// Why the event could not be handled.
     pub reason: String,
+    /// The time of the event, in microseconds since 1970. Spaces at the first level do not keep it.
+    pub time: Option<u64>,
 }

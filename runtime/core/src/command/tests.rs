@@ -209,7 +209,7 @@ fn command() -> impl Strategy<Value = Command> {
         2 => with_reservation(),
         2 => claim().prop_map(Command::Claim),
         1 => letter.prop_map(|(agent, (epoch, seq), from, to, event, reason)| {
-            Command::Letter(Letter { agent, epoch, seq, from, to, event, reason })
+            Command::Letter(Letter { agent, epoch, seq, from, to, event, reason, time: None })
         }),
         1 => (label(), any::<u64>()).prop_map(|(agent, epoch)| Command::Release { agent, epoch }),
         1 => (label(), vec(position(), 0..4))
@@ -233,7 +233,7 @@ fn change() -> impl Strategy<Value = Change> {
         1 => encoded().prop_map(|event| Effect::Emitted { event }),
     ];
     (any::<u64>(), label(), vec((any::<u32>(), effect), 1..5))
-        .prop_map(|(index, by, effects)| Change { index, by, is_by_agent: false, effects })
+        .prop_map(|(index, by, effects)| Change { index, by, is_by_agent: false, effects, time: 0 })
 }
 
 fn outcome() -> impl Strategy<Value = Outcome> {
@@ -361,7 +361,7 @@ proptest! {
             Effect::Asserted { predicate, .. } | Effect::Retracted { predicate, .. } => {
                 Some(predicate.clone())
             }
-            Effect::Emitted { .. } => None,
+            Effect::Emitted { .. } | Effect::Noted { .. } => None,
         };
         let first = change.effects.first().and_then(|(_, effect)| of(effect));
         for wanted in [Some(wanted), first].into_iter().flatten() {
@@ -449,6 +449,7 @@ fn what_passes_a_bound_is_refused_by_name() {
             to: position,
             event: Bytes::from_static(&[0]),
             reason: "x".repeat(reason),
+            time: None,
         })
     };
     let drop_letters = |letters| Command::DropLetters {

@@ -13,6 +13,12 @@ const ASSERTZ: u64 = 0;
 const ASSERTA: u64 = 1;
 const RETRACT: u64 = 2;
 const EMIT: u64 = 3;
+const NOTE: u64 = 4;
+
+/// Whether an encoded transaction may have a note: a cheap test for its first bytes, up to the tag of its term.
+pub(super) fn may_have_note(command: &[u8]) -> bool {
+    command.windows(3).any(|bytes| bytes == [0x82, NOTE as u8, 0xd8])
+}
 
 impl Transaction {
     /// Appends the whole command.
@@ -112,6 +118,7 @@ fn write_effects(w: &mut Writer, version: u64, reads: &[u64], ops: &[Op]) {
                 w.array(3).uint(RETRACT).uint(place).int(*order)
             }
             Op::Emit { event } => w.array(2).uint(EMIT).raw(event),
+            Op::Note { note } => w.array(2).uint(NOTE).raw(note),
         };
     }
 }
@@ -174,6 +181,7 @@ fn read_effects(r: &mut Reader<'_>, bytes: &Bytes) -> Result<Draft, Error> {
                 Op::Retract { predicate: predicate.clone(), order: r.int()? }
             }
             (EMIT, 2) => Op::Emit { event: read_term(r, bytes)? },
+            (NOTE, 2) => Op::Note { note: read_fact(r, bytes)? },
             _ => return Err(r.invalid("an unknown operation")),
         });
     }

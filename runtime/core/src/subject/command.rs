@@ -25,7 +25,7 @@ impl Subjects {
             }
             Command::Letter(letter) => {
                 let mut used = BTreeSet::new();
-                let event = self.seal_event(&letter.event, &mut used)?;
+                let event = self.seal_note(&letter.event, &mut used)?;
                 // No key is used if it is sealed already, or has a variable where a subject would be.
                 let Some(event) = event.filter(|_| !used.is_empty()) else { return Ok(None) };
                 // An error often names what it is about.
@@ -59,6 +59,7 @@ impl Subjects {
             match op {
                 Op::Assert { fact, .. } => replace(fact, self.seal_fact(fact, &mut used)?),
                 Op::Emit { event } => replace(event, self.seal_event(event, &mut used)?),
+                Op::Note { note } => replace(note, self.seal_note(note, &mut used)?),
                 Op::Retract { .. } => {}
             }
         }
@@ -66,7 +67,7 @@ impl Subjects {
             // Nobody reads these facts, so it does not matter if a key is destroyed meanwhile.
             let mut unread = BTreeSet::new();
             for term in record.triggers.iter_mut().chain(&mut record.sent) {
-                replace(term, self.seal_event(term, &mut unread)?);
+                replace(term, self.seal_note(term, &mut unread)?);
             }
         }
         self.read_keys(transaction, &used, applied);

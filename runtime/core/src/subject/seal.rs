@@ -2,6 +2,7 @@
 
 use super::declared::{Declared, forgotten};
 use super::ring::{KeyId, KeyRing};
+use crate::agenda::{PLANNED, RESULT};
 use crate::change::{Change, Effect};
 use crate::kb::Indicator;
 use aes_siv::aead::{Aead, KeyInit};
@@ -10,7 +11,7 @@ use bytes::Bytes;
 use data_encoding::BASE64URL_NOPAD;
 use std::collections::BTreeSet;
 use std::convert::Infallible;
-use synod_term::{Term, TermError};
+use synod_term::{Term, TermError, shape};
 
 /// The functor of a sealed argument.
 const SEALED: &str = "$sealed";
@@ -96,6 +97,35 @@ impl Subjects {
             Ok::<_, SealError>(())
         })?;
         Ok(if is_changed { Some(term.encode()?.into()) } else { None })
+    }
+
+    /// As [`Subjects::seal_event`], for a note or a trigger. What an activity about a subject sends and receives has no
+    /// form that a program could declare, so all of it is sealed.
+    pub fn seal_note(
+        &self,
+        note: &[u8],
+        used: &mut BTreeSet<KeyId>,
+    ) -> Result<Option<Bytes>, SealError> {
+        let mut ids = BTreeSet::new();
+        let Some(sealed) = self.seal_event(note, &mut ids)? else { return Ok(None) };
+        used.extend(&ids);
+        let first_private = match shape::predicate(note).filter(|_| !ids.is_empty()) {
+            Some((PLANNED, 6)) => 4,
+            Some((RESULT, 3)) => 2,
+            Some(("activity", 2)) => 1,
+            _ => return Ok(Some(sealed)),
+        };
+        let (Ok(Term::Compound(name, mut args)), Ok(Term::Compound(_, plain))) =
+            (Term::decode(&sealed), Term::decode(note))
+        else {
+            return Ok(Some(sealed));
+        };
+        for (arg, plain) in args.iter_mut().zip(plain).skip(first_private) {
+            if plain != Term::EMPTY && !self.is_sealed_here(&plain) {
+                *arg = self.seal_by(plain, &ids)?;
+            }
+        }
+        Ok(Some(Term::Compound(name, args).encode()?.into()))
     }
 
     /// Adds the numbers of the keys of all subjects that a term names.
@@ -237,7 +267,8 @@ impl Subjects {
             let term = match effect {
                 Effect::Asserted { fact: term, .. }
                 | Effect::Retracted { fact: term, .. }
-                | Effect::Emitted { event: term } => term,
+                | Effect::Emitted { event: term }
+                | Effect::Noted { note: term } => term,
             };
             match self.open(term) {
                 Opened::Same => return true,
@@ -247,10 +278,10 @@ impl Subjects {
                 }
                 Opened::Forgotten => {}
             }
+            forgotten.extend(effect.is_trigger().then_some(*n));
             let Effect::Emitted { event } = effect else {
                 return matches!(effect, Effect::Retracted { .. });
             };
-            forgotten.push(*n);
             self.open_rest(event).map(|rest| *event = rest).is_some()
         });
         forgotten
@@ -289,14 +320,18 @@ impl Subjects {
             if is_subject(n, &arg) {
                 return Ok(self.seal_subject(&arg.encode()?).unwrap_or(arg));
             }
-            let (form, bytes) = match arg.is_ground() {
-                true => (GROUND, arg.encode()?),
-                // The terms of a list are numbered together, so that the variables keep their numbers.
-                false => (OPEN, with_variables(arg)?),
-            };
-            Ok(sealed_term(self.seal(form, &bytes, ids.iter())))
+            self.seal_by(arg, &ids)
         });
         sealed.collect()
+    }
+
+    fn seal_by(&self, arg: Term, ids: &BTreeSet<KeyId>) -> Result<Term, SealError> {
+        let (form, bytes) = match arg.is_ground() {
+            true => (GROUND, arg.encode()?),
+            // The terms of a list are numbered together, so that the variables keep their numbers.
+            false => (OPEN, with_variables(arg)?),
+        };
+        Ok(sealed_term(self.seal(form, &bytes, ids.iter())))
     }
 
     fn is_sealed_here(&self, arg: &Term) -> bool {

@@ -124,6 +124,7 @@ fn a_command_says_nothing_of_subjects_and_conflicts_with_forgetting_them() {
         to: at,
         event: term("event(1-0, cli, person(erika, a, b))").into(),
         reason: "no such person: erika".into(),
+        time: None,
     };
     let Some(Command::Letter(sealed)) = subjects.seal_command(&Command::Letter(letter), 9).unwrap()
     else {

@@ -68,6 +68,7 @@ enum Step {
     Added(Indicator, End, i64),
     Removed(Indicator, i64),
     Emitted(Bytes),
+    Noted(Bytes),
 }
 
 /// A point to roll back to.
@@ -208,6 +209,13 @@ impl View {
         Ok(())
     }
 
+    /// Writes a [note](Op::Note) into the log, if the transaction commits.
+    pub fn add_note(&mut self, note: Bytes) -> Result<(), WriteError> {
+        self.charge(OP_BYTES + note.len())?;
+        self.steps.push(Step::Noted(note));
+        Ok(())
+    }
+
     /// Returns a point to which the writes can be rolled back.
     pub fn savepoint(&self) -> Savepoint {
         Savepoint { steps: self.steps.len(), bytes: self.bytes }
@@ -229,7 +237,7 @@ impl View {
                     let Some(writes) = self.writes.get_mut(&indicator) else { continue };
                     writes.undo_retract(order);
                 }
-                Some(Step::Emitted(_)) | None => {}
+                Some(Step::Emitted(_) | Step::Noted(_)) | None => {}
             }
         }
         self.bytes = to.bytes;
@@ -267,6 +275,7 @@ impl View {
                 (!is_own).then(|| Op::Retract { predicate: indicator.clone(), order: *order })
             }
             Step::Emitted(event) => Some(Op::Emit { event: event.clone() }),
+            Step::Noted(note) => Some(Op::Note { note: note.clone() }),
         }
     }
 

@@ -4,6 +4,7 @@ use super::MAX_DRAFT_BYTES;
 use bytes::{Bytes, BytesMut};
 use synod_core::apply::{Outcome, Refusal};
 use synod_core::command::MAX_NAME_BYTES;
+use synod_core::command::Op;
 use synod_core::transaction::Draft;
 use synod_space::Ended;
 use synod_term::cbor::{Error, ErrorKind, Head, Reader, Writer};
@@ -33,7 +34,11 @@ pub(super) struct Proposal {
 impl Proposal {
     /// Decodes the draft. Its terms are checked when it is proposed.
     pub(super) fn read_draft(&self) -> Result<Draft, Error> {
-        Draft::read(&self.draft)
+        let draft = Draft::read(&self.draft)?;
+        match draft.ops.iter().any(|op| matches!(op, Op::Note { .. })) {
+            true => Err(Reader::new(&self.draft).invalid("a note, which only nodes write")),
+            false => Ok(draft),
+        }
     }
 }
 

@@ -126,7 +126,7 @@ impl Kept {
 }
 
 fn size(entry: &LogEntry) -> usize {
-    let texts = entry.triggers.iter().chain(&entry.sent).map(String::len);
+    let texts = entry.triggers.iter().chain(&entry.sent).chain(&entry.notes).map(String::len);
     let effects = entry.effects.iter().map(|it| size_of_val(it) + it.term.len());
     size_of::<LogEntry>() + texts.chain(effects).sum::<usize>()
 }

@@ -107,6 +107,7 @@ impl ApplierDriver for ApplyDriver {
         self.shared.clock.set_log_time(state.time());
         self.feed.push_applied(state.index(), applied, |change| self.subjects.publish(change));
         self.shared.queue.follow(state);
+        self.shared.agenda.follow(state);
     }
 
     fn end(
@@ -143,6 +144,7 @@ impl ApplierDriver for ApplyDriver {
         self.subjects.restart(state.kb());
         self.feed.restart(state.index());
         self.shared.queue.follow(state);
+        self.shared.agenda.replace(state);
         self.shared.set_agreed(agreed);
     }
 

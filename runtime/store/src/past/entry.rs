@@ -82,8 +82,14 @@ fn common_entry(applied: &Applied, opener: &Opener, most_effects: usize) -> LogE
         Outcome::Committed(_) => {}
     }
     let effects = applied.change.iter().flat_map(|change| &change.effects);
-    for (n, effect) in effects.take(most_effects) {
+    for (n, effect) in effects {
         let (what, functor, term) = match effect {
+            Effect::Noted { note } => {
+                let has_room = entry.notes.len() < most_effects;
+                entry.notes.extend(has_room.then(|| opener.shown(note)));
+                continue;
+            }
+            _ if entry.effects.len() >= most_effects => continue,
             Effect::Asserted { predicate, fact, .. } => ("assert", Some(predicate.clone()), fact),
             Effect::Retracted { predicate, fact, .. } => ("retract", Some(predicate.clone()), fact),
             Effect::Emitted { event } => {

@@ -87,6 +87,7 @@ impl Filter {
     /// Returns an entry without the effects that are not told.
     pub fn cut(&self, mut entry: LogEntry) -> LogEntry {
         entry.effects.truncate(self.effects.unwrap_or(usize::MAX));
+        entry.notes.truncate(self.effects.unwrap_or(usize::MAX));
         entry
     }
 

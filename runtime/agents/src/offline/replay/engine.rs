@@ -112,7 +112,7 @@ impl Engine {
         engine.load(program, modules, kb, version)?;
         // Every fresh engine handles this first.
         let mut outside = |key: &[u8]| Err(no_outside(key));
-        engine.handle(version, vec![Trigger::Engine], kb, modules, &mut outside)?;
+        engine.handle((version, 0), vec![Trigger::Engine], kb, modules, &mut outside)?;
         Ok(engine)
     }
 
@@ -163,10 +163,10 @@ impl Engine {
         }
     }
 
-    /// Has the program handle triggers, at a version of the facts.
+    /// Has the program handle triggers, at a version of the facts and a time.
     pub(super) fn handle(
         &mut self,
-        version: u64,
+        (version, time): (u64, u64),
         items: Vec<Trigger>,
         kb: &Kb,
         modules: &Modules,
@@ -182,7 +182,7 @@ impl Engine {
         let mut handled = new();
         self.batches += 1;
         let sequence = std::mem::take(&mut self.pending).into_vec();
-        let changes = Changes { to: version, more: false, sequence };
+        let changes = Changes { to: version, more: false, time, sequence };
         let (batch, watched) = (self.batches, Vec::new());
         self.process.send(&ToEngine::Triggers {
             batch,
@@ -216,7 +216,7 @@ impl Engine {
             FromEngine::Propose { proposal, run, draft, effects, .. } => {
                 let draft = Draft::read(&Bytes::from(draft));
                 let draft = draft.map_err(|e| EngineFailure::Frame(e.to_string()))?;
-                handled.would.lines.extend(draft.ops.iter().map(|op| Line::of_op(op, kb)));
+                handled.would.lines.extend(draft.ops.iter().filter_map(|op| Line::of_op(op, kb)));
                 handled.add_run(&run, effects);
                 // The program sees its writes as committed, but the facts stay those of the log.
                 self.outcome(proposal, Outcome::Committed { index: version }, version)?;
@@ -288,10 +288,16 @@ impl Engine {
         let last = frames.len() - 1;
         for (n, effects) in frames.into_iter().enumerate() {
             let mut w = Writer::new();
-            Change { index: version.max(1), by: String::new(), is_by_agent: false, effects }
-                .write(&mut w);
+            Change {
+                index: version.max(1),
+                by: String::new(),
+                is_by_agent: false,
+                effects,
+                time: 0,
+            }
+            .write(&mut w);
             let (more, to) = (n < last, if n < last { 0 } else { version });
-            let changes = Changes { to, more, sequence: w.into_vec() };
+            let changes = Changes { to, more, time: 0, sequence: w.into_vec() };
             self.process.send(&ToEngine::Changes { changes })?;
             if more {
                 self.expect_pull()?;

@@ -21,6 +21,7 @@ pub use run::{Comparison, Line, Mark};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 use synod_agent_core::{Watches, trigger_of};
+use synod_core::agenda::{result_in, time_in};
 use synod_core::apply::{Change, Effect, Outcome, State};
 use synod_core::command::{Command, Exchange, Origin, Record};
 use synod_core::kb::{Kb, Position};
@@ -99,13 +100,14 @@ pub enum ReplayError {
 }
 
 fn last_event(change: &Change) -> Option<Position> {
-    let (n, _) = change.effects.iter().rfind(|(_, e)| matches!(e, Effect::Emitted { .. }))?;
+    let (n, _) = change.effects.iter().rfind(|(_, e)| e.is_trigger())?;
     Some(Position { index: change.index, n: *n })
 }
 
 fn size(change: &Change) -> usize {
     let bytes = change.effects.iter().map(|(_, effect)| match effect {
         Effect::Emitted { event: bytes }
+        | Effect::Noted { note: bytes }
         | Effect::Asserted { fact: bytes, .. }
         | Effect::Retracted { fact: bytes, .. } => bytes.len() + size_of::<Effect>(),
     });
@@ -164,7 +166,8 @@ impl Replay {
         let command = Command::decode(bytes);
         let applied = self.state.apply(time, bytes);
         let change = applied.change.map(|change| Arc::new(self.opened(change)));
-        let is_done = matches!(applied.outcome, Outcome::Committed(_));
+        // A command that was sent twice has the index of its first copy.
+        let is_done = applied.outcome == Outcome::Committed(index);
         let compared = match command {
             // A malformed command is refused when it is applied, and does no harm.
             Err(why) if is_done => return Err(ReplayError::Command { index, why }),
@@ -206,6 +209,9 @@ impl Replay {
         for (n, effect) in &change.effects {
             match effect {
                 Effect::Emitted { event } => drop(stored.insert(*n, event.clone())),
+                Effect::Noted { note } if effect.is_trigger() => {
+                    drop(stored.insert(*n, note.clone()))
+                }
                 Effect::Asserted { predicate, fact, .. } if &*predicate.name == FORGOTTEN => {
                     if let Some(id) = number_in(fact) {
                         self.destroyed.entry(KeyId(id)).or_insert(change.index);
@@ -300,9 +306,14 @@ impl Replay {
             return Ok(None);
         }
         self.follow(version);
-        let would = self.run(&triggers)?;
         let effects = change.map_or(&[][..], |change| &change.effects);
-        let mut was: Vec<Line> = effects.iter().map(|(_, effect)| Line::of(effect)).collect();
+        let noted_time = effects.iter().find_map(|(_, effect)| match effect {
+            Effect::Noted { note } => time_in(note),
+            _ => None,
+        });
+        let would = self.run(&triggers, noted_time.unwrap_or(time))?;
+        let mut was: Vec<Line> =
+            effects.iter().filter_map(|(_, effect)| Line::of(effect)).collect();
         let mut would_be = would.lines;
         if self.knows_sent {
             was.extend(record.sent.iter().map(|term| Line::sent(term)));
@@ -320,7 +331,7 @@ impl Replay {
     fn triggers(&self, to: Position, record: &Record) -> Vec<Trigger> {
         let unpositioned = record.triggers.iter().map(|term| match Term::decode(term) {
             Ok(Term::Atom(name)) if &*name == "start" => Trigger::Start,
-            _ => Trigger::Recorded { term: term.to_vec() },
+            _ => Trigger::Recorded { term: term.to_vec(), time: None },
         });
         let mut triggers: Vec<Trigger> = unpositioned.collect();
         for change in &self.waiting {
@@ -337,11 +348,12 @@ impl Replay {
     fn trigger(&self, change: &Change, at: Position, effect: &Effect) -> Option<Trigger> {
         let is_selected = match effect {
             Effect::Emitted { .. } => true,
+            Effect::Noted { note } => result_in(note).is_some_and(|(of, ..)| of == self.agent),
             Effect::Asserted { predicate, .. } | Effect::Retracted { predicate, .. } => {
                 self.watches.includes(predicate, change.is_by(&self.agent))
             }
         };
-        is_selected.then(|| trigger_of(&change.by, at, effect).0)
+        is_selected.then(|| trigger_of(change, at.n, effect).0)
     }
 
     /// Moves the cursor, and drops the changes before it.
@@ -365,7 +377,7 @@ impl Replay {
     }
 
     /// Has the program handle triggers. If the engine dies, the next run starts another.
-    fn run(&mut self, triggers: &[Trigger]) -> Result<run::NewRun, ReplayError> {
+    fn run(&mut self, triggers: &[Trigger], time: u64) -> Result<run::NewRun, ReplayError> {
         let (version, replica) = (self.version, &self.replica);
         self.modules.update_versions(replica);
         // Triggers without a position were handled with the modules of that time.
@@ -381,7 +393,7 @@ impl Replay {
         // The answer was written before the run was.
         let (state, agent) = (&mut self.state, &self.agent);
         let mut outside = |key: &[u8]| known_in(state, agent, key);
-        match engine.handle(version, triggers.to_vec(), replica, modules, &mut outside) {
+        match engine.handle((version, time), triggers.to_vec(), replica, modules, &mut outside) {
             Ok(handled) => {
                 handled.own.iter().for_each(|effect| _ = self.watches.apply(effect));
                 // An engine that is to be renewed, or has called halt, is dropped.

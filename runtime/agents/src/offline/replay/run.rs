@@ -2,6 +2,7 @@
 
 use serde::Serialize;
 use synod_api::json::text_of;
+use synod_core::agenda::time_in;
 use synod_core::apply::Effect;
 use synod_core::command::Op;
 use synod_core::kb::{End, Kb};
@@ -58,18 +59,25 @@ impl NewRun {
 }
 
 impl Line {
-    pub(super) fn of(effect: &Effect) -> Self {
-        match effect {
+    pub(super) fn of(effect: &Effect) -> Option<Self> {
+        Some(match effect {
+            Effect::Noted { note } => return Self::of_note(note),
             Effect::Asserted { order, fact, .. } if *order < 0 => Self(goal("asserta", fact)),
             Effect::Asserted { fact, .. } => Self(goal("assertz", fact)),
             Effect::Retracted { fact, .. } => Self(goal("retract", fact)),
             Effect::Emitted { event } => Self(goal("broadcast", event)),
-        }
+        })
+    }
+
+    /// Returns a line for a note, unless it only serves the replay.
+    fn of_note(note: &[u8]) -> Option<Self> {
+        time_in(note).is_none().then(|| Self(text_of(note)))
     }
 
     /// Returns a line for an operation of a draft. `kb` has the facts that it retracts.
-    pub(super) fn of_op(op: &Op, kb: &Kb) -> Self {
-        match op {
+    pub(super) fn of_op(op: &Op, kb: &Kb) -> Option<Self> {
+        Some(match op {
+            Op::Note { note } => return Self::of_note(note),
             Op::Assert { end: End::First, fact } => Self(goal("asserta", fact)),
             Op::Assert { end: End::Last, fact } => Self(goal("assertz", fact)),
             Op::Emit { event } => Self(goal("broadcast", event)),
@@ -80,7 +88,7 @@ impl Line {
                     |fact| goal("retract", &fact.bytes),
                 ))
             }
-        }
+        })
     }
 
     /// Returns a line for an encoded `publish(Topic, Term)`, `send(Agent, Term)` or `udp_send(Scope, Term)`.

@@ -184,7 +184,16 @@ fn only_the_holder_of_the_present_epoch_acts() {
 
 fn letter(epoch: u64, seq: u64, turn: (Position, Position), event: Bytes) -> Command {
     let (agent, reason) = ("a".to_owned(), "died three times".to_owned());
-    Command::Letter(Letter { agent, epoch, seq, from: turn.0, to: turn.1, event, reason })
+    Command::Letter(Letter {
+        agent,
+        epoch,
+        seq,
+        from: turn.0,
+        to: turn.1,
+        event,
+        reason,
+        time: None,
+    })
 }
 
 #[test]
@@ -202,8 +211,8 @@ fn a_letter_passes_its_event_over_and_is_kept_until_it_is_dropped() {
     let kept = |space: &Space| space.state.agents()["a"].letters.clone();
     let reason = "died three times".to_owned();
     let expected = [
-        (start, DeadLetter { event: p(1, 1), reason: reason.clone(), index }),
-        (own, DeadLetter { event: p(2, 2), reason, index: own.index }),
+        (start, DeadLetter { event: p(1, 1), reason: reason.clone(), index, time: None }),
+        (own, DeadLetter { event: p(2, 2), reason, index: own.index, time: None }),
     ];
     assert_eq!(kept(&space), BTreeMap::from(expected));
     let drop = |positions| Command::DropLetters { agent: "a".to_owned(), positions };

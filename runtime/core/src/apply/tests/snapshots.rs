@@ -150,8 +150,16 @@ fn with_all_kinds() -> Space {
     space.expect(&Command::Claim(Claim { declared, ..claim("a", 0) }));
     let here = position(space.state.index(), 0);
     let (agent, reason) = ("a".to_owned(), "why".to_owned());
-    let letter =
-        Letter { agent, epoch: here.index, seq: 1, from: here, to: here, event: p(1, 1), reason };
+    let letter = Letter {
+        agent,
+        epoch: here.index,
+        seq: 1,
+        from: here,
+        to: here,
+        event: p(1, 1),
+        reason,
+        time: None,
+    };
     space.expect(&Command::Letter(letter));
     space.expect(&publish("m".to_owned(), "p.".to_owned()));
     space

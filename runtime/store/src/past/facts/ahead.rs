@@ -90,7 +90,7 @@ fn writes_to(command: &Command, predicate: &Indicator) -> bool {
         Command::Transact(transaction) => transaction.ops.iter().any(|op| match op {
             Op::Assert { fact, .. } => Indicator::of(fact).as_ref() == Some(predicate),
             Op::Retract { predicate: of, .. } => of == predicate,
-            Op::Emit { .. } => false,
+            Op::Emit { .. } | Op::Note { .. } => false,
         }),
         Command::Exchange(exchange) => {
             exchange.predicates.iter().any(|(one, other)| one == predicate || other == predicate)

@@ -169,7 +169,7 @@ impl Builder {
     /// Notes the keys of the fact that an operation will change, and the order that it may get.
     fn note(&mut self, op: &Op, orders: &mut Vec<((u64, bool), i64)>) {
         let (predicate, fact) = match op {
-            Op::Emit { .. } => return,
+            Op::Emit { .. } | Op::Note { .. } => return,
             Op::Assert { fact, .. } => match Indicator::of(fact) {
                 Some(predicate) => (predicate, fact.clone()),
                 None => return,

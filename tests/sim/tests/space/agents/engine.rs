@@ -151,7 +151,7 @@ impl List {
             (Trigger::Gap { from, to }, _) => {
                 self.ops.push(assert("gap", &[*from as i64, *to as i64]))
             }
-            (Trigger::Recorded { term }, _) => {
+            (Trigger::Recorded { term, .. }, _) => {
                 position_in(term).into_iter().for_each(|at| self.note(at))
             }
             (_, Some(at)) => {

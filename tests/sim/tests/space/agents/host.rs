@@ -312,6 +312,10 @@ impl View for Sight<'_> {
         })
     }
 
+    fn has_second_level(&self) -> bool {
+        self.run.state().level() >= synod_core::level::Level::SECOND
+    }
+
     fn has_leader(&self) -> bool {
         self.run.shell.leader.2.is_some()
     }
