@@ -1,1 +1,20 @@
 //! JSON as Prolog terms.
+//!
+//! | JSON | term |
+//! |---|---|
+//! | `{"a": 1}` | `object([a=1])`: keys are atoms, in their order and with their duplicates |
+//! | `[1, 2]`, `[]` | `array([1, 2])`, `array([])` |
+//! | `"ab"`, `""` | `"ab"`, `""` |
+//! | `1`, `1.0` | the same integer, the nearest float |
+//! | `true`, `false`, `null` | these atoms; other atoms are written as strings |
+
+mod error;
+mod path;
+mod read;
+mod shape;
+mod write;
+
+pub use error::{Error, MAX_BYTES, MAX_DEPTH};
+pub use path::get;
+pub use read::from_text;
+pub use write::to_text;
