@@ -13,6 +13,7 @@ mod effects;
 mod engine;
 mod errors;
 mod goal;
+mod http;
 mod letters;
 mod lifecycle;
 mod live;

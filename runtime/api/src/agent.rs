@@ -3,6 +3,7 @@
 use crate::{Problem, RebuildOf};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
 
 /// The limits and permissions of an agent's engines.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -22,6 +23,12 @@ pub struct AgentOptions {
     pub allow_write: Vec<String>,
     /// Whether sockets may be opened.
     pub allow_net: bool,
+    /// Hosts to which the node makes HTTP requests for it: `host`, `host:port` or `*.domain`.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub allow_http: Vec<String>,
+    /// The secrets that the headers of its requests may name, each with the absolute path of its file on the node.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub secrets: BTreeMap<String, String>,
     /// Multicast groups to join: `239.0.0.2:20005%lo`.
     pub multicast: Vec<String>,
     /// Whether predicates that are read far more often than written are copied into the engine. This only affects
@@ -69,6 +76,8 @@ impl Default for AgentOptions {
             allow_read: Vec::new(),
             allow_write: Vec::new(),
             allow_net: false,
+            allow_http: Vec::new(),
+            secrets: BTreeMap::new(),
             multicast: Vec::new(),
             copies: true,
             toplevel: false,

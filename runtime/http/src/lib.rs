@@ -1,1 +1,21 @@
 //! The HTTP requests that a node makes for its agents.
+//!
+//! A [`Request`] is read from terms, without I/O. A [`Client`] sends it as far as an agent's [`Grants`] allow, and
+//! returns an [`Answer`] or a [`Failure`], neither of which contains a secret of the request.
+
+mod answer;
+mod arguments;
+mod client;
+mod failure;
+mod grants;
+mod names;
+mod request;
+mod secrets;
+mod trust;
+
+pub use answer::{Answer, MAX_RESPONSE_BYTES};
+pub use client::Client;
+pub use failure::Failure;
+pub use grants::{Grants, check_host};
+pub use request::Request;
+pub use secrets::check_secret;

@@ -59,7 +59,19 @@ pub(super) struct OptionArgs {
         hide_env = true
     )]
     allow_write: Vec<PathBuf>,
-    /// Let it open sockets
+    /// Let it make HTTP requests to a host: api.example.com, localhost:8080, '*.example.com'; may be repeated
+    #[arg(
+        long,
+        env = "SYNOD_ALLOW_HTTP",
+        value_name = "HOST",
+        value_delimiter = ',',
+        hide_env = true
+    )]
+    allow_http: Vec<String>,
+    /// Let its HTTP headers name secret(NAME), which the node reads from FILE for each request; may be repeated
+    #[arg(long, env = "SYNOD_SECRET", value_name = "NAME=@FILE", hide_env = true)]
+    secret: Vec<String>,
+    /// Let it open sockets, and make HTTP requests to any host
     #[arg(long, env = "SYNOD_ALLOW_NET", hide_env = true, value_parser = units::switch())]
     allow_net: bool,
     /// Let it do whatever this user may
@@ -88,6 +100,8 @@ impl OptionArgs {
             allow_read: all(&self.allow_read)?,
             allow_write: all(&self.allow_write)?,
             allow_net: self.allow_net,
+            allow_http: self.allow_http.clone(),
+            secrets: self.secret.iter().map(|it| secret(it)).collect::<Result<_, _>>()?,
             multicast: self.multicast.clone(),
             copies: !self.no_copies,
             toplevel: false,
@@ -99,6 +113,18 @@ impl OptionArgs {
             rebuild: None,
         })
     }
+}
+
+/// Returns the name and the file of a secret. The error does not quote the argument, which may be the secret itself.
+fn secret(argument: &str) -> Result<(String, String), Failure> {
+    let is_name = |name: &str| !name.is_empty() && !name.contains('=');
+    let parts = argument.split_once("=@").filter(|(name, _)| is_name(name));
+    // Links stay as they are: a rotation may replace them.
+    let read = |(name, file): (&str, &str)| {
+        Some((name.to_owned(), std::path::absolute(file).ok()?.to_str()?.to_owned()))
+    };
+    let hint = "--secret takes NAME=@FILE: put the value into a file, since other users can see a command line";
+    parts.and_then(read).ok_or_else(|| Failure::error(hint))
 }
 
 /// Returns the absolute path of a file or folder that exists.

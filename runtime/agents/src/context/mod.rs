@@ -29,7 +29,7 @@ use synod_net::{Net, Rights};
 use synod_prolog::Template;
 use synod_prolog::frame::{Effect, Trigger};
 use synod_space::Space;
-use tokio::sync::{Notify, mpsc, watch};
+use tokio::sync::{Notify, OnceCell, mpsc, watch};
 use tokio::time::{Instant, sleep};
 
 /// Topics that one agent may subscribe to, at most.
@@ -47,6 +47,8 @@ pub(crate) struct Context {
     pub(crate) template: Arc<Template>,
     pub(crate) folders: Folders,
     pub(crate) outside_locks: OutsideLocks,
+    /// Connections to other systems, from the first request on.
+    pub(crate) http: OnceCell<synod_http::Client>,
     /// Clients that listen to topics.
     pub(crate) listeners: Listeners,
     /// Notified when the topics with listeners on this node change.
@@ -89,6 +91,7 @@ impl Context {
             template: Arc::new(Template::new(executable)),
             folders: Folders(folder),
             outside_locks: OutsideLocks::default(),
+            http: OnceCell::new(),
             listeners: Listeners::default(),
             topics_changed: Arc::default(),
             outbox: Outbox::default(),

@@ -44,6 +44,11 @@ impl Agents {
         if let Some(known) = self.context.agent(&name).filter(|agent| agent.status.is_alive()) {
             return Err(already_runs(&name, &known));
         }
+        let exposed = match reason {
+            StartReason::Requested => crate::http::check_grants(&definition)?,
+            // A secret that is missing by now fails the requests that name it, and nothing else.
+            StartReason::Autostart(_) => Vec::new(),
+        };
         let begins_at = match &run.from {
             Some(from) => {
                 beginning::check_members(&self.context, &space)?;
@@ -74,6 +79,7 @@ impl Agents {
         match task::start(&self.context, &handle, receiver, (reason, run.keep, begins_at)).await {
             Ok(mut warnings) => {
                 warnings.extend(beginning::warning_of_cut(&run, begins_at));
+                warnings.extend(exposed.into_iter().map(|text| warning(&run.program, text)));
                 warn(&handle, warnings);
                 if is_open(&handle) {
                     let text = format!(

@@ -353,13 +353,15 @@ fn check_options(options: &AgentOptions) -> Result<(), ErrorBody> {
         options;
     let is_plain = *sandbox
         && !allow_net
+        && options.allow_http.is_empty()
+        && options.secrets.is_empty()
         && rebuild.is_none()
         && [allow_read, allow_write, multicast].iter().all(|granted| granted.is_empty());
     if is_plain {
         return Ok(());
     }
-    let text = "an agent gets files, sockets and multicast groups only from the owner of its node: start it there with \
-                `synod run`";
+    let text = "an agent gets files, sockets, hosts, secrets and multicast groups only from the owner of its node: \
+                start it there with `synod run`";
     Err(error(Code::Refused, text))
 }
 
@@ -373,6 +375,11 @@ mod tests {
         for options in [
             AgentOptions { sandbox: false, ..AgentOptions::default() },
             AgentOptions { allow_net: true, ..AgentOptions::default() },
+            AgentOptions { allow_http: vec!["localhost".to_owned()], ..AgentOptions::default() },
+            AgentOptions {
+                secrets: [("key".into(), "/key".into())].into(),
+                ..AgentOptions::default()
+            },
             AgentOptions { allow_read: vec!["/".to_owned()], ..AgentOptions::default() },
             AgentOptions { multicast: vec!["239.0.0.2:1".to_owned()], ..AgentOptions::default() },
         ] {

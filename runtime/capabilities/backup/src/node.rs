@@ -214,6 +214,7 @@ fn reaches_outside(options: &Value) -> bool {
     let is_off = |name: &str| options[name].as_bool() == Some(false);
     is_off("sandbox")
         || options["allow_net"].as_bool() == Some(true)
+        || is_some("allow_http")
         || is_some("allow_write")
         || is_some("multicast")
 }

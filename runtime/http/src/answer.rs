@@ -1,0 +1,128 @@
+//! A response as a term.
+
+use crate::failure::Failure;
+use crate::request::{Form, Request, Wanted};
+use crate::secrets::Secrets;
+use encoding_rs::{Encoding, UTF_8};
+use mime::Mime;
+use reqwest::Response;
+use reqwest::header::{CONTENT_TYPE, DATE, HeaderMap, HeaderName, HeaderValue, RETRY_AFTER};
+use std::time::{Duration, SystemTime};
+use synod_term::Term;
+
+/// The maximum size of a body, and of a response as a term. The rest of a term's size is left for the event or the fact
+/// around it, and for sealing that.
+pub const MAX_RESPONSE_BYTES: usize = 1_000_000;
+/// A server's mistake must not put off the next attempt for ever.
+const MAX_RETRY_AFTER: Duration = Duration::from_secs(24 * 60 * 60);
+
+/// What a server has answered, with any status.
+#[derive(Clone, Debug)]
+pub struct Answer {
+    /// `response(Status, Headers, Body)`.
+    pub response: Term,
+    /// The URL that has answered, after all redirects.
+    pub url: Term,
+    status: u16,
+    retry_after: Option<Duration>,
+}
+
+impl Answer {
+    /// Returns the response if its status is 2xx.
+    pub fn success(self) -> Result<Term, Failure> {
+        match self.status {
+            200..300 => Ok(self.response),
+            status => Err(failure(self.response, status, self.retry_after)),
+        }
+    }
+
+    pub(crate) fn new(
+        request: &Request,
+        head: &Response,
+        body: &[u8],
+        secrets: &Secrets,
+    ) -> Result<Self, Failure> {
+        let (status, retry_after) = (head.status().as_u16(), retry_after(head.headers()));
+        let too_large = || {
+            let args = [Term::integer(status), Term::integer(MAX_RESPONSE_BYTES)];
+            failure(Term::structure("response_too_large", args), status, retry_after)
+        };
+        if body.len() > MAX_RESPONSE_BYTES {
+            return Err(too_large());
+        }
+        let clean = |mut term| {
+            secrets.redact(&mut term);
+            term
+        };
+        let body = decoded(request.form, head.headers(), body).map(clean).unwrap_or_else(|| {
+            let bytes = secrets.redact_bytes(body).into_iter().map(|it| Term::Integer(it.into()));
+            Term::structure("bytes", [Term::list(bytes.collect())])
+        });
+        let headers = clean(wanted(request, head.headers()));
+        let response = Term::structure("response", [Term::integer(status), headers, body]);
+        if !response.encode().is_ok_and(|bytes| bytes.len() <= MAX_RESPONSE_BYTES) {
+            return Err(too_large());
+        }
+        Ok(Self { response, url: clean(Term::string(head.url().as_str())), status, retry_after })
+    }
+}
+
+fn failure(why: Term, status: u16, retry_after: Option<Duration>) -> Failure {
+    Failure { why, is_transient: matches!(status, 408 | 425 | 429 | 500..600), retry_after }
+}
+
+fn header(headers: &HeaderMap, name: HeaderName) -> Option<&str> {
+    headers.get(name)?.to_str().ok()
+}
+
+/// Returns a header's value, which is UTF-8 or else Latin-1.
+pub(crate) fn text_of(value: &HeaderValue) -> String {
+    let latin = |_| value.as_bytes().iter().copied().map(char::from).collect();
+    str::from_utf8(value.as_bytes()).map_or_else(latin, str::to_owned)
+}
+
+fn wanted(request: &Request, headers: &HeaderMap) -> Term {
+    let names: Vec<_> = match &request.wanted {
+        Some(Wanted::All) => headers.keys().collect(),
+        Some(Wanted::Named(names)) => names.iter().collect(),
+        None => Vec::new(),
+    };
+    let pairs = names.into_iter().flat_map(|name| {
+        let values = headers.get_all(name).into_iter().map(|value| Term::string(text_of(value)));
+        values.map(|value| Term::structure("=", [Term::atom(name.as_str()), value]))
+    });
+    Term::list(pairs.collect())
+}
+
+/// Returns a body as JSON or as text, unless it is to be bytes.
+fn decoded(form: Form, headers: &HeaderMap, body: &[u8]) -> Option<Term> {
+    match form {
+        Form::Bytes => return None,
+        Form::None => return Some(Term::EMPTY),
+        Form::ByType | Form::Json | Form::Text => {}
+    }
+    let kind = header(headers, CONTENT_TYPE).and_then(|kind| kind.parse::<Mime>().ok());
+    let charset = kind.as_ref().and_then(|kind| kind.get_param(mime::CHARSET));
+    let encoding = charset.and_then(|name| Encoding::for_label(name.as_str().as_bytes()));
+    let (text, _, is_malformed) = encoding.unwrap_or(UTF_8).decode(body);
+    if is_malformed || text.contains('\0') {
+        return None;
+    }
+    let says_json = kind.is_some_and(|it| it.suffix().unwrap_or(it.subtype()) == mime::JSON);
+    let is_json = form == Form::Json || form == Form::ByType && says_json;
+    let json = if is_json { synod_json::from_text(&text).ok() } else { None };
+    Some(json.unwrap_or_else(|| Term::string(text)))
+}
+
+fn retry_after(headers: &HeaderMap) -> Option<Duration> {
+    let date = |name| httpdate::parse_http_date(header(headers, name)?).ok();
+    let wait = match header(headers, RETRY_AFTER)?.parse() {
+        Ok(seconds) => Duration::try_from_secs_f64(seconds).ok()?,
+        Err(_) => {
+            // By the server's own clock, which may differ from this one.
+            let now = date(DATE).unwrap_or_else(SystemTime::now);
+            date(RETRY_AFTER)?.duration_since(now).unwrap_or_default()
+        }
+    };
+    Some(wait.min(MAX_RETRY_AFTER))
+}

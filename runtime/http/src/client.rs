@@ -1,0 +1,164 @@
+//! Sends requests, and follows their redirects.
+
+use crate::answer::{Answer, MAX_RESPONSE_BYTES, text_of};
+use crate::failure::Failure;
+use crate::grants::{Grants, place_of};
+use crate::names::Names;
+use crate::request::{Form, Request, is_http};
+use crate::secrets::Secrets;
+use crate::trust;
+use bytes::Bytes;
+use reqwest::header::{
+    AUTHORIZATION, CONTENT_ENCODING, CONTENT_LENGTH, CONTENT_TYPE, COOKIE, HeaderMap, LOCATION,
+    PROXY_AUTHORIZATION,
+};
+use reqwest::redirect::Policy;
+use reqwest::{Method, Response, Url};
+use std::error::Error;
+use std::time::Duration;
+use synod_term::Term;
+use tokio::sync::Semaphore;
+use tokio::time::timeout;
+
+/// Many servers close an idle connection after five seconds, and a request that crosses that is lost.
+const IDLE_TIMEOUT: Duration = Duration::from_secs(4);
+
+/// A pool of connections. It keeps no cookies, so agents can share it.
+pub struct Client {
+    pool: reqwest::Client,
+    turns: Semaphore,
+    issuer_hint: String,
+}
+
+/// A request on its way through redirects.
+struct Hop {
+    url: Url,
+    method: Method,
+    headers: HeaderMap,
+    body: Option<Bytes>,
+}
+
+impl Client {
+    /// Reads the proxy variables and the trusted certificates. Requests beyond `max_requests` wait their turn. Blocks.
+    pub fn new(max_requests: usize) -> Result<Self, String> {
+        let (tls, issuer_hint) = trust::settings().map_err(|error| error.to_string())?;
+        let pool = reqwest::Client::builder()
+            .tls_backend_preconfigured(tls)
+            .dns_resolver(Names::default())
+            .redirect(Policy::none())
+            .pool_idle_timeout(IDLE_TIMEOUT)
+            .http1_title_case_headers()
+            .user_agent(concat!("synod/", env!("CARGO_PKG_VERSION")))
+            .build()
+            .map_err(|error| error.to_string())?;
+        Ok(Self { pool, turns: Semaphore::new(max_requests), issuer_hint })
+    }
+
+    /// Sends a request once. Dropping the future cancels it.
+    pub async fn send(&self, request: &Request, grants: Grants<'_>) -> Result<Answer, Failure> {
+        let mut secrets = Secrets::default();
+        let limit = request.timeout.unwrap_or(Duration::MAX);
+        let ended = timeout(limit, self.exchange(request, grants, &mut secrets)).await;
+        ended.map_err(|_| Failure::transient(Term::atom("timeout")))?.map_err(|mut failure| {
+            secrets.redact(&mut failure.why);
+            failure
+        })
+    }
+
+    async fn exchange(
+        &self,
+        request: &Request,
+        grants: Grants<'_>,
+        secrets: &mut Secrets,
+    ) -> Result<Answer, Failure> {
+        grants.permit(&request.url)?;
+        let _turn = self.turns.acquire().await;
+        let default = if request.body.is_some() { Method::POST } else { Method::GET };
+        let mut hop = Hop {
+            url: request.url.clone(),
+            method: request.method.clone().unwrap_or(default),
+            headers: secrets.fill_in(&request.headers, grants.secrets).await?,
+            body: request.body.clone(),
+        };
+        for _ in 0..=request.max_redirects {
+            let failed = |error| self.failure(&hop.url, error);
+            let mut response = hop.send(&self.pool).await.map_err(failed)?;
+            let next = hop.target(&response, secrets).filter(|_| request.max_redirects > 0);
+            let Some(next) = next else {
+                let body = body_of(&mut response, request.form).await.map_err(failed)?;
+                return Answer::new(request, &response, &body, secrets);
+            };
+            grants.permit(&next)?;
+            hop.redirect(response.status().as_u16(), next);
+        }
+        let most = Term::integer(request.max_redirects);
+        Err(Failure::permanent(Term::structure("too_many_redirects", [most])))
+    }
+
+    fn failure(&self, url: &Url, error: reqwest::Error) -> Failure {
+        // A URL may have a password or personal data, and this text goes into logs.
+        let error = error.without_url();
+        let causes = std::iter::successors(error.source().or(Some(&error)), |&it| it.source());
+        let causes = causes.map(ToString::to_string).filter(|it| !it.starts_with("client error"));
+        let mut text = causes.fold(place_of(url), |text, cause| format!("{text}: {cause}"));
+        if text.contains("UnknownIssuer") {
+            text = format!("{text}: {}", self.issuer_hint);
+        }
+        Failure { is_transient: !error.is_builder(), ..Failure::network(text) }
+    }
+}
+
+/// Reads a body to its end, or until it is too large.
+async fn body_of(response: &mut Response, form: Form) -> reqwest::Result<Vec<u8>> {
+    let mut body = Vec::new();
+    while body.len() <= MAX_RESPONSE_BYTES
+        && let Some(chunk) = response.chunk().await?
+    {
+        body.extend_from_slice(&chunk);
+    }
+    // It is read even if it is not wanted, so that the connection can be used again.
+    Ok(if form == Form::None { Vec::new() } else { body })
+}
+
+impl Hop {
+    async fn send(&self, pool: &reqwest::Client) -> reqwest::Result<Response> {
+        let request = pool.request(self.method.clone(), self.url.clone());
+        let request = request.headers(self.headers.clone());
+        let takes_body = [Method::POST, Method::PUT, Method::PATCH].contains(&self.method);
+        let request = match self.body.clone().filter(|body| !body.is_empty()) {
+            Some(body) => request.body(body),
+            // Some servers answer 411 otherwise.
+            None if takes_body => request.header(CONTENT_LENGTH, 0),
+            None => request,
+        };
+        request.send().await
+    }
+
+    /// Returns where a response redirects to, if that can be followed.
+    fn target(&self, response: &Response, secrets: &Secrets) -> Option<Url> {
+        let redirects = matches!(response.status().as_u16(), 301..=303 | 307 | 308);
+        let location = text_of(response.headers().get(LOCATION).filter(|_| redirects)?);
+        let next = self.url.join(&location).ok().filter(is_http)?;
+        (next.origin() == self.url.origin() || !secrets.are_in(&location)).then_some(next)
+    }
+
+    /// Changes the request as the Fetch standard does.
+    fn redirect(&mut self, status: u16, next: Url) {
+        let mut dropped = Vec::new();
+        if status == 303 && self.method != Method::HEAD
+            || status < 303 && self.method == Method::POST
+        {
+            (self.method, self.body) = (Method::GET, None);
+            dropped.extend([CONTENT_TYPE, CONTENT_ENCODING]);
+        }
+        if next.origin() != self.url.origin() {
+            let secret = self.headers.iter().filter(|(_, value)| value.is_sensitive());
+            dropped.extend(secret.map(|(name, _)| name.clone()));
+            dropped.extend([AUTHORIZATION, PROXY_AUTHORIZATION, COOKIE]);
+        }
+        for name in dropped {
+            self.headers.remove(name);
+        }
+        self.url = next;
+    }
+}

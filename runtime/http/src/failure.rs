@@ -1,0 +1,35 @@
+//! Why a request had no success.
+
+use std::time::Duration;
+use synod_term::Term;
+
+/// Why a request had no success, and whether to repeat it.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Failure {
+    /// The reason, for the program.
+    pub why: Term,
+    /// Whether another attempt may end differently.
+    pub is_transient: bool,
+    /// How long the server has asked to wait before that.
+    pub retry_after: Option<Duration>,
+}
+
+impl Failure {
+    /// A failure that another attempt would repeat.
+    pub fn permanent(why: Term) -> Self {
+        Self { why, is_transient: false, retry_after: None }
+    }
+
+    /// `not_allowed(Text)`.
+    pub fn not_allowed(text: &str) -> Self {
+        Self::permanent(Term::structure("not_allowed", [Term::string(text)]))
+    }
+
+    pub(crate) fn transient(why: Term) -> Self {
+        Self { why, is_transient: true, retry_after: None }
+    }
+
+    pub(crate) fn network(text: String) -> Self {
+        Self::transient(Term::structure("network", [Term::string(text)]))
+    }
+}
