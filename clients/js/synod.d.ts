@@ -71,6 +71,18 @@ export type Committed = {
     outcome: 'committed';
     index: number;
     warning?: string;
+    reply?: Reply;
+};
+export type Wait = {
+    agent?: string;
+    timeout_ms?: number;
+};
+export type Reply = {
+    status: 'replied' | 'handled' | 'refused' | 'failed' | 'unhandled' | 'pending' | 'unknown';
+    agent?: string;
+    text: string;
+    value?: Answer['bindings'][string];
+    letter?: boolean;
 };
 export type Result = End & {
     answers: Answer[];
@@ -105,6 +117,7 @@ export type FactsOptions = Stoppable & {
     local?: boolean;
 };
 export type BroadcastOptions = Stoppable & {
+    wait?: boolean | Wait;
     space?: string;
     bindings?: Bindings;
     once?: Once | false;
@@ -170,6 +183,10 @@ export declare class SynodError extends Error {
     id: string | undefined;
     /** Its number, to send it again. */
     once: Once | undefined;
+    /** With the code `event`: what has become of the event. */
+    reply: Reply | undefined;
+    /** With the code `event`: where the event is committed. */
+    index: number | undefined;
     /**
      * @param {{ code: string, message: string, reason?: string, problems?: Problem[], id?: string, once?: Once }} body
      * @param {{ status?: number, cause?: unknown }} [more]
@@ -236,7 +253,8 @@ export declare class Synod {
      */
     facts(pattern: string, { signal, ...rest }?: FactsOptions): Promise<Facts>;
     /**
-     * Appends an event to a space, exactly once.
+     * Appends an event to a space, exactly once. With `wait` the result has the `reply` of its handler, and it is an
+     * error with the code `event` unless one has committed.
      *
      * @param {string} term
      * @param {BroadcastOptions} [options]

@@ -4,6 +4,7 @@
  * @module synod-client
  */
 
+import { handled } from './synod/errors.js';
 import { followGoal, solve } from './synod/goals.js';
 import { Http } from './synod/http.js';
 import { LogReader } from './synod/log.js';
@@ -64,10 +65,11 @@ export class Synod {
   }
 
   /** @type {Declared['broadcast']} */
-  async broadcast(term, { signal, once, ...rest } = {}) {
-    const request = post('/v1/broadcast', { term, ...rest });
+  async broadcast(term, { signal, once, wait, ...rest } = {}) {
+    const request = post('/v1/broadcast', { term, ...rest, wait: wait ? { ...(wait === true ? {} : wait) } : undefined });
     const result = await this.#http.tasks.within(signal, (signal) => this.#writer.write(request, once, async () => rest.space, signal));
-    return withWarnings(result, this.#warn);
+    withWarnings(result, this.#warn);
+    return wait ? handled(result) : result;
   }
 
   /** @type {Declared['transact']} */

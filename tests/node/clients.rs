@@ -14,7 +14,7 @@ fn test(name: &str, program: &str, args: &[&str]) {
     let root = Path::new(env!("CARGO_MANIFEST_DIR"));
     let world = World::on_loopback();
     let node = world.up(&["--web", "127.0.0.1:0"]);
-    let bank = root.join("examples/bank.pl");
+    let bank = root.join("clients/bank.pl");
     node.run_agent(bank.to_str().unwrap(), "bank", json!({"max_time_ms": 60_000}));
     // Clients have to take the default from the node: by the list of spaces, it would be this one.
     world.run_ok(["space", "create", "staging"]);

@@ -96,6 +96,7 @@ mod released;
 mod reload;
 mod repeated_calls;
 mod replay;
+mod replies;
 mod resent;
 mod restores;
 mod retention;

@@ -1,6 +1,6 @@
 /** The errors of the client, and what they say about trying again. */
 
-/** @import { Once, Problem } from '../synod.d.ts' */
+/** @import { Committed, Once, Problem, Reply } from '../synod.d.ts' */
 
 /** Codes of the client itself and of the node after which a write may have been done, or may be done later. */
 const UNSETTLED = new Set([
@@ -17,7 +17,7 @@ const WORDS = Object.entries({
 /** An error of the API, or `unreachable`, `closed`, `unknown` or `other_log` from the client itself. */
 export class SynodError extends Error {
   /**
-   * @param {{ code: string, message: string, reason?: string, problems?: Problem[], id?: string, once?: Once }} body
+   * @param {{ code: string, message: string, reason?: string, problems?: Problem[], id?: string, once?: Once, reply?: Reply, index?: number }} body
    * @param {{ status?: number, cause?: unknown }} [more]
    */
   constructor(body, { status, cause } = {}) {
@@ -35,7 +35,23 @@ export class SynodError extends Error {
     this.id = body.id;
     /** Its number, to send it again. */
     this.once = body.once;
+    /** With the code `event`: what has become of the event, and where it is committed. */
+    this.reply = body.reply;
+    this.index = body.index;
   }
+}
+
+/**
+ * Returns the result of an event that was waited for, if a handler has committed.
+ *
+ * @param {Committed | { outcome: 'unknown', id: string }} result
+ */
+export function handled(result) {
+  if (result.outcome === 'unknown') throw new SynodError({ code: 'unknown', message: 'there is no result yet', id: result.id });
+  /** @type {Reply} */
+  const reply = result.reply ?? { status: 'unknown', text: 'the event is committed, and its reply got lost' };
+  if (reply.status === 'replied' || reply.status === 'handled') return result;
+  throw new SynodError({ code: 'event', reason: reply.status, message: `${reply.status}: ${reply.text}`, reply, index: result.index });
 }
 
 /**

@@ -3,13 +3,26 @@
 import { SynodError, codeOf, isUnsettled } from './errors.js';
 import { getOutcome } from './requests.js';
 import { LONGEST_ATTEMPT, inTime, persist } from './time.js';
-/** @import { Committed, Once, Request } from '../synod.d.ts' */
+/** @import { Committed, Once, Request, Wait } from '../synod.d.ts' */
 /** @import { Http } from './http.js' */
 
 /** Codes of refusals that come before the node looks at the number of a write: those of a proxy, and of the token. */
 const TURNED_AWAY = new Set(['http', 'unauthorized']);
 /** Codes of an agent that may be starting, which it does after its node. */
 const STARTING = new Set(['not_found', 'stopped']);
+
+/** How long a node waits for a handler, unless it is told. */
+const DEFAULT_WAIT = 30_000;
+
+/**
+ * How long the node may wait for the handler of an event.
+ *
+ * @param {Request} request
+ */
+export function waitingTime({ body }) {
+  const { wait } = /** @type {{ wait?: Wait }} */ (body);
+  return wait ? (wait.timeout_ms ?? DEFAULT_WAIT) : 0;
+}
 
 /** A write with its number, which is sent until its outcome is known. */
 export class Write {
@@ -118,8 +131,8 @@ export class Write {
   #send(until, signal) {
     const { method, path } = this.#request;
     const body = { ...this.#request.body, once: this.#once() };
-    // Only goals may take long.
-    const limit = Math.max(LONGEST_ATTEMPT, this.#isGoal ? until - Date.now() : 0);
+    // Only goals and handlers may take long.
+    const limit = Math.max(LONGEST_ATTEMPT + waitingTime(this.#request), this.#isGoal ? until - Date.now() : 0);
     return inTime((signal) => this.#node.request(method, path, body, { signal }), signal, limit);
   }
 

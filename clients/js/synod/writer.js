@@ -3,7 +3,7 @@
 import { SynodError, codeOf } from './errors.js';
 import { waitFor } from './tasks.js';
 import { inTime, persist } from './time.js';
-import { Write, isOver, unknown } from './write.js';
+import { Write, isOver, unknown, waitingTime } from './write.js';
 /** @import { Once, Request } from '../synod.d.ts' */
 /** @import { Http } from './http.js' */
 
@@ -63,7 +63,7 @@ export class Writer {
    */
   async #writeNow(request, once, spaceOf, signal) {
     if (once === false) return this.#writeUnnumbered(request, signal);
-    const until = Date.now() + this.#patience;
+    const until = Date.now() + this.#patience + waitingTime(request);
     if (once) {
       return new Write(this.#node, request, () => once, spaceOf, true).settle(until, signal).catch((error) => {
         // Further numbers of its session would be of no use.

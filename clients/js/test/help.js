@@ -7,7 +7,7 @@ import { Synod } from '../synod.js';
 
 export const url = process.env.SYNOD_URL;
 export const token = process.env.SYNOD_TOKEN;
-if (!url || !token) throw new Error('set SYNOD_URL and SYNOD_TOKEN to those of a node that runs examples/bank.pl');
+if (!url || !token) throw new Error('set SYNOD_URL and SYNOD_TOKEN to those of a node that runs clients/bank.pl');
 
 /** The ways by which streams come. `ws` is found by NODE_PATH, as the client itself depends on nothing. */
 export const ways = [

@@ -281,3 +281,14 @@ test('a transaction is given up if its connection leads nowhere', async (t) => {
   const synod = client(t, { fetch: silent, patience: 0 });
   await assert.rejects(synod.transact('true', { space: 'local' }), { code: 'unknown', id: '1-1' });
 });
+
+test('a sender hears the reply, also after a break, and a refusal is an error', async (t) => {
+  const between = await proxy(t);
+  const synod = client(t, {}, between.url);
+  between.losesAnswer = first('/v1/broadcast');
+  const { reply } = await synod.broadcast('echo(X)', { bindings: { X: 'a "b"' }, wait: true });
+  assert.deepEqual([reply.status, reply.value], ['replied', 'a "b"']);
+  const refused = await synod.broadcast('deny(7)', { wait: { agent: 'bank' } }).catch((error) => error);
+  assert.deepEqual([refused.code, refused.reason, refused.reply.value], ['event', 'refused', 7]);
+  await assert.rejects(synod.broadcast('deposit(nobody, 1)', { wait: true }), { code: 'event', reason: 'failed' });
+});

@@ -3,7 +3,19 @@
 from .aio import AsyncClient, AsyncStream
 from .client import Client, Stream
 from .errors import Disconnected, OutcomeUnknown, Problem, SynodError
-from .results import Answer, Change, Committed, Entry, Fact, FactChange, Facts, Message, Transacted
+from .results import (
+    Answer,
+    Change,
+    Committed,
+    Entry,
+    EventError,
+    Fact,
+    FactChange,
+    Facts,
+    Message,
+    Reply,
+    Transacted,
+)
 from .terms import Compound, PartialList, Term, Text, Variable, quote
 
 __all__ = [
@@ -16,6 +28,7 @@ __all__ = [
     "Compound",
     "Disconnected",
     "Entry",
+    "EventError",
     "Fact",
     "FactChange",
     "Facts",
@@ -23,6 +36,7 @@ __all__ = [
     "OutcomeUnknown",
     "PartialList",
     "Problem",
+    "Reply",
     "Stream",
     "SynodError",
     "Term",

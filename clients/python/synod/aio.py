@@ -121,10 +121,16 @@ class AsyncClient(Base):
         return await self._run(steps)
 
     async def broadcast(
-        self, term: str, *, space: str | None = None, **variables: str | float
+        self,
+        term: str,
+        *,
+        space: str | None = None,
+        wait: bool | float = False,
+        agent: str | None = None,
+        **variables: str | float,
     ) -> Committed:
         """Like `Client.broadcast`."""
-        return await self._write(self._operations.broadcast(variables, space, term))
+        return await self._write(self._operations.broadcast(variables, space, term, wait, agent))
 
     async def transact(
         self,

@@ -127,10 +127,20 @@ class Client(Base):
         return self._run(steps)
 
     def broadcast(
-        self, term: str, *, space: str | None = None, **variables: str | float
+        self,
+        term: str,
+        *,
+        space: str | None = None,
+        wait: bool | float = False,
+        agent: str | None = None,
+        **variables: str | float,
     ) -> Committed:
-        """Appends an event to a space, once."""
-        return self._run(self._operations.broadcast(variables, space, term))
+        """Appends an event to a space, once.
+
+        With `wait`, which is True or a number of seconds, the result has the `reply` of its
+        handler, or of that of `agent`. `EventError` is raised unless one has committed.
+        """
+        return self._run(self._operations.broadcast(variables, space, term, wait, agent))
 
     def transact(
         self,

@@ -83,10 +83,41 @@ class Facts:
 
 
 @dataclass(frozen=True)
+class Reply:
+    """What has become of an event. `value` is the term of `reply/1` or `refuse/1`.
+
+    `status` is replied, handled, refused, failed, unhandled, pending or unknown.
+    """
+
+    status: str
+    text: str
+    value: Term | None = None
+    agent: str | None = None
+    letter: bool = False
+
+    @classmethod
+    def of(cls, body: Mapping[str, Any]) -> Reply:
+        value = term_of(body["value"]) if "value" in body else None
+        return cls(body["status"], body["text"], value, body.get("agent"), "letter" in body)
+
+
+class EventError(SynodError):
+    """An event is committed at `index`, but no handler is known to have succeeded."""
+
+    def __init__(self, index: int, reply: Reply) -> None:
+        super().__init__("event", f"{reply.status}: {reply.text}")
+        self.args = (index, reply)
+        self.index = index
+        self.reply = reply
+        self.reason = reply.status
+
+
+@dataclass(frozen=True)
 class Committed:
     """An event in the log. A query with `min_index=` this index waits for its handler."""
 
     index: int
+    reply: Reply | None = None
 
 
 @dataclass(frozen=True)

@@ -34,7 +34,7 @@ def eventually(condition: Callable[[], bool], what: str) -> None:
 
 
 class NodeTest(unittest.TestCase):
-    """A test with a client of the node, whose agent `bank` runs examples/bank.pl."""
+    """A test with a client of the node, whose agent `bank` runs clients/bank.pl."""
 
     def setUp(self) -> None:
         if not URL or not TOKEN:

@@ -26,6 +26,13 @@ class Writes(NodeTest):
         assert done.answer is not None
         self.assertEqual(done.answer["X"], 100)
 
+    def test_a_sender_hears_the_reply_and_a_refusal_is_an_error(self) -> None:
+        done = self.client.broadcast("echo(X)", X="a b", wait=True)
+        self.assertEqual(done.reply, synod.Reply("replied", '"a b"', "a b", "bank"))
+        with self.assertRaises(synod.EventError) as raised:
+            self.client.broadcast("deny(7)", wait=20, agent="bank")
+        self.assertEqual((raised.exception.reason, raised.exception.reply.value), ("refused", 7))
+
     def test_an_event_whose_answer_is_lost_happens_once(self) -> None:
         for lost in ("request", "answer"):
             with self.subTest(lost=lost), Proxy() as proxy:

@@ -4,7 +4,7 @@
 :- use_module(canned).
 :- use_module(proxy).
 
-/** <module> Tests against a node that runs examples/bank.pl
+/** <module> Tests against a node that runs clients/bank.pl
 
 `SYNOD_URL` and `SYNOD_TOKEN`, an admin's, name it. See README.md.
 */
@@ -85,6 +85,10 @@ message_to_codes(Error, Text) :-
 
 :- begin_tests(writes).
 
+test(reply, X == f("a b", 'C')) :- synod_broadcast(echo(f("a b", 'C')), [reply(X)]).
+test(refusal, Status-Why == "refused"-no(7)) :-
+    catch(synod_broadcast(deny(no(7)), [wait(20), agent(bank)]), error(synod(event, _), Details), true),
+    _{status:Status, term:Why} :< Details.
 test(broadcast) :-
     customer(Name), synod_broadcast(deposit(Name, 5), [index(Index)]),
     assertion(integer(Index)), until(account(Name, 105)).

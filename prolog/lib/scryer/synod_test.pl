@@ -12,7 +12,7 @@ facts, and what it writes is rolled back. Messages, timers and subscriptions of 
 performed: `expect(effect(after(5, clear)))`. A timer or a message comes by trigger/1, as in `trigger(timer(clear))`.
 
 A handler that fails or throws writes nothing and has no effects, and event/1 then throws `failed(Why)`. So this tests
-that an event is refused:
+that a handler fails:
 
 ```prolog
 test(no_overdraft) :-
@@ -20,6 +20,8 @@ test(no_overdraft) :-
     catch((event(withdraw(alice, 20)), fail), failed(_), true),
     expect(account(alice, 10)).
 ```
+
+A reply and a refusal are effects: `expect(effect(reply(X)))`, `expect(effect(refuse(Why)))`. event/1 succeeds after both.
 
 `use_module(net(fees))` takes `fees.pl` beside the program. No other agent runs: clauses in the file with the tests stand
 in for the predicates of `use_module(remote(Agent), PIs)`.
@@ -74,7 +76,8 @@ trigger(Trigger) :-
     ;   Why = [no_handler(Trigger)]
     ),
     fresh_tables,
-    (   var(Why) -> true
+    (   host(has_refused, true) -> true
+    ;   var(Why) -> true
     ;   throw(failed(Why))
     ).
 

@@ -165,6 +165,8 @@ Files are read as UTF-8, or as UTF-16 if that is what they are. One in ISO 8859-
     transaction/1,          % :Goal
     transaction/2,          % :Goal, +Options
     broadcast/1,            % +Term
+    reply/1,                % +Term
+    refuse/1,               % +Why
     publish/2,              % +Topic, +Term
     subscribe/1,            % +Topic
     unsubscribe/1,          % +Topic

@@ -9,6 +9,7 @@ mod evaluated;
 mod goals;
 mod group;
 mod loading;
+mod replies;
 mod requests;
 mod retract;
 mod solve;

@@ -59,6 +59,10 @@ pub(super) struct RunState {
     answers: Vec<Option<Answer>>,
     /// The effects that a test's handlers have had, such as timers. In a test they are not performed.
     pub(super) recorded: Option<Vec<Term>>,
+    /// How many of them are of handlers that have ended.
+    pub(super) recorded_earlier: usize,
+    /// Why the running handler or transaction has refused, or what is wrong with its reason.
+    pub(super) refusal: Option<Result<Term, Ball>>,
     /// The answers of `once_outside/2` in the running test, by their encoded keys. The space would keep them for the next.
     pub(super) test_answers: BTreeMap<Vec<u8>, Term>,
     /// The bytes of the effects and of the messages about failed handlers.
@@ -96,7 +100,7 @@ impl RunState {
     pub(super) fn clear(&mut self) {
         self.effects.clear();
         self.answers.clear();
-        self.recorded = None;
+        (self.recorded, self.recorded_earlier, self.refusal) = (None, 0, None);
         self.bytes = 0;
         self.marks.clear();
     }

@@ -18,6 +18,7 @@ mod agent;
 mod failures;
 mod input;
 mod letters;
+mod reports;
 mod standing;
 mod tenure;
 mod triggers;

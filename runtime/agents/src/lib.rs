@@ -24,6 +24,7 @@ mod peers;
 mod program;
 pub mod rebuild;
 mod remote;
+mod replies;
 mod service;
 mod side;
 mod subscriptions;
@@ -47,6 +48,7 @@ pub use program::{sources, versions};
 use rebuild::Exchanges;
 pub use rebuild::was_forgotten;
 pub use remote::only_observed;
+pub use replies::Replies;
 pub use service::place::{hand_over, place};
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -79,6 +81,8 @@ pub struct Agents {
     pub letters: Letters,
     /// What they and clients publish.
     pub topics: Topics,
+    /// The senders that wait for their handlers.
+    pub replies: Replies,
     context: Arc<Context>,
     exchanges: Exchanges,
     /// Permits to load a program, for agents that start with the node.
@@ -103,6 +107,7 @@ impl Agents {
             goals: Goals::new(Arc::clone(&context)),
             letters: Letters { context: Arc::clone(&context) },
             topics: Topics { context: Arc::clone(&context) },
+            replies: Replies::new(Arc::clone(&context)),
             exchanges: Exchanges::new(Arc::clone(&context)),
             load_permits: Arc::new(Semaphore::new(available_parallelism().map_or(1, usize::from))),
             context,

@@ -19,6 +19,7 @@ pub mod near;
 mod peers;
 pub mod quorum;
 mod rebuild;
+mod reply;
 pub mod rfc3339;
 mod scoped;
 mod session;
@@ -39,6 +40,7 @@ pub use monitor::MonitorInfo;
 pub use mutex::lock;
 pub use peers::*;
 pub use rebuild::*;
+pub use reply::*;
 use schemars::JsonSchema;
 pub use scoped::*;
 use serde::{Deserialize, Serialize};
@@ -52,6 +54,9 @@ pub use visitor::*;
 
 /// The maximum number of concurrent proposals in a stream of `POST /v1/propose`.
 pub const MAX_IN_FLIGHT: usize = 1024;
+
+/// The name of a toplevel's agent. If it is taken, a number follows.
+pub const TOPLEVEL_AGENT: &str = "repl";
 
 /// A term to broadcast.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
@@ -68,6 +73,24 @@ pub struct BroadcastRequest {
     /// Text or numbers to put in the place of variables of the term, by their names.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub bindings: BTreeMap<String, Binding>,
+    /// Has the answer wait for the event's handler.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub wait: Option<Wait>,
+}
+
+/// The answer to an event.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+#[schemars(rename = "Broadcast")]
+pub struct Broadcasted {
+    /// Whether it is in the log.
+    #[serde(flatten)]
+    pub outcome: Outcome,
+    /// What may not have been meant.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub warning: Option<String>,
+    /// What has become of it, if it is committed and its sender waits.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub reply: Option<EventReply>,
 }
 
 impl BroadcastRequest {

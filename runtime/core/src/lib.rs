@@ -16,6 +16,7 @@ pub mod module_text;
 pub mod order;
 pub mod plain_text;
 pub mod readers;
+pub mod replies;
 pub mod retention;
 #[cfg(test)]
 #[allow(dead_code, reason = "the tests of terms use the rest")]

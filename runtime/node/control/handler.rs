@@ -8,7 +8,7 @@ use axum::http::request::Parts;
 use axum::{Extension, Json};
 use schemars::JsonSchema;
 use serde::Deserialize;
-use synod_api::Visitor;
+use synod_api::{Code, Once, Visitor};
 use synod_capability::{ApiError, names_space};
 
 pub(super) type InPath = Result<Path<String>, PathRejection>;
@@ -33,6 +33,16 @@ names_space!(InSpace);
 pub(super) fn stopping(node: &Node) -> impl Future<Output = ()> + Send + 'static {
     let node = node.clone();
     async move { node.stop.requested().await }
+}
+
+/// Keeps visitors to their own sessions. Administrators may use any. Every handler that takes `once` calls it. It only sees
+/// that there is a proof: without `sessions::check`, visitors can use the sessions of others.
+pub(super) fn require_proof(is_visitor: bool, once: Option<Once>) -> Result<(), ApiError> {
+    if is_visitor && once.is_some_and(|once| once.proof.is_none()) {
+        let why = "with this token, `once` takes the `proof` that POST /v1/session has given";
+        return Err(ApiError::new(Code::Forbidden, why));
+    }
+    Ok(())
 }
 
 /// The agent that a path names, which must be within what the client is kept to.

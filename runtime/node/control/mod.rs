@@ -10,6 +10,7 @@
 
 mod agents;
 mod bindings;
+mod broadcast;
 mod cbor;
 mod facts;
 mod handler;

@@ -1,7 +1,8 @@
 //! The routes of the control API, and the handlers of those that have no file of their own.
 
-use super::bindings::{bound, read_term, with_bindings};
-use super::handler::{By, InPath, InSpace, Reply, stopping};
+use super::bindings::with_bindings;
+use super::broadcast::broadcast;
+use super::handler::{By, InPath, InSpace, Reply, require_proof, stopping};
 use super::limits::{Slots, admit};
 use super::lingering::linger;
 use super::marks::{self, following};
@@ -16,20 +17,19 @@ use axum::http::{HeaderMap, Method, Uri};
 use axum::middleware::{Next, from_fn, from_fn_with_state};
 use axum::response::Response;
 use schemars::JsonSchema;
-use serde::{Deserialize, Serialize};
+use serde::Deserialize;
 use serde_json::{Value, json};
 use std::sync::Arc;
 use synod_agents::SolveKind;
 use synod_api::{
-    AbortRequest, Answers, BroadcastRequest, ChangeEvent, Code, GoalEvent, GoalRequest, ModuleInfo,
-    ModuleText, ModuleVersionInfo, Once, Outcome, Proof, PublishRequest, Published, SessionOpened,
-    SessionRequest, Status, Visitor,
+    AbortRequest, Answers, ChangeEvent, Code, GoalEvent, GoalRequest, ModuleInfo, ModuleText,
+    ModuleVersionInfo, Outcome, Proof, PublishRequest, Published, SessionOpened, SessionRequest,
+    Status, Visitor,
 };
 use synod_capability::Role::{Admin, Ask, Read, Write};
 use synod_capability::{ApiError, JsonInSpace, QueryInSpace, Routes, names_space};
 use synod_core::export::MEDIA_TYPE;
 use synod_core::kb::Indicator;
-use synod_term::shape::is_ground;
 use synod_term::text::{self, Dialect};
 
 names_space!(ChangesQuery, OutcomeQuery);
@@ -119,38 +119,6 @@ async fn open_session(
     JsonInSpace(request): JsonInSpace<SessionRequest>,
 ) -> Reply<SessionOpened> {
     Ok(Json(sessions::open(&node.spaces.get(request.space.as_deref())?, &request.label).await?))
-}
-
-/// Keeps visitors to their own sessions. Administrators may use any. Every handler that takes `once` calls it. It only sees
-/// that there is a proof: without [`sessions::check`], visitors can use the sessions of others.
-fn require_proof(is_visitor: bool, once: Option<Once>) -> Result<(), ApiError> {
-    if is_visitor && once.is_some_and(|once| once.proof.is_none()) {
-        let why = "with this token, `once` takes the `proof` that POST /v1/session has given";
-        return Err(ApiError::new(Code::Forbidden, why));
-    }
-    Ok(())
-}
-
-/// The answer to an event.
-#[derive(Serialize, JsonSchema)]
-struct Broadcast {
-    #[serde(flatten)]
-    outcome: Outcome,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    warning: Option<String>,
-}
-
-async fn broadcast(
-    State(node): State<Node>,
-    visitor: By,
-    JsonInSpace(request): JsonInSpace<BroadcastRequest>,
-) -> Reply<Broadcast> {
-    require_proof(visitor.is_some(), request.once)?;
-    let term = read_term(&bound(&request.term, &request.bindings)?)?;
-    let warning = if is_ground(&term) { None } else { request.warning() };
-    let outcome =
-        sessions::broadcast(&node.spaces, request.space.as_deref(), term, request.once).await?;
-    Ok(Json(Broadcast { outcome, warning }))
 }
 
 async fn query(

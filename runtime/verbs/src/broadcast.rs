@@ -2,6 +2,7 @@
 
 mod lines;
 mod proposals;
+mod waiting;
 
 use super::last_index::LastIndex;
 use super::rows::has_term;
@@ -12,10 +13,13 @@ use clap::Args;
 use lines::LineArgs;
 use serde_json::json;
 use std::collections::BTreeMap;
-use synod_api::{AgentInfo, Binding, BroadcastRequest, Once, Outcome};
+use synod_api::{
+    AgentInfo, Binding, BroadcastRequest, Broadcasted, EventStatus, Once, Outcome, Wait,
+};
 use synod_cli::{CallError, Client, Failure, Global, Out, Verdict, say};
 use synod_core::similar::similar;
 use synod_term::text::{self, Dialect};
+use waiting::WaitArgs;
 
 /// Put an event in a space's order: every agent of the space handles it, in the same order
 #[derive(Debug, Args)]
@@ -31,11 +35,14 @@ pub(crate) struct Broadcast {
     label: LabelArg,
     #[command(flatten)]
     args: TextArgs,
+    #[command(flatten)]
+    wait: WaitArgs,
 }
 
 impl Broadcast {
     pub(crate) async fn run(self, global: &Global) -> Result<Verdict, Failure> {
-        let Self { term, lines, space, label, args } = self;
+        let Self { term, lines, space, label, args, wait } = self;
+        let wait = wait.into_wait(lines.lines.is_some())?;
         if let Some(file) = lines.lines.clone() {
             return lines.run(&file, global, space, &label).await;
         }
@@ -46,7 +53,7 @@ impl Broadcast {
         let mut last_index = LastIndex::load(global, &info);
         let mut once = open_session(&client, &space, &label).await?;
         if term == "-" {
-            let (mut count, mut index) = (0, 0);
+            let (mut count, mut index, mut verdict) = (0, 0, Verdict::Yes);
             for (number, line) in (1..).zip(std::io::BufRead::lines(crate::line_feeds::stdin())) {
                 let line =
                     line.map_err(|e| Failure::error(format!("stdin, line {number}: {e}")))?;
@@ -55,25 +62,41 @@ impl Broadcast {
                     continue;
                 }
                 let bindings = args.clone().into_bindings();
-                let sent = send(&client, line, space.space.clone(), once, bindings).await;
+                let sent =
+                    send(&client, line, space.space.clone(), once, bindings, wait.clone()).await;
                 let place =
                     || format!("stdin, line {number}, after {count} events that are committed");
-                index = sent.map_err(|failure| failure.at(&place()))?;
+                let (at, sent) = sent.map_err(|failure| failure.at(&place()))?;
+                index = at;
                 last_index.update(index);
+                if let Some(reply) = &sent.reply
+                    && waiting::print(global, index, &sent, reply).map_err(|it| it.at(&place()))?
+                        == Verdict::No
+                {
+                    verdict = Verdict::No;
+                }
                 count += 1;
                 once = Once { seq: once.seq + 1, acked: once.seq, ..once };
+            }
+            if wait.is_some() {
+                return Ok(verdict);
             }
             let line = format!("{count} events committed, up to index {index}");
             return global.answer(&json!({"events": count, "index": index}), line);
         }
         let bindings = args.into_bindings();
-        let index = send(&client, &term, space.space, once, bindings).await?;
+        let (index, sent) = send(&client, &term, space.space, once, bindings, wait).await?;
         last_index.update(index);
-        print(&mut global.out(), &Outcome::Committed { index })?;
-        if let Some(warning) = doubtful(&client, &info.name, &term).await {
+        let verdict = match &sent.reply {
+            Some(reply) => waiting::print(global, index, &sent, reply)?,
+            None => print(&mut global.out(), &sent.outcome).map(|()| Verdict::Yes)?,
+        };
+        if sent.reply.is_none_or(|reply| reply.status == EventStatus::Unhandled)
+            && let Some(warning) = doubtful(&client, &info.name, &term).await
+        {
             say(format_args!("synod: {warning}"));
         }
-        Ok(Verdict::Yes)
+        Ok(verdict)
     }
 }
 
@@ -113,25 +136,28 @@ async fn doubtful(client: &Client, space: &str, term: &str) -> Option<String> {
     Some(format!("no agent of this node handles {name}/{arity}{meant}"))
 }
 
-/// Broadcasts a term. Returns its index.
+/// Broadcasts a term. Returns its index, and the answer.
 async fn send(
     client: &Client,
     term: &str,
     space: Option<String>,
     once: Once,
     bindings: BTreeMap<String, Binding>,
-) -> Result<u64, Failure> {
-    let request = BroadcastRequest { term: term.to_owned(), space, once: Some(once), bindings };
+    wait: Option<Wait>,
+) -> Result<(u64, Broadcasted), Failure> {
+    let request =
+        BroadcastRequest { term: term.to_owned(), space, once: Some(once), bindings, wait };
     let sent = client.post("/v1/broadcast", &request).await.map_err(|error| match error {
         CallError::ErrorReply(error) => Failure::in_text(error, term),
         error => error.for_proposal(&format!("{}-{}", once.session, once.seq)),
     });
-    match sent.map_err(|failure| failure.in_space(request.space.as_deref()))? {
+    let sent: Broadcasted = sent.map_err(|failure| failure.in_space(request.space.as_deref()))?;
+    match sent.outcome {
         Outcome::Committed { index } => {
             if let Some(warning) = request.warning() {
                 say(format_args!("synod: {warning}"));
             }
-            Ok(index)
+            Ok((index, sent))
         }
         Outcome::Refused { why } => Err(Failure::error(format!("refused: {why}"))),
         Outcome::Unknown { id } => {

@@ -8,7 +8,18 @@ from collections.abc import Callable, Mapping
 from typing import Any
 
 from ..errors import Disconnected, SynodError, error_of
-from ..results import Answer, Change, Committed, Entry, FactChange, Facts, Message, Transacted
+from ..results import (
+    Answer,
+    Change,
+    Committed,
+    Entry,
+    EventError,
+    FactChange,
+    Facts,
+    Message,
+    Reply,
+    Transacted,
+)
 from .effects import Emit, Flow, Ready, Steps
 from .http import Request
 from .link import Link
@@ -19,6 +30,9 @@ from .writes import Writer
 Values = Mapping[str, str | float]
 # For how many seconds it counts which space a write is for.
 MAX_AGE = 5.0
+# For how many seconds a sender waits for the handler.
+DEFAULT_WAIT = 30.0
+LOST = Reply("unknown", "the event is committed, and its reply got lost")
 # By the fields of answers.
 WARNINGS = {
     "stale_ms": ("stale", "the answer may be stale: the node has followed no leader for {} ms"),
@@ -82,12 +96,24 @@ class Operations:
         self._warn(answer, set())
         return Facts.of(answer)
 
-    def broadcast(self, variables: Values, space: str | None, term: str) -> Steps[Committed]:
-        body = {"term": term, "bindings": _checked(variables)}
+    def broadcast(
+        self, variables: Values, space: str | None, term: str, wait: bool | float, agent: str | None
+    ) -> Steps[Committed]:
+        body: dict[str, Any] = {"term": term, "bindings": _checked(variables)}
+        if wait is not False:
+            seconds = DEFAULT_WAIT if wait is True else wait
+            body["wait"] = {"agent": agent, "timeout_ms": math.ceil(seconds * 1000)}
+        elif agent is not None:
+            raise ValueError("agent= says whose reply to wait for: add wait=True")
         space = space or (yield from self._space(self._default_space, "/"))
         answer = yield from self._writer.write("/v1/broadcast", body, space)
         self._warn(answer, set())
-        return Committed(answer["index"])
+        if wait is False:
+            return Committed(answer["index"])
+        reply = Reply.of(answer["reply"]) if "reply" in answer else LOST
+        if reply.status not in ("replied", "handled"):
+            raise EventError(answer["index"], reply)
+        return Committed(answer["index"], reply)
 
     def transact(self, variables: Values, space: str | None, **body: Any) -> Steps[Transacted]:
         body["bindings"] = _checked(variables)

@@ -61,7 +61,8 @@ class Writer:
         # Here an answer that got lost has to be noticed, so the link may not repeat the request.
         request = Request("POST", path, {**body, "once": number.once}, is_repeatable=False)
         timeout = self._link.timeout
-        end = None if timeout is None else time.monotonic() + timeout
+        waiting = body["wait"]["timeout_ms"] / 1000 if "wait" in body else 0
+        end = None if timeout is None else time.monotonic() + timeout + waiting
         in_doubt = False
         for pause in pauses():
             left = None if end is None else max(end - time.monotonic(), 0.1)

@@ -29,6 +29,12 @@ numbers one write at a time, so threads that write at once have one each.
 %
 %     - index(-Index)
 %       Where it was committed. Reads with min_index(Index) wait for it.
+%     - reply(-Term)
+%       Wait for the handler. Term is its reply, or `true` if it has succeeded without one.
+%     - wait(+Seconds)
+%       Wait for the handler, this long at most. The default with reply(Term) is 30.
+%     - agent(+Name)
+%       Wait only for the handler of this agent.
 %     - space(+Name)
 %     - once(+Number)
 %       Write under a number of synod_number/2, to send it again after a restart.
@@ -38,6 +44,8 @@ numbers one write at a time, so threads that write at once have one each.
 %
 %   @throws error(synod(unknown, Message), Details) if it may have happened or not. Details.id is
 %   for synod_outcome/2.
+%   @throws error(synod(event, Message), Details) if it was waited for, and no handler is known to have
+%   committed. Details has `status` and `index`, and as `term` the reason of a refusal.
 
 synod_broadcast(Term) :- synod_broadcast(Term, []).
 synod_broadcast(Term, Options) :-
@@ -49,14 +57,41 @@ synod_broadcast(Term, Options) :-
     ;   option(once(_), Options) -> true        % the node finds the write, whatever its default is by now
     ;   default_space(Connection, Space)
     ),
-    write_once(Connection, '/v1/broadcast', _{term:Text}, Space, Options, Answer),
+    (   ( option(reply(_), Options) ; option(wait(_), Options) )
+    ->  waiting(Options, Connection, Patient, Wait),
+        write_once(Patient, '/v1/broadcast', _{term:Text, wait:Wait}, Space, Options, Answer),
+        reply_in(Answer, Reply),
+        ( option(reply(Wanted), Options) -> Wanted = Reply ; true )
+    ;   write_once(Connection, '/v1/broadcast', _{term:Text}, Space, Options, Answer)
+    ),
     index(Answer, Options).
+
+% The connection has to outlast the wait.
+waiting(Options, connection(URL, Token, Own0), connection(URL, Token, Own), Wait) :-
+    option(wait(Seconds), Options, 30),
+    must_be(number, Seconds),
+    Milliseconds is ceiling(Seconds * 1000),
+    body([timeout_ms-Milliseconds], [agent], Options, Wait),
+    option(timeout(Timeout0), Own0, 60),
+    ( Timeout0 == infinite -> Timeout = infinite ; Timeout is Timeout0 + Seconds ),
+    merge_options([timeout(Timeout)], Own0, Own).
+
+reply_in(Answer, Term) :-
+    (   get_dict(reply, Answer, Reply) -> true
+    ;   Reply = _{status:"unknown", text:"the event is committed, and its reply got lost"}
+    ),
+    _{status:Status, text:Text} :< Reply,
+    ( get_dict(value, Reply, _) -> read_text(Text, Term) ; Term = true ),
+    (   memberchk(Status, ["replied", "handled"]) -> true
+    ;   format(string(Message), "~w: ~w", [Status, Text]),
+        throw(error(synod(event, Message), Reply.put(_{index:Answer.index, term:Term})))
+    ).
 
 %!  synod_transaction(+Goal) is semidet.
 %!  synod_transaction(+Goal, +Options) is semidet.
 %
 %   Runs a goal once with an agent's program, as one transaction: all that it writes happens, or
-%   nothing if it fails or throws. Options are those of synod_broadcast/2, and agent(+Name) and
+%   nothing if it fails or throws. Options are those of synod_broadcast/2 that do not wait, and agent(+Name) and
 %   min_index(+Index) as for synod_query/2.
 %
 %   @throws error(synod(answer_lost, Message), _) if it has happened, the connection broke before

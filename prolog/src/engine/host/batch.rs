@@ -75,6 +75,13 @@ pub(super) struct Batch {
     lacks_descriptors: bool,
 }
 
+impl Batch {
+    /// The trigger whose handler runs.
+    pub(super) fn handled_trigger(&self) -> Option<&Trigger> {
+        self.items.get(self.first + self.ended)
+    }
+}
+
 impl Host {
     /// Commits the last list, and replies with the triggers of the next one that need the machine.
     pub(super) fn next_events(&mut self) -> Result<Reply, Ball> {
@@ -103,6 +110,7 @@ impl Host {
 
     /// Returns an error if the running handler has to begin a list before it calls. It is undone then, whatever it does next.
     pub(super) fn check_call(&mut self, is_in_machine: bool) -> Result<(), Ball> {
+        self.check_unrefused()?;
         let batch = &mut self.batch;
         // The calls of a rebuild only read, and a replay makes none.
         let may_share =
@@ -130,6 +138,7 @@ impl Host {
 
     /// Ends a handler, which has failed if there is a message. Replies `stop` if the list ends here.
     pub(super) fn handler_ended(&mut self, failed: Option<String>) -> Result<Reply, Ball> {
+        let failed = self.settle_refusal(self.batch.mark, failed);
         let printed = self.output.drain();
         let failed = failed.map(shortened);
         let fits = (printed.is_empty()

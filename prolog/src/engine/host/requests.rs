@@ -38,6 +38,7 @@ impl Host {
             ("failed", []) => self.handler_ended(Some("failed".into())),
             ("threw", [text]) => self.handler_ended(Some(chars(text))),
             ("skipped", []) => self.handler_skipped(),
+            ("has_refused", []) => self.end_tested_handler(),
 
             ("twin", []) => self.fork(),
             ("permit", [called]) => self.permit_goal(called),
@@ -111,8 +112,14 @@ impl Host {
                 let event = encoded(event)?;
                 self.write_facts(|facts| facts.emit(&event))?;
             }
-            ("keep", [nested]) => self.run.keep_nested(index(nested)?),
-            ("rollback", [nested]) => self.run.roll_back_nested(&mut self.facts, index(nested)?),
+            ("reply", [term]) => self.reply(take(term))?,
+            ("refuse", [why]) => self.refuse(take(why))?,
+            ("keep", [nested]) if self.run.refusal.is_none() => {
+                self.run.keep_nested(index(nested)?)
+            }
+            ("keep" | "rollback", [nested]) => {
+                self.run.roll_back_nested(&mut self.facts, index(nested)?)
+            }
             ("abort", []) => self.end_transaction(),
             ("as_of_end", []) => self.facts.leave_past(),
 

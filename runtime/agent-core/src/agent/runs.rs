@@ -4,6 +4,7 @@ use super::{Agent, Pending, Purpose};
 use crate::action::{Action, Failure, Note, Order, Question};
 use crate::input::{LoadReason, Release, Verdict, View};
 use crate::letters::{Letters, NewLetter, recorded};
+use crate::reports::Endings;
 use crate::triggers::{Item, MAX_TIMERS};
 use std::ops::Range;
 use std::sync::Arc;
@@ -157,7 +158,12 @@ impl<C: Clone> Agent<C> {
         }
         let to = self.cursor_after(&run).unwrap_or(self.tenure.cursor);
         let origin = self.tenure.origin(to, self.record_of(&run), self.retried_by(&run));
-        let Draft { version, reads, ops } = Draft::clone(draft);
+        let Draft { version, reads, mut ops } = Draft::clone(draft);
+        if self.settings.rebuild_prefix.is_none() {
+            let (first, items) = (run.items.start as u32, self.items_of(&run));
+            let endings = Endings { first, items, failed: &run.failed, skipped: &run.skipped };
+            endings.report(&mut ops, view.subjects().as_deref());
+        }
         let on_commit = OnCommit { ends, ..OnCommit::NONE };
         let transaction = Transaction { origin, version, reads, ops, on_commit };
         self.commit_run(view, run, Command::Transact(transaction));

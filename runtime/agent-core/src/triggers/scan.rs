@@ -9,6 +9,7 @@ use synod_core::agenda::result_in;
 use synod_core::apply::{Change, Effect};
 use synod_core::datagrams::Datagram;
 use synod_core::kb::Position;
+use synod_core::replies::is_awaited;
 
 /// Reads whose changes are kept while their triggers wait.
 const MAX_READS: usize = 4;
@@ -84,7 +85,8 @@ impl Scan {
                     let (trigger, why) = trigger_of(change, *n, effect);
                     warnings.extend(why.filter(|_| warnings.len() < MAX_WARNINGS));
                     let after = Position { n: at.n + 1, ..at };
-                    self.ready.push_back(Item::positioned(trigger, at, after));
+                    let item = Item::positioned(trigger, at, after);
+                    self.ready.push_back(Item { is_awaited: is_awaited(change), ..item });
                 }
             }
             self.next = self.next.max(Position { index: change.index, n: u32::MAX });

@@ -40,6 +40,11 @@ impl Agent {
         self.last.as_ref().map_or(0, |(seq, _)| *seq).saturating_add(1)
     }
 
+    /// Returns its epoch, if it has had no other.
+    pub fn first_epoch(&self) -> Option<u64> {
+        (self.claimed_after == 0).then_some(self.epoch)
+    }
+
     /// Whether a node holds it in this epoch.
     pub(super) fn is_held_in(&self, epoch: u64) -> bool {
         self.epoch == epoch && self.holder.is_some()

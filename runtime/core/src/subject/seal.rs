@@ -128,6 +128,17 @@ impl Subjects {
         Ok(Some(Term::Compound(name, args).encode()?.into()))
     }
 
+    /// Seals a reply as a whole, by the subjects that it and its event name. `None` if a key is missing, or they are too many.
+    pub fn seal_reply(&self, reply: Term, event: &[u8]) -> Option<Term> {
+        let mut ids = BTreeSet::new();
+        self.find_subjects(event, &mut ids);
+        self.find_subjects(&reply.encode().ok()?, &mut ids);
+        if ids.is_empty() {
+            return Some(reply);
+        }
+        self.seal_by(reply, &ids).ok().filter(|sealed| sealed_text(sealed).is_some())
+    }
+
     /// Adds the numbers of the keys of all subjects that a term names.
     pub fn find_subjects(&self, term: &[u8], found: &mut BTreeSet<KeyId>) {
         let Ok(term) = Term::decode(term) else { return };

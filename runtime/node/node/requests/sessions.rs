@@ -13,6 +13,7 @@ use synod_core::apply;
 use synod_core::apply::Refusal;
 use synod_core::command::{Command, MAX_NAME_BYTES, Op, Origin, Transaction};
 use synod_core::datagrams::SESSION_PREFIX;
+use synod_core::replies::awaited;
 use synod_core::transaction::Draft;
 use synod_space::{
     Ended, NotProposed, Reading, Reply, Space, proposal_error, refusal_error, unknown_outcome,
@@ -46,10 +47,10 @@ pub(crate) async fn open(space: &Space, label: &str) -> Result<SessionOpened, Er
 
 /// Commits an encoded term as an event.
 pub(crate) async fn broadcast(
-    spaces: &Spaces,
-    space: Option<&str>,
+    space: &Space,
     term: Bytes,
     once: Option<Once>,
+    is_awaited: bool,
 ) -> Result<Outcome, ErrorBody> {
     if is_variable(&term) {
         return Err(error(
@@ -57,10 +58,12 @@ pub(crate) async fn broadcast(
             "an event is a term, not a variable: give the variable a value",
         ));
     }
-    let space = space_for_event(spaces, space, once).await?;
-    let ops = vec![Op::Emit { event: term }];
+    let mut ops = vec![Op::Emit { event: term }];
+    if is_awaited {
+        ops.extend(awaited().encode().map(|note| Op::Note { note: note.into() }));
+    }
     let draft = Draft { version: 0, reads: Vec::new(), ops };
-    Ok(match commit_draft(&space, once.as_slice(), draft).await {
+    Ok(match commit_draft(space, once.as_slice(), draft).await {
         Committed::At(index) => Outcome::Committed { index },
         Committed::Refused(why) => return Err(why),
         Committed::NotProposed(why) => return Err(proposal_error(&why)),
@@ -136,7 +139,7 @@ pub(crate) async fn keep_to_session(
 
 /// Returns the space of an event, and checks its proof. The default may have changed since the event was first sent:
 /// then the space that has its outcome answers. A new event is refused, so that its client follows the default.
-async fn space_for_event(
+pub(crate) async fn space_for_event(
     spaces: &Spaces,
     name: Option<&str>,
     once: Option<Once>,

@@ -4,13 +4,13 @@ use serde_json::Value;
 use std::fs::File;
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
-use synod_api::{AgentInfo, AgentOptions, Answers, GoalRequest, Reloaded, RunRequest};
+use synod_api::{
+    AgentInfo, AgentOptions, Answers, GoalRequest, Reloaded, RunRequest, TOPLEVEL_AGENT,
+};
 use synod_cli::{CallError, Client, Failure, lock};
 use synod_term::Term;
 use synod_term::text::{self, Dialect};
 
-/// The name of the agent. If it is taken, a number follows.
-const AGENT: &str = "repl";
 /// The beginnings of goals that declare something.
 const DECLARING: [&str; 4] = ["use_module(", "op(", "dynamic", "set_prolog_flag("];
 
@@ -75,8 +75,8 @@ impl Scratch {
         let _names = lock_names(&data.join("cli"))?;
         let agents: Vec<AgentInfo> = client.get("/v1/agents").await?;
         let is_free = |name: &String| agents.iter().all(|agent| agent.name != *name);
-        let numbered = (2..).map(|n| format!("{AGENT}{n}"));
-        let name = std::iter::once(AGENT.to_owned()).chain(numbered).find(is_free);
+        let numbered = (2..).map(|n| format!("{TOPLEVEL_AGENT}{n}"));
+        let name = std::iter::once(TOPLEVEL_AGENT.to_owned()).chain(numbered).find(is_free);
         let name = name.unwrap_or_default();
         let file = data.join("cli").join(format!("{name}.pl"));
         let mut text = BEGINNING.to_owned();

@@ -216,7 +216,7 @@ impl Engine {
             FromEngine::Propose { proposal, run, draft, effects, .. } => {
                 let draft = Draft::read(&Bytes::from(draft));
                 let draft = draft.map_err(|e| EngineFailure::Frame(e.to_string()))?;
-                handled.would.lines.extend(draft.ops.iter().filter_map(|op| Line::of_op(op, kb)));
+                draft.ops.iter().for_each(|op| handled.would.add(op, kb));
                 handled.add_run(&run, effects);
                 // The program sees its writes as committed, but the facts stay those of the log.
                 self.outcome(proposal, Outcome::Committed { index: version }, version)?;

@@ -311,7 +311,7 @@ impl Replay {
             Effect::Noted { note } => time_in(note),
             _ => None,
         });
-        let would = self.run(&triggers, noted_time.unwrap_or(time))?;
+        let would = self.run(&triggers, noted_time.unwrap_or(time))?.with_replies(effects);
         let mut was: Vec<Line> =
             effects.iter().filter_map(|(_, effect)| Line::of(effect)).collect();
         let mut would_be = would.lines;

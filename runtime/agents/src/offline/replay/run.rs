@@ -1,13 +1,16 @@
 //! Compares a recorded run of an agent with that of the changed program.
 
 use serde::Serialize;
+use std::collections::BTreeMap;
 use synod_api::json::text_of;
 use synod_core::agenda::time_in;
 use synod_core::apply::Effect;
 use synod_core::command::Op;
-use synod_core::kb::{End, Kb};
+use synod_core::kb::{End, Kb, Position};
+use synod_core::replies::{Ending, Report};
 use synod_prolog::frame::Trigger;
 use synod_prolog::trigger_term;
+use synod_term::Term;
 
 /// Something that a run wrote, emitted or sent, as text.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
@@ -46,10 +49,30 @@ pub struct Comparison {
 pub(super) struct NewRun {
     pub(super) lines: Vec<Line>,
     pub(super) sent: Vec<Line>,
+    /// The last reply or refusal for each event.
+    replies: BTreeMap<Position, Line>,
     pub(super) notes: Vec<String>,
 }
 
 impl NewRun {
+    /// Adds an operation of a draft. `kb` has the facts that it retracts.
+    pub(super) fn add(&mut self, op: &Op, kb: &Kb) {
+        let line = Line::of_op(op, kb);
+        match if let Op::Note { note } = op { Report::event_in(note) } else { None } {
+            Some(event) => self.replies.extend(line.map(|line| (event, line))),
+            None => self.lines.extend(line),
+        }
+    }
+
+    /// Adds the replies that the recorded run can be compared in: the log has only those that a sender has waited for.
+    pub(super) fn with_replies(mut self, recorded: &[(u32, Effect)]) -> Self {
+        self.lines.extend(recorded.iter().filter_map(|(_, effect)| match effect {
+            Effect::Noted { note } => self.replies.remove(&Report::event_in(note)?),
+            _ => None,
+        }));
+        self
+    }
+
     pub(super) fn died(why: &str) -> Self {
         Self {
             notes: vec![format!("the engine {why}: nothing would have been written")],
@@ -71,6 +94,13 @@ impl Line {
 
     /// Returns a line for a note, unless it only serves the replay.
     fn of_note(note: &[u8]) -> Option<Self> {
+        if let Some(Report { ending, term, .. }) = Report::decode(note) {
+            return match ending {
+                Ending::Replied => Some(Self(Term::structure("reply", [term]).to_string())),
+                Ending::Refused => Some(Self(Term::structure("refuse", [term]).to_string())),
+                Ending::Failed | Ending::Handled | Ending::Skipped => None,
+            };
+        }
         time_in(note).is_none().then(|| Self(text_of(note)))
     }
 

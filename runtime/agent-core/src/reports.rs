@@ -1,0 +1,62 @@
+//! What a run tells the senders that wait for its events.
+
+use crate::triggers::Item;
+use bytes::Bytes;
+use std::collections::BTreeMap;
+use synod_core::command::{MAX_REASON_BYTES, Op};
+use synod_core::kb::Position;
+use synod_core::replies::{Ending, Report};
+use synod_core::subject::Subjects;
+use synod_prolog::frame::{Failed, Trigger};
+use synod_term::Term;
+
+/// How the handlers of a run have ended.
+pub(crate) struct Endings<'a> {
+    /// The number of the first item in its batch.
+    pub(crate) first: u32,
+    pub(crate) items: &'a [Item],
+    pub(crate) failed: &'a [Failed],
+    pub(crate) skipped: &'a [u32],
+}
+
+impl Endings<'_> {
+    /// Leaves a run's writes with one report for each event whose sender waits, and none for the others. So a space at the first
+    /// level, where nobody can wait, gets no note.
+    pub(crate) fn report(&self, ops: &mut Vec<Op>, subjects: Option<&Subjects>) {
+        let mut said = BTreeMap::new();
+        ops.retain(|op| {
+            let Op::Note { note } = op else { return true };
+            Report::event_in(note).map(|event| said.insert(event, note.clone())).is_none()
+        });
+        for (n, item) in (self.first..).zip(self.items).filter(|(_, item)| item.is_awaited) {
+            let (Trigger::Event { term, .. }, Some((event, _))) = (&item.trigger, item.position)
+            else {
+                continue;
+            };
+            let report = said.get(&event).and_then(|note| Report::decode(note));
+            let report = report.unwrap_or_else(|| self.without_reply(n, event));
+            ops.extend(sealed(report, term, subjects).map(|note| Op::Note { note }));
+        }
+    }
+
+    fn without_reply(&self, n: u32, event: Position) -> Report {
+        let (ending, term) = match self.failed.iter().find(|it| it.item == n) {
+            Some(Failed { text, .. }) => {
+                (Ending::Failed, Term::string(&text[..text.floor_char_boundary(MAX_REASON_BYTES)]))
+            }
+            None if self.skipped.contains(&n) => (Ending::Skipped, Term::EMPTY),
+            None => (Ending::Handled, Term::EMPTY),
+        };
+        Report { event, ending, term }
+    }
+}
+
+/// `None` if it cannot be sealed. The sender is then told that the result is unknown.
+fn sealed(mut report: Report, event: &[u8], subjects: Option<&Subjects>) -> Option<Bytes> {
+    if let Some(subjects) =
+        subjects.filter(|_| !matches!(report.ending, Ending::Handled | Ending::Skipped))
+    {
+        report.term = subjects.seal_reply(report.term, event)?;
+    }
+    report.note().encode().ok().map(Bytes::from)
+}

@@ -1,0 +1,62 @@
+//! Where the agents of a space stand, by its state and by what this node knows of them.
+
+use super::verdict::{Handler, agent_of};
+use crate::agent::status::State;
+use crate::context::Context;
+use synod_api::{REBUILD_SUFFIX, TOPLEVEL_AGENT};
+use synod_core::kb::Position;
+use synod_space::Space;
+
+/// Returns the index of the state and its agents, with their letters from an index on. `None` if the space is closed.
+pub(super) async fn read(
+    context: &Context,
+    space: &Space,
+    from: u64,
+) -> Option<(u64, Vec<Handler>)> {
+    let look = space.read_state(move |state| {
+        let agents =
+            state.agents().iter().filter(|(name, _)| !agent_of(name).ends_with(REBUILD_SUFFIX));
+        let agents = agents.map(|(name, agent)| {
+            let letters = agent.letters.range(Position { index: from, n: 0 }..);
+            let handler = Handler {
+                name: name.clone(),
+                since: agent.first_epoch().unwrap_or(0),
+                cursor: agent.cursor,
+                letters: letters.map(|(at, letter)| (*at, letter.reason.clone())).collect(),
+                ..Handler::default()
+            };
+            (handler, agent.holder.clone())
+        });
+        (state.index(), agents.collect::<Vec<_>>())
+    });
+    let (index, agents) = look.await?;
+    let known = |(handler, holder)| as_known_here(context, space, handler, holder);
+    Some((index, agents.into_iter().filter_map(known).collect()))
+}
+
+/// `None` for the agent of a toplevel that has ended.
+fn as_known_here(
+    context: &Context,
+    space: &Space,
+    mut handler: Handler,
+    holder: Option<String>,
+) -> Option<Handler> {
+    for why in handler.letters.values_mut() {
+        *why = space.subjects().open_text(why).unwrap_or_else(|| "forgotten".to_owned());
+    }
+    let is_member =
+        |node: &String| space.membership().members().values().any(|it| it.node == *node);
+    if holder.is_some_and(|node| node != context.node && is_member(&node)) {
+        return Some(handler);
+    }
+    let here = context.agent(agent_of(&handler.name)).filter(|it| it.space.is(space));
+    let stem = handler.name.trim_end_matches(|c: char| c.is_ascii_digit() || c == '-');
+    handler.halt = match here.as_ref().map(|it| it.status.state()) {
+        None if stem == TOPLEVEL_AGENT => return None,
+        None | Some(State::Failed | State::Stopped) => Some("does not run"),
+        Some(State::Paused) => Some("is paused"),
+        Some(_) => None,
+    };
+    handler.events = here.and_then(|it| it.status.events());
+    Some(handler)
+}

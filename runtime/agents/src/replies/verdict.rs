@@ -1,0 +1,161 @@
+//! Decides what a sender is told, from the reports of agents and from where the others stand.
+
+use std::collections::BTreeMap;
+use synod_api::{EventReply, EventStatus, json};
+use synod_core::apply::{Change, Effect};
+use synod_core::kb::{Indicator, Position};
+use synod_core::replies::{Ending, Report};
+use synod_term::Term;
+
+/// An event whose sender waits.
+pub(super) struct Awaited {
+    pub(super) event: Position,
+    /// The index up to which its reports are read.
+    pub(super) read_to: u64,
+    /// Its `Name/Arity`.
+    kind: Option<String>,
+    agent: Option<String>,
+    /// The first report of each agent, in the order of the log.
+    heard: Vec<(String, Report)>,
+}
+
+/// Where an agent stands, or one instance of it.
+#[derive(Default)]
+pub(super) struct Handler {
+    pub(super) name: String,
+    /// An index before which it has handled nothing, since it was not there.
+    pub(super) since: u64,
+    pub(super) cursor: Position,
+    /// The reasons of its letters.
+    pub(super) letters: BTreeMap<Position, String>,
+    /// The events that it has clauses for, if this node knows.
+    pub(super) events: Option<Vec<String>>,
+    /// Why it handles nothing, if so.
+    pub(super) halt: Option<&'static str>,
+}
+
+/// What can be said at the moment.
+pub(super) enum Verdict {
+    Final(EventReply),
+    /// An agent that runs has not reached the event.
+    Open(EventReply),
+    /// Only agents that do not run have not reached it.
+    Stuck(EventReply),
+}
+
+/// Returns the reports in a change, each with the index of its event.
+pub(super) fn reports(change: &Change) -> impl Iterator<Item = (u64, &[u8])> {
+    change.effects.iter().filter_map(|(_, effect)| match effect {
+        Effect::Noted { note } if change.is_by_agent => {
+            Some((Report::event_in(note)?.index, &**note))
+        }
+        _ => None,
+    })
+}
+
+/// Returns the agent's name for that of an instance, `NAME@NODE`.
+pub(super) fn agent_of(instance: &str) -> &str {
+    instance.split_once('@').map_or(instance, |(name, _)| name)
+}
+
+pub(super) fn has_name(instance: &str, name: &str) -> bool {
+    instance == name || agent_of(instance) == name
+}
+
+impl Awaited {
+    pub(super) fn new(index: u64, kind: Option<Indicator>, agent: Option<String>) -> Self {
+        let kind = kind.map(|it| format!("{}/{}", it.name, it.arity));
+        Self { event: Position { index, n: 0 }, read_to: index, kind, agent, heard: Vec::new() }
+    }
+
+    pub(super) fn hear(&mut self, by: &str, note: &[u8]) {
+        if Report::event_in(note) == Some(self.event) && self.waits_for(by) {
+            self.heard.extend(Report::decode(note).map(|report| (by.to_owned(), report)));
+        }
+    }
+
+    /// One instance speaks for its agent, since nobody releases that of a node that is gone.
+    fn waits_for(&self, instance: &str) -> bool {
+        self.agent.as_ref().is_none_or(|name| has_name(instance, name))
+            && self.heard.iter().all(|(by, _)| agent_of(by) != agent_of(instance))
+    }
+
+    /// Returns the first reply or refusal. A failure waits for the other agents, since one that listens to all events often
+    /// fails for those that are not its business.
+    pub(super) fn answer(&self) -> Option<EventReply> {
+        self.heard.iter().find_map(|(by, Report { ending, term, .. })| {
+            let status = match ending {
+                Ending::Replied => EventStatus::Replied,
+                Ending::Refused => EventStatus::Refused,
+                Ending::Failed | Ending::Handled | Ending::Skipped => return None,
+            };
+            Some(EventReply {
+                value: Some(json::of(term)),
+                ..EventReply::remark(status, Some(by), term.to_string())
+            })
+        })
+    }
+
+    /// Judges an event without an [answer](Self::answer). Reports must be read up to the state that `handlers` are of.
+    pub(super) fn verdict(&self, handlers: &[Handler]) -> Verdict {
+        let counts = |it: &&Handler| it.since < self.event.index && self.waits_for(&it.name);
+        let (past, mut before): (Vec<_>, Vec<_>) =
+            handlers.iter().filter(counts).partition(|it| it.cursor > self.event);
+        before.retain(|it| past.iter().all(|other| agent_of(&other.name) != agent_of(&it.name)));
+        let about = |status, it: &Handler, text| {
+            EventReply::remark(status, Some(&it.name), format!("{} {text}", it.name))
+        };
+        if let Some(it) = before.iter().find(|it| it.halt.is_none()) {
+            return Verdict::Open(about(EventStatus::Pending, it, "has not handled it in time"));
+        }
+        if let Some(it) = before.iter().find(|it| self.may_concern(it)) {
+            let mut reply = about(EventStatus::Pending, it, it.halt.unwrap_or_default());
+            if let Some(other) = self.failure(&past).or_else(|| self.success()) {
+                reply.text =
+                    format!("{} ({}; name that agent to hear only it)", reply.text, other.text);
+            }
+            return Verdict::Stuck(reply);
+        }
+        let lost = past
+            .first()
+            .map(|it| about(EventStatus::Unknown, it, "is past it, and its result is not kept"));
+        let reply = self.failure(&past).or(lost).or_else(|| self.success());
+        Verdict::Final(reply.unwrap_or_else(|| {
+            let text = match &self.agent {
+                Some(name) => format!("{name} has no clause for the event"),
+                None if handlers.is_empty() => "the space has no agent".to_owned(),
+                None => "no agent has a clause for the event".to_owned(),
+            };
+            EventReply::remark(EventStatus::Unhandled, self.agent.as_deref(), text)
+        }))
+    }
+
+    fn may_concern(&self, handler: &Handler) -> bool {
+        handler.events.as_ref().zip(self.kind.as_ref()).is_none_or(|(all, kind)| all.contains(kind))
+    }
+
+    fn success(&self) -> Option<EventReply> {
+        let (by, _) = self.heard.iter().find(|(_, it)| it.ending == Ending::Handled)?;
+        Some(EventReply::remark(EventStatus::Handled, Some(by), format!("handled by {by}")))
+    }
+
+    fn failure(&self, past: &[&Handler]) -> Option<EventReply> {
+        if let Some((by, why)) =
+            past.iter().find_map(|it| Some((&it.name, it.letters.get(&self.event)?)))
+        {
+            let text = format!("the event is a dead letter of {by}: {why}");
+            return Some(EventReply {
+                letter: true,
+                ..EventReply::remark(EventStatus::Failed, Some(by), text)
+            });
+        }
+        let (by, report) = self.heard.iter().find(|(_, it)| it.ending == Ending::Failed)?;
+        let text = match &report.term {
+            Term::String(why) if &**why != "failed" => {
+                format!("the handler of {by} did not succeed: {why}")
+            }
+            _ => format!("the handler of {by} failed"),
+        };
+        Some(EventReply::remark(EventStatus::Failed, Some(by), text))
+    }
+}
