@@ -8,6 +8,7 @@
 //! A crash, an abort, a goal without end or leaked memory costs one agent a restart, and never ends the node. This
 //! crate uses no Raft, network or disk. The engine requests what needs them from the node.
 
+pub mod activity;
 pub mod engine;
 pub mod frame;
 pub mod library;

@@ -3,12 +3,13 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { answered, node, openPage, openTab } from './shared.js';
 
-const TABS = ['Overview', 'Agents', 'Log', 'Ask', 'Gossip'];
+const TABS = ['Overview', 'Agents', 'Pending', 'Log', 'Ask', 'Gossip'];
 const long = 'long_'.repeat(40);
 
 await node.agent('the-agent-whose-name-says-at-length-what-it-is-for', ':- use_module(library(synod)).\n');
 for (const event of [`set(${long}, 1)`, `say(${long})`, `refuse(${long})`]) await node.broadcast(event);
 await answered(`account(${long}, 1)`);
+await node.ask('/v1/transact', { goal: `schedule_event(after(3600), ${long})`, agent: 'bank' });
 
 /**
  * Opens each tab with as much in it as there may be.
@@ -25,6 +26,7 @@ async function eachTab(page, look) {
       await panel.locator('.letters li').first().waitFor();
       await panel.locator('.log-line').first().waitFor();
     }
+    if (tab === 'Pending') await panel.getByRole('listitem').first().waitFor();
     if (tab === 'Log') {
       await panel.locator('.timeline li').first().waitFor();
       await panel.locator('.facts li').first().waitFor();
@@ -114,7 +116,7 @@ test('everything can be reached by keyboard', async (t) => {
     assert.deepEqual(missed, [], tab);
   });
   await page.getByRole('tab').last().focus();
-  for (const tab of ['Overview', 'Agents', 'Log']) {
+  for (const tab of ['Overview', 'Agents', 'Pending', 'Log']) {
     await page.keyboard.press('ArrowRight');
     await page.getByRole('tab', { name: tab, selected: true }).waitFor();
   }

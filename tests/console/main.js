@@ -6,5 +6,6 @@ import './gossip.test.js';
 import './layout.test.js';
 import './letters.test.js';
 import './log.test.js';
+import './pending.test.js';
 import './sign-in.test.js';
 import './text.test.js';

@@ -6,6 +6,8 @@ mod nodes;
 #[path = "../support/mod.rs"]
 mod support;
 
+#[cfg(all(feature = "backup", feature = "erasure"))]
+mod agenda;
 #[cfg(feature = "backup")]
 mod backups;
 #[cfg(feature = "backup")]

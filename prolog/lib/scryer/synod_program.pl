@@ -11,6 +11,7 @@ Callers name the module, since an import of a dynamic predicate would not follow
 :- dynamic(checked/1).          % File
 :- dynamic(seen/2).             % File, PI: it has clauses in the file
 :- dynamic(handler_head/1).     % Event: on(Event) is the head of a clause of the program
+:- dynamic(used_head/1).        % the argument of each clause of on/1 in a loaded file, such as a program under test
 :- dynamic(used_handler/2).     % File, From: the first clause of on/1 in a file that the program uses
 :- dynamic(replicates/1).       % PI
 :- dynamic(exports/3).          % File, From, PI: declared by exported/1

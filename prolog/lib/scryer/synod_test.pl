@@ -9,7 +9,8 @@ test(a_deposit_adds_up) :-
 
 The clauses of `test/1` stand in the program, or beside `bank.pl` in `bank_test.pl`. Each test sees the program without
 facts, and what it writes is rolled back. Messages, timers and subscriptions of its handlers are recorded and not
-performed: `expect(effect(after(5, clear)))`. A timer or a message comes by trigger/1, as in `trigger(timer(clear))`.
+performed: `expect(effect(after(5, clear)))`. Time passes only by elapse/1, an activity ends only by result/2, and any
+other trigger comes by trigger/1.
 
 A handler that fails or throws writes nothing and has no effects, and event/1 then throws `failed(Why)`. So this tests
 that a handler fails:
@@ -27,7 +28,7 @@ A reply and a refusal are effects: `expect(effect(reply(X)))`, `expect(effect(re
 in for the predicates of `use_module(remote(Agent), PIs)`.
 */
 
-:- module(synod_test, [effect/1, event/1, expect/1, given/1, trigger/1]).
+:- module(synod_test, [effect/1, elapse/1, event/1, expect/1, given/1, pending/1, result/2, trigger/1]).
 
 :- use_module(library(iso_ext), [bb_get/2, bb_put/2]).
 :- use_module(library(lists), [member/2, nth1/3]).
@@ -61,10 +62,47 @@ undeclared(Fact, Name/Arity) :-
 % Has the program handle an event, as if somebody had broadcast Term. It is an error if no handler takes it. The
 % events of a test have the positions 1-1, 2-1 and so on.
 event(Term) :-
+    event_from(test, Term).
+
+event_from(From, Term) :-
     bb_get(synod_test_index, Index0),
     Index is Index0+1,
     bb_put(synod_test_index, Index),
-    trigger(event(Index-1, test, Term)).
+    trigger(event(Index-1, From, Term)).
+
+%% elapse(+Seconds) is det.
+%
+% Moves the test's clock, which begins at 2026-01-01T00:00:00Z. Seconds is evaluated, as in `elapse(30*86400)`. The scheduled
+% events and the timers on the way are handled, each at its own `event_time/1`, unless no clause matches.
+elapse(Expression) :-
+    Seconds is Expression,
+    host(test_agenda(after(Seconds)), Until),
+    repeat,
+    host(test_agenda(next(Until)), Due),
+    (   Due == none -> !
+    ;   Due = event(Term) -> \+ \+ synod_program:used_head(event(_, schedule, Term)), event_from(schedule, Term), fail
+    ;   \+ \+ synod_program:used_head(Due), trigger(Due), fail
+    ).
+
+%% pending(?What) is nondet.
+%
+% What the handlers of this test have planned and is not over: `event(Term)`, `timer(Term)` or `activity(Key, Work)`.
+pending(What) :-
+    host(test_agenda(pending), All),
+    member(What, All).
+
+%% result(?Key, +Result) is det.
+%
+% Ends the first pending activity that matches Key with `ok(Value)` or `error(Why)`, and has that handled if a clause
+% matches. The test fails if there is no such activity.
+result(Key, Result) :-
+    expect(synod_test:pending(activity(Key, _))),
+    (   nonvar(Result), ( Result = ok(_) ; Result = error(_) ) -> host(test_agenda(ended(Key)), _)
+    ;   throw(error(domain_error(ok_or_error, Result), result/2))
+    ),
+    (   \+ synod_program:used_head(activity(Key, Result)) -> true
+    ;   trigger(activity(Key, Result))
+    ).
 
 %% trigger(+Trigger) is det.
 %
@@ -90,7 +128,7 @@ handler_module(Module) :-
 %
 % What the handlers of this test have done outside of the facts: `after(Seconds, Term)`, `every(Seconds, Term)`,
 % `cancel(Term)`, `broadcast(Term)`, `publish(Topic, Term)`, `send(Agent, Term)`, `udp_send(Scope, Term)`, `subscribe(Topic)`,
-% `unsubscribe(Topic)`, `watch(PI)` or `unwatch(PI)`. Whole seconds are integers.
+% `unsubscribe(Topic)`, `watch(PI)`, `unwatch(PI)`, and the calls about schedules and activities. Whole seconds are integers.
 effect(Effect) :-
     host(effects, Effects),
     member(Effect, Effects).

@@ -44,7 +44,8 @@ standard.
 |---|---|---|
 | `start` | the agent starts: with its node, too, and after `agent restart` | at each start |
 | `engine` | a new engine process has loaded the program; the handler may not write | in each engine, also those for goals |
-| `event(Index-N, From, Term)` | an agent or client has broadcast Term | in order, exactly once |
+| `event(Index-N, From, Term)` | an agent or client has broadcast Term, or it was scheduled | in order, exactly once |
+| `activity(Key, Result)` | an activity of this agent has ended; see `start_activity/3` | in order, exactly once |
 | `changed(What)` | a fact of a watched predicate was added or removed; see `watch/1` | in order, exactly once |
 | `live(Goal, Change)` | an answer of a watched goal has come or gone; see `watch/1` | at most once |
 | `timer(Term)` | a timer of `after/2` or `every/2` is due | at most once |
@@ -61,7 +62,7 @@ standard.
 
 - A new agent gets the events that follow its start, or with `synod run --from` those of the past first. An agent that
   was stopped continues where it was.
-- Facts, the agent's position in the log and its dead letters survive crashes. Timers, watches and subscriptions end
+- Facts, schedules, activities, the agent's position in the log and its dead letters survive crashes. Timers, watches and subscriptions end
   with the node and at a restart: set them up in `on(start)`.
 - A trigger is one call of `on/1`: only the first clause that succeeds counts. Put all that is to happen into one.
   The clauses stand in the program's own file, or in one of `include/1`; those of a file that it loads get a warning.
@@ -189,6 +190,11 @@ Files are read as UTF-8, or as UTF-16 if that is what they are. One in ISO 8859-
     after/2,                % +Seconds, +Term
     every/2,                % +Seconds, +Term
     cancel/1,               % +Term
+    event_time/1,           % -Time
+    schedule_event/2,       % +When, +Term
+    cancel_event/1,         % +Term
+    start_activity/3,       % +Key, +Work, +Options
+    cancel_activity/1,      % +Key
     watch/1,                % +PI, or live(Goal)
     watch/2,                % +PI, +Options
     unwatch/1,              % +PI, or live(Goal)

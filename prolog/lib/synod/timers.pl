@@ -3,7 +3,7 @@
 %% after(+Seconds, +Term) is det.
 %
 % Sets a timer: `on(timer(Term))` is called once, Seconds after the commit. A timer outlives the engine, but not the
-% node. Each call sets one of its own; what is due while the agent still has to handle an equal Term is dropped. Only the
+% node: use `schedule_event/2` for what must not be lost. Each call sets one of its own; what is due while the agent still has to handle an equal Term is dropped. Only the
 % agent itself can set timers, watches and subscriptions. A goal that is solved beside it (a query, a transaction from
 % outside, `Agent::Goal`) throws a permission_error.
 %

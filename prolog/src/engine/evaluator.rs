@@ -60,6 +60,8 @@ pub(crate) trait World {
     fn call_more(&mut self, call: u64) -> Result<Answers, Beyond>;
     /// Ends a call that has more answers.
     fn call_close(&mut self, call: u64);
+    /// Returns the answer of a host call that changes nothing.
+    fn answer(&mut self, request: Term) -> Result<Term, Beyond>;
     /// Performs an effect, by its host call.
     fn perform(&mut self, request: Term) -> Result<(), Beyond>;
 }

@@ -1,5 +1,6 @@
 //! Host calls: the requests of the machine, and the replies to them, as terms.
 
+mod agenda;
 mod answers;
 mod asking;
 mod batch;

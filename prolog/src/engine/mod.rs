@@ -32,6 +32,7 @@ mod renewal;
 mod replica;
 mod run;
 mod sandbox;
+mod test_agenda;
 mod values;
 mod visitors;
 mod watchdog;

@@ -47,6 +47,7 @@ pub(super) struct Mark {
     savepoint: Savepoint,
     effects: usize,
     recorded: usize,
+    planned: usize,
     bytes: usize,
 }
 
@@ -65,6 +66,7 @@ pub(super) struct RunState {
     pub(super) refusal: Option<Result<Term, Ball>>,
     /// The answers of `once_outside/2` in the running test, by their encoded keys. The space would keep them for the next.
     pub(super) test_answers: BTreeMap<Vec<u8>, Term>,
+    pub(super) test_agenda: super::test_agenda::TestAgenda,
     /// The bytes of the effects and of the messages about failed handlers.
     bytes: usize,
     marks: Vec<Mark>,
@@ -142,7 +144,7 @@ impl RunState {
     pub(super) fn mark(&self, facts: &Facts) -> Mark {
         let (savepoint, effects) = (facts.savepoint(), self.effects.len());
         let recorded = self.recorded.as_ref().map_or(0, Vec::len);
-        Mark { savepoint, effects, recorded, bytes: self.bytes }
+        Mark { savepoint, effects, recorded, planned: self.test_agenda.mark(), bytes: self.bytes }
     }
 
     /// Returns the effects since a mark.
@@ -163,6 +165,7 @@ impl RunState {
         facts.rollback(mark.savepoint);
         if let Some(recorded) = &mut self.recorded {
             recorded.truncate(mark.recorded);
+            self.test_agenda.roll_back(mark.planned);
         }
         let since = self.effects.split_off(mark.effects.min(self.effects.len()));
         let is_kept = |e: &Effect| matches!(e, Effect::Output { .. } | Effect::Log { .. });

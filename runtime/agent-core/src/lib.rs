@@ -14,6 +14,7 @@
 //! At most one question is open, and nothing is decided before its answer.
 
 mod action;
+pub mod agenda;
 mod agent;
 mod failures;
 mod input;

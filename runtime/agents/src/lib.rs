@@ -3,6 +3,7 @@
 //! Each agent is a task that owns an engine process. Other code reaches it through its `AgentHandle` in the
 //! context: a bounded mailbox, a log, a status, and side engines.
 
+mod agenda;
 mod agent;
 mod ask;
 pub mod autostart;
@@ -30,6 +31,8 @@ mod side;
 mod subscriptions;
 mod task;
 
+pub use agenda::pending;
+pub use agenda::schedules::fire_schedules;
 pub use agent::missed::FILE as MISSED_FILE;
 pub use clients::goals::{Goals, SolveKind};
 pub use clients::term_goal::TermGoal;

@@ -170,6 +170,12 @@ pub struct AgentInfo {
     /// How often its live goals were solved.
     #[serde(default)]
     pub live_solved: u64,
+    /// How many attempts of its activities this node has begun.
+    #[serde(default)]
+    pub attempts: u64,
+    /// How many of them have failed.
+    #[serde(default)]
+    pub failed_attempts: u64,
     /// The number of engines that replaced another one.
     pub restarts: u64,
     /// The number of commands that retention removed before the agent had handled them, if its program has no clause

@@ -17,6 +17,7 @@ mod monitor;
 mod mutex;
 pub mod near;
 mod peers;
+mod pending;
 pub mod quorum;
 mod rebuild;
 mod reply;
@@ -39,6 +40,7 @@ pub use log::*;
 pub use monitor::MonitorInfo;
 pub use mutex::lock;
 pub use peers::*;
+pub use pending::*;
 pub use rebuild::*;
 pub use reply::*;
 use schemars::JsonSchema;
@@ -332,6 +334,15 @@ pub struct SpaceInfo {
     pub index: u64,
     /// The number of facts.
     pub facts: u64,
+    /// The number of pending schedules.
+    #[serde(default)]
+    pub schedules: u64,
+    /// For how long the first of them has been due.
+    #[serde(default)]
+    pub overdue_ms: u64,
+    /// The number of pending activities.
+    #[serde(default)]
+    pub activities: u64,
     /// The size of its log on disk, in bytes.
     pub log_bytes: u64,
     /// The index of the first available command.

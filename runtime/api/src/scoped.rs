@@ -2,7 +2,7 @@
 
 use crate::{
     AbortRequest, BroadcastRequest, Code, ErrorBody, FactsRequest, ForgetRequest, GoalRequest,
-    LiveRequest, PublishRequest, RunRequest, Scope, SessionRequest, Visitor, error,
+    LiveRequest, PendingRequest, PublishRequest, RunRequest, Scope, SessionRequest, Visitor, error,
 };
 use serde::de::DeserializeOwned;
 
@@ -33,6 +33,7 @@ names_space!(
     AbortRequest,
     BroadcastRequest,
     FactsRequest,
+    PendingRequest,
     ForgetRequest,
     PublishRequest,
     RunRequest,

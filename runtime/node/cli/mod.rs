@@ -32,7 +32,7 @@ const HELP: &str = "\
 Usage: synod VERB ...   Prolog programs as distributed agents that agree
 Run     run FILE, up, down run a program as an agent; start or stop the node
         new, example, repl write a first program with its test; read some; ask
-        status, agent ...  show it; agents: list, stop, restart, logs, letters
+        status, agent ..., pending   show it; its agents; schedules, activities
 Ask     query, call, facts answers of a goal, here or elsewhere; facts alone
 Tell    broadcast TERM     put an event in a space's order
         transact, outcome  run a goal once, as one transaction; ask how it ended

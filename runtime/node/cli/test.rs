@@ -25,7 +25,9 @@ test(deposits_add_up) :-
 given adds facts, event has the program handle an event, and trigger anything else that on/1 takes, as in \
 trigger(timer(clear)) or trigger(message(news, beta, hello)). expect(Goal) says so if Goal fails. Each test begins \
 without facts, and what it writes is rolled back. Messages and timers of handlers are recorded and not \
-performed: expect(effect(after(5, clear))). use_module(net(NAME)) takes NAME.pl beside the program. No other \
+performed: expect(effect(after(5, clear))). elapse(Seconds) moves a virtual clock, and has the scheduled events and \
+timers on its way handled; result(Key, ok(Value)) ends an activity; pending(What) is what is still to come. \
+use_module(net(NAME)) takes NAME.pl beside the program. No other \
 agent runs: clauses in NAME_test.pl stand in for what is imported from one. Exits 1 if one fails.")]
 pub(crate) struct Test {
     /// The program

@@ -26,6 +26,11 @@ const SPACES: &[Metric<SpaceInfo>] = &[
         (s.voters > 0).then_some(s.voters_reachable as f64)
     }),
     ("facts", Kind::Gauge, "Facts in the knowledge base.", |s| Some(s.facts as f64)),
+    ("schedules", Kind::Gauge, "Pending schedules.", |s| Some(s.schedules as f64)),
+    ("schedule_overdue_seconds", Kind::Gauge, "Time for which the first has been due.", |s| {
+        Some(s.overdue_ms as f64 / 1e3)
+    }),
+    ("activities", Kind::Gauge, "Pending activities.", |s| Some(s.activities as f64)),
     ("log_bytes", Kind::Gauge, "Size of the log on disk.", |s| Some(s.log_bytes as f64)),
     ("damaged_snapshots_total", Kind::Counter, "Snapshots that were found damaged.", |s| {
         Some(s.damaged_snapshots as f64)
@@ -102,6 +107,12 @@ const AGENTS: &[Metric<AgentInfo>] = &[
     }),
     ("live_solved_total", Kind::Counter, "Times that live goals were solved.", |a| {
         Some(a.live_solved as f64)
+    }),
+    ("activity_attempts_total", Kind::Counter, "Attempts of activities.", |a| {
+        Some(a.attempts as f64)
+    }),
+    ("activity_failures_total", Kind::Counter, "Attempts that failed.", |a| {
+        Some(a.failed_attempts as f64)
     }),
     ("letters", Kind::Gauge, "Letters that wait.", |a| Some(a.letters as f64)),
     ("letters_limit", Kind::Gauge, "Letters that are kept.", |a| Some(a.max_letters as f64)),

@@ -22,6 +22,7 @@ mod marks;
 mod metrics;
 mod narrowing;
 mod peers;
+mod pending;
 pub mod propose;
 mod publishing;
 mod rebuild;

@@ -25,10 +25,21 @@ impl Space {
         let read_sizes = |state: &State| {
             let sizes =
                 [state.kb().predicates().len(), state.agents().len(), state.modules().len()];
-            (state.index(), state.time(), state.kb().len() as u64, sizes.map(|size| size as u64))
+            let planned =
+                state.kb().predicate(&synod_core::agenda::predicate()).map_or(0, |it| it.len());
+            (
+                state.index(),
+                state.time(),
+                (state.kb().len() - planned) as u64,
+                sizes.map(|size| size as u64),
+            )
         };
         let (index, time, facts, [predicates, agents, modules]) =
             self.read_state(read_sizes).await?;
+        let mut agenda = self.agenda().borrow().clone();
+        let first = agenda.remove(synod_core::agenda::SCHEDULES);
+        let schedules = first.map_or(0, |it| it.len as u64);
+        let activities = agenda.values().map(|it| it.len as u64).sum();
         let shared = &self.inner.shared;
         let Leader { role, term, .. } = shared.leader();
         let (proposals, proposal_bytes) = shared.pending.get();
@@ -81,6 +92,9 @@ impl Space {
             voters_reachable: 0,
             index,
             facts,
+            schedules,
+            overdue_ms: first.map_or(0, |it| self.time().saturating_sub(it.due) / 1000),
+            activities,
             log_bytes: shared.log_bytes(),
             first: shared.first_index(),
             retain: shared.retention().to_string(),

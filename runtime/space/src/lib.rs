@@ -426,6 +426,12 @@ impl Space {
         tokio::time::timeout(READ_TIMEOUT, applied).await.ok()?.ok()
     }
 
+    /// Returns a way back to this handle that does not keep the space in memory.
+    pub fn into_weak(self) -> impl Fn() -> Option<Self> {
+        let inner = Arc::downgrade(&self.inner);
+        move || Some(Self { inner: inner.upgrade()? })
+    }
+
     /// Follows the schedules and activities that are pending.
     pub fn agenda(&self) -> tokio::sync::watch::Receiver<Summaries> {
         self.inner.shared.agenda.summaries.subscribe()

@@ -8,6 +8,7 @@ pub const EXAMPLES: Examples = &[
     ("status", &["synod status", "synod status --ready --strict"]),
     ("query", &["synod query 'account(alice, X)'", "synod query --limit 5 'account(Name, X)'"]),
     ("facts", &["synod facts 'account(alice, X)'", "synod facts --limit 5 'account(_, _)'"]),
+    ("pending", &["synod pending", "synod pending --cancel 'charge(17)'"]),
     ("repl", &["synod repl", "synod repl family.pl", "synod repl --agent bank"]),
     ("transact", &["synod transact 'transfer(alice, bob, 30)'"]),
     (

@@ -22,6 +22,7 @@ mod peer;
 mod peer_files;
 mod peer_listen;
 mod peer_log;
+mod pending;
 mod publish;
 mod query;
 mod quorum;
@@ -49,6 +50,7 @@ enum Verb {
     Status(status::Status),
     Query(query::Query),
     Facts(facts::Facts),
+    Pending(pending::Pending),
     Repl(repl::Repl),
     Transact(transact::Transact),
     Broadcast(broadcast::Broadcast),
@@ -93,6 +95,7 @@ impl Verb {
             Self::Status(status) => status.run(global).await,
             Self::Query(query) => query.run(global).await,
             Self::Facts(facts) => facts.run(global).await,
+            Self::Pending(pending) => pending.run(global).await,
             Self::Repl(repl) => repl.run(global).await,
             Self::Transact(transact) => transact.run(global).await,
             Self::Broadcast(broadcast) => broadcast.run(global).await,

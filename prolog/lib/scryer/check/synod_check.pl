@@ -245,7 +245,11 @@ check_clause(exported/_, Head, File, _, From) :-
     fail.
 check_clause(PI, Head, File, Kind, From) :-
     (   PI == on/1, Kind == program, arg(1, Head, Event) -> assertz(synod_program:handler_head(Event))
-    ;   PI == on/1, \+ synod_program:seen(File, PI) -> assertz(synod_program:used_handler(File, From))
+    ;   PI == on/1, arg(1, Head, Event) ->
+        assertz(synod_program:used_head(Event)),
+        (   synod_program:seen(File, PI) -> true
+        ;   assertz(synod_program:used_handler(File, From))
+        )
     ;   true
     ),
     bb_get(synod_previous, Previous),

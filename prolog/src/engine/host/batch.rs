@@ -46,6 +46,9 @@ pub(super) struct Batch {
     number: u64,
     items: Vec<Trigger>,
     pub(super) is_fixed: bool,
+    /// The time of the triggers without a position, and the one that handlers of the list were told.
+    pub(super) time: u64,
+    pub(super) told_time: Option<u64>,
     /// The first item of the running list, and the list's length.
     first: usize,
     len: usize,
@@ -277,7 +280,7 @@ impl Host {
                 self.facts.watched.set_predicates(&watched);
                 self.watchdog.start_timer();
                 self.facts.apply(&changes);
-                self.batch.number = batch;
+                (self.batch.number, self.batch.time) = (batch, changes.time);
                 self.batch.items = items;
                 self.batch.first = 0;
             }
@@ -381,6 +384,7 @@ impl Host {
     }
 
     fn commit_list(&mut self) {
+        self.note_time();
         let batch = &mut self.batch;
         let ended = u32::try_from(batch.len).unwrap_or(u32::MAX);
         if let Some(started_at) = batch.started_at.take() {

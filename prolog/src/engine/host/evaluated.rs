@@ -148,6 +148,14 @@ impl World for Host {
         self.close_call(call);
     }
 
+    fn answer(&mut self, request: Term) -> Result<Term, Beyond> {
+        let (name, mut arguments) = parts(request)?;
+        match self.request(&name, &mut arguments)? {
+            Reply::Term(answer) => Ok(answer),
+            _ => Err(Beyond),
+        }
+    }
+
     fn perform(&mut self, request: Term) -> Result<(), Beyond> {
         self.may_write()?;
         let (name, mut arguments) = parts(request)?;

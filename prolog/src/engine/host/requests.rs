@@ -65,6 +65,8 @@ impl Host {
 
             ("self", []) => Ok(Reply::Term(Term::atom(self.agent()))),
             ("node", []) => Ok(Reply::Term(Term::atom(self.start.node.as_str()))),
+            ("event_time", []) => Ok(Reply::Term(Term::Float(self.cause()?[0] as f64 / 1e6))),
+            ("test_agenda", [request]) => self.run.test_agenda.answer(request).map(Reply::Term),
             ("time", []) => {
                 let since = UNIX_EPOCH.elapsed().unwrap_or_default();
                 Ok(Reply::Term(Term::integer(since.as_micros())))
@@ -112,6 +114,9 @@ impl Host {
                 let event = encoded(event)?;
                 self.write_facts(|facts| facts.emit(&event))?;
             }
+            ("schedule_event" | "cancel_event" | "start_activity" | "cancel_activity", args) => {
+                self.plan(name, args)?
+            }
             ("reply", [term]) => self.reply(take(term))?,
             ("refuse", [why]) => self.refuse(take(why))?,
             ("keep", [nested]) if self.run.refusal.is_none() => {
@@ -141,6 +146,7 @@ impl Host {
             ("test", []) => {
                 self.run.recorded = Some(Vec::new());
                 self.run.test_answers.clear();
+                self.run.test_agenda = Default::default();
             }
 
             ("declare", [name, arity, keys]) => self.declare(predicate(name, arity)?, keys)?,

@@ -62,6 +62,7 @@ impl Host {
         let is_log = matches!(effect, Effect::Log { .. });
         if let Some(recorded) = &mut self.run.recorded {
             recorded.extend(effect.goal());
+            self.run.test_agenda.follow(&effect);
             return Ok(());
         }
         match self.run.phase {

@@ -276,6 +276,10 @@ impl Compiler<'_> {
             })
         } else if let Some(library) = program.library.get(&predicate) {
             Instruction::Call(*library, args)
+        } else if let (Scope::Library, "host" | "host_do", [request, answer @ ..]) =
+            (self.scope, name, &*args)
+        {
+            Instruction::Host(request.clone(), answer.first().cloned())
         } else {
             special(name, args, program.has_library)
         };

@@ -1,5 +1,5 @@
 % Predicates of Scryer's library(lists), with the same solutions in the same order. What they do in other cases, such as
-% errors, is left to the machine by '$beyond'.
+% errors, is left to the machine by '$beyond'. At the end are those of library(synod) that only call the host.
 
 append([], Ys, Ys).
 append([X|Xs], Ys, [X|Zs]) :- append(Xs, Ys, Zs).
@@ -72,3 +72,10 @@ maplist(G, [A|As], [B|Bs], [C|Cs]) :- call(G, A, B, C), maplist(G, As, Bs, Cs).
 
 foldl(_, [], S, S).
 foldl(G, [A|As], S0, S) :- call(G, A, S0, S1), foldl(G, As, S1, S).
+
+event_time(Time) :- host(event_time, Time).
+schedule_event(When, Term) :- host_do(schedule_event(When, Term)).
+cancel_event(Term) :- host_do(cancel_event(Term)).
+start_activity(Key, Work, Options) :- host_do(start_activity(Key, Work, Options)).
+cancel_activity(Key) :- host_do(cancel_activity(Key)).
+reply(Term) :- host_do(reply(Term)).

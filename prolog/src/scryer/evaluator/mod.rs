@@ -67,6 +67,9 @@ impl Evaluator {
         if has_library {
             evaluator.add(&library(), Scope::Library);
         }
+        for (name, arity) in dynamic {
+            evaluator.program.library.remove(&(evaluator.run.store.symbol(name), *arity));
+        }
         evaluator.add(clauses, Scope::Program);
         let Self { program, run, .. } = &mut evaluator;
         for (name, arity) in dynamic {

@@ -54,6 +54,8 @@ pub(super) enum Instruction {
     RetractAll(Shape),
     /// An effect of `library(synod)` by the name of its host call.
     Effect(&'static str, Box<[Shape]>),
+    /// A host call of the library: its request, and its answer if it has one and no effect.
+    Host(Shape, Option<Shape>),
     /// Begins to collect solutions. What follows them is at an instruction.
     Collect(usize),
     /// Adds a solution, and fails.

@@ -279,6 +279,14 @@ impl Run {
                 let arguments = self.arguments(args)?;
                 self.perform(world, name, arguments, args.len() as u32)?;
             }
+            Instruction::Host(request, answer) => {
+                let request = self.build(request)?;
+                let request = self.store.export(request)?;
+                let Some(answer) = answer else { return world.perform(request).map(|()| true) };
+                let found = self.store.import(&world.answer(request)?, &mut Vec::new())?;
+                let answer = self.build(answer)?;
+                return self.store.unify(answer, found);
+            }
             Instruction::Collect(end) => {
                 self.push(Alternative::Collected(*end))?;
                 self.collections.push(Vec::new());

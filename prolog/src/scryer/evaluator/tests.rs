@@ -87,6 +87,10 @@ impl World for Listed {
         self.done.push(format!("close {call}"));
     }
 
+    fn answer(&mut self, request: Term) -> Result<Term, Beyond> {
+        Ok(request)
+    }
+
     fn perform(&mut self, request: Term) -> Result<(), Beyond> {
         self.done.push(request.to_string());
         Ok(())

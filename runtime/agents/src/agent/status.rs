@@ -12,6 +12,9 @@ use tokio::sync::watch;
 /// The status of an agent on this node.
 #[derive(Debug, Default)]
 pub(crate) struct Status {
+    /// The attempts of its activities, and those that have failed.
+    pub(crate) attempts: AtomicU64,
+    pub(crate) failed_attempts: AtomicU64,
     state: Mutex<RunState>,
     handled: AtomicU64,
     failed: AtomicU64,

@@ -61,6 +61,8 @@ pub(crate) async fn info(node: &str, agent: &AgentHandle) -> AgentInfo {
         lag_seconds: agent.status.lag_seconds(index, Instant::now()),
         deaths,
         live_solved: agent.side_engines.live_solved.load(Ordering::Relaxed),
+        attempts: agent.status.attempts.load(Ordering::Relaxed),
+        failed_attempts: agent.status.failed_attempts.load(Ordering::Relaxed),
         restarts: agent.status.restarts(),
         missed: agent.status.missed(),
         letters,

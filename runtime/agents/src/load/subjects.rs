@@ -9,6 +9,8 @@ use crate::program::{LoadError, Loaded};
 use bytes::Bytes;
 use std::collections::BTreeSet;
 use std::time::Duration;
+use synod_agent_core::agenda::note;
+use synod_core::agenda;
 use synod_core::apply::State;
 use synod_core::command::Op;
 use synod_core::kb::{End, Fact, Indicator, key};
@@ -49,6 +51,8 @@ pub(crate) async fn declare_subjects(
                 for of in subjects.iter().map(indicator) {
                     seal_facts(space, &of, new.contains(&of)).await?;
                 }
+                seal_agenda(space, subjects.iter().map(indicator).collect(), !new.is_empty())
+                    .await?;
             }
             return Ok(!new.is_empty());
         }
@@ -166,6 +170,50 @@ async fn seal_facts(space: &Space, of: &Indicator, is_new: bool) -> Result<(), L
             Committed::Conflict(_) | Committed::NotProposed(_) | Committed::Unknown(_) => {
                 sleep(RETRY_INTERVAL).await;
             }
+        }
+    }
+}
+
+/// Seals the schedules and activities that are older than the declarations. They are replaced and cancelled by their sealed keys.
+async fn seal_agenda(space: &Space, of: Vec<Indicator>, is_new: bool) -> Result<(), LoadError> {
+    if of.is_empty() {
+        return Ok(());
+    }
+    let last = space.read_state(move |state| match is_new {
+        true => state.index(),
+        false => of.iter().map(|it| declared_at(state, it)).max().unwrap_or(0),
+    });
+    let (last, mut after, mut max) = (last.await.ok_or(LoadError::NoQuorum)?, None, MAX_SEALED);
+    loop {
+        let next = space.read_state(move |state| {
+            let all = state.kb().predicate(&agenda::predicate()).into_iter();
+            let old =
+                all.flat_map(|it| it.facts_after(after)).take_while(|(_, it)| it.id.index <= last);
+            old.take(max).map(|(number, it)| (number, it.bytes.clone())).collect::<Vec<_>>()
+        });
+        let (entries, keys) = (next.await.ok_or(LoadError::NoQuorum)?, space.subjects().get());
+        let Some(&(end, _)) = entries.last() else { return Ok(()) };
+        let mut ops = Vec::new();
+        for (number, stored) in entries {
+            let Some(plain) = keys.open(&stored).of(&stored) else { continue };
+            let sealed = keys.seal_note(&plain, &mut BTreeSet::new()).map_err(|e| {
+                LoadError::NotClaimed(format!("{e}: cancel it by `synod pending`, and try again"))
+            })?;
+            if let Some(sealed) = sealed.filter(|sealed| *sealed != stored) {
+                ops.extend(
+                    note(&agenda::taken(number)).into_iter().chain([Op::Note { note: sealed }]),
+                );
+            }
+        }
+        if ops.is_empty() {
+            after = Some(end);
+            continue;
+        }
+        match commit_draft(space, &[], Draft { version: 0, reads: Vec::new(), ops }).await {
+            Committed::At(_) => after = Some(end),
+            Committed::NotProposed(NotProposed::TooLarge) => max = max.div_ceil(2),
+            Committed::Refused(why) => return Err(LoadError::NotClaimed(why.message)),
+            _ => sleep(RETRY_INTERVAL).await,
         }
     }
 }

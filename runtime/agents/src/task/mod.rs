@@ -51,6 +51,7 @@ struct Task {
     log_end: Option<oneshot::Receiver<(Time, u64)>>,
     reader: questions::Reader,
     watches: effects::Watches,
+    activities: Option<crate::agenda::activities::Running>,
 }
 
 impl Task {

@@ -1,6 +1,7 @@
 //! Puts what an agent reports of itself into its status, its log and its folder.
 
 use super::{Task, kept};
+use crate::agenda::activities;
 use crate::agent::missed;
 use crate::log::level_name;
 use crate::program::describe;
@@ -15,6 +16,13 @@ impl Task {
         let (status, name) = (&self.handle.status, &self.handle.definition.name);
         let pid = self.engine.as_ref().map_or(0, |engine| engine.pid);
         let file = |file: &str| self.context.folders.of(name).join(file);
+        match note {
+            Note::Held(_) if self.activities.is_none() => {
+                self.activities = Some(activities::start(&self.context, &self.handle, &self.name));
+            }
+            Note::Standby(_) | Note::Outdated(_) | Note::Stopped(_) => self.activities = None,
+            _ => {}
+        }
         match note {
             Note::Log(level, text) => self.log(level_name(level), &text),
             Note::Held(epoch) => status.set_held(&self.name, epoch),

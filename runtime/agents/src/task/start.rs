@@ -207,6 +207,7 @@ impl Task {
             log_end: None,
             reader: Default::default(),
             watches: Default::default(),
+            activities: None,
         }
     }
 }

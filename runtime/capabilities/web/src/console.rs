@@ -47,6 +47,7 @@ const FILES: &[(&str, &str)] = &[
     file!("session.js"),
     file!("table.js"),
     file!("tabs/agents.js"),
+    file!("tabs/pending.js"),
     file!("tabs/ask.js"),
     file!("tabs/gossip.js"),
     file!("tabs/list.js"),

@@ -1,5 +1,6 @@
 //! Tests beyond the simulation in `tests/sim/tests/apply.rs`: limits, long distances in the log, and large snapshots.
 
+mod agenda;
 mod history;
 mod on_commit;
 mod origins;

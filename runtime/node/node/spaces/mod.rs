@@ -155,6 +155,7 @@ impl Spaces {
         if space.name() != LOCAL {
             self.mark_opened(space.name());
         }
+        tokio::spawn(synod_agents::fire_schedules(space.clone()));
         let mut spaces = self.open.write().unwrap_or_else(PoisonError::into_inner);
         spaces.insert(space.name().to_owned(), space);
     }

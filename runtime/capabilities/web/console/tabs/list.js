@@ -14,6 +14,7 @@ const added = JSON.parse(document.querySelector('meta[name=tabs]')?.getAttribute
 export const TABS = [
   { id: 'overview', title: 'Overview', load: async () => overview },
   { id: 'agents', title: 'Agents', load: () => import('./agents.js') },
+  { id: 'pending', title: 'Pending', load: () => import('./pending.js') },
   { id: 'log', title: 'Log', load: () => import('./log.js') },
   { id: 'ask', title: 'Ask', load: () => import('./ask.js') },
   { id: 'gossip', title: 'Gossip', load: () => import('./gossip.js') },

@@ -46,6 +46,8 @@ pub(super) struct Engine {
     /// An index at which its module was current.
     pub(super) module: u64,
     pub(super) is_hung: bool,
+    /// Whether its handlers use schedules and activities.
+    pub(super) plans: bool,
     batch: u64,
     first: u32,
     /// What is left of the batch.
@@ -106,6 +108,9 @@ impl Engine {
                 break;
             }
             list.handle(trigger, at, now);
+            list.ops.extend(
+                at.filter(|_| self.plans).and_then(|at| super::agenda::planned_at(at, now)),
+            );
             done += 1;
             if list.ends_batch {
                 break;

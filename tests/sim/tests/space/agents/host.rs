@@ -5,7 +5,7 @@ use super::oracle::Oracle;
 use crate::clients::Requester;
 use crate::node::Running;
 use crate::shell::Completion;
-use crate::world::World;
+use crate::world::{LAST, World};
 use bytes::Bytes;
 use std::collections::VecDeque;
 use std::rc::Rc;
@@ -16,7 +16,7 @@ use synod_agent_core::{
     Tenure, Unread, Verdict, View, letters_of,
 };
 use synod_api::{AgentOptions, Code, error};
-use synod_core::apply::{Effect, Outcome};
+use synod_core::apply::Outcome;
 use synod_core::command::{Command, Mode};
 use synod_core::kb::Position;
 use synod_core::subject::Subjects;
@@ -32,6 +32,7 @@ const READ_TIMEOUT: Duration = Duration::from_secs(1);
 pub(super) struct Host {
     agent: Agent<Rc<()>>,
     pub(super) shell: Shell,
+    pub(super) agenda: super::agenda::Driver,
 }
 
 #[derive(Default)]
@@ -89,12 +90,16 @@ impl Host {
             Tenure { agent: AGENT.to_owned(), node: format!("node {m}"), ..Tenure::default() };
         let engine = Some(Engine::new(run.state().index(), run.state().index()));
         let shell = Shell { m, boot: run.shell.boot, engine, ..Shell::default() };
-        Self { agent: Agent::new(settings, program(version), tenure, now), shell }
+        Self {
+            agent: Agent::new(settings, program(version), tenure, now),
+            shell,
+            agenda: Default::default(),
+        }
     }
 
     /// Gives the agent one input, if there is one that it waits for. Returns `None` if it or its node has ended.
     pub(super) fn step(&mut self, world: &mut World) -> Option<()> {
-        let Self { agent, shell } = self;
+        let Self { agent, shell, .. } = self;
         shell.find_log_end(world);
         let applied = shell.view(world)?.applied();
         let (interest, now) = (agent.interest(), world.now);
@@ -174,7 +179,9 @@ impl Shell {
     }
 
     fn hear_engine(&mut self, world: &mut World) -> Option<Input<Rc<()>>> {
+        let plans = self.view(world)?.has_second_level() && world.now < LAST;
         let engine = self.engine.as_mut().expect("it listens to no engine");
+        engine.plans = plans;
         let step = || engine.step(world.now.as_micros(), &mut world.rng);
         Some(self.is_killed.take().map(Err).or_else(step)?.map_or_else(Input::Died, Input::Frame))
     }
@@ -305,10 +312,7 @@ impl View for Sight<'_> {
         let known = self.oracle.changes.range(from.index..).map(|(_, change)| change);
         known.take_while(|change| change.index <= self.applied()).any(|change| {
             let at = |n: &u32| Position { index: change.index, n: *n };
-            change
-                .effects
-                .iter()
-                .any(|(n, it)| matches!(it, Effect::Emitted { .. }) && at(n) >= from)
+            change.effects.iter().any(|(n, it)| it.is_trigger() && at(n) >= from)
         })
     }
 

@@ -3,6 +3,7 @@
 //! Beside the faults of the space, engines die and hang, programs do not load, outcomes are lost, and the leader releases
 //! the agent by mistake. People edit the program, reload, restart, move and stop the agent, and retry and drop its letters.
 
+mod agenda;
 mod engine;
 mod host;
 mod oracle;
@@ -53,6 +54,7 @@ impl World {
         }
         let Some(mut host) = self.agents.hosts.remove(&m) else { return };
         if (0..=self.rng.below(8)).try_for_each(|_| host.step(self)).is_some() {
+            host.agenda.step(self, m);
             self.agents.hosts.insert(m, host);
             let pause = 1 + self.rng.below(if self.machines[&m].is_slow { 40_000 } else { 8_000 });
             self.plan(pause, Event::Agent(m));
@@ -141,6 +143,7 @@ impl World {
     /// Checks that the agent has caught up and goes on, and that no request to a member is left open.
     pub(crate) fn check_agents(&self) {
         self.agents.oracle.check_handled_before(self.now);
+        self.agents.oracle.promised.check_done();
         assert!(self.agents.oracle.last_timer > LAST, "the agent's timer has stopped");
         let members = self.members();
         for (m, host) in &self.agents.hosts {

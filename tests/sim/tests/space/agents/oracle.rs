@@ -36,6 +36,7 @@ pub(crate) struct Oracle {
     /// How often an engine was lost with this trigger in its hands.
     pub(super) deaths: BTreeMap<Position, u32>,
     pub(super) last_timer: Time,
+    pub(super) promised: super::agenda::Promised,
 }
 
 impl Oracle {
@@ -52,7 +53,12 @@ impl Oracle {
         for (index, (bytes, outcome)) in (first..).zip(commands).filter(|(index, _)| *index > known)
         {
             self.last = index;
-            match Command::decode(bytes).ok().filter(|_| *outcome == Outcome::Committed(index)) {
+            let command =
+                Command::decode(bytes).ok().filter(|_| *outcome == Outcome::Committed(index));
+            if let Some(Command::Transact(transaction)) = &command {
+                self.promised.committed(now.as_micros(), checker, transaction);
+            }
+            match command {
                 Some(Command::Claim(claim)) => {
                     let is_same = self.holder.replace(claim.node) == self.holder;
                     checker.count(if is_same { "claims by the holder" } else { "takeovers" }, 1);
@@ -75,7 +81,7 @@ impl Oracle {
         let change = self.changes.get(&index).filter(|_| self.holder.is_some());
         for (n, effect) in change.into_iter().flat_map(|change| &change.effects) {
             let is_event = match effect {
-                Effect::Emitted { .. } => true,
+                _ if effect.is_trigger() => true,
                 Effect::Asserted { predicate, .. } | Effect::Retracted { predicate, .. }
                     if &*predicate.name == WATCHED =>
                 {
@@ -123,6 +129,8 @@ impl Oracle {
             self.take(at);
             self.letters.insert(at);
             checker.count("letters", 1);
+        } else if synod_term::shape::predicate(&letter.event) == Some(("activity", 2)) {
+            self.take(Position { n: letter.to.n - 1, ..letter.to });
         }
         self.pass(letter.to);
     }
@@ -159,6 +167,7 @@ impl Oracle {
     /// Checks a trigger for an engine whose module was current at an index.
     pub(super) fn check_trigger(&mut self, now: Time, trigger: &Trigger, module: u64) {
         if let Some(at) = trigger.position() {
+            assert_eq!(at.time, self.changes[&at.index].time);
             assert_eq!(self.module_in(module, at.index), None, "{at:?} meets an old module");
         }
         if let Trigger::Timer { term } = trigger {

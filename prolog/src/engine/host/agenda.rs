@@ -1,0 +1,121 @@
+//! The time of what runs, and the schedules and activities that it plans.
+
+use super::Host;
+use crate::activity::{Policy, Progress, http_in};
+use crate::engine::run::Phase;
+use crate::frame::{Role, Trigger};
+use crate::terms::errors::{self, Ball};
+use synod_calendar::When;
+use synod_core::agenda::{self, Entry, ONCE, SCHEDULES};
+use synod_term::Term;
+
+impl Host {
+    /// Returns the time of the running trigger or goal, and the index and number of the trigger if it has a position.
+    pub(super) fn cause(&mut self) -> Result<[u64; 3], Ball> {
+        let time = match (self.run.phase, self.batch.handled_trigger()) {
+            _ if self.run.recorded.is_some() => self.run.test_agenda.now(),
+            (Phase::Loading | Phase::Engine, _) => {
+                return Err(errors::permission("access", "event_time", Term::atom("load")));
+            }
+            (Phase::Handler, Some(trigger)) => match (trigger.position(), trigger) {
+                (Some(at), _) => return Ok([at.time, at.index, at.n.into()]),
+                (_, &Trigger::Recorded { time: Some(time), .. }) => {
+                    *self.batch.told_time.insert(time)
+                }
+                _ => *self.batch.told_time.insert(self.batch.time),
+            },
+            _ => self.facts.time,
+        };
+        Ok([time, 0, 0])
+    }
+
+    /// Puts the time that handlers were told into their command, unless a replay finds it in the log anyway.
+    pub(super) fn note_time(&mut self) {
+        let is_logged = !self.facts.is_read_only() || self.loading.records;
+        if let Some(time) = self.batch.told_time.take().filter(|_| is_logged) {
+            // A command that is full to the last byte matters more than its replay.
+            drop(self.facts.note(&agenda::time(time)));
+        }
+    }
+
+    /// Carries out `schedule_event/2`, `cancel_event/1`, `start_activity/3` or `cancel_activity/1`.
+    pub(super) fn plan(&mut self, name: &str, args: &[Term]) -> Result<(), Ball> {
+        let (owner, key) = match (name, args) {
+            ("schedule_event" | "cancel_event", [.., event]) => (SCHEDULES.to_owned(), event),
+            (_, [key, ..]) => (self.instance(), key),
+            (_, []) => return Err(crate::terms::arguments::unknown(name)),
+        };
+        let entry = match args {
+            _ if !key.is_ground() => Err(unbound()),
+            [when, _] => self.schedule(when, key).map(Some),
+            [_, work, options] => self.activity(key, work, options).map(Some),
+            _ => Ok(None),
+        };
+        let entry = entry.map_err(|ball| in_context(ball, name, args.len()))?;
+        if let Some(recorded) = &mut self.run.recorded {
+            recorded.push(Term::Compound(name.into(), args.to_vec()));
+            self.run.test_agenda.set(&owner, key, entry);
+            return Ok(());
+        }
+        let note = entry.map_or_else(|| agenda::cancelled(&owner, key.clone()), Entry::note);
+        self.write_facts(|facts| facts.note(&note))
+    }
+
+    fn schedule(&mut self, rule: &Term, event: &Term) -> Result<Entry, Ball> {
+        let (when, [now, ..]) = (When::read(rule).map_err(errors::error)?, self.cause()?);
+        let due = when.first(now).filter(|due| i64::try_from(*due).is_ok());
+        let due = due.ok_or_else(|| errors::domain("time_that_comes", rule.clone()))?;
+        let rule = if when.repeats() { rule.clone() } else { Term::atom(ONCE) };
+        Ok(Entry::schedule(event.clone(), due, rule))
+    }
+
+    fn activity(&mut self, key: &Term, work: &Term, options: &Term) -> Result<Entry, Ball> {
+        match (http_in(work), work) {
+            _ if !options.is_ground() => return Err(unbound()),
+            (Some((url, of)), _) => {
+                drop(synod_http::Request::read(url, of).map_err(errors::error)?)
+            }
+            (_, Term::Atom(_) | Term::Compound(..)) => {}
+            (_, Term::Var(_)) => return Err(unbound()),
+            _ => return Err(errors::domain("http_request_or_goal", work.clone())),
+        }
+        let rule = Policy::of_options(options, http_in(work).is_some())?.term();
+        let cause = Term::structure("at", self.cause()?.map(Term::integer));
+        let progress = Progress { cause, failed: 0, error: String::new() }.term();
+        // The first attempt waits for no clock.
+        Ok(Entry {
+            owner: self.instance(),
+            key: key.clone(),
+            due: 0,
+            rule,
+            work: work.clone(),
+            progress,
+        })
+    }
+
+    /// Returns the agent's name in the space.
+    fn instance(&self) -> String {
+        match &self.start.role {
+            Role::Side { agent, .. } | Role::Agent { name: agent, .. }
+                if self.loading.is_each && !agent.contains('@') =>
+            {
+                format!("{agent}@{}", self.start.node)
+            }
+            _ => self.agent().to_owned(),
+        }
+    }
+}
+
+fn unbound() -> Ball {
+    errors::error(Term::atom("instantiation_error"))
+}
+
+/// Has an error name the predicate that was called.
+fn in_context(mut ball: Ball, name: &str, arity: usize) -> Ball {
+    if let Term::Compound(_, args) = &mut ball
+        && let [_, context] = &mut args[..]
+    {
+        *context = crate::terms::arguments::indicator((name, arity as u32));
+    }
+    ball
+}

@@ -1,0 +1,163 @@
+//! Which activities of an agent begin an attempt, and what follows one.
+
+use super::note;
+use bytes::Bytes;
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::Duration;
+use synod_api::json::text_of;
+use synod_core::agenda::{self, Entry};
+use synod_core::apply::State;
+use synod_core::command::Op;
+use synod_core::subject::Subjects;
+use synod_prolog::activity::{MAX_REQUESTS, Policy, Progress};
+use synod_term::Term;
+
+/// The most bytes that are kept of the error of an attempt.
+const MAX_ERROR_BYTES: usize = 400;
+/// The longest pause that the other system can ask for.
+const MAX_RETRY_AFTER: Duration = Duration::from_secs(86_400);
+
+/// When an entry is due, and its number. Each retry has another.
+pub type Slot = (u64, i64);
+
+/// What is to be done about the activities of an agent.
+#[derive(Debug, Default, PartialEq, Eq)]
+pub struct Due {
+    /// Those that begin an attempt, as they are stored.
+    pub begin: Vec<(Slot, Bytes)>,
+    /// The attempts that are committed or cancelled.
+    pub gone: Vec<Slot>,
+    /// When the next retry is due.
+    pub next: Option<u64>,
+}
+
+/// Compares the agenda with the attempts that this node has begun.
+pub fn due_activities(state: &State, agent: &str, now: u64, begun: &BTreeSet<Slot>) -> Due {
+    let (mut due, mut gone) = (Due::default(), begun.clone());
+    let queues: Vec<_> = state
+        .agenda()
+        .queues(agent)
+        .map(|queue| {
+            (queue, queue.intersection(begun).filter(|slot| gone.remove(slot)).count() as u64)
+        })
+        .collect();
+    let mut room = MAX_REQUESTS.saturating_sub((begun.len() - gone.len()) as u64);
+    for (queue, mut running) in queues {
+        let (first_retry, later) = ((1, i64::MIN), (now.max(1), i64::MAX));
+        // Retries come first, or a backlog would keep them waiting for as long as it lasts.
+        let ready = queue.range(first_retry..later).chain(queue.range(..first_retry));
+        for slot in ready.filter(|slot| !begun.contains(slot)) {
+            let Some(stored) = state.planned(slot.1) else { continue };
+            let policy = Entry::decode(stored).and_then(|it| Policy::read(&it.rule));
+            if room == 0 || policy.is_some_and(|it| running >= it.concurrency) {
+                break;
+            }
+            (room, running) = (room - 1, running + 1);
+            due.begin.push((*slot, stored.clone()));
+        }
+        due.next = due.next.into_iter().chain(queue.range(later..).next().map(|it| it.0)).min();
+    }
+    Due { gone: gone.into_iter().collect(), ..due }
+}
+
+/// Why an attempt has not succeeded.
+#[derive(Debug)]
+pub struct Failed {
+    /// What the agent is told if it was the last.
+    pub why: Term,
+    /// The least pause before another, if one may do better.
+    pub retry_after: Option<Duration>,
+}
+
+impl Failed {
+    /// Returns a failure that may pass.
+    pub fn transient(why: Term) -> Self {
+        Self { why, retry_after: Some(Duration::ZERO) }
+    }
+
+    /// Returns one that ends the activity.
+    pub fn permanent(why: Term) -> Self {
+        Self { why, retry_after: None }
+    }
+
+    /// Returns the reason for people.
+    pub fn text(&self) -> String {
+        let mut text = self.why.encode().map_or_else(|e| e.to_string(), |why| text_of(&why));
+        if text.len() > MAX_ERROR_BYTES {
+            text.truncate(text.floor_char_boundary(MAX_ERROR_BYTES));
+            text.push('…');
+        }
+        text
+    }
+}
+
+/// A pending activity, opened.
+#[derive(Debug)]
+pub struct Activity {
+    /// Its agent, key and work.
+    pub entry: Entry,
+    /// Its options.
+    pub policy: Policy,
+    /// Whether it is about a subject.
+    pub is_sealed: bool,
+    number: i64,
+    progress: Progress,
+    /// What it was opened with. With later keys, a subject that is forgotten meanwhile would come back.
+    keys: Option<Arc<Subjects>>,
+}
+
+impl Activity {
+    /// Opens an entry. The error removes one about a subject that is forgotten.
+    pub fn open(number: i64, stored: &Bytes, keys: Option<Arc<Subjects>>) -> Result<Self, Vec<Op>> {
+        let opened = keys.as_ref().map_or(Some(stored.clone()), |it| it.open(stored).of(stored));
+        let read = opened.and_then(|opened| {
+            let entry = Entry::decode(&opened)?;
+            let (policy, progress) = (Policy::read(&entry.rule)?, Progress::read(&entry.progress)?);
+            Some(Self { entry, policy, is_sealed: opened != stored, number, progress, keys })
+        });
+        read.ok_or_else(|| Vec::from_iter(note(&agenda::taken(number))))
+    }
+
+    /// Returns what all its attempts share, on any node. It follows from the trigger and not from the commit, so it stays the same
+    /// if that trigger is handled again in a restored backup.
+    pub fn id(&self) -> u128 {
+        let Entry { owner, key, work, .. } = &self.entry;
+        let mut hasher = blake3::Hasher::new();
+        for part in [&Term::atom(&**owner), key, work, &self.progress.cause] {
+            hasher.update(&part.encode().unwrap_or_default());
+        }
+        u128::from_be_bytes(hasher.finalize().as_bytes().first_chunk().copied().unwrap_or_default())
+    }
+
+    /// Returns what is committed after an attempt: the result, or the next attempt.
+    pub fn end(&self, outcome: Result<Term, Failed>, now: u64) -> Vec<Op> {
+        let Entry { owner, key, .. } = &self.entry;
+        let result = |name: &str, value: Term| {
+            self.sealed(&agenda::result(owner, key.clone(), Term::structure(name, [value])))
+        };
+        let next = match outcome {
+            Ok(value) => result("ok", value),
+            Err(failed) => self.retry(&failed, now).or_else(|| result("error", failed.why)),
+        };
+        let next = next.or_else(|| result("error", Term::atom("too_large")));
+        note(&agenda::taken(self.number)).into_iter().chain(next).collect()
+    }
+
+    fn retry(&self, failure: &Failed, now: u64) -> Option<Op> {
+        let (Progress { cause, failed, .. }, (first, max)) = (&self.progress, self.policy.backoff);
+        let asked = failure.retry_after.filter(|_| *failed < self.policy.retries)?;
+        let pause = first.saturating_mul(1 << failed.min(&63)).min(max);
+        // Activities that have failed together part, since their ids differ.
+        let jitter = self.id().rotate_left((failed % 128) as u32 * 13) as u64 % (pause / 2 + 1);
+        let due = now + (pause - jitter).max(asked.min(MAX_RETRY_AFTER).as_micros() as u64);
+        let progress = Progress { cause: cause.clone(), failed: failed + 1, error: failure.text() };
+        self.sealed(&Entry { due, progress: progress.term(), ..self.entry.clone() }.note())
+    }
+
+    fn sealed(&self, note: &Term) -> Option<Op> {
+        let plain = Bytes::from(note.encode().ok()?);
+        let sealed = self.keys.as_ref().map(|keys| keys.seal_note(&plain, &mut BTreeSet::new()));
+        Some(Op::Note { note: sealed.transpose().ok()?.flatten().unwrap_or(plain) })
+    }
+}

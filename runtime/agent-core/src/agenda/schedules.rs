@@ -1,0 +1,39 @@
+//! Turns the schedules that are due into events.
+
+use super::{MAX_TAKEN_BYTES, note};
+use bytes::Bytes;
+use synod_calendar::When;
+use synod_core::agenda::{Entry, SCHEDULES, taken};
+use synod_core::apply::State;
+use synod_core::command::Op;
+use synod_core::subject::{Opened, Subjects};
+
+/// Returns the first schedules that are due, for one command: their numbers, and how they are stored.
+pub fn due_schedules(state: &State, now: u64, max: usize) -> Vec<(i64, Bytes)> {
+    let due = state.agenda().queues(SCHEDULES).flat_map(|it| it.range(..=(now, i64::MAX)));
+    let stored = due.filter_map(|&(_, number)| Some((number, state.planned(number)?.clone())));
+    let mut room = MAX_TAKEN_BYTES;
+    let has_room = |(_, it): &(i64, Bytes)| {
+        let left = room.saturating_sub(it.len());
+        std::mem::replace(&mut room, left) > 0
+    };
+    stored.take(max).take_while(has_room).collect()
+}
+
+/// Returns what emits their events, and plans the next occurrences. Events stay sealed as they are, so that a subject that is
+/// forgotten meanwhile does not come back. With `keys`, the schedules about forgotten subjects end.
+pub fn fire(due: Vec<(i64, Bytes)>, now: u64, keys: Option<&Subjects>) -> Vec<Op> {
+    let mut ops = Vec::new();
+    for (number, stored) in due {
+        ops.extend(note(&taken(number)));
+        let Some(entry) = Entry::decode(&stored) else { continue };
+        let Ok(event) = entry.key.encode() else { continue };
+        if keys.is_some_and(|keys| keys.open_event(&event) == Opened::Forgotten) {
+            continue;
+        }
+        ops.push(Op::Emit { event: event.into() });
+        let next = When::read(&entry.rule).ok().and_then(|when| when.next(entry.due, now));
+        ops.extend(next.and_then(|due| note(&Entry { due, ..entry }.note())));
+    }
+    ops
+}

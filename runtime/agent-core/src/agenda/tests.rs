@@ -1,0 +1,72 @@
+use super::*;
+use bytes::Bytes;
+use std::collections::BTreeSet;
+use std::time::Duration;
+use synod_api::json::text_of;
+use synod_core::agenda::{Entry, result_in};
+use synod_prolog::activity::{Policy, Progress};
+
+const SECOND: u64 = 1_000_000;
+
+fn activity(key: i64, cause: i64) -> Activity {
+    let rule =
+        Policy { timeout: 1, retries: 4, backoff: (SECOND, 5 * SECOND), concurrency: 1 }.term();
+    let progress = Progress { cause: cause.into(), failed: 0, error: String::new() }.term();
+    let entry =
+        Entry { owner: "a".into(), key: key.into(), due: 0, rule, work: Term::atom("w"), progress };
+    Activity::open(0, &entry.note().encode().unwrap().into(), None).unwrap()
+}
+
+fn last(ops: &[Op]) -> &Bytes {
+    let Some(Op::Note { note }) = ops.last() else { panic!("{ops:?}") };
+    note
+}
+
+fn retried(activity: &Activity, after: u64) -> Activity {
+    let failed = Failed { why: Term::atom("busy"), retry_after: Some(Duration::from_secs(after)) };
+    Activity::open(0, last(&activity.end(Err(failed), 0)), None).unwrap()
+}
+
+fn result(activity: &Activity, outcome: Result<Term, Failed>) -> String {
+    text_of(result_in(last(&activity.end(outcome, 0))).unwrap().2)
+}
+
+#[test]
+fn pauses_double_up_to_their_limit_under_one_id_until_the_retries_are_used_up() {
+    let mut pauses = BTreeSet::new();
+    for key in 0..20 {
+        let mut it = activity(key, 0);
+        for most in [1, 2, 4, 5].map(|n| n * SECOND) {
+            it = retried(&it, 0);
+            assert!(
+                (most / 2..=most).contains(&it.entry.due) && pauses.insert(it.entry.due),
+                "{it:?}"
+            );
+        }
+        assert_eq!(
+            (it.id() == activity(key, 0).id(), it.id() == activity(key, 1).id()),
+            (true, false)
+        );
+        assert_eq!(result(&it, Err(Failed::transient(Term::atom("busy")))), "error(busy)");
+    }
+}
+
+#[test]
+fn the_other_system_can_ask_for_a_pause_of_up_to_a_day() {
+    let pauses = [120, u64::MAX].map(|asked| retried(&activity(1, 0), asked).entry.due / SECOND);
+    assert_eq!(pauses, [120, 86_400]);
+}
+
+#[test]
+fn a_result_that_is_too_large_is_an_error() {
+    assert_eq!(result(&activity(1, 0), Ok(Term::string("x".repeat(1 << 20)))), "error(too_large)");
+}
+
+#[test]
+fn missed_occurrences_are_one_event_and_the_schedule_keeps_its_phase() {
+    let entry =
+        Entry::schedule(Term::atom("tick"), 7 * SECOND, Term::structure("every", [10.into()]));
+    let ops = fire(vec![(0, entry.note().encode().unwrap().into())], 1000 * SECOND, None);
+    assert!(matches!(ops[..], [_, Op::Emit { .. }, _]), "{ops:?}");
+    assert_eq!(Entry::decode(last(&ops)).unwrap().due, 1007 * SECOND);
+}

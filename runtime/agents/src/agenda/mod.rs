@@ -1,0 +1,7 @@
+//! Carries out the agenda of a space, as [`synod_agent_core::agenda`] decides, and shows it to clients.
+
+pub(crate) mod activities;
+mod attempt;
+pub mod pending;
+pub(crate) mod schedules;
+mod writer;

@@ -1,0 +1,201 @@
+//! Lists and cancels pending schedules and activities, for clients.
+
+use super::writer::Writer;
+use crate::stopping;
+use bytes::Bytes;
+use synod_agent_core::agenda::{Activity, Failed, note};
+use synod_api::json::text_of;
+use synod_api::{
+    Code, ErrorBody, Pending, PendingEntry, PendingKind, PendingRequest, error, rfc3339,
+};
+use synod_core::agenda::{self, Entry, ONCE, SCHEDULES};
+use synod_core::apply::State;
+use synod_core::kb::Pattern;
+use synod_core::subject::SealError;
+use synod_prolog::activity::Progress;
+use synod_space::{Reading, Space, Unavailable};
+use synod_term::{Term, shape};
+use tokio::sync::Semaphore;
+
+/// How many entries are returned unless the client says, and at most.
+const LISTED: u64 = 1000;
+const MAX_LISTED: u64 = 100_000;
+/// How often in a row a cancellation may lose against what is carried out.
+const MAX_CONFLICTS: usize = 20;
+/// The most bytes that are shown of an activity's work.
+const MAX_WORK_BYTES: usize = 1000;
+
+/// A search holds a reference to every entry.
+static SEARCHES: Semaphore = Semaphore::const_new(4);
+
+/// Returns the entries whose keys match: activities, and then schedules, each by the time at which they are due.
+pub async fn list(
+    space: &Space,
+    request: PendingRequest,
+    pattern: Option<Term>,
+) -> Result<Pending, ErrorBody> {
+    let limit = limit_of(&request)?;
+    let (found, total) = find(space, request, pattern, limit).await?;
+    described(space, found, limit, total).await
+}
+
+/// Cancels all of them, and returns the first. The agent of an activity gets `error(cancelled)`.
+pub async fn cancel(
+    space: &Space,
+    request: PendingRequest,
+    pattern: Term,
+) -> Result<Pending, ErrorBody> {
+    let limit = limit_of(&request)?;
+    space.check_writes().map_err(|why| why.body())?;
+    let (found, _) = find(space, request, Some(pattern), 0).await?;
+    let (mut writer, mut rest, mut cancelled, mut conflicts) =
+        (Writer::new(), &found[..], Vec::new(), 0);
+    while !rest.is_empty() {
+        let (some, others) = rest.split_at(writer.max.min(rest.len()));
+        let some = some.to_vec();
+        let look = space.read_state(move |state| {
+            some.iter().filter_map(|it| current(state, it)).collect::<Vec<_>>()
+        });
+        let entries = look.await.ok_or_else(stopping)?;
+        let keys = space.subjects().is_used().then(|| space.subjects().get());
+        let ops = entries.iter().flat_map(|(number, stored)| {
+            match Activity::open(*number, stored, keys.clone()) {
+                Ok(activity) => activity.end(Err(Failed::permanent(Term::atom("cancelled"))), 0),
+                Err(_) => Vec::from_iter(note(&agenda::taken(*number))),
+            }
+        });
+        if entries.is_empty() || writer.commit(space, space.node_session(), ops.collect()).await {
+            cancelled.extend(entries.into_iter().map(|(_, stored)| stored));
+            (rest, conflicts) = (others, 0);
+        } else if conflicts == MAX_CONFLICTS || space.leaderless_for().is_some() {
+            let text = format!(
+                "{} of {} are known to be cancelled: try again",
+                cancelled.len(),
+                found.len()
+            );
+            return Err(error(Code::Busy, text));
+        } else {
+            conflicts += 1;
+        }
+    }
+    let total = cancelled.len();
+    described(space, cancelled, limit, total).await
+}
+
+/// Returns what has the key of an entry now: a retry or another occurrence has another number.
+fn current(state: &State, stored: &[u8]) -> Option<(i64, Bytes)> {
+    let owner = shape::predicate(shape::argument(stored, 1)?)?.0;
+    let number = state.agenda().number_of(owner, shape::argument(stored, 2)?)?;
+    Some((number, state.planned(number)?.clone()))
+}
+
+fn limit_of(request: &PendingRequest) -> Result<usize, ErrorBody> {
+    match request.limit.unwrap_or(LISTED) {
+        limit @ ..=MAX_LISTED => Ok(limit as usize),
+        _ => Err(error(
+            Code::BadRequest,
+            format!("the limit is {MAX_LISTED} at most: give a pattern"),
+        )),
+    }
+}
+
+/// Returns entries as they are stored, and how many match. Without a pattern, some beyond `limit` are left out.
+async fn find(
+    space: &Space,
+    request: PendingRequest,
+    pattern: Option<Term>,
+    limit: usize,
+) -> Result<(Vec<Bytes>, usize), ErrorBody> {
+    space.check_reads(Reading::Newest).map_err(|why| why.body())?;
+    let newest = space.read_index().await;
+    let no_quorum = || error(Code::NoQuorum, "this node reaches no quorum: ask another one");
+    if !space.wait_for_index(newest.ok_or_else(no_quorum)?).await {
+        return Err(no_quorum());
+    }
+    if space.subjects().lacks_keys() {
+        return Err(Unavailable::NoKeys(SealError::NoKeys.to_string()).body());
+    }
+    let _turn = SEARCHES.acquire().await;
+    let of_each = if pattern.is_some() { usize::MAX } else { limit };
+    let look = space.read_state(move |state| {
+        let (mut found, mut total) = (Vec::new(), 0);
+        for (owner, summary) in state.agenda().summaries() {
+            let is_agent =
+                |agent: &String| owner == *agent || owner.split('@').next() == Some(agent);
+            let kind = kind_of(&owner);
+            if request.agent.as_ref().is_none_or(is_agent)
+                && request.kind.is_none_or(|it| it == kind)
+            {
+                let slots = state.agenda().queues(&owner).flat_map(|it| it.iter().take(of_each));
+                found
+                    .extend(slots.filter_map(|it| Some((kind, *it, state.planned(it.1)?.clone()))));
+                total += summary.len;
+            }
+        }
+        (found, total)
+    });
+    let ((mut found, mut total), space) = (look.await.ok_or_else(stopping)?, space.clone());
+    let matched = tokio::task::spawn_blocking(move || {
+        if let Some(pattern) = pattern.map(|it| Pattern::exact(Term::structure("key", [it]))) {
+            let key = |stored| Term::structure("key", [opened(&space, stored)?.key]).encode().ok();
+            found = found
+                .iter()
+                .filter(|(.., it)| key(it).is_some_and(|key| pattern.matches(&key)))
+                .cloned()
+                .collect();
+            total = found.len();
+        }
+        found.sort_unstable();
+        (found.into_iter().map(|(.., stored)| stored).collect(), total)
+    });
+    matched.await.map_err(|_| stopping())
+}
+
+fn kind_of(owner: &str) -> PendingKind {
+    if owner == SCHEDULES { PendingKind::Schedule } else { PendingKind::Activity }
+}
+
+/// Returns an entry, with `forgotten` for its key if it is about such a subject.
+fn opened(space: &Space, stored: &Bytes) -> Option<Entry> {
+    match space.subjects().open_term(stored).of(stored) {
+        Some(opened) => Entry::decode(&opened),
+        None => Some(Entry {
+            key: Term::atom("forgotten"),
+            work: Term::EMPTY,
+            ..Entry::decode(stored)?
+        }),
+    }
+}
+
+async fn described(
+    space: &Space,
+    found: Vec<Bytes>,
+    limit: usize,
+    total: usize,
+) -> Result<Pending, ErrorBody> {
+    let space = space.clone();
+    let entries = move || {
+        found.iter().take(limit).filter_map(|it| opened(&space, it)).map(describe).collect()
+    };
+    let entries = tokio::task::spawn_blocking(entries).await.map_err(|_| stopping())?;
+    Ok(Pending { entries, total: total as u64 })
+}
+
+fn describe(Entry { owner, key, due, rule, work, progress }: Entry) -> PendingEntry {
+    let text = |term: &Term| text_of(&term.encode().unwrap_or_default());
+    let (kind, progress, mut work) = (kind_of(&owner), Progress::read(&progress), text(&work));
+    if work.len() > MAX_WORK_BYTES {
+        work.replace_range(work.floor_char_boundary(MAX_WORK_BYTES).., "…");
+    }
+    let is_activity = kind == PendingKind::Activity;
+    PendingEntry {
+        kind,
+        term: text(&key),
+        due: (!is_activity || due > 0).then(|| rfc3339::format(due)),
+        repeats: (!is_activity && rule != Term::atom(ONCE)).then(|| text(&rule)),
+        agent: is_activity.then_some(owner),
+        work: is_activity.then_some(work),
+        attempts: progress.as_ref().map(|it| it.failed),
+        last_error: progress.map(|it| it.error).filter(|it| !it.is_empty()),
+    }
+}

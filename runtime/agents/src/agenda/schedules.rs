@@ -1,0 +1,33 @@
+//! Emits the scheduled events of a space, while this node leads it.
+
+use super::writer::{RETRY_INTERVAL, Writer, sleep_towards};
+use synod_agent_core::agenda::{due_schedules, fire};
+use synod_core::agenda::SCHEDULES;
+use synod_space::{Space, Summaries};
+
+/// Runs until the space is closed, and does not keep it open.
+pub async fn fire_schedules(space: Space) {
+    let (mut agenda, upgrade, mut writer) = (space.agenda(), space.into_weak(), Writer::new());
+    let first = |all: &Summaries| all.get(SCHEDULES).map(|it| it.due);
+    while let Some(space) = upgrade().filter(|space| !space.is_closed()) {
+        let (due, now, max) = (first(&agenda.borrow()), space.time(), writer.max);
+        if due.is_some_and(|due| due <= now) && space.leader().role == "leader" {
+            let due = space.read_state(move |state| due_schedules(state, now, max)).await;
+            if let Some(due) = due.filter(|due| !due.is_empty()) {
+                let keys = space.subjects().has_keys().then(|| space.subjects().get());
+                writer
+                    .commit(&space, space.schedule_session(), fire(due, now, keys.as_deref()))
+                    .await;
+                continue;
+            }
+        }
+        drop(space);
+        // What stays overdue may be waiting for this node to be elected.
+        let again =
+            due.map(|due| if due > now { due } else { now + RETRY_INTERVAL.as_micros() as u64 });
+        tokio::select! {
+            _ = agenda.wait_for(|all| first(all) != due) => {}
+            () = sleep_towards(again, now) => {}
+        }
+    }
+}

@@ -1,0 +1,69 @@
+//! `synod pending`: schedules and activities.
+
+use super::space_arg::SpaceArg;
+use clap::Args;
+use synod_api::{PendingEntry, PendingKind, PendingRequest};
+use synod_cli::{Failure, Global, Verdict, say, units};
+
+/// Print the activities and scheduled events that are pending in a space; cancel them
+///
+/// Activities come first, with their failed attempts and the last error. The agent of one that is cancelled
+/// gets on(activity(Key, error(cancelled))). Exit 1 if nothing matches a pattern.
+#[derive(Debug, Args)]
+pub(crate) struct Pending {
+    /// Only those whose event or key unifies with this term, such as 'charge(_)'
+    pattern: Option<String>,
+    #[command(flatten)]
+    space: SpaceArg,
+    /// Only those of this kind
+    #[arg(long, env = "SYNOD_KIND", hide_env = true, value_parser = ["activity", "schedule"])]
+    kind: Option<String>,
+    /// Only the activities of this agent
+    #[arg(long, env = "SYNOD_OF", value_name = "AGENT", hide_env = true)]
+    of: Option<String>,
+    /// Cancel all that match
+    #[arg(long, env = "SYNOD_CANCEL", hide_env = true, requires = "pattern", conflicts_with = "limit",
+          value_parser = units::switch())]
+    cancel: bool,
+    /// Print so many at most, in the place of 1000
+    #[arg(long, env = "SYNOD_LIMIT", value_name = "N", hide_env = true)]
+    limit: Option<u64>,
+}
+
+impl Pending {
+    pub(crate) async fn run(self, global: &Global) -> Result<Verdict, Failure> {
+        let Self { pattern, space, kind, of: agent, cancel, limit } = self;
+        let kind = kind
+            .map(|it| if it == "activity" { PendingKind::Activity } else { PendingKind::Schedule });
+        let request = PendingRequest { space: space.space, pattern, kind, agent, limit };
+        let path = if cancel { "/v1/pending/cancel" } else { "/v1/pending" };
+        let found = global.client()?.post::<synod_api::Pending>(path, &request).await;
+        let found = found.map_err(|e| e.in_text(request.pattern.as_deref().unwrap_or_default()))?;
+        let mut out = global.out();
+        for entry in &found.entries {
+            out.either(entry, line(entry))?;
+        }
+        match (found.entries.len() as u64, found.total) {
+            (_, total) if cancel => say(format_args!("synod: {total} cancelled")),
+            (shown, total) if shown < total => {
+                say(format_args!("synod: these are {shown} of {total}: give a pattern, or --limit"))
+            }
+            _ => {}
+        }
+        Ok(if found.total == 0 && request.pattern.is_some() { Verdict::No } else { Verdict::Yes })
+    }
+}
+
+fn line(entry: &PendingEntry) -> String {
+    let PendingEntry { term, due, repeats, agent, attempts, last_error, .. } = entry;
+    let kind = agent.as_ref().map_or("schedule".to_owned(), |it| format!("activity of {it}"));
+    let failed =
+        attempts.zip(last_error.as_ref()).map(|(n, why)| format!("attempt {n} failed: {why}"));
+    let parts = [&kind, term, due.as_deref().unwrap_or("now")];
+    parts
+        .into_iter()
+        .chain(repeats.as_deref())
+        .chain(failed.as_deref())
+        .collect::<Vec<_>>()
+        .join("  ")
+}
