@@ -1,4 +1,6 @@
 % The agent that the tests of the clients ask: the bank of the examples, with a reply and a refusal.
+%
+%     synod run clients/bank.pl --allow-read examples --max-time 60s --web
 
 :- include('../examples/bank.pl').
 

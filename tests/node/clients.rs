@@ -15,7 +15,11 @@ fn test(name: &str, program: &str, args: &[&str]) {
     let world = World::on_loopback();
     let node = world.up(&["--web", "127.0.0.1:0"]);
     let bank = root.join("clients/bank.pl");
-    node.run_agent(bank.to_str().unwrap(), "bank", json!({"max_time_ms": 60_000}));
+    node.run_agent(
+        bank.to_str().unwrap(),
+        "bank",
+        json!({"max_time_ms": 60_000, "allow_read": [root.join("examples")]}),
+    );
     // Clients have to take the default from the node: by the list of spaces, it would be this one.
     world.run_ok(["space", "create", "staging"]);
     let url = world.run_ok(["web", "url"]);
