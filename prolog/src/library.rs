@@ -53,6 +53,7 @@ pub(crate) const AT_BOOT: &[(&str, &str)] = &[
     module!("scryer/workarounds", "synod_control"),
     module!("scryer/check", "synod_conditional"),
     module!("scryer/check", "synod_changes"),
+    module!("scryer/check", "synod_own"),
     module!("scryer/check", "synod_clauses"),
     module!("scryer/check", "synod_check"),
     module!("scryer/check", "synod_culprit"),

@@ -110,6 +110,9 @@ it, as SWI-Prolog's autoloader does. What the program defines always wins. Predi
 network, and those of `library(clpz)`, have to be imported; a warning names the library. `:- agent(autoload(false)).`
 turns this off. A goal that stands only in data, as in the rules of an interpreter, is imported when it is first called.
 
+A module that defines, declares, asserts or imports a predicate with the name of one of `library(synod)` or `library(synod_test)` keeps its
+own. The library's is then `synod:Goal` or `synod_test:Goal`.
+
 `library(swi)` has the everyday predicates of SWI-Prolog that Scryer lacks: strings, `format/2` with atoms, lambdas,
 `aggregate_all/3` and so on. In a file that imports it, `write/1`, `is/2` and other built-in predicates behave as there,
 too. It is imported by itself, at the cost of about 0.2 s, if a program calls something that only it has, or

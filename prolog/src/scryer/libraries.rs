@@ -1,7 +1,7 @@
 //! Which library has a predicate that a program calls and neither defines nor imports.
 
 use super::source::clauses::code;
-use crate::library::{EXPORTS, ON_DEMAND, SWI};
+use crate::library::{AT_BOOT, EXPORTS, ON_DEMAND, SWI};
 use crate::terms::arguments::{chars, indicator, indicators, items};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::LazyLock;
@@ -93,7 +93,7 @@ fn imported_from(
 /// Returns the predicates and operators that a library of ours exports.
 pub(super) fn exports(library: &Term) -> Term {
     let name = chars(library);
-    let found = ON_DEMAND.iter().find(|(known, _)| *known == name);
+    let found = ON_DEMAND.iter().chain(AT_BOOT).find(|(known, _)| *known == name);
     found.map_or(Term::EMPTY, |(_, text)| export_list(text))
 }
 

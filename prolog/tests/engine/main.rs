@@ -27,6 +27,7 @@ mod line_ends;
 mod loading;
 mod node;
 mod oracle;
+mod own_names;
 mod queries;
 mod sandbox;
 mod speed;
@@ -86,6 +87,7 @@ fn main() -> ExitCode {
         line_ends::TESTS,
         loading::TESTS,
         oracle::TESTS,
+        own_names::TESTS,
         queries::TESTS,
         sandbox::TESTS,
         speed::TESTS,

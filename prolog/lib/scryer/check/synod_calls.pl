@@ -17,6 +17,7 @@ expansion of the program may match are ignored, too.
 :- dynamic(handles/4).          % File, From, To, Event: the head of a clause of the program's on/1
 :- dynamic(handles_engine/0).   % a file has a rule for on(engine)
 :- dynamic(added/6).            % File, From, To, Name, Arity, Via: a goal asserts a clause of it
+:- dynamic(makes/2).            % File, PI: a goal asserts or clears it in the file's module
 :- dynamic(has_text/1).         % File: a grammar rule has characters as terminals
 :- dynamic(known/2).            % Name, Arity: declared in the text, or clauses are asserted
 :- dynamic(spec/3).             % Name, Arity, Spec: declared by meta_predicate/1
@@ -145,6 +146,7 @@ goals(Goal, P) :-
         ;   P \== goal, adds(Goal, Head0), head_of(Head0, Head), functor(Head, Name1, Arity1), know(Name1, Arity1)
         ;   note_added(Goal, P)
         ;   note_cleared(Goal, P)
+        ;   note_made(Goal, P)
         ;   note_dialect(Goal, P)
         ;   is_rewritten(Goal), note_control(P)
         ;   P \== goal, asks(Goal, PI), declared(PI)
@@ -172,6 +174,12 @@ note_cleared(retractall(Head), p(File, _, _, [], _)) :-
     functor(Head, Name, Arity),
     \+ cleared(File, Name, Arity),
     assertz(cleared(File, Name, Arity)).
+
+note_made(Goal, p(File, _, _, [], _)) :-
+    ( Goal = assert(Clause) ; adds(Goal, Clause) ),
+    synod_program:clause_pi(Clause, _, PI),
+    \+ makes(File, PI),
+    assertz(makes(File, PI)).
 
 is_rewritten('*->'(_, _)).
 is_rewritten(Var = Goal) :-
@@ -390,5 +398,5 @@ note_text(p(File, _, _, _, _)) :-
 
 % A predicate of the program with the name of a meta-predicate, but without a declaration as one.
 is_other(Name/Arity) :-
-    synod_program:seen(_, Name/Arity),
+    ( synod_program:seen(_, Name/Arity) ; synod_program:own(Name, Arity, _) ),
     \+ spec(Name, Arity, _).

@@ -24,6 +24,7 @@ restores the operators for the loader. It changes nothing else, except that it l
 :- use_module(library(synod_host)).
 :- use_module(library(synod_imports)).
 :- use_module(library(synod_operators)).
+:- use_module(library(synod_own)).
 :- use_module(library(synod_source)).
 
 :- dynamic(checking/1).         % File: it has not been read to its end
@@ -42,6 +43,7 @@ check_program(File, Module) :-
     check_file(File, program),
     report_lost,
     report_missing,
+    plan_own,
     plan_imports,
     (   '$module_exists'(swi), \+ only_tests_have_swi -> assertz(synod_terms:has_swi)
     ;   true
@@ -190,7 +192,7 @@ check_term(Term, Names, File, Kind, From) :-
         synod_numbers:note_key(Head),
         check_clause(PI, Head, File, Kind, From)
     ;   is_without_head(Term) -> host_do(problem(error, File, From, From, no_head))
-    ;   true
+    ;   note_qualified(Term)
     ).
 
 % Clauses and declarations for another module. A published module may not have them.
@@ -303,13 +305,15 @@ check_directive(use_module(What), _, File, _, From) :-
     !,
     note_use(What),
     note_import(File, What, all),
-    check_use(What, File, From).
+    check_use(What, File, From, Used),
+    note_used(File, What, all, Used).
 check_directive(use_module(What, PIs), _, File, _, From) :-
     !,
     note_use(What),
     note_import(File, What, PIs),
     operators(Before),
-    check_use(What, File, From),
+    check_use(What, File, From, Used),
+    note_used(File, What, PIs, Used),
     check_remote(What, PIs, File, From),
     operators(Operators),
     new_operators(Operators, Before, New),
@@ -367,7 +371,8 @@ declare_ops(Os, P, T) :-
     ;   op(P, T, Os)
     ).
 
-check_use(What, File, From) :-
+% Used is the file that What names, if it names one.
+check_use(What, File, From, Used) :-
     (   var(What) -> true
     % The program under test is loaded first, and would compute as in SWI-Prolog.
     ;   What == library(swi), is_tests_file(File) -> use_operators(swi)

@@ -39,9 +39,18 @@ end_clauses :-
     ;   synod_program:directive(_, _, _, Directive), changes_meaning(Directive) -> true
     ;   has_libraries(Has),
         has_standard_operators(Standard),
-        findall(Name/Arity, synod_program:is_dynamic(Name, Arity), PIs),
+        findall(Name/Arity, is_opaque(Name, Arity), PIs),
         host_do(clauses(Has, Standard, PIs))
     ).
+
+% Its clauses change, or the host has none and would take it for the library's.
+is_opaque(Name, Arity) :-
+    synod_program:is_dynamic(Name, Arity).
+is_opaque(Name, Arity) :-
+    synod_program:program_module(Module),
+    once(synod_program:checked(Program)),
+    synod_program:own(Name, Arity, Module),
+    \+ synod_program:seen(Program, Name/Arity).
 
 changes_meaning(Directive) :-
     var(Directive).

@@ -95,7 +95,8 @@ is_import(Directive) :-
     ( Directive = use_module(_) -> true ; Directive = use_module(_, _) -> true ; Directive = ensure_loaded(_) ).
 
 plain_directive(File, (:- meta_predicate(Spec))) :-
-    synod_program:seen(File, Name/Arity),
+    ( synod_calls:module_of(File, Module) -> true ; Module = user ),
+    ( synod_program:seen(File, Name/Arity) ; synod_program:own(Name, Arity, Module) ),
     '$meta_predicate_property'(user, Name, Arity, _),
     \+ synod_calls:spec(Name, Arity, _),
     findall((?), synod_calls:number_to(1, Arity, _), Kinds),

@@ -29,7 +29,8 @@ is_known(Module, Name, Arity) :-
     (   synod_program:replicated_pi(Name, Arity) -> true
     ;   synod_calls:known(Name, Arity) -> true
     ;   '$built_in_property'(Name, Arity) -> true
-    ;   synod_program:defines(Module, Name, Arity)
+    ;   synod_program:defines(Module, Name, Arity),
+        \+ synod_own:is_lent(Module, Name, Arity)
     ).
 
 % Each predicate to which the text of a goal writes.

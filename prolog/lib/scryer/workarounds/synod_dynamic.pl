@@ -95,6 +95,7 @@ has_clauses(Module, Head, Action, Type, Context) :-
     ;   '$no_such_predicate'(Module, Head) -> fail
     ;   '$head_is_dynamic'(Module, Head) -> true
     ;   functor(Head, Name, Arity),
+        \+ ( Action == modify, synod_own:is_lent(Module, Name, Arity) ),
         throw(error(permission_error(Action, Type, Name/Arity), Context))
     ).
 
@@ -171,7 +172,7 @@ move(End, Module, Head) :-
     (   has_moved(Module, Head) -> true
     ;   general(Head, General),
         (   '$head_is_dynamic'(Module, General) -> native_clauses(Module, General, _, Clauses)
-        ;   Clauses = []
+        ;   Clauses = [], synod_own:take_back(Module, General)
         ),
         note_moved(Module, General),
         take_over(End, Module, General, anew, Clauses)

@@ -10,6 +10,7 @@ group. The check of a program finds scattered clauses in its text, but not those
 
 % To be called before the loader gets a term that has been expanded.
 prepare(Term, Load) :-
+    synod_own:make_room(Term),
     (   Term = (:- Directive) -> keep_order(Directive, Load)
     ;   synod_calls:expanded(term, _) -> keep_groups(Term, Load)
     ;   true

@@ -75,6 +75,9 @@ impl Adapter {
                 self.change(|it| it.operators = Arc::new(names.iter().map(chars).collect()));
             }
             ("operators", [_]) => {}
+            ("clauses_outdated", []) => {
+                (self.host.evaluator, self.host.start.evaluates) = (None, false)
+            }
             ("clauses", [has_library, has_standard_operators, dynamic]) => {
                 self.change(|it| it.has_standard_operators = is_true(has_standard_operators));
                 self.compile_clauses(is_true(has_library), &indicators(dynamic));

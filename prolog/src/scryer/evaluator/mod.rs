@@ -49,7 +49,7 @@ pub(super) struct Evaluator {
 }
 
 impl Evaluator {
-    /// Compiles a program. `facts` are its replicated predicates, and `dynamic` those whose clauses change. If
+    /// Compiles a program. `facts` are its replicated predicates, and `dynamic` those that only the machine has. If
     /// `has_library`, the names of Scryer's library predicates mean these, where the program does not define them.
     pub(super) fn new<'a>(
         clauses: &[Term],
@@ -64,20 +64,18 @@ impl Evaluator {
         program.code.push(Instruction::Proceed);
         program.has_library = has_library;
         program.facts = facts.map(|of| (run.store.symbol(&of.name), of.arity)).collect();
+        let opaque = dynamic.iter().map(|(name, arity)| (run.store.symbol(name), *arity));
+        for name in opaque.filter(|name| !program.facts.contains(name)) {
+            let mut predicate = Predicate::default();
+            predicate.is_opaque = true;
+            program.own.insert(name, program.predicates.len());
+            program.predicates.push(predicate);
+        }
         if has_library {
             evaluator.add(&library(), Scope::Library);
         }
-        for (name, arity) in dynamic {
-            evaluator.program.library.remove(&(evaluator.run.store.symbol(name), *arity));
-        }
         evaluator.add(clauses, Scope::Program);
         let Self { program, run, .. } = &mut evaluator;
-        for (name, arity) in dynamic {
-            let known = program.own.get(&(run.store.symbol(name), *arity));
-            if let Some(predicate) = known {
-                program.predicates[*predicate].is_opaque = true;
-            }
-        }
         program.predicates.iter_mut().for_each(|predicate| predicate.index(&run.store));
         run.store.end_program();
         program.len = program.code.len();
@@ -86,7 +84,10 @@ impl Evaluator {
 
     fn add(&mut self, clauses: &[Term], scope: Scope) {
         let Self { program, run, .. } = self;
-        let mut names: HashMap<(Symbol, u32), usize> = HashMap::new();
+        let mut names: HashMap<(Symbol, u32), usize> = match scope {
+            Scope::Program => std::mem::take(&mut program.own),
+            Scope::Library => HashMap::new(),
+        };
         let mut predicates = Vec::new();
         for clause in clauses {
             let Some((name, arity)) = compile::predicate(clause) else { continue };
