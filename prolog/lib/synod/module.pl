@@ -209,6 +209,12 @@ Files are read as UTF-8, or as UTF-16 if that is what they are. One in ISO 8859-
     group_join/2,           % +Name, +Address
     group_part/1,           % +Name
     group_member/2,         % ?Name, ?Member
+    json_text/2,            % ?Json, ?Text
+    json_get/3,             % +Json, +Path, ?Value
+    date_parse/4,           % +Text, +Format, +Zone, -Time
+    date_format/4,          % +Time, +Format, +Zone, -Text
+    date_add/4,             % +Time, +Amount, +Zone, -Sum
+    date_parts/3,           % ?Time, +Zone, ?Parts
     blob/2,                 % +File, -Hash
     blob_file/2,            % +Hash, -File
     outcome/2,              % +Id, -Outcome

@@ -16,6 +16,7 @@
 mod alias;
 mod cbor;
 mod conflict;
+pub(crate) mod conversions;
 mod descriptors;
 mod diagnostics;
 mod earlier_reads;

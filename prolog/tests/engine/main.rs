@@ -14,6 +14,7 @@ mod agent;
 mod arguments;
 mod clauses;
 mod control;
+mod conversions;
 mod copies;
 mod deaths;
 mod dialects;
@@ -75,6 +76,7 @@ fn main() -> ExitCode {
         arguments::TESTS,
         clauses::TESTS,
         control::TESTS,
+        conversions::TESTS,
         copies::TESTS,
         deaths::TESTS,
         dialects::TESTS,

@@ -5,6 +5,7 @@
 
 mod arguments;
 mod cron;
+pub mod dates;
 mod when;
 
 pub use when::When;

@@ -1,7 +1,7 @@
 //! The requests of any machine by name and arguments, and what carries out each.
 
 use super::{Host, Reply};
-use crate::engine::{cbor, descriptors, exit};
+use crate::engine::{cbor, conversions, descriptors, exit};
 use crate::frame::{Ask, Effect, Export, Run, Trigger};
 use crate::terms::arguments::{
     arguments, arity_of, chars, encoded, index, indicator, indicators, is_true, items, number,
@@ -91,7 +91,10 @@ impl Host {
             ("prepares", []) => Ok(self.begin_preparing().into()),
             ("halt", [status]) => self.halt(status),
             ("inferences", []) => exit::fail(exit::INFERENCES, "the inference limit is passed"),
-            (_, args) => self.command(name, args).map(|()| Reply::Done),
+            (_, args) => match conversions::answer(name, args) {
+                Some(answer) => answer.map(Reply::Term),
+                None => self.command(name, args).map(|()| Reply::Done),
+            },
         }
     }
 

@@ -1,11 +1,17 @@
 //! The times of schedules.
+#![allow(clippy::unwrap_used, reason = "a test that cannot go on has failed")]
 
-use super::term;
 use jiff::tz::TimeZone;
 use jiff::{Timestamp, ToSpan};
 use synod_calendar::When;
+use synod_term::Term;
+use synod_term::text::{Dialect, read};
 
 const MINUTE: u64 = 60_000_000;
+
+fn term(text: &str) -> Term {
+    read(text, Dialect::Scryer).unwrap()
+}
 
 fn when(text: &str) -> When {
     When::read(&term(text)).unwrap()
