@@ -2,6 +2,7 @@
 
 use crate::SHOP;
 use crate::world::{Process, RunOutput, World, json_lines, wait_for};
+use std::io::{PipeWriter, Write};
 use std::path::Path;
 
 /// Returns the events of a log in order.
@@ -251,6 +252,64 @@ fn a_killed_command_goes_on_by_the_mark_of_its_start() {
     world.run_ok(args.into_iter().chain(["--resume", &mark(&sending.rest())]));
     node.down();
     assert!(events(&world) == expected, "each line is one event, in order");
+}
+
+/// Starts `broadcast --lines -` on a pipe.
+fn piped(world: &World, flags: &[&str]) -> (Process, PipeWriter) {
+    let (reader, writer) = std::io::pipe().unwrap();
+    let mut command = world.command([&["broadcast", "--lines", "-"], flags].concat());
+    command.stdin(reader);
+    (Process::start(command, true), writer)
+}
+
+fn through_pipe(world: &World, flags: &[&str], input: &str) -> (i32, Vec<String>) {
+    let (mut sending, mut pipe) = piped(world, flags);
+    pipe.write_all(input.as_bytes()).unwrap();
+    drop(pipe);
+    (sending.wait(), sending.rest())
+}
+
+#[test]
+fn a_pipe_is_committed_as_it_arrives_and_a_file_is_checked_first() {
+    let world = World::new();
+    let _node = world.up(&[]);
+    let ran = with_stdin(&world, &["broadcast", "--lines", "-"], "a\nb(\n");
+    assert!(ran.code == 2 && ran.stderr.contains("nothing was broadcast"), "{ran:?}");
+    let (mut sending, mut pipe) = piped(&world, &[]);
+    pipe.write_all(b"a\nb").unwrap();
+    wait_for("the first line", || world.run(["log", "show"]).code == 0 && events(&world) == ["a"]);
+    pipe.write_all(b"(1)\nc(\nd\n").unwrap();
+    assert_eq!(sending.wait(), 2);
+    let said = sending.rest();
+    assert!(said[0].contains("stdin: line 3: "), "{said:?}");
+    assert!(said[0].ends_with("lines 1 to 2 are committed, the rest is not"), "{said:?}");
+    assert_eq!(events(&world), ["a", "b(1)"]);
+    let resume = ["--resume", &mark(&said)];
+    for other in ["a\n", "a\nb(2)\nc\n"] {
+        let (code, said) = through_pipe(&world, &resume, other);
+        assert!(code == 2 && said[0].contains("not the events"), "{said:?}");
+    }
+    assert_eq!(through_pipe(&world, &resume, "a\nb(1)\nc\nd").0, 0);
+    assert_eq!(events(&world), ["a", "b(1)", "c", "d"]);
+}
+
+#[test]
+fn a_pipe_goes_on_by_its_mark_after_the_node_died() {
+    let world = World::new();
+    let node = world.up(&[]);
+    let (mut sending, mut pipe) = piped(&world, &[]);
+    pipe.write_all(b"a\n").unwrap();
+    wait_for("the first line", || world.run(["log", "show"]).code == 0 && events(&world) == ["a"]);
+    node.kill();
+    // The command has ended already if the node died before its answer.
+    drop(pipe.write_all(b"b\n"));
+    assert_eq!(sending.wait(), 2);
+    let resume = ["--resume", &mark(&sending.rest())];
+    let _node = world.up(&[]);
+    assert_eq!(through_pipe(&world, &resume, "a\nb\nc\n").0, 0);
+    let (code, said) = through_pipe(&world, &resume, "a\nb\nc\n");
+    assert!(code == 2 && said[0].contains("the mark has been used"), "{said:?}");
+    assert_eq!(events(&world), ["a", "b", "c"]);
 }
 
 #[test]

@@ -2,6 +2,8 @@
 
 mod lines;
 mod proposals;
+mod sender;
+mod stream;
 mod waiting;
 
 use super::last_index::LastIndex;

@@ -10,33 +10,23 @@ use super::super::rows::{Format, ReadError, Rows, Template};
 use super::super::space_arg::SpaceArg;
 use super::super::transact::{FIRST_SEQ, LabelArg, open_session};
 use super::doubtful;
-use super::proposals::{Answer, Proposals};
-use bytes::Bytes;
+use super::sender::{Group, Mark, Sender, Stop, encoded};
+use super::stream::{self, Arrivals};
 use clap::Args;
+use rustix::fs::{FileType, fstat};
 use serde_json::json;
-use std::fmt;
-use std::io::Read;
+use std::io::{Cursor, Read};
 use std::path::{Path, PathBuf};
-use std::str::FromStr;
-use std::time::Duration;
-use synod_api::{Once, Proof};
-use synod_cli::{Client, Failure, Global, Progress, Signals, Verdict, say, units};
-use synod_term::Term;
+use synod_api::{Once, json::text_of};
+use synod_cli::{Failure, Global, Out, Progress, Signals, Verdict, say, units};
 
-/// The maximum number of events in a group.
-const GROUP: usize = 256;
-/// The size at which a group is complete, in bytes of events.
-const GROUP_BYTES: usize = 256 << 10;
-/// How often a group is sent again that the node had no room for, and after which time.
-const RETRIES: u32 = 100;
-const PAUSE: Duration = Duration::from_millis(50);
 /// The maximum number of wrong lines that are named.
 const MAX_NAMED: usize = 10;
 
 /// Flags that read events from a file.
 #[derive(Debug, Args)]
 pub(super) struct LineArgs {
-    /// Send the events of a file, a line each; `-` is stdin
+    /// Send the events of a file, a line each; `-` is stdin, where a pipe is sent as it arrives
     #[arg(long, env = "SYNOD_LINES", hide_env = true, value_name = "FILE")]
     pub(super) lines: Option<PathBuf>,
     /// What a line is, by columns: 'deposit(Name, Amount)'
@@ -63,54 +53,6 @@ pub(super) struct LineArgs {
     resume: Option<Mark>,
 }
 
-/// The session that sends a file from one of its groups on.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-struct Mark {
-    /// 0 if another one has to be opened.
-    session: u64,
-    /// The number of its first group, which is also its place in the file, from 1.
-    seq: u64,
-    /// Of all events of the file.
-    checksum: u32,
-    /// Tells the session from one that has its number in a restored or another space.
-    proof: Option<Proof>,
-}
-
-impl fmt::Display for Mark {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}-{}-{:08x}", self.session, self.seq, self.checksum)?;
-        self.proof.map_or(Ok(()), |proof| write!(f, "-{}", String::from(proof)))
-    }
-}
-
-impl FromStr for Mark {
-    type Err = &'static str;
-
-    fn from_str(text: &str) -> Result<Self, Self::Err> {
-        let mut parts = text.split('-');
-        const WRONG: &str = "a mark is as the command printed it: 12-3-0123abcd";
-        let mut next = || parts.next().ok_or(WRONG);
-        let (session, seq, checksum) = (next()?, next()?, next()?);
-        let wrong = |_| WRONG;
-        Ok(Self {
-            session: session.parse().map_err(wrong)?,
-            seq: seq.parse().map_err(wrong)?,
-            checksum: u32::from_str_radix(checksum, 16).map_err(wrong)?,
-            proof: next().ok().map(|text| text.to_owned().try_into()).transpose().or(Err(WRONG))?,
-        })
-    }
-}
-
-/// Events that are committed together.
-#[derive(Debug, Default)]
-struct Group {
-    events: Vec<Bytes>,
-    bytes: usize,
-    /// The lines of the first and of the last event.
-    first: usize,
-    last: usize,
-}
-
 impl LineArgs {
     /// Refuses these flags beside a term. Clap lets them pass: it does not require `--lines` where that would conflict.
     pub(super) fn refuse_without_file(&self) -> Result<(), Failure> {
@@ -128,6 +70,31 @@ impl LineArgs {
         }
     }
 
+    /// Broadcasts events as they arrive.
+    async fn stream(
+        self,
+        file: &Path,
+        global: &Global,
+        space: &SpaceArg,
+        label: &LabelArg,
+    ) -> Result<Verdict, Failure> {
+        let (name, mut input) = if file == Path::new("-") {
+            (Path::new("stdin"), Arrivals::start(std::io::stdin(), self.template, self.format))
+        } else {
+            (file, Arrivals::start(Cursor::new(read(file)?), self.template, self.format))
+        };
+        if !self.dry_run {
+            return stream::broadcast(input, name, self.resume, global, space, label).await;
+        }
+        let mut out = global.out();
+        while let Some((_, event)) =
+            input.next().await.map_err(|e| e.at(&name.to_string_lossy()))?
+        {
+            print(&mut out, &text_of(&event))?;
+        }
+        Ok(Verdict::Yes)
+    }
+
     /// Broadcasts the events of the file.
     pub(super) async fn run(
         self,
@@ -136,6 +103,9 @@ impl LineArgs {
         space: SpaceArg,
         label: &LabelArg,
     ) -> Result<Verdict, Failure> {
+        if self.resume.map_or_else(|| is_stream(file), |mark| mark.place.is_some()) {
+            return self.stream(file, global, &space, label).await;
+        }
         let rows = Rows::read(read(file)?, self.template, self.format);
         let rows = rows.map_err(|e| wrong_lines(file, vec![e]))?;
         if let titles @ 1.. = rows.titles() {
@@ -146,10 +116,7 @@ impl LineArgs {
         if self.dry_run {
             check(file, &rows)?;
             for (_, event) in rows.events().flatten() {
-                match out.is_json() {
-                    true => out.json(&json!({"term": event.to_string()}))?,
-                    false => out.line(format_args!("{event}."))?,
-                }
+                print(&mut out, &event.to_string())?;
             }
             return Ok(Verdict::Yes);
         }
@@ -170,7 +137,8 @@ impl LineArgs {
             Some(mark) if mark.session > 0 => mark,
             resumed => {
                 let Once { session, proof, .. } = open_session(&client, &space, label).await?;
-                Mark { session, seq: resumed.map_or(FIRST_SEQ, |mark| mark.seq), checksum, proof }
+                let seq = resumed.map_or(FIRST_SEQ, |mark| mark.seq);
+                Mark { session, seq, checksum, proof, place: None }
             }
         };
         let is_behind = self.resume.is_some_and(|mark| mark.session > 0);
@@ -178,7 +146,7 @@ impl LineArgs {
             // A command that is killed cannot say where it was, but the space knows.
             say(format_args!("synod: if this command is killed, add this to it: --resume {mark}"));
         }
-        let mut sender = Sender { client: &client, space: &space, open: None, is_behind };
+        let mut sender = Sender::new(&client, &space, is_behind);
         let mut signals = Signals::new()?;
         let mut progress = Progress::new("broadcasting");
         let (mut events, mut index, mut done) = (0, 0, None);
@@ -211,105 +179,18 @@ impl LineArgs {
     }
 }
 
-/// Sends groups, one after another, so that the events keep their order.
-struct Sender<'a> {
-    client: &'a Client,
-    space: &'a SpaceArg,
-    open: Option<Proposals>,
-    /// Whether an earlier command may have sent the next group.
-    is_behind: bool,
+/// Whether this is standard input, and that is not a regular file.
+fn is_stream(file: &Path) -> bool {
+    file == Path::new("-")
+        && fstat(std::io::stdin())
+            .is_ok_and(|stat| !FileType::from_raw_mode(stat.st_mode).is_file())
 }
 
-/// Why a group was not committed.
-enum Stop {
-    /// It is not in the log, and may be sent again under its number.
-    NotSent(Failure),
-    /// It never gets into the log under its number.
-    Refused(String),
-    /// It may be in the log.
-    Unknown(Failure),
-    /// It may be in the log, and so may later ones: the session that knew is over.
-    Forgotten,
-}
-
-impl Sender<'_> {
-    /// Returns the index of the group, or `None` if an earlier command has committed it and gone on.
-    async fn send(&mut self, mark: Mark, seq: u64, group: &Group) -> Result<Option<u64>, Stop> {
-        let not_sent = if self.is_behind { Stop::Unknown } else { Stop::NotSent };
-        let mut why = String::new();
-        for _ in 0..RETRIES {
-            let proposals = match &mut self.open {
-                Some(proposals) => proposals,
-                None => {
-                    let proof = mark.proof.filter(|_| self.is_behind);
-                    let opened =
-                        Proposals::open(self.client, self.space, mark.session, proof).await;
-                    self.open.insert(opened.map_err(not_sent)?.ok_or(Stop::Forgotten)?)
-                }
-            };
-            match proposals.propose(seq, &group.events).await.map_err(Stop::Unknown)? {
-                Answer::Committed(index) => {
-                    self.is_behind = false;
-                    return Ok(Some(index));
-                }
-                // A group is sent only when those before it are committed.
-                Answer::Passed => return Ok(None),
-                Answer::NoSession(_) if self.is_behind => return Err(Stop::Forgotten),
-                Answer::NoSession(why) | Answer::Refused(why) => return Err(Stop::Refused(why)),
-                Answer::NotProposed(text) => why = text,
-            }
-            tokio::time::sleep(PAUSE).await;
-        }
-        Err(not_sent(Failure::error(why)))
-    }
-}
-
-impl Stop {
-    /// Says which lines are committed, and how to go on.
-    fn told(
-        self,
-        file: &Path,
-        done: Option<(usize, usize)>,
-        (seq, next): (u64, &Group),
-        mark: Mark,
-    ) -> Failure {
-        let fresh = Mark { session: 0, seq, proof: None, ..mark };
-        let committed = match done {
-            Some((first, last)) => format!("lines {first} to {last} are committed"),
-            None => "no line is committed".to_owned(),
-        };
-        let (first, last) = (next.first, next.last);
-        let (failure, rest, mark) = match self {
-            Self::NotSent(failure) => (failure, "the rest is not".to_owned(), mark),
-            Self::Refused(why) => {
-                // The number is used up. Another session has its own.
-                (Failure::error(format!("refused: {why}")), "the rest is not".to_owned(), fresh)
-            }
-            Self::Unknown(failure) => {
-                (failure, format!("lines {first} to {last} may be, and the rest is not"), mark)
-            }
-            Self::Forgotten => {
-                let file = file.display();
-                let line = format!(
-                    "{file}: the space does not have the session of the mark, as after a restore or a long time; lines from \
-                     {first} on may be committed"
-                );
-                let advice = format!(
-                    "if `synod log show` has none of them, add this to the same command: --resume {fresh}"
-                );
-                return Failure::detailed(line, vec![advice]);
-            }
-        };
-        match failure {
-            Failure::Error { line, mut details, .. } => {
-                let file = file.display();
-                details.push(format!(
-                    "to send the rest, and no line twice, add this to the same command: --resume {mark}"
-                ));
-                Failure::detailed(format!("{file}: {line}; {committed}, {rest}"), details)
-            }
-            failure => failure,
-        }
+/// Prints an event of a dry run.
+fn print(out: &mut Out, event: &str) -> Result<(), Failure> {
+    match out.is_json() {
+        true => out.json(&json!({"term": event})),
+        false => out.line(format_args!("{event}.")),
     }
 }
 
@@ -356,26 +237,22 @@ fn wrong_lines(file: &Path, mut wrong: Vec<ReadError>) -> Failure {
 fn groups(rows: &Rows) -> impl Iterator<Item = Group> {
     let mut events = rows.events().flatten().peekable();
     std::iter::from_fn(move || {
-        let mut group = Group { first: events.peek()?.0, ..Group::default() };
-        while group.events.len() < GROUP && group.bytes < GROUP_BYTES {
+        events.peek()?;
+        let mut group = Group::default();
+        while !group.is_full() {
             let Some((line, event)) = events.next() else { break };
-            let event = encoded(&event);
-            group.bytes += event.len();
-            group.events.push(event);
-            group.last = line;
+            group.push(line, encoded(&event));
         }
         Some(group)
     })
 }
 
-/// The bytes of an event, which the reader has checked.
-fn encoded(event: &Term) -> Bytes {
-    event.encode().unwrap_or_default().into()
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
+    use bytes::Bytes;
+    use synod_api::Proof;
+    use synod_term::Term;
 
     #[test]
     fn groups_hold_each_event_once_in_order() {
@@ -391,12 +268,12 @@ mod tests {
 
     #[test]
     fn marks_are_read_as_they_are_printed() {
-        let mark = Mark { session: 12, seq: 3, checksum: 0x12_abcd, proof: None };
+        let mark = Mark { session: 12, seq: 3, checksum: 0x12_abcd, proof: None, place: None };
         let proven = Mark { proof: Some(Proof([7; 16])), ..mark };
         assert_eq!(proven.to_string().parse(), Ok(proven));
         assert_eq!(mark.to_string(), "12-3-0012abcd");
         assert_eq!(mark.to_string().parse(), Ok(mark));
-        for wrong in ["", "12-3", "12-3-x", "a-3-1", "12-3-1-x"] {
+        for wrong in ["", "12-3", "12-3-x", "a-3-1", "12-3-1-x", "12-3-1+4", "12-3-1+4+x"] {
             assert!(wrong.parse::<Mark>().is_err(), "{wrong}");
         }
     }

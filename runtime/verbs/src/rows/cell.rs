@@ -118,9 +118,10 @@ impl Cell {
             (Self::Text(text) | Self::Doubtful(text) | Self::Number(_, text), kind) => match kind {
                 Kind::String => Ok(Term::string(text)),
                 Kind::Term => parse_term(&text),
+                Kind::Json | Kind::Line => parse_json(&text),
                 Kind::Auto | Kind::Atom | Kind::Number => Ok(Term::atom(text)),
             },
-            (Self::Other(term), Kind::Auto | Kind::Term) => Ok(term),
+            (Self::Other(term), Kind::Auto | Kind::Term | Kind::Json | Kind::Line) => Ok(term),
             // The empty string is the empty list, and is exported as that.
             (Self::Other(term), Kind::String) if term == Term::EMPTY => Ok(term),
             (Self::Other(term), Kind::Atom | Kind::String | Kind::Number) => {
@@ -128,6 +129,10 @@ impl Cell {
             }
         }
     }
+}
+
+pub(super) fn parse_json(text: &str) -> Result<Term, String> {
+    synod_json::from_text(text).map_err(|e| e.to_string())
 }
 
 /// Parses a term that is data: a variable with a name is most likely a name without quotes.

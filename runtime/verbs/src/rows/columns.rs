@@ -19,10 +19,20 @@ impl<'a> Target<'a> {
     pub(super) fn names(self) -> Vec<&'a str> {
         match self {
             Self::Template(template) => {
-                template.columns().iter().map(|c| c.name.as_str()).collect()
+                let named = template.columns().iter().filter(|c| c.kind != Kind::Line);
+                named.map(|c| c.name.as_str()).collect()
             }
             Self::Whole => vec![TERM],
         }
+    }
+
+    /// The types of all columns.
+    pub(super) fn kinds(self) -> impl Iterator<Item = Kind> {
+        let (columns, whole) = match self {
+            Self::Template(template) => (template.columns(), None),
+            Self::Whole => (&[][..], Some(Kind::Term)),
+        };
+        columns.iter().map(|column| column.kind).chain(whole)
     }
 
     /// Returns for each column without a type its value in `whole`, the text of an exported row's event. Cells have no types.
@@ -72,14 +82,17 @@ fn place(name: &str, header: &[&str]) -> Option<usize> {
 /// Makes events of rows, and notes whether the cells of a column are numbers, so that no column becomes a mixture.
 #[derive(Debug)]
 pub(super) struct Maker<'a> {
-    target: Target<'a>,
+    pub(super) target: Target<'a>,
+    /// For each column of JSON lines without a type: whether its first cell is nested JSON.
+    pub(super) is_nested: Vec<Option<bool>>,
     /// For each column without a type: the first cell, its line, and whether it is a number.
     first: Vec<Option<(bool, String, usize)>>,
 }
 
 impl<'a> Maker<'a> {
     pub(super) fn new(target: Target<'a>) -> Self {
-        Self { target, first: vec![None; target.names().len()] }
+        let columns = target.kinds().count();
+        Self { target, is_nested: vec![None; columns], first: vec![None; columns] }
     }
 
     /// Returns the event of a row, whose cells are in the order of the columns.
@@ -105,7 +118,9 @@ impl<'a> Maker<'a> {
 }
 
 fn with_types(name: &str, why: &str) -> String {
-    format!("{name}: {why}; say {name}:atom, {name}:string or {name}:number in the template")
+    format!(
+        "{name}: {why}; say {name}:atom, {name}:string, {name}:number or {name}:json in the template"
+    )
 }
 
 /// Checks that a cell is a number if the first one of its column is, and only then.

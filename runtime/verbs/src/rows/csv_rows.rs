@@ -1,8 +1,7 @@
 //! Rows of CSV as people and spreadsheets save it.
 
 use super::cell::{Cell, cell, has_thousands, quoted, text_of, unguarded};
-use super::columns::{Maker, Target, like};
-use super::row::Row;
+use super::columns::{Target, like};
 use super::template::Kind;
 use super::{TERM, Template};
 use csv::{ReaderBuilder, StringRecord};
@@ -10,14 +9,15 @@ use csv::{ReaderBuilder, StringRecord};
 /// The separators that programs use, in the order in which they are tried.
 const SEPARATORS: [u8; 4] = *b",;\t|";
 /// The header may follow titles and the like; it is among this many rows.
-const MAX_ABOVE: usize = 20;
+pub(super) const MAX_ABOVE: usize = 20;
 
 /// Where the columns are.
 #[derive(Clone, Debug)]
 pub(super) struct Layout {
-    separator: u8,
+    pub(super) separator: u8,
+    header: StringRecord,
     /// How many rows there are up to the header, with it.
-    above: usize,
+    pub(super) above: usize,
     /// The number of cells in the header.
     width: usize,
     /// The cell of each column.
@@ -39,7 +39,8 @@ impl Layout {
                     let width = names.iter().rposition(|name| !name.is_empty());
                     let width = width.map_or(0, |last| last + 1);
                     let whole = names.iter().position(|name| *name == TERM);
-                    return Self { separator, above, width, places, whole }.checked(text);
+                    return Self { separator, header: row, above, width, places, whole }
+                        .checked(text);
                 }
             }
         }
@@ -82,7 +83,8 @@ impl Layout {
     }
 
     /// Whether a row has the header's names in its places, as where files were joined. One cell alone may be data.
-    fn is_header(&self, row: &StringRecord, header: &StringRecord) -> bool {
+    fn is_header(&self, row: &StringRecord) -> bool {
+        let header = &self.header;
         let cells = |row: &'_ StringRecord| -> Vec<String> {
             let cells = row.iter().take(self.width);
             cells.map(|cell| cell.trim_matches(['\u{feff}', '"', ' ']).to_owned()).collect()
@@ -91,16 +93,13 @@ impl Layout {
         self.width > 1 && last(row) == last(header) && cells(row) == cells(header)
     }
 
-    /// Returns the events of all rows below the header.
+    /// Returns the line and the cells of all rows below the header.
     pub(super) fn rows<'a>(
         &'a self,
         text: &'a str,
         target: Target<'a>,
-    ) -> impl Iterator<Item = Row> + 'a {
-        let mut maker = Maker::new(target);
-        let mut rows = records(text, self.separator);
-        let header = rows.nth(self.above - 1).and_then(Result::ok).unwrap_or_default();
-        rows.filter_map(move |record| {
+    ) -> impl Iterator<Item = (usize, Result<Vec<Cell>, String>)> + 'a {
+        records(text, self.separator).skip(self.above).filter_map(move |record| {
             let record = match record {
                 Ok(record) => record,
                 Err(e) => return Some((line_of(text, e.position()), Err(e.to_string()))),
@@ -117,12 +116,10 @@ impl Layout {
                 let why = "the last row has fewer cells than the header, and no line break: is the file cut off?";
                 return Some((line, Err(why.to_owned())));
             }
-            if self.is_header(&record, &header) {
+            if self.is_header(&record) {
                 return Some((line, Err("this is the header again: remove it".to_owned())));
             }
-            let event =
-                self.cells(&record, &quotes, target).and_then(|cells| maker.event(line, cells));
-            Some((line, event))
+Some((line, self.cells(&record, &quotes, target)))
         })
     }
 

@@ -1,10 +1,9 @@
 //! Rows of JSON lines.
 
 use super::TERM;
-use super::cell::{Cell, number};
+use super::cell::{Cell, number, parse_json};
 use super::columns::{Maker, Target, like};
-use super::row::Row;
-use super::template::is_number;
+use super::template::{Kind, is_number};
 use serde::de::{Deserialize, Deserializer, MapAccess, Visitor};
 use serde_json::Value;
 use serde_json::value::RawValue;
@@ -15,17 +14,16 @@ use synod_term::Term;
 /// Integers up to this size are exact in whatever wrote the JSON: 2^53.
 const MAX_EXACT: f64 = 9_007_199_254_740_992.0;
 
-const NO_TERM: &str = "an object is no term: make columns of its members first, as `jq -c '. + .data'` does with \
-                       those of `data`, or write it as the page of the API says";
+const NO_TERM: &str = "an object needs a column of type json, as in --term 'order(Id, Items:json)'";
 
-/// Returns the events of all lines.
-pub(super) fn rows<'a>(text: &'a str, target: Target<'a>) -> impl Iterator<Item = Row> + 'a {
-    let mut maker = Maker::new(target);
-    let lines = (1..).zip(text.lines()).filter(|(_, line)| !line.trim().is_empty());
-    lines.map(move |(line, text)| {
-        let event = cells(text, target).and_then(|cells| maker.event(line, cells));
-        (line, event)
-    })
+/// Returns the event of a line.
+pub(super) fn event(line: usize, text: &str, maker: &mut Maker<'_>) -> Result<Term, String> {
+    let cells = if maker.target.kinds().all(|kind| kind == Kind::Line) {
+        vec![nested(text)?; maker.target.kinds().count()]
+    } else {
+        cells(text, maker)?
+    };
+    maker.event(line, cells)
 }
 
 /// The members of an object. A map would keep only the last of those that have one name.
@@ -52,7 +50,8 @@ impl<'a> Visitor<'a> for Members<'a> {
     }
 }
 
-fn cells(line: &str, target: Target<'_>) -> Result<Vec<Cell>, String> {
+fn cells(line: &str, maker: &mut Maker<'_>) -> Result<Vec<Cell>, String> {
+    let target = maker.target;
     let Members(object) = serde_json::from_str(line).map_err(|e| {
         let why = e.to_string();
         // There is one line only.
@@ -61,21 +60,54 @@ fn cells(line: &str, target: Target<'_>) -> Result<Vec<Cell>, String> {
     let (names, values): (Vec<String>, Vec<&RawValue>) = object.into_iter().unzip();
     let Some(places) = target.places(names.iter().map(String::as_str)) else {
         let wanted = target.names().join(", ");
-        return Err(format!("it has not each of {wanted} once, but: {}", names.join(", ")));
+        let hint = match target {
+            Target::Whole => "; --term 'order(Id, Items)' takes members, and 'order(X:line)' all",
+            Target::Template(_) => "",
+        };
+        return Err(format!("it has not each of {wanted} once, but: {}{hint}", names.join(", ")));
     };
     let value_at = |place: usize| serde_json::from_str::<Value>(values[place].get()).ok();
     let whole = names.iter().position(|name| name == TERM).and_then(value_at);
     let exported = target.exported(whole.as_ref().and_then(Value::as_str));
-    let read = |(column, place): (usize, usize)| match exported.get(column) {
-        Some(Some(value))
-            if value_at(place) == serde_json::from_str(&json::of(value).to_string()).ok() =>
-        {
-            Ok(Cell::Other(value.clone()))
+    let mut places = places.into_iter();
+    let read = |(column, kind)| {
+        let place = if kind == Kind::Line { None } else { places.next() };
+        let Some(place) = place else { return nested(line) };
+        let text = values[place].get();
+        match (exported.get(column), kind) {
+            (Some(Some(value)), _)
+                if value_at(place) == serde_json::from_str(&json::of(value).to_string()).ok() =>
+            {
+                Ok(Cell::Other(value.clone()))
+            }
+            (Some(Some(value)), _) => like(cell(text)?, value),
+            (_, Kind::Json) => nested(text),
+            (_, Kind::Auto) => untyped(&names[place], text, &mut maker.is_nested[column]),
+            _ => cell(text),
         }
-        Some(Some(value)) => like(cell(values[place].get())?, value),
-        _ => cell(values[place].get()),
     };
-    places.into_iter().enumerate().map(read).collect()
+    target.kinds().enumerate().map(read).collect()
+}
+
+fn nested(json: &str) -> Result<Cell, String> {
+    parse_json(json).map(Cell::Other)
+}
+
+/// Reads a cell without a type. The first of a column decides between the form of the API and that of `json_text/2`, so
+/// that a program does not get `[]` in one event and `array([…])` in the next.
+fn untyped(name: &str, json: &str, is_nested: &mut Option<bool>) -> Result<Cell, String> {
+    if *is_nested == Some(true) {
+        return nested(json);
+    }
+    let plain = cell(json);
+    let needs_nesting = plain.is_err() && json.starts_with(['{', '[']);
+    match (needs_nesting, *is_nested.get_or_insert(needs_nesting)) {
+        (false, _) => plain,
+        (true, true) => nested(json),
+        (true, false) => Err(format!(
+            "`{name}` is nested JSON here, but not in the first line: add :json to its variable in the template"
+        )),
+    }
 }
 
 fn cell(json: &str) -> Result<Cell, String> {

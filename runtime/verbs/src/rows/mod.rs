@@ -10,7 +10,7 @@ mod csv_rows;
 mod decode;
 mod json_rows;
 mod read;
-mod row;
+mod stream;
 mod template;
 #[cfg(test)]
 mod tests;
@@ -18,6 +18,7 @@ mod write;
 
 use clap::ValueEnum;
 pub(crate) use read::{ReadError, Rows, has_term};
+pub(crate) use stream::RowStream;
 pub(crate) use template::Template;
 pub(crate) use write::{EventRow, RowWriter};
 

@@ -1,10 +1,11 @@
 //! Files of events: which format they have, and what is wrong with them.
 
-use super::columns::Target;
+use super::columns::{Maker, Target};
 use super::csv_rows::Layout;
 use super::decode::decode;
-use super::row::Row;
+use super::template::Kind;
 use super::{Format, TERM, Template, cell, json_rows};
+use std::borrow::BorrowMut;
 use synod_store::past::FORGOTTEN;
 use synod_term::Term;
 
@@ -16,6 +17,11 @@ pub(crate) struct ReadError {
     pub(crate) why: String,
 }
 
+type Events<'a> = Box<dyn Iterator<Item = Result<(usize, Term), ReadError>> + 'a>;
+
+/// The number of a row's line, and its event or what is wrong with it.
+type Row = (usize, Result<Term, String>);
+
 /// The rows of a file.
 #[derive(Debug)]
 pub(crate) struct Rows {
@@ -25,7 +31,7 @@ pub(crate) struct Rows {
 }
 
 #[derive(Debug)]
-enum Form {
+pub(super) enum Form {
     Csv(Layout),
     Json,
     /// A term a line.
@@ -41,44 +47,97 @@ impl Rows {
     ) -> Result<Self, ReadError> {
         let text = decode(bytes).map_err(|(line, why)| ReadError { line, why })?;
         let target = template.as_ref().map_or(Target::Whole, Target::Template);
-        let starts_with = |c: char| text.trim_start().starts_with(c);
-        let wrong = |why: String| ReadError { line: 1, why };
-        let form = match format {
-            Some(Format::Jsonl) => Form::Json,
-            None if starts_with('{') => Form::Json,
-            None if starts_with('[') && template.is_some() => {
-                let why =
-                    "an array of JSON: one object a line is wanted, as `jq -c '.[]'` makes them";
-                return Err(wrong(why.to_owned()));
-            }
-            Some(Format::Csv) => Form::Csv(Layout::find(&text, target).map_err(wrong)?),
-            None => match Layout::find(&text, target) {
-                Ok(layout) if template.is_none() && has_events(layout.head(&text)) => Form::Terms,
-                Ok(layout) => Form::Csv(layout),
-                Err(_) if template.is_none() => Form::Terms,
-                Err(why) => return Err(wrong(why)),
-            },
-        };
+        let form = Form::find(&text, target, format)?;
         Ok(Self { text, template, form })
     }
 
     /// Returns the number of lines that are passed over as the titles of a table, empty ones aside.
     pub(crate) fn titles(&self) -> usize {
-        let Form::Csv(layout) = &self.form else { return 0 };
-        let is_title =
-            |line: &&str| line.contains(char::is_alphanumeric) && !line.starts_with("sep=");
-        layout.head(&self.text).lines().filter(is_title).count().saturating_sub(1)
+        self.form.titles(&self.text)
     }
 
     /// Returns all events in order, each with its line.
-    pub(crate) fn events(&self) -> Box<dyn Iterator<Item = Result<(usize, Term), ReadError>> + '_> {
+    pub(crate) fn events(&self) -> Events<'_> {
         let target = self.template.as_ref().map_or(Target::Whole, Target::Template);
-        let rows: Box<dyn Iterator<Item = Row> + '_> = match &self.form {
-            Form::Csv(layout) => Box::new(layout.rows(&self.text, target)),
-            Form::Json => Box::new(json_rows::rows(&self.text, target)),
-            Form::Terms => Box::new(terms(&self.text)),
+        self.form.events(&self.text, 0, Maker::new(target))
+    }
+}
+
+impl Form {
+    /// Finds the form by the beginning of a text.
+    pub(super) fn find(
+        text: &str,
+        target: Target<'_>,
+        format: Option<Format>,
+    ) -> Result<Self, ReadError> {
+        let starts_with = |c: char| text.trim_start().starts_with(c);
+        let wrong = |why: String| ReadError { line: 1, why };
+        let has_template = matches!(target, Target::Template(_));
+        let takes_line = target.kinds().any(|kind| kind == Kind::Line);
+        Ok(match format {
+            Some(Format::Csv) if takes_line => {
+                return Err(wrong("the type `line` is for JSON lines, not for CSV".to_owned()));
+            }
+            None if takes_line => Self::Json,
+            Some(Format::Jsonl) => Self::Json,
+            None if starts_with('{') => Self::Json,
+            None if starts_with('[') && has_template => {
+                let why =
+                    "an array of JSON: one object a line is wanted, as `jq -c '.[]'` makes them";
+                return Err(wrong(why.to_owned()));
+            }
+            Some(Format::Csv) => Self::Csv(Layout::find(text, target).map_err(wrong)?),
+            None => match Layout::find(text, target) {
+                Ok(layout) if !has_template && has_events(layout.head(text)) => Self::Terms,
+                Ok(layout) => Self::Csv(layout),
+                Err(_) if !has_template => Self::Terms,
+                Err(why) => return Err(wrong(why)),
+            },
+        })
+    }
+
+    pub(super) fn titles(&self, text: &str) -> usize {
+        let Self::Csv(layout) = self else { return 0 };
+        let is_title =
+            |line: &&str| line.contains(char::is_alphanumeric) && !line.starts_with("sep=");
+        layout.head(text).lines().filter(is_title).count().saturating_sub(1)
+    }
+
+    pub(super) fn separator(&self) -> Option<u8> {
+        if let Self::Csv(layout) = self { Some(layout.separator) } else { None }
+    }
+
+    /// Notes that further texts begin below the header.
+    pub(super) fn pass_header(&mut self) {
+        if let Self::Csv(layout) = self {
+            layout.above = 0;
+        }
+    }
+
+    /// Returns the events of a text that has so many lines `before` it.
+    pub(super) fn events<'a, 't: 'a>(
+        &'a self,
+        text: &'a str,
+        before: usize,
+        mut maker: impl BorrowMut<Maker<'t>> + 'a,
+    ) -> Events<'a> {
+        let target = maker.borrow().target;
+        let lines = (before + 1..).zip(text.lines());
+        let rows: Box<dyn Iterator<Item = Row> + '_> = match self {
+            Self::Csv(layout) => Box::new(layout.rows(text, target).map(move |(line, cells)| {
+                let line = before + line;
+                (line, cells.and_then(|cells| maker.borrow_mut().event(line, cells)))
+            })),
+            Self::Json => {
+                Box::new(lines.filter(|(_, text)| !text.trim().is_empty()).map(
+                    move |(line, text)| (line, json_rows::event(line, text, maker.borrow_mut())),
+                ))
+            }
+            Self::Terms => Box::new(
+                lines.filter(|(_, text)| has_term(text)).map(|(line, text)| (line, term_of(text))),
+            ),
         };
-        let is_export = self.template.is_none() && !matches!(self.form, Form::Terms);
+        let is_export = matches!(target, Target::Whole) && !matches!(self, Self::Terms);
         Box::new(rows.map(move |(line, event)| match event.and_then(|it| checked(it, is_export)) {
             Ok(event) => Ok((line, event)),
             Err(why) => Err(ReadError { line, why }),
@@ -99,7 +158,7 @@ fn checked(event: Term, is_export: bool) -> Result<Term, String> {
 
 /// Whether lines that would be the titles and the header of a table are those of a file of terms, in which the word
 /// `term` stands.
-fn has_events(head: &str) -> bool {
+pub(super) fn has_events(head: &str) -> bool {
     head.lines().map(str::trim).filter(|line| !line.eq_ignore_ascii_case(TERM)).any(|line| {
         let is_name = |name: &str| {
             name.starts_with(char::is_lowercase)
@@ -117,12 +176,6 @@ fn has_events(head: &str) -> bool {
 /// Whether a line is neither empty nor a comment, which begins with `%`.
 pub(crate) fn has_term(line: &str) -> bool {
     line.split('\r').any(|part| !part.trim().is_empty() && !part.trim_start().starts_with('%'))
-}
-
-/// The terms of a file that has one a line.
-fn terms(text: &str) -> impl Iterator<Item = Row> {
-    let lines = (1..).zip(text.lines()).filter(|(_, line)| has_term(line));
-    lines.map(|(line, text)| (line, term_of(text)))
 }
 
 /// Reads a line as a term. A row of a table would often be one, since its separators are operators.

@@ -13,14 +13,20 @@ pub(crate) enum Kind {
     Number,
     /// Prolog text, which is read as data.
     Term,
+    /// Any value of JSON, as the term that `json_text/2` makes of it.
+    Json,
+    /// The same of a whole line.
+    Line,
 }
 
 /// The types as a template names them, as in `deposit(Name:string, Amount:number)`.
-const KINDS: [(&str, Kind); 4] = [
+const KINDS: [(&str, Kind); 6] = [
     ("atom", Kind::Atom),
     ("string", Kind::String),
     ("number", Kind::Number),
     ("term", Kind::Term),
+    ("json", Kind::Json),
+    ("line", Kind::Line),
 ];
 
 /// A column.
@@ -102,6 +108,7 @@ impl Template {
                     Kind::Atom => matches!(value, Term::Atom(_)),
                     Kind::String => matches!(value, Term::String(_)) || value == &Term::EMPTY,
                     Kind::Number => is_number(value),
+                    Kind::Json | Kind::Line => synod_json::to_text(value).is_ok(),
                 };
                 let same = found[nth].is_none_or(|before| before == value);
                 found[nth] = Some(value);

@@ -1,5 +1,6 @@
 use super::*;
 use proptest::prelude::*;
+use std::io::{self, Read};
 use synod_term::Term;
 use synod_term::text::{self, Dialect};
 
@@ -11,10 +12,36 @@ fn template(text: &str) -> Template {
     Template::parse(text).unwrap()
 }
 
+/// Gives so many bytes at a time.
+struct Trickle<'a>(&'a [u8], usize);
+
+impl Read for Trickle<'_> {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        self.0.read(&mut buffer[..self.1])
+    }
+}
+
+fn said(e: ReadError) -> String {
+    format!("line {}: {}", e.line, e.why)
+}
+
+fn read_file(bytes: &[u8], of: Option<&str>) -> Result<Vec<(usize, Term)>, ReadError> {
+    Rows::read(bytes.to_vec(), of.map(template), None)?.events().collect()
+}
+
+fn read_stream(input: impl Read, of: Option<&str>) -> Result<Vec<(usize, Term)>, ReadError> {
+    let pieces: Result<Vec<_>, _> =
+        RowStream::new(input, of.map(template).as_ref(), None).collect();
+    Ok(pieces?.concat())
+}
+
+/// Reads a file, and checks that a stream gives the same however it is cut.
 fn read(bytes: &[u8], of: Option<&str>) -> Result<Vec<String>, String> {
-    let said = |e: ReadError| format!("line {}: {}", e.line, e.why);
-    let rows = Rows::read(bytes.to_vec(), of.map(template), None).map_err(said)?;
-    rows.events().map(|row| row.map(|(_, event)| event.to_string()).map_err(said)).collect()
+    let events = read_file(bytes, of);
+    for size in [1 + bytes.len() / 100 * 20, 4096] {
+        assert_eq!(read_stream(Trickle(bytes, size), of), events, "{}", bytes.escape_ascii());
+    }
+    Ok(events.map_err(said)?.iter().map(|(_, event)| event.to_string()).collect())
 }
 
 fn deposits(text: &str) -> Result<Vec<String>, String> {
@@ -224,9 +251,66 @@ fn an_object_is_not_taken_for_one_of_its_members() {
         r#"[{"type":"mobile","number":"0170"}]"#,
         r#"{"functor":"f","args":[1],"id":2}"#,
     ] {
-        let said = moved(object).unwrap_err();
-        assert!(said.contains("an object is no term: make columns"), "{object}: {said}");
+        let event = Term::structure("moved", [synod_json::from_text(object).unwrap()]);
+        assert_eq!(moved(object).unwrap(), [event.to_string()]);
     }
+}
+
+#[test]
+fn a_column_of_json_has_one_form() {
+    let column = |of, cells: &[&str]| {
+        let text: String = cells.iter().map(|cell| format!("{{\"x\":{cell}}}\n")).collect();
+        read(text.as_bytes(), Some(of)).map(|events| events.join(" "))
+    };
+    assert_eq!(column("p(X)", &["[]", r#"["ab"]"#]).unwrap(), "p([]) p([ab])");
+    assert_eq!(
+        column("p(X)", &["[{}]", "[]", "null"]).unwrap(),
+        "p(array([object([])])) p(array([])) p(null)"
+    );
+    assert!(column("p(X)", &["[]", "[{}]"]).unwrap_err().contains("add :json"));
+    assert_eq!(
+        column("p(X:json)", &["[]", r#""1""#, r#"{"number":"1"}"#]).unwrap(),
+        r#"p(array([])) p("1") p(object([number="1"]))"#
+    );
+    assert_eq!(column("p(All:line, X)", &["1"]).unwrap(), "p(object([x=1]),1)");
+    assert_eq!(read(b"[1]\n2", Some("p(X:line)")).unwrap(), ["p(array([1]))", "p(2)"]);
+}
+
+#[test]
+fn a_column_of_json_is_exported_as_it_was_read() {
+    for json in [r#"{"b":[18446744073709551617,1.0],"a":"","b":[]}"#, r#""=1""#, "-1", "null"] {
+        let events = [Term::structure("p", [synod_json::from_text(json).unwrap()])];
+        let of = Some("p(X:json)");
+        assert!(written(Format::Jsonl, of, &events).ends_with(&format!(",\"X\":{json}}}\n")));
+        for format in [Format::Csv, Format::Jsonl] {
+            let file = written(format, of, &events);
+            assert_eq!(read(file.as_bytes(), of).unwrap(), [events[0].to_string()]);
+        }
+    }
+}
+
+#[test]
+fn a_stream_yields_a_row_without_reading_on() {
+    for (first, of) in [
+        ("a\n", None),
+        ("{\"term\":\"a\"}\n", None),
+        ("May\nA;B\r\n5\" nail;\"x\ny\"\r\n", Some("p(A, B)")),
+    ] {
+        let text = format!("{first}more");
+        let mut input = Trickle(text.as_bytes(), 1);
+        let events = RowStream::new(&mut input, of.map(template).as_ref(), None).next();
+        assert_eq!((events, input.0), (Some(read_file(first.as_bytes(), of)), &b"more"[..]));
+    }
+}
+
+#[test]
+fn a_stream_is_cut_between_characters_and_has_no_endless_row() {
+    let text = "\u{feff}A\n😀\n\u{feff}é\n";
+    let utf16: Vec<u8> = text.encode_utf16().flat_map(u16::to_le_bytes).collect();
+    assert_eq!(read(&utf16, Some("p(A)")).unwrap(), read(text.as_bytes(), Some("p(A)")).unwrap());
+    let endless = b"A\nx\n\"".chain(io::repeat(b'\n'));
+    let why = said(read_stream(endless, Some("p(A)")).unwrap_err());
+    assert!(why.starts_with("line 3: the row is longer than 16 MiB"), "{why}");
 }
 
 #[test]
@@ -361,8 +445,10 @@ proptest! {
     #[test]
     fn any_file_is_read_or_refused(bytes: Vec<u8>, text in "[a,;\"\n\r{}:1\t|]{0,30}") {
         for of in [None, Some("p(A)"), Some("p(A, B)")] {
-            drop(read(&bytes, of));
-            drop(read(text.as_bytes(), of));
+            for bytes in [&bytes, text.as_bytes()] {
+                drop((read_file(bytes, of), read_stream(Trickle(bytes, 7), of)));
+            }
         }
+        drop(read(format!("A,B\n{text}").as_bytes(), Some("p(A:string, B:string)")));
     }
 }

@@ -1,6 +1,7 @@
 //! Events as lines of JSON or of CSV.
 
 use super::cell::{guarded, text_of};
+use super::template::{Column, Kind};
 use super::{Format, TERM, Template};
 use csv::{QuoteStyle, Terminator, WriterBuilder};
 use serde_json::{Map, Value, json as value};
@@ -73,7 +74,7 @@ impl RowWriter {
         let values = match &self.template {
             None => Vec::new(),
             Some(template) => match template.values(&row.event) {
-                Some(values) => template.columns().iter().map(|c| &c.name).zip(values).collect(),
+                Some(values) => template.columns().iter().zip(values).collect(),
                 None => return Ok(false),
             },
         };
@@ -84,7 +85,9 @@ impl RowWriter {
             Format::Csv => {
                 let (index, n) = (index.to_string(), n.to_string());
                 let mut cells = vec![guarded(space), index, n, time, guarded(by), guarded(&term)];
-                cells.extend(values.iter().map(|(_, value)| text_of(value)));
+                cells.extend(values.iter().map(|(column, value)| {
+                    nested(column, value).unwrap_or_else(|| text_of(value))
+                }));
                 self.text = record(std::mem::take(&mut self.text), &cells)?;
             }
             Format::Jsonl => {
@@ -99,9 +102,17 @@ impl RowWriter {
                 ];
                 members.extend(COLUMNS.iter().map(|name| (*name).to_owned()).zip(known));
                 members.insert("event".to_owned(), json::of(event));
-                let columns = values.iter().map(|(name, value)| ((*name).clone(), json::of(value)));
-                members.extend(columns);
-                self.text.extend_from_slice(Value::Object(members).to_string().as_bytes());
+                // A `Value` would lose duplicate keys and the digits of large integers.
+                let mut rest = String::new();
+                for (column, value) in values {
+                    match nested(column, value) {
+                        Some(text) => rest += &format!(",{}:{text}", value!(column.name)),
+                        None => drop(members.insert(column.name.clone(), json::of(value))),
+                    }
+                }
+                let mut line = Value::Object(members).to_string();
+                line.insert_str(line.len() - 1, &rest);
+                self.text.extend_from_slice(line.as_bytes());
                 self.text.push(b'\n');
             }
         }
@@ -117,6 +128,11 @@ impl RowWriter {
     pub(crate) fn take(&mut self, buffer: Vec<u8>) -> Vec<u8> {
         std::mem::replace(&mut self.text, buffer)
     }
+}
+
+/// The text of a value in a column of JSON. It is never a formula: only numbers begin with a sign.
+fn nested(column: &Column, value: &Term) -> Option<String> {
+    matches!(column.kind, Kind::Json | Kind::Line).then(|| synod_json::to_text(value).ok())?
 }
 
 /// Appends a record, which ends in CRLF.

@@ -1,0 +1,168 @@
+//! The rows of an input that may never end. It is cut behind complete rows, and each piece is read as a file is.
+
+use super::columns::{Maker, Target};
+use super::csv_rows::MAX_ABOVE;
+use super::decode::{Decoder, line_feeds};
+use super::read::{Form, ReadError, has_events};
+use super::{Format, Template};
+use std::io::{ErrorKind, Read};
+use synod_term::Term;
+
+/// The maximum length of a row, in bytes.
+const MAX_ROW: usize = synod_term::MAX_TEXT_BYTES;
+/// What a pipe holds.
+const CHUNK: usize = 64 << 10;
+
+/// Yields the events that have arrived, each with its line. An error is the last item.
+pub(crate) struct RowStream<'a, R> {
+    input: R,
+    format: Option<Format>,
+    decoder: Decoder,
+    maker: Maker<'a>,
+    form: Option<Form>,
+    /// What is decoded and not yet read, and the number of lines before it.
+    text: String,
+    before: usize,
+    cutter: Cutter,
+    /// Whether carriage returns end the lines.
+    has_returns: bool,
+    has_ended: bool,
+    error: Option<ReadError>,
+    /// The number of lines that were passed over as the titles of a table.
+    pub(crate) titles: usize,
+}
+
+impl<'a, R: Read> RowStream<'a, R> {
+    pub(crate) fn new(input: R, template: Option<&'a Template>, format: Option<Format>) -> Self {
+        Self {
+            input,
+            format,
+            decoder: Decoder::default(),
+            maker: Maker::new(template.map_or(Target::Whole, Target::Template)),
+            form: None,
+            text: String::new(),
+            before: 0,
+            cutter: Cutter::default(),
+            has_returns: false,
+            has_ended: false,
+            error: None,
+            titles: 0,
+        }
+    }
+
+    /// Waits for more text.
+    fn fill(&mut self) -> Result<(), String> {
+        let mut chunk = [0; CHUNK];
+        let len = match self.input.read(&mut chunk) {
+            Err(e) if e.kind() == ErrorKind::Interrupted => return Ok(()),
+            read => read.map_err(|e| e.to_string())?,
+        };
+        self.has_ended = len == 0;
+        self.decoder.bytes.extend_from_slice(&chunk[..len]);
+        self.decoder.decode(self.has_ended, &mut self.text)?;
+        // As in a file, they end lines only if there is no line feed.
+        self.has_returns |= self.cannot_wait() && !self.text.contains('\n');
+        if self.has_returns {
+            self.text = self.text.replace('\r', "\n");
+            self.cutter = Cutter::default();
+        }
+        Ok(())
+    }
+
+    fn cannot_wait(&self) -> bool {
+        self.has_ended || self.text.len() > MAX_ROW
+    }
+
+    /// Returns where the complete rows of the text end.
+    fn complete(&mut self, is_whole: bool) -> usize {
+        let separator = self.form.as_ref().and_then(Form::separator);
+        if is_whole { self.text.len() } else { self.cutter.cut(&self.text, separator) }
+    }
+
+    /// Settles the form, unless a header may still come.
+    fn find_form(&mut self, is_whole: bool) -> Result<(), ReadError> {
+        let end = self.complete(is_whole);
+        let head = &self.text[..end];
+        let is_final = self.cannot_wait() && (is_whole || end > 0)
+            || head.lines().filter(|line| !line.is_empty()).nth(MAX_ABOVE).is_some();
+        match Form::find(head, self.maker.target, self.format) {
+            Err(_) if !is_final => {}
+            Ok(Form::Terms) if !is_final && !has_events(head) => {}
+            form => {
+                self.titles = self.form.insert(form?).titles(head);
+                self.cutter = Cutter::default();
+            }
+        }
+        Ok(())
+    }
+
+    /// Reads once, and adds the events up to the first error.
+    fn advance(&mut self, events: &mut Vec<(usize, Term)>) -> Result<(), ReadError> {
+        let filled = self.fill();
+        let is_whole = self.has_ended && filled.is_ok();
+        if self.form.is_none() {
+            self.find_form(is_whole)?;
+        }
+        let end = self.complete(is_whole);
+        if let Some(form) = self.form.as_mut().filter(|_| end > 0) {
+            for event in form.events(&self.text[..end], self.before, &mut self.maker) {
+                events.push(event?);
+            }
+            if is_whole {
+                return Ok(());
+            }
+            form.pass_header();
+            // The last line feed stays: at the beginning of a text, the reader of CSV would drop U+FEFF.
+            self.before += line_feeds(self.text.drain(..end - 1).as_str());
+            self.cutter.seen -= end - 1;
+            self.cutter.end = 0;
+        }
+        filled.map_err(|why| ReadError { line: self.before + line_feeds(&self.text) + 1, why })?;
+        if self.text.len() > MAX_ROW {
+            let line = self.before + 1 + usize::from(self.text.starts_with('\n'));
+            let why =
+                format!("the row is longer than {} MiB, or a quote is never closed", MAX_ROW >> 20);
+            return Err(ReadError { line, why });
+        }
+        Ok(())
+    }
+}
+
+impl<R: Read> Iterator for RowStream<'_, R> {
+    type Item = Result<Vec<(usize, Term)>, ReadError>;
+
+    fn next(&mut self) -> Option<Self::Item> {
+        let mut events = Vec::new();
+        while events.is_empty() && !self.has_ended {
+            self.error = self.advance(&mut events).err();
+            self.has_ended |= self.error.is_some();
+        }
+        if events.is_empty() { self.error.take().map(Err) } else { Some(Ok(events)) }
+    }
+}
+
+/// Finds the last line feed of a growing text that is not within the quotes of a cell.
+#[derive(Default)]
+struct Cutter {
+    seen: usize,
+    end: usize,
+    is_quoted: bool,
+    /// In a cell that has begun without a quote, where quotes are ordinary characters.
+    is_plain: bool,
+}
+
+impl Cutter {
+    /// Only CSV has a separator.
+    fn cut(&mut self, text: &str, separator: Option<u8>) -> usize {
+        for &byte in &text.as_bytes()[self.seen..] {
+            self.seen += 1;
+            match byte {
+                b'"' if separator.is_some() && !self.is_plain => self.is_quoted ^= true,
+                _ if self.is_quoted => {}
+                b'\n' => (self.end, self.is_plain) = (self.seen, false),
+                _ => self.is_plain = byte != b'\r' && Some(byte) != separator,
+            }
+        }
+        self.end
+    }
+}
