@@ -11,6 +11,7 @@
 pub mod activity;
 pub mod engine;
 pub mod frame;
+pub mod invariant;
 pub mod library;
 mod process;
 pub mod scryer;

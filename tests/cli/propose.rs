@@ -252,3 +252,24 @@ fn a_stream_waits_for_a_reader_that_it_has_made_lose() {
         }
     });
 }
+
+#[test]
+fn a_raw_proposal_cannot_pass_an_invariant() {
+    let world = World::new();
+    let _node =
+        world.up_with("shop", &format!("{SHOP}:- invariant(short(I), (stock(I, N), N < 0)).\n"));
+    let (mut stream, _) = Stream::open(&world, "loader");
+    let mut w = Writer::new();
+    proposal(
+        &mut w,
+        1,
+        vec![Op::Retract { predicate: synod_core::invariant::predicate(), order: 0 }],
+    );
+    proposal(&mut w, 2, vec![fact(1)]);
+    let other = Term::atom("unguarded").encode().unwrap().into();
+    proposal(&mut w, 3, vec![Op::Assert { end: End::Last, fact: other }]);
+    stream.send(w.as_slice());
+    assert_eq!(stream.next(), Some((1, Reply::Refused("malformed".to_owned()))));
+    assert_eq!(stream.next(), Some((2, Reply::Refused("invariant".to_owned()))));
+    assert!(matches!(stream.next(), Some((3, Reply::Committed(_)))));
+}

@@ -34,6 +34,15 @@ is_dynamic(Name, Arity) :-
     directive(_, _, _, dynamic(PIs)),
     pi_of(PIs, Name/Arity).
 
+% For a program with an invariant/2 of its own, that directive is a goal.
+declares_invariants :-
+    uses_synod,
+    \+ seen(_, invariant/2),
+    \+ (   member(Directive, [dynamic(PIs), replicated(PIs), use_module(remote(_), PIs)]),
+           directive(_, _, _, Directive),
+           pi_of(PIs, invariant/2)
+       ).
+
 pi_of(PIs, PI) :-
     nonvar(PIs),
     (   ( PIs = [A|B] ; PIs = (A, B) ) -> ( pi_of(A, PI) ; pi_of(B, PI) )

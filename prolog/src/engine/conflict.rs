@@ -18,6 +18,9 @@ pub(super) fn names(view: &View, ops: &[Op], keys: Vec<String>) -> Vec<String> {
 }
 
 fn name(view: &View, ops: &[Op], key: u64) -> String {
+    if key == key::whole(&synod_core::invariant::predicate()).0 {
+        return "the invariants".to_owned();
+    }
     let retracted = |op: &Op| match op {
         Op::Retract { predicate, .. } if key::whole(predicate).0 == key => {
             Some(predicate.to_string())

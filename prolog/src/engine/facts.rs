@@ -2,6 +2,7 @@
 
 use super::earlier_reads::EarlierReads;
 use super::exit;
+use super::invariants::Invariants;
 use super::mirror::Mirror;
 use super::replica::Replica;
 use super::watched::Watched;
@@ -47,6 +48,7 @@ pub(crate) struct Facts {
     pub(crate) replica: Replica,
     pub(crate) copies: Box<dyn Mirror>,
     pub(super) watched: Watched,
+    pub(super) invariants: Invariants,
     view: View,
     enumerations: BTreeMap<u64, Enumeration>,
     /// The number of the newest enumeration.
@@ -87,6 +89,7 @@ impl Facts {
             watched,
             view,
             enumerations,
+            invariants: Invariants::default(),
             last: 0,
             is_behind: false,
             time: 0,
@@ -133,9 +136,11 @@ impl Facts {
             Effect::Retracted { predicate, fact, .. } => copies.replica_removes(predicate, fact),
             Effect::Emitted { .. } | Effect::Noted { .. } => {}
         };
+        let invariants = self.replica.invariants();
         if let Err(error) = self.replica.apply(changes, written) {
             exit::fail(exit::SETUP, &format!("malformed changes: {error}"));
         }
+        self.invariants.is_current &= invariants == self.replica.invariants();
         (self.is_behind, self.time) = (changes.more, changes.time);
     }
 
@@ -311,7 +316,14 @@ impl Facts {
     /// Returns what the run read and wrote.
     pub(super) fn finish(&mut self) -> Draft {
         self.copies.note_reads(&mut self.view);
-        self.view.finish()
+        let mut draft = self.view.finish();
+        self.invariants.vouch_for(&mut draft);
+        draft
+    }
+
+    /// Fails if the writes since a point break one of the known invariants.
+    pub(super) fn check(&mut self, since: Savepoint) -> Result<(), Ball> {
+        self.invariants.check(&mut self.replica.kb, &mut self.view, since)
     }
 
     pub(super) fn view(&self) -> &View {

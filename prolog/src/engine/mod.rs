@@ -26,6 +26,7 @@ mod exports;
 pub(crate) mod facts;
 mod fork;
 pub(crate) mod host;
+mod invariants;
 mod link;
 pub(crate) mod mirror;
 pub(crate) mod output;

@@ -9,6 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fs::File;
 use std::path::{Path, PathBuf};
 use synod_core::apply::{Change, Effect, Restore};
+use synod_core::invariant;
 use synod_core::kb::{Indicator, Kb};
 use synod_core::snapshot::Snapshot;
 use synod_core::subject::{Declared, KeyId, KeyRing, Subjects, find_keys};
@@ -26,6 +27,8 @@ pub(crate) struct Replica {
     base: Option<PathBuf>,
     /// The declared predicates, with the arguments that are keys besides the first.
     declared: BTreeMap<Indicator, Vec<u32>>,
+    /// Further predicates: that of the invariants, and what these read.
+    further: BTreeSet<Indicator>,
     pub(super) alias: Alias,
     /// The predicates that are sealed in the base, by their names in the space.
     sealed: BTreeSet<Indicator>,
@@ -37,7 +40,15 @@ impl Replica {
         let sealed = sealed.iter().flat_map(|sealed| &sealed.predicates);
         let sealed = sealed.map(|of| Indicator::new(&of.name, of.arity)).collect();
         let (kb, declared) = (Kb::new(), BTreeMap::new());
-        Self { kb, version: 0, base, declared, alias, sealed }
+        Self {
+            kb,
+            version: 0,
+            base,
+            declared,
+            further: [invariant::predicate()].into(),
+            alias,
+            sealed,
+        }
     }
 
     /// Returns the version of the facts.
@@ -78,12 +89,51 @@ impl Replica {
         self.declared.iter().map(declaration).collect()
     }
 
+    /// Returns all predicates whose changes it needs.
+    pub(super) fn wanted(&self) -> Vec<Declaration> {
+        let further = |of: &Indicator| Declaration {
+            name: of.name.to_string(),
+            arity: of.arity,
+            keys: Vec::new(),
+        };
+        self.declarations().into_iter().chain(self.further.iter().map(further)).collect()
+    }
+
+    /// Notes predicates that invariants read. Returns the new ones, whose facts have to be added.
+    pub(super) fn want(&mut self, all: impl Iterator<Item = Indicator>) -> BTreeSet<Indicator> {
+        all.filter(|of| !self.declared.contains_key(of) && self.further.insert(of.clone()))
+            .collect()
+    }
+
+    /// Adds the facts of further predicates, from a base of the replica's version.
+    pub(super) fn add(
+        &mut self,
+        base: &Path,
+        new: BTreeSet<Indicator>,
+        keys: KeysOf<'_>,
+    ) -> Result<(), Ball> {
+        let (mut kb, _) = self.load(base, new.clone(), keys)?;
+        for of in &new {
+            *self.kb.define(of) = kb.define(of).clone();
+        }
+        new.intersection(&self.sealed).for_each(|of| self.kb.read_whole(of));
+        Ok(())
+    }
+
+    /// Returns what differs after each change of the invariants.
+    pub(super) fn invariants(&self) -> Option<(usize, (i64, i64))> {
+        self.kb.predicate(&invariant::predicate()).map(|it| (it.len(), it.ends()))
+    }
+
     /// Reads the base again, for the predicates that are declared now.
     pub(super) fn reload(&mut self, keys: KeysOf<'_>) -> Result<(), Ball> {
         (self.kb, self.version) = match &self.base {
-            Some(path) => self.load(path, keys)?,
+            Some(path) => {
+                self.load(path, self.predicates().chain(&self.further).cloned().collect(), keys)?
+            }
             None => (Kb::new(), 0),
         };
+        self.further.intersection(&self.sealed).for_each(|of| self.kb.read_whole(of));
         for (indicator, keys) in &self.declared {
             self.kb.define(indicator);
             for key in keys {
@@ -115,11 +165,15 @@ impl Replica {
 
     /// Returns the facts of an older version from its base file.
     pub(super) fn load_past(&self, base: &Path, keys: KeysOf<'_>) -> Result<(Kb, u64), Ball> {
-        self.load(base, keys)
+        self.load(base, self.predicates().cloned().collect(), keys)
     }
 
-    fn load(&self, path: &Path, keys: KeysOf<'_>) -> Result<(Kb, u64), Ball> {
-        let declared: BTreeSet<Indicator> = self.declared.keys().cloned().collect();
+    fn load(
+        &self,
+        path: &Path,
+        declared: BTreeSet<Indicator>,
+        keys: KeysOf<'_>,
+    ) -> Result<(Kb, u64), Ball> {
         let stored: BTreeSet<Indicator> =
             declared.iter().map(|known| self.alias.stored(known)).collect();
         let sealed: BTreeSet<Indicator> = stored.intersection(&self.sealed).cloned().collect();

@@ -44,7 +44,7 @@ pub(super) enum Phase {
 /// A point to which a run can be rolled back.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Mark {
-    savepoint: Savepoint,
+    pub(super) savepoint: Savepoint,
     effects: usize,
     recorded: usize,
     planned: usize,
@@ -179,6 +179,11 @@ impl RunState {
         self.marks.len()
     }
 
+    /// Returns where a nested transaction has begun, if it is the outermost one of a test.
+    pub(super) fn tested_since(&self, number: usize) -> Option<Savepoint> {
+        self.marks.first().filter(|_| number == 1 && self.recorded.is_some()).map(|it| it.savepoint)
+    }
+
     /// Ends a nested transaction, and keeps what it did.
     pub(super) fn keep_nested(&mut self, number: usize) {
         self.marks.truncate(number.saturating_sub(1));
@@ -224,6 +229,7 @@ impl RunState {
             other => unexpected("an outcome", &other),
         };
         facts.finish_enumerations();
+        let invariants = facts.replica.invariants();
         facts.apply(&changes);
         if !matches!(outcome, Outcome::Conflict { .. } | Outcome::Reserved { .. }) {
             self.end_conflicts();
@@ -240,6 +246,10 @@ impl RunState {
             Outcome::Conflict { keys } | Outcome::Reserved { keys } => {
                 let names = || super::conflict::names(facts.view(), &done.ops, keys);
                 self.backoff.after_conflict(is_reserved, names)
+            }
+            // Sealing gives a draft without reads a newer version, which hides that it could not know of an invariant.
+            Outcome::Refused { .. } if invariants != facts.replica.invariants() => {
+                Proposed::Conflict
             }
             Outcome::Refused { error } => Proposed::Refused(
                 Term::decode(&error).unwrap_or_else(|_| errors::system("refused")),

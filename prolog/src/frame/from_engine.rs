@@ -12,6 +12,8 @@ wire_enum! {
             declared: Vec<Declaration>,
             /// The facts and events whose arguments name subjects. The keys are these arguments.
             subjects: Vec<Declaration>,
+            /// Its invariants, as encoded facts without an owner.
+            invariants: Vec<Vec<u8>>,
             /// Whether one node or each node runs an instance.
             mode: Mode,
             /// Whether the log records all that the agent handles and sends.

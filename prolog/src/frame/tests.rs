@@ -128,6 +128,7 @@ fn samples() -> (Vec<ToEngine>, Vec<FromEngine>) {
         FromEngine::Loaded {
             declared: vec![Declaration { name: "a".into(), arity: 2, keys: vec![2] }],
             subjects: Vec::new(),
+            invariants: Vec::new(),
             mode: Mode::Each,
             records: true,
             letters: false,

@@ -31,6 +31,8 @@ pub(super) struct Adapter {
     names: Vec<(String, u32)>,
     /// The program's clauses, until they are compiled.
     clauses: Vec<Term>,
+    /// Those of the files that it uses, for its invariants.
+    used_clauses: Vec<Term>,
     tables: Tables,
     store: Store,
     atoms: Atoms,
@@ -49,6 +51,7 @@ impl Adapter {
             typed: Typed::default(),
             names: Vec::new(),
             clauses: Vec::new(),
+            used_clauses: Vec::new(),
             tables: Tables::default(),
             store: Store::default(),
             atoms: Atoms::default(),

@@ -162,6 +162,7 @@ pub(super) fn message(what: &Term) -> String {
         }
         Some(("bad_exports", 0)) => "the module's export list declares an invalid operator".into(),
         Some(("bad_operator", 0)) => "an invalid operator declaration".into(),
+Some(("invariant", 1)) => format!("this invariant cannot be checked: {}", unquoted(what)),
         // The machine writes a directive's name in brackets once it has been an operator.
         Some(("thrown", 1)) => {
             let ball = unquoted(what).replace("(replicated)/", "replicated/");

@@ -24,6 +24,7 @@ mod errors;
 mod evaluator;
 mod facts;
 mod groups;
+mod invariants;
 mod line_ends;
 mod loading;
 mod node;
@@ -86,6 +87,7 @@ fn main() -> ExitCode {
         evaluator::TESTS,
         facts::TESTS,
         groups::TESTS,
+        invariants::TESTS,
         line_ends::TESTS,
         loading::TESTS,
         oracle::TESTS,

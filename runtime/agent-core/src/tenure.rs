@@ -19,6 +19,8 @@ pub struct Program {
     pub mode: Mode,
     /// Its replicated predicates.
     pub declared: Vec<Declaration>,
+    /// Its invariants, which the driver declares with a claim.
+    pub invariants: Arc<[Vec<u8>]>,
     /// Whether the log is to record all that it handles and sends.
     pub records: bool,
     /// Whether an event becomes a letter if its handler throws or fails.
@@ -33,6 +35,7 @@ impl Program {
     /// Whether the claim of another program also describes this one.
     pub(crate) fn is_same_as(&self, claimed: &Self) -> bool {
         (self.hash, self.mode, &self.declared) == (claimed.hash, claimed.mode, &claimed.declared)
+            && self.invariants == claimed.invariants
     }
 }
 

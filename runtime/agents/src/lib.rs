@@ -15,6 +15,7 @@ mod engine;
 mod errors;
 mod goal;
 mod http;
+pub mod invariants;
 mod letters;
 mod lifecycle;
 mod live;

@@ -32,6 +32,7 @@ macro_rules! names_space {
 names_space!(
     AbortRequest,
     BroadcastRequest,
+    crate::DropInvariants,
     FactsRequest,
     PendingRequest,
     ForgetRequest,

@@ -8,6 +8,7 @@ pub mod command;
 pub mod datagrams;
 pub mod export;
 pub mod group;
+pub mod invariant;
 pub mod kb;
 pub mod level;
 pub mod log;

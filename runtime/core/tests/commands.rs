@@ -185,6 +185,7 @@ fn commands() -> Vec<(&'static str, Command)> {
         (
             "exchange",
             Command::Exchange(Exchange {
+                checked: None,
                 agent: ("bank".to_owned(), 12),
                 with: ("bank.rebuild".to_owned(), 40),
                 predicates: vec![(Indicator::new("p", 2), Indicator::new("rebuild:p", 2))],

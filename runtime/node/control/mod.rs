@@ -14,6 +14,7 @@ mod broadcast;
 mod cbor;
 mod facts;
 mod handler;
+mod invariants;
 pub mod limits;
 mod lingering;
 mod live;

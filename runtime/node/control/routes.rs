@@ -63,6 +63,7 @@ pub(super) fn router(node: Node, slots: Slots) -> Routes {
         .merge(super::pending::router())
         .merge(live::router())
         .merge(rebuild::router())
+        .merge(super::invariants::router())
         .merge(spaces::router())
         .merge(peers::router())
         .with_state(node.clone());

@@ -1,5 +1,6 @@
 //! `synod agent list|stop|restart|reload|logs|letters`.
 
+use super::invariants::Invariants;
 use super::letters::Letters;
 use super::lines;
 use clap::{Args, Subcommand};
@@ -41,6 +42,7 @@ pub(crate) enum Agent {
     /// Print an agent's log
     Logs(Logs),
     Letters(Letters),
+    Invariants(Invariants),
 }
 
 /// An agent's name.
@@ -92,6 +94,7 @@ impl Agent {
             Self::Reload(named) => load(&client, &named.name, "reload", global).await,
             Self::Move(Move { name, node }) => move_to(&client, &name, node, global).await,
             Self::Exports(Named { name }) => exports(&client, &name, global).await,
+            Self::Invariants(it) => it.run(&client, global).await,
             Self::Logs(logs) => logs.run(&client, global).await,
             Self::Letters(letters) => letters.run(&client, global).await,
         }

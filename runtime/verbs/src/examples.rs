@@ -51,6 +51,7 @@ pub const EXAMPLES: Examples = &[
     ("agent restart", &["synod agent restart bank"]),
     ("agent reload", &["synod agent reload bank"]),
     ("agent exports", &["synod agent exports library"]),
+    ("agent invariants", &["synod agent invariants", "synod agent invariants --drop bank"]),
     ("agent logs", &["synod agent logs bank -f", "synod agent logs bank -n 20"]),
     ("agent letters", &["synod agent letters bank", "synod agent letters bank --retry --all"]),
     ("rebuild", &["synod rebuild bank new_bank.pl", "synod rebuild bank new_bank.pl --swap"]),

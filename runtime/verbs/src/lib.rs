@@ -9,6 +9,7 @@ mod diff;
 pub mod down;
 mod examples;
 mod facts;
+mod invariants;
 mod last_index;
 mod letters;
 mod line_feeds;

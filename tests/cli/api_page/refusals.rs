@@ -319,6 +319,7 @@ pub(super) const ELSEWHERE: &[(&str, &[&str])] = &[
     ("POST /v1/agents/{name}/rebuild/back", &["refused"]),
     ("POST /v1/agents/{name}/rebuild/drop", &["refused"]),
     ("POST /v1/agents/{name}/move", &["refused", "unreachable"]),
+    ("POST /v1/invariants/drop", &["refused"]),
     ("POST /v1/modules", &["engine"]),
     ("GET /v1/log", &["too_large"]),
     ("GET /v1/log/diff", &["busy", "too_large"]),

@@ -7,23 +7,24 @@ qualifies, and no library that changes what is built in.
 
 :- module(synod_clauses, [end_clauses/0, send_clause/2]).
 
-:- use_module(library(iso_ext), [bb_get/2, bb_put/2]).
 :- use_module(library(lists), [member/2]).
 :- use_module(library(synod_host)).
 :- use_module(library(synod_operators)).
 
+:- dynamic(lost/1).             % Kind: the host lacks clauses of such files
+
 %% send_clause(+Term, +Kind) is det.
 %
-% Kind is program for the program's own file. The host wants no more clauses than it can keep.
+% Kind is program for the program's own file. The clauses of others are only for invariants.
+% The host wants no more clauses than it can keep.
 send_clause(Term, Kind) :-
-    (   Kind == program,
-        nonvar(Term),
+    (   nonvar(Term),
         \+ Term = (:- _),
         \+ Term = (?- _),
-        \+ bb_get(synod_clauses, lost) ->
-        catch(synod_host:host_do(clause(Term), Word), _, Word = lost),
+        \+ lost(Kind) ->
+        catch(synod_host:host_do(clause(Kind, Term), Word), _, Word = lost),
         (   Word == k -> true
-        ;   bb_put(synod_clauses, lost)
+        ;   assertz(lost(Kind))
         )
     ;   true
     ).
@@ -32,7 +33,7 @@ send_clause(Term, Kind) :-
 %
 % To be called when the program has been loaded.
 end_clauses :-
-    (   bb_get(synod_clauses, lost) -> true
+    (   lost(program) -> true
     ;   synod_calls:expanded(_, _) -> true
     ;   '$module_exists'(swi) -> true
     ;   \+ synod_imports:imported(_, library(synod), all) -> true
@@ -74,3 +75,21 @@ has_standard_operators(Standard) :-
     (   new_operators(End, Before, New), member(Op, New), Op \== op(650, xfy, ::) -> Standard = false
     ;   Standard = true
     ).
+
+% The host takes the rules that an invariant needs from the clauses that it was sent.
+send_invariant(Name, Goal) :-
+    prolog_load_context(source, File),
+    findall(PI, opaque(PI), Opaque),
+    findall(PI, ( synod_program:seen(Other, PI), Other \== File ), Foreign),
+    host(invariant(Name, Goal, Opaque, Foreign), Why),
+    (   Why == [] -> true
+    ;   throw(invariant(Why))
+    ).
+
+opaque(PI) :-
+    member(Directive, [dynamic(PIs), multifile(PIs), table(PIs), use_module(remote(_), PIs)]),
+    synod_program:directive(_, _, _, Directive),
+    synod_program:pi_of(PIs, PI).
+opaque(PI) :-
+    synod_program:seen(File, PI),
+    once(( lost(_) ; synod_calls:expanded(_, _) ; synod_program:checked(Other), Other \== File, synod_program:seen(Other, PI) )).

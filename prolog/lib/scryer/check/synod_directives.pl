@@ -93,6 +93,7 @@ declaration(exported, 1).
 declaration(exported, 2).
 declaration(dynamic, 1).
 declaration(initialization, 1).
+declaration(invariant, 2) :- synod_program:declares_invariants.
 declaration(meta_predicate, 1).
 declaration(module, 2).
 declaration(multifile, 1).

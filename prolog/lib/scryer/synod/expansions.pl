@@ -78,6 +78,8 @@ refuse(Error, Nothing) :-
 refusal(error(existence_error(module, Name), _), no_module(Name)) :-
     atom(Name),
     !.
+refusal(invariant(Why), invariant(Why)) :-
+    !.
 refusal(table_modes, table_modes) :-
     !.
 refusal(Error, thrown(Chars)) :-

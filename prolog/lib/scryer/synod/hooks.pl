@@ -15,6 +15,10 @@ user:term_expansion((:- exported(PIs)), Terms) :-
     synod:declaration(synod:declare_exported(PIs, []), Terms).
 user:term_expansion((:- exported(PIs, Options)), Terms) :-
     synod:declaration(synod:declare_exported(PIs, Options), Terms).
+user:term_expansion((:- invariant(Name, Goal)), Terms) :-
+    synod_program:declares_invariants,
+    \+ ( synod_calls:expanded(term, Own), synod_terms:subsumes((:- invariant(_, _)), Own) ),
+    synod:declaration(synod_clauses:send_invariant(Name, Goal), Terms).
 user:term_expansion((:- agent(Mode)), Terms) :-
     synod:declaration(synod:declare_agent(Mode), Terms).
 user:term_expansion((:- set_prolog_flag(Flag, Value)), Terms) :-

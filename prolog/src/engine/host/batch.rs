@@ -142,6 +142,7 @@ impl Host {
     /// Ends a handler, which has failed if there is a message. Replies `stop` if the list ends here.
     pub(super) fn handler_ended(&mut self, failed: Option<String>) -> Result<Reply, Ball> {
         let failed = self.settle_refusal(self.batch.mark, failed);
+        let failed = failed.or_else(|| self.violation().map(|ball| ball.to_string()));
         let printed = self.output.drain();
         let failed = failed.map(shortened);
         let fits = (printed.is_empty()
@@ -336,7 +337,8 @@ impl Host {
                 self.cut_list();
                 break;
             }
-            if handled.is_err() {
+            // The machine reports a violation, as it does any error.
+            if handled.is_err() || self.violation().is_some() {
                 self.undo_handler();
                 let asked = std::mem::take(&mut self.asked);
                 self.start_handler();
@@ -364,6 +366,11 @@ impl Host {
             self.start_handler();
         }
         self.evaluator = Some(evaluator);
+    }
+
+    /// Returns the error if the running handler has broken an invariant.
+    fn violation(&mut self) -> Option<Ball> {
+        self.check_invariants(self.batch.mark?.savepoint).err()
     }
 
     /// Undoes all that the running handler has done.

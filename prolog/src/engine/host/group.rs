@@ -94,6 +94,7 @@ impl Host {
         self.asked.is_noted = false;
         let output = self.output.drain();
         let result = match answer {
+            Ok(Some(_)) if self.check_invariants(mark.savepoint).is_err() => GroupResult::Alone,
             Ok(Some(values)) => {
                 let names = read.variables.into_iter().map(|(name, _)| name);
                 let answer = self.plain_answer(names.zip(arguments(&values)));

@@ -4,6 +4,7 @@ use super::asking::subject_keys;
 use super::goals::seed;
 use super::{Host, Reply};
 use crate::engine::exports::{Exports, comment_of};
+use crate::engine::invariants::of_space;
 use crate::engine::run::Phase;
 use crate::engine::{exit, sandbox};
 use crate::frame::{
@@ -187,14 +188,16 @@ impl Host {
     }
 
     fn fetch_facts(&mut self) -> Result<(), Ball> {
-        let predicates = self.facts.replica.declarations();
+        let predicates = self.facts.replica.wanted();
         self.link.send(&FromEngine::Wants { predicates });
         let link = &mut self.link;
         self.facts.replica.reload(&mut |ids| subject_keys(link, ids))?;
         self.facts.copies.drop_all();
         self.pull(self.start.at);
         self.facts.begin();
-        Ok(())
+        self.facts.invariants.is_current = false;
+        let read = of_space(&self.facts.replica, None).into_iter().flat_map(|it| it.predicates);
+        if self.facts.replica.want(read).is_empty() { Ok(()) } else { self.fetch_facts() }
     }
 
     /// Begins `on(engine)` in an engine for goals. Returns false in any other: the node sends an agent's the trigger.
@@ -238,6 +241,7 @@ impl Host {
         self.link.send(&FromEngine::Loaded {
             declared: self.facts.replica.declarations(),
             subjects: std::mem::take(&mut self.loading.subjects),
+            invariants: self.facts.invariants.own.iter().map(|it| it.to_vec()).collect(),
             mode: if self.loading.is_each { Mode::Each } else { Mode::One },
             records: self.loading.records,
             letters: self.loading.letters,

@@ -122,9 +122,7 @@ impl Host {
             }
             ("reply", [term]) => self.reply(take(term))?,
             ("refuse", [why]) => self.refuse(take(why))?,
-            ("keep", [nested]) if self.run.refusal.is_none() => {
-                self.run.keep_nested(index(nested)?)
-            }
+            ("keep", [nested]) if self.run.refusal.is_none() => self.keep_nested(index(nested)?)?,
             ("keep" | "rollback", [nested]) => {
                 self.run.roll_back_nested(&mut self.facts, index(nested)?)
             }

@@ -7,6 +7,7 @@ use crate::frame::{Ask, FromEngine, Run, ToEngine};
 use crate::terms::arguments::{chars, number};
 use crate::terms::errors::{self, Ball};
 use std::path::PathBuf;
+use synod_core::transaction::Savepoint;
 use synod_term::Term;
 
 impl Host {
@@ -47,8 +48,7 @@ impl Host {
             self.end_transaction();
             return Ok(true.into());
         }
-        self.goals.note_action(&self.link);
-        match self.run.propose(&mut self.facts, &mut self.link, &self.watchdog, run) {
+        match self.propose_checked(run) {
             Proposed::Committed => {
                 self.end_transaction();
                 Ok(true.into())
@@ -74,6 +74,20 @@ impl Host {
                 Err(ball)
             }
         }
+    }
+
+    /// Proposes the writes of a goal, unless they break an invariant. Those of a group were checked one by one.
+    pub(super) fn propose_checked(&mut self, run: Run) -> Proposed {
+        if !matches!(run, Run::Group { .. })
+            && let Err(ball) = self.check_invariants(Savepoint::default())
+        {
+            self.facts.finish_enumerations();
+            self.facts.rollback(Savepoint::default());
+            self.run.end_conflicts();
+            return Proposed::Refused(ball);
+        }
+        self.goals.note_action(&self.link);
+        self.run.propose(&mut self.facts, &mut self.link, &self.watchdog, run)
     }
 
     pub(super) fn end_transaction(&mut self) {

@@ -29,13 +29,7 @@ impl Host {
                     self.run.end_conflicts();
                     return Ok(result);
                 }
-                self.goals.note_action(&self.link);
-                let proposed = self.run.propose(
-                    &mut self.facts,
-                    &mut self.link,
-                    &self.watchdog,
-                    Run::Transaction,
-                );
+                let proposed = self.propose_checked(Run::Transaction);
                 self.facts.renew_view();
                 match proposed {
                     Proposed::Committed => return Ok(result),

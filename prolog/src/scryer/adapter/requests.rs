@@ -3,6 +3,7 @@
 use super::Adapter;
 use crate::engine::host::Reply;
 use crate::frame::Role;
+use crate::invariant::Source;
 use crate::scryer::copies::{Copies, most_general};
 use crate::scryer::evaluator::Evaluator;
 use crate::scryer::notation::Notation;
@@ -12,6 +13,7 @@ use crate::scryer::{files, libraries};
 use crate::terms::arguments::{chars, index, indicators, is_true, number, parts, predicate, take};
 use crate::terms::errors::Ball;
 use std::sync::Arc;
+use synod_core::kb::Indicator;
 use synod_term::Term;
 
 /// The most clauses of a program that are kept here. One with more runs in the machine alone.
@@ -32,7 +34,10 @@ impl Adapter {
                 let goal = most_general(&predicate(name, arity)?);
                 return host.facts.find(goal, false).map(Reply::Facts);
             }
-            ("clause", [clause]) => return Ok(self.add_clause(take(clause))),
+            ("clause", [kind, clause]) => return Ok(self.add_clause(kind, take(clause))),
+            ("invariant", [name, goal, opaque, foreign]) => {
+                self.invariant(name, goal, [opaque, foreign])
+            }
             ("loaded", []) => return Ok(self.loaded().into()),
             ("table", [request]) => self.tables.request(request)?,
             ("store", [request]) => self.store.request(request)?,
@@ -102,6 +107,7 @@ impl Adapter {
     }
 
     fn loaded(&mut self) -> bool {
+        self.used_clauses = Vec::new();
         let mut copies = Copies::default();
         // Making copies takes inferences, which would count against the program's limit.
         if self.host.start.limits.inferences == 0 {
@@ -112,13 +118,27 @@ impl Adapter {
     }
 
     /// Adds a clause of the program. Replies `lost` if there are too many.
-    fn add_clause(&mut self, clause: Term) -> Reply {
-        if self.clauses.len() >= MAX_CLAUSES {
-            self.clauses = Vec::new();
+    fn add_clause(&mut self, kind: &Term, clause: Term) -> Reply {
+        let clauses =
+            if chars(kind) == "program" { &mut self.clauses } else { &mut self.used_clauses };
+        if clauses.len() >= MAX_CLAUSES {
+            *clauses = Vec::new();
             return Reply::Term(Term::atom("lost"));
         }
-        self.clauses.push(clause);
+        clauses.push(clause);
         Reply::Done
+    }
+
+    /// Declares an invariant. Returns why it cannot be checked, or `[]`.
+    fn invariant(&mut self, name: &Term, goal: &Term, unclear: [&Term; 2]) -> Term {
+        let set =
+            |list| indicators(list).iter().map(|(name, n)| Indicator::new(name, *n)).collect();
+        let [opaque, foreign] = unclear.map(set);
+        let facts = self.host.facts.replica.predicates().cloned().collect();
+        let clauses = self.clauses.iter().chain(&self.used_clauses).collect();
+        let declared =
+            self.host.declare_invariant(&Source { facts, clauses, opaque, foreign }, name, goal);
+        Term::string(declared.err().unwrap_or_default())
     }
 
     /// Compiles the clauses, none of which means something else in the machine.

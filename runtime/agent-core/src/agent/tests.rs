@@ -73,6 +73,7 @@ impl Driver {
     /// Returns one whose engine has just been sent the event.
     fn at_event() -> Self {
         let program = Program {
+            invariants: [].into(),
             hash: [0; 32],
             files: Arc::default(),
             mode: Mode::One,

@@ -18,6 +18,8 @@ pub(crate) struct Doubts {
     pub(crate) called: BTreeSet<String>,
     /// The predicates for the time and for chance that its text calls.
     pub(crate) impure: Vec<String>,
+    /// The invariants of its program, which its facts have to keep at the exchange.
+    pub(crate) invariants: Vec<Vec<u8>>,
     /// The agents to which calls were refused.
     pub(crate) refused: BTreeSet<String>,
     /// The shared predicates to which writes were held back.

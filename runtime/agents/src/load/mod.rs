@@ -210,6 +210,7 @@ async fn load_once(
             match engine.receive().await? {
                 FromEngine::Loaded {
                     declared,
+                    invariants,
                     mode,
                     records,
                     letters,
@@ -224,11 +225,11 @@ async fn load_once(
                     output,
                 } => {
                     handle.log.output(&output);
-                    engine.set_declared(&declared);
                     let declared = declared.into_iter().map(declaration).collect();
                     let (mode, warnings) = (mode_of(mode), problems(warnings));
                     return Ok(Ok(Loaded {
                         declared,
+                        invariants: invariants.into(),
                         mode,
                         records,
                         letters,

@@ -13,6 +13,7 @@ use synod_agent_core::agenda::note;
 use synod_core::agenda;
 use synod_core::apply::State;
 use synod_core::command::Op;
+use synod_core::invariant::exemption;
 use synod_core::kb::{End, Fact, Indicator, key};
 use synod_core::subject::{DECLARED, Declared, KEYS, KeyRing, SealError};
 use synod_core::transaction::Draft;
@@ -141,9 +142,14 @@ async fn seal_facts(space: &Space, of: &Indicator, is_new: bool) -> Result<(), L
     let mut max = MAX_SEALED;
     loop {
         let predicate = of.clone();
-        let next = space
-            .read_state(move |state| (state.index(), facts_until(state, &predicate, last, max)));
-        let (version, facts) = next.await.ok_or(LoadError::NoQuorum)?;
+        let next = space.read_state(move |state| {
+            (
+                state.index(),
+                exemption(state.kb(), state.index()),
+                facts_until(state, &predicate, last, max),
+            )
+        });
+        let (version, exemption, facts) = next.await.ok_or(LoadError::NoQuorum)?;
         if facts.is_empty() {
             return Ok(());
         }
@@ -153,7 +159,7 @@ async fn seal_facts(space: &Space, of: &Indicator, is_new: bool) -> Result<(), L
             let fact = space.subjects().open_term(&stored).of(&stored).unwrap_or(stored);
             [Op::Retract { predicate: of.clone(), order }, Op::Assert { end: End::Last, fact }]
         });
-        let draft = Draft { version, reads: Vec::new(), ops: ops.collect() };
+        let draft = Draft { version, reads: Vec::new(), ops: ops.chain(exemption).collect() };
         match commit_draft(space, &[], draft).await {
             Committed::At(index) => {
                 space.wait_for_index(index).await;

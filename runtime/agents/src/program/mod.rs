@@ -25,6 +25,8 @@ const MAX_PROGRAM_BYTES: u64 = 16 << 20;
 #[derive(Clone, Debug)]
 pub(crate) struct Loaded {
     pub(crate) declared: Vec<Declaration>,
+    /// As encoded facts without an owner.
+    pub(crate) invariants: Arc<[Vec<u8>]>,
     pub(crate) mode: Mode,
     /// Whether the log is to record all that the agent handles and sends.
     pub(crate) records: bool,
@@ -54,7 +56,8 @@ impl Loaded {
         let Self { program: hash, mode, records, letters, datagrams, .. } = *self;
         let (files, declared) = (Arc::clone(&self.files), self.declared.clone());
         let events = self.events.as_ref().is_none_or(|events| !events.is_empty());
-        Program { hash, files, mode, declared, records, letters, events, datagrams }
+        let invariants = Arc::clone(&self.invariants);
+        Program { hash, files, mode, declared, invariants, records, letters, events, datagrams }
     }
 
     pub(crate) fn files_hash(&self) -> [u8; 32] {
@@ -119,6 +122,9 @@ pub(crate) enum LoadError {
     /// The claim of the agent was refused.
     #[error("the agent cannot be claimed: {0}")]
     NotClaimed(String),
+    /// Its invariants cannot be declared.
+    #[error("{}", .0.message)]
+    Invariants(Box<ErrorBody>),
     /// There is no quorum that could accept the claim.
     #[error("the agent cannot be claimed: {}", NotProposed::NoQuorum)]
     NoQuorum,
@@ -140,6 +146,7 @@ impl LoadError {
             | Self::Died(_)
             | Self::TooSlow(_) => (Code::Engine, Vec::new()),
             Self::Changing(_) => (Code::Program, Vec::new()),
+            Self::Invariants(why) => return (**why).clone(),
             Self::Name(_) => (Code::Name, Vec::new()),
             Self::NotClaimed(_) => (Code::NotClaimed, Vec::new()),
             Self::NoQuorum => (Code::NoQuorum, Vec::new()),

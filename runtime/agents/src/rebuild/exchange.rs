@@ -5,6 +5,7 @@ use super::loaded_files::LoadedFiles;
 use super::predicates::{pairs, shared_by};
 use crate::context::{AgentHandle, Context};
 use crate::draft::commit_draft;
+use crate::invariants;
 use crate::load::subjects::declare_subjects;
 use crate::program::definition::Definition;
 use crate::program::rebuilt::Rebuilt;
@@ -16,7 +17,7 @@ use std::sync::Arc;
 use std::time::Duration;
 use synod_api::hex::hex;
 use synod_api::{AgentOptions, Code, ErrorBody, REBUILD_SUFFIX, error};
-use synod_core::apply::Outcome;
+use synod_core::apply::{Outcome, Refusal};
 use synod_core::command::{Command, Exchange};
 use synod_core::transaction::Draft;
 use synod_prolog::frame::Declaration;
@@ -39,6 +40,9 @@ struct Begun {
     rebuild: (Definition, u64),
     #[serde(default)]
     files: LoadedFiles,
+    /// Those of the rebuild's program.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    invariants: Vec<Vec<u8>>,
 }
 
 /// Whether a rebuild's folder has the definition of an agent from before.
@@ -89,6 +93,7 @@ impl Exchanges {
             agent: with(agent, old),
             rebuild: with(rebuild, new),
             files: LoadedFiles::of(agent),
+            invariants: rebuild.status.doubts().invariants.clone(),
         };
         save(&self.begun_file(&agent.definition.name), &begun)?;
         self.finish(space, &agent.definition.name).await
@@ -142,6 +147,8 @@ impl Exchanges {
     ) -> Result<Result<(), ErrorBody>, ErrorBody> {
         let named = |(definition, epoch): &(Definition, u64)| (definition.name.clone(), *epoch);
         let (agent, with) = (named(&begun.agent), named(&begun.rebuild));
+        let own = invariants::owned_by(&agent.0, &begun.invariants);
+        let (mut check, mut conflicts) = (invariants::Check::new(space), 0);
         while !self.context.is_stopping() {
             // After a start, the predicates may not be here yet.
             if space.read_index().await.is_none() {
@@ -150,18 +157,32 @@ impl Exchanges {
             }
             let (name, epoch) = (agent.0.clone(), with.1);
             let predicates = pairs(space, &name, shared_by(&begun.rebuild.0)).await?;
-            let exchange = Exchange { agent: agent.clone(), with: with.clone(), predicates };
+            let checked = match check.of_exchange(&name, &own, &predicates).await {
+                Ok(checked) => checked,
+                Err(why) if why.code == Code::Refused => {
+                    return refused(space, name, epoch, why).await;
+                }
+                Err(_) => {
+                    sleep(RETRY_INTERVAL).await;
+                    continue;
+                }
+            };
+            let exchange =
+                Exchange { agent: agent.clone(), with: with.clone(), predicates, checked };
             match space.commit(&Command::Exchange(exchange)).await {
                 Some(Ended::Applied(Outcome::Committed(_))) => return Ok(Ok(())),
                 Some(Ended::Applied(Outcome::Refused(_, why))) => {
-                    // Another node may have claimed the agent since the exchange.
-                    let rebuilt = space.read_state(move |state| Rebuilt::of(state, &name)).await;
-                    let is_done = rebuilt.ok_or_else(stopping)?.is_some_and(|it| it.epoch == epoch);
-                    return Ok(if is_done {
-                        Ok(())
-                    } else {
-                        Err(error(Code::Refused, why.to_string()))
-                    });
+                    conflicts += 1;
+                    let why = match why {
+                        Refusal::Conflict(_) | Refusal::TooOld | Refusal::Unchecked(_) => {
+                            if conflicts < invariants::MAX_ATTEMPTS {
+                                continue;
+                            }
+                            invariants::busy()
+                        }
+                        why => error(Code::Refused, why.to_string()),
+                    };
+                    return refused(space, name, epoch, why).await;
                 }
                 Some(Ended::NotProposed(why @ NotProposed::Stopping)) => {
                     return Err(proposal_error(&why));
@@ -202,6 +223,18 @@ impl Exchanges {
     fn begun_file(&self, agent: &str) -> PathBuf {
         self.context.folders.of(&format!("{agent}{REBUILD_SUFFIX}")).join(BEGUN_FILE)
     }
+}
+
+/// Returns a refusal, unless the exchange has happened before: another node may have claimed the agent since.
+async fn refused(
+    space: &Space,
+    name: String,
+    epoch: u64,
+    why: ErrorBody,
+) -> Result<Result<(), ErrorBody>, ErrorBody> {
+    let rebuilt = space.read_state(move |state| Rebuilt::of(state, &name)).await;
+    let is_done = rebuilt.ok_or_else(stopping)?.is_some_and(|it| it.epoch == epoch);
+    Ok(if is_done { Ok(()) } else { Err(why) })
 }
 
 fn save(file: &Path, content: &impl Serialize) -> Result<(), ErrorBody> {

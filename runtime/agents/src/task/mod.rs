@@ -184,6 +184,7 @@ impl Task {
         self.handle.side_engines.set_accepted(&self.loaded.files);
         self.handle.status.set_events(self.loaded.events.clone());
         self.handle.status.doubts().impure.clone_from(&self.loaded.impure);
+        self.handle.status.doubts().invariants = self.loaded.invariants.to_vec();
         self.handle.status.set_exports(self.loaded.exports.clone());
     }
 

@@ -2,6 +2,8 @@
 
 use super::Task;
 use crate::agent::request::Client;
+use crate::context::AgentHandle;
+use crate::invariants;
 use crate::load::hash_of;
 use crate::program::LoadError;
 use crate::program::rebuilt::is_outdated;
@@ -53,9 +55,12 @@ impl Task {
                 Answer::Turn(self.turn(agent, draft, conflict).await)
             }
             Question::Propose(command) => Answer::Propose(self.propose(command).await),
-            Question::Claim(it) => Answer::Claim(
-                claim(space, it).await.map_err(|e| (e.body(), space.why_disk_is_low().is_some())),
-            ),
+            Question::Claim(it) => {
+                let fresh = self.fresh.as_ref().map(|(_, loaded)| loaded);
+                let loaded = fresh.filter(|of| of.program == it.program).unwrap_or(&self.loaded);
+                let claimed = claim_with(&self.handle, it, &loaded.invariants).await;
+                Answer::Claim(claimed.map_err(|e| (e.body(), space.why_disk_is_low().is_some())))
+            }
         }
     }
 
@@ -151,8 +156,44 @@ pub(super) async fn standing(
     standing
 }
 
+/// Claims an agent for a program with these invariants. They bind before its first handler runs, and those of the program
+/// before until it has lost its place.
+pub(super) async fn claim_with(
+    handle: &AgentHandle,
+    it: Claim,
+    reported: &[Vec<u8>],
+) -> Result<(u64, Position), LoadError> {
+    let (space, options) = (&handle.space, &handle.definition.options);
+    // Theirs bind only themselves.
+    if options.toplevel || options.rebuild.is_some() {
+        return claim(space, it).await;
+    }
+    let (agent, node, program) = (it.agent.clone(), it.node.clone(), it.program);
+    let own = invariants::owned_by(&agent, reported);
+    let added = invariants::add(space, &agent, &own).await;
+    let added = added.map_err(|why| LoadError::Invariants(why.into()))?;
+    let claimed = claim(space, it).await;
+    let settled = if claimed.is_ok() {
+        // Before the claim, this node may have been behind the space.
+        let added = invariants::add(space, &agent, &own).await;
+        added.and(invariants::remove(space, &agent, |it| !own.contains(it)).await)
+    } else if standing(space, &agent, &node, program).await.program == Some(program) {
+        return claimed;
+    } else {
+        invariants::remove(space, &agent, |it| added.contains(it)).await
+    };
+    if let Err(why) = settled {
+        let text = format!(
+            "the space has other invariants than the program until its restart: {}",
+            why.message
+        );
+        handle.log.line("error", &text);
+    }
+    claimed
+}
+
 /// Proposes a claim once. Returns the new epoch and the cursor.
-pub(super) async fn claim(space: &Space, claim: Claim) -> Result<(u64, Position), LoadError> {
+async fn claim(space: &Space, claim: Claim) -> Result<(u64, Position), LoadError> {
     let closed = || LoadError::NotClaimed("the space did not answer in time".to_owned());
     let name = claim.agent.clone();
     match space.commit(&Command::Claim(claim)).await.ok_or_else(closed)? {

@@ -1,6 +1,6 @@
 //! Begins an agent's task: loads the program, and claims the agent or stands by.
 
-use super::questions::{claim, standing};
+use super::questions::{claim_with, standing};
 use super::{Task, kept};
 use crate::StartReason;
 use crate::agent::request::TaskRequest;
@@ -12,7 +12,7 @@ use crate::program::definition::too_long;
 use crate::program::{LoadError, Loaded};
 use std::sync::Arc;
 use synod_agent_core::{Agent, Holder, LettersFirst, Note, Program, Settings, Standing, Tenure};
-use synod_api::Problem;
+use synod_api::{Code, Problem};
 use synod_core::command::{MAX_NAME_BYTES, Mode};
 use synod_core::kb::Position;
 use tokio::sync::mpsc;
@@ -148,8 +148,14 @@ impl Start<'_> {
                 (_, Some(_)) if is_autostart => {}
                 (_, Some((_, why))) => return Err(why),
                 (_, None) => {
-                    match claim(&self.handle.space, tenure.claim(program, standing.epoch)).await {
+                    let claim = tenure.claim(program, standing.epoch);
+                    match claim_with(self.handle, claim, &program.invariants).await {
                         Ok(claimed) => (tenure.epoch, tenure.cursor) = claimed,
+                        Err(LoadError::Invariants(why))
+                            if self.is_requested && why.code == Code::Refused =>
+                        {
+                            return Err(LoadError::Invariants(why));
+                        }
                         Err(why) => {
                             refused = Some((standing.epoch, why));
                             continue;

@@ -9,6 +9,7 @@ use synod_api::{Code, ErrorBody, Forgotten, Unsealed, error};
 use synod_capability::Host;
 use synod_core::apply::State;
 use synod_core::command::Op;
+use synod_core::invariant::exemption;
 use synod_core::kb::{End, Indicator};
 use synod_core::subject::{DECLARED, FORGOTTEN, KEYS, KeyId, Subjects, forgotten};
 use synod_core::transaction::Draft;
@@ -244,8 +245,12 @@ impl Traces {
         let mut last = 0;
         for _ in 0..MAX_ATTEMPTS {
             let traces = self.clone();
-            let found = space.read_state(move |state| (state.index(), traces.find(state))).await;
-            let (version, found) = found.ok_or_else(stopping)?;
+            let found = space
+                .read_state(move |state| {
+                    (state.index(), traces.find(state), exemption(state.kb(), state.index()))
+                })
+                .await;
+            let (version, found, exemption) = found.ok_or_else(stopping)?;
             let is_last = found.len() < MAX_RETRACTED;
             let mut ops: Vec<Op> = found
                 .iter()
@@ -262,6 +267,7 @@ impl Traces {
             if ops.is_empty() {
                 return Ok(last);
             }
+            ops.extend(exemption);
             let draft = Draft { version, reads: Vec::new(), ops };
             match commit_draft(space, &[], draft).await {
                 Committed::At(index) => {

@@ -24,7 +24,7 @@ impl State {
     }
 
     pub(super) fn exchange(&mut self, exchange: &Exchange) -> Outcome {
-        let Exchange { agent, with, predicates } = exchange;
+        let Exchange { agent, with, predicates, .. } = exchange;
         let of = |(name, _): &(String, u64)| self.agents.get(name).cloned();
         let (Some(one), Some(other)) = (of(agent), of(with)) else {
             return self.refused(Refusal::StaleEpoch);
@@ -44,9 +44,14 @@ impl State {
         if !is_valid {
             return self.refused(Refusal::Malformed);
         }
-        if !self.has_room_for(2 * predicates.len(), all.cloned()) {
+        let invariants = exchange.checked.as_ref().map(|_| crate::invariant::predicate());
+        if !self.has_room_for(2 * predicates.len() + 1, all.cloned().chain(invariants)) {
             return self.refused(Refusal::Full(super::bound::PREDICATES));
         }
+        if let Some(why) = self.check_exchange(exchange) {
+            return self.refused(why);
+        }
+        self.exchange_invariants(exchange);
         for (one, other) in predicates {
             if let Some(job) = &mut self.snapshot {
                 job.complete(&self.kb, one);

@@ -16,6 +16,7 @@ mod answers;
 mod chain;
 mod claims;
 mod corrections;
+mod guards;
 mod history;
 mod items;
 mod key_versions;
@@ -36,6 +37,7 @@ pub use crate::change::{Change, Effect};
 pub use crate::command::MAX_ADMITTED;
 pub use crate::command::MAX_LETTERS;
 use crate::command::{ClientNumber, Command, Op, Origin, Transaction};
+use crate::invariant;
 use crate::kb::{Fact, Indicator, Kb, MAX_PREDICATES, Position};
 use crate::subject::FORGOTTEN;
 pub use agents::{Agent, DeadLetter, MAX_AGENTS, MAX_LETTER_BYTES};
@@ -98,6 +100,8 @@ pub struct State {
     chain: [u8; 32],
     kb: Kb,
     agenda: Agenda,
+    /// Computed from the facts of invariants when it is needed.
+    guards: Option<guards::Guards>,
     key_versions: KeyVersions,
     sessions: sessions::Sessions,
     reservations: Vec<Queued>,
@@ -123,6 +127,7 @@ impl Default for State {
             // Calls read from replicas. This state is mostly written.
             kb: Kb::unindexed(),
             agenda: Agenda::default(),
+            guards: None,
             key_versions: KeyVersions::default(),
             sessions: sessions::Sessions::default(),
             reservations: Vec::new(),
@@ -413,6 +418,7 @@ impl State {
             Op::Assert { end, fact } => {
                 // Decoding has rejected facts that are neither atoms nor compounds.
                 let predicate = self.predicate_of(fact)?;
+                self.guards.take_if(|_| &*predicate.name == invariant::STORED);
                 if &*predicate.name == FORGOTTEN {
                     // Any of them may tell of the subject.
                     self.sessions.answers = Default::default();
@@ -428,6 +434,7 @@ impl State {
             Op::Retract { predicate, order } => {
                 let raise = |key| self.key_versions.raise(key, index);
                 let fact = self.kb.retract_with_keys(predicate, *order, raise)?;
+                self.guards.take_if(|_| &*predicate.name == invariant::STORED);
                 if let Some(job) = &mut self.snapshot {
                     job.keep(predicate, *order, &fact);
                 }

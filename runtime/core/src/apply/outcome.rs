@@ -50,6 +50,12 @@ pub enum Refusal {
     /// The module was published since.
     #[error("the module was published by somebody else meanwhile")]
     StaleModule,
+    /// It writes what this invariant reads, and was not checked.
+    #[error(
+        "it writes facts that the invariant {0} guards, and cannot be checked: use `synod transact` (POST /v1/transact), or \
+         an event for an agent"
+    )]
+    Unchecked(Box<str>),
     /// This limit of the space is reached.
     #[error("the space is full: {0}")]
     Full(&'static str),
@@ -85,6 +91,7 @@ const NO_TICKET: u64 = 9;
 const NAME_TAKEN: u64 = 10;
 const STALE_MODULE: u64 = 11;
 const REMOVED: u64 = 12;
+const UNCHECKED: u64 = 13;
 
 impl Outcome {
     /// Writes one item: `[index]`, or `[index, reason, …]`.
@@ -106,6 +113,10 @@ impl Outcome {
             }
             Refusal::Full(what) => {
                 w.array(3).uint(index).uint(FULL).text(what);
+                return;
+            }
+            Refusal::Unchecked(invariant) => {
+                w.array(3).uint(index).uint(UNCHECKED).text(invariant);
                 return;
             }
             Refusal::TooOld => TOO_OLD,
@@ -145,6 +156,7 @@ impl Outcome {
                 let known = bound::ALL.iter().find(|&&bound| bound == what);
                 Refusal::Full(known.ok_or_else(|| r.invalid("an unknown bound"))?)
             }
+            (UNCHECKED, 3) => Refusal::Unchecked(r.text()?.into()),
             (MALFORMED, 2) => Refusal::Malformed,
             (NO_LETTER, 2) => Refusal::NoLetter,
             (NO_TICKET, 2) => Refusal::NoTicket,

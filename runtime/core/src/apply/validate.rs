@@ -31,6 +31,9 @@ impl State {
         if let Some(refusal) = ops.iter().find_map(|op| self.check_agenda(op)) {
             return Some(refusal);
         }
+        if let Some(refusal) = self.check_guards(transaction) {
+            return Some(refusal);
+        }
         let keys = self.stale_keys(*version, reads, ops);
         let keys: Vec<u64> = keys.into_iter().take(MAX_CONFLICT_KEYS).collect();
         (!keys.is_empty()).then_some(Refusal::Conflict(keys))

@@ -103,7 +103,9 @@ impl Command {
             }
             Self::Checkpoint(checkpoint) => checkpoint.write(w.array(6).uint(CHECKPOINT)),
             Self::Rewind(rewind) => rewind.write(w.array(6).uint(REWIND)),
-            Self::Exchange(exchange) => exchange.write(w.array(6).uint(EXCHANGE)),
+            Self::Exchange(it) => {
+                it.write(w.array(6 + usize::from(it.checked.is_some())).uint(EXCHANGE))
+            }
             Self::Raise { level, last_id } => {
                 w.array(3).uint(RAISE).uint(level.0.into()).uint(*last_id);
             }
@@ -228,8 +230,8 @@ impl Command {
                 Self::Rewind(Rewind::read(&mut r)?)
             }
             EXCHANGE => {
-                expect(6)?;
-                Self::Exchange(Exchange::read(&mut r)?)
+                expect(len.clamp(6, 7))?;
+                Self::Exchange(Exchange::read(&mut r, len == 7)?)
             }
             RAISE => {
                 expect(3)?;

@@ -1,8 +1,8 @@
 //! Commands by which an agent handles its history again.
 
-use super::MAX_DECLARATIONS;
 use super::codec::{array_up_to, read_indicator, read_name, read_position};
 use super::codec::{write_indicator, write_position};
+use super::{Draft, MAX_DECLARATIONS};
 use crate::kb::{Indicator, Position};
 use synod_term::cbor::{Error, Reader, Writer};
 
@@ -31,6 +31,8 @@ pub struct Exchange {
     pub with: (String, u64),
     /// Predicates of the same arity whose facts take each other's place, the first agent's first. None occurs twice.
     pub predicates: Vec<(Indicator, Indicator)>,
+    /// If invariants are concerned: what their check has read, and the facts of those that the first agent has afterwards.
+    pub checked: Option<Draft>,
 }
 
 impl Rewind {
@@ -57,9 +59,14 @@ impl Exchange {
             write_indicator(w, one);
             write_indicator(w, other);
         }
+        if let Some(checked) = &self.checked {
+            let mut draft = Writer::new();
+            checked.write(&mut draft);
+            w.bytes(draft.as_slice());
+        }
     }
 
-    pub(super) fn read(r: &mut Reader<'_>) -> Result<Self, Error> {
+    pub(super) fn read(r: &mut Reader<'_>, is_checked: bool) -> Result<Self, Error> {
         let (agent, with) = ((read_name(r)?, r.uint()?), (read_name(r)?, r.uint()?));
         let len = array_up_to(r, MAX_DECLARATIONS, "predicates")?;
         let mut predicates = Vec::with_capacity(len);
@@ -67,6 +74,7 @@ impl Exchange {
             r.array_of(2)?;
             predicates.push((read_indicator(r)?, read_indicator(r)?));
         }
-        Ok(Self { agent, with, predicates })
+        let checked = is_checked.then(|| Draft::read(&r.bytes()?.to_vec().into())).transpose()?;
+        Ok(Self { agent, with, predicates, checked })
     }
 }

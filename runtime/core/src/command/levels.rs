@@ -17,6 +17,7 @@ impl Command {
             Self::Transact(it) if it.ops.iter().any(|op| matches!(op, Op::Note { .. })) => {
                 Level::SECOND
             }
+            Self::Exchange(it) if it.checked.is_some() => Level::SECOND,
             Self::Letter(it) if it.time.is_some() => Level::SECOND,
             Self::OpenSession { .. }
             | Self::Transact(_)

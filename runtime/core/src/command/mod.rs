@@ -271,6 +271,19 @@ pub enum Op {
     },
 }
 
+impl Op {
+    /// The name and the arity of the predicate that it writes.
+    pub fn written(&self) -> Option<(&str, u32)> {
+        match self {
+            Self::Assert { fact, .. } => {
+                synod_term::shape::predicate(fact).map(|(name, n)| (name, n as u32))
+            }
+            Self::Retract { predicate, .. } => Some((&predicate.name, predicate.arity)),
+            Self::Emit { .. } | Self::Note { .. } => None,
+        }
+    }
+}
+
 /// On how many nodes an agent runs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Mode {

@@ -157,7 +157,7 @@ fn history() -> impl Strategy<Value = Command> {
     let predicate = || (".{0,5}", 0..9u32).prop_map(|(name, arity)| Indicator::new(&name, arity));
     let agent = || (label(), any::<u64>());
     let exchange = (agent(), agent(), vec((predicate(), predicate()), 0..4))
-        .prop_map(|(agent, with, predicates)| Exchange { agent, with, predicates });
+        .prop_map(|(agent, with, predicates)| Exchange { agent, with, predicates, checked: None });
     prop_oneof![rewind.prop_map(Command::Rewind), exchange.prop_map(Command::Exchange)]
 }
 

@@ -26,7 +26,7 @@ use bytes::Bytes;
 pub use cursor::{Chunk, Cursor, Found};
 use reads::ReadSet;
 pub use reads::{MAX_KEYS_READ, MAX_KEYS_READ_IN_ALL, Reading};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use writes::PredicateWrites;
 
 /// The maximum size of the writes of a transaction, in encoded bytes. A command must fit into a log record and into a
@@ -71,8 +71,19 @@ enum Step {
     Noted(Bytes),
 }
 
-/// A point to roll back to.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+/// A fact that a view has added or retracted.
+#[derive(Clone, Debug)]
+pub struct Written {
+    /// Its predicate.
+    pub predicate: Indicator,
+    /// The term, encoded.
+    pub fact: Bytes,
+    /// Whether it was added.
+    pub is_added: bool,
+}
+
+/// A point to roll back to. The default is the beginning.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Savepoint {
     steps: usize,
     bytes: usize,
@@ -219,6 +230,38 @@ impl View {
     /// Returns a point to which the writes can be rolled back.
     pub fn savepoint(&self) -> Savepoint {
         Savepoint { steps: self.steps.len(), bytes: self.bytes }
+    }
+
+    /// Returns the facts of some predicates that were retracted since a point, or were added and are still there.
+    pub fn written_since(
+        &self,
+        kb: &Kb,
+        since: Savepoint,
+        of: &BTreeSet<Indicator>,
+    ) -> Vec<Written> {
+        // The retractions of own facts are kept in the order of their steps.
+        let mut own = BTreeMap::new();
+        let written = self.steps.iter().skip(since.steps).rev().filter_map(|step| {
+            let (Step::Added(predicate, _, order) | Step::Removed(predicate, order)) = step else {
+                return None;
+            };
+            let (writes, is_added) =
+                (self.writes.get(of.get(predicate)?)?, matches!(step, Step::Added(..)));
+            let fact = if is_added {
+                writes.own(*order)?
+            } else if writes.is_removed(*order) {
+                &kb.predicate(predicate)?.fact(*order)?.bytes
+            } else {
+                &own.entry(predicate)
+                    .or_insert_with(|| writes.retracted_since(0).iter())
+                    .next_back()?
+                    .fact
+            };
+            Some(Written { predicate: predicate.clone(), fact: fact.clone(), is_added })
+        });
+        let mut written: Vec<_> = written.collect();
+        written.reverse();
+        written
     }
 
     /// Undoes all writes since `to`, and restores the clause orders.

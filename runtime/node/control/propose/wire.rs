@@ -219,6 +219,7 @@ fn code_of(refusal: &Refusal) -> &'static str {
         Refusal::NameTaken => "name_taken",
         Refusal::StaleModule => "stale_module",
         Refusal::Removed => "removed",
+        Refusal::Unchecked(_) => "invariant",
     }
 }
 

@@ -25,7 +25,7 @@ impl From<&Outcome> for Verdict {
             Refusal::StaleEpoch => Reason::StaleEpoch,
             Refusal::StaleCursor => Reason::StaleCursor,
             Refusal::Full(_) => Reason::Full,
-            Refusal::Malformed => Reason::Malformed,
+            Refusal::Malformed | Refusal::Unchecked(_) => Reason::Malformed,
             Refusal::NoLetter => Reason::NoLetter,
             Refusal::NoTicket => Reason::NoTicket,
             Refusal::NameTaken => Reason::NameTaken,

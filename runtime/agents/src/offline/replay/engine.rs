@@ -16,6 +16,7 @@ use std::sync::Arc;
 use std::time::Duration;
 use synod_agent_core::UNRECORDED;
 use synod_core::apply::{Change, Effect as Changed};
+use synod_core::invariant::STORED;
 use synod_core::kb::{Indicator, Kb};
 use synod_core::subject::Subjects;
 use synod_core::transaction::Draft;
@@ -70,6 +71,8 @@ pub(super) struct Engine {
     records: bool,
     /// Changes that were not sent to it yet.
     pending: Writer,
+    /// Whether invariants have changed. They may read facts that it lacks.
+    pub(super) has_old_invariants: bool,
     batches: u64,
     /// Whether it has asked for triggers.
     is_idle: bool,
@@ -105,6 +108,7 @@ impl Engine {
             declared: BTreeSet::new(),
             records: false,
             pending: Writer::new(),
+            has_old_invariants: false,
             batches: 0,
             is_idle: false,
             modules: BTreeMap::new(),
@@ -129,6 +133,7 @@ impl Engine {
 
     /// Adds a change to those that are sent with the next triggers.
     pub(super) fn add_change(&mut self, change: &Change) {
+        self.has_old_invariants |= change.predicates().any(|of| &*of.name == STORED);
         let declared = &self.declared;
         change.write_for(&mut self.pending, |predicate| declared.contains(predicate));
     }
@@ -144,8 +149,7 @@ impl Engine {
             match self.process.receive()? {
                 FromEngine::Wants { predicates } => self.set_declared(&predicates),
                 FromEngine::Pull { .. } => self.send_facts(kb, version)?,
-                FromEngine::Loaded { declared, records, .. } => {
-                    self.set_declared(&declared);
+                FromEngine::Loaded { records, .. } => {
                     self.records = records;
                     return Ok(());
                 }

@@ -384,7 +384,8 @@ impl Replay {
         let first = triggers.iter().find_map(Trigger::position);
         self.modules.set_index(first.map_or(version + 1, |position| position.index));
         let modules = &self.modules;
-        let is_current = |engine: &Engine| !engine.has_other_modules(modules);
+        let is_current =
+            |engine: &Engine| !engine.has_other_modules(modules) && !engine.has_old_invariants;
         let mut engine = match self.engine.take().filter(is_current) {
             Some(engine) => engine,
             None => Engine::start(&self.program, &self.agent, modules, replica, version)?,

@@ -27,7 +27,7 @@ fn claim(name: &str, after: u64) -> Command {
 
 fn exchange(state: &State) -> Command {
     let [agent, with] = AGENTS.map(|name| (name.to_owned(), state.agents()[name].epoch));
-    Command::Exchange(Exchange { agent, with, predicates: vec![(p2(), q2())] })
+    Command::Exchange(Exchange { agent, with, predicates: vec![(p2(), q2())], checked: None })
 }
 
 fn rewind(epoch: u64, seq: u64, from: Position, to: Position) -> Command {

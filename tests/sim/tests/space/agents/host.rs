@@ -65,6 +65,7 @@ fn program(version: u8) -> Program {
     let (hash, mode, declared) = ([version; 32], Mode::One, Vec::new());
     let (records, letters) = (version % 3 == 2, version.is_multiple_of(2));
     Program {
+        invariants: [].into(),
         hash,
         files: Arc::default(),
         mode,

@@ -1,0 +1,37 @@
+//! `synod agent invariants`.
+
+use super::space_arg::SpaceArg;
+use clap::Args;
+use synod_api::{DropInvariants, InvariantInfo};
+use synod_cli::{Client, Failure, Global, Table, Verdict, say};
+
+/// List the invariants of a space, or drop those of an agent that is gone
+///
+/// An invariant binds all writers, also while its agent is stopped. To drop one of an agent that runs,
+/// take it out of the program and reload that.
+#[derive(Debug, Args)]
+pub(crate) struct Invariants {
+    /// Drop all invariants of this agent, which must run nowhere
+    #[arg(long, env = "SYNOD_DROP_INVARIANTS", value_name = "AGENT", hide_env = true)]
+    drop: Option<String>,
+    #[command(flatten)]
+    space: SpaceArg,
+}
+
+impl Invariants {
+    pub(crate) async fn run(self, client: &Client, global: &Global) -> Result<Verdict, Failure> {
+        let all: Vec<InvariantInfo> = match self.drop {
+            None => client.get(&format!("/v1/invariants{}", self.space.as_query())).await?,
+            Some(agent) => {
+                let request = DropInvariants { agent, space: self.space.space };
+                let dropped = client.post("/v1/invariants/drop", &request).await?;
+                say(format_args!("synod: these are dropped"));
+                dropped
+            }
+        };
+        let mut table = Table::new(["AGENT", "GUARDS", "INVARIANT"]);
+        all.iter()
+            .for_each(|it| table.row([it.agent.clone(), it.guards.join(" "), it.text.clone()]));
+        table.answer(&all, &mut global.out())
+    }
+}
