@@ -13,7 +13,7 @@ static TRUE: LazyLock<Term> = LazyLock::new(|| Term::atom("true"));
 static CLAUSES: LazyLock<Vec<Term>> = LazyLock::new(|| {
     let lines = include_str!("library.pl").lines();
     let lines = lines.filter(|line| !line.is_empty() && !line.starts_with('%'));
-    lines.filter_map(|line| read(line, Dialect::Scryer).ok()).collect()
+    lines.filter_map(|line| read(line, Dialect::Swi).ok()).collect()
 });
 pub(super) static LIBRARY: LazyLock<Rules<'static>> = LazyLock::new(|| rules(CLAUSES.iter()));
 
