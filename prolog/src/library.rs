@@ -75,6 +75,7 @@ pub(crate) const AT_BOOT: &[(&str, &str)] = &[
 pub(crate) const ON_DEMAND: &[(&str, &str)] = &[
     ("swi", SWI),
     module!("scryer", "dcg_basics"),
+    module!("scryer", "synod_http_open"),
     module!("scryer", "synod_listing"),
     module!("scryer/workarounds", "synod_negation"),
     module!("scryer/workarounds", "synod_tabling"),

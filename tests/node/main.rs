@@ -52,6 +52,7 @@ mod hostile_peer;
 mod hostile_tunnel;
 #[cfg(feature = "tunnels")]
 mod hosts;
+mod http;
 mod invariants;
 #[cfg(feature = "tunnels")]
 mod ipv6;

@@ -85,6 +85,17 @@ sure(Request, Answer) :-
     ;   throw(error(representation_error(cyclic_term), synod))
     ).
 
+% Loads a library whose text the host has, unless the machine has loaded it.
+fetch_library(Library) :-
+    (   '$module_exists'(Library) -> true
+    ;   host(library(Library), Path0),
+        Path0 \== [] ->
+        atom_chars(Path, Path0),
+        open(Path, read, Stream),
+        loader:file_load(Stream, Library)
+    ;   true
+    ).
+
 %% acyclic(@Term) is semidet.
 %
 % True unless Term is cyclic, or nested deeper than any term that can be stored. It is slow, but acyclic_term/1 damages

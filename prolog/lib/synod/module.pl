@@ -190,6 +190,7 @@ Files are read as UTF-8, or as UTF-16 if that is what they are. One in ISO 8859-
     linearizable/1,         % :Goal
     as_of/2,                % +Index, :Goal
     once_outside/2,         % +Key, :Goal
+    http_request/3,         % +Url, -Response, +Options
     after/2,                % +Seconds, +Term
     every/2,                % +Seconds, +Term
     cancel/1,               % +Term

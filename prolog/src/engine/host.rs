@@ -9,6 +9,7 @@ mod calls;
 mod evaluated;
 mod goals;
 mod group;
+mod http;
 mod invariants;
 mod loading;
 mod replies;

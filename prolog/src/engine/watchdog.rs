@@ -115,6 +115,18 @@ impl Watchdog {
         self.shared.started_at.store(0, Ordering::SeqCst);
     }
 
+    /// Returns the time until a handler or goal passes its limit, if it has one.
+    pub(super) fn micros_left(&self, limits: &Limits) -> Option<u64> {
+        let started_at = self.shared.started_at.load(Ordering::SeqCst);
+        if started_at == 0 || self.shared.is_loading.load(Ordering::SeqCst) {
+            return None;
+        }
+        let both =
+            [limits.time_ms.saturating_mul(1000), self.shared.goal_micros.load(Ordering::SeqCst)];
+        let limit = both.into_iter().filter(|limit| *limit > 0).min()?;
+        Some(limit.saturating_sub(self.shared.elapsed_micros().saturating_sub(started_at)))
+    }
+
     /// Waits for something, and has the time limit go on where it was.
     pub(super) fn without_timer<T>(&self, wait: impl FnOnce() -> T) -> T {
         let started_at = self.shared.started_at.swap(0, Ordering::SeqCst);

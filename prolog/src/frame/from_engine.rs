@@ -141,6 +141,15 @@ wire_enum! {
             /// Milliseconds for which replies are accepted.
             timeout_ms: u64,
         },
+        /// Has the node make an HTTP request. The `Reply` is `Response-FinalUrl`.
+        19 => Http {
+            /// The encoded URL.
+            url: Vec<u8>,
+            /// The encoded options.
+            options: Vec<u8>,
+            /// How long the engine can wait, if it has a time limit.
+            max_micros: Option<u64>,
+        },
         /// Calls several agents at once. The reply is `AllAnswers`.
         15 => CallAll {
             /// The calls.

@@ -186,6 +186,7 @@ fn samples() -> (Vec<ToEngine>, Vec<FromEngine>) {
             at: 7,
         },
         FromEngine::Call { call: 4, agent: text(), goal: term(), chunk: 16, timeout_ms: 0 },
+        FromEngine::Http { url: term(), options: term(), max_micros: Some(9) },
         FromEngine::UdpRequest { call: 5, scope: text(), term: term(), timeout_ms: 250 },
         FromEngine::CallMore { call: 4 },
         FromEngine::CallClose { call: 4 },

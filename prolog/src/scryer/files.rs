@@ -46,7 +46,7 @@ impl Files {
     }
 
     /// Returns the path of a file with this text. It has to be opened before the next one is made.
-    pub(super) fn file_of(&mut self, text: &str) -> Result<Term, Ball> {
+    pub(super) fn file_of(&mut self, text: &(impl AsRef<[u8]> + ?Sized)) -> Result<Term, Ball> {
         let (file, path) = text_file(text)?;
         self.text_file = Some(file);
         Ok(Term::string(path))
@@ -128,11 +128,11 @@ fn file_named(user: &str, path: &str) -> Option<String> {
 }
 
 /// Creates a file in memory with a text for the machine to read. Returns it with its path.
-pub(super) fn text_file(text: &str) -> Result<(File, String), Ball> {
+pub(super) fn text_file(text: &(impl AsRef<[u8]> + ?Sized)) -> Result<(File, String), Ball> {
     let create = || {
         let fd = rustix::fs::memfd_create("synod-text", rustix::fs::MemfdFlags::CLOEXEC)?;
         let mut file = File::from(fd);
-        file.write_all(text.as_bytes())?;
+        file.write_all(text.as_ref())?;
         io::Result::Ok(file)
     };
     let file = create().map_err(|error| errors::system(error.to_string()))?;

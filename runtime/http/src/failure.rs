@@ -1,5 +1,6 @@
 //! Why a request had no success.
 
+use crate::arguments::parts;
 use std::time::Duration;
 use synod_term::Term;
 
@@ -23,6 +24,21 @@ impl Failure {
     /// `not_allowed(Text)`.
     pub fn not_allowed(text: &str) -> Self {
         Self::permanent(Term::structure("not_allowed", [Term::string(text)]))
+    }
+
+    /// Returns the error that `http_request/3` throws for it.
+    pub fn thrown(self, url: &Term) -> Term {
+        let args = match parts(&self.why) {
+            ("not_allowed", [text]) => [
+                Term::structure(
+                    "permission_error",
+                    [Term::atom("access"), Term::atom("url"), url.clone()],
+                ),
+                Term::structure("synod", [text.clone()]),
+            ],
+            _ => [Term::structure("http_error", [self.why]), Term::atom("synod")],
+        };
+        Term::structure("error", args)
     }
 
     pub(crate) fn transient(why: Term) -> Self {

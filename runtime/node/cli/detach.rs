@@ -39,6 +39,7 @@ pub(crate) fn start(
         .env_remove("SYNOD_DETACH")
         .env_remove("SYNOD_JSON")
         .env_remove("SYNOD_VERBOSE")
+        .envs(certificate_paths())
         .current_dir("/")
         .stdin(Stdio::null())
         .stdout(Stdio::piped())
@@ -76,4 +77,13 @@ fn last_error(log: &mut File, begins: u64) -> Option<String> {
     let mut text = String::new();
     log.read_to_string(&mut text).ok()?;
     text.lines().rev().find_map(|line| line.strip_prefix("synod: ")).map(str::to_owned)
+}
+
+/// Returns the variables for trusted certificates with absolute paths, since the node leaves this folder.
+fn certificate_paths() -> impl Iterator<Item = (&'static str, std::ffi::OsString)> {
+    ["SSL_CERT_FILE", "SSL_CERT_DIR"].into_iter().filter_map(|name| {
+        let paths = std::env::var_os(name)?;
+        let absolute = std::env::split_paths(&paths).flat_map(std::path::absolute);
+        Some((name, std::env::join_paths(absolute).ok()?))
+    })
 }

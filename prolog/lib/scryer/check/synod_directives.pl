@@ -69,6 +69,8 @@ same_directive(public(_), initialization(true)).
 other_library(clpfd, clpz).
 other_library(tabling, synod_tabling).
 other_library(dcg/basics, dcg_basics).
+other_library(http/http_open, synod_http_open).
+other_library(http/http_ssl_plugin, synod_http_open).
 other_library(Name, swi) :-
     member(Name, [
         aggregate, apply, apply_macros, backcomp, main, occurs, option, prolog_stack, readutil, solution_sequences,

@@ -294,14 +294,7 @@ is_provided(Goal) :-
 %
 % Loads a library of ours that the machine does not have yet.
 load_library(Library) :-
-    (   '$module_exists'(Library) -> true
-    ;   host(library(Library), Path0),
-        Path0 \== [] ->
-        atom_chars(Path, Path0),
-        open(Path, read, Stream),
-        loader:file_load(Stream, Library)
-    ;   true
-    ).
+    synod_host:fetch_library(Library).
 
 use_library(library(Library)) :-
     (   atom(Library) -> load_library(Library)

@@ -121,7 +121,8 @@ flag(Flag, Value) :-
 %%%% Goals of the libraries that are loaded when a program needs them.
 
 % in_library(?Module, ?Goal, ?Guard). The machine is built without some features, and passes over most of their instructions.
-in_library(http_open, '$http_open'(_, _, _, _, _, _, _), missing(http, http_open/3)).
+in_library(http_open, parse_http_options(Options, Parsed), as_data(Options, Parsed)).
+in_library(http_open, '$http_open'(Url, Stream, _, _, Options, _, _), fetched(Url, Stream, Options)).
 in_library(http_server, '$http_listen'(_, _, _, _, _), missing(http, http_listen/3)).
 in_library(http_server, '$http_accept'(_, _, _, _, _, _, _), missing(http, http_listen/3)).
 in_library(http_server, '$http_answer'(_, _, _, _), missing(http, http_listen/3)).
@@ -142,13 +143,28 @@ in_library(arithmetic, msb_(N, Start, Bits), bits(N, Start, Bits)).
 missing(Feature, Context) :-
     throw(error(existence_error(feature, Feature), Context)).
 
+% A use_module/1 within a goal loads Scryer's own library(http/http_open). It hands all its options on to ours.
+as_data(Options, [data(Options)]).
+
+fetched(Url, Stream, Options) :-
+    % Its name before a colon would make the machine believe that the module is there.
+    Module = synod_http_open,
+    synod_host:fetch_library(Module),
+    call(Module:open_body(Url, Stream, Options)).
+
 connected(Host, Port, Stream, Alias, AtEnd, Reposition, Type) :-
-    (   '$socket_client_open'(Host, Port, Stream, Alias, AtEnd, Reposition, Type) -> true
+    (   address(Host, Ip), '$socket_client_open'(Ip, Port, Stream, Alias, AtEnd, Reposition, Type) -> true
     ;   not_opened(socket_client_open/3)
     ).
 
 listening(Host, Port, Socket) :-
-    ( '$socket_server_open'(Host, Port, Opened) -> Socket = Opened ; not_opened(socket_server_open/2) ).
+    (   address(Host, Ip), '$socket_server_open'(Ip, Port, Opened) -> Socket = Opened
+    ;   not_opened(socket_server_open/2)
+    ).
+
+address(Host, Ip) :-
+    host(addresses(Host), Ips),
+    lists:member(Ip, Ips).
 
 % The instruction succeeds without a connection for what is no listener.
 accepted(Socket, Client, Stream, Alias, AtEnd, Reposition, Type) :-

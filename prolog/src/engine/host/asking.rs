@@ -7,6 +7,7 @@ use crate::frame::{Ask, FromEngine, ToEngine};
 use crate::terms::arguments::{chars, decoded, encoded};
 use crate::terms::errors::{self, Ball};
 use std::collections::BTreeSet;
+use std::net::Ipv4Addr;
 use synod_core::subject::{KeyId, KeyRing};
 use synod_term::Term;
 
@@ -26,6 +27,18 @@ impl Host {
     ) -> Result<Reply, Ball> {
         let ask = Ask::Capability { goal: encoded(goal)?.to_vec(), file: file.map(chars) };
         self.watchdog.without_timer(|| ask_node(&mut self.link, ask)).map(Reply::Term)
+    }
+
+    /// Returns the addresses to try for a socket. The node resolves names, since the system's resolver needs files and
+    /// libraries that the sandbox hides.
+    pub(super) fn addresses(&mut self, host: &Term) -> Result<Term, Ball> {
+        let (name, sandbox) = (chars(host), &self.start.sandbox);
+        let is_name = !name.is_empty() && !name.contains(':') && name.parse::<Ipv4Addr>().is_err();
+        if !(is_name && sandbox.on && sandbox.net) {
+            return Ok(Term::list(vec![host.clone()]));
+        }
+        let what = encoded(&Term::structure("addresses", [host.clone()]))?.into();
+        self.ask(Ask::About { what })
     }
 
     /// Begins a goal of `once_outside/2`. Returns `done(Goal)` if it has an answer from before, else `none`.
@@ -57,6 +70,10 @@ impl Host {
 /// Asks the node something, and waits for the answer.
 fn ask_node(link: &mut Link, ask: Ask) -> Result<Term, Ball> {
     link.send(&FromEngine::Ask { ask });
+    receive_reply(link)
+}
+
+pub(super) fn receive_reply(link: &mut Link) -> Result<Term, Ball> {
     match link.receive() {
         ToEngine::Reply { error: Some(error), .. } => Err(decoded(&error)?),
         ToEngine::Reply { answer: Some(answer), .. } => decoded(&answer),

@@ -56,6 +56,8 @@ impl Host {
             ("call_more", [call]) => self.more_answers(number(call)?),
             ("call_all", [calls, wanted, timeout]) => self.call_all(calls, wanted, timeout),
             ("udp_request", [scope, term, time]) => self.udp_request(chars(scope), term, time),
+            ("http", [url, options]) => self.http_request(url, options),
+            ("addresses", [host]) => self.addresses(host).map(Reply::Term),
             ("outside", [key]) => self.begin_outside(key).map(Reply::Term),
             ("capability", [goal]) => self.ask_capability(goal, None),
             ("capability", [goal, file]) => self.ask_capability(goal, Some(file)),

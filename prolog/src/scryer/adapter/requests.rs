@@ -46,6 +46,10 @@ impl Adapter {
             ("resolve", [file, path]) => files::resolve(file, path),
             ("library", [name]) => files.library(name)?,
             ("text", [text]) => files.file_of(&chars(text))?,
+            ("bytes", [Term::List(bytes)]) => {
+                let bytes = bytes.iter().map(|byte| number(byte).map(|byte| byte as u8));
+                files.file_of(&bytes.collect::<Result<Vec<_>, _>>()?)?
+            }
             ("clauses_text", [text]) => files.file_of(&converted_file(&chars(text)))?,
             ("exports", [library]) => libraries::exports(library),
             ("imports", [predicates, used]) => libraries::imports(predicates, used),

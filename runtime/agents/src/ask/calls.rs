@@ -106,7 +106,7 @@ async fn wait_for_takeover(context: &Context, agent: &str, rights: &Rights, pati
 }
 
 /// Returns the rebuild that an engine belongs to, or solves a goal for.
-fn calling_rebuild(context: &Context, engine: &Engine) -> Option<CallingRebuild> {
+pub(super) fn calling_rebuild(context: &Context, engine: &Engine) -> Option<CallingRebuild> {
     engine.for_rebuild.clone().or_else(|| {
         let of = engine.rebuilds.clone()?;
         let rebuild = context.agent(&format!("{of}{REBUILD_SUFFIX}"));

@@ -3,6 +3,7 @@
 mod calls;
 pub(crate) mod capability;
 mod gather;
+mod http;
 pub(crate) mod outside;
 
 use crate::context::Context;
@@ -31,6 +32,12 @@ pub(crate) async fn answer(
 ) -> Result<(), EngineError> {
     match frame {
         FromEngine::Pull { since } => engine.answer_pull(since).await,
+        FromEngine::Http { url, options, max_micros } => {
+            let request =
+                http::request(context, space, agent, engine, (&url, &options), max_micros);
+            engine.reply_later(async { reply(async { request?.await }.await) });
+            Ok(())
+        }
         FromEngine::Ask { ask } => {
             let result = resolve(context, space, agent, engine, ask).await;
             engine.send(&reply(result)).await
@@ -92,11 +99,18 @@ async fn about(
     let (name, _) = what.predicate().unwrap_or_default();
     match (name, &*what.parts().collect::<Vec<_>>()) {
         ("members", []) => Ok(members_of(space, context)),
+        ("addresses", [Term::Atom(host)]) if engine.has_sockets => Ok(addresses_of(host).await),
         ("instances", [Term::Atom(agent)]) => {
             Ok(gather::instances(space, context, agent.to_string(), &engine.rights).await)
         }
         _ => Err(existence_error("host_call", Term::atom(name))),
     }
+}
+
+/// Returns the addresses of a name, as they stand before a port.
+async fn addresses_of(host: &str) -> Term {
+    let found = tokio::net::lookup_host((host, 0)).await.into_iter().flatten();
+    Term::list(found.filter_map(|at| at.to_string().strip_suffix(":0").map(Term::atom)).collect())
 }
 
 async fn resolve(

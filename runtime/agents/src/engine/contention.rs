@@ -72,13 +72,13 @@ impl Contention {
 
     /// Follows what the engine sends. A run that fails or writes nothing ends without a proposal.
     pub(crate) fn received(&mut self, frame: &FromEngine) {
-        use FromEngine::{Answers, Call, CallAll, Effects, Group, Next, Propose};
+        use FromEngine::{Answers, Call, CallAll, Effects, Group, Http, Next, Propose};
         let attempts = &mut self.attempts;
         match frame {
             Propose { .. } if !attempts.has_called || attempts.duration.is_none() => {
                 attempts.duration = Some(self.began.elapsed());
             }
-            Call { .. } | CallAll { .. } => attempts.has_called = true,
+            Call { .. } | CallAll { .. } | Http { .. } => attempts.has_called = true,
             Next | Effects { .. } | Answers { .. } | Group { .. } => self.end(),
             _ => {}
         }

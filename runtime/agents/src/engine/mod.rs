@@ -9,6 +9,7 @@ use crate::goal::open_call::OpenCall;
 use crate::goal::rebuild_calls::CallingRebuild;
 use crate::log::AgentLog;
 use crate::program::versions::versions;
+use bytes::Bytes;
 use contention::Contention;
 use outside_lock::OutsideLock;
 use std::collections::{BTreeMap, BTreeSet};
@@ -25,6 +26,7 @@ use synod_term::cbor::Writer;
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::net::unix::{OwnedReadHalf, OwnedWriteHalf};
 use tokio::sync::mpsc;
+use tokio::task::JoinSet;
 
 /// Capacity of the queue of frames from an engine. When it is full, the engine waits.
 const MAX_QUEUED_FRAMES: usize = 16;
@@ -46,6 +48,8 @@ pub(crate) struct Engine {
     pub(crate) depth: u32,
     /// Whether what it runs may change nothing, also by other agents.
     pub(crate) is_read_only: bool,
+    /// Whether its sandbox lets it open sockets.
+    pub(crate) has_sockets: bool,
     /// The agent that its program rebuilds.
     pub(crate) rebuilds: Option<String>,
     /// See [`Goal::for_rebuild`].
@@ -53,6 +57,9 @@ pub(crate) struct Engine {
     /// The rights with which it calls agents and sends messages.
     pub(crate) rights: Rights,
     socket: OwnedWriteHalf,
+    /// What works on the reply that it waits for, and the part of that reply which is not written yet.
+    later: JoinSet<ToEngine>,
+    unsent: Bytes,
     /// The predicates in its replica: all, until the program has declared its own.
     declared: Option<BTreeSet<Indicator>>,
     /// The version of its replica.
@@ -112,10 +119,13 @@ impl Engine {
             calls: BTreeMap::new(),
             depth: 0,
             is_read_only: false,
+            has_sockets: start.sandbox.net,
             rebuilds: start.alias.as_ref().map(|alias| alias.agent.clone()),
             for_rebuild: None,
             rights: Rights::Own,
             socket: writing,
+            later: JoinSet::new(),
+            unsent: Bytes::new(),
             declared: None,
             version: 0,
             fixed_version: None,
@@ -142,7 +152,7 @@ impl Engine {
 
     /// Returns the next frame. Cancel safe.
     pub(crate) async fn receive(&mut self) -> Result<FromEngine, EngineError> {
-        match self.frames.recv().await {
+        match self.next_frame().await {
             Some(frame) => {
                 self.contention.received(&frame);
                 let is_over = match &frame {
@@ -156,6 +166,26 @@ impl Engine {
                 Ok(frame)
             }
             None => Err(EngineError::Dead(self.end().await)),
+        }
+    }
+
+    /// Has a slow reply made in the background, so that the agent stays responsive. [`Self::receive`] sends it, and the end of
+    /// the engine cancels it.
+    pub(crate) fn reply_later(&mut self, reply: impl Future<Output = ToEngine> + Send + 'static) {
+        self.later.spawn(reply);
+    }
+
+    /// Loses nothing if it is cancelled.
+    async fn next_frame(&mut self) -> Option<FromEngine> {
+        loop {
+            self.socket.write_all_buf(&mut self.unsent).await.ok()?;
+            if self.later.is_empty() {
+                return self.frames.recv().await;
+            }
+            tokio::select! {
+                frame = self.frames.recv() => return frame,
+                reply = self.later.join_next() => self.unsent = reply?.ok()?.encode().ok()?.into(),
+            }
         }
     }
 
@@ -189,7 +219,10 @@ impl Engine {
     pub(crate) async fn send(&mut self, frame: &ToEngine) -> Result<(), EngineError> {
         self.contention.sent(frame);
         let sent = match frame.encode() {
-            Ok(bytes) => self.socket.write_all(&bytes).await.is_ok(),
+            Ok(bytes) => {
+                self.socket.write_all_buf(&mut self.unsent).await.is_ok()
+                    && self.socket.write_all(&bytes).await.is_ok()
+            }
             Err(e) => {
                 tracing::error!(
                     "engine {}: a frame cannot be sent to it: {e}; it is ended",

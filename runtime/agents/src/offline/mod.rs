@@ -9,6 +9,7 @@ use crate::errors::{existence_error, no_outside};
 use crate::goal::frames::reply;
 use crate::goal::open_call::no_answers;
 use synod_core::subject::KeyRing;
+use synod_http::Failure;
 use synod_prolog::frame::{Ask, CallResult, Called, Changes, FromEngine, ToEngine};
 use synod_term::Term;
 
@@ -42,6 +43,11 @@ pub(crate) fn answer(
                 Ask::Outside { key } | Ask::DoneOutside { key, .. } => Err(no_outside(&key)),
             };
             reply(result)
+        }
+        FromEngine::Http { url, .. } => {
+            let why =
+                "a replay or a check calls no other system: use an activity or once_outside/2";
+            reply(Err(Failure::not_allowed(why).thrown(&Term::decode(&url).unwrap_or(Term::EMPTY))))
         }
         FromEngine::Call { call, agent, .. } => {
             let error = Some(encoded(&existence_error("agent", Term::atom(agent))));

@@ -59,6 +59,7 @@ fn reaches_outside(frame: &FromEngine) -> bool {
             !effects.iter().all(is_told)
         }
         FromEngine::UdpRequest { .. }
+        | FromEngine::Http { .. }
         | FromEngine::Ask {
             ask: Ask::DoneOutside { .. } | Ask::Capability { file: Some(_), .. },
         } => true,
@@ -335,6 +336,7 @@ impl<'a> GoalRun<'a> {
                 }
                 FromEngine::Renew { .. } => is_reusable = false,
                 frame => {
+                    self.is_repeatable &= !matches!(frame, FromEngine::Http { .. });
                     if let Some(reads) = &self.goal.reads {
                         reads.has_asked_others.fetch_or(ask::is_for_others(&frame), Relaxed);
                     }

@@ -1,0 +1,28 @@
+//! HTTP requests that a handler or a goal waits for. The node makes them.
+
+use super::asking::receive_reply;
+use super::{Host, Reply};
+use crate::frame::FromEngine;
+use crate::terms::arguments::encoded;
+use crate::terms::errors::{self, Ball};
+use synod_http::{Failure, Request};
+use synod_term::Term;
+
+impl Host {
+    /// Replies with `Response-FinalUrl`.
+    pub(super) fn http_request(&mut self, url: &Term, options: &Term) -> Result<Reply, Ball> {
+        Request::read(url, options).map_err(errors::error)?;
+        if self.run.recorded.is_some() {
+            return Err(Failure::not_allowed("a test calls no other system").thrown(url));
+        }
+        let (url, options) = (encoded(url)?.to_vec(), encoded(options)?.to_vec());
+        self.check_call(true)?;
+        self.goals.note_action(&self.link);
+        // An error can be caught in the time that remains. An engine that is ended would make the request again.
+        let max_micros = self.watchdog.micros_left(&self.start.limits).map(|left| left - left / 10);
+        self.link.send(&FromEngine::Http { url, options, max_micros });
+        let answer = receive_reply(&mut self.link);
+        self.batch.has_lost_call |= answer.is_err();
+        answer.map(Reply::Term)
+    }
+}

@@ -1,0 +1,60 @@
+//! HTTP requests that an engine waits for.
+
+use super::calls::calling_rebuild;
+use crate::context::Context;
+use crate::engine::Engine;
+use crate::errors::{error_term, limit_error, system_error};
+use crate::goal::frames::read_only_error;
+use crate::http;
+use std::sync::Arc;
+use std::time::Duration;
+use synod_http::{Failure, Request};
+use synod_space::Space;
+use synod_term::Term;
+use tokio::time::timeout;
+
+const DEFAULT_TIMEOUT: Duration = Duration::from_secs(30);
+
+/// Checks that what an engine runs may use the agent's grants. Returns what makes the request.
+pub(super) fn request(
+    context: &Arc<Context>,
+    space: &Space,
+    agent: &str,
+    engine: &Engine,
+    (url, options): (&[u8], &[u8]),
+    max_micros: Option<u64>,
+) -> Result<impl Future<Output = Result<Term, Term>> + use<>, Term> {
+    let decoded = |bytes| Term::decode(bytes).map_err(|e| system_error(e.to_string()));
+    let url = decoded(url)?;
+    let refused = |why| Failure::not_allowed(why).thrown(&url);
+    if let Some(rebuild) = calling_rebuild(context, engine) {
+        rebuild.note_refusal("an HTTP server");
+        return Err(refused("a rebuild calls no other system: use an activity or once_outside/2"));
+    }
+    if engine.is_read_only {
+        return Err(read_only_error());
+    }
+    if !engine.rights.cover(space) {
+        return Err(refused("the goal of a node outside the space calls no other system"));
+    }
+    let name = agent.split('@').next().unwrap_or(agent);
+    // A goal may outlast its agent, and the name may be another's by then.
+    let agent = context.agent(name).filter(|agent| agent.space.is(space));
+    let agent = agent.ok_or_else(|| refused("the program does not run as an agent"))?;
+    let request = Request::read(&url, &decoded(options)?).map_err(error_term)?;
+    let (context, request) = (Arc::clone(context), request.awaited(DEFAULT_TIMEOUT));
+    Ok(async move {
+        let limit = max_micros.map_or(Duration::MAX, Duration::from_micros);
+        let ended = timeout(limit, http::send(&context, &agent, &request)).await;
+        let answer = ended.map_err(|_| out_of_time())?.map_err(|failure| failure.thrown(&url))?;
+        let both = Term::structure("-", [answer.response, answer.url]);
+        both.encode().map(|_| both).map_err(|_| limit_error("term_size"))
+    })
+}
+
+fn out_of_time() -> Term {
+    let why =
+        "the time of the handler or goal is nearly over: use an activity, or raise --max-time";
+    let formal = Term::structure("http_error", [Term::atom("timeout")]);
+    Term::structure("error", [formal, Term::structure("synod", [Term::string(why)])])
+}
