@@ -309,7 +309,9 @@ fn every_example_states_its_commands_at_its_top() {
         if is_run && file.path.ends_with(".pl") {
             let commands = support::stated_commands(&file.text);
             printing += commands.iter().filter(|(_, printed)| !printed.is_empty()).count();
-            if !commands.iter().any(|(command, _)| command.contains(&file.path)) {
+            // Tests are run by the name of their program.
+            let program = file.path.replace("_test.pl", ".pl");
+            if !commands.iter().any(|(command, _)| command.contains(&program)) {
                 undocumented.push(file.path);
             }
         }
