@@ -1,10 +1,12 @@
 //! Test of what users are promised: generated programs run on real nodes during generated bursts of events and faults.
 //! At the end, each agent has handled each committed event exactly once and in order, or has it as a dead letter.
+//! One more agent makes schedules and activities of the events.
 //!
-//! `CONTRACT_SEED` repeats the programs, events and faults. `CONTRACT_SECONDS` sets the duration (30), `CONTRACT_NODES`
+//! `CONTRACT_SEED` repeats the programs, events and faults. `CONTRACT_SECONDS` sets the duration (28), `CONTRACT_NODES`
 //! the number of nodes (3). A long run has rounds, each with new nodes and the next seed.
 #![allow(clippy::panic, clippy::unwrap_used, reason = "a test that cannot go on has failed")]
 
+mod agenda;
 mod clients;
 mod judge;
 #[path = "../support/nodes/mod.rs"]
@@ -41,7 +43,7 @@ const MAX_SHOWN: usize = 20;
 fn each_committed_event_is_handled_once_in_order_or_is_a_letter() {
     let count: usize = support::setting("CONTRACT_NODES", 3);
     let seed: u64 = support::setting("CONTRACT_SEED", 1);
-    let seconds: u64 = support::setting("CONTRACT_SECONDS", 30);
+    let seconds: u64 = support::setting("CONTRACT_SECONDS", 28);
     for (seed, begin) in (seed..).zip((0..seconds).step_by(ROUND_SECONDS as usize)) {
         round(seed, count, Duration::from_secs(ROUND_SECONDS.min(seconds - begin)));
     }
@@ -55,19 +57,28 @@ fn round(seed: u64, count: usize, time: Duration) {
     };
     let plan = Plan::new(seed, count);
     cluster.share();
-    plan.programs.iter().for_each(|program| start(&cluster, program));
+    for Program { name, text, nodes, .. } in &plan.programs {
+        nodes.iter().for_each(|n| start(&cluster, *n, name, text));
+    }
+    (0..count).for_each(|n| start(&cluster, n, "agenda", agenda::PROGRAM));
     let from = cluster.index(0);
     let acknowledged = run_clients(&cluster, seed, time);
     let (mut most, mut until) = (0, Instant::now() + PROGRESS_TIMEOUT);
+    // The log's time, by which schedules are owed, advances only with commands.
+    drop(cluster.ask(0, "/v1/broadcast", &json!({"term": "tick"})));
     loop {
         let wrong = match collect(&cluster, &plan) {
-            Ok((events, agents)) => {
-                let events: Vec<Event> = events.into_iter().filter(|e| e.at.0 > from).collect();
+            Ok((log, agents)) => {
+                let events = log.iter().flat_map(Event::all_of);
+                let events: Vec<Event> = events.filter(|e| e.at.0 > from).collect();
                 let mut wrong = judge::check_acknowledged(&acknowledged, &events);
                 wrong.extend(judge::check_handled(&plan, &events, &agents));
-                if wrong.is_empty() {
-                    eprintln!("{}", judge::summary(&events, &agents));
-                    return;
+                match agenda::check(&log) {
+                    Ok(agenda) if wrong.is_empty() => {
+                        return eprintln!("{}; {agenda}", judge::summary(&events, &agents));
+                    }
+                    Ok(_) => {}
+                    Err(more) => wrong.extend(more),
                 }
                 // There may be more to do meanwhile, since handlers emit events, too.
                 let done = agents.iter().map(|agent| agent.done.len() + agent.letters.len()).sum();
@@ -91,15 +102,12 @@ fn round(seed: u64, count: usize, time: Duration) {
     }
 }
 
-/// Runs a program on its nodes.
-fn start(cluster: &Cluster, program: &Program) {
-    for n in &program.nodes {
-        let path =
-            cluster.members[*n].world.program(&format!("{}.pl", program.name), &program.text);
-        let options = json!({"max_time_ms": 60_000});
-        let run = json!({"program": path, "name": program.name, "keep": true, "options": options});
-        cluster.ask_ok(*n, "/v1/run", &run);
-    }
+/// Runs a program on a node.
+fn start(cluster: &Cluster, n: usize, name: &str, text: &str) {
+    let path = cluster.members[n].world.program(&format!("{name}.pl"), text);
+    let options = json!({"max_time_ms": 60_000});
+    let run = json!({"program": path, "name": name, "keep": true, "options": options});
+    cluster.ask_ok(n, "/v1/run", &run);
 }
 
 /// Runs clients and faults for a time. Returns what the clients know of their events.
@@ -123,8 +131,8 @@ fn run_clients(cluster: &Cluster, seed: u64, time: Duration) -> Vec<Acknowledged
     })
 }
 
-/// Returns the events in the log, and the state of each agent.
-fn collect(cluster: &Cluster, plan: &Plan) -> Result<(Vec<Event>, Vec<Agent>), String> {
+/// Returns the commands of the log, and the state of each agent.
+fn collect(cluster: &Cluster, plan: &Plan) -> Result<(Vec<Value>, Vec<Agent>), String> {
     let mut agents = Vec::new();
     for program in &plan.programs {
         let letters: Vec<At> =
@@ -142,8 +150,7 @@ fn collect(cluster: &Cluster, plan: &Plan) -> Result<(Vec<Event>, Vec<Agent>), S
             });
         }
     }
-    let events = cluster.log(0).iter().flat_map(Event::all_of).collect();
-    Ok((events, agents))
+    Ok((cluster.log(0), agents))
 }
 
 /// Returns the other arguments of each fact whose first one is the agent's name.
