@@ -1,7 +1,7 @@
 //! Tests that run the commands at the tops of the examples.
 
 use crate::support::{in_namespace, installed, skip, stated_commands};
-use crate::world::{Process, RunOutput, SYNOD, World, ask, wait_for};
+use crate::world::{Process, RunOutput, SYNOD, World, ask, json_lines, wait_for};
 use serde_json::Value;
 use std::path::Path;
 use std::process::{Command, Stdio};
@@ -105,4 +105,39 @@ fn prices_come_from_a_stock_program() {
         let world = World::new();
         drop(run_stated(&world, "examples/prices/prices.pl"));
     });
+}
+
+#[test]
+fn an_order_is_paid() {
+    let test = "examples::an_order_is_paid";
+    if !installed("python3") {
+        return skip(test, "`python3` is not installed");
+    }
+    // The provider has a fixed port.
+    in_namespace(test, "true", || {
+        let mut command = Command::new("python3");
+        command.arg(concat!(env!("CARGO_MANIFEST_DIR"), "/examples/provider.py"));
+        let mut provider = Process::start(command, true);
+        provider.until("listening");
+        let world = World::new();
+        let _run = run_stated(&world, "examples/orders.pl");
+        let ran = world.run(["broadcast", "--wait", "order(2, tea, 9)"]);
+        assert!(ran.code == 1 && format!("{ran:?}").contains("sold_out(tea)"), "{ran:?}");
+    });
+}
+
+#[test]
+fn the_tests_of_orders_pass() {
+    World::new().run_ok(["test", concat!(env!("CARGO_MANIFEST_DIR"), "/examples/orders.pl")]);
+}
+
+/// The bench fails unless stock, money and the replay are exact. `tests/long/orders` has 10,000 orders.
+#[test]
+fn orders_are_exact_when_the_leader_and_the_agents_node_are_killed() {
+    let bench = "bench orders --json --orders 300 --nodes 3 --kill --deadline 1s";
+    let figures = json_lines(&World::new().run_ok(bench.split(' ')));
+    for name in ["open when the agent's node was killed", "  paid", "    of them at the deadline"] {
+        let figure = figures.iter().find(|figure| figure["figure"] == name).unwrap();
+        assert!(figure["value"].as_f64().unwrap() > 0.0, "{figures:?}");
+    }
 }

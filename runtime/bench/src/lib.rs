@@ -20,13 +20,16 @@ mod local_cluster;
 mod lookup;
 mod machine;
 mod node;
+mod orders;
 mod pengines;
+mod postgres;
 mod publish;
 mod reach;
 mod read;
 mod replay;
 mod report;
 mod rivals;
+mod schedules;
 mod stream;
 mod transact;
 mod update;
@@ -62,6 +65,11 @@ pub const BENCH: Verb = Verb {
         ("bench reach", &["synod bench reach"]),
         ("bench export", &["synod bench export"]),
         ("bench replay", &["synod bench replay"]),
+        (
+            "bench orders",
+            &["synod bench orders", "synod bench orders --nodes 3 --kill --deadline 2s"],
+        ),
+        ("bench schedules", &["synod bench schedules"]),
         ("bench web", &["synod bench web", "synod bench web --only transfers --time 3s"]),
         #[cfg(feature = "tunnels")]
         ("bench tunnel", &["synod bench tunnel", "synod bench tunnel --time 5s"]),
@@ -96,6 +104,8 @@ enum Bench {
     Reach(reach::Reach),
     Export(export::Export),
     Replay(replay::Replay),
+    Orders(orders::Orders),
+    Schedules(schedules::Schedules),
     Web(web::Web),
     #[cfg(feature = "tunnels")]
     Tunnel(capabilities::tunnels::Tunnel),
@@ -125,6 +135,8 @@ impl Bench {
             Self::Reach(reach) => reach.run(folder, report).await,
             Self::Export(export) => export.run(folder, report),
             Self::Replay(replay) => replay.run(folder, report).await,
+            Self::Orders(orders) => orders.run(folder, report).await,
+            Self::Schedules(schedules) => schedules.run(folder, report).await,
             Self::Web(web) => web.run(folder, report).await,
             #[cfg(feature = "tunnels")]
             Self::Tunnel(bench) => bench.run(folder, report).await,

@@ -22,10 +22,18 @@ pub(crate) struct LocalCluster {
 
 impl LocalCluster {
     pub(crate) async fn start(folder: &Folder, count: usize) -> Result<Self, Failure> {
+        Self::start_by(count, |n| BenchNode::listening(folder, n, &[])).await
+    }
+
+    /// As [`LocalCluster::start`], with a function that starts the node of a number.
+    pub(crate) async fn start_by(
+        count: usize,
+        start: impl Fn(usize) -> Result<BenchNode, Failure>,
+    ) -> Result<Self, Failure> {
         let mut nodes = Vec::new();
         let count = count.clamp(1, MAX_NODES);
         for n in 0..count {
-            nodes.push(Some(BenchNode::listening(folder, n, &[])?));
+            nodes.push(Some(start(n)?));
         }
         let cluster = Self { nodes };
         let first = &cluster.node(0)?.client;

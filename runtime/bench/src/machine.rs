@@ -40,6 +40,11 @@ fn file_system(folder: &Path) -> Option<String> {
     holding.max_by_key(|(point, _)| point.len()).map(|(_, kind)| kind)
 }
 
+/// Returns the seconds since 1970.
+pub(crate) fn now() -> f64 {
+    std::time::UNIX_EPOCH.elapsed().unwrap_or_default().as_secs_f64()
+}
+
 /// Returns the resident memory of a process in bytes.
 pub fn resident(pid: u32) -> Option<u64> {
     let statm = read(&format!("/proc/{pid}/statm"))?;

@@ -69,7 +69,7 @@ impl Drop for Folder {
 #[derive(Debug)]
 pub struct BenchNode {
     process: Process,
-    data: PathBuf,
+    pub(crate) data: PathBuf,
     /// The client of its control socket.
     pub client: Client,
 }

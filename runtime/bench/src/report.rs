@@ -20,11 +20,16 @@ impl Report {
 
     /// Prints the machine and its load, which influences all figures.
     pub(crate) fn machine(&mut self, folder: &Path) -> Result<(), Failure> {
-        let machine = machine::describe(folder);
+        self.setting("machine", &machine::describe(folder))
+    }
+
+    /// Prints a condition under which the next figures are measured.
+    pub(crate) fn setting(&mut self, name: &str, text: &str) -> Result<(), Failure> {
+        self.progress.clear();
         if self.out.is_json() {
-            return self.out.json(&json!({ "bench": self.bench, "machine": machine }));
+            return self.out.json(&json!({ "bench": self.bench, name: text }));
         }
-        self.out.line(format_args!("machine: {machine}"))
+        self.out.line(format_args!("{name}: {text}"))
     }
 
     /// Prints a number and its unit.

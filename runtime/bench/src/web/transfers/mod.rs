@@ -3,7 +3,6 @@
 
 mod bank;
 mod choice;
-mod postgres;
 mod server;
 
 use super::Web;
@@ -11,13 +10,13 @@ use super::node::WebNode;
 use crate::clients::{Turns, at_once};
 use crate::latency::Load;
 use crate::node::Folder;
+use crate::postgres::Postgres;
 use crate::report::Report;
 use crate::rivals::without;
 use crate::stream::Stream;
 use bank::{Bank, Kind};
 use choice::Choice;
 use fastrand::Rng;
-use postgres::Postgres;
 use server::{Server, works};
 use std::ffi::OsStr;
 use std::sync::Arc;

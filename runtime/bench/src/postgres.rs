@@ -19,15 +19,15 @@ const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 /// A server, stopped when dropped.
 #[derive(Debug)]
-pub(super) struct Postgres {
+pub(crate) struct Postgres {
     server: Child,
     /// The folder of its data and its socket.
-    pub(super) folder: PathBuf,
+    pub(crate) folder: PathBuf,
 }
 
 impl Postgres {
     /// Starts a server for a number of clients at once. Returns `None` if PostgreSQL is not installed.
-    pub(super) async fn start(folder: &Folder, clients: usize) -> Result<Option<Self>, Failure> {
+    pub(crate) async fn start(folder: &Folder, clients: usize) -> Result<Option<Self>, Failure> {
         let (Some(initdb), Some(postgres)) = (program("initdb"), program("postgres")) else {
             return Ok(None);
         };

@@ -1,0 +1,120 @@
+//! `synod bench orders`: `examples/orders.pl` against an unreliable payment provider, and the same workflow on DBOS.
+
+mod books;
+mod dbos;
+mod ledger;
+mod provider;
+mod shop;
+
+use crate::machine::allow_files;
+use crate::node::Folder;
+use crate::report::Report;
+use books::{Books, Load};
+use clap::Args;
+use ledger::Ledger;
+use provider::Provider;
+use shop::Shop;
+use std::path::PathBuf;
+use synod_cli::{Failure, units};
+
+/// How many discrepancies an error lists.
+const MAX_SHOWN: usize = 10;
+
+/// The order service of the examples against an unreliable HTTPS provider, and DBOS beside it; fails
+/// unless stock and money are exact
+#[derive(Debug, Args)]
+pub(crate) struct Orders {
+    /// Orders
+    #[arg(long, env = "SYNOD_ORDERS", value_name = "N", default_value = "10k",
+          value_parser = units::count, hide_env = true)]
+    orders: u64,
+    /// Orders that are open at a time; with --kill at most a fifth of all
+    #[arg(long, env = "SYNOD_IN_FLIGHT", value_name = "N", default_value = "1k",
+          value_parser = units::count, hide_env = true)]
+    in_flight: u64,
+    /// The time after which an unpaid order is cancelled
+    #[arg(long, env = "SYNOD_DEADLINE", value_name = "TIME", default_value = "60s",
+          value_parser = units::milliseconds, hide_env = true)]
+    deadline: u64,
+    /// Nodes; one runs the agent, and the others stand by
+    #[arg(long, env = "SYNOD_NODES", value_name = "N", default_value_t = 1, hide_env = true)]
+    nodes: usize,
+    /// Kill the leader and then the agent's node in mid-run, and start them again; without DBOS
+    #[arg(long, env = "SYNOD_KILL", value_parser = units::switch(), hide_env = true)]
+    kill: bool,
+    /// Orders for DBOS; 0 leaves it out [default: as --orders]
+    #[arg(long, env = "SYNOD_RIVAL_ORDERS", value_name = "N", value_parser = units::count,
+          hide_env = true, conflicts_with = "kill")]
+    rival_orders: Option<u64>,
+    /// The Python that has DBOS
+    #[arg(
+        long,
+        env = "SYNOD_PYTHON",
+        value_name = "FILE",
+        default_value = "python3",
+        hide_env = true
+    )]
+    python: PathBuf,
+}
+
+impl Orders {
+    pub(crate) async fn run(self, folder: &Folder, report: &mut Report) -> Result<(), Failure> {
+        allow_files()?;
+        let orders = self.orders.max(1);
+        // Orders must be left for the second kill.
+        let in_flight = self.in_flight.min(if self.kill { orders / 5 } else { orders }).max(1);
+        let load = Load { orders, in_flight, deadline: self.deadline as f64 / 1e3 };
+        report.setting("provider", &provider::describe())?;
+        let provider = Provider::start(folder)?;
+        let mut shop = Shop::open(folder, self.nodes, &provider, load).await?;
+        report.setting("Synod", &format!("{load}; nodes: {}", shop.size()))?;
+        let books = shop.serve(self.kill, report).await?;
+        shop.replay()?;
+        drop(shop);
+        let ours = judge("Synod", load, &books, &provider.close()?, report)?;
+
+        let load = Load { orders: self.rival_orders.unwrap_or(orders), ..load };
+        if self.kill || load.orders == 0 {
+            return Ok(());
+        }
+        let provider = Provider::start(folder)?;
+        if let Some(books) = dbos::serve(&self.python, folder, &provider, load, report).await? {
+            let theirs = judge("DBOS", load, &books, &provider.close()?, report)?;
+            report.figure(
+                "Synod / DBOS, until the last has ended",
+                ours[0] / theirs[0],
+                "times",
+            )?;
+            report.figure("Synod / DBOS, until 99 % have ended", ours[1] / theirs[1], "times")?;
+        }
+        Ok(())
+    }
+}
+
+/// Fails unless the books are right. Reports and returns the rates until all orders have ended, and until 99 % have.
+fn judge(
+    name: &str,
+    load: Load,
+    books: &Books,
+    ledger: &Ledger,
+    report: &mut Report,
+) -> Result<[f64; 2], Failure> {
+    let wrong = books.audit(load, ledger);
+    if !wrong.is_empty() {
+        let shown = wrong[..wrong.len().min(MAX_SHOWN)].join("; ");
+        return Err(Failure::error(format!("{name} has {} discrepancies: {shown}", wrong.len())));
+    }
+    let rates = [books.rate(1.0), books.rate(0.99)];
+    report.figure(&format!("{name}, until the last has ended"), rates[0], "orders/s")?;
+    report.figure(&format!("{name}, until 99 % have ended"), rates[1], "orders/s")?;
+    let paid = ledger.charged.len() as f64;
+    let voided = ledger.voided.keys().filter(|id| !ledger.charged.contains_key(id)).count();
+    let found = ledger.voided.len() - voided;
+    report.figure("  paid", paid, "orders")?;
+    report.figure("    of them found paid at the deadline", found as f64, "orders")?;
+    report.figure("  cancelled", load.orders as f64 - paid, "orders")?;
+    report.figure("    of them at the deadline", voided as f64, "orders")?;
+    let requests = ledger.requests.values().sum::<u64>() as f64;
+    report.figure("  requests to the provider", requests / load.orders as f64, "an order")?;
+    Ok(rates)
+}
