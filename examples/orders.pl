@@ -28,7 +28,7 @@ an order, and answers 409 if that is paid already. docs/services.md explains the
 :- invariant(sold_out(Item), (item(Item, _, Stock), Stock < 0)).
 
 on(event(_, _, order(Id, Item, Count))) :-
-    (   \+ ( integer(Id), ground(Item), integer(Count), Count > 0 ) -> refuse(malformed)
+    (   \+ ( integer(Id), nonvar(Item), integer(Count), Count > 0 ) -> refuse(malformed)
     ;   order(Id, _, _, _, _) -> refuse(duplicate(Id))
     ;   shop(_, Seconds), item(Item, Price, _) ->
         Cents is Price * Count,
