@@ -37,6 +37,8 @@ fn schedules_and_times_outlast_a_crash_and_a_backup() {
     node.broadcast("plan(after(3600), ring(moved))");
     node.broadcast("plan(at(0), ring(moved))");
     assert_eq!(node.wait_query("planner", "rang(moved, From, _)"), ["From = schedule"]);
+    let now = || node.query("planner", "event_time(T), event_time(T)");
+    assert_ne!(now(), now(), "the time of goals passes in an idle space");
     let hourly = pending(&world, "_");
     assert_eq!((hourly.len(), &hourly[0]["repeats"]), (1, &json!("every(3600)")));
     world.run_ok(["transact", "schedule_event(after(0), ring(no)), cancel_event(ring(no)), schedule_event(after(1), ring(soon))"]);
@@ -99,6 +101,9 @@ fn activities_are_retried_cancelled_and_seen_and_only_their_agent_gets_results()
     assert_replays(&world, &program);
 
     world.run_ok(["rebuild", "planner", &program]);
+    let planned =
+        world.run(["transact", "--agent", "planner.rebuild", "cancel_event(ring(hourly))"]);
+    assert!(planned.stderr.contains("permission_error(modify,agenda,rebuild)"), "{planned:?}");
     let rang = |agent| node.wait_query(agent, "rang(last, _, T)");
     assert_eq!(
         (rang("planner.rebuild"), ended("planner.rebuild")),
@@ -116,6 +121,7 @@ fn what_is_planned_about_a_subject_is_sealed_and_ends_with_it() {
 :- use_module(library(synod)).
 :- replicated(length/1).
 on(activity(_, ok(atom_concat(_, _, Name)))) :- atom_length(Name, N), assertz(length(N)).
+on(activity(all, ok(findall(_, _, All)))) :- length(All, N), assertz(length(N)).
 ";
     let world = World::new();
     let node = world.up_with("reminder", REMINDER);
@@ -130,6 +136,8 @@ on(activity(_, ok(atom_concat(_, _, Name)))) :- atom_length(Name, N), assertz(le
         "start_activity(mail(remind(erika)), throw(muster), [retries(inf), backoff(0.05, 0.05)])",
     );
     assert_eq!(node.wait_query("reminder", "length(N)"), ["N = 10"]);
+    transact("start_activity(all, findall(remind(N), between(1, 300, N), _), [])");
+    node.wait_query("reminder", "length(300)");
     wait_for("an error", || pending(&world, "mail(_)")[0]["last_error"] == "muster");
     wait_for("an event", || world.run_ok(["log", "show"]).contains("!remind(erika)"));
     assert_eq!(pending(&world, "_").len(), 2);

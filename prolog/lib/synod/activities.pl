@@ -8,8 +8,8 @@
 %
 % | Work | Value | is tried again after |
 % |---|---|---|
-% | `http(Url, HttpOptions)`, as for `http_request/3` | `response(Status, Headers, Body)` with a status of 2xx | a timeout, an error of the network, and the statuses 408, 425, 429 and 5xx |
-% | a goal of the program | the goal with its first answer | a timeout, an exception, and the end of its engine |
+% | `http(Url, HttpOptions)`, as for `http_request/3` | `response(Status, Headers, Body)` with a status of 2xx | a timeout, an error of the network, a host or secret that is not granted, and the statuses 408, 425, 429 and 5xx |
+% | a goal of the program; it reaches only agents of its space | the goal with its first answer | a timeout, an exception, and the end of its engine |
 %
 % Why is that of the last attempt: `response(Status, Headers, Body)`, `timeout`, an error or other term that was thrown, or
 % `failed` for a goal without an answer. It is `cancelled` after `synod pending --cancel`, and `too_large` for a result that
@@ -20,7 +20,7 @@
 % | `timeout(Seconds)` | 30 | for each attempt. A goal runs like a query, so `synod run --max-time` limits it, too |
 % | `retries(N)` | 10 | attempts after the first, or `inf` |
 % | `backoff(First, Max)` | 1, 60 | the pause in seconds, which doubles up to Max. Jitter takes up to half of it off. A longer `Retry-After` wins, up to a day |
-% | `concurrency(N)` | 100; for goals 8 | how many run at a time of those whose keys have the same name and arity, such as `charge(_)` |
+% | `concurrency(N)` | 100; for goals 8 | how many run at a time of those whose keys have the same name and arity, such as `charge(_)`. Atoms, numbers and strings count together |
 %
 % **Attempts are at least once**: one that has timed out may have had its effect, and one whose node has died is repeated even with
 % `retries(0)`. All attempts of an HTTP activity carry the same `Idempotency-Key`, by which the server can tell.

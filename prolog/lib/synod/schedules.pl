@@ -8,7 +8,7 @@
 %
 % A trigger that is not in the log, such as `start`, a timer or a message, has the time at which it is handed to the
 % engine; a replay gets that, too. So has a letter that was written while the space had members of version 0.2. In a query or a
-% transaction from outside, Time is when that began.
+% transaction from outside, Time is the space's at its first call.
 %
 % ```
 % ?- \+ \+ ( event_time(Time), float(Time) ).

@@ -55,8 +55,8 @@ pub(crate) struct Facts {
     last: u64,
     /// Whether the node has further changes that did not fit into its last frame.
     pub(super) is_behind: bool,
-    /// The time of the space when the node sent that frame.
-    pub(super) time: u64,
+    /// The time of the running goal, once it has asked.
+    pub(super) time: Option<u64>,
     /// What the running goal has retracted in committed transactions. Enumerations that began earlier still return it.
     retracted: BTreeMap<Indicator, BTreeSet<i64>>,
     /// Replaces the replica and the view while `as_of/2` runs.
@@ -92,7 +92,7 @@ impl Facts {
             invariants: Invariants::default(),
             last: 0,
             is_behind: false,
-            time: 0,
+            time: None,
             retracted,
             past: None,
             earlier_reads: None,
@@ -101,6 +101,7 @@ impl Facts {
 
     /// Forgets everything, and starts with a new view.
     pub(super) fn begin(&mut self) {
+        self.time = None;
         self.enumerations.clear();
         self.retracted.clear();
         let is_live = self.earlier_reads.take().is_some();
@@ -141,7 +142,7 @@ impl Facts {
             exit::fail(exit::SETUP, &format!("malformed changes: {error}"));
         }
         self.invariants.is_current &= invariants == self.replica.invariants();
-        (self.is_behind, self.time) = (changes.more, changes.time);
+        self.is_behind = changes.more;
     }
 
     /// Takes the updates that the machine has to make to its copies before it receives a reply.

@@ -3,8 +3,10 @@
 use super::Host;
 use crate::activity::{Policy, Progress, http_in};
 use crate::engine::run::Phase;
-use crate::frame::{Role, Trigger};
+use crate::frame::{Ask, Effect, Role, Trigger};
+use crate::terms::arguments::{encoded, indicator, number, unknown};
 use crate::terms::errors::{self, Ball};
+use std::time::UNIX_EPOCH;
 use synod_calendar::When;
 use synod_core::agenda::{self, Entry, ONCE, SCHEDULES};
 use synod_term::Term;
@@ -24,15 +26,33 @@ impl Host {
                 }
                 _ => *self.batch.told_time.insert(self.batch.time),
             },
-            _ => self.facts.time,
+            _ => self.goal_time()?,
         };
         Ok([time, 0, 0])
     }
 
+    fn goal_time(&mut self) -> Result<u64, Ball> {
+        if let Some(time) = self.facts.time {
+            return Ok(time);
+        }
+        let told = self.ask(Ask::About { what: encoded(&Term::atom("time"))?.into() })?;
+        // Without a node there is no space, and no other clock.
+        let own = |_| UNIX_EPOCH.elapsed().unwrap_or_default().as_micros() as u64;
+        Ok(*self.facts.time.insert(number(&told).unwrap_or_else(own)))
+    }
+
     /// Puts the time that handlers were told into their command, unless a replay finds it in the log anyway.
     pub(super) fn note_time(&mut self) {
-        let is_logged = !self.facts.is_read_only() || self.loading.records;
-        if let Some(time) = self.batch.told_time.take().filter(|_| is_logged) {
+        let Some(time) = self.batch.told_time.take() else { return };
+        let is_watch = |it: &Effect| matches!(it, Effect::Watch { .. } | Effect::Unwatch { .. });
+        let is_logged = !self.facts.is_read_only()
+            || self.loading.records
+            || self.run.effects.iter().any(is_watch)
+            || matches!(
+                self.triggers(0..1),
+                [Trigger::Start | Trigger::Recorded { .. } | Trigger::Gap { .. }]
+            );
+        if is_logged {
             // A command that is full to the last byte matters more than its replay.
             drop(self.facts.note(&agenda::time(time)));
         }
@@ -43,9 +63,16 @@ impl Host {
         let (owner, key) = match (name, args) {
             ("schedule_event" | "cancel_event", [.., event]) => (SCHEDULES.to_owned(), event),
             (_, [key, ..]) => (self.instance(), key),
-            (_, []) => return Err(crate::terms::arguments::unknown(name)),
+            (_, []) => return Err(unknown(name)),
         };
+        let refused = |who| Err(errors::permission("modify", "agenda", Term::atom(who)));
+        let role = &self.start.role;
         let entry = match args {
+            // The node holds back only what the handlers of a rebuild plan.
+            _ if self.start.alias.is_some() && matches!(role, Role::Side { .. }) => {
+                refused("rebuild")
+            }
+            [_, _, _] if matches!(role, Role::Side { lasting: true, .. }) => refused("toplevel"),
             _ if !key.is_ground() => Err(unbound()),
             [when, _] => self.schedule(when, key).map(Some),
             [_, work, options] => self.activity(key, work, options).map(Some),
@@ -115,7 +142,7 @@ fn in_context(mut ball: Ball, name: &str, arity: usize) -> Ball {
     if let Term::Compound(_, args) = &mut ball
         && let [_, context] = &mut args[..]
     {
-        *context = crate::terms::arguments::indicator((name, arity as u32));
+        *context = indicator((name, arity as u32));
     }
     ball
 }

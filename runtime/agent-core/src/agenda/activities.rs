@@ -108,7 +108,7 @@ pub struct Activity {
 }
 
 impl Activity {
-    /// Opens an entry. The error removes one about a subject that is forgotten.
+    /// Opens an entry. The error ends one about a subject that is forgotten.
     pub fn open(number: i64, stored: &Bytes, keys: Option<Arc<Subjects>>) -> Result<Self, Vec<Op>> {
         let opened = keys.as_ref().map_or(Some(stored.clone()), |it| it.open(stored).of(stored));
         let read = opened.and_then(|opened| {
@@ -116,7 +116,12 @@ impl Activity {
             let (policy, progress) = (Policy::read(&entry.rule)?, Progress::read(&entry.progress)?);
             Some(Self { entry, policy, is_sealed: opened != stored, number, progress, keys })
         });
-        read.ok_or_else(|| Vec::from_iter(note(&agenda::taken(number))))
+        read.ok_or_else(|| {
+            // Its agent can read this if only the work was about that subject.
+            let why = Term::structure("error", [Term::atom("forgotten")]);
+            let result = Entry::decode(stored).map(|it| agenda::result(&it.owner, it.key, why));
+            [agenda::taken(number)].iter().chain(&result).filter_map(note).collect()
+        })
     }
 
     /// Returns what all its attempts share, on any node. It follows from the trigger and not from the commit, so it stays the same

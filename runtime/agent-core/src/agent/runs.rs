@@ -10,6 +10,7 @@ use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
 use synod_api::json::text_of;
+use synod_core::agenda::time_in;
 use synod_core::apply::{Outcome, Refusal};
 use synod_core::command::{
     Command, Draft, MAX_RECORD_BYTES, MAX_RECORD_TERMS, OnCommit, Op, Record, Transaction,
@@ -50,7 +51,7 @@ impl<C: Clone> Agent<C> {
                     return self.engine_died("proposed what cannot be read");
                 };
                 let (draft, mut run) =
-                    (Arc::new(self.own_writes(draft)), self.proposal(run, effects));
+                    (Arc::new(self.own_writes(view, draft)), self.proposal(run, effects));
                 run.draft = Some((proposal, Arc::clone(&draft)));
                 self.ask(Question::Turn(draft, None), Pending::Run(run));
             }
@@ -96,7 +97,10 @@ impl<C: Clone> Agent<C> {
     }
 
     /// Returns what a draft writes to the agent's own facts. A rebuild emits no events, and writes no facts of others.
-    fn own_writes(&mut self, mut draft: Draft) -> Draft {
+    fn own_writes(&mut self, view: &impl View, mut draft: Draft) -> Draft {
+        // Only a replay needs the time, so older members must not keep the handler from committing.
+        let is_time = |op: &Op| matches!(op, Op::Note { note } if time_in(note).is_some());
+        draft.ops.retain(|op| !is_time(op) || view.has_second_level());
         let Some(prefix) = &self.settings.rebuild_prefix else { return draft };
         let is_own = |predicate: &Indicator| predicate.name.starts_with(&**prefix);
         let others = draft.ops.extract_if(.., |op| match op {

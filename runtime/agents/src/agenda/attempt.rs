@@ -7,8 +7,9 @@ use std::sync::atomic::Ordering;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use synod_agent_core::agenda::{Activity, Failed};
-use synod_api::{ErrorBody, lock};
+use synod_api::{ErrorBody, Scope, lock};
 use synod_core::command::Op;
+use synod_net::Rights;
 use synod_prolog::activity::{MAX_GOALS, http_in};
 use synod_term::{Term, shape};
 use tokio::sync::Semaphore;
@@ -36,6 +37,11 @@ impl Attempts {
         let (work, limit) = (&activity.entry.work, Duration::from_micros(activity.policy.timeout));
         self.agent.status.attempts.fetch_add(1, Ordering::Relaxed);
         let outcome = match http_in(work) {
+            // It may be left over from the session of somebody else, and a toplevel has no sandbox.
+            _ if self.agent.definition.options.toplevel => {
+                let why = "a toplevel runs no activities: use `synod run`".to_owned();
+                Ok(Err(Failed::permanent(system_error(why))))
+            }
             Some((url, options)) => timeout(limit, self.request(url, options, activity.id())).await,
             None => {
                 let _turn = self.goals.acquire().await;
@@ -56,7 +62,9 @@ impl Attempts {
     async fn request(&self, url: &Term, options: &Term, id: u128) -> Result<Term, Failed> {
         let key = format!("{id:032x}");
         crate::http::attempt(&self.context, &self.agent, url, options, &key).await.map_err(|it| {
-            let retry_after = it.is_transient.then(|| it.retry_after.unwrap_or_default());
+            // A standby may lack a grant, which its owner can add, or the next node has.
+            let may_pass = it.is_transient || it.why.predicate() == Some(("not_allowed", 1));
+            let retry_after = may_pass.then(|| it.retry_after.unwrap_or_default());
             Failed { why: it.why, retry_after }
         })
     }
@@ -64,8 +72,13 @@ impl Attempts {
     async fn solve(&self, activity: &Activity) -> Result<Term, Failed> {
         let broken = |why: ErrorBody| Failed::transient(system_error(why.message));
         let goal = Goal::call(activity.entry.work.encode().unwrap_or_default(), 1, 0);
-        let mut events =
-            self.agent.solve(&self.context, Goal { limit: Some(1), ..goal }).map_err(broken)?;
+        // Any member of the space may have started it.
+        let space = self.agent.space.name().to_owned();
+        let rights = Rights::Own.within(Some(Scope { space, agent: None }));
+        let mut events = self
+            .agent
+            .solve(&self.context, Goal { limit: Some(1), rights, ..goal })
+            .map_err(broken)?;
         let mut answers = Vec::new();
         loop {
             match events.recv().await.ok_or_else(|| broken(crate::stopping()))? {

@@ -61,6 +61,9 @@ pub async fn cancel(
         let ops = entries.iter().flat_map(|(number, stored)| {
             match Activity::open(*number, stored, keys.clone()) {
                 Ok(activity) => activity.end(Err(Failed::permanent(Term::atom("cancelled"))), 0),
+                Err(ended) if Entry::decode(stored).is_some_and(|it| it.owner != SCHEDULES) => {
+                    ended
+                }
                 Err(_) => Vec::from_iter(note(&agenda::taken(*number))),
             }
         });

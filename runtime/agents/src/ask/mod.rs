@@ -98,6 +98,7 @@ async fn about(
     let what = Term::decode(what).map_err(|e| system_error(e.to_string()))?;
     let (name, _) = what.predicate().unwrap_or_default();
     match (name, &*what.parts().collect::<Vec<_>>()) {
+        ("time", []) => Ok(integer(space.time())),
         ("members", []) => Ok(members_of(space, context)),
         ("addresses", [Term::Atom(host)]) if engine.has_sockets => Ok(addresses_of(host).await),
         ("instances", [Term::Atom(agent)]) => {

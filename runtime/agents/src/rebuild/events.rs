@@ -6,6 +6,7 @@ use crate::context::AgentHandle;
 use crate::stopping;
 use std::collections::BTreeSet;
 use synod_api::{ErrorBody, FactsDifference};
+use synod_core::agenda::result_in;
 use synod_core::command::{Command, Op};
 use synod_core::kb::{Indicator, Position};
 use synod_core::subject::Opened;
@@ -54,7 +55,7 @@ pub(super) async fn meets_forgotten(
     let kinds: Option<Vec<_>> =
         rebuild.into_iter().chain([agent]).map(|it| it.status.events()).collect();
     let (kinds, from) = (kinds.map(|kinds| kinds.concat()), rebuild.map_or(0, first_index));
-    let subjects = agent.space.subjects().get();
+    let (subjects, name) = (agent.space.subjects().get(), agent.definition.name.clone());
     let is_lost = move |index: u64, op: &Op| {
         let (term, is_concerned) = match op {
             Op::Emit { event } => {
@@ -67,7 +68,10 @@ pub(super) async fn meets_forgotten(
             Op::Assert { fact, .. } => {
                 (fact, Indicator::of(fact).is_some_and(|of| predicates.contains(&of)))
             }
-            Op::Retract { .. } | Op::Note { .. } => return false,
+            Op::Note { note } => {
+                (note, index >= from && result_in(note).is_some_and(|(of, ..)| of == name))
+            }
+            Op::Retract { .. } => return false,
         };
         is_concerned && subjects.open(term) == Opened::Forgotten
     };

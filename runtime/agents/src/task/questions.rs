@@ -119,6 +119,10 @@ impl Task {
             N::Busy | N::NoQuorum | N::Unavailable(U::Shortened(_) | U::NoKeys(_)) => {
                 Verdict::Again(text)
             }
+            // No member holds the level back, so it is about to rise.
+            N::Unavailable(U::Level(_)) if self.handle.space.level_remark().is_none() => {
+                Verdict::Again(text)
+            }
             N::Unavailable(U::DiskFull(_)) => Verdict::DiskFull(text),
             N::Unavailable(U::Rebuilding(_)) => Verdict::Rebuilding,
             N::Unavailable(U::Removed(_)) => Verdict::Removed(text),

@@ -25,9 +25,9 @@ impl State {
 
     /// Refuses to take an entry that is gone, and to write entries as facts: an activity runs with its agent's permissions.
     pub(super) fn check_agenda(&self, op: &Op) -> Option<Refusal> {
-        let name = match op {
-            Op::Assert { fact, .. } => shape::predicate(fact)?.0,
-            Op::Retract { predicate, .. } => &predicate.name,
+        let written = match op {
+            Op::Assert { fact, .. } => shape::predicate(fact)?,
+            Op::Retract { predicate, .. } => (&*predicate.name, predicate.arity as usize),
             Op::Emit { .. } => return None,
             Op::Note { note } => {
                 let Instruction::Take(number) = Instruction::of(note)? else { return None };
@@ -35,7 +35,7 @@ impl State {
                 return self.planned(number).is_none().then(conflict);
             }
         };
-        (name == PLANNED).then_some(Refusal::Malformed)
+        (written == (PLANNED, 6)).then_some(Refusal::Malformed)
     }
 
     pub(super) fn follow_note(&mut self, id: Position, note: &Bytes) {

@@ -2,7 +2,7 @@
 
 use super::declared::{Declared, forgotten};
 use super::ring::{KeyId, KeyRing};
-use crate::agenda::{PLANNED, RESULT};
+use crate::agenda::{PLANNED, RESULT, result_in};
 use crate::change::{Change, Effect};
 use crate::kb::Indicator;
 use aes_siv::aead::{Aead, KeyInit};
@@ -99,7 +99,7 @@ impl Subjects {
         Ok(if is_changed { Some(term.encode()?.into()) } else { None })
     }
 
-    /// As [`Subjects::seal_event`], for a note or a trigger. What an activity about a subject sends and receives has no
+    /// As [`Subjects::seal_event`], for a note or a trigger. What an activity whose key names a subject sends and receives has no
     /// form that a program could declare, so all of it is sealed.
     pub fn seal_note(
         &self,
@@ -109,12 +109,15 @@ impl Subjects {
         let mut ids = BTreeSet::new();
         let Some(sealed) = self.seal_event(note, &mut ids)? else { return Ok(None) };
         used.extend(&ids);
-        let first_private = match shape::predicate(note).filter(|_| !ids.is_empty()) {
-            Some((PLANNED, 6)) => 4,
-            Some((RESULT, 3)) => 2,
-            Some(("activity", 2)) => 1,
+        let (key, first_private) = match shape::predicate(note).filter(|_| !ids.is_empty()) {
+            Some((PLANNED, 6)) => (2, 4),
+            Some((RESULT, 3)) => (2, 2),
+            Some(("activity", 2)) => (1, 1),
             _ => return Ok(Some(sealed)),
         };
+        if !shape::argument(&sealed, key).is_some_and(is_sealed) {
+            return Ok(Some(sealed));
+        }
         let (Ok(Term::Compound(name, mut args)), Ok(Term::Compound(_, plain))) =
             (Term::decode(&sealed), Term::decode(note))
         else {
@@ -289,10 +292,12 @@ impl Subjects {
                 }
                 Opened::Forgotten => {}
             }
-            forgotten.extend(effect.is_trigger().then_some(*n));
-            let Effect::Emitted { event } = effect else {
-                return matches!(effect, Effect::Retracted { .. });
+            let event = match effect {
+                Effect::Emitted { event } => event,
+                Effect::Noted { note } if result_in(note).is_some() => note,
+                other => return matches!(other, Effect::Retracted { .. }),
             };
+            forgotten.push(*n);
             self.open_rest(event).map(|rest| *event = rest).is_some()
         });
         forgotten
@@ -337,6 +342,9 @@ impl Subjects {
     }
 
     fn seal_by(&self, arg: Term, ids: &BTreeSet<KeyId>) -> Result<Term, SealError> {
+        if ids.len() > usize::from(u8::MAX) {
+            return Err(TermError::TooLong.into());
+        }
         let (form, bytes) = match arg.is_ground() {
             true => (GROUND, arg.encode()?),
             // The terms of a list are numbered together, so that the variables keep their numbers.

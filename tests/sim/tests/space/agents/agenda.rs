@@ -20,7 +20,9 @@ const POLICY: Policy = Policy { timeout: 1, retries: 2, backoff: (20_000, 50_000
 
 /// What the handler of a position plans. The keys are few, so that replacements and cancellations race with the rest.
 pub(super) fn planned_at(at: Position, now: u64) -> Option<Op> {
-    let key = |name| Term::structure(name, [Term::integer(at.index % 3)]);
+    let key = |name: &str| {
+        Term::structure(name, [Term::integer(at.index % if name == "job" { 11 } else { 3 })])
+    };
     let schedule = |rule| Entry::schedule(key("ring"), now + at.index % 7 * 20_000, rule).note();
     note(&match at.index % 32 {
         2 | 18 => schedule(Term::atom(ONCE)),
