@@ -154,7 +154,7 @@ Files are read as UTF-8, or as UTF-16 if that is what they are. One in ISO 8859-
   the whole predicate, or single keys where it is too large, written too often or keyed by strings. A handler then
   counts as having read all that is copied. `synod run --no-copies` turns that off.
 - Handlers and goals that use only control constructs, arithmetic, comparison, facts, `broadcast/1`, `Agent::Goal`,
-  `findall/3` and the common predicates of lists run without Scryer, several times as fast. One that prints, throws or uses
+  `findall/3`, schedules, activities, `reply/1`, JSON, dates and the common predicates of lists run without Scryer, several times as fast. One that prints, throws or uses
   large numbers runs in Scryer from its beginning. Expansions, tables, `meta_predicate/1` and `library(swi)` in a program
   keep all of it there.
 - Each handler, goal and transaction begins with empty tables (`:- table`), also when it runs again. Its own writes do

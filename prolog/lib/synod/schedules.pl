@@ -34,7 +34,7 @@ event_time(Time) :- host(event_time, Time).
 % - What became due while the space was down comes when it is back, in the order of the times. The missed occurrences of a
 %   schedule that repeats are **one** event. An agent that is stopped misses none, since they are in the log.
 % - A time of day that daylight saving skips comes at the end of the gap. One that occurs twice comes the first time.
-%   A pattern for every hour goes on through both.
+%   A pattern with `*` in its minute or hour goes on through both, as in cron(8).
 % - A rebuild handles the events that were scheduled before, and changes no schedule.
 %
 % ```

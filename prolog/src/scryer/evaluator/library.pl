@@ -78,4 +78,16 @@ schedule_event(When, Term) :- host_do(schedule_event(When, Term)).
 cancel_event(Term) :- host_do(cancel_event(Term)).
 start_activity(Key, Work, Options) :- host_do(start_activity(Key, Work, Options)).
 cancel_activity(Key) :- host_do(cancel_activity(Key)).
-reply(Term) :- host_do(reply(Term)).
+reply(T) :- host_do(reply(T)).
+json_text(Json, Text) :-
+    host(json_text(Json, Text), Json-Text).
+json_get(Json, Path, Value) :-
+    host(json_get(Json, Path), found(Value)).
+date_parse(Text, Format, Zone, Time) :-
+    host(date_parse(Text, Format, Zone), Time).
+date_format(Time, Format, Zone, Text) :-
+    host(date_format(Time, Format, Zone), Text).
+date_add(Time, Amount, Zone, Sum) :-
+    host(date_add(Time, Amount, Zone), Sum).
+date_parts(Time, Zone, Parts) :-
+    host(date_parts(Time, Zone, Parts), Time-Parts).

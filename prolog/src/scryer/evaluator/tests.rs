@@ -336,3 +336,9 @@ fn a_call_of_another_agent_is_closed_when_its_other_answers_are_not_wanted() {
         assert_eq!(world.done.join(" "), done, "{goal}");
     }
 }
+
+#[test]
+fn the_clauses_that_call_the_host_are_those_of_the_library() {
+    let own = &LIBRARY[LIBRARY.find("event_time(").unwrap()..];
+    own.split_inclusive(".\n").for_each(|it| assert!(crate::library::SYNOD.contains(it), "{it}"));
+}
