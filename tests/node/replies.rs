@@ -136,10 +136,12 @@ fn results_are_sealed_by_the_subjects_of_their_event() {
 :- use_module(library(synod)).
 :- agent(events(about/2+subject(1))).
 on(event(_, _, about(Who, How))) :- call(How, private(Who)).
+on(event(_, _, plain)) :- throw(about(annabel, private(annabel))).
 ";
     let node = world.up_with("crm", program);
     let requests =
-        ["reply", "refuse", "throw"].map(|how| numbered(&node, &format!("about(annabel, {how})")));
+        ["about(annabel, reply)", "about(annabel, refuse)", "about(annabel, throw)", "plain"]
+            .map(|it| numbered(&node, it));
     for request in &requests {
         let text = node.post("/v1/broadcast", request)["reply"]["text"].to_string();
         assert!(text.contains("private(annabel)"), "{text}");

@@ -79,7 +79,7 @@ check_status(Status, Url, Options) :-
 
 is_result(status_code(_)).
 is_result(headers(_)).
-is_result(header(_, _)).
+is_result(header(_, Value)) :- \+ compound(Value).
 is_result(size(_)).
 is_result(final_url(_)).
 
@@ -88,7 +88,7 @@ result(Status, Headers, Final, Option) :-
     ;   Option = headers(Terms) -> maplist(response_header, Headers, Terms)
     ;   Option = final_url(Url) -> atom_chars(Url, Final)
     ;   Option = size(Size), member('content-length'=Digits, Headers) -> number_chars(Size, Digits)
-    ;   Option = header(Name, Value) ->
+    ;   Option = header(Name, Value), is_result(Option) ->
         atom_chars(Name, Chars0),
         maplist(name_char, Chars0, Chars),
         atom_chars(Key, Chars),

@@ -20,7 +20,7 @@
 % | `header(Name, Value)` | a header; Value is a text without line breaks, `secret(Name)` or `Prefix + secret(Name)` |
 % | `bearer(Token)`, `basic(User, Password)` | the header `Authorization`; each argument is a text or `secret(Name)` |
 % | `timeout(Seconds)` | for the whole request; 30 by default. It also ends shortly before the agent's `--max-time` does |
-% | `max_redirects(N)` | 10 by default; with 0, a redirect is the response. As in browsers, only 307 and 308 repeat a `post` |
+% | `max_redirects(N)` | 10 by default; with 0, a redirect is the response. So is a 301 or 302 after a `post`, and after any write a redirect to a host that is not granted |
 % | `response_headers(Names)` | a list of the headers to return, or `all`: by default all, and none in an activity |
 % | `as(Form)` | Body as `json`, `text` or `bytes`, whatever its type; `none` gives `""` for a body of any size |
 %

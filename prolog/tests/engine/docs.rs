@@ -5,6 +5,8 @@
 
 use super::loading::warnings;
 use super::node::{Node, Options, encoded, term};
+use synod_core::command::Command;
+use synod_core::level::Level;
 use synod_prolog::frame::*;
 use synod_term::Term;
 
@@ -91,6 +93,7 @@ fn the_examples_of_library_synod_are_true() {
     let mut options = Options::side();
     options.facts = vec![term("account(alice, 100)"), term("account(bert, 5)")];
     let mut node = Node::start(PROGRAM, options);
+    node.state.apply(0, &Command::Raise { level: Level::SECOND, last_id: 0 }.encode());
     let base = node.write_base().to_string_lossy().into_owned();
     node.replies.extend([
         Ok(Term::integer(2)),
@@ -100,6 +103,9 @@ fn the_examples_of_library_synod_are_true() {
         Ok(term("true")),
         Ok(term("done(\"receipt 4711\" = \"receipt 4711\")")),
         Ok(term("[worker]")),
+        Ok(term("1000000")),
+        Ok(term("1000000")),
+        Ok(term("1000000")),
         Ok(term("[member(n1, voter)]")),
     ]);
     let answers = |call, answers: &[&str], error: Option<&str>| ToEngine::CallAnswers {
@@ -142,7 +148,7 @@ fn the_examples_of_library_synod_are_true() {
 
 fn the_programs_of_library_synod_start() {
     let programs = programs(synod_prolog::library::SYNOD);
-    assert_eq!(programs.len(), 14, "{programs:?}");
+    assert_eq!(programs.len(), 16, "{programs:?}");
     for program in programs {
         let program = format!("{PROGRAM}{program}");
         assert_eq!(warnings(&program), [], "{program}");

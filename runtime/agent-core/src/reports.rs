@@ -9,6 +9,7 @@ use synod_core::replies::{Ending, Report};
 use synod_core::subject::Subjects;
 use synod_prolog::frame::{Failed, Trigger};
 use synod_term::Term;
+use synod_term::text::{Dialect, read};
 
 /// How the handlers of a run have ended.
 pub(crate) struct Endings<'a> {
@@ -56,7 +57,18 @@ fn sealed(mut report: Report, event: &[u8], subjects: Option<&Subjects>) -> Opti
     if let Some(subjects) =
         subjects.filter(|_| !matches!(report.ending, Ending::Handled | Ending::Skipped))
     {
-        report.term = subjects.seal_reply(report.term, event)?;
+        let mut about = None;
+        // An error is text by now, in which no subject would be found.
+        if let (Ending::Failed, Term::String(text)) = (&report.ending, &report.term)
+            && subjects.declared.all().any(|(of, _)| text.contains(&format!("{}(", of.name)))
+        {
+            let both = |ball| Term::structure("-", [Term::decode(event).ok()?, ball]).encode().ok();
+            about = read(text, Dialect::Scryer).ok().and_then(both);
+            if about.is_none() {
+                report.term = Term::string("failed");
+            }
+        }
+        report.term = subjects.seal_reply(report.term, about.as_deref().unwrap_or(event))?;
     }
     report.note().encode().ok().map(Bytes::from)
 }

@@ -80,10 +80,13 @@ impl Client {
             headers: secrets.fill_in(&request.headers, grants.secrets).await?,
             body: request.body.clone(),
         };
+        let is_safe = hop.method.is_safe();
         for _ in 0..=request.max_redirects {
             let failed = |error| self.failure(&hop.url, error);
             let mut response = hop.send(&self.pool).await.map_err(failed)?;
             let next = hop.target(&response, secrets).filter(|_| request.max_redirects > 0);
+            // The server may have acted, and a refusal would say that nothing was sent.
+            let next = next.filter(|next| is_safe || grants.permit(next).is_ok());
             let Some(next) = next else {
                 let body = body_of(&mut response, request.form).await.map_err(failed)?;
                 return Answer::new(request, &response, &body, secrets);
@@ -136,7 +139,11 @@ impl Hop {
 
     /// Returns where a response redirects to, if that can be followed.
     fn target(&self, response: &Response, secrets: &Secrets) -> Option<Url> {
-        let redirects = matches!(response.status().as_u16(), 301..=303 | 307 | 308);
+        let redirects = match response.status().as_u16() {
+            // Browsers go on with a GET, whose success would pass for that of the POST.
+            301 | 302 => self.method != Method::POST,
+            status => matches!(status, 303 | 307 | 308),
+        };
         let location = text_of(response.headers().get(LOCATION).filter(|_| redirects)?);
         let next = self.url.join(&location).ok().filter(is_http)?;
         (next.origin() == self.url.origin() || !secrets.are_in(&location)).then_some(next)
@@ -145,9 +152,7 @@ impl Hop {
     /// Changes the request as the Fetch standard does.
     fn redirect(&mut self, status: u16, next: Url) {
         let mut dropped = Vec::new();
-        if status == 303 && self.method != Method::HEAD
-            || status < 303 && self.method == Method::POST
-        {
+        if status == 303 && self.method != Method::HEAD {
             (self.method, self.body) = (Method::GET, None);
             dropped.extend([CONTENT_TYPE, CONTENT_ENCODING]);
         }

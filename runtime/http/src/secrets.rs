@@ -9,7 +9,7 @@ use std::{fs, io};
 use synod_term::Term;
 
 const MAX_SECRET_BYTES: u64 = 64 << 10;
-/// A shorter part of a secret may be in a response by chance.
+/// A shorter secret may be within another word by chance, and a shorter part of one anywhere.
 const MIN_TOKEN_BYTES: usize = 8;
 const REDACTED: &str = "[redacted]";
 
@@ -97,7 +97,11 @@ impl Secrets {
     pub(crate) fn redact_bytes(&self, mut rest: &[u8]) -> Vec<u8> {
         let mut clean = Vec::with_capacity(rest.len());
         while !rest.is_empty() {
-            let found = self.length_at(rest);
+            let is_word =
+                |it: Option<&u8>| it.is_some_and(|it| it.is_ascii_alphanumeric() || *it == b'_');
+            let is_apart = |len: usize| !is_word(clean.last()) && !is_word(rest.get(len));
+            let found =
+                self.length_at(rest).filter(|len| *len >= MIN_TOKEN_BYTES || is_apart(*len));
             clean.extend(if found.is_some() { REDACTED.as_bytes() } else { &rest[..1] });
             rest = &rest[found.unwrap_or(1)..];
         }

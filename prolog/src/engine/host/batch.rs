@@ -37,7 +37,7 @@ const UNHANDLED_GAP: &str = "these commands went with retention before the agent
 const UNHANDLED_LETTER: &str = "no clause of on/1 matches it: mend the program, or drop the letter";
 
 /// The message about a handler that may conflict with the writes of its own calls.
-const CONFLICTING_CALLS: &str = "it calls another agent, and what it has read changes each time before it commits. \
+const CONFLICTING_CALLS: &str = "it calls another agent or system, and what it has read changes each time before it commits. \
      Does the called predicate write what the handler reads? It was called at each run: once_outside/2 calls it once";
 
 /// The batch that is being handled.

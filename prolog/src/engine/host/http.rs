@@ -17,6 +17,7 @@ impl Host {
         }
         let (url, options) = (encoded(url)?.to_vec(), encoded(options)?.to_vec());
         self.check_call(true)?;
+        self.batch.has_called = true;
         self.goals.note_action(&self.link);
         // An error can be caught in the time that remains. An engine that is ended would make the request again.
         let max_micros = self.watchdog.micros_left(&self.start.limits).map(|left| left - left / 10);

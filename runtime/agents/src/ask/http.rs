@@ -31,7 +31,7 @@ pub(super) fn request(
         rebuild.note_refusal("an HTTP server");
         return Err(refused("a rebuild calls no other system: use an activity or once_outside/2"));
     }
-    if engine.is_read_only {
+    if engine.is_read_only || engine.fixed_version.is_some() {
         return Err(read_only_error());
     }
     if !engine.rights.cover(space) {

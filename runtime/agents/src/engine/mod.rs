@@ -65,7 +65,7 @@ pub(crate) struct Engine {
     /// The version of its replica.
     pub(crate) version: u64,
     /// The fixed version of an engine that works on past facts.
-    fixed_version: Option<u64>,
+    pub(crate) fixed_version: Option<u64>,
     /// The space's modules that it has loaded, each with an index at which its text was current.
     modules: BTreeMap<String, u64>,
     /// How often the space had changed which terms name subjects when the engine was started.

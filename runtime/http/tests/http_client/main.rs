@@ -177,8 +177,14 @@ async fn a_redirect_needs_a_grant_and_takes_no_credentials_elsewhere() {
     assert!(near.starts_with("POST /next") && near.contains(SECRET) && near.ends_with('1'));
     assert!(far.starts_with("GET") && far.contains("Y: z"), "{far}");
     assert!(!far.contains(SECRET) && !far.contains("plain"), "{far}");
-    let telling = Server::always(&format!("302\nLocation: {}/?{SECRET}", other.url), "");
-    assert_eq!(agent.why(&telling.url, options).await, "response(302,[],[])");
+    let telling = Server::always(&format!("307\nLocation: {}/?{SECRET}", other.url), "");
+    assert_eq!(agent.why(&telling.url, options).await, "response(307,[],[])");
+    let moved = Server::always(&format!("302\nLocation: {}", other.url), "");
+    assert_eq!(
+        agent.why(&moved.url, options).await,
+        "response(302,[],[])",
+        "a POST does not become a GET"
+    );
 
     assert_eq!(agent.why(&first.url, "[max_redirects(0)]").await, "response(307,[],[])");
     assert_eq!(agent.why(&first.url, "[max_redirects(1)]").await, "too_many_redirects(1)");
@@ -186,6 +192,7 @@ async fn a_redirect_needs_a_grant_and_takes_no_credentials_elsewhere() {
     assert!(
         agent.why(&first.url, "[]").await.contains(&other.url.replace("http://", "--allow-http "))
     );
+    assert_eq!(agent.why(&first.url, options).await, "response(303,[],[])", "the POST was sent");
     assert_eq!(other.requests().len(), 1);
 }
 
@@ -205,6 +212,12 @@ async fn a_secret_is_read_at_each_use_and_never_comes_back() {
     std::fs::write(&agent.key, "rotated").unwrap();
     assert!(agent.why(&echo.url, "[bearer(secret(key))]").await.contains("Bearer [redacted]"));
     assert!(echo.requests()[1].contains("Bearer rotated\r\n"));
+    assert!(
+        agent
+            .why(&echo.url, "[bearer(secret(key)), header(x, rotated_at)]")
+            .await
+            .contains("rotated_at")
+    );
     std::fs::write(&agent.key, "two\nlines").unwrap();
     let why = agent.why(&echo.url, "[bearer(secret(key))]").await;
     assert_eq!(why, r#"unreadable_secret(key,"a secret is one line of text")"#);

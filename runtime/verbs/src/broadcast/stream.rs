@@ -141,7 +141,7 @@ impl Done {
             }
         }
         let why = "these are not the events that the mark is of: resume with the same input from its first line, and \
-                   the same flags";
+                   the same flags; or send only the lines after those that were committed, without --resume";
         if self.mark(mark, &group) == mark { Ok(group) } else { Err(Failure::error(why)) }
     }
 }
@@ -157,6 +157,8 @@ pub(super) async fn broadcast(
 ) -> Result<Verdict, Failure> {
     let client = global.client()?;
     let info = space.find(&client).await?;
+    // The default space may change while the input is silent.
+    let space = &SpaceArg { space: Some(info.name.clone()) };
     let mut last_index = LastIndex::load(global, &info);
     let (mut done, mut group) = (Done::default(), Group::default());
     if let Some(mark) = resume {
