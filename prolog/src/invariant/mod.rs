@@ -161,7 +161,9 @@ impl Checker {
 
     fn solver<'a>(&'a self, kb: &'a mut Kb, view: &'a mut View, written: usize) -> Solver<'a> {
         let facts = self.predicates.iter().filter_map(|of| Some(kb.predicate(of)?.len()));
-        let steps = MAX_STEPS + STEPS_PER_FACT * (written + facts.sum::<usize>());
+        // Each fact may be looked up in a table of clauses, which has no index.
+        let of_each = STEPS_PER_FACT + 8 * self.clauses.values().map(Vec::len).sum::<usize>();
+        let steps = MAX_STEPS + of_each * (written + facts.sum::<usize>());
         let mut solver = Solver::new(&self.predicates, &self.clauses, kb, view);
         solver.heap.steps = steps;
         solver

@@ -90,7 +90,13 @@ pub(crate) async fn add(
         if new.is_empty() {
             return Ok(new);
         }
-        let Some(mut draft) = check.run(&known, &new, &BTreeMap::new()).await? else { continue };
+        // What another agent or instance has declared binds already.
+        let mut unchecked = new.clone();
+        unchecked
+            .retain(|fact| !known.values().any(|it| Definition::of(it) == Definition::of(fact)));
+        let Some(mut draft) = check.run(&known, &unchecked, &BTreeMap::new()).await? else {
+            continue;
+        };
         draft.ops = asserts(&new);
         if write(space, agent, draft).await? {
             return Ok(new);

@@ -302,6 +302,11 @@ impl Engine {
         self.space.subjects().changes() != self.subject_changes
     }
 
+    /// The predicates in its replica: the program's, and those that invariants about these read.
+    pub(crate) fn predicates(&self) -> impl Iterator<Item = &Indicator> {
+        self.declared.iter().flatten()
+    }
+
     /// Whether the feed no longer has the changes that the replica lacks, as after the exchange of a rebuild.
     pub(crate) fn is_behind(&self) -> bool {
         self.space.feed().changes_after(self.version, 0).is_none()

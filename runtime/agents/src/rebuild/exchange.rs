@@ -159,10 +159,12 @@ impl Exchanges {
             let predicates = pairs(space, &name, shared_by(&begun.rebuild.0)).await?;
             let checked = match check.of_exchange(&name, &own, &predicates).await {
                 Ok(checked) => checked,
-                Err(why) if why.code == Code::Refused => {
+                Err(why) if matches!(why.code, Code::Refused | Code::Busy) => {
                     return refused(space, name, epoch, why).await;
                 }
                 Err(_) => {
+                    // Writers must not wait meanwhile.
+                    check = invariants::Check::new(space);
                     sleep(RETRY_INTERVAL).await;
                     continue;
                 }

@@ -189,7 +189,7 @@ pub(crate) async fn ready_engine(
 async fn start_engine(agent: &AgentHandle, context: &Arc<Context>) -> Result<Engine, ErrorBody> {
     let name = &agent.definition.name;
     let (engine, loaded) = load_side(context, agent).await.map_err(|e| e.body())?;
-    let facts = loaded.declared.iter().map(|of| &of.predicate);
+    let facts = loaded.declared.iter().map(|of| &of.predicate).chain(engine.predicates());
     agent.space.subjects().check_readable(facts).map_err(|why| why.body())?;
     // The space must know all keys that the engine reads by: otherwise none of its transactions is valid.
     let look = agent.space.read_state(move |state| state.keeps_versions_of(&loaded.declared));

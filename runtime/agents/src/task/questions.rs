@@ -173,6 +173,7 @@ pub(super) async fn claim_with(
         return claim(space, it).await;
     }
     let (agent, node, program) = (it.agent.clone(), it.node.clone(), it.program);
+    let after = it.after;
     let own = invariants::owned_by(&agent, reported);
     let added = invariants::add(space, &agent, &own).await;
     let added = added.map_err(|why| LoadError::Invariants(why.into()))?;
@@ -181,7 +182,10 @@ pub(super) async fn claim_with(
         // Before the claim, this node may have been behind the space.
         let added = invariants::add(space, &agent, &own).await;
         added.and(invariants::remove(space, &agent, |it| !own.contains(it)).await)
-    } else if standing(space, &agent, &node, program).await.program == Some(program) {
+    } else if let now = standing(space, &agent, &node, program).await
+        && (now.program == Some(program) || now.epoch != after)
+    {
+        // Whoever has claimed it meanwhile may rely on them.
         return claimed;
     } else {
         invariants::remove(space, &agent, |it| added.contains(it)).await

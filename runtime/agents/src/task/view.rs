@@ -50,6 +50,7 @@ impl View for Task {
     fn lacks_keys_from(&self, index: u64) -> bool {
         let subjects = self.handle.space.subjects();
         let facts = self.loaded.declared.iter().map(|of| &of.predicate);
+        let facts = facts.chain(self.engine.iter().flat_map(Engine::predicates));
         subjects.check_readable(facts).is_err() || subjects.has_unread_from(index)
     }
 

@@ -24,6 +24,7 @@ use synod_agent_core::{Watches, trigger_of};
 use synod_core::agenda::{result_in, time_in};
 use synod_core::apply::{Change, Effect, Outcome, State};
 use synod_core::command::{Command, Exchange, Origin, Record};
+use synod_core::invariant;
 use synod_core::kb::{Kb, Position};
 use synod_core::subject::{FORGOTTEN, KeyId, Opened, find_keys, number_in};
 use synod_prolog::frame::Trigger;
@@ -200,6 +201,11 @@ impl Replay {
         self.engine = None;
         self.follow(index);
         exchange.predicates.iter().for_each(|(one, other)| self.replica.exchange(one, other));
+        let of = invariant::predicate();
+        let old: Vec<i64> = invariant::stored(&self.replica).map(|(order, _)| order).collect();
+        old.into_iter().for_each(|order| drop(self.replica.retract(&of, order)));
+        invariant::stored(self.state.kb())
+            .for_each(|(order, it)| self.replica.place(&of, order, it.clone()));
     }
 
     /// Returns a change as it was written, and notes which of its events nobody can read any more.
