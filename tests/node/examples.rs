@@ -122,7 +122,7 @@ fn an_order_is_paid() {
         let world = World::new();
         let _run = run_stated(&world, "examples/orders.pl");
         let ran = world.run(["broadcast", "--wait", "order(2, tea, 9)"]);
-        assert!(ran.code == 1 && format!("{ran:?}").contains("sold_out(tea)"), "{ran:?}");
+        assert!(ran.code == 1 && format!("{ran:?}").contains("refused: sold_out(tea)"), "{ran:?}");
     });
 }
 

@@ -35,6 +35,7 @@ event_time(Time) :- host(event_time, Time).
 %   schedule that repeats are **one** event. An agent that is stopped misses none, since they are in the log.
 % - A time of day that daylight saving skips comes at the end of the gap. One that occurs twice comes the first time.
 %   A pattern with `*` in its minute or hour goes on through both, as in cron(8).
+% - Whoever may write can broadcast the same Term, under any name.
 % - A rebuild handles the events that were scheduled before, and changes no schedule.
 %
 % ```

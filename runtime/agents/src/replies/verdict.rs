@@ -6,6 +6,7 @@ use synod_core::apply::{Change, Effect};
 use synod_core::kb::{Indicator, Position};
 use synod_core::replies::{Ending, Report};
 use synod_term::Term;
+use synod_term::text::{Dialect, read};
 
 /// An event whose sender waits.
 pub(super) struct Awaited {
@@ -89,10 +90,7 @@ impl Awaited {
                 Ending::Refused => EventStatus::Refused,
                 Ending::Failed | Ending::Handled | Ending::Skipped => return None,
             };
-            Some(EventReply {
-                value: Some(json::of(term)),
-                ..EventReply::remark(status, Some(by), term.to_string())
-            })
+            Some(with_term(status, by, term))
         })
     }
 
@@ -150,6 +148,9 @@ impl Awaited {
             });
         }
         let (by, report) = self.heard.iter().find(|(_, it)| it.ending == Ending::Failed)?;
+        if let Some(name) = violated(&report.term) {
+            return Some(with_term(EventStatus::Refused, by, &name));
+        }
         let text = match &report.term {
             Term::String(why) if &**why != "failed" => {
                 format!("the handler of {by} did not succeed: {why}")
@@ -158,4 +159,20 @@ impl Awaited {
         };
         Some(EventReply::remark(EventStatus::Failed, Some(by), text))
     }
+}
+
+fn with_term(status: EventStatus, by: &str, term: &Term) -> EventReply {
+    EventReply {
+        value: Some(json::of(term)),
+        ..EventReply::remark(status, Some(by), term.to_string())
+    }
+}
+
+/// Returns the name of an invariant in the written error of a handler that would have broken it.
+fn violated(error: &Term) -> Option<Term> {
+    let Term::String(text) = error else { return None };
+    let ball = read(text, Dialect::Scryer).ok()?;
+    let formal =
+        ball.parts().next().filter(|it| it.predicate() == Some(("invariant_violated", 1)))?;
+    formal.parts().next().cloned()
 }
