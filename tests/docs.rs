@@ -99,7 +99,7 @@ fn every_exported_predicate_is_in_the_language_reference() {
 
 #[test]
 fn each_guarantee_names_a_test_that_exists() {
-    let mut folders = vec![root().join("tests"), root().join("prolog/tests")];
+    let mut folders = ["tests", "prolog/tests", "runtime/core"].map(|it| root().join(it)).to_vec();
     let mut sources = String::new();
     while let Some(folder) = folders.pop() {
         for path in fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().path()) {
