@@ -37,7 +37,7 @@ pub use from_engine::{
 pub use shared::{Changes, GoalText, Level, Position, SourceFile};
 pub use to_engine::{
     Alias, CallResult, Caller, GoalKind, GroupGoal, Limits, Outcome, Predicate, Role, Sandbox,
-    SealedFacts, SolveGoal, Start, ToEngine,
+    SealedFacts, SolveGoal, Start, Swi, ToEngine,
 };
 pub use trigger::{Source, Trigger, What, trigger_term};
 

@@ -25,6 +25,7 @@ fn samples() -> (Vec<ToEngine>, Vec<FromEngine>) {
                 letters: true,
                 alias: None,
                 subjects: None,
+                swi: None,
                 sandbox: Sandbox { on: true, read: vec!["/r".into()], write: vec![], net: false },
             }),
         },

@@ -206,6 +206,20 @@ wire_struct! {
         pub alias: Option<Alias>,
         /// The subjects of the space, whose facts are sealed in the base; none if it has no subjects.
         pub subjects: Option<SealedFacts>,
+        /// The SWI-Prolog that runs the program; none for Scryer.
+        pub swi: Option<Swi>,
+    }
+}
+
+wire_struct! {
+    /// An installation of SWI-Prolog.
+    pub struct Swi {
+        /// Absolute path of `libswipl`.
+        pub library: String,
+        /// Absolute path of the folder with its Prolog libraries.
+        pub home: String,
+        /// Absolute paths of the packs that the program may use.
+        pub packs: Vec<String>,
     }
 }
 

@@ -205,6 +205,7 @@ impl Node {
             letters: options.letters,
             alias: options.alias,
             subjects: None,
+            swi: None,
             sandbox: options.sandbox,
         };
         node.send(&ToEngine::Start { start: Box::new(start) });

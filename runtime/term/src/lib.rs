@@ -26,6 +26,7 @@ pub mod data;
 #[cfg(test)]
 pub(crate) mod samples;
 pub mod shape;
+mod spelling;
 pub mod swi;
 pub mod text;
 mod walk;

@@ -388,6 +388,7 @@ impl Definition {
             letters: options.letters == Letters::Errors,
             alias: options.rebuild.as_ref().map(alias),
             subjects: sealed_of(space.subjects()),
+            swi: None,
             sandbox: Sandbox {
                 on: options.sandbox,
                 read: options.allow_read.iter().cloned().chain(of_space).collect(),

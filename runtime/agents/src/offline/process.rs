@@ -51,6 +51,7 @@ pub(super) fn plain_start(role: Role, name: &str, program: &Path, modules: &Path
         letters: false,
         alias: None,
         subjects: None,
+        swi: None,
     }
 }
 

@@ -32,7 +32,7 @@ enum Item<'a> {
     Parts(Kind<'a>, usize),
 }
 
-pub(super) fn decode(r: &mut Reader<'_>) -> Result<Term, Error> {
+pub(super) fn decode(r: &mut Reader<'_>, is_spelled: bool) -> Result<Term, Error> {
     let begin = r.position();
     let mut frames: Vec<Frame<'_>> = Vec::new();
     let mut values: Vec<Term> = Vec::new();
@@ -59,6 +59,11 @@ pub(super) fn decode(r: &mut Reader<'_>) -> Result<Term, Error> {
         };
         // A value may complete its frame, which may complete the next one.
         loop {
+            let is_items =
+                frames.last().is_some_and(|it| matches!((&it.kind, it.left), (Kind::Partial, 2)));
+            if !is_spelled && !is_items {
+                value.normalize_top();
+            }
             let Some(frame) = frames.last_mut() else {
                 let whole = r.position() - begin <= MAX_TERM_BYTES;
                 return if whole { Ok(value) } else { Err(too_long(begin)) };
@@ -79,19 +84,12 @@ fn read_item<'a>(r: &mut Reader<'a>, variables: &mut u32) -> Result<Item<'a>, Er
     let head = r.head()?;
     let value = match head {
         Head::Tag(tag::OBJECT) => return read_object(r, at, variables),
-        Head::Tag(tag::IDENTIFIER) => {
-            let name = r.text()?;
-            if name == "[]" {
-                return Err(invalid(at, "[] is the empty array"));
-            }
-            Term::Atom(name.into())
-        }
-        Head::Text(0) => return Err(invalid(at, "an empty string is the empty array")),
+        Head::Tag(tag::IDENTIFIER) => Term::Atom(r.text()?.into()),
         Head::Text(len) => Term::String(r.take_text(len)?.into()),
         Head::Array(0) => Term::EMPTY,
         Head::Array(len) => return Ok(Item::Parts(Kind::List, len)),
-        Head::Float(f) if !f.is_finite() || (f == 0.0 && f.is_sign_negative()) => {
-            return Err(invalid(at, "NaN, infinities and -0.0 are no terms"));
+        Head::Float(f) if !f.is_finite() => {
+            return Err(invalid(at, "NaN and infinities are no terms"));
         }
         Head::Float(f) => Term::Float(f),
         Head::Tag(tag::RATIONAL) => {
@@ -153,21 +151,8 @@ fn complete(frame: &Frame<'_>, values: &mut Vec<Term>) -> Result<Term, Error> {
     let at = frame.at;
     let mut parts = values.drain(frame.start..);
     match frame.kind {
-        Kind::Compound(name) => {
-            let args: Vec<_> = parts.collect();
-            if Rational::of_compound(name, &args).is_some() {
-                return Err(invalid(at, "rdiv/2 of integers in lowest terms is a rational"));
-            }
-            Ok(Term::Compound(name.into(), args))
-        }
-        Kind::List => {
-            let items: Vec<_> = parts.collect();
-            if items.iter().all(Term::is_char) {
-                return Err(invalid(at, "a list of characters is a text string"));
-            }
-            Ok(Term::List(items))
-        }
-        Kind::Items => Ok(Term::List(parts.collect())),
+        Kind::Compound(name) => Ok(Term::Compound(name.into(), parts.collect())),
+        Kind::List | Kind::Items => Ok(Term::List(parts.collect())),
         Kind::Partial => match (parts.next(), parts.next()) {
             (Some(Term::List(items)), Some(tail)) if !is_list(&tail) => {
                 Ok(Term::Partial(items, Box::new(tail)))

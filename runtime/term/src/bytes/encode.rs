@@ -1,8 +1,6 @@
 //! Encoding into canonical bytes.
 
-use super::super::{
-    MAX_ARITY, MAX_DEPTH, MAX_INTEGER_BYTES, MAX_TERM_BYTES, Rational, Term, TermError,
-};
+use super::super::{MAX_ARITY, MAX_DEPTH, MAX_INTEGER_BYTES, MAX_TERM_BYTES, Term, TermError};
 use super::tag;
 use crate::cbor::Writer;
 use num_bigint::{BigInt, Sign};
@@ -24,9 +22,6 @@ pub(super) fn encode(term: &Term, w: &mut Writer) -> Result<(), TermError> {
                 w.array(0);
             }
             Term::List(items) => {
-                if items.iter().all(Term::is_char) {
-                    return Err(TermError::NotNormal("a list of characters is a string"));
-                }
                 w.array(items.len());
                 walk.enter(items)?;
             }
@@ -90,9 +85,6 @@ fn check_compound(name: &str, args: &[Term]) -> Result<(), TermError> {
     match args.len() {
         0 => Err(TermError::NoArguments),
         2 if name == "." => Err(TermError::NotNormal("'.'/2 is a list cell")),
-        2 if Rational::of_compound(name, args).is_some() => {
-            Err(TermError::NotNormal("rdiv/2 of integers in lowest terms is a rational"))
-        }
         1..=MAX_ARITY => Ok(()),
         _ => Err(TermError::TooManyArguments),
     }
@@ -103,21 +95,15 @@ fn encode_atomic(term: &Term, w: &mut Writer) -> Result<(), TermError> {
         Term::Integer(n) => {
             w.int(*n);
         }
-        Term::Atom(name) if &**name == "[]" => {
-            return Err(TermError::NotNormal("[] is the empty list"));
-        }
         Term::Atom(name) => {
             w.tag(tag::IDENTIFIER).text(name);
-        }
-        Term::String(text) if text.is_empty() => {
-            return Err(TermError::NotNormal("\"\" is the empty list"));
         }
         Term::String(text) => {
             w.text(text);
         }
         Term::Float(f) if !f.is_finite() => return Err(TermError::NotFinite),
         Term::Float(f) => {
-            w.float(f + 0.0);
+            w.float(*f);
         }
         Term::Big(n) if i64::try_from(n).is_ok() => {
             return Err(TermError::NotNormal("an integer of 64 bits is no bignum"));

@@ -69,6 +69,14 @@ impl Term {
 
     /// Reads the next term from `reader`.
     pub fn decode_from(reader: &mut Reader<'_>) -> Result<Self, Error> {
-        decode::decode(reader)
+        decode::decode(reader, false)
+    }
+
+    /// Decodes a term as it was spelled.
+    pub fn decode_spelled(bytes: &[u8]) -> Result<Self, Error> {
+        let mut reader = Reader::new(bytes);
+        let term = decode::decode(&mut reader, true)?;
+        reader.end()?;
+        Ok(term)
     }
 }
