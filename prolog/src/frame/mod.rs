@@ -23,6 +23,7 @@
 //! Terms, changes and drafts are byte strings here. `synod_core` defines their contents.
 
 mod effect;
+mod explanation;
 mod from_engine;
 mod shared;
 mod to_engine;
@@ -30,6 +31,7 @@ mod trigger;
 mod wire;
 
 pub use effect::Effect;
+pub use explanation::{Explanation, Port, Step, StepKind, StoredFact, Verdict};
 pub use from_engine::{
     Answer, Ask, Binding, Called, Declaration, End, Export, Failed, FromEngine, GroupResult, Mode,
     Problem, Reading, Renewal, Run, Severity, Solved, Wanted,
@@ -50,6 +52,7 @@ use wire::Wire;
 pub const VERSION: u64 = {
     let mut rest = concat!(
         include_str!("effect.rs"),
+        include_str!("explanation.rs"),
         include_str!("from_engine.rs"),
         include_str!("shared.rs"),
         include_str!("to_engine.rs"),

@@ -351,5 +351,19 @@ wire_enum! {
         3 => Terms,
         /// As a query that may write nothing, and tells what it has read.
         4 => Live,
+        /// Once, without effects. The `term` of its only answer is an [`super::Explanation`].
+        5 => Why {
+            /// The most steps of the proof.
+            max_steps: u32,
+        },
+        /// The same for a handler. The goal is `true`.
+        6 => Trace {
+            /// The last one is traced, and sees what the handlers of the others write.
+            triggers: Vec<Trigger>,
+            /// The time of those that have none, in microseconds since 1970.
+            time: u64,
+            /// The most calls, exits and failures in the trace.
+            max_steps: u32,
+        },
     }
 }

@@ -329,6 +329,7 @@ fn word(kind: &GoalKind) -> Term {
         GoalKind::Transact => "transact",
         GoalKind::Call => "call",
         GoalKind::Terms => "terms",
+        GoalKind::Why { .. } | GoalKind::Trace { .. } => "explain",
     })
 }
 

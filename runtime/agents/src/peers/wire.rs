@@ -81,8 +81,8 @@ impl CallRequest {
             None => w.null(),
         };
         w.uint(match self.kind {
-            // A live goal is solved where it is asked.
-            GoalKind::Query | GoalKind::Live => 0,
+            // Live goals and explanations are solved where they are asked.
+            GoalKind::Query | GoalKind::Live | GoalKind::Why { .. } | GoalKind::Trace { .. } => 0,
             GoalKind::Transact => 1,
             GoalKind::Call => 2,
             GoalKind::Terms => 3,
