@@ -82,6 +82,13 @@ fn words_are_counted_together() {
 }
 
 #[test]
+fn permissions_pass_through_groups() {
+    let world = World::new();
+    drop(run_stated(&world, "examples/permissions.pl"));
+    world.run_ok(["test", concat!(env!("CARGO_MANIFEST_DIR"), "/examples/permissions.pl")]);
+}
+
+#[test]
 fn a_library_lends_to_readers() {
     let world = World::new();
     drop(run_stated(&world, "examples/library/library.pl"));
