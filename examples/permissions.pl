@@ -21,7 +21,6 @@ each fact; see docs/why.md. The program runs on both engines.
 */
 
 :- use_module(library(synod)).
-:- use_module(library(tabling)).
 
 :- replicated(member_of/2).     % User or group, Group
 :- replicated(grant/3).         % User or group, Action, Document
