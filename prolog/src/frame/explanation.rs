@@ -65,12 +65,12 @@ wire_struct! {
 }
 
 wire_struct! {
-    /// A fact of the space.
+    /// A fact of the space, by the place in the log at which it was written.
     pub struct StoredFact {
-        /// The encoded fact, as the replica has it.
-        pub term: Vec<u8>,
-        /// Its number in the clause order of its predicate.
-        pub order: i64,
+        /// The index of the command.
+        pub index: u64,
+        /// The number of the operation in it.
+        pub n: u32,
     }
 }
 
