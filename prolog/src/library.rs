@@ -1,4 +1,4 @@
-//! The Prolog texts of `prolog/lib`. What is below `scryer` there is for Scryer alone, and the rest for any engine.
+//! The Prolog texts of `prolog/lib`. What is below `scryer` or `swi` there is for that machine alone, and the rest for both.
 
 /// Joins the texts of files, given by folder.
 macro_rules! text {
@@ -14,12 +14,44 @@ macro_rules! module {
     };
 }
 
-/// The text of `library(synod)`: one module, whose portable files are followed by Scryer's.
-pub const SYNOD: &str = text!(
-    "synod": "module" "declarations" "exports" "transactions" "invariants" "outside" "events" "replies"
-        "remote" "udp" "timers" "schedules" "dates" "activities" "http" "json" "places" "networks" "groups" "blobs";
-    "scryer/synod": "expansions" "facts" "sources" "hooks"
-);
+/// The text of `library(synod)`: one module, whose portable files are followed by those of a machine.
+macro_rules! synod {
+    ($($own:tt)+) => {
+        text!(
+            "synod": "module" "declarations" "exports" "transactions" "invariants" "outside" "events" "replies"
+                "remote" "udp" "timers" "schedules" "dates" "activities" "http" "json" "places" "networks" "groups" "blobs";
+            $($own)+
+        )
+    };
+}
+
+/// Scryer's `library(synod)`.
+pub const SYNOD: &str = synod!("scryer/synod": "expansions" "facts" "sources" "hooks");
+
+/// What SWI-Prolog loads first.
+pub(crate) const SWI_BOOT: &str = text!("swi": "synod_boot");
+
+/// The libraries that it then finds by their names.
+pub(crate) const FOR_SWI: &[(&str, &str)] = &[
+    module!(".", "cbor"),
+    ("synod", synod!("swi/synod": "sources")),
+    ("synod_test", text!(".": "synod_test"; "swi": "synod_test")),
+    module!("swi", "synod_answers"),
+    module!("swi", "synod_calls"),
+    module!("swi", "synod_changes"),
+    module!("swi", "synod_check"),
+    module!("swi", "synod_engine"),
+    module!("swi", "synod_facts"),
+    module!("swi", "synod_goals"),
+    module!("swi", "synod_host"),
+    module!("swi", "synod_loader"),
+    module!("swi", "synod_names"),
+    module!("swi", "synod_overrides"),
+    module!("swi", "synod_printing"),
+    module!("swi", "synod_problems"),
+    module!("swi", "synod_program"),
+    module!("swi", "synod_system"),
+];
 
 /// The text of `library(swi)`.
 pub(crate) const SWI: &str = text!(
@@ -79,7 +111,7 @@ pub(crate) const ON_DEMAND: &[(&str, &str)] = &[
     module!("scryer", "synod_listing"),
     module!("scryer/workarounds", "synod_negation"),
     module!("scryer/workarounds", "synod_tabling"),
-    module!("scryer", "synod_test"),
+    ("synod_test", text!(".": "synod_test"; "scryer": "synod_test")),
 ];
 
 /// The libraries of the engine and their exports.

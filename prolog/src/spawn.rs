@@ -30,7 +30,7 @@ const ENVIRONMENT: [(&str, &str); 2] =
 /// The name in lists of processes.
 const NAME: &str = "synod";
 
-/// Starts `executable` with `args`, which must lead to a call of [`crate::scryer::main`].
+/// Starts `executable` with `args`, which must lead to a call of [`crate::main`].
 pub fn spawn(
     executable: &Path,
     args: impl IntoIterator<Item = impl AsRef<OsStr>>,

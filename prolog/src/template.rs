@@ -30,7 +30,7 @@ pub struct Template {
 }
 
 impl Template {
-    /// `executable` with the argument `engine` must lead to a call of [`crate::scryer::main`].
+    /// `executable` with the argument `engine` must lead to a call of [`crate::main`].
     pub fn new(executable: PathBuf) -> Self {
         Self { executable, running: Mutex::new(None) }
     }

@@ -9,6 +9,7 @@ declarations of a program, and that turn assertz/1 and its relatives into reques
     host_do/1,              % +Request: the same without an answer
     fact/1,                 % +Head: the facts of the space, on backtracking
     is_replicated/2,        % +Name, +Arity: the program has declared it
+    is_built_in/1,          % +Head: no program can define it
     fresh_tables/0,         % drops the answers of tabled predicates
     variables/2,            % @Term, -Variables: in the order in which the host finds them
     post_residual/1,        % +Goal: a constraint from another agent's answer
@@ -31,8 +32,15 @@ declarations of a program, and that turn assertz/1 and its relatives into reques
 is_replicated(Name, Arity) :-
     synod_program:replicated_pi(Name, Arity).
 
+is_built_in(Head) :-
+    predicate_property(Head, built_in).
+
 % The caller need not have loaded the library of a constraint. Nothing is imported, since it may use the names itself.
-post_residual(Residual) :-
+post_residual(Sent) :-
+    (   Sent = clpfd:Goal -> Residual = clpz:Goal
+    ;   Sent = dif(_, _) -> Residual = dif:Sent
+    ;   Residual = Sent
+    ),
     (   Residual = Library:_,
         member(Library, [clpb, clpz, dif, freeze, when]),
         \+ '$module_exists'(Library) ->

@@ -22,6 +22,12 @@ blob(File, Hash) :-
     host(capability(blob, File), Hash0),
     Hash = Hash0.
 
+%% blob_store(+File, -Hash) is det.
+%
+% The same, by a name that is free in SWI-Prolog, which has a blob/2 of its own.
+blob_store(File, Hash) :-
+    blob(File, Hash).
+
 %% blob_file(+Hash, -File) is det.
 %
 % File is the name of a file with the bytes of Hash, as a string, which the program may read and not change. If the node

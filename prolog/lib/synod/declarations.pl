@@ -117,7 +117,7 @@ must_be_pi(PI, Name, Arity) :-
 
 must_be_free(Name, Arity) :-
     functor(Head, Name, Arity),
-    (   predicate_property(Head, built_in) ->
+    (   is_built_in(Head) ->
         throw(error(permission_error(modify, static_procedure, Name/Arity), replicated/1))
     ;   true
     ).

@@ -217,6 +217,7 @@ Files are read as UTF-8, or as UTF-16 if that is what they are. One in ISO 8859-
     date_add/4,             % +Time, +Amount, +Zone, -Sum
     date_parts/3,           % ?Time, +Zone, ?Parts
     blob/2,                 % +File, -Hash
+    blob_store/2,           % +File, -Hash
     blob_file/2,            % +Hash, -File
     outcome/2,              % +Id, -Outcome
     agent_log/3             % +Level, +Format, +Arguments

@@ -145,8 +145,9 @@ outcome(Id, Outcome) :-
     ).
 
 proposal_id(Id) :-
-    is_list(Id),
-    append([S|Session], [-, N|Number], Id),
+    catch(atom_chars(Atom, Id), error(_, _), fail),
+    atom_chars(Atom, Chars),
+    append([S|Session], [-, N|Number], Chars),
     digits([S|Session]),
     digits([N|Number]).
 

@@ -1,6 +1,7 @@
 //! How the host has goals solved in the middle of a host call, without the machine's main loop. Grouped transactions and
 //! live goals in one step need this.
 
+use super::facts::Page;
 use bytes::Bytes;
 use std::collections::VecDeque;
 use synod_core::kb::End;
@@ -8,6 +9,10 @@ use synod_term::Term;
 
 /// Solves goals as the machine would, or gives up. The host then undoes what the goal has done.
 pub(crate) trait Evaluator: Send {
+    /// Whether it is also to take handlers and single goals, which the main loop could run.
+    fn is_faster(&self) -> bool {
+        true
+    }
     /// Runs the handler of a trigger.
     fn handle(&mut self, trigger: &Term, world: &mut dyn World) -> Result<Handled, Beyond>;
     /// Solves a goal, whose answers are the values of `v(…)`, its variables. Returns whether there is an answer.
@@ -60,7 +65,11 @@ pub(crate) trait World {
     fn call_more(&mut self, call: u64) -> Result<Answers, Beyond>;
     /// Ends a call that has more answers.
     fn call_close(&mut self, call: u64);
-    /// Returns the answer of a host call that changes nothing.
+    /// Returns an error if what runs may not write.
+    fn may_write(&self) -> Result<(), Beyond>;
+    /// Returns the facts of a host call.
+    fn page(&mut self, name: &str, arguments: &mut [Term]) -> Result<Page, Beyond>;
+    /// Returns the answer of any other.
     fn answer(&mut self, request: Term) -> Result<Term, Beyond>;
     /// Performs an effect, by its host call.
     fn perform(&mut self, request: Term) -> Result<(), Beyond>;

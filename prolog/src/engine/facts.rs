@@ -234,12 +234,14 @@ impl Facts {
         }
     }
 
-    /// Retracts all facts that match.
-    pub(super) fn retract_all(&mut self, goal: Term) -> Result<(), Ball> {
+    /// Retracts all facts that match, but those with these clause orders.
+    pub(super) fn retract_all(&mut self, goal: Term, kept: &BTreeSet<i64>) -> Result<(), Ball> {
         let mut enumeration = self.enumerate(goal, false)?;
         let indicator = enumeration.cursor.predicate().clone();
         while let Some(found) = enumeration.next(&self.replica.kb, &self.view) {
-            self.retract(&indicator, found.order, Some(&found.fact))?;
+            if !kept.contains(&found.order) {
+                self.retract(&indicator, found.order, Some(&found.fact))?;
+            }
         }
         Ok(())
     }

@@ -57,7 +57,7 @@ impl Replica {
     }
 
     /// Declares a predicate and its keys. Returns whether it is new, in which case the replica must be reloaded.
-    pub(super) fn declare(&mut self, indicator: Indicator, keys: Vec<u32>) -> bool {
+    pub(crate) fn declare(&mut self, indicator: Indicator, keys: Vec<u32>) -> bool {
         let keys = keys.into_iter().filter(|key| *key > 1);
         let Some(known) = self.declared.get_mut(&indicator) else {
             self.declared.insert(indicator, keys.collect());

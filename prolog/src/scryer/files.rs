@@ -1,9 +1,10 @@
 //! The files from which the machine reads a program.
 
 use super::source::includes::{Origins, Spliced, spliced};
-use super::source::source_text::{blank, converted_file, decoded};
+use super::source::source_text::{blank, converted_file};
 use crate::engine::host::Host;
 use crate::library::ON_DEMAND;
+use crate::source::decoded;
 use crate::terms::arguments::chars;
 use crate::terms::errors::{self, Ball};
 use std::collections::BTreeMap;

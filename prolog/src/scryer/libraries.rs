@@ -1,7 +1,7 @@
 //! Which library has a predicate that a program calls and neither defines nor imports.
 
-use super::source::clauses::code;
 use crate::library::{AT_BOOT, EXPORTS, ON_DEMAND, SWI};
+use crate::source::code;
 use crate::terms::arguments::{chars, indicator, indicators, items};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::LazyLock;

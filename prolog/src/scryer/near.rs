@@ -1,8 +1,8 @@
 //! Messages about unknown names: what may have been meant, and where in the text the name is.
 
 use super::libraries;
-use crate::frame::Trigger;
-use synod_core::similar::similar;
+use crate::near::suggest;
+pub(super) use crate::near::{no_fact, no_module, no_trigger, undeclared, unshared};
 
 /// The message for a call of an unknown procedure.
 pub(super) fn unknown(name: &str, arity: u32, names: &[(String, u32)]) -> String {
@@ -73,51 +73,6 @@ pub(super) fn with_remedy(error: String) -> String {
 /// The message for a call of an unknown procedure in a module.
 pub(super) fn unknown_in(module: &str, name: &str, arity: u32, names: &[(String, u32)]) -> String {
     suggest(&format!("unknown procedure {module}:{name}/{arity}"), "", name, arity, names)
-}
-
-/// The message for a write to a predicate that is not replicated. `names` are those that are.
-pub(super) fn no_fact(name: &str, arity: u32, names: &[(String, u32)]) -> String {
-    let message = format!("the program declares no {name}/{arity}, and no fact is changed");
-    let otherwise = format!(": `:- replicated({name}/{arity}).` in it makes it one");
-    suggest(&message, &otherwise, name, arity, names)
-}
-
-/// The message for a program that asserts clauses of a predicate that it does not declare. `names` are the replicated
-/// ones.
-pub(super) fn undeclared(name: &str, arity: u32, names: &[(String, u32)]) -> String {
-    let message = format!("{name}/{arity} changes in the engine alone, and is lost with it");
-    let otherwise = format!(": `:- replicated({name}/{arity}).` keeps it");
-    suggest(&message, &otherwise, name, arity, names)
-}
-
-/// The message for a module that uses facts which only another one declares.
-pub(super) fn unshared(name: &str, arity: u32) -> String {
-    format!(
-        "{name}/{arity} is replicated in another module, and this one does not see its facts: put \
-         `:- use_module(library(synod)).` and `:- replicated({name}/{arity}).` here, too, and no `dynamic`"
-    )
-}
-
-/// The message for a clause of `on/1` whose argument is no trigger.
-pub(super) fn no_trigger(name: &str, arity: u32) -> String {
-    let message = format!("this clause of on/1 is never called: no trigger is {name}/{arity}");
-    let triggers: Vec<_> = Trigger::indicators().map(|(name, n)| (name.to_owned(), n)).collect();
-    let all = triggers.iter().map(|(name, n)| format!("{name}/{n}")).collect::<Vec<_>>().join(", ");
-    suggest(&message, &format!("; there are {all}"), name, arity, &triggers)
-}
-
-/// Appends the names that may have been meant, or `otherwise` if there are none.
-fn suggest(
-    message: &str,
-    otherwise: &str,
-    name: &str,
-    arity: u32,
-    names: &[(String, u32)],
-) -> String {
-    match similar(name, arity, names).as_slice() {
-        [] => format!("{message}{otherwise}"),
-        found => format!("{message}; did you mean {}?", found.join(" or ")),
-    }
 }
 
 /// Returns the offset of a name in a clause: the first place where it has arguments, else the first one; `from` if the

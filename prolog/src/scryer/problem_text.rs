@@ -119,7 +119,7 @@ pub(super) fn message(what: &Term) -> String {
                 .into()
         }
         Some(("no_library", 1)) => format!("{} does not exist", arg(0)),
-        Some(("no_module", 1)) => no_module(&unquoted(what)),
+        Some(("no_module", 1)) => near::no_module(&unquoted(what)),
         Some(("no_file", 1)) => format!("file {} does not exist", arg(0)),
         Some(("encoding", 1)) => unquoted(what),
         Some(("cannot_open", 0)) => "the file cannot be opened".into(),
@@ -190,16 +190,6 @@ Some(("invariant", 1)) => format!("this invariant cannot be checked: {}", unquot
         Some((name, 0)) => format!("syntax error: {}", name.replace('_', " ")),
         _ => format!("syntax error: {what}"),
     }
-}
-
-fn no_module(name: &str) -> String {
-    let remedy = match name.split_once('@') {
-        Some((module, _)) => format!("`synod module history {module}` lists its versions"),
-        None => format!(
-            "`synod module publish {name} FILE` stores it, and `synod test` takes {name}.pl beside the program"
-        ),
-    };
-    format!("the space has no module {name}: {remedy}")
 }
 
 fn not_evaluable(indicator: &str) -> String {

@@ -36,6 +36,7 @@ mod speed;
 #[path = "../../../tests/support/mod.rs"]
 mod support;
 mod surprises;
+mod swi;
 mod tables;
 mod template;
 mod terms;
@@ -46,6 +47,9 @@ use std::process::ExitCode;
 
 /// A test: its name and what it does.
 type Test = (&'static str, fn());
+
+/// How the names of the tests end that run on SWI-Prolog.
+const ON_SWI: &str = "::on_swi";
 
 /// Lists the tests of a module as `TESTS`.
 #[macro_export]
@@ -60,7 +64,7 @@ fn main() -> ExitCode {
     let args: Vec<String> = std::env::args().skip(1).collect();
     if args.first().is_some_and(|arg| arg == "engine") {
         args.get(1).into_iter().for_each(|kernel| sandbox::enter_kernel(kernel));
-        return synod_prolog::scryer::main(0);
+        return synod_prolog::main(0);
     }
     if let [command, program, first] = args.as_slice()
         && command == "scryer"
@@ -102,6 +106,9 @@ fn main() -> ExitCode {
         workarounds::TESTS,
     ]
     .concat();
+    let on_swi = all.iter().filter(|(name, _)| swi::is_shared(name)).chain(swi::TESTS);
+    let on_swi = on_swi.map(|(name, test)| (&*format!("{name}{ON_SWI}").leak(), *test)).collect();
+    let all: Vec<Test> = [all, on_swi].concat();
     let has = |flag: &str| args.iter().any(|arg| arg == flag);
     // Measurements take long and mean little in a debug build, so they count as ignored tests.
     let is_ignored = |name: &str| name.contains("::speed::");
@@ -122,6 +129,11 @@ fn main() -> ExitCode {
     }
     let mut failed = 0;
     for (name, test) in &wanted {
+        node::IS_SWI.store(name.ends_with(ON_SWI), std::sync::atomic::Ordering::Relaxed);
+        if node::is_swi() && !support::installed("swipl") {
+            support::skip(name, "`swipl` is not installed");
+            continue;
+        }
         let is_ok = catch_unwind(AssertUnwindSafe(test)).is_ok();
         println!("test {name} ... {}", if is_ok { "ok" } else { "FAILED" });
         failed += usize::from(!is_ok);

@@ -6,7 +6,7 @@ use std::fs::File;
 use std::io::{Read, Seek};
 use std::path::{Path, PathBuf};
 use std::sync::LazyLock;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 use synod_core::apply::{self, Change, Refusal, State};
 use synod_core::command::{Claim, Command, Declaration, Mode, Op, Origin, Transaction};
@@ -58,6 +58,13 @@ pub(crate) struct Node {
     pub(crate) reads: usize,
     /// The predicates that count as watched.
     pub(crate) watched: Vec<Predicate>,
+}
+
+/// Whether the running test is for SWI-Prolog.
+pub(crate) static IS_SWI: AtomicBool = AtomicBool::new(false);
+
+pub(crate) fn is_swi() -> bool {
+    IS_SWI.load(Ordering::Relaxed)
 }
 
 /// The default of [`Options::copy_after`].
@@ -125,8 +132,11 @@ impl Node {
 
     /// Starts an engine without waiting.
     pub(crate) fn launch(program: &str, options: Options) -> Self {
-        let Some(kernel) = options.kernel else { return Self::copy(&TEMPLATE, program, options) };
-        let spawn = |stderr| synod_prolog::spawn(TEMPLATE.executable(), ["engine", kernel], stderr);
+        if options.kernel.is_none() && !is_swi() {
+            return Self::copy(&TEMPLATE, program, options);
+        }
+        let args = ["engine"].into_iter().chain(options.kernel);
+        let spawn = |stderr| synod_prolog::spawn(TEMPLATE.executable(), args, stderr);
         Self::launch_by(spawn, program, options)
     }
 
@@ -205,7 +215,7 @@ impl Node {
             letters: options.letters,
             alias: options.alias,
             subjects: None,
-            swi: None,
+            swi: is_swi().then(|| Swi::find().unwrap()),
             sandbox: options.sandbox,
         };
         node.send(&ToEngine::Start { start: Box::new(start) });

@@ -145,7 +145,7 @@ pub(crate) fn main() -> ExitCode {
     if matches!(verb, Verb::Engine) {
         // Otherwise the process is named `exe`, after `/proc/self/exe`.
         let _ = rustix::thread::set_name(c"synod");
-        return synod_prolog::scryer::main(ENGINE_SOCKET);
+        return synod_prolog::main(ENGINE_SOCKET);
     }
     let ended = match verb {
         Verb::Run(run) => run.run(&global),

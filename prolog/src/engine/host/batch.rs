@@ -22,7 +22,7 @@ use synod_term::Term;
 
 /// The most handlers that are committed together.
 const MAX_LIST: usize = 256;
-/// The most of them that the machine runs. They take several times as long, and a conflict repeats them.
+/// The most of them that a machine runs whose host calls are text. They take several times as long, and a conflict repeats them.
 const MAX_MACHINES: usize = 64;
 /// How long a list of several handlers should take while others wait for it.
 const RESERVED_TIME: Duration = Duration::from_millis(100);
@@ -105,7 +105,9 @@ impl Host {
             // The machine also has to follow the writes with its copies. An empty list has it ask again.
             if self.batch.ended < self.batch.len || self.facts.copies.has_updates() {
                 let batch = &mut self.batch;
-                batch.len = batch.len.min(batch.ended + MAX_MACHINES);
+                if self.start.swi.is_none() {
+                    batch.len = batch.len.min(batch.ended + MAX_MACHINES);
+                }
                 return Ok(Reply::Triggers(batch.first + batch.ended..batch.first + batch.len));
             }
         }
@@ -323,7 +325,7 @@ impl Host {
 
     /// Runs handlers without the machine, up to the first one that needs it.
     fn evaluate_list(&mut self) {
-        let Some(mut evaluator) = self.evaluator.take() else { return };
+        let Some(mut evaluator) = self.evaluator.take_if(|it| it.is_faster()) else { return };
         while self.run.phase == Phase::Handler && self.batch.ended < self.batch.len {
             let trigger = &self.batch.items[self.batch.first + self.batch.ended];
             let term = trigger.properties().is_frequent.then(|| trigger.value().decode());

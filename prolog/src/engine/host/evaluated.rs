@@ -28,7 +28,7 @@ impl Host {
     /// Solves a goal, whose answers are the values of `v(…)`. Returns false if the machine has to do so. It then leaves out
     /// the answers that were sent.
     pub(super) fn evaluate_goal(&mut self, goal: &Term, values: &Term) -> bool {
-        let Some(mut evaluator) = self.evaluator.take() else { return false };
+        let Some(mut evaluator) = self.evaluator.take_if(|it| it.is_faster()) else { return false };
         self.asked.begin(true);
         let is_solved = self.answer_here(&mut *evaluator, goal, values);
         self.asked.is_noted = false;
@@ -86,17 +86,21 @@ impl Host {
         let goals = found.answers.iter().map(goal).collect::<Result<_, _>>()?;
         Ok(Answers { goals, more: found.more.then_some(found.call) })
     }
+}
 
-    /// Returns an error if what runs may not write.
+impl World for Host {
     fn may_write(&self) -> Result<(), Beyond> {
         match self.run.phase {
             Phase::Handler | Phase::Transaction => Ok(()),
             _ => Err(Beyond),
         }
     }
-}
 
-impl World for Host {
+    fn page(&mut self, name: &str, arguments: &mut [Term]) -> Result<Page, Beyond> {
+        let Reply::Facts(page) = self.request(name, arguments)? else { return Err(Beyond) };
+        Ok(page)
+    }
+
     fn find(&mut self, goal: Term) -> Result<Facts, Beyond> {
         Ok(self.facts.find_here(goal)?.into())
     }
@@ -122,7 +126,7 @@ impl World for Host {
 
     fn retract_all(&mut self, goal: Term) -> Result<(), Beyond> {
         self.may_write()?;
-        Ok(self.facts.retract_all(goal)?)
+        Ok(self.facts.retract_all(goal, &Default::default())?)
     }
 
     fn call(&mut self, agent: &str, goal: &Term) -> Result<Answers, Beyond> {
@@ -152,6 +156,7 @@ impl World for Host {
         let (name, mut arguments) = parts(request)?;
         match self.request(&name, &mut arguments)? {
             Reply::Term(answer) => Ok(answer),
+            Reply::Done => Ok(Term::EMPTY),
             _ => Err(Beyond),
         }
     }

@@ -101,7 +101,14 @@ impl Host {
     pub(crate) fn add_problem(&mut self, problem: Problem) {
         match problem.file.is_empty() {
             true => self.goals.problems.push(problem),
-            false => self.loading.problems.push(problem),
+            // Warnings must not crowd out the error that fails the load.
+            false
+                if self.takes_problems()
+                    || problem.severity == Severity::Error && !self.loading.has_errors() =>
+            {
+                self.loading.problems.push(problem)
+            }
+            false => {}
         }
     }
 
@@ -187,7 +194,8 @@ impl Host {
         Ok(())
     }
 
-    fn fetch_facts(&mut self) -> Result<(), Ball> {
+    /// Fills the replica anew, for all predicates that are declared so far.
+    pub(crate) fn fetch_facts(&mut self) -> Result<(), Ball> {
         let predicates = self.facts.replica.wanted();
         self.link.send(&FromEngine::Wants { predicates });
         let link = &mut self.link;

@@ -5,7 +5,7 @@ use crate::engine::{cbor, conversions, descriptors, exit};
 use crate::frame::{Ask, Effect, Export, Run, Trigger};
 use crate::terms::arguments::{
     arguments, arity_of, chars, encoded, index, indicator, indicators, is_true, items, number,
-    predicate, take,
+    predicate, signed, take,
 };
 use crate::terms::errors::Ball;
 use std::time::UNIX_EPOCH;
@@ -108,9 +108,10 @@ impl Host {
                 let fact = encoded(fact)?;
                 self.write_facts(|facts| facts.add(end, &fact))?;
             }
-            ("take_all", [goal]) => {
+            ("take_all", [goal, kept @ ..]) => {
+                let kept = kept.iter().flat_map(items).map(signed).collect::<Result<_, _>>()?;
                 let goal = take(goal);
-                self.write_facts(|facts| facts.retract_all(goal))?;
+                self.write_facts(|facts| facts.retract_all(goal, &kept))?;
             }
             ("emit", [event]) => {
                 if let Some(recorded) = &mut self.run.recorded {

@@ -62,6 +62,7 @@ fn readable(start: &Start) -> Vec<PathBuf> {
     readable.extend(start.base.as_deref().and_then(parent));
     readable.push(PathBuf::from(&start.modules));
     readable.extend(start.sandbox.read.iter().map(PathBuf::from));
+    readable.extend(start.swi.iter().map(|swi| PathBuf::from(&swi.home)));
     readable
 }
 

@@ -32,6 +32,14 @@ impl Listed {
 }
 
 impl World for Listed {
+    fn may_write(&self) -> Result<(), Beyond> {
+        Ok(())
+    }
+
+    fn page(&mut self, _: &str, _: &mut [Term]) -> Result<crate::engine::facts::Page, Beyond> {
+        Err(Beyond)
+    }
+
     fn find(&mut self, goal: Term) -> Result<Facts, Beyond> {
         let mut facts = self.matching(&goal);
         let rest = facts.split_off(facts.len().min(2));

@@ -1,7 +1,7 @@
 //! Divides a source text into its clauses without reading them, so that it needs to know no operators.
 
 use super::SYMBOLS;
-use synod_term::text::{PieceKind, Pieces};
+use synod_term::text::Pieces;
 
 /// Returns each clause with the comments and blanks before it, and last what follows the last full stop. Together they are
 /// the text.
@@ -26,23 +26,10 @@ pub(crate) fn ends_clause(piece: &str, before: char, rest: &str) -> bool {
     piece == "." && is_last && !SYMBOLS.contains(before)
 }
 
-/// Returns the pieces of a text that are neither comments nor blanks.
-pub(crate) fn code(text: &str) -> impl Iterator<Item = &str> {
-    Pieces::new(text).filter(|piece| !is_layout(piece)).map(|(_, piece)| piece)
-}
-
-/// Returns the comments and blanks with which a text begins.
-pub(crate) fn layout(text: &str) -> &str {
-    &text[..Pieces::new(text).take_while(is_layout).map(|(_, piece)| piece.len()).sum()]
-}
-
-fn is_layout((kind, piece): &(PieceKind, &str)) -> bool {
-    *kind == PieceKind::Comment || piece.trim().is_empty()
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::source::{code, layout};
 
     #[test]
     fn only_a_full_stop_ends_a_clause() {

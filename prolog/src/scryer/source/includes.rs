@@ -1,7 +1,8 @@
 //! `:- include(File).`: the text of another file takes the place of the directive. The machine's loader only knows whole
 //! files, and keeps the clauses of a predicate from one of them.
 
-use super::clauses::{clauses, code, layout};
+use super::clauses::clauses;
+use crate::source::{code, layout};
 
 /// The text of a file with those that it includes.
 #[derive(Debug, Default)]

@@ -4,33 +4,11 @@
 //! the columns move.
 
 use super::bare_operators::in_parentheses;
-use super::clauses::{code, ends_clause};
+use super::clauses::ends_clause;
 use super::grammar_text::{Change, GrammarText};
-use std::borrow::Cow;
 use std::ops::Range;
-use synod_core::plain_text::{TextError, decode, from_latin_1};
 use synod_term::Term;
 use synod_term::text::{self, Dialect, PieceKind, Pieces, escape_len};
-
-/// The names of ISO 8859-1 in `:- encoding(NAME).`
-const LATIN_1: [&str; 4] = ["iso_latin_1", "latin_1", "latin1", "iso-8859-1"];
-
-/// The part of a file in which its encoding can be declared.
-const MAX_HEAD_BYTES: usize = 4096;
-
-/// Returns the text of a program's file. A declaration such as `:- encoding(iso_latin_1).` counts if it stands before
-/// the first other clause.
-pub fn decoded(bytes: &[u8]) -> Result<Cow<'_, str>, TextError> {
-    let head = String::from_utf8_lossy(&bytes[..bytes.len().min(MAX_HEAD_BYTES)]);
-    let code: String = code(&head).collect();
-    let declared = code.strip_prefix(":-encoding(").and_then(|rest| rest.split(')').next());
-    let declared = declared.unwrap_or_default().trim_matches('\'').to_lowercase();
-    // A text that has been decoded, as for another node, still has its declaration.
-    match LATIN_1.contains(&&*declared) && std::str::from_utf8(bytes).is_err() {
-        true => Ok(Cow::Owned(from_latin_1(bytes))),
-        false => decode(bytes),
-    }
-}
 
 /// Returns the text of a whole file for the machine. Its lines may end with CR LF or CR, also in quoted text.
 pub(crate) fn converted_file(text: &str) -> String {

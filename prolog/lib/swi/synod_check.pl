@@ -1,0 +1,137 @@
+/** What the host is told about a loaded program, and warnings about what it will do. */
+
+:- module(synod_check, [check_program/1]).
+
+:- use_module(library(lists), [member/2]).
+:- use_module(library(synod_calls)).
+:- use_module(library(synod_facts), [is_fact/2, is_replicated/2]).
+:- use_module(library(synod_host)).
+:- use_module(library(synod_loader), []).
+:- use_module(library(synod_names), [visible_names/1]).
+:- use_module(library(synod_problems)).
+:- use_module(library(synod_program)).
+
+:- dynamic(used/5).             % Name, Arity, Module, How, Clause: the first call, assertion or retraction
+:- dynamic(needed/3).           % Name, Arity, Module: by an invariant
+
+check_program(Module) :-
+    findall(Predicate, own_predicate(Predicate), Predicates),
+    forall(( member(In:Head, Predicates), rule_of(In:Head, Body, Clause), calls(Body, In, Called) ), note(Called, Clause)),
+    forall(surprise(Module, Clause, What), ignore(( clause_place(Clause, Place), problem(warning, Place, What) ))),
+    forall(synod_loader:declared(In, Declaration, Place), check(Declaration, In, Place)),
+    findall(Name/Arity, ( used(Name, Arity, _, How, _), How \== calls ), Written),
+    sort(Written, Sorted),
+    host_do(written(Sorted)),
+    findall(PI, impure(PI), Impure),
+    host_do(impure(Impure)),
+    report_triggers(Module),
+    retractall(used(_, _, _, _, _)).
+
+note(unknown, _).
+note(Module:Goal, Clause) :-
+    note(Module, Goal, calls, Clause),
+    (   written(Module:Goal, Where, Head), nonvar(Head) ->
+        ( memberchk(Goal, [retract(_), retractall(_)]) -> How = retracts ; How = asserts ),
+        note(Where, Head, How, Clause)
+    ;   true
+    ).
+
+note(Module, Goal, How, Clause) :-
+    functor(Goal, Name, Arity, _),
+    ( used(Name, Arity, Module, How, _) -> true ; assertz(used(Name, Arity, Module, How, Clause)) ).
+
+clause_place(Clause, at(File, Line, 1)) :-
+    clause_property(Clause, file(File)),
+    clause_property(Clause, line_count(Line)),
+    is_own_file(File).
+
+surprise(_, Clause, What) :-
+    used(Name, Arity, Module, calls, Clause),
+    functor(Head, Name, Arity),
+    \+ home(Module, Head, _),
+    \+ ( used(Name, Arity, _, How, _), How \== calls ),
+    (   is_replicated(Name, Arity) -> What = unshared(Name, Arity, [])
+    ;   visible_names(Names), What = unknown(Name, Arity, Names)
+    ).
+surprise(_, Clause, What) :-
+    used(Name, Arity, Module, asserts, Clause),
+    functor(Head, Name, Arity),
+    \+ is_fact(Module, Head),
+    (   is_replicated(Name, Arity) -> What = unshared(Name, Arity, [])
+    ;   once(is_meant_to_last(Name)),
+        findall(N/A, is_replicated(N, A), Names),
+        What = undeclared(Name, Arity, Names)
+    ).
+surprise(Module, Clause, no_trigger(Name, Arity, [])) :-
+    synod_program:uses_synod,
+    \+ \+ handler_head(_),
+    host(triggers, Triggers),
+    clause(Module:on(Trigger), _, Clause),
+    callable(Trigger),
+    functor(Trigger, Name, Arity, _),
+    \+ memberchk(Name/Arity, Triggers).
+
+is_meant_to_last(Name) :-
+    is_replicated(Name, _).
+is_meant_to_last(_) :-
+    synod_program:uses_synod,
+    \+ handler_head(engine),
+    ( handler_head(_) ; synod_loader:declared(_, exported(_), _) ).
+
+impure(Name/Arity) :-
+    member(Name/Arity, [
+        get_time/1, date/1, statistics/2, crypto_n_random_bytes/2, maybe/0, random/1, random_between/3, random_member/2,
+        random_permutation/2, uuid/1, uuid/2
+    ]),
+    \+ \+ used(Name, Arity, _, calls, _).
+
+report_triggers(Module) :-
+    (   current_predicate(Module:on/1), predicate_property(Module:on(_), dynamic) -> host_do(datagrams(true))
+    ;   ( ( handler_head(datagram(_, _, _, _)) ; handler_head(udp(_, _, _, _)) ) -> host_do(datagrams(true)) ; true ),
+        (   handler_head(event(_, _, Any)), \+ ( callable(Any), \+ is_list(Any) ) -> true
+        ;   findall(Name/Arity, ( handler_head(event(_, _, Event)), functor(Event, Name, Arity, _) ), Events),
+            host_do(events(Events))
+        )
+    ).
+
+check(chars, Module, _) :-
+    ( ( program_module(Module) ; synod_facts:declared(_, Module) ) -> host_do(use_chars) ; true ).
+check(exported(PI), Module, Place) :-
+    (   PI = Name/Arity, atom(Name), functor(Head, Name, Arity), \+ home(Module, Head, _) ->
+        problem(warning, Place, '~q is exported, and has no clause'-[PI])
+    ;   true
+    ).
+check(remote(Agent, PIs), _, Place) :-
+    forall(
+        ( catch(host(exports_of(Agent), Known), _, fail), Known \== [], member(PI, PIs), \+ memberchk(PI, Known) ),
+        problem(warning, Place, '~q does not export ~q: it exports ~q'-[Agent, PI, Known])
+    ).
+check(invariant(Name, Goal), Module, Place) :-
+    retractall(needed(_, _, _)),
+    need(Module, Goal),
+    findall(N/A, ( needed(N, A, Home), \+ is_plain(N, A, Home) ), Opaque),
+    findall((Head :- Body), ( needed(N, A, Home), is_plain(N, A, Home), functor(Head, N, A), clause(Home:Head, Body) ), Clauses),
+    catch(host_do(invariant(Name, Goal, Clauses, Opaque)), Ball, unchecked(Ball, Place)).
+
+unchecked(Ball, Place) :-
+    ( Ball = invariant(Why) -> true ; Why = 'it has a function on dicts, or a term that cannot be stored' ),
+    problem(error, Place, 'this invariant cannot be checked: ~w'-[Why]).
+
+need(Module, Goal) :-
+    forall(
+        (   calls(Goal, Module, In:Called),
+            home(In, Called, Home),
+            is_own_module(Home),
+            functor(Called, Name, Arity, _),
+            \+ needed(Name, Arity, Home),
+            assertz(needed(Name, Arity, Home)),
+            functor(Head, Name, Arity),
+            rule_of(Home:Head, Body, _)
+        ),
+        need(Home, Body)
+    ).
+
+is_plain(Name, Arity, Home) :-
+    \+ ( needed(Name, Arity, Other), Other \== Home ),
+    functor(Head, Name, Arity),
+    \+ ( member(Property, [dynamic, foreign, multifile, ssu, tabled]), predicate_property(Home:Head, Property) ).

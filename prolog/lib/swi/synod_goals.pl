@@ -1,0 +1,154 @@
+/** Goals of clients and of other agents. */
+
+:- module(synod_goals, [limited/2, solve/3]).
+
+:- use_module(library(lists), [member/2]).
+:- use_module(library(synod), []).
+:- use_module(library(synod_answers)).
+:- use_module(library(synod_calls)).
+:- use_module(library(synod_changes)).
+:- use_module(library(synod_facts), [is_fact/2, is_replicated/2]).
+:- use_module(library(synod_host)).
+:- use_module(library(synod_printing)).
+:- use_module(library(synod_problems)).
+:- use_module(library(synod_program)).
+
+:- meta_predicate(limited(+, 0)).
+
+%% solve(+Request, +Role, +Inferences) is semidet.
+solve(goal(IsOutside, Kind, Text), Role, Inferences0) :-
+    program_module(Module),
+    catch(read_goal(Text, Module, Read, Names), error(syntax_error(Why), Where), unreadable(Why, Where)),
+    (   IsOutside == false -> Permitted = Read, Inferences = Inferences0
+    ;   judged(Read, Judged),
+        synod:permitted(Judged, Verdict, Inferences0, Inferences),
+        ( Verdict == Judged -> Permitted = Read ; Permitted = Verdict )
+    ),
+    expand_goal(Permitted, Goal),
+    writes_known(Kind, Module, Goal),
+    solved_here(Role, Module, Goal),
+    (   Kind == transact ->
+        answers(synod:transaction(synod_goals:with_answer(Module:Goal, text(Names), Inferences), [fresh]), held(text(Names)))
+    ;   ( Kind == terms -> Form = terms(Names) ; Kind == call -> Form = goal(Read) ; Form = text(Names) ),
+        answers(limited(Inferences, Module:Goal), Form)
+    ).
+solve(call(_, Goal, _, Most), Role, Inferences0) :-
+    program_module(Module),
+    solved_here(Role, Module, Goal),
+    synod:least(Most, Inferences0, Inferences),
+    answers(limited(Inferences, Module:Goal), goal(Goal)).
+
+% A function on dicts calls a predicate from the middle of an argument.
+judged(Goal, Judged) :-
+    (   has_function(Goal) -> compound_name_arity(Call, '.', 3), Judged = (Call, Goal)
+    ;   Judged = Goal
+    ).
+
+has_function(Term) :-
+    compound(Term),
+    ( compound_name_arity(Term, '.', 2) ; arg(_, Term, Argument), has_function(Argument) ),
+    !.
+
+read_goal(Typed, Module, Goal, Names) :-
+    text_to_string(Typed, Text),
+    string_concat(Text, "\n.\n", Whole),
+    setup_call_cleanup(
+        open_string(Whole, Stream),
+        % Reading a quasi quotation would run its parser before the goal is judged.
+        ( read_term(Stream, Read, [module(Module), variable_names(Names), quasi_quotations(Quoted)]), read_string(Stream, _, Rest) ),
+        close(Stream)
+    ),
+    ( Quoted == [] -> true ; throw(error(syntax_error('a goal cannot have a quasi quotation'), _)) ),
+    (   split_string(Rest, "\n", " \t\r.", Lines), member(Line, Lines), Line \== "", \+ sub_string(Line, 0, _, _, "%") ->
+        throw(error(syntax_error('text after the end of the goal'), _))
+    ;   nonvar(Read), Read = (?- Goal) -> true
+    ;   Goal = Read
+    ).
+
+unreadable(Why, Where) :-
+    ( nonvar(Where), Where = stream(_, Line, Before, _) -> Column is max(1, Before+1) ; Line = 1, Column = 1 ),
+    message_text(error(syntax_error(Why), _), Text),
+    problem(error, at('', Line, Column), Text),
+    fail.
+
+% A write to a predicate that the program does not know would look as if it had changed facts.
+writes_known(Kind, Module, Goal) :-
+    (   calls(Goal, Module, Called),
+        written(Called, Where, Head),
+        nonvar(Head),
+        \+ is_fact(Where, Head),
+        functor(Head, Name, Arity, _),
+        \+ current_predicate(Where:Name/Arity),
+        ( Kind == transact ; is_replicated(Name, _) ) ->
+        findall(N/A, is_replicated(N, A), Names),
+        problem(error, at('', 1, 1), no_fact(Name, Arity, Names)),
+        fail
+    ;   true
+    ).
+
+% Succeeds in the process that solves the goal: a forked child, if the goal may leave something. At a toplevel it is to stay.
+solved_here(Role, Module, Goal) :-
+    (   Role \== toplevel, may_change(Module, Goal) ->
+        host(twin, Seed),
+        integer(Seed),
+        set_random(seed(Seed))
+    ;   true
+    ).
+
+answers(Goal, Form) :-
+    abolish_all_tables,
+    call_cleanup(Goal, IsLast = true),
+    ( IsLast == true -> IsOpen = false ; IsOpen = true ),
+    \+ ( once(answer(Form, IsOpen, Word)), Word == k ),
+    !.
+
+% The answer of a client's transaction is written before the commit, so that the space can keep it.
+with_answer(Goal, Form, Inferences) :-
+    limited(Inferences, Goal),
+    !,
+    host_do(hold_answer),
+    \+ \+ catch(answer(Form, false, _), _, true).
+
+%% limited(+Inferences, :Goal) is nondet.
+limited(Inferences, Goal) :-
+    (   Inferences == 0 -> call(Goal)
+    ;   statistics(inferences, Before),
+        Since = since(Before),
+        (   call_with_inference_limit(Goal, Inferences, _) *-> check_inferences(Since, Inferences)
+        ;   check_inferences(Since, Inferences),
+            fail
+        )
+    ).
+
+% The goal may have caught the exception by which the limit ends it.
+check_inferences(Since, Most) :-
+    statistics(inferences, Now),
+    arg(1, Since, Before),
+    ( Now-Before > Most -> host_do(inferences) ; nb_setarg(1, Since, Now) ).
+
+%%%% What the host calls in the middle of a request (`nested.rs`). If these fail, the goal comes to solve/3.
+
+goal_of(Text, Goal-Names) :-
+    program_module(Module),
+    catch(read_goal(Text, Module, Goal, Names), _, fail).
+
+text_of(Value, Text) :-
+    catch(term_text(Value, 699, [], Text), _, fail).
+
+answers_of(Wanted, Most, Goal, Values, Answers) :-
+    program_module(Module),
+    catch(
+        (   \+ may_change(Module, Goal),
+            abolish_all_tables,
+            statistics(inferences, Before),
+            call_with_inference_limit(findall(Values, plain_answer(Wanted, Module:Goal, Values), Answers), Most, _),
+            statistics(inferences, After),
+            After-Before < Most
+        ),
+        _,
+        fail
+    ).
+
+plain_answer(Wanted, Goal, Values) :-
+    ( Wanted == first -> once(Goal) ; call(Goal) ),
+    ( residuals(Values, _, []) -> true ; throw(constrained) ).

@@ -1,0 +1,151 @@
+/** Hooks into SWI-Prolog's loader: where files come from, and Synod's declarations. */
+
+:- module(synod_loader, [load_source/2]).
+
+:- use_module(library(lists), [member/2, selectchk/3]).
+:- use_module(library(synod), []).
+:- use_module(library(synod_facts)).
+:- use_module(library(synod_host)).
+:- use_module(library(synod_problems)).
+:- use_module(library(synod_program)).
+
+:- dynamic(declared/3).         % Module, Declaration, Place: to be looked at when all is loaded
+:- dynamic(is_check/0).         % a module is to be published
+:- dynamic(lent/3).             % Priority, Type, Name: an operator for declarations
+
+%% load_source(+File, -Module) is det.
+load_source(File, Module) :-
+    ( host(is_check, true) -> assertz(is_check) ; true ),
+    host(packs, Packs),
+    forall(member(Pack, Packs), ( assertz(synod_program:pack(Pack)), pack_attach(Pack, [duplicate(replace)]) )),
+    setup_call_cleanup(open_source(File, Stream), load_files(user:File, [stream(Stream)]), close(Stream)),
+    % They would change how terms are written.
+    forall(( retract(lent(Priority, Type, Name)), current_op(Priority, Type, user:Name) ), op(0, Type, user:Name)),
+    ( module_property(Module, file(File)) -> true ; Module = user ).
+
+% All engines of an agent read the same bytes, even if the file changes.
+open_source(File, Stream) :-
+    host(source(File), Text),
+    open_string(Text, Stream),
+    set_stream(Stream, file_name(File)).
+
+load(net(Name0), Module, Options) :-
+    ( Name0 = @(Plain, Version), ground(Name0) -> atomic_list_concat([Plain, @, Version], Name) ; Name = Name0 ),
+    must_be(atom, Name),
+    host(module(Name), File),
+    load_files(Module:File, Options).
+load(library(synod), Module, _) :-
+    is_own_module(Module),
+    \+ synod_program:uses_synod,
+    assertz(synod_program:uses_synod),
+    forall(
+        ( member(op(Priority, Type, Name), [op(1150, fx, exported), op(1150, fx, replicated), op(200, xfx, @)]), \+ current_op(_, _, user:Name) ),
+        ( op(Priority, Type, user:Name), assertz(lent(Priority, Type, Name)) )
+    ),
+    fail.
+% A program for Scryer can be tried as it is. What these libraries have in common with SWI-Prolog needs no import here.
+load(library(Name), Module, Options) :-
+    memberchk(Name, [between, clpz, dcgs, files, format, iso_ext, swi]),
+    \+ exists_source(library(Name)),
+    ( Name == clpz -> load_files(Module:library(clpfd), Options) ; true ).
+load(File, Module, Options0) :-
+    atomic(File),
+    is_own_module(Module),
+    once(( member(Option, [must_be_module(true), encoding(_)]), selectchk(Option, Options0, Options) )),
+    load_files(Module:File, Options).
+
+directive(agent(Options), Module, []) :-
+    \+ current_predicate(Module:agent/1),
+    synod:declare_agent(Options).
+% The host has decoded the file.
+directive(encoding(_), _, []).
+directive(table(Tables), _, _) :-
+    \+ synod_program:is_incremental,
+    once(( sub_term(Kind, Tables), ( Kind == incremental ; Kind == monotonic ) ; current_prolog_flag(table_incremental, true) )),
+    assertz(synod_program:is_incremental),
+    fail.
+directive(set_prolog_flag(double_quotes, Value), Module, _) :-
+    Value == chars,
+    note(Module, chars),
+    fail.
+directive(Declaration, Module, Clauses) :-
+    synod_program:uses_synod,
+    declaration(Declaration, Module, Clauses).
+directive(Goal, Module, []) :-
+    is_check,
+    (   sub_term(Halt, Goal), callable(Halt), functor(Halt, halt, _, _) ->
+        refuse('a module of the space that calls halt would end every agent which loads it')
+    ;   functor(Goal, initialization, _) -> true
+    ;   own_predicate(Module:Goal)
+    ).
+
+declaration(replicated(PIs), Module, []) :-
+    synod:declare_replicated(PIs, Declared),
+    forall(member(d(Name, Arity, _), Declared), replicate(Module, Name, Arity)).
+declaration(exported(PIs), Module, Clauses) :-
+    declaration(exported(PIs, []), Module, Clauses).
+declaration(exported(PIs, Options), Module, []) :-
+    synod:declare_exported(PIs, Options),
+    forall(synod:item(PIs, exported/1, PI), note(Module, exported(PI))).
+declaration(invariant(Name, Goal), Module, []) :-
+    \+ current_predicate(Module:invariant/2),
+    note(Module, invariant(Name, Goal)).
+declaration(use_module(What, PIs), Module, Clauses) :-
+    nonvar(What),
+    What = remote(Agent),
+    must_be(atom, Agent),
+    must_be(list, PIs),
+    note(Module, remote(Agent, PIs)),
+    synod:stubs(PIs, Agent, Clauses).
+declaration((First, Rest), _, [(:- synod_loader:run(First)), (:- synod_loader:run(Rest))]) :-
+    once(( synod:item((First, Rest), (:-)/1, Goal), memberchk(Goal, [replicated(_), exported(_), exported(_, _), agent(_)]) )).
+
+run(Directive) :-
+    prolog_load_context(module, Module),
+    (   directive(Directive, Module, Goals) -> forall(member((:- Goal), Goals), Goal)
+    ;   Module:Directive
+    ).
+
+note(Module, Declaration) :-
+    place(Place),
+    assertz(declared(Module, Declaration, Place)).
+
+refuse(What) :-
+    place(Place),
+    problem(error, Place, What).
+
+refuse_foreign(Clause) :-
+    ( Clause = (Head :- _) -> true ; Head = Clause ),
+    nonvar(Head),
+    Head = Other:Plain,
+    in_program(Module),
+    Other \== Module,
+    prolog_load_context(term, Read),
+    Read =@= Clause,
+    functor(Plain, Name, Arity),
+    refuse('~q belongs to the module ~q: a module of the space defines only its own predicates'-[Name/Arity, Other]).
+
+in_program(Module) :-
+    source_location(File, _),
+    is_own_file(File),
+    prolog_load_context(module, Module).
+
+% The hooks stand last, since they apply from here on.
+:- multifile(prolog:open_source_hook/3).
+
+prolog:open_source_hook(File, Stream, Options) :-
+    is_own_file(File),
+    thread_self(main),
+    \+ ( memberchk(encoding(Encoding), Options), Encoding \== default ),
+    open_source(File, Stream).
+
+user:prolog_load_file(Module:What, Options) :-
+    load(What, Module, Options).
+
+system:term_expansion((:- Directive), Clauses) :-
+    nonvar(Directive),
+    in_program(Module),
+    directive(Directive, Module, Clauses).
+system:term_expansion(Clause, []) :-
+    is_check,
+    refuse_foreign(Clause).

@@ -1,0 +1,63 @@
+%%%% SWI-Prolog's part of library(synod_test). Each test runs in a fork.
+
+add_fact(Fact) :-
+    fact_module(Fact, Module),
+    synod_builtins:assertz(Module:Fact).
+
+fact_module(Fact, Module) :-
+    ( synod_facts:declared(Fact, Module) -> true ; Module = user ).
+
+is_dynamic(Name, Arity) :-
+    functor(Head, Name, Arity),
+    predicate_property(user:Head, dynamic).
+
+handler_module(Module) :-
+    ( synod_program:own_predicate(Module:on(_)) -> true ; Module = user ).
+
+used_head(Trigger) :-
+    handler_module(Module),
+    clause(Module:on(Trigger), _).
+
+begin_test :-
+    flag(synod_test_index, _, 1).
+
+next_index(Index) :-
+    flag(synod_test_index, Index, Index+1).
+
+clean_up.
+
+joined(Parts, Text) :-
+    atomics_to_string(Parts, Text).
+
+% A test of plunit is one of ours, too. That library says what is wrong with it.
+run_unit_test(Test) :-
+    stream_property(Log, alias(user_error)),
+    with_output_to(string(Said), setup_call_cleanup(
+        ( current_output(Output), set_stream(Output, alias(user_error)) ),
+        ( plunit:run_tests(Test) -> Has = passed ; Has = failed ),
+        set_stream(Log, alias(user_error))
+    )),
+    ( Has == passed -> true ; normalize_space(string(Why), Said), throw(failed([said(Why)])) ).
+
+note_case(Clause, Clauses) :-
+    nonvar(Clause),
+    Clause = (Head :- Body),
+    nonvar(Head),
+    ( Head = test(Name) ; Head = test(Name, _) ),
+    prolog_load_context(file, File),
+    synod_program:is_own_file(File),
+    prolog_load_context(module, Module),
+    (   atom_concat(plunit_, Unit, Module) ->
+        \+ case(Unit:Name, _),
+        assertz(case(Unit:Name, synod_test:run_unit_test(Unit:Name))),
+        fail
+    ;   Head = test(_) -> expand_goal(Body, Expanded), Goal = Module:Expanded
+    ;   sub_atom(File, _, _, 0, '_test.pl'),
+        Goal = throw(failed([said("a test with options stands between begin_tests/1 and end_tests/1")]))
+    ),
+    assertz(case(Name, Goal)),
+    Clauses = [].
+
+% Clauses of test/1 in two files would replace each other, so they are kept here.
+user:term_expansion(Clause, Clauses) :-
+    note_case(Clause, Clauses).

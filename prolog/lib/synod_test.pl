@@ -1,0 +1,186 @@
+/** Tests of a program, which `synod test FILE` runs.
+
+```prolog
+test(a_deposit_adds_up) :-
+    given(account(alice, 10)),
+    event(deposit(alice, 5)),
+    expect(account(alice, 15)).
+```
+
+The clauses of `test/1` stand in the program, or beside `bank.pl` in `bank_test.pl`. Each test sees the program without
+facts, and what it writes is rolled back. Messages, timers and subscriptions of its handlers are recorded and not
+performed: `expect(effect(after(5, clear)))`. Time passes only by elapse/1, an activity ends only by result/2, and any
+other trigger comes by trigger/1.
+
+A handler that fails or throws writes nothing and has no effects, and event/1 then throws `failed(Why)`. So this tests
+that a handler fails:
+
+```prolog
+test(no_overdraft) :-
+    given(account(alice, 10)),
+    catch((event(withdraw(alice, 20)), fail), failed(_), true),
+    expect(account(alice, 10)).
+```
+
+A reply and a refusal are effects: `expect(effect(reply(X)))`, `expect(effect(refuse(Why)))`. event/1 succeeds after both.
+
+`use_module(net(fees))` takes `fees.pl` beside the program. No other agent runs: clauses in the file with the tests stand
+in for the predicates of `use_module(remote(Agent), PIs)`.
+*/
+
+:- module(synod_test, [effect/1, elapse/1, event/1, expect/1, given/1, pending/1, result/2, trigger/1]).
+
+:- use_module(library(lists), [nth1/3]).
+:- use_module(library(synod)).
+:- use_module(library(synod_printing), [ball_chars/2]).
+:- use_module(library(synod_system)).
+
+:- dynamic(case/2).             % Name, Goal
+
+:- meta_predicate(expect(0)).
+
+%% given(+Facts) is det.
+%
+% Adds a fact, or a list of them. The test fails if their predicate is neither replicated nor dynamic.
+given(Facts) :-
+    (   Facts = [Fact|Rest] -> given(Fact), given(Rest)
+    ;   Facts == [] -> true
+    ;   undeclared(Facts, PI) -> throw(failed([undeclared(PI)]))
+    ;   add_fact(Facts), fresh_tables
+    ).
+
+undeclared(Fact, Name/Arity) :-
+    Fact \= _:_,
+    Fact \= (_ :- _),
+    functor(Fact, Name, Arity),
+    \+ is_replicated(Name, Arity),
+    \+ is_dynamic(Name, Arity).
+
+%% event(+Term) is det.
+%
+% Has the program handle an event, as if somebody had broadcast Term. It is an error if no handler takes it. The
+% events of a test have the positions 1-1, 2-1 and so on.
+event(Term) :-
+    event_from(test, Term).
+
+event_from(From, Term) :-
+    next_index(Index),
+    trigger(event(Index-1, From, Term)).
+
+%% elapse(+Seconds) is det.
+%
+% Moves the test's clock, which begins at 2026-01-01T00:00:00Z. Seconds is evaluated, as in `elapse(30*86400)`. The scheduled
+% events and the timers on the way are handled, each at its own `event_time/1`, unless no clause matches.
+elapse(Expression) :-
+    Seconds is Expression,
+    host(test_agenda(after(Seconds)), Until),
+    repeat,
+    host(test_agenda(next(Until)), Due),
+    (   Due == none -> !
+    ;   Due = event(Term) -> \+ \+ used_head(event(_, schedule, Term)), event_from(schedule, Term), fail
+    ;   \+ \+ used_head(Due), trigger(Due), fail
+    ).
+
+%% pending(?What) is nondet.
+%
+% What the handlers of this test have planned and is not over: `event(Term)`, `timer(Term)` or `activity(Key, Work)`.
+pending(What) :-
+    host(test_agenda(pending), All),
+    member(What, All).
+
+%% result(?Key, +Result) is det.
+%
+% Ends the first pending activity that matches Key with `ok(Value)` or `error(Why)`, and has that handled if a clause
+% matches. The test fails if there is no such activity.
+result(Key, Result) :-
+    expect(synod_test:pending(activity(Key, _))),
+    (   nonvar(Result), ( Result = ok(_) ; Result = error(_) ) -> host(test_agenda(ended(Key)), _)
+    ;   throw(error(domain_error(ok_or_error, Result), result/2))
+    ),
+    (   \+ used_head(activity(Key, Result)) -> true
+    ;   trigger(activity(Key, Result))
+    ).
+
+%% trigger(+Trigger) is det.
+%
+% The same for any trigger of on/1, such as `timer(Term)`.
+trigger(Trigger) :-
+    handler_module(Module),
+    fresh_tables,
+    (   catch(synod:transaction(Module:on(Trigger)), Ball, Why = [threw(Ball), handling(Trigger)]) -> true
+    ;   Why = [no_handler(Trigger)]
+    ),
+    fresh_tables,
+    (   host(has_refused, true) -> true
+    ;   var(Why) -> true
+    ;   throw(failed(Why))
+    ).
+
+%% effect(?Effect) is nondet.
+%
+% What the handlers of this test have done outside of the facts: `after(Seconds, Term)`, `every(Seconds, Term)`,
+% `cancel(Term)`, `broadcast(Term)`, `publish(Topic, Term)`, `send(Agent, Term)`, `udp_send(Scope, Term)`, `subscribe(Topic)`,
+% `unsubscribe(Topic)`, `watch(PI)`, `unwatch(PI)`, and the calls about schedules and activities. Whole seconds are integers.
+effect(Effect) :-
+    host(effects, Effects),
+    member(Effect, Effects).
+
+%% expect(:Goal) is det.
+%
+% The test fails, and says so, if Goal does. The variables of Goal are bound, for what follows.
+expect(Goal) :-
+    (   call(Goal) -> true
+    ;   throw(failed([expected(Goal)]))
+    ).
+
+% names(-Names): those of all tests, as strings.
+names(Names) :-
+    findall(Text, ( case(Name, _), ball_chars(Name, Text) ), Names).
+
+% tested(+N, -Why): runs the Nth test. Why is empty if it has passed.
+tested(N, Why) :-
+    findall(Goal, case(_, Goal), Goals),
+    nth1(N, Goals, Goal),
+    catch(synod:transaction(synod_test:attempt(Goal)), Ball, true),
+    (   nonvar(Ball), Ball = tested(Why0) -> Why = Why0
+    ;   ball_chars(Ball, Why)
+    ).
+
+% What is thrown rolls the transaction back.
+attempt(Goal) :-
+    host_do(test),
+    begin_test,
+    (   catch(user:Goal, Ball, true) ->
+        (   var(Ball) -> Why = []
+        ;   why(Ball, Why0),
+            with_hint(Ball, Why0, Why)
+        )
+    ;   Why = "a goal of it failed; expect(Goal) says which"
+    ),
+    throw(tested(Why)).
+
+why(Ball, Why) :-
+    (   Ball = failed([expected(Goal0)]) -> ( Goal0 = _:Goal -> true ; Goal = Goal0 ), said("expected ", Goal, "", Why)
+    ;   Ball = failed([undeclared(PI)]) -> said("", PI, " is given, and neither replicated nor dynamic", Why)
+    ;   Ball = failed([said(Text)]) -> Why = Text
+    ;   Ball = failed([no_handler(event(_, _, Term))]) ->
+        said("no handler takes the event ", Term, ", or it failed", Why)
+    ;   Ball = failed([no_handler(Trigger)]) -> said("on(", Trigger, ") failed", Why)
+    ;   Ball = failed([threw(Error), handling(event(_, _, Term))]) ->
+        said("the handler of ", Term, " threw ", Why0),
+        said(Why0, Error, "", Why)
+    ;   said("it threw ", Ball, "", Why)
+    ).
+
+with_hint(Ball, Why0, Why) :-
+    ( Ball = failed([threw(Error)|_]) ; Ball = Error ),
+    nonvar(Error),
+    Error = error(existence_error(agent, Agent), _),
+    !,
+    joined([Why0, "; no other agent runs in a test: import the predicate by use_module(remote("], Before),
+    said(Before, Agent, "), [Name/Arity]), and write a clause that stands in for it into the _test.pl file", Why).
+with_hint(_, Why, Why).
+
+said(Before, Term, After, Text) :-
+    ball_chars(Term, Chars),
+    joined([Before, Chars, After], Text).

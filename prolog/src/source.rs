@@ -1,0 +1,39 @@
+//! The files of a program as text, for any machine.
+
+use std::borrow::Cow;
+use synod_core::plain_text::{TextError, decode, from_latin_1};
+use synod_term::text::{PieceKind, Pieces};
+
+/// The names of ISO 8859-1 in `:- encoding(NAME).`
+const LATIN_1: [&str; 4] = ["iso_latin_1", "latin_1", "latin1", "iso-8859-1"];
+
+/// The part of a file in which its encoding can be declared.
+const MAX_HEAD_BYTES: usize = 4096;
+
+/// Returns the text of a program's file. A declaration such as `:- encoding(iso_latin_1).` counts if it stands before
+/// the first other clause.
+pub fn decoded(bytes: &[u8]) -> Result<Cow<'_, str>, TextError> {
+    let head = String::from_utf8_lossy(&bytes[..bytes.len().min(MAX_HEAD_BYTES)]);
+    let code: String = code(&head).collect();
+    let declared = code.strip_prefix(":-encoding(").and_then(|rest| rest.split(')').next());
+    let declared = declared.unwrap_or_default().trim_matches('\'').to_lowercase();
+    // A text that has been decoded, as for another node, still has its declaration.
+    match LATIN_1.contains(&&*declared) && std::str::from_utf8(bytes).is_err() {
+        true => Ok(Cow::Owned(from_latin_1(bytes))),
+        false => decode(bytes),
+    }
+}
+
+/// Returns the pieces of a text that are neither comments nor blanks.
+pub(crate) fn code(text: &str) -> impl Iterator<Item = &str> {
+    Pieces::new(text).filter(|piece| !is_layout(piece)).map(|(_, piece)| piece)
+}
+
+/// Returns the comments and blanks with which a text begins.
+pub(crate) fn layout(text: &str) -> &str {
+    &text[..Pieces::new(text).take_while(is_layout).map(|(_, piece)| piece.len()).sum()]
+}
+
+fn is_layout((kind, piece): &(PieceKind, &str)) -> bool {
+    *kind == PieceKind::Comment || piece.trim().is_empty()
+}

@@ -1,0 +1,151 @@
+//! The requests that only SWI-Prolog makes. All others go on to the host.
+
+use super::machine::{Answer, Machine};
+use super::nested::Nested;
+use super::problem_text::message;
+use crate::engine::exit;
+use crate::engine::host::{Host, Reply};
+use crate::frame::{Problem, Role, Severity, Trigger};
+use crate::invariant::Source;
+use crate::library::FOR_SWI;
+use crate::source::decoded;
+use crate::terms::arguments::{arity_of, chars, indicators, items, predicate, take};
+use crate::terms::errors::{self, Ball};
+use synod_core::kb::Indicator;
+use synod_core::plain_text::{TextError, from_latin_1};
+use synod_term::Term;
+
+const NOT_UTF_8: &str = "the file is not UTF-8, and is read as ISO 8859-1: save it as UTF-8, or begin it with `:- encoding(iso_latin_1).`";
+
+pub(super) struct Adapter {
+    host: Host,
+    machine: &'static Machine,
+    /// The text of the program's own file.
+    text: String,
+    /// Whether predicates have been declared whose facts the replica lacks.
+    lacks_facts: bool,
+    is_loaded: bool,
+}
+
+impl Adapter {
+    pub(super) fn new(host: Host, machine: &'static Machine) -> Self {
+        Self { host, machine, text: String::new(), lacks_facts: true, is_loaded: false }
+    }
+
+    pub(super) fn serve(&mut self, name: &str, args: &mut [Term]) -> Result<Answer, Ball> {
+        let trigger = |it: &Trigger| {
+            it.value().decode().unwrap_or_else(|| exit::fail(exit::SETUP, "a trigger is no term"))
+        };
+        Ok(match self.request(name, args).inspect_err(|ball| self.host.note_error(ball))? {
+            Reply::Done => Answer::Term(Term::atom("k")),
+            Reply::Term(term) => Answer::Term(term),
+            Reply::Facts(page) => Answer::Facts(page),
+            Reply::Triggers(range) => {
+                Answer::Terms(self.host.triggers(range).iter().map(trigger).collect())
+            }
+        })
+    }
+
+    fn request(&mut self, name: &str, args: &mut [Term]) -> Result<Reply, Ball> {
+        let host = &mut self.host;
+        let is_check = matches!(host.start.role, Role::Check);
+        // Each fetch reads the whole base, so there is one for all declarations before it.
+        if self.lacks_facts && !is_check && matches!(name, "find" | "handles") {
+            self.lacks_facts = false;
+            host.fetch_facts()?;
+        }
+        match (name, args) {
+            ("next_goal", []) => {
+                return host.next_goal(|host, text, kind| {
+                    Ok(Some(host.unread_goal(Term::String(text.into()), kind)))
+                });
+            }
+            ("throw", [ball]) => return Err(take(ball)),
+            // It has been exported.
+            ("is_term", [_]) => {}
+            ("goal_threw", [text, ball @ ..]) => host.goal_threw(chars(text), ball.first()),
+            ("message", [what]) => return Ok(Reply::Term(Term::atom(message(what)))),
+            ("libraries", []) => {
+                let library = |(name, text): &(&str, &str)| {
+                    Term::structure("-", [Term::atom(*name), Term::string(*text)])
+                };
+                return Ok(Reply::Term(Term::List(FOR_SWI.iter().map(library).collect())));
+            }
+            ("packs", []) => {
+                let packs = host.start.swi.iter().flat_map(|swi| &swi.packs);
+                return Ok(Reply::Term(Term::List(packs.map(|it| Term::atom(&**it)).collect())));
+            }
+            ("is_check", []) => return Ok(is_check.into()),
+            ("source", [path]) => return self.source(&chars(path)).map(Reply::Term),
+            ("use_chars", []) => self.machine.use_chars(),
+            ("declare", [name, arity, keys]) if !self.is_loaded => {
+                let keys = items(keys).iter().map(arity_of).collect::<Result<_, _>>()?;
+                self.lacks_facts |= host.facts.replica.declare(predicate(name, arity)?, keys);
+            }
+            ("checked", []) => {
+                (self.lacks_facts, self.is_loaded) = (false, true);
+                return host.request(name, &mut []);
+            }
+            ("problem", [severity, file, line, column, what]) => {
+                let severity =
+                    if chars(severity) == "error" { Severity::Error } else { Severity::Warning };
+                let (file, line, column) = (chars(file), arity_of(line)?, arity_of(column)?);
+                host.add_problem(Problem { severity, file, line, column, text: message(what) });
+            }
+            ("invariant", args @ [_, _, _, _]) => {
+                args.iter_mut().for_each(Term::normalize);
+                let source = Source {
+                    facts: host.facts.replica.predicates().cloned().collect(),
+                    clauses: items(&args[2]).iter().collect(),
+                    opaque: indicators(&args[3])
+                        .iter()
+                        .map(|(name, n)| Indicator::new(name, *n))
+                        .collect(),
+                    ..Source::default()
+                };
+                host.declare_invariant(&source, &args[0], &args[1])
+                    .map_err(|why| Term::structure("invariant", [Term::atom(why)]))?;
+            }
+            ("loaded", []) => {
+                let start = &host.start;
+                if start.evaluates
+                    && start.limits.inferences == 0
+                    && !matches!(start.role, Role::Side { lasting: true, .. })
+                {
+                    host.evaluator = Some(Box::new(Nested::new(self.machine)));
+                }
+                return Ok(host.loaded(&self.text).into());
+            }
+            (name, args) => return host.request(name, args),
+        }
+        Ok(Reply::Done)
+    }
+
+    /// Returns the text of a file of the program.
+    fn source(&mut self, path: &str) -> Result<Term, Ball> {
+        let bytes = self.host.contents(path, std::fs::read(path).ok());
+        let bytes = bytes.ok_or_else(|| errors::existence("source_sink", Term::atom(path)))?;
+        let text = decoded(&bytes).unwrap_or_else(|error| {
+            // `swipl` only warns, and old programs have such bytes in their comments.
+            let (severity, text, rest) = match error {
+                TextError::NotUtf8 { .. } => {
+                    (Severity::Warning, NOT_UTF_8.to_owned(), from_latin_1(&bytes))
+                }
+                TextError::Binary => (Severity::Error, error.to_string(), String::new()),
+            };
+            self.host.add_problem(Problem {
+                severity,
+                file: path.to_owned(),
+                line: 1,
+                column: 1,
+                text,
+            });
+            rest.into()
+        });
+        let text = text.replace("\r\n", "\n").replace('\r', "\n");
+        if path == self.host.start.program {
+            self.text.clone_from(&text);
+        }
+        Ok(Term::String(text.into()))
+    }
+}
