@@ -33,7 +33,7 @@ fuzz_target!(|bytes: &[u8]| {
         && let Ok(Some(sealed)) = subjects.seal_fact(term, &mut BTreeSet::new())
     {
         let opened = subjects.open(&sealed).of(&sealed).expect("nothing was forgotten");
-        assert_eq!(Term::decode(&opened), Term::decode(term));
+        assert_eq!(Term::decode_spelled(&opened), Term::decode_spelled(term));
     }
 });
 

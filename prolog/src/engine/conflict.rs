@@ -38,7 +38,7 @@ fn name_in(call: &[u8], key: u64) -> Option<String> {
     let value = (1..=predicate.arity).find_map(|n| {
         let argument = shape::argument(call, n as usize)?;
         Keyer::new(&predicate, n).read(argument).iter().find(|read| read.0 == key)?;
-        let Ok(Term::Compound(_, args)) = Term::decode(call) else { return None };
+        let Ok(Term::Compound(_, args)) = Term::decode_spelled(call) else { return None };
         args.into_iter().nth(n as usize - 1)
     });
     Some(value.map_or_else(|| predicate.to_string(), |value| format!("{predicate} key {value}")))

@@ -25,8 +25,7 @@ pub(crate) fn answer(name: &str, args: &[Term]) -> Option<Result<Term, Ball>> {
 
 fn json_text(json: &Term, text: &Term) -> Result<Term, Error> {
     match text {
-        Term::String(text) | Term::Atom(text) => synod_json::from_text(text).map(left),
-        text if *text == Term::EMPTY => synod_json::from_text("").map(left),
+        text if let Some(text) = text.as_text() => synod_json::from_text(&text).map(left),
         text if text.is_ground() => Err(Error::Type("text", text.clone())),
         _ => synod_json::to_text(json).map(Term::string).map(right),
     }
@@ -48,4 +47,23 @@ fn left(value: Term) -> Term {
 
 fn right(value: Term) -> Term {
     Term::structure("-", [Term::Var(0), value])
+}
+
+/// Brings those arguments of a request of SWI-Prolog that the host interprets into the form that Scryer gives them.
+pub(crate) fn adapt_swi(name: &str, args: &mut [Term]) {
+    match (name, args) {
+        ("json_text", [json, _]) => *json = synod_json::from_dicts(json),
+        ("date_parse" | "date_format" | "date_add" | "date_parts", args) => {
+            args.iter_mut().for_each(Term::normalize)
+        }
+        ("schedule_event", [when, _]) => when.normalize(),
+        ("start_activity", [_, Term::Compound(name, args), _]) if &**name == "http" => {
+            adapt_swi(name, args)
+        }
+        ("http", [_, options]) => {
+            let bodies = options.parts_mut().filter(|it| it.functor() == Some(("json", 1)));
+            bodies.flat_map(Term::parts_mut).for_each(|json| *json = synod_json::from_dicts(json));
+        }
+        _ => {}
+    }
 }

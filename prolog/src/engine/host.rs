@@ -74,6 +74,8 @@ pub(crate) struct Host {
     asked: Asked,
     /// The goals of open calls to other agents, if the machine is told only the values of their variables.
     called: BTreeMap<u64, Shape>,
+    /// The goals of all open calls, if the machine needs their spellings in the answers.
+    spelled_calls: BTreeMap<u64, Term>,
 }
 
 /// The reply to a request.
@@ -131,6 +133,7 @@ impl Host {
             next_call: 0,
             asked: Asked::default(),
             called: BTreeMap::new(),
+            spelled_calls: BTreeMap::new(),
         };
         // Booting the machine and loading the program have one time limit.
         host.watchdog.start_timer();
@@ -165,6 +168,16 @@ impl Host {
             self.link.send(&FromEngine::Halted { status, warnings: self.loading.take_warnings() });
         }
         exit::success()
+    }
+
+    /// Whether the machine tells spellings apart.
+    pub(super) fn has_spellings(&self) -> bool {
+        self.start.swi.is_some()
+    }
+
+    /// Returns a term as the machine has it.
+    pub(super) fn native(&self, term: Term) -> Term {
+        if self.has_spellings() { term } else { term.normalized() }
     }
 
     pub(super) fn agent(&self) -> &str {

@@ -252,7 +252,7 @@ impl RunState {
                 Proposed::Conflict
             }
             Outcome::Refused { error } => Proposed::Refused(
-                Term::decode(&error).unwrap_or_else(|_| errors::system("refused")),
+                Term::decode_spelled(&error).unwrap_or_else(|_| errors::system("refused")),
             ),
             Outcome::Unknown { id } => {
                 let id = Term::string(id);

@@ -32,7 +32,7 @@ impl TestAgenda {
 
     /// Plans or cancels an entry as a space does.
     pub(super) fn set(&mut self, owner: &str, key: &Term, new: Option<Entry>) {
-        let is_it = |it: &Entry| it.owner == owner && it.key == *key;
+        let is_it = |it: &Entry| it.owner == owner && has_key(it, key);
         if let Some(new) = new.as_ref().filter(|it| repeats(it))
             && self
                 .entries
@@ -51,7 +51,7 @@ impl TestAgenda {
         let (delay, rule, key) = match (effect, arguments(&goal)) {
             (Effect::After { micros, .. }, [_, key]) => (micros, Term::atom(ONCE), key),
             (Effect::Every { micros, .. }, [period, key]) => {
-                self.remove(|it| it.owner == TIMERS && it.key == *key && repeats(it));
+                self.remove(|it| it.owner == TIMERS && has_key(it, key) && repeats(it));
                 (micros, Term::structure("every", [period.clone()]), key)
             }
             (Effect::Cancel { .. }, [key]) => return self.set(TIMERS, key, None),
@@ -72,7 +72,7 @@ impl TestAgenda {
             ("next", [until]) => self.next(number(until)?).unwrap_or(Term::atom("none")),
             ("pending", []) => Term::List(self.entries.values().map(shown).collect()),
             ("ended", [key]) => {
-                self.remove(|it| is_activity(it) && it.key == *key);
+                self.remove(|it| is_activity(it) && has_key(it, key));
                 Term::EMPTY
             }
             (name, _) => return Err(unknown(name)),
@@ -130,4 +130,9 @@ fn shown(Entry { owner, key, work, .. }: &Entry) -> Term {
         TIMERS => Term::structure("timer", [key.clone()]),
         _ => Term::structure("activity", [key.clone(), work.clone()]),
     }
+}
+
+fn has_key(entry: &Entry, key: &Term) -> bool {
+    let normal = |it: &Term| it.clone().normalized().encode();
+    normal(&entry.key) == normal(key)
 }

@@ -47,8 +47,7 @@ impl Shape {
             }
             Term::Compound(name, args) => {
                 let filled = args.iter().map(|arg| self.fill(arg, values)).collect();
-                // The name and the number of arguments are those of a term.
-                Term::compound(&**name, filled).unwrap_or_else(|_| term.clone())
+                Term::Compound(name.clone(), filled)
             }
             other => other.clone(),
         }

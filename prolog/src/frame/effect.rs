@@ -8,6 +8,7 @@ use crate::terms::arguments::{
 };
 use crate::terms::errors::Ball;
 use synod_term::Term;
+use synod_term::spelling::normal;
 
 wire_enum! {
     /// A side effect of a run.
@@ -153,7 +154,7 @@ impl Effect {
 
     /// Returns the goal that has caused it; none for output and lines of the log.
     pub(crate) fn goal(&self) -> Option<Term> {
-        let term = |bytes: &[u8]| Term::decode(bytes).ok();
+        let term = |bytes: &[u8]| Term::decode_spelled(bytes).ok();
         let atom = |name: &String| Term::atom(name.as_str());
         let (name, args) = match self {
             Self::Publish { topic, term: bytes } => ("publish", vec![atom(topic), term(bytes)?]),
@@ -189,7 +190,7 @@ impl Effect {
     /// Whether it takes back a trigger without a position that waits.
     pub fn cancels(&self, trigger: &Trigger) -> bool {
         match (self, trigger) {
-            (Self::Cancel { term }, Trigger::Timer { term: due }) => term == due,
+            (Self::Cancel { term }, Trigger::Timer { term: due }) => normal(term) == normal(due),
             (Self::UnwatchGoal { goal }, Trigger::Live { goal: due, .. }) => goal == due,
             (Self::Unsubscribe { topic }, Trigger::Message { topic: due, .. }) => topic == due,
             _ => false,

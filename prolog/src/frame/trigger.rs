@@ -308,7 +308,7 @@ fn place(position: &Position) -> Term {
 /// Returns `bytes(String)`, of the characters 0 to 255.
 fn octets(bytes: &[u8]) -> Term {
     let chars: String = bytes.iter().map(|byte| char::from(*byte)).collect();
-    Term::structure("bytes", [Term::string(chars)])
+    Term::structure("bytes", [Term::String(chars.into())])
 }
 
 /// Returns `ip(A,B,C,D)`, as in SWI-Prolog, or `ip6(Text)`. Text is no atom, since addresses are an open set.

@@ -178,7 +178,7 @@ impl Checker {
     fn check_ground(&self, fact: &[u8]) -> Result<(), Term> {
         let culprit = || Term::decode(fact).unwrap_or(Term::EMPTY);
         let error = || self.undecided(number::type_error("ground_fact", culprit()));
-        shape::is_ground(fact).then_some(()).ok_or_else(error)
+        (shape::is_ground(fact) || culprit().is_data()).then_some(()).ok_or_else(error)
     }
 
     fn undecided(&self, why: Term) -> Term {

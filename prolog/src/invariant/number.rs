@@ -72,7 +72,7 @@ impl Number {
     pub(super) fn term(&self) -> Term {
         match self {
             Self::Small(n) => Term::Integer(*n),
-            Self::Float(n) => Term::Float(*n),
+            Self::Float(n) => Term::Float(*n + 0.0),
             Self::Exact(term) => Term::clone(term),
         }
     }

@@ -97,7 +97,7 @@ impl Adapter {
         let no_term = |what| exit::fail(exit::SETUP, &format!("{what} is no term"));
         match done {
             Ok(Reply::Done) => return out.push('k'),
-            Ok(Reply::Term(term)) => text::write(&term, out),
+            Ok(Reply::Term(term)) => text::write(&term.normalized(), out),
             Ok(Reply::Facts(page)) => {
                 text::write_page(&page, out).unwrap_or_else(|| no_term("a fact of the replica"));
             }
@@ -105,7 +105,7 @@ impl Adapter {
                 .unwrap_or_else(|| no_term("a trigger")),
             Err(ball) => {
                 self.host.note_error(&ball);
-                text::write(&Term::structure("@error", [ball]), out);
+                text::write(&Term::structure("@error", [ball.normalized()]), out);
             }
         }
         out.push('.');

@@ -6,19 +6,17 @@ use synod_core::kb::Indicator;
 use synod_term::Term;
 
 pub(crate) fn decoded(bytes: &[u8]) -> Result<Term, Ball> {
-    Term::decode(bytes).map_err(|error| errors::system(format!("no term from the node: {error}")))
+    Term::decode_spelled(bytes)
+        .map_err(|error| errors::system(format!("no term from the node: {error}")))
 }
 
 pub(crate) fn unknown(name: &str) -> Ball {
     errors::existence("host_call", Term::atom(name))
 }
 
-/// Returns the text of an atom or a string.
+/// Returns the text of an atom, a string or a list of characters.
 pub(crate) fn chars(term: &Term) -> String {
-    match term {
-        Term::Atom(text) | Term::String(text) => text.to_string(),
-        _ => String::new(),
-    }
+    term.as_text().unwrap_or_default().into_owned()
 }
 
 /// Returns a number that came from the host, or that the library has checked.

@@ -18,7 +18,7 @@ impl From<Term> for Value<'_> {
 }
 
 impl Value<'_> {
-    /// Returns the whole term; none if a part is no term.
+    /// Returns the whole term with its spellings; none if a part is no term.
     pub(crate) fn decode(self) -> Option<Term> {
         self.decode_from(&mut 0)
     }
@@ -27,7 +27,7 @@ impl Value<'_> {
         match self {
             Self::Ground(term) => Some(term),
             Self::Encoded(bytes) => {
-                let (term, first) = (Term::decode(bytes).ok()?, *next_variable);
+                let (term, first) = (Term::decode_spelled(bytes).ok()?, *next_variable);
                 // A term has fewer variables than bytes.
                 *next_variable += bytes.len() as u32;
                 Some(if first == 0 { term } else { renumber_variables(term, first) })

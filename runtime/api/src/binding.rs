@@ -19,7 +19,7 @@ impl Binding {
     /// Returns it as a term. `None` for a number beyond 64 bits, which may be an integer that was rounded when it was read.
     pub fn term(&self) -> Option<Term> {
         match self {
-            Self::Text(text) => Some(Term::string(text.as_str())),
+            Self::Text(text) => Some(Term::String(text.as_str().into())),
             Self::Number(number) => number.as_i64().map(Term::Integer).or_else(|| {
                 Term::float(number.as_f64().filter(|float| float.abs() < i64::MAX as f64)?).ok()
             }),

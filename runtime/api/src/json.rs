@@ -23,7 +23,7 @@ pub const MAX_LEVELS: usize = 60;
 
 /// Converts an encoded term, or falls back to its text.
 pub fn of_encoded(term: Option<&[u8]>, text: &str) -> Value {
-    let term = term.and_then(|bytes| Term::decode(bytes).ok());
+    let term = term.and_then(|bytes| Term::decode_spelled(bytes).ok());
     let value = term.and_then(|term| value(&term, MAX_LEVELS));
     value.unwrap_or_else(|| json!({ "text": text }))
 }
@@ -55,7 +55,15 @@ fn value(term: &Term, levels: usize) -> Option<Value> {
 
 /// An encoded term as text, for people.
 pub fn text_of(bytes: &[u8]) -> String {
-    match Term::decode(bytes) {
+    text_in(bytes, false)
+}
+
+/// The same for a space that may keep spellings. Its rationals are written as SWI-Prolog reads them.
+pub fn text_in(bytes: &[u8], keeps_spellings: bool) -> String {
+    match Term::decode_spelled(bytes) {
+        Ok(term) if keeps_spellings || synod_term::spelling::is_spelled(bytes) => {
+            format!("{term:#}")
+        }
         Ok(term) => term.to_string(),
         Err(e) => format!("(cannot be read: {e})"),
     }

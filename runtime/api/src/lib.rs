@@ -101,7 +101,7 @@ impl BroadcastRequest {
     /// Returns a warning if the event has a variable without a value, which a handler would match with anything. One that
     /// begins with `_` is taken to be meant.
     pub fn warning(&self) -> Option<String> {
-        let read = text::read_named(&self.term, Dialect::Scryer).ok()?;
+        let read = text::read_named_as_written(&self.term, Dialect::Scryer).ok()?;
         let mut names = read.variables.iter().map(|(name, _)| name);
         let name =
             names.find(|name| !name.starts_with('_') && !self.bindings.contains_key(*name))?;

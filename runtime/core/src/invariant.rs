@@ -41,7 +41,7 @@ impl Definition {
             |of: &Indicator| Term::structure("/", [Term::atom(&*of.name), Term::integer(of.arity)]);
         let predicates = Term::list(predicates.iter().map(term).collect());
         let args = [Term::atom(owner), name, goal, Term::list(rules), predicates];
-        Ok(Term::structure(STORED, args).encode()?.into())
+        Ok(Term::structure(STORED, args).normalized().encode()?.into())
     }
 
     /// Reads a fact.

@@ -25,6 +25,7 @@ pub mod retention;
 mod samples;
 pub mod similar;
 pub mod snapshot;
+pub mod spellings;
 pub mod subject;
 pub mod time;
 pub mod transaction;

@@ -81,7 +81,7 @@ impl Report {
     /// Reads a note.
     pub fn decode(note: &[u8]) -> Option<Self> {
         let event = Self::event_in(note)?;
-        let Ok(Term::Compound(_, args)) = Term::decode(note) else { return None };
+        let Ok(Term::Compound(_, args)) = Term::decode_spelled(note) else { return None };
         let [_, _, name, term] = args.try_into().ok()?;
         let ending = Ending::ALL.into_iter().find(|it| name.predicate() == Some((it.name(), 0)))?;
         Some(Self { event, ending, term })

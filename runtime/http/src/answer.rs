@@ -88,7 +88,8 @@ fn wanted(request: &Request, headers: &HeaderMap) -> Term {
         None => Vec::new(),
     };
     let pairs = names.into_iter().flat_map(|name| {
-        let values = headers.get_all(name).into_iter().map(|value| Term::string(text_of(value)));
+        let values =
+            headers.get_all(name).into_iter().map(|value| Term::String(text_of(value).into()));
         values.map(|value| Term::structure("=", [Term::atom(name.as_str()), value]))
     });
     Term::list(pairs.collect())
@@ -98,7 +99,7 @@ fn wanted(request: &Request, headers: &HeaderMap) -> Term {
 fn decoded(form: Form, headers: &HeaderMap, body: &[u8]) -> Option<Term> {
     match form {
         Form::Bytes => return None,
-        Form::None => return Some(Term::EMPTY),
+        Form::None => return Some(Term::String("".into())),
         Form::ByType | Form::Json | Form::Text => {}
     }
     let kind = header(headers, CONTENT_TYPE).and_then(|kind| kind.parse::<Mime>().ok());
@@ -111,7 +112,7 @@ fn decoded(form: Form, headers: &HeaderMap, body: &[u8]) -> Option<Term> {
     let says_json = kind.is_some_and(|it| it.suffix().unwrap_or(it.subtype()) == mime::JSON);
     let is_json = form == Form::Json || form == Form::ByType && says_json;
     let json = if is_json { synod_json::from_text(&text).ok() } else { None };
-    Some(json.unwrap_or_else(|| Term::string(text)))
+    Some(json.unwrap_or_else(|| Term::String(text.into())))
 }
 
 fn retry_after(headers: &HeaderMap) -> Option<Duration> {

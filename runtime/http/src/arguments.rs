@@ -27,10 +27,8 @@ pub(crate) fn parts(term: &Term) -> (&str, &[Term]) {
 /// Returns the text of a string, an atom or a number.
 pub(crate) fn text(term: &Term) -> Result<String, Term> {
     match term {
-        Term::Atom(text) | Term::String(text) => Ok(text.to_string()),
-        Term::List(items) if items.is_empty() => Ok(String::new()),
         Term::Integer(_) | Term::Big(_) | Term::Float(_) => Ok(term.to_string()),
-        _ => Err(type_error("text", term)),
+        _ => term.as_text().map(Cow::into_owned).ok_or_else(|| type_error("text", term)),
     }
 }
 

@@ -8,12 +8,14 @@
 //! | `1`, `1.0` | the same integer, the nearest float |
 //! | `true`, `false`, `null` | these atoms; other atoms are written as strings |
 
+mod dicts;
 mod error;
 mod path;
 mod read;
 mod shape;
 mod write;
 
+pub use dicts::from_dicts;
 pub use error::{Error, MAX_BYTES, MAX_DEPTH};
 pub use path::get;
 pub use read::from_text;

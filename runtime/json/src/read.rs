@@ -5,7 +5,7 @@ use serde::de::{self, DeserializeSeed, Deserializer, MapAccess, SeqAccess, Visit
 use std::fmt;
 use synod_term::{BigInt, Term};
 
-/// Reads one JSON value. A byte order mark before it is ignored.
+/// Reads one JSON value, with its spellings. A byte order mark before it is ignored.
 pub fn from_text(text: &str) -> Result<Term, Error> {
     if text.len() > MAX_BYTES {
         return Err(Error::TooLong);
@@ -82,11 +82,11 @@ impl<'de> Visitor<'de> for &mut Reader<'_> {
         } else {
             self.passed += 1;
         }
-        Term::float(x).map_err(E::custom)
+        Term::float(x).map(|_| Term::Float(x)).map_err(E::custom)
     }
 
     fn visit_str<E>(self, text: &str) -> Result<Term, E> {
-        Ok(Term::string(text))
+        Ok(Term::String(text.into()))
     }
 
     fn visit_seq<A: SeqAccess<'de>>(self, mut array: A) -> Result<Term, A::Error> {
@@ -103,7 +103,7 @@ impl<'de> Visitor<'de> for &mut Reader<'_> {
         let mut pairs = Vec::new();
         while let Some(key) = object.next_key::<String>()? {
             let value = object.next_value_seed(&mut *self)?;
-            pairs.push(Term::structure("=", [Term::atom(key), value]));
+            pairs.push(Term::structure("=", [Term::Atom(key.into()), value]));
         }
         Ok(self.leave("object", pairs))
     }

@@ -5,7 +5,7 @@ use proptest::collection::vec;
 use proptest::prelude::*;
 use proptest::test_runner::RngSeed;
 use synod_json::{Error, MAX_BYTES, MAX_DEPTH, from_text, get, to_text};
-use synod_term::text::{Dialect, read};
+use synod_term::text::{Dialect, read, read_as_written};
 use synod_term::{BigInt, Term};
 
 fn term(text: &str) -> Term {
@@ -18,7 +18,7 @@ fn texts_and_terms_correspond() {
         (r#"{"b":1,"a":1.0,"b":null}"#, "object([b=1,a=1.0,b=null])"),
         (r#"["",[],{},"[]"]"#, r#"array(["",array([]),object([]),"[]"])"#),
         (r#"[["a","b"],"ab",true,"true"]"#, r#"array([array(["a","b"]),"ab",true,"true"])"#),
-        (r#"{"[]":1,"":2,"null":3}"#, "object([[]=1,''=2,null=3])"),
+        (r#"{"[]":1,"":2,"null":3}"#, "object(['[]'=1,''=2,null=3])"),
         (
             r#"{"$serde_json::private::RawValue":"1"}"#,
             r#"object(['$serde_json::private::RawValue'="1"])"#,
@@ -28,7 +28,7 @@ fn texts_and_terms_correspond() {
         ("-9223372036854775808", "-9223372036854775808"),
         ("-9223372036854775809", "-9223372036854775809"),
     ] {
-        assert_eq!(from_text(text), Ok(term(json)));
+        assert_eq!(from_text(text).ok(), read_as_written(json, Dialect::Scryer).ok());
         assert_eq!(to_text(&term(json)).unwrap(), text);
     }
 }
@@ -113,7 +113,7 @@ proptest! {
 
     #[test]
     fn a_term_comes_back_from_its_text(json in values()) {
-        prop_assert_eq!(from_text(&to_text(&json).unwrap()), Ok(json));
+        prop_assert_eq!(from_text(&to_text(&json).unwrap()).map(Term::normalized), Ok(json));
     }
 
     #[test]
@@ -124,4 +124,13 @@ proptest! {
         let is_json = serde_json::from_str::<serde_json::Value>(&text).is_ok();
         prop_assert_eq!(from_text(&text).is_ok_and(|json| json.encode().is_ok()), is_json);
     }
+}
+
+#[test]
+fn dicts_are_objects_and_lists_are_arrays() {
+    let json = read_as_written(r#"_{b:[[a],[],""],1:object([c=t{}])}"#, Dialect::Swi).unwrap();
+    assert_eq!(
+        to_text(&synod_json::from_dicts(&json)).unwrap(),
+        r#"{"1":{"c":{}},"b":[["a"],[],""]}"#
+    );
 }

@@ -8,10 +8,10 @@
 //!                     └──── decode ◄─────┴─► shape::…               queries on the bytes
 //! ```
 //!
-//! A [`Term`] is in **normal form**: terms that Scryer considers identical are equal values and have equal bytes. `[]`,
+//! In the **normal form**, terms that Scryer considers identical are equal values and have equal bytes. `[]`,
 //! `'[]'` and `""` are the empty list; a list of one-character atoms is a [`Term::String`]; `'.'(a,[])` is `[a]`;
-//! `rdiv(1,3)` is a rational; −0.0 is 0.0. The constructors ensure this. The variants are public for matching;
-//! [`Term::encode`] rejects a value that was built from them and is not in normal form.
+//! `rdiv(1,3)` is a rational; −0.0 is 0.0. The constructors ensure this. A term that is built from the
+//! variants may have a [`spelling`] instead, as SWI-Prolog needs it. What only that has is a [`Reserved`] compound.
 //!
 //! Depth counts the nesting of the encoding: a compound or a list is one level, and the items of a partial list are two
 //! levels below it.
@@ -23,10 +23,11 @@ extern crate self as synod_term;
 mod bytes;
 pub mod cbor;
 pub mod data;
+mod reserved;
 #[cfg(test)]
 pub(crate) mod samples;
 pub mod shape;
-mod spelling;
+pub mod spelling;
 pub mod swi;
 pub mod text;
 mod walk;
@@ -34,6 +35,7 @@ mod walk;
 pub use crate::cbor::Error as DecodeError;
 pub use num_bigint::BigInt;
 use num_bigint::{BigUint, Sign};
+pub use reserved::Reserved;
 
 /// The maximum nesting of compounds and lists. Dropping a [`Term`] is the only recursive operation; at this depth it
 /// fits into 2 MiB of stack.
@@ -52,7 +54,7 @@ pub const MAX_INTEGER_BYTES: usize = 64 << 10;
 /// larger rational remains the compound `rdiv(N, D)`, which evaluates to the same number.
 pub const MAX_RATIONAL_BYTES: usize = 1 << 10;
 
-/// A Prolog term in normal form.
+/// A Prolog term. The variants are described in normal form; [`spelling`] has the exceptions.
 pub enum Term {
     /// An integer of 64 bits.
     Integer(i64),
@@ -108,7 +110,7 @@ pub enum TermError {
     /// An integer beyond [`MAX_INTEGER_BYTES`].
     #[error("an integer of more than {MAX_INTEGER_BYTES} bytes")]
     IntegerTooLong,
-    /// Built from the variants, and not in normal form.
+    /// Built from the variants, and neither in normal form nor a spelling.
     #[error("not in normal form: {0}")]
     NotNormal(&'static str),
 }

@@ -93,6 +93,29 @@ pub(crate) fn term() -> impl Strategy<Value = Term> {
     nested.boxed()
 }
 
+/// A term from few parts, most of which have a spelling or exist only in SWI-Prolog, so that two are often alike.
+pub(crate) fn spelled() -> impl Strategy<Value = Term> {
+    use synod_term::text::{Dialect, read_as_written};
+    const LEAVES: &str = r#"a é [a] "a" [a,é] "aé" [é] [] "" '[]' [a|'[]'] [a|_] 0.0 -0.0 1r3 rdiv(1,3) rdiv(2,4) '' _
+        f() 1.0Inf -1.0Inf '$float'(inf) t{} '$sealed'("a") '$sealed'("a","b","")"#;
+    let leaves = LEAVES.split_whitespace().map(|it| read_as_written(it, Dialect::Swi).unwrap());
+    prop::sample::select(leaves.collect::<Vec<_>>()).prop_recursive(2, 6, 2, |inner| {
+        let items = prop::collection::vec(inner.clone(), 1..3);
+        let dict = |(key, value)| {
+            Term::structure(
+                "$dict",
+                [Term::Var(1), Term::List(vec![Term::structure("-", [key, value])])],
+            )
+        };
+        let key = prop::sample::select(vec![Term::atom("k"), Term::atom("+"), Term::Integer(-1)]);
+        prop_oneof![
+            ("f|-|=", items.clone()).prop_map(|(name, args)| Term::Compound(name.into(), args)),
+            items.prop_map(Term::List),
+            (key, inner).prop_map(dict),
+        ]
+    })
+}
+
 /// A term without arguments or items, apart from those of strings.
 pub(crate) fn shallow() -> impl Strategy<Value = Term> {
     prop_oneof![

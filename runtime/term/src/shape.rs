@@ -124,7 +124,7 @@ fn shape(term: &[u8]) -> Option<Shape<'_>> {
         Head::Tag(tag::IDENTIFIER) => Shape::Atom(r.text().ok()?),
         Head::Tag(tag::RATIONAL) => Shape::Rational,
         Head::Array(0) => Shape::Atom("[]"),
-        Head::Array(_) | Head::Text(_) => Shape::Cell,
+        Head::Array(_) | Head::Text(1..) => Shape::Cell,
         _ => Shape::Other,
     })
 }

@@ -1,12 +1,11 @@
 //! The datagrams of SWI-Prolog's `library(udp_broadcast)`: `%-prolog-`, a line break, and a term
 //! in canonical text, in ISO-8859-1.
 //!
-//! Reading rejects terms that Scryer does not have: dicts, infinities and NaN, compounds without arguments, and
-//! `'.'/2`, which is not a list in SWI-Prolog. Its `[]` and its atom `'[]'` both become `[]`. SWI-Prolog writes no
-//! operators; text with operators is read with those of ISO.
+//! Terms are read and written with their spellings, and what only SWI-Prolog has is a reserved compound. `'.'/2`, which is
+//! not a list there, is rejected. SWI-Prolog writes no operators; text with operators is read with those of ISO.
 //!
-//! Replies repeat terms as they were in the request ([`Asked`]). All others are written as in Scryer, which makes a
-//! list of characters a string. The output is ASCII: characters beyond ISO-8859-1 can only be sent escaped.
+//! Replies of Scryer, which has no spellings, repeat terms as they were in the request ([`Asked`]). The output is ASCII:
+//! characters beyond ISO-8859-1 can only be sent escaped.
 //!
 //! An application can replace the codec, so a datagram without the magic line may contain anything. It is
 //! [`DatagramError::NotSwi`], and has to be passed on as bytes.
@@ -72,7 +71,8 @@ pub enum DatagramError {
 
 /// Reads the message in a datagram.
 pub fn read(datagram: &[u8]) -> Result<Swi, DatagramError> {
-    let Term::Compound(name, args) = text::read(&text_of(datagram)?, Dialect::Swi)? else {
+    let Term::Compound(name, args) = text::read_as_written(&text_of(datagram)?, Dialect::Swi)?
+    else {
         return Err(DatagramError::NotAMessage);
     };
     let mut args = args.into_iter();

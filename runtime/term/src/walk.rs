@@ -13,6 +13,16 @@ impl Term {
         self.all_parts()
     }
 
+    /// The same, to be changed.
+    pub fn parts_mut(&mut self) -> impl Iterator<Item = &mut Self> {
+        let (parts, tail): (&mut [Self], _) = match self {
+            Self::List(parts) | Self::Compound(_, parts) => (parts, None),
+            Self::Partial(items, tail) => (items, Some(&mut **tail)),
+            _ => (&mut [], None),
+        };
+        parts.iter_mut().chain(tail)
+    }
+
     /// Whether the term has no variables.
     pub fn is_ground(&self) -> bool {
         let mut pending = vec![];

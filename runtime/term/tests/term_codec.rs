@@ -63,3 +63,17 @@ fn the_cddl_describes_every_term_and_little_else() {
         }
     }
 }
+
+#[test]
+fn spelled_terms_have_their_bytes_and_their_normal_form() {
+    for (hex, rest) in lines(include_str!("golden/spelled.txt")) {
+        let (normal, written) = rest.split_once(' ').expect("three columns");
+        assert_eq!(
+            text::read_as_written(written, Dialect::Scryer).unwrap().encode(),
+            Ok(bytes(hex))
+        );
+        assert_eq!(Term::decode_spelled(&bytes(hex)).unwrap().to_string(), written);
+        assert_eq!(synod_term::spelling::normal(&bytes(hex)), bytes(normal), "{written}");
+        assert!(schema().matches("term", &bytes(hex)), "{written}");
+    }
+}

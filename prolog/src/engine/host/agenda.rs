@@ -73,7 +73,7 @@ impl Host {
                 refused("rebuild")
             }
             [_, _, _] if matches!(role, Role::Side { lasting: true, .. }) => refused("toplevel"),
-            _ if !key.is_ground() => Err(unbound()),
+            _ if !key.is_data() => Err(unbound()),
             [when, _] => self.schedule(when, key).map(Some),
             [_, work, options] => self.activity(key, work, options).map(Some),
             _ => Ok(None),

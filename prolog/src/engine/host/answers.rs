@@ -92,7 +92,7 @@ impl Host {
     pub(super) fn answer_of_values(&self, values: &[Term]) -> Result<Option<frame::Answer>, Ball> {
         match &self.goals.variables {
             Some(Variables::Of(shape)) => {
-                let goal = shape.with(values).ok_or_else(other_values)?;
+                let goal = self.native(shape.with(values).ok_or_else(other_values)?);
                 answer_of_term(&Term::structure("answer", [goal, Term::EMPTY])).map(Some)
             }
             Some(Variables::Named { names, as_terms }) => {
@@ -122,7 +122,7 @@ impl Host {
         };
         let kind = Term::atom(if *as_terms { "terms" } else { "query" });
         let names = names.iter().map(|name| Term::atom(&**name)).collect();
-        Ok(Reply::Term(Term::structure("names", [kind, Term::list(names)])))
+        Ok(Reply::Term(Term::structure("names", [kind, Term::List(names)])))
     }
 
     /// Notes what the goal has thrown.

@@ -10,6 +10,7 @@ use std::collections::BTreeSet;
 use std::net::Ipv4Addr;
 use synod_core::subject::{KeyId, KeyRing};
 use synod_term::Term;
+use synod_term::spelling::normal;
 
 /// Keys that are requested at once, at most. The answer is a term.
 const MAX_KEYS: usize = 16_384;
@@ -35,7 +36,7 @@ impl Host {
         let (name, sandbox) = (chars(host), &self.start.sandbox);
         let is_name = !name.is_empty() && !name.contains(':') && name.parse::<Ipv4Addr>().is_err();
         if !(is_name && sandbox.on && sandbox.net) {
-            return Ok(Term::list(vec![host.clone()]));
+            return Ok(Term::List(vec![host.clone()]));
         }
         let what = encoded(&Term::structure("addresses", [host.clone()]))?.into();
         self.ask(Ask::About { what })
@@ -44,11 +45,11 @@ impl Host {
     /// Begins a goal of `once_outside/2`. Returns `done(Goal)` if it has an answer from before, else `none`.
     pub(super) fn begin_outside(&mut self, key: &Term) -> Result<Term, Ball> {
         if self.run.recorded.is_some() {
-            let known = self.run.test_answers.get(&*encoded(key)?).cloned();
+            let known = self.run.test_answers.get(&*normal(&encoded(key)?)).cloned();
             return Ok(known.map_or(Term::atom("none"), |it| Term::structure("done", [it])));
         }
         self.check_call(true)?;
-        let known = self.ask(Ask::Outside { key: encoded(key)?.to_vec() })?;
+        let known = self.ask(Ask::Outside { key: normal(&encoded(key)?).to_vec() })?;
         if known == Term::atom("none") {
             self.batch.callers.enter_outside();
         }
@@ -58,7 +59,7 @@ impl Host {
     /// Keeps the answer of such a goal.
     pub(super) fn end_outside(&mut self, key: &Term, goal: &Term) -> Result<(), Ball> {
         if self.run.recorded.is_some() {
-            self.run.test_answers.insert(encoded(key)?.to_vec(), goal.clone());
+            self.run.test_answers.insert(normal(&encoded(key)?).to_vec(), goal.clone());
             return Ok(());
         }
         self.batch.callers.leave_outside();

@@ -104,9 +104,11 @@ impl Host {
         self.check_call(true)?;
         let chunk = u32::try_from(number(chunk)?).unwrap_or(1);
         let shape = Shape::of(goal);
+        let spelled = self.has_spellings().then(|| goal.clone());
         let (agent, goal) = (chars(agent), encoded(goal)?.to_vec());
         let timeout_ms = number(timeout)?;
         let found = self.ask_agent(Question::Call { agent, goal, chunk, timeout_ms });
+        self.spelled_calls.extend(spelled.map(|goal| (found.call, goal)));
         self.called.extend(shape.map(|shape| (found.call, shape)));
         self.reply_answers(found)
     }
@@ -146,6 +148,7 @@ impl Host {
     /// Ends a call whose other answers nobody wants.
     pub(super) fn close_call(&mut self, call: u64) {
         self.called.remove(&call);
+        self.spelled_calls.remove(&call);
         self.link.send(&FromEngine::CallClose { call });
     }
 
@@ -180,7 +183,7 @@ impl Host {
     fn reply_answers(&mut self, found: SomeAnswers) -> Result<Reply, Ball> {
         let SomeAnswers { call, answers, more, error, output } = found;
         print(&output);
-        let mut terms = answers_of(&answers, &mut 0)?;
+        let mut terms = answers_of(&answers, self.spelled_calls.get(&call), &mut 0)?;
         if let Some(shape) = self.called.get(&call) {
             for term in &mut terms {
                 if let Some(values) = values_of(shape, term) {
@@ -190,6 +193,7 @@ impl Host {
         }
         if !more {
             self.called.remove(&call);
+            self.spelled_calls.remove(&call);
         }
         if let Some(error) = error {
             let error = decoded(&error)?;
@@ -217,6 +221,7 @@ impl Host {
             [agent, goal] => Ok(Called { agent: chars(agent), goal: encoded(goal)?.to_vec() }),
             _ => Err(errors::system("a call is no call")),
         };
+        let mut goals = items(calls).iter().map(|call| arguments(call).get(1));
         let calls = items(calls).iter().map(called).collect::<Result<Vec<_>, Ball>>()?;
         let wanted = match &*chars(wanted) {
             "all" => Wanted::All,
@@ -240,7 +245,8 @@ impl Host {
                 (None, Some(error)) => Term::structure("lost", [decoded(&error)?]),
                 (None, None) => Term::atom("end"),
             };
-            let answers = Term::list(answers_of(&answers, &mut variables)?);
+            let goal = goals.next().flatten().filter(|_| self.has_spellings());
+            let answers = Term::list(answers_of(&answers, goal, &mut variables)?);
             terms.push(Term::structure("r", [answers, end]));
         }
         Ok(Reply::Term(Term::list(terms)))
@@ -255,12 +261,19 @@ fn values_of(shape: &Shape, answer: &Term) -> Option<Term> {
     }
 }
 
-/// Decodes answers. Each has variables of its own, numbered from where those of the last one end.
-fn answers_of(answers: &[Vec<u8>], variables: &mut u32) -> Result<Vec<Term>, Ball> {
+/// Decodes answers, spelled like their goal if that is given.
+/// Each has variables of its own, numbered from where those of the last one end.
+fn answers_of(
+    answers: &[Vec<u8>],
+    goal: Option<&Term>,
+    variables: &mut u32,
+) -> Result<Vec<Term>, Ball> {
     let mut terms = Vec::with_capacity(answers.len() + 1);
     for answer in answers {
         *variables = variables.wrapping_add(VARIABLES_PER_ANSWER);
-        terms.push(renumber_variables(decoded(answer)?, *variables));
+        let mut answer = renumber_variables(decoded(answer)?, *variables);
+        answer.parts_mut().zip(goal).for_each(|(solved, goal)| solved.spell_like(goal));
+        terms.push(answer);
     }
     Ok(terms)
 }

@@ -162,7 +162,9 @@ impl Host {
 
     /// Returns what the machine is to solve for another agent. `None` if it was answered here.
     fn called(&mut self, goal: &[u8]) -> Result<Option<Term>, Ball> {
-        let goal = Term::decode(goal).map_err(|e| errors::system(format!("the goal: {e}")))?;
+        let goal =
+            Term::decode_spelled(goal).map_err(|e| errors::system(format!("the goal: {e}")))?;
+        let goal = self.native(goal);
         // Whoever imports something asks whether it is there.
         if matches!(&goal, Term::Compound(name, args) if &**name == "$exports" && args.len() == 1) {
             let exports = Term::structure("$exports", [self.loading.access.indicators()]);

@@ -15,6 +15,9 @@ use synod_term::Term;
 impl Host {
     /// Carries out a request, whose arguments it may take.
     pub(crate) fn request(&mut self, name: &str, args: &mut [Term]) -> Result<Reply, Ball> {
+        if self.has_spellings() {
+            conversions::adapt_swi(name, args);
+        }
         match (name, args) {
             // The most frequent request: an answer for another agent, which may not be the last.
             ("v", values) => self.answered_values(true, values),

@@ -52,6 +52,7 @@ impl Buckets {
 impl Bucket {
     fn of(fact: &[u8]) -> Option<Self> {
         let first = shape::argument(fact, 1).filter(|first| !shape::is_variable(first))?;
+        let first = &*synod_term::spelling::normal(first);
         Some(match shape::functor(first) {
             Some((".", 2)) => Self::List,
             Some((name, arity)) => Self::Compound(name.into(), arity),

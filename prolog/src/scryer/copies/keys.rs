@@ -105,6 +105,7 @@ impl Copies {
             self.drop_keys(indicator);
             return;
         }
+        let first = &*synod_term::spelling::normal(first);
         let Some(key) = keys.get_mut(first) else { return };
         key.lookups = 0;
         if key.copy.is_some() {

@@ -4,7 +4,7 @@ use super::SCHEDULES;
 use super::notes::{Head, Instruction};
 use crate::kb::Indicator;
 use std::collections::{BTreeMap, BTreeSet};
-use synod_term::shape;
+use synod_term::{shape, spelling};
 
 /// When entries are due, and their numbers. A number is never used again.
 pub type Queue = BTreeSet<(u64, i64)>;
@@ -90,5 +90,5 @@ fn kind(head: &Head<'_>) -> Option<Indicator> {
 }
 
 fn hash(key: &[u8]) -> [u8; 16] {
-    blake3::hash(key).as_bytes().first_chunk().copied().unwrap_or_default()
+    blake3::hash(&spelling::normal(key)).as_bytes().first_chunk().copied().unwrap_or_default()
 }

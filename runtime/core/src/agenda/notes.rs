@@ -21,7 +21,7 @@ pub fn predicate() -> Indicator {
 pub struct Entry {
     /// The agent of an activity, or [`super::SCHEDULES`].
     pub owner: String,
-    /// The key of an activity, or the event of a schedule. It is ground.
+    /// The key of an activity, or the event of a schedule. Its only variables are tags of dicts.
     pub key: Term,
     /// When it is carried out next, in microseconds since 1970.
     pub due: u64,
@@ -52,9 +52,9 @@ impl Entry {
         let Instruction::Plan(Head { owner, due, .. }) = Instruction::of(note)? else {
             return None;
         };
-        let Ok(Term::Compound(_, args)) = Term::decode(note) else { return None };
+        let Ok(Term::Compound(_, args)) = Term::decode_spelled(note) else { return None };
         let [_, key, _, rule, work, progress] = args.try_into().ok()?;
-        Some(Self { owner: owner.to_owned(), key, due, rule, work, progress })
+        Some(Self { owner: owner.to_owned(), key, due, rule: rule.normalized(), work, progress })
     }
 }
 

@@ -247,44 +247,26 @@ impl Command {
     /// Checks that all facts and events are terms in canonical form. A node does so before it proposes commands from
     /// outside.
     pub fn check_terms(&self) -> Result<(), synod_term::DecodeError> {
-        match self {
-            Self::Transact(transaction) => {
-                if let Origin::Agent { record, .. } = &transaction.origin {
-                    for term in record.triggers.iter().chain(&record.sent) {
-                        synod_term::Term::decode(term)?;
-                    }
-                }
-                for op in &transaction.ops {
-                    match op {
-                        Op::Assert { fact: term, .. }
-                        | Op::Emit { event: term }
-                        | Op::Note { note: term } => {
-                            synod_term::Term::decode(term)?;
-                        }
-                        Op::Retract { .. } => {}
-                    }
-                }
-                Ok(())
+        self.terms().try_for_each(|term| synod_term::Term::decode_spelled(term).map(drop))
+    }
+
+    /// The facts, events, notes and records in it.
+    pub fn terms(&self) -> impl Iterator<Item = &Bytes> {
+        let (ops, origin, event) = match self {
+            Self::Transact(it) => (&it.ops[..], Some(&it.origin), None),
+            Self::Letter(it) => (&[][..], None, Some(&it.event)),
+            _ => (&[][..], None, None),
+        };
+        let record =
+            if let Some(Origin::Agent { record, .. }) = origin { Some(record) } else { None };
+        let recorded = record.into_iter().flat_map(|it| it.triggers.iter().chain(&it.sent));
+        let written = ops.iter().filter_map(|op| match op {
+            Op::Assert { fact: term, .. } | Op::Emit { event: term } | Op::Note { note: term } => {
+                Some(term)
             }
-            Self::Letter(letter) => synod_term::Term::decode(&letter.event).map(drop),
-            Self::OpenSession { .. }
-            | Self::Reserve(_)
-            | Self::Unreserve { .. }
-            | Self::Claim(_)
-            | Self::Release { .. }
-            | Self::DropLetters { .. }
-            | Self::PublishModule { .. }
-            | Self::Admit(_)
-            | Self::IssueTicket(_)
-            | Self::RevokeTickets { .. }
-            | Self::Configure(_)
-            | Self::Recover(_)
-            | Self::Checkpoint(_)
-            | Self::Rewind(_)
-            | Self::Raise { .. }
-            | Self::CorrectTime
-            | Self::Exchange(_) => Ok(()),
-        }
+            Op::Retract { .. } => None,
+        });
+        recorded.chain(written).chain(event)
     }
 }
 

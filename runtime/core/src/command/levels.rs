@@ -6,12 +6,14 @@ use super::{Command, OnCommit, Op};
 use crate::level::{Level, TooNew};
 use bytes::Bytes;
 use synod_term::cbor::Reader;
+use synod_term::spelling::is_spelled;
 
 impl Command {
     /// The level that a space must have for this command. Below it, the command is refused as malformed, as it is by a
     /// build that does not know it.
     pub fn level(&self) -> Level {
         match self {
+            _ if self.terms().any(|term| is_spelled(term)) => Level::SECOND,
             Self::Reserve(_) | Self::Unreserve { .. } => Level::SECOND,
             Self::Transact(it) if it.on_commit != OnCommit::NONE => Level::SECOND,
             Self::Transact(it) if it.ops.iter().any(|op| matches!(op, Op::Note { .. })) => {
@@ -41,7 +43,10 @@ impl Command {
 
     /// The level of an encoded command. A plain transaction, as nearly all commands are, is not decoded for it.
     pub fn level_of(command: &Bytes) -> Level {
-        if command.starts_with(&[0x86, TRANSACT as u8]) && !may_have_note(command) {
+        if command.starts_with(&[0x86, TRANSACT as u8])
+            && !may_have_note(command)
+            && !is_spelled(command)
+        {
             return Level::FIRST;
         }
         Self::decode(command).map_or(Level::FIRST, |command| command.level())

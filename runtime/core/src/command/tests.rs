@@ -502,10 +502,10 @@ fn a_fact_that_is_none_or_not_canonical_does_not_pass() {
     for term in [Term::Integer(1), Term::Var(0), Term::string("ab"), Term::list(vec![1.into()])] {
         assert!(Command::decode(&transact(term.encode().unwrap()).encode()).is_err(), "{term:?}");
     }
-    // '[]' has another encoding, and variables are numbered from 0: both are well-formed, but not terms.
-    let atom = [&[0xd8, 39][..], &[0x62], b"[]"].concat();
+    // NaN is no float, and variables are numbered from 0: both are well-formed, but not terms.
+    let nan = vec![0xd8, 27, 0x82, 0x61, b'p', 0xf9, 0x7e, 0];
     let variable = [&[0xd8, 27, 0x82, 0x61], &b"p"[..], &[0xd8, 27, 0x82, 0xf6, 1]].concat();
-    for fact in [atom, variable] {
+    for fact in [nan, variable] {
         let command = transact(fact);
         assert_eq!(Command::decode(&command.encode()), Ok(command.clone()));
         assert!(command.check_terms().is_err());

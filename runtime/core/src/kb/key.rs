@@ -12,7 +12,7 @@
 //! | compound with variables | `Functor`, `Open` | `Functor`, `Unbound` |
 //!
 //! Every write also raises the predicate's `Whole`. A key is 63 bits of a BLAKE3 hash. A collision can cause an
-//! unnecessary conflict, but never hide one.
+//! unnecessary conflict, but never hide one. Keys are those of the normal form, so all spellings of a term share them.
 //!
 //! The first argument of every predicate is indexed, and further ones that programs declare. A call that is looked up
 //! by a declared argument also reads `Declared`, which nothing writes. It tells validation to check whether the space
@@ -20,7 +20,7 @@
 
 use super::Indicator;
 use std::hash::{BuildHasher, Hasher};
-use synod_term::shape;
+use synod_term::{shape, spelling};
 
 /// A key: the hash of a predicate, of one of its arguments, or of a value of that argument.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -120,6 +120,7 @@ impl Keyer {
 
     /// The keys that a fact with this argument writes.
     pub fn written(&self, argument: &[u8]) -> Keys {
+        let argument = &*spelling::normal(argument);
         match (Binding::of(argument), shape::functor(argument)) {
             (Binding::Ground, None) => Keys::of(&[self.ground(argument)]),
             (Binding::Ground, Some(f)) => {
@@ -134,6 +135,7 @@ impl Keyer {
     /// whole predicate.
     pub fn read(&self, argument: &[u8]) -> Keys {
         let unbound = self.unbound;
+        let argument = &*spelling::normal(argument);
         match (Binding::of(argument), shape::functor(argument)) {
             (Binding::Ground, None) => Keys::of(&[self.ground(argument), unbound]),
             (Binding::Ground, Some(f)) => {

@@ -6,7 +6,7 @@
 use super::unify::unifies;
 use synod_term::{Term, shape};
 
-/// A goal that facts are compared with.
+/// A goal that facts are compared with, both in normal form.
 #[derive(Clone, Debug)]
 pub struct Pattern {
     goal: Term,
@@ -17,7 +17,8 @@ pub struct Pattern {
 
 impl Pattern {
     /// Creates a pattern for a goal, which is an atom or a compound.
-    pub fn new(goal: Term) -> Self {
+    pub fn new(mut goal: Term) -> Self {
+        goal.normalize();
         let is_plain = match &goal {
             Term::Compound(_, args) => {
                 let mut seen: Vec<u32> = Vec::new();
@@ -37,7 +38,7 @@ impl Pattern {
 
     /// Like [`Pattern::new`], for facts that were selected by their predicate only.
     pub fn exact(goal: Term) -> Self {
-        Self { goal, is_plain: false }
+        Self { goal: goal.normalized(), is_plain: false }
     }
 
     /// Whether the encoded `fact`, which the knowledge base found for this goal, matches it.

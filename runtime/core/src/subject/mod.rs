@@ -12,6 +12,9 @@
 //! `$subject(Name, Arity, Arguments)`. In a sealed term, each argument is `$sealed(Text)`. A subject is forgotten by a
 //! transaction that retracts its facts and adds `$forgotten(Number)`, after which each node destroys the key with that
 //! number.
+//!
+//! A subject is its normal form. A spelled argument is `$sealed(Text, Spelled, "")`, whose own normal form is `$sealed(Text)`.
+//! Where sealed arguments are never compared, Text has the spelling and Spelled is empty.
 
 mod answer;
 mod command;

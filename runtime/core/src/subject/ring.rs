@@ -84,6 +84,7 @@ impl KeyRing {
     /// Returns the number of the key for what is written about a subject now. A subject whose key was destroyed gets
     /// another one.
     pub fn id_of(&self, subject: &[u8]) -> KeyId {
+        let subject = &*synod_term::spelling::normal(subject);
         let mut generation = 0u64;
         loop {
             let mut hasher = blake3::Hasher::new_keyed(&self.salt);

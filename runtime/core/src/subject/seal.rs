@@ -11,10 +11,9 @@ use bytes::Bytes;
 use data_encoding::BASE64URL_NOPAD;
 use std::collections::BTreeSet;
 use std::convert::Infallible;
+use synod_term::spelling::{self, SEALED};
 use synod_term::{Term, TermError, shape};
 
-/// The functor of a sealed argument.
-const SEALED: &str = "$sealed";
 /// In front of an argument that is sealed as it is, and of one with variables.
 const GROUND: u8 = 0;
 const OPEN: u8 = 1;
@@ -57,7 +56,7 @@ fn is_sealed(term: &[u8]) -> bool {
 
 /// Adds the numbers of the keys that a fact needs to be opened. They are all in arguments that are subjects.
 pub fn find_keys(fact: &[u8], found: &mut BTreeSet<KeyId>) {
-    let Ok(Term::Compound(_, args)) = Term::decode(fact) else { return };
+    let Ok(Term::Compound(_, args)) = Term::decode_spelled(fact) else { return };
     for text in args.iter().filter_map(sealed_text) {
         let bytes = BASE64URL_NOPAD.decode(text.as_bytes()).unwrap_or_default();
         let id = bytes.get(1..).and_then(|sealed| sealed.first_chunk());
@@ -75,8 +74,8 @@ impl Subjects {
     ) -> Result<Option<Bytes>, SealError> {
         let Some(indicator) = Indicator::of(fact) else { return Ok(None) };
         let Some(arguments) = self.declared.arguments(&indicator) else { return Ok(None) };
-        let Ok(Term::Compound(name, args)) = Term::decode(fact) else { return Ok(None) };
-        let sealed = self.seal_arguments(args, arguments, used)?;
+        let Ok(Term::Compound(name, args)) = Term::decode_spelled(fact) else { return Ok(None) };
+        let sealed = self.seal_arguments(args, arguments, false, used)?;
         Ok(Some(Term::Compound(name, sealed).encode()?.into()))
     }
 
@@ -86,13 +85,13 @@ impl Subjects {
         event: &[u8],
         used: &mut BTreeSet<KeyId>,
     ) -> Result<Option<Bytes>, SealError> {
-        let Ok(mut term) = Term::decode(event) else { return Ok(None) };
+        let Ok(mut term) = Term::decode_spelled(event) else { return Ok(None) };
         let mut is_changed = false;
         rewrite(&mut term, &mut |term| {
             let Term::Compound(name, args) = term else { return Ok(()) };
             let indicator = Indicator::new(name, args.len() as u32);
             let Some(arguments) = self.declared.arguments(&indicator) else { return Ok(()) };
-            *args = self.seal_arguments(std::mem::take(args), arguments, used)?;
+            *args = self.seal_arguments(std::mem::take(args), arguments, true, used)?;
             is_changed = true;
             Ok::<_, SealError>(())
         })?;
@@ -119,7 +118,7 @@ impl Subjects {
             return Ok(Some(sealed));
         }
         let (Ok(Term::Compound(name, mut args)), Ok(Term::Compound(_, plain))) =
-            (Term::decode(&sealed), Term::decode(note))
+            (Term::decode_spelled(&sealed), Term::decode_spelled(note))
         else {
             return Ok(Some(sealed));
         };
@@ -144,14 +143,14 @@ impl Subjects {
 
     /// Adds the numbers of the keys of all subjects that a term names.
     pub fn find_subjects(&self, term: &[u8], found: &mut BTreeSet<KeyId>) {
-        let Ok(term) = Term::decode(term) else { return };
+        let Ok(term) = Term::decode_spelled(term) else { return };
         let mut pending = vec![&term];
         while let Some(term) = pending.pop() {
             pending.extend(term.parts());
             let Term::Compound(name, args) = term else { continue };
             let named = self.declared.arguments(&Indicator::new(name, args.len() as u32));
             for n in named.unwrap_or_default() {
-                let subject = args.get(*n as usize - 1).filter(|arg| arg.is_ground());
+                let subject = args.get(*n as usize - 1).filter(|arg| arg.is_data());
                 let subject = subject.and_then(|subject| subject.encode().ok());
                 found.extend(subject.map(|subject| self.keys.id_of(&subject)));
             }
@@ -203,7 +202,7 @@ impl Subjects {
         if !is_sealed(term) {
             return Opened::Same;
         }
-        let Ok(mut term) = Term::decode(term) else { return Opened::Same };
+        let Ok(mut term) = Term::decode_spelled(term) else { return Opened::Same };
         let opened = rewrite(&mut term, &mut |term| {
             let Some(sealed) = sealed_text(term) else { return Ok(()) };
             match self.open_sealed(sealed) {
@@ -234,7 +233,7 @@ impl Subjects {
 
     /// Returns what can still be read of a term about a forgotten subject, with `gap` in the place of each part that cannot.
     pub fn remains(&self, term: &Bytes, gap: &Term) -> Option<Bytes> {
-        let mut term = Term::decode(term).ok()?;
+        let mut term = Term::decode_spelled(term).ok()?;
         let is_gone = |arg: &Term| sealed_text(arg).is_some() && self.is_lost(arg);
         let Ok(()) = rewrite(&mut term, &mut |term| {
             if matches!(term, Term::Compound(_, args) if args.iter().any(is_gone)) {
@@ -247,7 +246,7 @@ impl Subjects {
     }
 
     fn open_rest(&self, event: &[u8]) -> Option<Bytes> {
-        let mut term = Term::decode(event).ok().filter(|term| !self.is_lost(term))?;
+        let mut term = Term::decode_spelled(event).ok().filter(|term| !self.is_lost(term))?;
         let Ok(()) = rewrite(&mut term, &mut |term| {
             if let Term::List(elements) = term {
                 elements.retain(|element| !self.is_lost(element));
@@ -312,14 +311,16 @@ impl Subjects {
         keys.iter().next().map(|key| key.0)
     }
 
-    /// Each subject is sealed by its own key, and everything else by the keys of all.
+    /// Each subject is sealed by its own key, and everything else by the keys of all. An event may be the key of a
+    /// schedule, so that all of it is compared.
     fn seal_arguments(
         &self,
         args: Vec<Term>,
         subjects: &[u32],
+        is_key: bool,
         used: &mut BTreeSet<KeyId>,
     ) -> Result<Vec<Term>, SealError> {
-        let is_subject = |n: u32, arg: &Term| subjects.contains(&n) && arg.is_ground();
+        let is_subject = |n: u32, arg: &Term| subjects.contains(&n) && arg.is_data();
         let mut ids = BTreeSet::new();
         for (_, arg) in (1..).zip(&args).filter(|(n, arg)| is_subject(*n, arg)) {
             ids.insert(self.keys.id_of(&arg.encode()?));
@@ -333,10 +334,27 @@ impl Subjects {
         }
         used.extend(&ids);
         let sealed = (1..).zip(args).map(|(n, arg)| {
+            let bytes = arg.encode()?;
+            let is_spelled = spelling::is_spelled(&bytes);
             if is_subject(n, &arg) {
-                return Ok(self.seal_subject(&arg.encode()?).unwrap_or(arg));
+                let Some(normal) = self.seal_subject(&bytes) else { return Ok(arg) };
+                // By itself, the tag of a dict would lose its number among the variables.
+                if !is_spelled && arg.is_ground() {
+                    return Ok(normal);
+                }
+                return Ok(with_spelling(
+                    &normal,
+                    &self.seal_by(arg, &[self.keys.id_of(&bytes)].into())?,
+                ));
             }
-            self.seal_by(arg, &ids)
+            Ok(match (is_spelled, is_key) {
+                (false, _) => self.seal_by(arg, &ids)?,
+                (true, false) => with_spelling(&self.seal_by(arg, &ids)?, &Term::EMPTY),
+                (true, true) => with_spelling(
+                    &self.seal_by(arg.clone().normalized(), &ids)?,
+                    &self.seal_by(arg, &ids)?,
+                ),
+            })
         });
         sealed.collect()
     }
@@ -359,7 +377,7 @@ impl Subjects {
 
     fn seal_subject(&self, subject: &[u8]) -> Option<Term> {
         let id = self.keys.id_of(subject);
-        Some(sealed_term(Some(self.seal(GROUND, subject, [id].iter())?)))
+        Some(sealed_term(Some(self.seal(GROUND, &spelling::normal(subject), [id].iter())?)))
     }
 
     /// Seals bytes by each key in turn. The same bytes give the same text, by which facts are found.
@@ -414,10 +432,18 @@ fn sealed_term(text: Option<String>) -> Term {
     Term::structure(SEALED, [Term::string(text.unwrap_or_default())])
 }
 
+fn with_spelling(normal: &Term, spelled: &Term) -> Term {
+    let texts = [sealed_text(normal), sealed_text(spelled), None];
+    Term::structure(SEALED, texts.map(|text| Term::String(text.unwrap_or_default().into())))
+}
+
 fn sealed_text(term: &Term) -> Option<&str> {
     match term {
         Term::Compound(name, args) if &**name == SEALED => match args.as_slice() {
-            [Term::String(text)] => Some(text),
+            [Term::String(text)] if !text.is_empty() => Some(text),
+            [Term::String(text), Term::String(spelled), Term::String(mark)] if mark.is_empty() => {
+                Some(if spelled.is_empty() { text } else { spelled })
+            }
             _ => None,
         },
         _ => None,
@@ -440,7 +466,7 @@ fn with_variables(term: Term) -> Result<Vec<u8>, TermError> {
 }
 
 fn argument(form: u8, bytes: &[u8]) -> Option<Term> {
-    let term = Term::decode(bytes).ok()?;
+    let term = Term::decode_spelled(bytes).ok()?;
     match (form, term) {
         (GROUND, term) => Some(term),
         (OPEN, Term::Compound(_, args)) => args.into_iter().nth(1),

@@ -156,3 +156,27 @@ proptest! {
         prop_assert!(matches!(opened, Opened::Same | Opened::Forgotten) || opened == Opened::As(fact.into()));
     }
 }
+
+proptest! {
+    #[test]
+    fn all_spellings_are_one_subject_and_come_back_as_written(
+        subject in samples::spelled().prop_filter("data", Term::is_data), value in samples::spelled(),
+    ) {
+        use synod_term::spelling::{is_spelled, normal};
+        let mut subjects = subjects();
+        let (id, key) = subjects.subject(&subject.clone().normalized()).unwrap();
+        let fact = Term::structure("paid", [Term::Var(7), subject, value]).encode().unwrap();
+        // The samples have terms that only look sealed.
+        prop_assume!(!holds(&fact, "$sealed"));
+        let event = |it: &[u8]| subjects.seal_event(it, &mut BTreeSet::new()).unwrap().unwrap();
+        let stored = [sealed(&subjects, &fact), event(&fact)];
+        prop_assert_eq!(normal(&stored[1]).to_vec(), normal(&event(&normal(&fact))).to_vec());
+        for it in &stored {
+            prop_assert_eq!(subjects.open(it), Opened::As(fact.clone().into()));
+            prop_assert_eq!(Term::decode(it).unwrap().parts().nth(1).cloned(), Some(key.clone()));
+            prop_assert!(is_spelled(it) || !is_spelled(&fact), "its level shows");
+        }
+        subjects.keys.destroy(id);
+        prop_assert!(stored.iter().all(|it| subjects.open(it) == Opened::Forgotten));
+    }
+}

@@ -6,7 +6,7 @@ use crate::kb::{Indicator, Kb, Plan, argument_of};
 use bytes::Bytes;
 use std::collections::{BTreeMap, VecDeque};
 use std::ops::{Bound, Range};
-use synod_term::shape;
+use synod_term::{shape, spelling};
 
 /// The position of a call in its facts.
 #[derive(Clone, Debug)]
@@ -66,12 +66,13 @@ struct Test {
 impl Cursor {
     pub(super) fn new(
         indicator: Indicator,
-        goal: Bytes,
+        mut goal: Bytes,
         plan: Plan,
         opened_at: u64,
         ends: (i64, i64),
         skipped: Option<i64>,
     ) -> Self {
+        spelling::normalize(&mut goal);
         let mut tests = Vec::new();
         for (argument, value) in (1..).zip(shape::arguments(&goal)) {
             let binding = Binding::of(value);
@@ -175,7 +176,10 @@ impl Cursor {
             let Some(value) = argument_of(fact, *argument) else { return false };
             if *is_ground {
                 return value == wanted
-                    || !shape::is_ground(value) && has_same_functor(value, wanted);
+                    || match shape::is_ground(value) {
+                        true => value.len() >= wanted.len() && *spelling::normal(value) == *wanted,
+                        false => has_same_functor(value, wanted),
+                    };
             }
             has_same_functor(value, wanted)
         })

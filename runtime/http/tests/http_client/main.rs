@@ -38,7 +38,7 @@ impl Agent {
 }
 
 fn term(text: &str) -> Term {
-    text::read(text, Dialect::Scryer).unwrap()
+    text::read_as_written(text, Dialect::Scryer).unwrap()
 }
 
 #[tokio::test]

@@ -36,7 +36,7 @@ pub(super) fn decode(r: &mut Reader<'_>, is_spelled: bool) -> Result<Term, Error
     let begin = r.position();
     let mut frames: Vec<Frame<'_>> = Vec::new();
     let mut values: Vec<Term> = Vec::new();
-    let mut variables = 0;
+    let (mut variables, mut must_normalize) = (0, false);
     loop {
         let at = r.position();
         if at - begin > MAX_TERM_BYTES {
@@ -59,12 +59,11 @@ pub(super) fn decode(r: &mut Reader<'_>, is_spelled: bool) -> Result<Term, Error
         };
         // A value may complete its frame, which may complete the next one.
         loop {
-            let is_items =
-                frames.last().is_some_and(|it| matches!((&it.kind, it.left), (Kind::Partial, 2)));
-            if !is_spelled && !is_items {
-                value.normalize_top();
-            }
+            must_normalize |= !is_spelled && value.is_spelled_top();
             let Some(frame) = frames.last_mut() else {
+                if must_normalize {
+                    value.normalize();
+                }
                 let whole = r.position() - begin <= MAX_TERM_BYTES;
                 return if whole { Ok(value) } else { Err(too_long(begin)) };
             };

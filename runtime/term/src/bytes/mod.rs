@@ -13,7 +13,8 @@
 //! ```
 //!
 //! The encoding is injective and deterministic: equal terms have equal bytes, different terms have different bytes, and
-//! every byte string either decodes to a term that encodes to the same bytes or is rejected. A partial list cannot be
+//! every byte string either decodes, with its [spelling](crate::spelling), to a term that encodes to the same bytes or is
+//! rejected. A partial list cannot be
 //! confused with a compound `'.'/2`, because that is a list cell.
 //!
 //! Neither direction recurses. Nesting takes memory, which [`MAX_DEPTH`](super::MAX_DEPTH) limits. Lengths in heads
@@ -59,7 +60,7 @@ impl Term {
         done
     }
 
-    /// Decodes a term from its canonical bytes.
+    /// Decodes a term, in normal form.
     pub fn decode(bytes: &[u8]) -> Result<Self, Error> {
         let mut reader = Reader::new(bytes);
         let term = Self::decode_from(&mut reader)?;

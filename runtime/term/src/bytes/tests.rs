@@ -9,7 +9,9 @@ use proptest::prelude::*;
 
 /// Bytes that decode must be the canonical form of their term.
 fn check_bytes(bytes: &[u8]) -> Result<(), TestCaseError> {
-    if let Ok(term) = Term::decode(bytes) {
+    if let Ok(term) = Term::decode_spelled(bytes) {
+        let normal = term.clone().normalized().encode().unwrap();
+        prop_assert_eq!(&*crate::spelling::normal(bytes), &*normal);
         let again = term.encode();
         prop_assert_eq!(again.as_deref(), Ok(bytes));
     }
@@ -113,19 +115,11 @@ proptest! {
 #[test]
 fn each_thing_has_one_form_and_the_others_are_refused_by_name() {
     let refused: &[(&[u8], &str)] = &[
-        (&[0x60], "an empty string is the empty array"),
-        (&[0x81, 0xd8, 39, 0x61, b'a'], "a list of characters is a text string"),
-        (&[0xd8, 39, 0x62, b'[', b']'], "[] is the empty array"),
-        (&[0xf9, 0x7e, 0], "NaN, infinities and -0.0 are no terms"),
-        (&[0xf9, 0x7c, 0], "NaN, infinities and -0.0 are no terms"),
-        (&[0xf9, 0x80, 0], "NaN, infinities and -0.0 are no terms"),
+        (&[0xf9, 0x7e, 0], "NaN and infinities are no terms"),
+        (&[0xf9, 0x7c, 0], "NaN and infinities are no terms"),
         (&[0xd8, 30, 0x82, 2, 4], "a rational that is not in lowest terms"),
         (&[0xd8, 30, 0x82, 2, 1], "a rational that is not in lowest terms"),
         (&[0xd8, 30, 0x82, 1, 0], "a rational that is not in lowest terms"),
-        (
-            &[0xd8, 27, 0x83, 0x64, b'r', b'd', b'i', b'v', 1, 3],
-            "rdiv/2 of integers in lowest terms is a rational",
-        ),
         (&[0xd8, 27, 0x81, 0x61, b'f'], "a compound without arguments: foo() is no term"),
         (&[0xd8, 27, 0x83, 0x61, b'.', 0x80, 1], "a partial list without items"),
         (&[0xd8, 27, 0x83, 0x61, b'.', 0x81, 1, 0x80], "a partial list whose tail is a list"),
@@ -149,13 +143,9 @@ fn each_thing_has_one_form_and_the_others_are_refused_by_name() {
 fn what_was_built_by_hand_and_is_not_normal_is_refused() {
     let one = || Term::Integer(1);
     let not_normal = [
-        Term::Atom("[]".into()),
-        Term::String("".into()),
-        Term::List(vec![Term::Atom("a".into())]),
         Term::Partial(vec![], Box::new(one())),
         Term::Partial(vec![one()], Box::new(Term::EMPTY)),
         Term::Compound(".".into(), vec![one(), one()]),
-        Term::Compound("rdiv".into(), vec![one(), Term::Integer(2)]),
         Term::Big(7.into()),
     ];
     for term in not_normal {

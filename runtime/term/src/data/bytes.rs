@@ -25,7 +25,10 @@ pub(super) fn byte_string(cs: &Term) -> Option<Vec<u8>> {
         Term::List(items) => items
             .iter()
             .map(|item| match item {
-                Term::Integer(n) => u8::try_from(*n).ok(),
+                Term::Integer(n) if !items[0].is_char() => u8::try_from(*n).ok(),
+                Term::Atom(name) if items[0].is_char() => {
+                    u8::try_from(name.parse::<char>().ok()?).ok()
+                }
                 _ => None,
             })
             .collect(),

@@ -51,18 +51,13 @@ impl Asked {
         let mut pending = vec![(&mut term, Some(&self.term))];
         while let Some((part, asked)) = pending.pop() {
             match (&*part, asked) {
+                (_, Some(asked))
+                    if asked.is_spelled_top() && asked.clone().normalized() == *part =>
+                {
+                    *part = asked.clone()
+                }
                 (Term::String(text), asked) if self.is_list(text, asked) => {
                     *part = Term::List(chars(text).collect());
-                }
-                (Term::List(items), Some(Term::String(text)))
-                    if items.is_empty() && text.is_empty() =>
-                {
-                    *part = Term::String("".into());
-                }
-                (Term::List(items), Some(Term::Atom(name)))
-                    if items.is_empty() && &**name == "[]" =>
-                {
-                    *part = Term::Atom("[]".into());
                 }
                 _ => {}
             }
@@ -85,6 +80,12 @@ impl Asked {
                 _ => {}
             }
         }
+
+        self.reply_as_written(term)
+    }
+
+    /// The same for a term that has its spellings.
+    pub fn reply_as_written(&self, term: Term) -> Result<Vec<u8>, DatagramError> {
         write(&Swi::Reply { id: self.id.clone(), term })
     }
 

@@ -40,10 +40,13 @@ fn what_swi_writes_is_read_as_what_it_means() {
         (":-(a,','(b,c))", "':-'('a',','('b','c'))"),
         ("f(:-,-,'|')", "'f'(':-','-','|')"),
         ("[a|b]", "['a'|'b']"),
-        ("[a,b]", "\"ab\""),
+        ("[a,b]", "['a','b']"),
         ("'[|]'(1,[2])", "[1,2]"),
         ("\"a\\\"b\\\\c\\n\\u001B\"", "\"a\\\"b\\\\c\\n\\x1b\\\""),
-        ("f(\"\",[],'[]')", "'f'([],[],[])"),
+        ("f(\"\",[],'[]')", "'f'(\"\",[],'[]')"),
+        ("_12{b:1,a:p{}}", "'$dict'(_0,['-'('a','$dict'('p',[])),'-'('b',1)])"),
+        ("[1.0Inf,-1.0Inf,1.5NaN]", "['$float'('inf'),'$float'('-inf'),'$float'('nan')]"),
+        ("f(foo(),'$float'(inf))", "'f'('$compound'('foo'),'$quote'('$float'('inf')))"),
         ("f(1r3,-1r3,2r4,4r2)", "'f'('rdiv'(1,3),'rdiv'(-1,3),'rdiv'(1,2),2)"),
         ("f(1.0e+22,1.0e-7,- 1)", "'f'(1.0e22,1.0e-7,'-'(1))"),
         ("f(_123,_G4,_123,_)", "'f'(_0,_1,_0,_2)"),
@@ -62,14 +65,9 @@ fn what_swi_writes_is_read_as_what_it_means() {
 }
 
 #[test]
-fn what_has_no_term_in_scryer_is_refused_by_name() {
+fn what_has_no_term_is_refused_by_name() {
     for (text, why) in [
-        ("_12{a:1}", "a dict is no ISO Prolog term"),
-        ("p{}", "a dict is no ISO Prolog term"),
-        ("1.0Inf", "a float that is not finite is no Prolog term"),
-        ("-1.0Inf", "a float that is not finite is no Prolog term"),
-        ("1.5NaN", "a float that is not finite is no Prolog term"),
-        ("foo()", "a compound without arguments: foo() is no Prolog term, foo is"),
+        ("p{a:1,a:2}", "a key of a dict comes twice"),
         ("'.'(a,b)", "'.'/2 is a list cell in ISO Prolog and none in SWI-Prolog"),
         ("1r0", "a rational with denominator zero"),
         ("`a`", "back-quoted strings are not read"),
@@ -190,6 +188,8 @@ fn swi_prolog_reads_what_we_write_and_we_read_what_it_writes() {
     let mut sample = || name().new_tree(&mut names).unwrap().current();
     terms.extend((0..1000).map(|_| Term::atom(sample())).filter(latin));
     terms.extend(["table", "dynamic", "$", "?", "initialization", "|", "dict"].map(Term::atom));
+    let mut sample = || crate::samples::spelled().new_tree(&mut runner).unwrap().current();
+    terms.extend((0..1000).map(|_| renumbered(&sample())).filter(latin));
     let datagrams: Vec<_> =
         terms.iter().map(|term| write(&Swi::Send(term.clone())).unwrap()).collect();
 

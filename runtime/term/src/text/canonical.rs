@@ -7,12 +7,14 @@ use super::quote::{put_big, put_float, put_integer, put_name, put_string, put_va
 use crate::cbor::{Error, ErrorKind, Head, Reader};
 use num_bigint::BigInt;
 
-/// Appends the canonical text of an encoded term. Variables are named by `prefix`, which must be the beginning of a
+/// Appends the canonical text of an encoded term, in normal form.
+/// Variables are named by `prefix`, which must be the beginning of a
 /// variable, and their number. After an error, `out` is unchanged. Whether the bytes are in canonical form is not
 /// checked.
 pub fn write_encoded(term: &[u8], out: &mut String, prefix: &str) -> Result<(), Error> {
     let start = out.len();
-    let mut reader = Reader::new(term);
+    let term = crate::spelling::normal(term);
+    let mut reader = Reader::new(&term);
     let done = write(&mut reader, out, prefix).and_then(|()| reader.end());
     if done.is_err() {
         out.truncate(start);

@@ -85,11 +85,13 @@ pub(super) struct Lexer<'a> {
     pub(super) text: &'a str,
     pub(super) at: usize,
     pub(super) dialect: Dialect,
+    /// Whether SWI-Prolog's syntax is read wherever the dialect has none.
+    pub(super) is_extended: bool,
 }
 
 impl<'a> Lexer<'a> {
     pub(super) fn new(text: &'a str, dialect: Dialect) -> Self {
-        Self { text, at: 0, dialect }
+        Self { text, at: 0, dialect, is_extended: dialect == Dialect::Swi }
     }
 
     /// Whether the next byte is this one. It distinguishes `f(` from `f (`.
@@ -260,7 +262,7 @@ impl<'a> Lexer<'a> {
         let unknown = |lexer: &Self| lexer.error(start, Fault::Escape);
         let c = self.rest().chars().next().ok_or_else(|| unknown(self))?;
         self.at += c.len_utf8();
-        let swi = self.dialect == Dialect::Swi;
+        let swi = self.is_extended;
         Ok(Some(match c {
             '\n' => return Ok(None),
             '\\' | '\'' | '"' | '`' => c,

@@ -1,7 +1,6 @@
 //! Numbers: those of ISO, digit groups of Scryer and SWI-Prolog, and SWI-Prolog's rationals.
 
 use super::super::MAX_INTEGER_BYTES;
-use super::Dialect;
 use super::lex::{Fault, Lexer, SyntaxError, Token};
 use num_bigint::{BigInt, BigUint};
 use std::borrow::Cow;
@@ -34,7 +33,7 @@ impl<'a> Lexer<'a> {
         if let Some(fraction) = self.fraction() {
             return self.float(start, whole, fraction);
         }
-        if self.dialect == Dialect::Swi {
+        if self.is_extended {
             return self.swi_number(start, &whole);
         }
         self.decimal(start, &whole)
@@ -105,15 +104,15 @@ impl<'a> Lexer<'a> {
     }
 
     fn float(
-        &self,
+        &mut self,
         start: usize,
         whole: Cow<'_, str>,
         fraction: &str,
     ) -> Result<Token<'a>, SyntaxError> {
-        if self.dialect == Dialect::Swi {
-            let rest = self.rest();
-            if rest.starts_with("Inf") || rest.starts_with("NaN") {
-                return Err(self.error(start, Fault::Refused(NOT_FINITE)));
+        for (suffix, float) in [("Inf", f64::INFINITY), ("NaN", f64::NAN)] {
+            if self.is_extended && whole == "1" && self.rest().starts_with(suffix) {
+                self.at += suffix.len();
+                return Ok(Token::Float(float));
             }
         }
         let parsed = match whole {
@@ -161,7 +160,7 @@ impl<'a> Lexer<'a> {
     }
 }
 
-const NOT_FINITE: &str = "a float that is not finite is no Prolog term";
+pub(super) const NOT_FINITE: &str = "a float that is not finite is no Prolog term";
 
 fn integer_token(n: BigInt) -> Token<'static> {
     i64::try_from(&n).map_or_else(|_| Token::Big(n), Token::Small)

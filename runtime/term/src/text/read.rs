@@ -3,11 +3,14 @@
 //!
 //! It extends ISO in one point: an operator may be an operand without parentheses, as in `X = +`.
 
+mod swi_terms;
+
 use super::super::{MAX_TERM_BYTES, MAX_TERMS_BYTES, MAX_TEXT_BYTES, Term, TermError};
 use super::Dialect;
 use super::lex::{Fault, Lexer, SyntaxError, Token};
 use super::operators::{self, Operator};
 use super::stack::Stack;
+use crate::reserved;
 use num_bigint::BigInt;
 use std::borrow::Cow;
 use std::collections::BTreeMap;
@@ -38,21 +41,20 @@ pub fn read_with_terms(text: &str, dialect: Dialect) -> Result<Term, SyntaxError
 }
 
 /// Reads one term and preserves how it is written: `[a,b]` is a list and not a string, and `""` and `'[]'` differ from
-/// `[]`. Scryer has no such terms, so the result is only fit to be written again.
+/// `[]`. It also reads what only SWI-Prolog has. In Scryer's dialect, a text that [`read`] accepts has the same normal form,
+/// and `1 rdiv 3` is the rational, as which it is printed.
 pub fn read_as_written(text: &str, dialect: Dialect) -> Result<Term, SyntaxError> {
-    let mut reader = Reader::new(text, dialect)?;
-    reader.values.as_written = true;
-    reader.read()
+    Reader::new(text, dialect)?.with_spellings().read()
 }
 
 /// Reads one term with the names of its variables.
 pub fn read_named(text: &str, dialect: Dialect) -> Result<Read, SyntaxError> {
-    let mut reader = Reader::new(text, dialect)?;
-    let term = reader.read()?;
-    let mut variables: Vec<_> =
-        reader.variables.into_iter().map(|(name, n)| (name.to_owned(), n)).collect();
-    variables.sort_by_key(|(_, n)| *n);
-    Ok(Read { term, variables })
+    Reader::new(text, dialect)?.named()
+}
+
+/// The same, by the rules of [`read_as_written`].
+pub fn read_named_as_written(text: &str, dialect: Dialect) -> Result<Read, SyntaxError> {
+    Reader::new(text, dialect)?.with_spellings().named()
 }
 
 struct Reader<'a> {
@@ -93,6 +95,7 @@ enum Bracket {
     Text,
     Round,
     Curly,
+    Dict,
     Arguments,
     List,
     /// A list after its bar.
@@ -144,6 +147,19 @@ impl<'a> Reader<'a> {
         })
     }
 
+    fn with_spellings(mut self) -> Self {
+        (self.values.as_written, self.lexer.is_extended) = (true, true);
+        self
+    }
+
+    fn named(mut self) -> Result<Read, SyntaxError> {
+        let term = self.read()?;
+        let mut variables: Vec<_> =
+            self.variables.into_iter().map(|(name, n)| (name.to_owned(), n)).collect();
+        variables.sort_by_key(|(_, n)| *n);
+        Ok(Read { term, variables })
+    }
+
     fn read(&mut self) -> Result<Term, SyntaxError> {
         self.open(0, Bracket::Text, "".into())?;
         let mut state = State::OperandWanted;
@@ -165,14 +181,17 @@ impl<'a> Reader<'a> {
             Token::Name(name)
                 if self.values.as_written && name == "[]" && !self.lexer.touches(b'(') =>
             {
-                Term::Atom("[]".into())
+                return self.atom_or_tag(at, Term::Atom("[]".into()));
             }
             Token::Name(name) => return self.name(at, name),
-            Token::Variable(name) => self.variable(at, name)?,
+            Token::Variable(name) => {
+                let variable = self.variable(name);
+                return self.atom_or_tag(at, variable);
+            }
             Token::Small(n) => Term::Integer(n),
             Token::Big(n) => Term::Big(n),
             Token::Rational(n, d) => self.rational(at, n, d)?,
-            Token::Float(f) => Term::Float(f),
+            Token::Float(f) => self.float(at, f)?,
             Token::String(text) if self.values.as_written => Term::String(Box::from(text)),
             Token::String(text) => Term::string(Box::from(text)),
             Token::Punctuation(b'(') => return self.open(at, Bracket::Round, "".into()),
@@ -181,7 +200,7 @@ impl<'a> Reader<'a> {
             Token::Punctuation(b'{') if self.closes(b'}')? => return self.name(at, "{}".into()),
             Token::Punctuation(b'{') => return self.open(at, Bracket::Curly, "".into()),
             Token::Punctuation(b')') if self.is_empty_compound() => {
-                return Err(self.lexer.error(at, fault_of(TermError::NoArguments)));
+                return self.empty_compound(at);
             }
             other => return Err(self.unexpected(at, &other, "a term")),
         };
@@ -199,15 +218,15 @@ impl<'a> Reader<'a> {
         {
             return self.push(at, term);
         }
-        if let Some(operator) = operators::prefix(&name)
+        // For SWI-Prolog a name before a brace is a tag, whatever else it is.
+        let is_tag =
+            self.dialect == Dialect::Swi && self.values.as_written && self.lexer.touches(b'{');
+        if let Some(operator) = operators::prefix(&name).filter(|_| !is_tag)
             && self.is_operand_next()?
         {
             return self.wait(Waiting { name, operator, arity: 1, at });
         }
-        if name.starts_with(char::is_alphabetic) {
-            self.reject_dict(at)?;
-        }
-        self.push(at, Term::atom(Box::from(name)))
+        self.atom_or_tag(at, Term::atom(Box::from(name)))
     }
 
     /// Returns the negative number whose sign has just been read, if it is one. Scryer allows layout between the sign
@@ -226,7 +245,7 @@ impl<'a> Reader<'a> {
         Ok(match self.next()?.1 {
             Token::Small(n) => Some(Term::Integer(-n)),
             Token::Big(n) => Some(Term::integer(-n)),
-            Token::Float(f) => Some(Term::Float(0.0 - f)),
+            Token::Float(f) => Some(self.float(at, -f)?),
             Token::Rational(n, d) => Some(self.rational(at, -n, d)?),
             _ => None,
         })
@@ -252,19 +271,11 @@ impl<'a> Reader<'a> {
         })
     }
 
-    fn variable(&mut self, at: usize, name: &'a str) -> Result<Term, SyntaxError> {
-        self.reject_dict(at)?;
+    fn variable(&mut self, name: &'a str) -> Term {
         let next = self.next_variable;
         let n = if name == "_" { next } else { *self.variables.entry(name).or_insert(next) };
         self.next_variable += u32::from(n == next);
-        Ok(Term::Var(n))
-    }
-
-    fn reject_dict(&self, at: usize) -> Result<(), SyntaxError> {
-        if self.dialect == Dialect::Swi && self.lexer.touches(b'{') {
-            return Err(self.lexer.error(at, Fault::Refused("a dict is no ISO Prolog term")));
-        }
-        Ok(())
+        Term::Var(n)
     }
 
     /// Reads a token after a complete operand.
@@ -279,6 +290,10 @@ impl<'a> Reader<'a> {
                 self.reduce(operators::TERM)?;
                 Ok(State::OperandWanted)
             }
+            (Token::Punctuation(b','), Bracket::Dict) => {
+                self.reduce(operators::TERM)?;
+                self.key()
+            }
             (Token::Punctuation(b'|'), Bracket::List) => {
                 self.reduce(operators::TERM)?;
                 if let Some(frame) = self.frames.last_mut() {
@@ -288,7 +303,7 @@ impl<'a> Reader<'a> {
             }
             (Token::Punctuation(b')'), Bracket::Round | Bracket::Arguments)
             | (Token::Punctuation(b']'), Bracket::List | Bracket::Tail)
-            | (Token::Punctuation(b'}'), Bracket::Curly) => {
+            | (Token::Punctuation(b'}'), Bracket::Curly | Bracket::Dict) => {
                 self.close()?;
                 Ok(State::OperatorWanted)
             }
@@ -311,7 +326,9 @@ impl<'a> Reader<'a> {
         let limit = match (self.waiting_here().last(), self.bracket()) {
             (Some(outer), _) => outer.operator.right,
             (None, Bracket::Text | Bracket::Round | Bracket::Curly) => operators::TERM,
-            (None, Bracket::Arguments | Bracket::List | Bracket::Tail) => operators::ARGUMENT,
+            (None, Bracket::Arguments | Bracket::Dict | Bracket::List | Bracket::Tail) => {
+                operators::ARGUMENT
+            }
         };
         if waiting.operator.priority > limit {
             let fault = Fault::Priority(waiting.name.into());
@@ -366,6 +383,7 @@ impl<'a> Reader<'a> {
             Bracket::Text | Bracket::Round => Ok(()),
             Bracket::Curly => self.values.compound("{}", frame.values),
             Bracket::Arguments => self.compound(&frame),
+            Bracket::Dict => self.values.dict(frame.values),
             Bracket::List => self.values.list(frame.values),
             Bracket::Tail => self.values.cells(frame.values),
         };
@@ -380,7 +398,13 @@ impl<'a> Reader<'a> {
                 Err(Fault::Refused("'.'/2 is a list cell in ISO Prolog and none in SWI-Prolog"))
             }
             "[|]" if is_swi_pair => self.values.cells(frame.values),
-            name => self.values.compound(name, frame.values),
+            name if self.dialect == Dialect::Swi
+                && reserved::is_reserved(name, self.values.len() - frame.values) =>
+            {
+                self.values.compound(name, frame.values)?;
+                self.values.compound(reserved::QUOTE, frame.values)
+            }
+            name => self.values.spelled_compound(name, frame.values),
         }
     }
 

@@ -59,6 +59,30 @@ impl Stack {
         Ok(())
     }
 
+    /// The same, where `rdiv(1,3)` remains a compound.
+    pub(super) fn spelled_compound(&mut self, name: &str, start: usize) -> Result<(), Fault> {
+        if !self.as_written || name != "rdiv" || self.len() != start + 2 {
+            return self.compound(name, start);
+        }
+        let (args, depth) = self.take(start)?;
+        self.values.push(Value::Whole(Term::Compound(name.into(), args), depth + 1));
+        Ok(())
+    }
+
+    /// Replaces the keys and values from `start` on, and the tag before them, by a dict.
+    pub(super) fn dict(&mut self, start: usize) -> Result<(), Fault> {
+        let (parts, depth) = self.take(start)?;
+        let mut parts = parts.into_iter();
+        let pairs =
+            std::iter::from_fn(|| Some(Term::structure("-", [parts.next()?, parts.next()?])));
+        let dict = crate::reserved::dict(self.pop()?, pairs.collect());
+        self.values.push(Value::Whole(
+            dict.ok_or(Fault::Refused("a key of a dict comes twice"))?,
+            depth + 3,
+        ));
+        Ok(())
+    }
+
     /// Replaces the values from `start` on by a list of them.
     pub(super) fn list(&mut self, start: usize) -> Result<(), Fault> {
         let (items, depth) = self.take(start)?;

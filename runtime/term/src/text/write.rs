@@ -1,13 +1,17 @@
 //! Writing of terms as text: canonical, or for people with operators and no unnecessary quotes. It does not recurse.
 
-use super::super::{Rational, Term};
+use super::super::{Rational, Reserved, Term};
 use super::Dialect;
 use super::lex::{is_alphanumeric, is_symbol};
 use super::operators::{self, ARGUMENT, TERM};
 use super::quote::{put_big, put_float, put_integer, put_quoted, put_variable};
 use num_bigint::Sign;
+use std::collections::BTreeMap;
 use std::fmt;
 use unicode_ident::{is_xid_continue, is_xid_start};
+
+/// The highest priority of a value in a dict, as SWI-Prolog writes it.
+const DICT_VALUE: u16 = 599;
 
 /// The form in which a term is written.
 #[derive(Clone, Copy, Debug)]
@@ -20,11 +24,14 @@ pub struct WriteOptions<'a> {
     pub variables: &'a str,
     /// The dialect of the text.
     pub dialect: Dialect,
+    /// Whether a rational is `1r3` in Scryer's dialect, too. `{:#}` displays a term so.
+    pub short_rationals: bool,
 }
 
 impl WriteOptions<'static> {
     /// For an engine.
-    pub const CANONICAL: Self = Self { operators: false, variables: "_", dialect: Dialect::Scryer };
+    pub const CANONICAL: Self =
+        Self { operators: false, variables: "_", dialect: Dialect::Scryer, short_rationals: false };
     /// For people.
     pub const PRETTY: Self = Self { operators: true, ..Self::CANONICAL };
     /// For SWI-Prolog.
@@ -37,14 +44,19 @@ impl Default for WriteOptions<'static> {
     }
 }
 
-/// Appends the text of a term, which [`read`](super::read()) reads as the same term.
+/// Appends the text of a term, which [`read_as_written`](super::read_as_written) reads as a term with the same normal form.
 pub fn write(term: &Term, out: &mut String, options: WriteOptions<'_>) {
-    let mut writer = Writer { start: out.len(), out, options, todo: Vec::new() };
+    let mut writer =
+        Writer { start: out.len(), out, options, todo: Vec::new(), whole: term, occurrences: None };
     writer.term(term, TERM, Place::Whole);
     while let Some(todo) = writer.todo.pop() {
         match todo {
             Todo::Text(text) => writer.out.push_str(text),
             Todo::Operator(name) => writer.operator(name),
+            Todo::Key(key) => {
+                writer.label(key);
+                writer.out.push(':');
+            }
             Todo::Term(term, limit, place) => writer.term(term, limit, place),
             Todo::Items(items) => {
                 let Some((first, rest)) = items.split_first() else { continue };
@@ -60,7 +72,11 @@ pub fn write(term: &Term, out: &mut String, options: WriteOptions<'_>) {
 impl fmt::Display for Term {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let mut text = String::new();
-        write(self, &mut text, WriteOptions::PRETTY);
+        write(
+            self,
+            &mut text,
+            WriteOptions { short_rationals: f.alternate(), ..WriteOptions::PRETTY },
+        );
         f.write_str(&text)
     }
 }
@@ -80,11 +96,16 @@ struct Writer<'a, 'o> {
     options: WriteOptions<'o>,
     /// What remains to be written; the last element is next.
     todo: Vec<Todo<'a>>,
+    whole: &'a Term,
+    /// How often each variable occurs, once a dict has needed that.
+    occurrences: Option<BTreeMap<u32, usize>>,
 }
 
 enum Todo<'a> {
     Text(&'static str),
     Operator(&'a str),
+    /// A key of a dict, and its colon.
+    Key(&'a Term),
     /// A term, in parentheses if its priority exceeds the number.
     Term(&'a Term, u16, Place),
     /// Terms, separated by commas.
@@ -131,12 +152,74 @@ impl<'a> Writer<'a, '_> {
                 let tail = Todo::Term(tail, ARGUMENT, Place::Whole);
                 self.todo.extend([Todo::Text("]"), tail, Todo::Text("|"), Todo::Items(items)]);
             }
-            Term::Compound(name, args) => self.compound(name, args),
+            Term::Compound(name, args) => match self.reserved(term) {
+                Some(Reserved::Dict(tag, pairs)) => self.dict(tag, &pairs),
+                Some(Reserved::Float(text)) => {
+                    self.gap(if text.starts_with('-') { '-' } else { '0' });
+                    self.out.push_str(text);
+                }
+                Some(Reserved::Compound(name)) => self.compound(name, &[]),
+                Some(Reserved::Quoted(name, args)) => self.compound(name, args),
+                None => self.compound(name, args),
+            },
             Term::Var(n) => {
                 self.gap('_');
                 put_variable(self.options.variables, *n, self.out);
             }
         }
+    }
+
+    /// What a compound is written as, if the reader of this text takes that for the same.
+    fn reserved(&self, term: &'a Term) -> Option<Reserved<'a>> {
+        if self.options.dialect == Dialect::Swi {
+            return term.reserved();
+        }
+        self.options.operators.then(|| term.reserved())?.filter(|it| match it {
+            Reserved::Dict(tag, _) => !is_parenthesised(tag, TERM, Place::Operand),
+            Reserved::Float(_) | Reserved::Compound(_) => true,
+            Reserved::Quoted(..) => false,
+        })
+    }
+
+    fn dict(&mut self, tag: &'a Term, pairs: &[(&'a Term, &'a Term)]) {
+        match tag {
+            Term::Var(n) if self.is_singleton(*n) => {
+                self.gap('_');
+                self.out.push('_');
+            }
+            _ => self.label(tag),
+        }
+        self.out.push('{');
+        self.todo.push(Todo::Text("}"));
+        for (n, (key, value)) in pairs.iter().enumerate().rev() {
+            self.todo.extend([Todo::Term(value, DICT_VALUE, Place::Operand), Todo::Key(key)]);
+            self.todo.extend((n > 0).then_some(Todo::Text(",")));
+        }
+    }
+
+    /// Writes a tag or a key. Only a word needs no quotes there.
+    fn label(&mut self, label: &'a Term) {
+        match label {
+            Term::Atom(name) if !name.starts_with(char::is_alphabetic) => {
+                self.gap('\'');
+                put_quoted(name, b'\'', self.is_ascii(), self.out);
+            }
+            _ => self.term(label, TERM, Place::Whole),
+        }
+    }
+
+    fn is_singleton(&mut self, variable: u32) -> bool {
+        let occurrences = self.occurrences.get_or_insert_with(|| {
+            let (mut found, mut pending) = (BTreeMap::new(), vec![self.whole]);
+            while let Some(term) = pending.pop() {
+                if let Term::Var(n) = term {
+                    *found.entry(*n).or_default() += 1;
+                }
+                pending.extend(term.parts());
+            }
+            found
+        });
+        occurrences.get(&variable) == Some(&1)
     }
 
     fn compound(&mut self, name: &'a str, args: &'a [Term]) {
@@ -147,7 +230,8 @@ impl<'a> Writer<'a, '_> {
             }
             [left, right]
                 if self.options.operators
-                    && let Some(operator) = operators::infix(name) =>
+                    && let Some(operator) = operators::infix(name)
+                    && Rational::of_compound(name, args).is_none() =>
             {
                 self.todo.extend([
                     Todo::Term(right, operator.right, Place::Operand),
@@ -179,7 +263,8 @@ impl<'a> Writer<'a, '_> {
     fn rational(&mut self, rational: &Rational) {
         let (n, d) = (rational.numerator(), rational.denominator());
         let (before, between, after) = match self.options {
-            WriteOptions { dialect: Dialect::Swi, .. } => ("", "r", ""),
+            WriteOptions { dialect: Dialect::Swi, .. }
+            | WriteOptions { short_rationals: true, .. } => ("", "r", ""),
             WriteOptions { operators: true, .. } => ("", " rdiv ", ""),
             _ => ("'rdiv'(", ",", ")"),
         };
@@ -286,6 +371,9 @@ fn first(mut term: &Term, mut limit: u16) -> First {
         }
         match term {
             Term::Integer(_) | Term::Big(_) | Term::Float(_) | Term::Rational(_) => {
+                return First::Number;
+            }
+            Term::Compound(..) if matches!(term.reserved(), Some(Reserved::Float(_))) => {
                 return First::Number;
             }
             Term::Compound(name, args) => match (operators::infix(name), &args[..]) {
