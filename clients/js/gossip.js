@@ -116,7 +116,8 @@ export function decodeMessage(bytes, form) {
   const [from, node] = [reader.text(MAX_NAME_BYTES), reader.text(MAX_NAME_BYTES)];
   const term = decodeTerm(reader.take(reader.count(BYTES)), form);
   if (!reader.isAtEnd) fail('bytes follow the message');
-  return { from, node, term };
+  // Marks behind the name say how SWI-Prolog has spelled the term.
+  return { from, node: node.replace(/ ~[\das]*[as]$/, ''), term };
 }
 
 /** The one encoding that a term has. @param {Term} term */

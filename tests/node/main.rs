@@ -115,6 +115,7 @@ mod rollbacks;
 ))]
 mod scenario;
 mod signed;
+mod spellings;
 #[cfg(feature = "tunnels")]
 mod stock_apps;
 mod stored;

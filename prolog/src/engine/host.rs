@@ -70,6 +70,8 @@ pub(crate) struct Host {
     /// Runs clauses without the machine, if the program allows it.
     pub(crate) evaluator: Option<Box<dyn Evaluator>>,
     pub(crate) notation: Box<dyn Notation>,
+    /// Whether the machine tells spellings apart.
+    pub(crate) has_spellings: bool,
     next_call: u64,
     asked: Asked,
     /// The goals of open calls to other agents, if the machine is told only the values of their variables.
@@ -118,6 +120,7 @@ impl Host {
         let mut loading = Loading::default();
         loading.letters = start.letters;
         let host = Self {
+            has_spellings: start.swi.is_some(),
             start,
             link,
             output,
@@ -170,14 +173,9 @@ impl Host {
         exit::success()
     }
 
-    /// Whether the machine tells spellings apart.
-    pub(super) fn has_spellings(&self) -> bool {
-        self.start.swi.is_some()
-    }
-
     /// Returns a term as the machine has it.
     pub(super) fn native(&self, term: Term) -> Term {
-        if self.has_spellings() { term } else { term.normalized() }
+        if self.has_spellings { term } else { term.normalized() }
     }
 
     pub(super) fn agent(&self) -> &str {

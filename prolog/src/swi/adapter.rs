@@ -77,7 +77,10 @@ impl Adapter {
             }
             ("is_check", []) => return Ok(is_check.into()),
             ("source", [path]) => return self.source(&chars(path)).map(Reply::Term),
-            ("use_chars", []) => self.machine.use_chars(),
+            ("use_chars", []) => {
+                host.has_spellings = false;
+                self.machine.use_chars();
+            }
             ("declare", [name, arity, keys]) if !self.is_loaded => {
                 let keys = items(keys).iter().map(arity_of).collect::<Result<_, _>>()?;
                 self.lacks_facts |= host.facts.replica.declare(predicate(name, arity)?, keys);

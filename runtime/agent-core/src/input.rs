@@ -134,6 +134,10 @@ pub trait View {
     fn has_event_from(&self, from: Position) -> bool;
     /// Whether the space takes notes, and the other commands of the second feature level.
     fn has_second_level(&self) -> bool;
+    /// Whether it keeps the spellings of what comes from outside, such as the messages in records.
+    fn keeps_spellings(&self) -> bool {
+        false
+    }
     /// Whether this node knows a leader.
     fn has_leader(&self) -> bool;
     /// The index of the last change of the members, if the log here has lost its beginning.

@@ -9,7 +9,7 @@ use synod_core::replies::{Ending, Report};
 use synod_core::subject::Subjects;
 use synod_prolog::frame::{Failed, Trigger};
 use synod_term::Term;
-use synod_term::text::{Dialect, read};
+use synod_term::text::{Dialect, read_as_written};
 
 /// How the handlers of a run have ended.
 pub(crate) struct Endings<'a> {
@@ -63,7 +63,7 @@ fn sealed(mut report: Report, event: &[u8], subjects: Option<&Subjects>) -> Opti
             && subjects.declared.all().any(|(of, _)| text.contains(&format!("{}(", of.name)))
         {
             let both = |ball| Term::structure("-", [Term::decode(event).ok()?, ball]).encode().ok();
-            about = read(text, Dialect::Scryer).ok().and_then(both);
+            about = read_as_written(text, Dialect::Scryer).ok().and_then(both);
             if about.is_none() {
                 report.term = Term::string("failed");
             }

@@ -180,7 +180,7 @@ fn letter_info((position, letter): (&Position, &DeadLetter)) -> LetterInfo {
 
 /// Returns a trigger as text: of an event, only the term.
 fn event_text(trigger: &[u8]) -> String {
-    match Term::decode(trigger).ok().as_ref().map(|term| (term.functor(), term)) {
+    match Term::decode_spelled(trigger).ok().as_ref().map(|term| (term.functor(), term)) {
         Some((Some(("event", 3)), Term::Compound(_, arguments))) => {
             arguments[2].encode().map_or_else(|_| term_text(trigger), |bytes| term_text(&bytes))
         }

@@ -5,9 +5,10 @@ use synod_api::{Code, Problem};
 use synod_term::Term;
 use synod_term::text::{self, Dialect};
 
-/// Parses a Prolog term. The error has the place of a syntax error.
-pub fn read_text(text: &str) -> Result<Term, ApiError> {
-    text::read(text, Dialect::Scryer).map_err(|error| {
+/// Parses a Prolog term, in normal form or as SWI-Prolog has it. The error has the place of a syntax error.
+pub fn read_text(text: &str, as_written: bool) -> Result<Term, ApiError> {
+    let read = if as_written { text::read_as_written } else { text::read };
+    read(text, Dialect::Scryer).map_err(|error| {
         let what = format!("syntax error: {}", error.what);
         let at = format!("line {}, column {}", error.line, error.column);
         let mut refusal = ApiError::new(Code::Syntax, format!("{at}: {what}"));

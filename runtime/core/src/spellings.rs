@@ -68,7 +68,7 @@ mod tests {
             stored[50..].iter().for_each(|fact| view.assert(&kb, End::Last, fact).unwrap());
             for goal in goals.into_iter().chain(facts.into_iter().step_by(5).map(Term::normalized)) {
                 let normal = goal.clone().normalized();
-                let keys = |it: &Term| kb.plan(&of, &it.encode().unwrap()).reads;
+                let keys = |it: &Term| format!("{:?}", kb.plan(&of, &it.encode().unwrap()).reads);
                 prop_assert_eq!(keys(&goal), keys(&normal));
                 let mut cursor = view.open(&mut kb, &goal.encode().unwrap()).unwrap();
                 let found = view.next(&kb, &mut cursor, 1000, usize::MAX).facts;

@@ -27,7 +27,7 @@ pub(super) fn with_bindings(mut goal: GoalRequest) -> Result<GoalRequest, ApiErr
 }
 
 /// Parses a Prolog term and encodes it.
-pub(super) fn read_term(text: &str) -> Result<Bytes, ApiError> {
-    let encoded = read_text(text)?.encode();
+pub(super) fn read_term(text: &str, as_written: bool) -> Result<Bytes, ApiError> {
+    let encoded = read_text(text, as_written)?.encode();
     Ok(encoded.map_err(|error| ApiError::new(Code::TooLarge, error.to_string()))?.into())
 }

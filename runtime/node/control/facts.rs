@@ -20,8 +20,8 @@ async fn facts(
     State(node): State<Node>,
     JsonInSpace(request): JsonInSpace<FactsRequest>,
 ) -> Result<Response, ApiError> {
-    let pattern = read_text(&request.pattern)?;
     let space = node.spaces.get(request.space.as_deref())?;
+    let pattern = read_text(&request.pattern, space.wants_spellings())?;
     Ok(match request.all {
         true => {
             let parts =

@@ -21,7 +21,7 @@ async fn list(
     State(node): State<Node>,
     JsonInSpace(request): JsonInSpace<PendingRequest>,
 ) -> Reply<Pending> {
-    let pattern = request.pattern.as_deref().map(read_text).transpose()?;
+    let pattern = request.pattern.as_deref().map(|it| read_text(it, true)).transpose()?;
     let space = node.spaces.get(request.space.as_deref())?;
     Ok(Json(pending::list(&space, request, pattern).await?))
 }
@@ -31,7 +31,7 @@ async fn cancel(
     JsonInSpace(request): JsonInSpace<PendingRequest>,
 ) -> Reply<Pending> {
     let missing = || error(Code::BadRequest, "say by a pattern what is to be cancelled: _ is all");
-    let pattern = read_text(request.pattern.as_deref().ok_or_else(missing)?)?;
+    let pattern = read_text(request.pattern.as_deref().ok_or_else(missing)?, true)?;
     let space = node.spaces.get(request.space.as_deref())?;
     Ok(Json(pending::cancel(&space, request, pattern).await?))
 }

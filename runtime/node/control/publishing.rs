@@ -30,7 +30,7 @@ pub(super) async fn publish(
     State(node): State<Node>,
     JsonBody(request): JsonBody<PublishTerm>,
 ) -> Result<Json<Value>, ApiError> {
-    let term = read_term(&request.term)?;
+    let term = read_term(&request.term, wants_spellings(&node))?;
     let from = request.from.as_deref().unwrap_or(DEFAULT_SENDER);
     node.agents.topics.publish(&request.topic, from, &term)?;
     Ok(Json(json!({})))
@@ -67,11 +67,11 @@ pub(super) async fn lines(
             }
             None => None,
         };
-        let is_last = chunk.is_none();
+        let (is_last, as_written) = (chunk.is_none(), wants_spellings(&node));
         lines.buffer.extend_from_slice(&chunk.unwrap_or_default());
         while let Some(line) = lines.next(is_last)? {
             let at_line = |error: ApiError| at_line(error, lines.number, published);
-            let Some(term) = term(&line).map_err(at_line)? else { continue };
+            let Some(term) = term(&line, as_written).map_err(at_line)? else { continue };
             publish_with_retry(&node, &topic, from, &term).await.map_err(at_line)?;
             published += 1;
         }
@@ -81,12 +81,17 @@ pub(super) async fn lines(
     }
 }
 
-fn term(line: &[u8]) -> Result<Option<Bytes>, ApiError> {
+/// A topic belongs to no space.
+fn wants_spellings(node: &Node) -> bool {
+    node.spaces.all().values().any(|space| space.wants_spellings())
+}
+
+fn term(line: &[u8], as_written: bool) -> Result<Option<Bytes>, ApiError> {
     let text = std::str::from_utf8(line);
     let text = text.map_err(|e| ApiError::new(Code::BadRequest, format!("no UTF-8: {e}")))?;
     // A file from an editor may begin with a byte order mark.
     let text = text.trim_start_matches('\u{feff}').trim();
-    if text.is_empty() { Ok(None) } else { read_term(text).map(Some) }
+    if text.is_empty() { Ok(None) } else { read_term(text, as_written).map(Some) }
 }
 
 async fn publish_with_retry(

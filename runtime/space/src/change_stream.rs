@@ -26,6 +26,7 @@ impl Space {
         let begun = feed.applied();
         let mut at = after.unwrap_or(begun);
         let watch = feed.watched().watch(predicate.clone(), None);
+        let shared = Arc::downgrade(&self.inner.shared);
         tokio::spawn(async move {
             let _watch = watch;
             loop {
@@ -33,8 +34,9 @@ impl Space {
                     drop(sender.send(ChangeEvent::Missed { after: at }).await);
                     return;
                 };
+                let is_spelled = shared.upgrade().is_some_and(|it| it.spellings.get());
                 for change in &next.changes {
-                    for event in events(change, predicate.as_ref()) {
+                    for event in events(change, predicate.as_ref(), is_spelled) {
                         if sender.send(event).await.is_err() {
                             return;
                         }
@@ -58,12 +60,12 @@ impl Space {
     }
 }
 
-fn events(change: &Change, wanted: Option<&Indicator>) -> Vec<ChangeEvent> {
+fn events(change: &Change, wanted: Option<&Indicator>, is_spelled: bool) -> Vec<ChangeEvent> {
     let fact_change = |n: u32, fact: &[u8]| FactChange {
         index: change.index,
         n,
         by: change.by.clone(),
-        fact: json::text_of(fact),
+        fact: json::text_in(fact, is_spelled),
     };
     let is_wanted = |predicate: &Indicator| wanted.is_none_or(|wanted| wanted == predicate);
     let event = |(n, effect): &(u32, Effect)| match effect {

@@ -7,12 +7,23 @@ use synod_core::command::Command;
 use synod_core::level::Level;
 use synod_core::member::Input;
 use synod_store::folder::require_level;
+
 use tokio::sync::oneshot;
 
 impl Space {
     /// The level up to which commands may be proposed.
     pub fn level(&self) -> Level {
         if self.is_alone() { Level::SUPPORTED } else { self.inner.shared.membership().level() }
+    }
+
+    /// Whether an agent on SWI-Prolog has run in it, so that its clients read and write that syntax.
+    pub fn wants_spellings(&self) -> bool {
+        self.inner.shared.spellings.get()
+    }
+
+    /// Whether what comes from outside is stored as it is spelled, and not in normal form.
+    pub fn keeps_spellings(&self) -> bool {
+        self.wants_spellings() && self.level() >= Level::SECOND
     }
 
     /// Waits a moment for the level of this build, which a new space gets at once.
@@ -50,7 +61,16 @@ impl Space {
             return Ok(());
         }
         let level = Command::level_of(command);
-        self.check_level(level)?;
+        self.check_level(level).map_err(|why| match why {
+            Unavailable::Level(why)
+                if Command::decode(command).is_ok_and(|it| it.has_spelling()) =>
+            {
+                Unavailable::Level(format!(
+                    "a term has a spelling of SWI-Prolog, such as [a,b] or \"\": {why}"
+                ))
+            }
+            why => why,
+        })?;
         if level <= membership.level() || !self.is_alone() {
             return Ok(());
         }

@@ -44,6 +44,7 @@ mod scrub;
 mod session;
 mod setting;
 mod shared;
+mod spellings;
 mod subjects;
 #[cfg(test)]
 mod tests;

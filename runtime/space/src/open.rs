@@ -452,6 +452,7 @@ impl OpenSpace {
         shared.clock.set_log_time(state.time());
         shared.queue.follow(&state);
         shared.agenda.replace(&state);
+        shared.spellings.follow(&state);
         shared.set_retention(opened.retention);
         shared.set_target_voters(opened.target_voters);
         let (feed, snapshots) = (Arc::new(feed), Arc::new(snapshots));

@@ -17,8 +17,9 @@ impl Space {
     /// Proposes a command, with what it says of subjects sealed. The result is sent to `reply`, unless this returns an error.
     pub fn propose(&self, command: Bytes, reply: Reply) -> Result<(), NotProposed> {
         self.check_writes()?;
+        let command = self.sealed(command)?;
         self.provide_level(&command)?;
-        self.enqueue(self.sealed(command)?, reply)
+        self.enqueue(command, reply)
     }
 
     pub(super) fn enqueue(&self, command: Bytes, reply: Reply) -> Result<(), NotProposed> {

@@ -55,6 +55,7 @@ pub(super) struct Shared {
     is_closing: AtomicBool,
     pub(super) queue: super::queue::Queue,
     pub(super) agenda: super::agenda::Published,
+    pub(super) spellings: super::spellings::Wanted,
     /// Why nothing can be written, if so, and when that was checked.
     full: Mutex<(Option<String>, Instant)>,
     /// The leader, and when it was heard last, or since when it is unknown.
@@ -122,6 +123,7 @@ impl Shared {
             is_closing: AtomicBool::new(false),
             queue: Default::default(),
             agenda: Default::default(),
+            spellings: Default::default(),
             full: Mutex::new((None, Instant::now())),
             leader: Mutex::new((leader, Instant::now())),
             log_bytes: AtomicU64::new(0),

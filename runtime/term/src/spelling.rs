@@ -10,6 +10,10 @@
 //!
 //! Whatever compares or hashes bytes takes their [`normal`] form. Whatever passes a term on keeps its spelling.
 
+mod marks;
+
+pub use marks::{marks, with_marks};
+
 use super::bytes::{decode_integer, tag};
 use super::cbor::{Error, Head, Reader};
 use super::{Rational, Term, chars, is_char, string_of};
@@ -169,10 +173,7 @@ impl Term {
                 {
                     *part = Self::List(chars(text).collect());
                 }
-                (Self::Rational(it), Self::Compound(..)) => {
-                    let args = [&it.num, &it.den].map(|n| Self::integer(n.clone()));
-                    *part = Self::Compound("rdiv".into(), args.into());
-                }
+                (Self::Rational(it), Self::Compound(..)) => *part = as_compound(it),
                 _ if asked.is_spelled_top() && asked.clone().normalized() == *part => {
                     *part = asked.clone()
                 }
@@ -183,6 +184,10 @@ impl Term {
             }
         }
     }
+}
+
+fn as_compound(it: &Rational) -> Term {
+    Term::Compound("rdiv".into(), [&it.num, &it.den].map(|n| Term::integer(n.clone())).into())
 }
 
 #[cfg(test)]

@@ -104,7 +104,7 @@ impl Broadcast {
 
 /// Returns a warning if no agent of the node has a clause for an event.
 async fn doubtful(client: &Client, space: &str, term: &str) -> Option<String> {
-    let event = text::read(term, Dialect::Scryer).ok()?;
+    let event = text::read_as_written(term, Dialect::Scryer).ok()?;
     let (name, arity) = event.predicate()?;
     let arity = u32::try_from(arity).ok()?;
     let agents: Vec<AgentInfo> = client.get("/v1/agents").await.ok()?;

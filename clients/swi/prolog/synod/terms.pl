@@ -11,7 +11,7 @@
 /** <module> Terms as the text that nodes read and write
 
 Terms are written in canonical form, with all text quoted, so that neither operators nor flags of
-either side matter. Nodes show lists of characters as strings, and so they come back.
+either side matter. Lists of characters come back as strings, unless the space has an agent on SWI-Prolog.
 */
 
 %!  term_text(+Term, -Text, -Names) is det.
@@ -35,8 +35,11 @@ name_variables([Var|Vars], ['$synod_variable'(Name)|Marks], N, [Name=Var|Names])
 
 put_term('$synod_variable'(Name)) :- !, write(Name).
 put_term(Term) :- integer(Term), !, write(Term).
-put_term(Term) :- rational(Term, Above, Below), !, format("rdiv(~d,~d)", [Above, Below]).
+put_term(Term) :- rational(Term, Above, Below), !, format("(~d rdiv ~d)", [Above, Below]).
 put_term(Term) :- float(Term), Term =:= Term, abs(Term) =\= inf, !, print_float(Term).
+put_term(Term) :-
+    float(Term), !,
+    ( Term > 0 -> write('1.0Inf') ; Term < 0 -> write('-1.0Inf') ; write('1.5NaN') ).
 put_term(Term) :- string(Term), !, put_quoted(Term, 0'").
 put_term([]) :- !, write([]).
 put_term(Term) :- atom(Term), !, put_atom(Term).
@@ -44,15 +47,21 @@ put_term([First|Rest]) :-
     !,
     put_char('['), put_term(First), put_rest(Rest), put_char(']').
 put_term(Term) :-
-    compound(Term),
-    \+ is_dict(Term),
-    compound_name_arguments(Term, Name, [First|Rest]),
-    !,
-    put_atom(Name),
-    put_char('('), put_term(First),
-    forall(member(Arg, Rest), ( put_char(','), put_term(Arg) )),
-    put_char(')').
+    is_dict(Term), !,
+    dict_pairs(Term, Tag, Pairs),
+    put_term(Tag), put_char('{'), put_all(put_pair, Pairs), put_char('}').
+put_term(Term) :-
+    compound(Term), !,
+    compound_name_arguments(Term, Name, Args),
+    put_atom(Name), put_char('('), put_all(put_term, Args), put_char(')').
 put_term(Term) :- type_error(synod_term, Term).
+
+put_all(_, []) :- !.
+put_all(Put, [First|Rest]) :-
+    call(Put, First),
+    forall(member(Next, Rest), ( put_char(','), call(Put, Next) )).
+
+put_pair(Key-Value) :- put_term(Key), write(': '), put_term(Value).
 
 put_rest([]) :- !.
 put_rest([Next|Rest]) :- !, put_char(','), put_term(Next), put_rest(Rest).

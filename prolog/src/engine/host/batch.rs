@@ -329,7 +329,7 @@ impl Host {
         while self.run.phase == Phase::Handler && self.batch.ended < self.batch.len {
             let trigger = &self.batch.items[self.batch.first + self.batch.ended];
             let term = trigger.properties().is_frequent.then(|| trigger.value().decode());
-            let Some(trigger) = term.flatten().map(Term::normalized) else { break };
+            let Some(trigger) = term.flatten().map(|it| self.native(it)) else { break };
             self.asked.begin(true);
             let handled = evaluator.handle(&trigger, self);
             self.asked.is_noted = false;

@@ -104,7 +104,7 @@ impl Host {
         self.check_call(true)?;
         let chunk = u32::try_from(number(chunk)?).unwrap_or(1);
         let shape = Shape::of(goal);
-        let spelled = self.has_spellings().then(|| goal.clone());
+        let spelled = self.has_spellings.then(|| goal.clone());
         let (agent, goal) = (chars(agent), encoded(goal)?.to_vec());
         let timeout_ms = number(timeout)?;
         let found = self.ask_agent(Question::Call { agent, goal, chunk, timeout_ms });
@@ -245,7 +245,7 @@ impl Host {
                 (None, Some(error)) => Term::structure("lost", [decoded(&error)?]),
                 (None, None) => Term::atom("end"),
             };
-            let goal = goals.next().flatten().filter(|_| self.has_spellings());
+            let goal = goals.next().flatten().filter(|_| self.has_spellings);
             let answers = Term::list(answers_of(&answers, goal, &mut variables)?);
             terms.push(Term::structure("r", [answers, end]));
         }

@@ -155,7 +155,7 @@ impl World for Host {
     fn answer(&mut self, request: Term) -> Result<Term, Beyond> {
         let (name, mut arguments) = parts(request)?;
         match self.request(&name, &mut arguments)? {
-            Reply::Term(answer) => Ok(answer),
+            Reply::Term(answer) => Ok(self.native(answer)),
             Reply::Done => Ok(Term::EMPTY),
             _ => Err(Beyond),
         }

@@ -15,7 +15,7 @@ use synod_term::Term;
 impl Host {
     /// Carries out a request, whose arguments it may take.
     pub(crate) fn request(&mut self, name: &str, args: &mut [Term]) -> Result<Reply, Ball> {
-        if self.has_spellings() {
+        if self.has_spellings {
             conversions::adapt_swi(name, args);
         }
         match (name, args) {

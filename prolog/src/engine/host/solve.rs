@@ -70,7 +70,7 @@ impl Host {
         match goal {
             GoalText::Text { text } => Some(self.name_variables(self.notation.read(text)?, false)),
             GoalText::Term { term } => {
-                let goal = Term::decode(term).ok()?;
+                let goal = self.native(Term::decode_spelled(term).ok()?);
                 let shape = Shape::of(&goal)?;
                 let values = shape.variables();
                 self.goals.variables = Some(Variables::Of(shape));

@@ -143,6 +143,9 @@ impl<C: Clone> Agent<C> {
         to: Option<Position>,
         among: &Letters,
     ) -> Result<Command, String> {
+        if !view.keeps_spellings() {
+            synod_term::spelling::normalize(&mut letter.event);
+        }
         letter.place(among, to, view.subjects().as_deref());
         if !letter.displaced.is_empty() && self.failures.keeps_all_letters() {
             let remedy =

@@ -118,7 +118,7 @@ impl<C: Clone> Agent<C> {
         let (letter, watches) = (self.retried_by(&run), &self.queue.scan.watches);
         let changes_watches = run.effects.iter().any(|it| watches.change_by(it).is_some());
         let is_of_note = self.program.records || letter.is_some() || changes_watches;
-        let record = is_of_note.then(|| self.record_of(&run));
+        let record = is_of_note.then(|| self.record_of(view, &run));
         let Some(record) = record.filter(|it| *it != Record::default()) else {
             return self.finish(view, *run, 0);
         };
@@ -128,10 +128,13 @@ impl<C: Clone> Agent<C> {
     }
 
     /// Returns what the log has to record of a run beside its writes.
-    fn record_of(&self, run: &Proposal) -> Record {
+    fn record_of(&self, view: &impl View, run: &Proposal) -> Record {
         let (mut record, mut room) = (Record::default(), MAX_RECORD_BYTES);
         let mut fit = |term: Option<Vec<u8>>| {
-            let term = recorded(term, room);
+            let mut term = recorded(term, room);
+            if !view.keeps_spellings() {
+                synod_term::spelling::normalize(&mut term);
+            }
             room = room.saturating_sub(term.len());
             term
         };
@@ -161,7 +164,7 @@ impl<C: Clone> Agent<C> {
             return self.ask(Question::Letters(None), Pending::Run(run));
         }
         let to = self.cursor_after(&run).unwrap_or(self.tenure.cursor);
-        let origin = self.tenure.origin(to, self.record_of(&run), self.retried_by(&run));
+        let origin = self.tenure.origin(to, self.record_of(view, &run), self.retried_by(&run));
         let Draft { version, reads, mut ops } = Draft::clone(draft);
         if self.settings.rebuild_prefix.is_none() {
             let (first, items) = (run.items.start as u32, self.items_of(&run));

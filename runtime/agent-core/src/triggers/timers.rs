@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 use synod_core::time::Time;
+use synod_term::spelling::normal;
 
 /// Timers of one agent, at most.
 pub(crate) const MAX_TIMERS: usize = 65_536;
@@ -26,14 +27,16 @@ pub(crate) struct Timers {
 
 #[derive(Debug)]
 struct Timer {
+    /// The normal form of `spelled`.
     term: Arc<[u8]>,
+    spelled: Vec<u8>,
     every: Option<Duration>,
 }
 
 impl Timers {
     /// Starts a timer. A repeating one replaces another with the same term. Returns false if there are too many.
     pub(crate) fn arm(&mut self, now: Time, after: Duration, every: bool, term: Vec<u8>) -> bool {
-        let term = Arc::from(term);
+        let (term, spelled) = (Arc::from(&*normal(&term)), term);
         if every {
             self.remove(&term, true);
         }
@@ -41,13 +44,13 @@ impl Timers {
             return false;
         }
         let every = every.then_some(after.max(MIN_PERIOD));
-        self.insert(now + every.unwrap_or(after), Timer { term, every });
+        self.insert(now + every.unwrap_or(after), Timer { term, spelled, every });
         true
     }
 
     /// Cancels all timers with this term.
     pub(crate) fn cancel(&mut self, term: &[u8]) {
-        let term = Arc::from(term);
+        let term = Arc::from(&*normal(term));
         self.remove(&term, false);
         self.remove(&term, true);
     }
@@ -86,7 +89,7 @@ impl Timers {
             }
             let timer = entry.remove();
             self.by_term.remove(&(Arc::clone(&timer.term), timer.every.is_some(), id));
-            due.push(timer.term.to_vec());
+            due.push(timer.spelled.clone());
             if let Some(period) = timer.every {
                 // Periods that were missed are skipped, and the later ones stay in step with the first.
                 let missed = now.since(at).as_nanos() / period.as_nanos();

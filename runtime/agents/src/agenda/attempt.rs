@@ -56,7 +56,13 @@ impl Attempts {
             }
             self.report(activity, failed);
         }
-        activity.end(outcome, self.agent.space.time())
+        let space = &self.agent.space;
+        let outcome = match outcome {
+            outcome if space.keeps_spellings() => outcome,
+            Ok(value) => Ok(value.normalized()),
+            Err(failed) => Err(Failed { why: failed.why.normalized(), ..failed }),
+        };
+        activity.end(outcome, space.time())
     }
 
     async fn request(&self, url: &Term, options: &Term, id: u128) -> Result<Term, Failed> {
@@ -87,11 +93,12 @@ impl Attempts {
                 SideEvent::Answers(some) => answers.extend(some),
                 SideEvent::End { answers: last, .. } => {
                     let answer = answers.into_iter().chain(last).next().and_then(|it| it.term);
-                    let goal = answer.and_then(|it| Term::decode(shape::argument(&it, 1)?).ok());
+                    let goal =
+                        answer.and_then(|it| Term::decode_spelled(shape::argument(&it, 1)?).ok());
                     return goal.ok_or_else(|| Failed::permanent(Term::atom("failed")));
                 }
                 SideEvent::Threw { text, term } => {
-                    let ball = term.and_then(|it| Term::decode(&it).ok());
+                    let ball = term.and_then(|it| Term::decode_spelled(&it).ok());
                     return Err(Failed::transient(ball.unwrap_or_else(|| system_error(text))));
                 }
                 SideEvent::Failed(why) => return Err(broken(why)),

@@ -35,6 +35,8 @@ pub(crate) struct Status {
     /// The events that the program has clauses for, if these are all.
     events: Mutex<Option<Vec<String>>>,
     exports: Mutex<Vec<ExportInfo>>,
+    /// Whether its engine tells spellings apart.
+    pub(crate) has_spellings: AtomicBool,
     /// The agent's name in the space, and the epoch in which this node holds it.
     held: Mutex<Option<(String, u64)>>,
     /// The index of the agent's next event; 0 if none waits.

@@ -68,7 +68,7 @@ impl Group {
 
     /// Sends a term to the group.
     pub(crate) async fn send(&self, term: &[u8]) -> Result<(), String> {
-        let term = Term::decode(term).map_err(|e| e.to_string())?;
+        let term = Term::decode_spelled(term).map_err(|e| e.to_string())?;
         self.send_datagram(swi::write(&Swi::Send(term)), self.address.into()).await
     }
 
@@ -87,7 +87,7 @@ impl Group {
         term: &[u8],
         time: Duration,
     ) -> Result<mpsc::Receiver<SideEvent>, String> {
-        let term = Term::decode(term).map_err(|e| e.to_string())?;
+        let term = Term::decode_spelled(term).map_err(|e| e.to_string())?;
         let id = i64::from_ne_bytes(
             random().map_err(|e| e.to_string())?[..8].try_into().unwrap_or_default(),
         );

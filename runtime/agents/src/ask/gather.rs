@@ -157,5 +157,5 @@ pub(crate) async fn instances(
             || locate(context, &agent, None, rights).await.is_some();
         names.extend(is_known.then_some(agent));
     }
-    Term::list(names.into_iter().map(Term::atom).collect())
+    Term::List(names.into_iter().map(Term::atom).collect())
 }

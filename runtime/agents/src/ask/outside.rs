@@ -12,7 +12,7 @@ use synod_core::apply::{Goal, State};
 use synod_core::command::{OnCommit, Op};
 use synod_core::kb::{End, Indicator};
 use synod_core::transaction::Draft;
-use synod_space::Space;
+use synod_space::{NotProposed, Space, Unavailable};
 use synod_term::Term;
 use tokio::time::{Instant, sleep};
 
@@ -115,7 +115,8 @@ pub(crate) async fn keep(
     goal: &[u8],
     lock: Option<OutsideLock>,
 ) -> Result<Term, Term> {
-    let decoded = |bytes: &[u8]| Term::decode(bytes).map_err(|e| system_error(e.to_string()));
+    let decoded =
+        |bytes: &[u8]| Term::decode_spelled(bytes).map_err(|e| system_error(e.to_string()));
     let fact = Term::structure(FUNCTOR, [decoded(key)?, Term::atom(agent), decoded(goal)?]);
     let fact = fact.encode().map_err(|e| resource_error_term(&e.to_string()))?;
     let since = Instant::now();
@@ -127,6 +128,11 @@ pub(crate) async fn keep(
         match commit_or_find(space, &[], draft, on_commit).await.unwrap_or_else(Committed::At) {
             Committed::At(_) => return Ok(Term::atom("true")),
             Committed::Refused(why) => return Err(resource_error_term(&why.message)),
+            Committed::NotProposed(NotProposed::Unavailable(Unavailable::Level(why)))
+                if space.level_remark().is_some() =>
+            {
+                return Err(resource_error_term(&why));
+            }
             // A second fact of the same answer does no harm.
             Committed::Conflict(_) | Committed::NotProposed(_) | Committed::Unknown(_) => {}
         }
@@ -152,11 +158,12 @@ async fn find(space: &Space, agent: &str, key: &[u8]) -> Result<Option<Term>, Te
 /// Returns the solved goal that is known under a key.
 fn find_in(state: &mut State, agent: &str, key: &[u8]) -> Result<Option<Term>, Term> {
     let failed = |why: &dyn Display| system_error(why.to_string());
-    let key = Term::decode(key).map_err(|e| failed(&e))?;
+    let key = Term::decode_spelled(key).map_err(|e| failed(&e))?;
     let pattern = Term::structure(FUNCTOR, [key, Term::atom(agent), Term::Var(0)]);
     let goal = Goal::new(pattern).map_err(|e| failed(&e))?;
     let found = state.read(&goal, 1, usize::MAX).map_err(|e| failed(&e))?;
-    let Some(Ok(Term::Compound(_, args))) = found.facts.first().map(|fact| Term::decode(fact))
+    let Some(Ok(Term::Compound(_, args))) =
+        found.facts.first().map(|fact| Term::decode_spelled(fact))
     else {
         return Ok(None);
     };

@@ -67,9 +67,10 @@ impl TermGoal {
                     self.waiting.extend(answers.into_iter().map(answer_of));
                     Solved::End
                 }
-                SideEvent::Threw { text, term } => {
-                    Solved::Threw { text, term: term.and_then(|term| Term::decode(&term).ok()) }
-                }
+                SideEvent::Threw { text, term } => Solved::Threw {
+                    text,
+                    term: term.and_then(|term| Term::decode_spelled(&term).ok()),
+                },
                 SideEvent::Failed(why) => Solved::Failed(why),
             };
             self.waiting.push_back(last);
@@ -85,7 +86,7 @@ impl TermGoal {
 fn answer_of(answer: Answer) -> Solved {
     let mut values = Vec::with_capacity(answer.bindings.len());
     for binding in answer.bindings {
-        match binding.term.and_then(|term| Term::decode(&term).ok()) {
+        match binding.term.and_then(|term| Term::decode_spelled(&term).ok()) {
             Some(term) => values.push((binding.name, term)),
             None => {
                 let why = format!("the value of {} is cyclic or too large", binding.name);

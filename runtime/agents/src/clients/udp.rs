@@ -7,6 +7,7 @@ use crate::context::{AgentHandle, Context};
 use crate::goal::frames::argument;
 use crate::goal::{Goal, SideEvent};
 use std::net::SocketAddr;
+use std::sync::atomic::Ordering;
 use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
 use synod_term::Term;
@@ -108,6 +109,8 @@ impl Group {
                 }
             };
             let mut received = 0;
+            let has_spellings = agent.status.has_spellings.load(Ordering::Relaxed);
+            let reply = if has_spellings { Asked::reply_as_written } else { Asked::reply };
             while let Some(event) = events.recv().await {
                 let (answers, mut failed) = match event {
                     SideEvent::Answers(answers) | SideEvent::End { answers, .. } => (answers, None),
@@ -122,7 +125,7 @@ impl Group {
                 for answer in answers {
                     received += 1;
                     if let Some(term) = reply_of(answer.term.as_deref())
-                        && let Err(why) = group.send_datagram(request.reply(term), from).await
+                        && let Err(why) = group.send_datagram(reply(&request, term), from).await
                     {
                         failed = Some(why);
                     }
@@ -158,7 +161,7 @@ fn goal(scope: &str, from: SocketAddr, term: Term) -> Option<Vec<u8>> {
 
 /// Returns the reply in `answer(on(_, Reply), Residuals)`.
 fn reply_of(answer: Option<&[u8]>) -> Option<Term> {
-    let answer = Term::decode(answer?).ok()?;
+    let answer = Term::decode_spelled(answer?).ok()?;
     argument(argument(&answer, 0)?, 1).cloned()
 }
 

@@ -10,6 +10,7 @@ use synod_api::{AgentBehind, REBUILD_SUFFIX};
 use synod_core::apply::{Agent, State};
 use synod_core::kb::Position;
 use synod_core::retention::Retention;
+use synod_core::spellings::MARK;
 use synod_space::Space;
 
 /// Has a space keep the commands that the agents of this node have yet to handle: those that run or stand by here, or
@@ -65,7 +66,9 @@ pub async fn overtaken_warnings(space: &Space) -> Vec<String> {
     }
     let look = space.read_state(|state| {
         let idle = state.agents().iter().filter(|(name, agent)| {
-            agent.holder.is_none() && !agent.declared.is_empty() && !name.ends_with(REBUILD_SUFFIX)
+            agent.holder.is_none()
+                && agent.declared.iter().any(|it| it.predicate != *MARK)
+                && !name.ends_with(REBUILD_SUFFIX)
         });
         idle.map(|(name, agent)| (name.clone(), agent.cursor.index)).collect::<Vec<_>>()
     });

@@ -78,5 +78,5 @@ impl WatchedGoals {
 
 /// Returns the goal of an answer, with its values.
 fn solved_goal(found: &Found) -> Option<Vec<u8>> {
-    argument(&Term::decode(&found.term).ok()?, 0)?.encode().ok()
+    argument(&Term::decode_spelled(&found.term).ok()?, 0)?.encode().ok()
 }

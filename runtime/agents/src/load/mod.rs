@@ -195,6 +195,7 @@ async fn load_once(
     fixed_version: Option<u64>,
 ) -> Result<(Engine, Loaded), LoadFailure> {
     let (definition, space) = (&handle.definition, &handle.space);
+    let has_spellings = start.swi.is_some();
     let begins_at = match start.role {
         Role::Agent { .. } => handle.status.next_index(),
         Role::Side { .. } | Role::Check => 0,
@@ -241,6 +242,7 @@ async fn load_once(
                         exports,
                         program,
                         files: files.into(),
+                        has_spellings,
                         warnings,
                     }));
                 }

@@ -3,11 +3,14 @@
 use synod_bridge::limits::{MAX_GOSSIP, MAX_NAME};
 use synod_net::{AGENT_TOPICS, MAX_NAME_BYTES, name};
 use synod_prolog::frame::MAX_PUBLISHED_BYTES;
-use synod_term::Term;
 use synod_term::cbor::{Error, ErrorKind, Reader, Writer};
+use synod_term::{Term, spelling};
 
 /// The version of messages; others are refused.
 const VERSION: u64 = 1;
+/// In the label of the node, the marks of a term's spelling follow this. Gossip has no negotiation, and older nodes and guests
+/// refuse any other field, and any term that is not in normal form.
+const BEFORE_MARKS: &str = " ~";
 /// Bytes of a topic's name, at most.
 pub(crate) const MAX_TOPIC_BYTES: usize = MAX_NAME - AGENT_TOPICS.len();
 /// Bytes of a term, at most.
@@ -56,7 +59,13 @@ pub(crate) fn check(topic: &str, term: &[u8]) -> Result<(), String> {
 impl Message {
     pub(crate) fn encode(&self) -> Vec<u8> {
         let mut w = Writer::new();
-        w.array(4).uint(VERSION).text(&self.agent).text(&self.node).bytes(&self.term);
+        w.array(4).uint(VERSION).text(&self.agent);
+        let marks = spelling::is_spelled(&self.term).then(|| spelling::marks(&self.term)).flatten();
+        let label = marks.map(|marks| format!("{}{BEFORE_MARKS}{marks}", self.node));
+        match label.filter(|label| label.len() <= MAX_NAME_BYTES) {
+            Some(label) => w.text(&label).bytes(&spelling::normal(&self.term)),
+            None => w.text(&self.node).bytes(&self.term),
+        };
         w.into_vec()
     }
 
@@ -76,7 +85,12 @@ impl Message {
         if Term::decode(term).is_err() {
             return Err(r.invalid("a term that cannot be read"));
         }
-        let term = term.to_vec();
+        let marked = node.rsplit_once(BEFORE_MARKS).filter(|(_, marks)| !marks.is_empty());
+        let spelled = marked
+            .and_then(|(node, marks)| Some((node.to_owned(), spelling::with_marks(term, marks)?)));
+        let (node, term) = spelled
+            .filter(|(_, term)| term.len() <= MAX_TERM_BYTES)
+            .unwrap_or_else(|| (node, term.to_vec()));
         r.end()?;
         Ok(Self { agent, node, term })
     }
@@ -91,6 +105,20 @@ mod tests {
     fn message(term: &Term) -> Message {
         let (agent, node) = ("bank".to_owned(), "alpha".to_owned());
         Message { agent, node, term: term.encode().unwrap() }
+    }
+
+    #[test]
+    fn a_spelling_travels_beside_the_normal_form() {
+        use synod_term::text::{Dialect, read_as_written};
+        let term =
+            read_as_written(r#"p([a,b],"ab",[],f("",'[]'),0.0,-0.0,rdiv(1,3))"#, Dialect::Swi)
+                .unwrap();
+        let (spelled, mut normal) = (message(&term), message(&term.clone().normalized()));
+        normal.node += " ~s2sa1ss";
+        assert_eq!(spelled.encode(), normal.encode());
+        for sent in [spelled, message(&Term::List(vec![term; 100]))] {
+            assert_eq!(Message::decode(&sent.encode()), Ok(sent));
+        }
     }
 
     #[test]

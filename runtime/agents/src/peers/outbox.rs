@@ -18,13 +18,13 @@ use synod_bridge::{PeerId, Stream};
 use synod_net::framing::write_message;
 use synod_net::{Net, name};
 use synod_prolog::frame::MAX_SENT_BYTES;
-use synod_term::Term;
 use synod_term::cbor::{Error, ErrorKind, Reader, Writer};
+use synod_term::{Term, spelling};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc};
 use tokio::time::timeout;
 
-/// The protocol of the stream.
-pub(crate) const SEND: &str = "synod/agent/1";
+/// The protocols of the stream. Only by the newer one may terms have spellings.
+pub(crate) const SEND: [&str; 2] = ["synod/agent/2", "synod/agent/1"];
 /// Bytes of messages that may wait for a peer's agents of one space.
 const MAX_QUEUED_BYTES: u32 = 8 << 20;
 /// Messages that may wait for them.
@@ -67,9 +67,7 @@ impl Outbox {
             return Err(format!("node {} shares no space with this one", location.place.node));
         };
         let full = || format!("too much waits to be sent to node {}", location.place.node);
-        let mut w = Writer::new();
-        w.array(4).uint(VERSION).text(to).text(from).bytes(term);
-        let bytes = w.into_vec();
+        let bytes = encode_message(to, from, term);
         let cost = u32::try_from(bytes.len() + OVERHEAD).unwrap_or(u32::MAX);
         let mut queues = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         queues.retain(|_, queue| !queue.sender.is_closed());
@@ -89,7 +87,7 @@ async fn send_queued(
     location: Location,
     mut waiting: mpsc::Receiver<(Vec<u8>, OwnedSemaphorePermit)>,
 ) {
-    let mut stream: Option<Stream> = None;
+    let mut stream: Option<(Stream, bool)> = None;
     loop {
         let next = match timeout(IDLE_TIMEOUT, waiting.recv()).await {
             Ok(next) => next,
@@ -100,7 +98,7 @@ async fn send_queued(
                 waiting.recv().await
             }
         };
-        let Some((bytes, _room)) = next else { return };
+        let Some((mut bytes, _room)) = next else { return };
         let Some(net) = net.upgrade() else { return };
         // A broken stream is noticed at the next write. That message is sent again over a new one.
         for _ in 0..2 {
@@ -114,7 +112,10 @@ async fn send_queued(
                     Err(_) => break,
                 };
             }
-            let Some(open) = &mut stream else { break };
+            let Some((open, has_spellings)) = &mut stream else { break };
+            if !*has_spellings && let Ok((to, from, term)) = decode_message(&bytes) {
+                bytes = encode_message(&to, &from, &spelling::normal(term));
+            }
             match write_message(open, &bytes).await {
                 Ok(()) => break,
                 Err(_) => stream = None,
@@ -123,9 +124,10 @@ async fn send_queued(
     }
 }
 
-async fn open_stream(net: &Net, location: &Location) -> Result<Stream, String> {
+/// Returns a stream, and whether its peer knows spellings.
+async fn open_stream(net: &Net, location: &Location) -> Result<(Stream, bool), String> {
     let Location { place, space } = location;
-    let mut stream = net.open_to(place, SEND).await?;
+    let (mut stream, protocol) = net.open_first(place, &SEND).await?;
     // Only the token of the agents' space, so that the messages reach no other.
     let mut tokens = net.tokens_for(place.peer, |known| Some(known.id()) == *space);
     tokens.truncate(MAX_TOKENS);
@@ -135,7 +137,7 @@ async fn open_stream(net: &Net, location: &Location) -> Result<Stream, String> {
         w.bytes(token);
     }
     write_message(&mut stream, w.as_slice()).await.map_err(|e| e.to_string())?;
-    Ok(stream)
+    Ok((stream, protocol == SEND[0]))
 }
 
 pub(crate) fn read_hello(bytes: &[u8]) -> Result<Vec<[u8; 16]>, Error> {
@@ -149,6 +151,12 @@ pub(crate) fn read_hello(bytes: &[u8]) -> Result<Vec<[u8; 16]>, Error> {
     let tokens = (0..len).map(|_| r.fixed()).collect::<Result<_, _>>()?;
     r.end()?;
     Ok(tokens)
+}
+
+fn encode_message(to: &str, from: &str, term: &[u8]) -> Vec<u8> {
+    let mut w = Writer::new();
+    w.array(4).uint(VERSION).text(to).text(from).bytes(term);
+    w.into_vec()
 }
 
 pub(crate) fn decode_message(bytes: &[u8]) -> Result<(String, String, &[u8]), Error> {

@@ -1,7 +1,7 @@
 //! The stream of a call, and idle ones for the next calls of the same peer.
 //!
 //! By the second version of the protocol a stream carries one goal after the other, so that a call costs no
-//! negotiation. By the first it carries one, and its end is that of the goal.
+//! negotiation. By the first it carries one, and its end is that of the goal. The third adds spellings.
 
 use super::wire::MAX_BYTES;
 use bytes::{Buf, BytesMut};
@@ -15,7 +15,7 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::time::timeout;
 
 /// The protocols of calls, the newest first.
-pub(crate) const CALLS: [&str; 2] = ["synod/call/2", "synod/call/1"];
+pub(crate) const CALLS: [&str; 3] = ["synod/call/3", "synod/call/2", "synod/call/1"];
 /// How long a peer may take to send its request, or to receive one.
 pub(crate) const PEER_TIMEOUT: Duration = Duration::from_secs(10);
 /// How long an idle stream is kept. A server waits for twice as long.
@@ -41,11 +41,18 @@ pub(crate) struct CallStream {
     received: BytesMut,
     /// Whether it carries one goal after the other.
     pub(crate) is_lasting: bool,
+    /// Whether its terms may have spellings.
+    pub(crate) has_spellings: bool,
 }
 
 impl CallStream {
     pub(crate) fn new(stream: Stream, protocol: &str) -> Self {
-        Self { stream, received: BytesMut::new(), is_lasting: protocol == CALLS[0] }
+        Self {
+            stream,
+            received: BytesMut::new(),
+            is_lasting: protocol != CALLS[2],
+            has_spellings: protocol == CALLS[0],
+        }
     }
 
     /// Sends messages in one go.

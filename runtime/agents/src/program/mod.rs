@@ -34,6 +34,8 @@ pub(crate) struct Loaded {
     pub(crate) letters: bool,
     /// Whether the program may have a clause for ordered datagrams.
     pub(crate) datagrams: bool,
+    /// Whether its engine tells spellings apart.
+    pub(crate) has_spellings: bool,
     /// The facts and events whose arguments name subjects.
     pub(crate) subjects: Vec<frame::Declaration>,
     /// The events that the program has clauses for, if these are all.
@@ -54,7 +56,8 @@ impl Loaded {
     /// Returns what an agent's decisions depend on.
     pub(crate) fn for_core(&self) -> Program {
         let Self { program: hash, mode, records, letters, datagrams, .. } = *self;
-        let (files, declared) = (Arc::clone(&self.files), self.declared.clone());
+        let (files, mut declared) = (Arc::clone(&self.files), self.declared.clone());
+        declared.extend(self.has_spellings.then(synod_core::spellings::declaration));
         let events = self.events.as_ref().is_none_or(|events| !events.is_empty());
         let invariants = Arc::clone(&self.invariants);
         Program { hash, files, mode, declared, invariants, records, letters, events, datagrams }

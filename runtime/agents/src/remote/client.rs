@@ -4,14 +4,14 @@ use super::with_timeout;
 use crate::context::Context;
 use crate::goal::{Goal, SideEvent};
 use crate::peers::lookup::{self, Location};
-use crate::peers::stream::{Control, IdleStreams};
+use crate::peers::stream::{CallStream, Control, IdleStreams};
 use crate::peers::wire;
 use std::io;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use synod_api::{Code, ErrorBody, Once, error};
 use synod_net::{Net, Place};
-use synod_prolog::frame::{Caller, GoalKind};
+use synod_prolog::frame::{Caller, GoalKind, GoalText};
 use synod_space::Space;
 use tokio::sync::mpsc;
 use wire::{CallRequest, Remark};
@@ -135,7 +135,7 @@ impl Call<'_> {
                 format!("node {}, which has the agent, cannot be reached: {why}", place.node);
             Failed::NotBegun(error(Code::Unreachable, text))
         })?;
-        let request = self.request(place, *space, stream.is_lasting)?;
+        let request = self.request(place, *space, &stream)?;
         let broken = |e: io::Error| self.interrupted(place, &e, false);
         with_timeout(stream.send(&[request])).await.map_err(broken)?;
         let mut has_answered = false;
@@ -206,18 +206,24 @@ impl Call<'_> {
         &self,
         place: &Place,
         space: Option<[u8; 32]>,
-        names_caller: bool,
+        stream: &CallStream,
     ) -> Result<Vec<u8>, Failed> {
         let Goal { kind, text, chunk, limit, at_least, as_of, once, depth, rights, caller, .. } =
             &self.remote.goal;
         let is_visitor = caller.as_ref().is_some_and(Caller::is_visitor);
-        let caller = caller.as_ref().filter(|_| names_caller);
+        let caller = caller.as_ref().filter(|_| stream.is_lasting);
+        let mut goal = text.clone();
+        if let GoalText::Term { term } = &mut goal
+            && !stream.has_spellings
+        {
+            synod_term::spelling::normalize(term);
+        }
         let request = CallRequest {
             tokens: self.net.tokens_for(place.peer, |space| rights.cover(space)),
             agent: self.remote.agent.clone(),
             space,
             kind: kind.clone(),
-            goal: text.clone(),
+            goal,
             chunk: *chunk,
             limit: *limit,
             at_least: *at_least,

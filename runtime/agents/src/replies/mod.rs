@@ -64,6 +64,7 @@ impl Replies {
         let deadline =
             Instant::now() + Duration::from_millis(wait.timeout_ms.unwrap_or(DEFAULT_WAIT_MS));
         let mut awaited = Awaited::new(index, Indicator::of(event), wait.agent);
+        awaited.is_spelled = space.wants_spellings();
         loop {
             let behind = match self.followers.wait(space, awaited, deadline).await {
                 Some(Woken::Decided(reply)) => return reply,

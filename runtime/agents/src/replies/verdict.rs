@@ -6,13 +6,15 @@ use synod_core::apply::{Change, Effect};
 use synod_core::kb::{Indicator, Position};
 use synod_core::replies::{Ending, Report};
 use synod_term::Term;
-use synod_term::text::{Dialect, read};
+use synod_term::text::{Dialect, read_as_written};
 
 /// An event whose sender waits.
 pub(super) struct Awaited {
     pub(super) event: Position,
     /// The index up to which its reports are read.
     pub(super) read_to: u64,
+    /// Whether a reply is written for SWI-Prolog.
+    pub(super) is_spelled: bool,
     /// Its `Name/Arity`.
     kind: Option<String>,
     agent: Option<String>,
@@ -66,7 +68,14 @@ pub(super) fn has_name(instance: &str, name: &str) -> bool {
 impl Awaited {
     pub(super) fn new(index: u64, kind: Option<Indicator>, agent: Option<String>) -> Self {
         let kind = kind.map(|it| format!("{}/{}", it.name, it.arity));
-        Self { event: Position { index, n: 0 }, read_to: index, kind, agent, heard: Vec::new() }
+        Self {
+            event: Position { index, n: 0 },
+            read_to: index,
+            is_spelled: false,
+            kind,
+            agent,
+            heard: Vec::new(),
+        }
     }
 
     pub(super) fn hear(&mut self, by: &str, note: &[u8]) {
@@ -90,7 +99,7 @@ impl Awaited {
                 Ending::Refused => EventStatus::Refused,
                 Ending::Failed | Ending::Handled | Ending::Skipped => return None,
             };
-            Some(with_term(status, by, term))
+            Some(with_term(status, by, term, self.is_spelled))
         })
     }
 
@@ -149,7 +158,7 @@ impl Awaited {
         }
         let (by, report) = self.heard.iter().find(|(_, it)| it.ending == Ending::Failed)?;
         if let Some(name) = violated(&report.term) {
-            return Some(with_term(EventStatus::Refused, by, &name));
+            return Some(with_term(EventStatus::Refused, by, &name, self.is_spelled));
         }
         let text = match &report.term {
             Term::String(why) if &**why != "failed" => {
@@ -161,17 +170,15 @@ impl Awaited {
     }
 }
 
-fn with_term(status: EventStatus, by: &str, term: &Term) -> EventReply {
-    EventReply {
-        value: Some(json::of(term)),
-        ..EventReply::remark(status, Some(by), term.to_string())
-    }
+fn with_term(status: EventStatus, by: &str, term: &Term, is_spelled: bool) -> EventReply {
+    let text = if is_spelled { format!("{term:#}") } else { term.to_string() };
+    EventReply { value: Some(json::of(term)), ..EventReply::remark(status, Some(by), text) }
 }
 
 /// Returns the name of an invariant in the written error of a handler that would have broken it.
 fn violated(error: &Term) -> Option<Term> {
     let Term::String(text) = error else { return None };
-    let ball = read(text, Dialect::Scryer).ok()?;
+    let ball = read_as_written(text, Dialect::Scryer).ok()?;
     let formal =
         ball.parts().next().filter(|it| it.predicate() == Some(("invariant_violated", 1)))?;
     formal.parts().next().cloned()

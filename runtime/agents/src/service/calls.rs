@@ -15,6 +15,7 @@ use synod_core::apply::MemberRole;
 use synod_net::{Net, Rights};
 use synod_prolog::frame::{Caller, GoalKind};
 use synod_space::Space;
+use synod_term::spelling;
 use tokio::time::timeout;
 
 /// Solves the goals that a peer sends on a stream.
@@ -130,6 +131,9 @@ async fn serve_call(
         if let SideEvent::End { stale_ms, .. } = &mut event {
             *stale_ms = read.as_ref().and_then(|read| read.stale_ms());
         }
+        if !stream.has_spellings {
+            normalize(&mut event);
+        }
         let mut messages = wire::encode(&event, stream.is_lasting);
         if let Some(large) = messages.iter().position(|message| message.len() > MAX_BYTES) {
             messages.truncate(large);
@@ -200,5 +204,19 @@ fn role_of(space: &Space, peer: &[u8]) -> &'static str {
         Some((_, member)) if member.part == MemberRole::Voter => "voter",
         Some(_) => "learner",
         None => "observer",
+    }
+}
+
+/// Drops the spellings of an event, for a peer that would refuse them.
+fn normalize(event: &mut SideEvent) {
+    match event {
+        SideEvent::Answers(answers) | SideEvent::End { answers, .. } => {
+            for answer in answers {
+                let values = answer.bindings.iter_mut().flat_map(|it| &mut it.term);
+                values.chain(&mut answer.term).for_each(spelling::normalize);
+            }
+        }
+        SideEvent::Threw { term, .. } => term.iter_mut().for_each(spelling::normalize),
+        SideEvent::Output(_) | SideEvent::More | SideEvent::Failed(_) => {}
     }
 }

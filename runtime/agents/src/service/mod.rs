@@ -25,7 +25,7 @@ impl Service for Agents {
     }
 
     fn protocols(&self) -> &'static [&'static str] {
-        &[CALLS[0], CALLS[1], PLACE, SEND]
+        &[CALLS[0], CALLS[1], CALLS[2], PLACE, SEND[0], SEND[1]]
     }
 
     fn serve(
@@ -37,7 +37,9 @@ impl Service for Agents {
     ) -> Serving {
         Box::pin(async move {
             match protocol {
-                SEND => inbox::receive_messages(&self.context, &net, peer, stream).await,
+                _ if SEND.contains(&protocol) => {
+                    inbox::receive_messages(&self.context, &net, peer, stream).await
+                }
                 PLACE => place::serve_place(&self, &net, peer, stream).await,
                 _ => calls::serve_calls(&self.context, &net, peer, stream, protocol).await,
             }

@@ -185,6 +185,10 @@ impl Task {
         self.handle.status.set_events(self.loaded.events.clone());
         self.handle.status.doubts().impure.clone_from(&self.loaded.impure);
         self.handle.status.doubts().invariants = self.loaded.invariants.to_vec();
+        self.handle
+            .status
+            .has_spellings
+            .store(self.loaded.has_spellings, std::sync::atomic::Ordering::Relaxed);
         self.handle.status.set_exports(self.loaded.exports.clone());
     }
 

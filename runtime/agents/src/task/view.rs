@@ -27,6 +27,10 @@ impl View for Task {
         self.handle.space.level() >= Level::SECOND
     }
 
+    fn keeps_spellings(&self) -> bool {
+        self.handle.space.keeps_spellings()
+    }
+
     fn has_leader(&self) -> bool {
         self.handle.space.leader().leader.is_some()
     }

@@ -14,7 +14,7 @@ use synod_core::kb::{End, Indicator};
 use synod_core::subject::{DECLARED, FORGOTTEN, KEYS, KeyId, Subjects, forgotten};
 use synod_core::transaction::Draft;
 use synod_space::{Reading, Space, proposal_error};
-use synod_term::{Term, shape};
+use synod_term::{Term, shape, spelling};
 use tokio::task::spawn_blocking;
 
 /// Facts that one command retracts, at most.
@@ -45,7 +45,7 @@ pub(crate) async fn forget(
         );
         return Err(error(Code::NotFound, text));
     }
-    if !subject.is_ground() {
+    if !subject.is_data() {
         return Err(error(
             Code::BadRequest,
             "a subject has no variables: forget one after another",
@@ -212,7 +212,9 @@ async fn is_first_argument(
     // Opening takes too long for the thread that applies commands.
     let found = spawn_blocking(move || {
         let firsts = facts.iter().filter_map(|it| Some(it.slice_ref(shape::argument(it, 1)?)));
-        firsts.filter_map(|first| subjects.open(&first).of(&first)).any(|first| first == wanted)
+        firsts
+            .filter_map(|first| subjects.open(&first).of(&first))
+            .any(|first| *spelling::normal(&first) == *wanted)
     });
     found.await.map_err(|_| stopping())
 }
@@ -305,7 +307,9 @@ impl Traces {
             let of_subject = facts.filter(|(_, fact)| {
                 arguments.iter().any(|n| {
                     let argument = shape::argument(&fact.bytes, *n as usize);
-                    argument.is_some_and(|arg| arg == self.sealed || arg == self.plain)
+                    argument
+                        .map(spelling::normal)
+                        .is_some_and(|arg| *arg == *self.sealed || *arg == *self.plain)
                 })
             });
             let left = MAX_RETRACTED - found.len();

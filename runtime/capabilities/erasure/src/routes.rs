@@ -17,6 +17,6 @@ async fn forget_subject(
     JsonInSpace(request): JsonInSpace<ForgetRequest>,
 ) -> Result<Json<Forgotten>, ApiError> {
     let space = request.space.map_or_else(|| host.default_space(), |name| host.space(&name))?;
-    let subject = read_text(&request.subject)?;
+    let subject = read_text(&request.subject, true)?.normalized();
     Ok(Json(forget(&*host, &space, subject).await?))
 }

@@ -7,7 +7,7 @@ use synod_core::command::{Command, KeptAnswer, Op, Origin};
 use synod_core::kb::Indicator;
 use synod_core::subject::{DECLARED, Declared, FORGOTTEN, KEYS};
 use synod_store::past::{At, Past, PastError};
-use synod_term::{Term, shape};
+use synod_term::{Term, shape, spelling};
 
 /// A subject as it is written if nothing seals it.
 #[derive(Clone)]
@@ -33,9 +33,14 @@ impl Plain {
 
     /// Whether a text that was written of a term has it, and not as a part of a longer name.
     fn is_written_in(&self, text: &str) -> bool {
-        let written = self.term.to_string();
+        let mut forms = vec![self.term.to_string()];
+        if let Term::String(name) = &self.term {
+            forms.push(
+                Term::List(name.chars().map(|c| Term::atom(c.to_string())).collect()).to_string(),
+            );
+        }
         let is_name = |c: char| c.is_alphanumeric() || c == '_';
-        text.match_indices(&written).any(|(at, _)| {
+        forms.iter().flat_map(|form| text.match_indices(form)).any(|(at, written)| {
             !text[..at].ends_with(is_name) && !text[at + written.len()..].starts_with(is_name)
         })
     }
@@ -58,10 +63,10 @@ impl Plain {
         false
     }
 
-    /// A cheap test: a ground term has the same bytes wherever it stands.
+    /// A cheap test: a ground term has the same bytes wherever it stands, unless it is spelled.
     fn may_be_in(&self, bytes: &[u8]) -> bool {
         let is_at = |part: &[u8]| part.last() == self.bytes.last() && part == self.bytes;
-        bytes.windows(self.bytes.len()).any(is_at)
+        bytes.windows(self.bytes.len()).any(is_at) || spelling::is_spelled(bytes)
     }
 
     /// Searches all of the log that is kept. Blocks.
@@ -80,7 +85,8 @@ impl Plain {
         let (mut index, mut found) = (place.index, BTreeMap::new());
         while let Some((_, command)) = commands.next_command()? {
             index += 1;
-            if !self.may_be_in(&command) {
+            // The spellings of kept answers are hidden in byte strings.
+            if !self.may_be_in(&command) && !Command::may_keep_answers(&command) {
                 continue;
             }
             for (kind, term) in terms_of(&command).iter().filter(|(_, term)| self.is_in(term)) {

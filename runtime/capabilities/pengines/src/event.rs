@@ -1,8 +1,8 @@
 //! The events of a pengine, as Prolog text and as JSON.
 
 use serde_json::{Map, Value, json};
-use synod_term::Term;
 use synod_term::text::{self, WriteOptions};
+use synod_term::{Reserved, Term};
 
 /// The most pengines that a client is told it may have; it takes note of the number only.
 const SLAVE_LIMIT: u64 = 3;
@@ -177,7 +177,10 @@ fn value_of(term: &Term) -> Value {
         Term::Integer(n) if n.unsigned_abs() < MAX_JSON_INTEGER => json!(n),
         Term::Integer(_) | Term::Big(_) | Term::Rational(_) => json!(term.to_string()),
         Term::Float(f) => json!(f),
-        Term::Atom(text) if &**text == "[]" => json!([]),
+        _ if let Some(Reserved::Dict(_, pairs)) = term.reserved() => {
+            let name = |key: &Term| key.as_text().map_or_else(|| key.to_string(), String::from);
+            pairs.into_iter().map(|(key, value)| (name(key), value_of(value))).collect()
+        }
         Term::Atom(text) | Term::String(text) => json!(text),
         Term::List(items) => items.iter().map(value_of).collect(),
         Term::Compound(name, args) => {

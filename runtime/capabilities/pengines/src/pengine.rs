@@ -251,7 +251,7 @@ fn protocol_error(event: &str) -> Event {
 /// Returns the names of a goal's variables that answers tell, in their order. Those that begin with `_` and a capital
 /// letter or a digit are left out.
 fn names_of(goal: &str) -> Vec<String> {
-    let Ok(read) = text::read_named(goal, Dialect::Swi) else { return Vec::new() };
+    let Ok(read) = text::read_named_as_written(goal, Dialect::Swi) else { return Vec::new() };
     let is_told = |name: &String| {
         let second = name.strip_prefix('_').map(|rest| rest.chars().next());
         second.is_none_or(|c| c.is_some_and(char::is_lowercase))

@@ -79,7 +79,8 @@ impl Sent {
 fn asked(inner: &str) -> Result<Asked, String> {
     let at = last_comma(inner).ok_or("ask/2 has a goal and options")?;
     let (goal, options) = (inner[..at].trim(), inner[at + 1..].trim());
-    let read = text::read(options, Dialect::Swi).map_err(|e| format!("the options: {e}"))?;
+    let read =
+        text::read_as_written(options, Dialect::Swi).map_err(|e| format!("the options: {e}"))?;
     let mut asked = Asked { goal: goal.to_owned(), template: None, chunk: None };
     let Term::List(options_read) = &read else { return Ok(asked) };
     for option in options_read {

@@ -224,12 +224,7 @@ impl State {
     fn finish(&mut self, command: Option<Command>) -> Applied {
         let may_break = matches!(command, Some(Command::Exchange(_)));
         let (outcome, change) = match command {
-            Some(command)
-                if self.level() == crate::level::Level::SUPPORTED
-                    || command.level() <= self.level() =>
-            {
-                self.execute(command)
-            }
+            Some(command) if command.level() <= self.level() => self.execute(command),
             _ => (self.refused(Refusal::Malformed), None),
         };
         let is_break = may_break && outcome == Outcome::Committed(self.index);

@@ -13,7 +13,6 @@ impl Command {
     /// build that does not know it.
     pub fn level(&self) -> Level {
         match self {
-            _ if self.terms().any(|term| is_spelled(term)) => Level::SECOND,
             Self::Reserve(_) | Self::Unreserve { .. } => Level::SECOND,
             Self::Transact(it) if it.on_commit != OnCommit::NONE => Level::SECOND,
             Self::Transact(it) if it.ops.iter().any(|op| matches!(op, Op::Note { .. })) => {
@@ -41,7 +40,7 @@ impl Command {
         }
     }
 
-    /// The level of an encoded command. A plain transaction, as nearly all commands are, is not decoded for it.
+    /// The level at which a command may be proposed. A plain transaction, as nearly all commands are, is not decoded for it.
     pub fn level_of(command: &Bytes) -> Level {
         if command.starts_with(&[0x86, TRANSACT as u8])
             && !may_have_note(command)
@@ -49,7 +48,19 @@ impl Command {
         {
             return Level::FIRST;
         }
-        Self::decode(command).map_or(Level::FIRST, |command| command.level())
+        Self::decode(command).map_or(Level::FIRST, |it| {
+            if it.has_spelling() { it.level().max(Level::SECOND) } else { it.level() }
+        })
+    }
+
+    /// Whether one of its terms has a spelling. Only the proposer checks this, since no release looks into terms to apply them.
+    pub fn has_spelling(&self) -> bool {
+        self.terms().any(|term| is_spelled(term))
+    }
+
+    /// Whether an encoded command is a transaction in one of the longer forms of the second level.
+    pub fn may_keep_answers(command: &[u8]) -> bool {
+        matches!(command, [0x87 | 0x88, kind, ..] if u64::from(*kind) == TRANSACT)
     }
 
     /// Fails if these bytes raise a space above what this build supports. Whoever reads a log must stop there.

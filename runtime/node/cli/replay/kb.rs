@@ -108,9 +108,10 @@ fn print_facts(
             let Some(opened) = opened.of(&fact.bytes) else { continue };
             left -= 1;
             let failed = |e: synod_term::cbor::Error| Failure::error(format!("{indicator}: {e}"));
-            let term = Term::decode(&opened).map_err(failed)?;
+            let term = Term::decode_spelled(&opened).map_err(failed)?;
             let mut text = String::new();
-            write(&term, &mut text, WriteOptions::PRETTY);
+            let short_rationals = synod_core::spellings::are_wanted(state.kb());
+            write(&term, &mut text, WriteOptions { short_rationals, ..WriteOptions::PRETTY });
             if out.is_json() {
                 out.json(&json!({
                     "fact": text,

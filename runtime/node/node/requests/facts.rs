@@ -47,6 +47,7 @@ impl FactReaders {
         request: FactsRequest,
         pattern: Term,
     ) -> Result<Facts, ErrorBody> {
+        let is_spelled = space.wants_spellings();
         let max = max_facts(&request);
         let read = move |state: &mut State, goal| state.read(&goal, max, MAX_BYTES);
         let (found, stale_ms) = self.read_facts(space, &request, pattern, read).await?;
@@ -55,8 +56,10 @@ impl FactReaders {
             e => error(Code::BadRequest, e.to_string()),
         })?;
         match found.facts.len() {
-            0..=MAX_INLINE => Ok(reply(found, stale_ms)),
-            _ => spawn_blocking(move || reply(found, stale_ms)).await.map_err(|_| stopping_error()),
+            0..=MAX_INLINE => Ok(reply(found, stale_ms, is_spelled)),
+            _ => spawn_blocking(move || reply(found, stale_ms, is_spelled))
+                .await
+                .map_err(|_| stopping_error()),
         }
     }
 
@@ -75,13 +78,15 @@ impl FactReaders {
         })?;
         let (mut selection, stale_ms) =
             self.read_facts(space, &request, pattern, State::select).await?;
+        let is_spelled = space.wants_spellings();
         let max = max_facts(&request).max(1);
         let (subjects, (sender, parts)) = (Arc::clone(space.subjects()), mpsc::channel(1));
         let (runtime, streams) = (tokio::runtime::Handle::current(), Arc::clone(&self.streams));
         spawn_blocking(move || {
             let _permit = permit;
             loop {
-                let part = reply(selection.take(subjects.get(), max, MAX_BYTES), stale_ms);
+                let part =
+                    reply(selection.take(subjects.get(), max, MAX_BYTES), stale_ms, is_spelled);
                 let is_last = !part.more;
                 if !runtime.block_on(deliver(&sender, part, &streams)) || is_last {
                     return;
@@ -134,9 +139,9 @@ fn max_facts(request: &FactsRequest) -> usize {
     wanted.unwrap_or(MAX_FACTS).min(MAX_FACTS)
 }
 
-fn reply(found: apply::Facts, stale_ms: Option<u64>) -> Facts {
+fn reply(found: apply::Facts, stale_ms: Option<u64>, is_spelled: bool) -> Facts {
     let apply::Facts { facts, more, is_known, similar, index } = found;
-    let facts = facts.iter().map(|fact| info(fact)).collect();
+    let facts = facts.iter().map(|fact| info(fact, is_spelled)).collect();
     Facts { facts, more, is_known, similar, index, stale_ms }
 }
 
@@ -167,10 +172,10 @@ async fn reach(
     Ok(local)
 }
 
-fn info(fact: &[u8]) -> FactInfo {
-    let args = match Term::decode(fact) {
+fn info(fact: &[u8], is_spelled: bool) -> FactInfo {
+    let args = match Term::decode_spelled(fact) {
         Ok(Term::Compound(_, args)) => args.iter().map(json::of).collect(),
         _ => Vec::new(),
     };
-    FactInfo { text: json::text_of(fact), args }
+    FactInfo { text: json::text_in(fact, is_spelled), args }
 }

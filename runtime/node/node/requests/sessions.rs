@@ -14,6 +14,7 @@ use synod_core::apply::Refusal;
 use synod_core::command::{Command, MAX_NAME_BYTES, Op, Origin, Transaction};
 use synod_core::datagrams::SESSION_PREFIX;
 use synod_core::replies::awaited;
+use synod_core::spellings;
 use synod_core::transaction::Draft;
 use synod_space::{
     Ended, NotProposed, Reading, Reply, Space, proposal_error, refusal_error, unknown_outcome,
@@ -59,6 +60,9 @@ pub(crate) async fn broadcast(
         ));
     }
     let mut ops = vec![Op::Emit { event: term }];
+    if !space.keeps_spellings() {
+        spellings::normalize(&mut ops);
+    }
     if is_awaited {
         ops.extend(awaited().encode().map(|note| Op::Note { note: note.into() }));
     }
@@ -186,9 +190,12 @@ pub(crate) fn propose(
     session: u64,
     seq: u64,
     acked: u64,
-    Draft { version, reads, ops }: Draft,
+    Draft { version, reads, mut ops }: Draft,
     reply: &mpsc::UnboundedSender<(u64, Option<Ended>)>,
 ) -> Result<(), NotProposed> {
+    if !space.keeps_spellings() {
+        spellings::normalize(&mut ops);
+    }
     let origin = Origin::Session { id: session, seq, acked };
     let command = Command::Transact(Transaction::new(origin, version, reads, ops));
     if command.check_terms().is_err() {

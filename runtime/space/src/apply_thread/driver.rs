@@ -105,6 +105,7 @@ impl ApplierDriver for ApplyDriver {
 
     fn batch_applied(&mut self, _: &Batch, applied: &mut [Applied], state: &State) {
         self.shared.clock.set_log_time(state.time());
+        self.shared.spellings.follow(state);
         self.feed.push_applied(state.index(), applied, |change| self.subjects.publish(change));
         self.shared.queue.follow(state);
         self.shared.agenda.follow(state);
@@ -141,6 +142,7 @@ impl ApplierDriver for ApplyDriver {
     fn replaced(&mut self, state: &State, agreed: u64) {
         self.snapshot_time = Some(state.time());
         self.shared.clock.set_log_time(state.time());
+        self.shared.spellings.follow(state);
         self.subjects.restart(state.kb());
         self.feed.restart(state.index());
         self.shared.queue.follow(state);

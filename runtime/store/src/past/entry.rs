@@ -58,6 +58,7 @@ impl Describer {
             _ => None,
         };
         let applied = self.state.apply(stamp, bytes);
+        self.opener.is_spelled = synod_core::spellings::are_wanted(self.state.kb());
         let mut entry = common_entry(&applied, &self.opener, self.most_effects);
         match command {
             Ok(command) => describe_command(&mut entry, command, session, &self.opener),

@@ -119,7 +119,7 @@ pub fn functor(text: &str) -> Result<String, String> {
 
 /// Parses a goal whose facts are looked for: `account(alice,_)` or `account/2`.
 pub fn fact(text: &str) -> Result<FactGoal, String> {
-    let goal = text::read(text, Dialect::Scryer);
+    let goal = text::read_as_written(text, Dialect::Scryer);
     let goal = goal.map_err(|e| format!("column {}: syntax error: {}", e.column, e.what))?;
     FactGoal::new(goal).map_err(|e| e.to_string())
 }

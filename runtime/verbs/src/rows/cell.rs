@@ -55,7 +55,7 @@ pub(super) fn number(text: &str) -> Option<Term> {
     }
     let is_number = serde_json::from_str::<serde_json::Number>(text).is_ok();
     let float = text.parse().ok().filter(|_| is_number)?;
-    Term::float(float).ok()
+    f64::is_finite(float).then_some(Term::Float(float))
 }
 
 /// Whether a text may be meant as a number: `1,50`, `1.234.567,00`, `1'000`, `$100`, `12 %`.
@@ -110,20 +110,20 @@ impl Cell {
             (Self::Doubtful(text), Kind::Auto) => Err(format!(
                 "`{text}` may be a number or a text, and numbers are written as 1234.5"
             )),
-            (Self::Text(text), Kind::Auto) => Ok(Term::atom(text)),
+            (Self::Text(text), Kind::Auto) => Ok(Term::Atom(text.into())),
             (Self::Text(text) | Self::Doubtful(text), Kind::Number) => match number(text.trim()) {
                 Some(number) => Ok(number),
                 None => Err(format!("`{text}` is no number: those are written as 1234.5")),
             },
             (Self::Text(text) | Self::Doubtful(text) | Self::Number(_, text), kind) => match kind {
-                Kind::String => Ok(Term::string(text)),
+                Kind::String => Ok(Term::String(text.into())),
                 Kind::Term => parse_term(&text),
                 Kind::Json | Kind::Line => parse_json(&text),
-                Kind::Auto | Kind::Atom | Kind::Number => Ok(Term::atom(text)),
+                Kind::Auto | Kind::Atom | Kind::Number => Ok(Term::Atom(text.into())),
             },
             (Self::Other(term), Kind::Auto | Kind::Term | Kind::Json | Kind::Line) => Ok(term),
             // The empty string is the empty list, and is exported as that.
-            (Self::Other(term), Kind::String) if term == Term::EMPTY => Ok(term),
+            (Self::Other(term), Kind::String) if term == Term::EMPTY => Ok(Term::String("".into())),
             (Self::Other(term), Kind::Atom | Kind::String | Kind::Number) => {
                 Err(format!("`{term}` is neither a number nor a text"))
             }
@@ -137,7 +137,7 @@ pub(super) fn parse_json(text: &str) -> Result<Term, String> {
 
 /// Parses a term that is data: a variable with a name is most likely a name without quotes.
 pub(super) fn parse_term(text: &str) -> Result<Term, String> {
-    let read = text::read_named(text, Dialect::Scryer)
+    let read = text::read_named_as_written(text, Dialect::Scryer)
         .map_err(|e| format!("column {}: syntax error: {}", e.column, e.what))?;
     match read.variables.iter().find(|(name, _)| !name.starts_with('_')) {
         Some((name, _)) => {

@@ -145,9 +145,9 @@ fn term(value: Value) -> Result<Term, String> {
     match value {
         Value::Null => Ok(Term::atom("null")),
         Value::Bool(yes) => Ok(Term::atom(if yes { "true" } else { "false" })),
-        Value::String(text) => Ok(Term::atom(text)),
+        Value::String(text) => Ok(Term::Atom(text.into())),
         Value::Number(n) => exact(number(&n.to_string()).ok_or("no number of Prolog")?),
-        Value::Array(items) => Ok(Term::list(all(items)?)),
+        Value::Array(items) => Ok(Term::List(all(items)?)),
         Value::Object(mut object) => {
             let mut take = |name: &str| object.remove(name);
             let known = (take("functor"), take("args"), take("list"), take("tail"), take("number"));

@@ -49,7 +49,7 @@ pub(crate) struct Template {
 impl Template {
     /// Parses a template. It is a compound with at least one variable.
     pub(crate) fn parse(text: &str) -> Result<Self, String> {
-        let read = text::read_named(text, Dialect::Scryer).map_err(|e| {
+        let read = text::read_named_as_written(text, Dialect::Scryer).map_err(|e| {
             format!("line {}, column {}: syntax error: {}", e.line, e.column, e.what)
         })?;
         let mut columns: Vec<Column> = Vec::new();
@@ -80,7 +80,7 @@ impl Template {
     pub(crate) fn fill(&self, values: &[Term]) -> Result<Term, String> {
         let value = |variable: u32| {
             let nth = self.columns.iter().position(|column| column.variable == variable);
-            nth.and_then(|nth| values.get(nth)).cloned()
+            nth.and_then(|nth| Some(apart(values.get(nth)?.clone(), nth)))
         };
         replace(&self.term, &|variable| value(variable).unwrap_or(Term::Var(variable)))
     }
@@ -123,7 +123,7 @@ impl Template {
                 items.len() == values.len()
                     && items.iter().zip(values).all(|(item, v)| self.match_term(item, v, found))
             }
-            (template, event) => template == event,
+            (template, event) => template.clone().normalized() == event.clone().normalized(),
         }
     }
 }
@@ -162,18 +162,39 @@ fn replace(term: &Term, value: &impl Fn(u32) -> Term) -> Result<Term, String> {
     }
 }
 
-/// Builds a term again from its changed parts, in normal form.
+/// Builds a term again from its changed parts.
 fn rebuild(
     term: &Term,
     change: &mut impl FnMut(&Term) -> Result<Term, String>,
 ) -> Result<Term, String> {
     let mut all = |parts: &[Term]| parts.iter().map(&mut *change).collect::<Result<Vec<_>, _>>();
     Ok(match term {
-        Term::Compound(name, args) => {
-            Term::compound(name.clone(), all(args)?).map_err(|e| e.to_string())?
+        Term::Compound(name, args) => Term::Compound(name.clone(), all(args)?),
+        Term::List(items) => Term::List(all(items)?),
+        Term::Partial(items, tail) => {
+            let mut list = Term::partial(all(items)?, change(tail)?);
+            list.spell_like(&Term::List(vec![Term::Var(0)]));
+            list
         }
-        Term::List(items) => Term::list(all(items)?),
-        Term::Partial(items, tail) => Term::partial(all(items)?, change(tail)?),
         term => term.clone(),
     })
+}
+
+/// Gives the open tags in a cell numbers of their own, so that the dicts of two cells do not share one.
+fn apart(mut value: Term, column: usize) -> Term {
+    let (mut pending, mut next) = (Vec::new(), Some(&mut value));
+    while let Some(part) = next {
+        let is_dict = matches!(part.reserved(), Some(synod_term::Reserved::Dict(..)));
+        for part in part.parts_mut() {
+            match part {
+                // A term has fewer variables than bytes.
+                Term::Var(n) if is_dict => {
+                    *n = n.wrapping_add(((column + 1) * synod_term::MAX_TERM_BYTES) as u32)
+                }
+                part => pending.push(part),
+            }
+        }
+        next = pending.pop();
+    }
+    value
 }

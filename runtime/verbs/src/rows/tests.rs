@@ -215,7 +215,7 @@ fn a_template_can_say_the_types() {
     );
     assert_eq!(with("p(Amount, Amount)"), ["p(1.234,1.234)", "p(2,2)"]);
     let empty = read(b"Name,Amount\n,3\n", Some("p(Name:string, Amount)"));
-    assert_eq!(empty.unwrap(), ["p([],3)"]);
+    assert_eq!(empty.unwrap(), ["p(\"\",3)"]);
     for (wrong, expected) in [
         ("p(Name:text)", "text is no type of a column: those are atom, string, number, term"),
         ("p(a)", "a variable a column"),

@@ -32,7 +32,7 @@ impl EventRow {
     pub(crate) fn of(space: &str, entry: &LogEntry) -> Result<Vec<Self>, String> {
         let events = entry.effects.iter().filter(|effect| effect.what == "emit");
         let row = |LogEffect { n, term, .. }: &LogEffect| {
-            let event = text::read(term, Dialect::Scryer)
+            let event = text::read_as_written(term, Dialect::Scryer)
                 .map_err(|e| format!("the event at {}.{n}: {}", entry.index, e.what))?;
             Ok(Self {
                 space: space.to_owned(),

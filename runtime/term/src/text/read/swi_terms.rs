@@ -43,7 +43,8 @@ impl Reader<'_> {
     pub(super) fn float(&self, at: usize, f: f64) -> Result<Term, SyntaxError> {
         let name = match f {
             _ if !self.values.as_written => {
-                return Term::float(f).map_err(|_| self.lexer.error(at, Fault::Refused(NOT_FINITE)));
+                return Term::float(f)
+                    .map_err(|_| self.lexer.error(at, Fault::Refused(NOT_FINITE)));
             }
             _ if f.is_finite() => return Ok(Term::Float(f)),
             f64::INFINITY => "inf",
