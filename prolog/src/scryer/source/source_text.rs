@@ -170,8 +170,9 @@ mod tests {
 
     #[test]
     fn a_declared_encoding_counts_at_the_beginning() {
-        let text =
-            |head: &str| decoded(&[head.as_bytes(), b"p(\xe9)."].concat()).map(Cow::into_owned);
+        let text = |head: &str| {
+            crate::source::decoded(&[head.as_bytes(), b"p(\xe9)."].concat()).map(String::from)
+        };
         assert!(text("% caf\u{e9}\n:- encoding(iso_latin_1).\n").unwrap().ends_with("p(é)."));
         assert!(text(":- encoding('ISO-8859-1').\n").unwrap().ends_with("p(é)."));
         assert!(text(":- encoding(utf8).\n").is_err());
