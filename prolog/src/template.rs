@@ -5,7 +5,7 @@
 //! The template's side is `engine/template.rs`. A request is one byte with the descriptors that [`crate::spawn()`] would
 //! give to a new process, and the reply is the process id.
 
-use crate::frame::{Frame, ToEngine};
+use crate::frame::{Frame, Start, ToEngine};
 use crate::process::Process;
 use crate::spawn::{Spawned, output, spawn};
 use rustix::io::retry_on_intr;
@@ -38,6 +38,14 @@ impl Template {
     /// Returns the executable.
     pub fn executable(&self) -> &Path {
         &self.executable
+    }
+
+    /// Starts the process that is to receive `start`. SWI-Prolog boots quickly, and needs no template.
+    pub fn spawn_for(&self, start: &Start, stderr: OwnedFd) -> io::Result<Spawned> {
+        match start.swi {
+            Some(_) => spawn(&self.executable, ["engine"], stderr),
+            None => self.spawn(stderr),
+        }
     }
 
     /// Starts an engine. Blocks until the template has booted.

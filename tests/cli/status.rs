@@ -34,6 +34,7 @@ const AGENT: &[&str] = &[
     "space",
     "state",
     "program",
+    "engine",
     "holder",
     "epoch",
     "cursor",

@@ -16,6 +16,8 @@
 %
 % - `one`, the default: of all nodes that run the program, one is active and the others stand by for failover.
 % - `each`: every node that runs the program has an active agent of its own, `Name@Node`.
+% - `engine(swi)` or `engine(scryer)`: the [Prolog that runs it](engines.md), whatever `--engine` says. It counts in the
+%   program's main file, also within `:- if`. In any other file it is an error unless that engine runs.
 % - `record(true)`: the log records every trigger that the agent handles, also messages and timers for which it
 %   writes nothing, and everything that it sends, so that a replay shows all of it.
 % - `letters(errors)`: an event whose handler throws or fails becomes a letter, as one on which engines die does by
@@ -44,6 +46,7 @@ declare_agent(Options) :-
 agent_option(Option) :-
     (   var(Option) -> instantiation_error(agent/1)
     ;   member(Option, [one, each]) -> host_do(mode(Option))
+    ;   Option = engine(Name), member(Name0, [scryer, swi]), Name == Name0 -> host_do(engine(Name))
     ;   Option = record(Bool), member(Bool0, [true, false]), Bool == Bool0 -> host_do(records(Bool))
     ;   Option = letters(Which), member(Which0, [fatal, errors]), Which == Which0 -> host_do(letters(Which))
     ;   Option = events(PIs) -> forall(item(PIs, agent/1, Item), event_subjects(Item))

@@ -13,6 +13,7 @@ mod plain;
 mod problem_text;
 mod simple_goal;
 mod source;
+mod swi_hint;
 mod template;
 mod text;
 mod typed;

@@ -1,6 +1,6 @@
 //! Messages about unknown names: what may have been meant, and where in the text the name is.
 
-use super::libraries;
+use super::{libraries, swi_hint};
 use crate::near::suggest;
 pub(super) use crate::near::{no_fact, no_module, no_trigger, undeclared, unshared};
 
@@ -38,14 +38,18 @@ pub(super) fn hint(name: &str, arity: u32, names: &[(String, u32)]) -> Option<St
     let library = libraries::having(name, arity);
     let import = |library| format!("`:- use_module(library({library})).` imports one of that name");
     let similar = || suggest("", "", name, arity, names).strip_prefix("; ").map(str::to_owned);
-    library.map(import).or_else(similar)
+    let in_swi = || {
+        let similar = similar().map(|similar| format!(", or {similar}")).unwrap_or_default();
+        swi_hint::has_predicate(name, arity).then(|| format!("{}{similar}", swi_hint::HINT))
+    };
+    library.map(import).or_else(in_swi).or_else(similar)
 }
 
 /// Adds what to do to the text of an error that programs for other systems meet.
 pub(super) fn with_remedy(error: String) -> String {
     let no_atom = error.strip_prefix("error(type_error(atom,").unwrap_or_default();
     let remedy = if error.starts_with("error(permission_error(access,private_procedure,") {
-        "clause/2 reads only predicates that are declared by `:- dynamic(Name/Arity).`"
+        "clause/2 reads only predicates that are declared by `:- dynamic(Name/Arity).`, or all with `--engine swi`"
     } else if no_atom.starts_with(|c: char| c.is_ascii_digit()) && no_atom.contains("can_be/2") {
         "with `:- use_module(library(swi)).`, atom_concat/3 and its like take numbers, too"
     } else if error.starts_with("error(type_error(list,") && error.ends_with("must_be/2)") {

@@ -48,7 +48,7 @@ pub use lifecycle::retention::{agents_behind, hold_retention, overtaken_warnings
 pub use live::is_cut_off;
 pub use offline::{check, replay, scratch};
 pub use program::alias::is_of_rebuild;
-pub use program::{sources, versions};
+pub use program::{choice, sources, versions};
 use rebuild::Exchanges;
 pub use rebuild::was_forgotten;
 pub use remote::only_observed;

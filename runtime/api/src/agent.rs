@@ -1,6 +1,6 @@
 //! Agents: their options and their state.
 
-use crate::{Problem, RebuildOf};
+use crate::{EngineKind, Problem, RebuildOf};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -9,6 +9,9 @@ use std::collections::BTreeMap;
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 pub struct AgentOptions {
+    /// The engine, unless the program names one itself. The default is `scryer`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub engine: Option<EngineKind>,
     /// The maximum time for one handler, goal or load, in milliseconds.
     pub max_time_ms: u64,
     /// The maximum resident memory, in bytes.
@@ -21,6 +24,9 @@ pub struct AgentOptions {
     pub allow_read: Vec<String>,
     /// Writable folders.
     pub allow_write: Vec<String>,
+    /// The packs of SWI-Prolog that it may load: names of installed ones, or absolute paths.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub allow_pack: Vec<String>,
     /// Whether sockets may be opened.
     pub allow_net: bool,
     /// Hosts to which the node makes HTTP requests for it: `host`, `host:port` or `*.domain`.
@@ -69,12 +75,14 @@ impl Letters {
 impl Default for AgentOptions {
     fn default() -> Self {
         Self {
+            engine: None,
             max_time_ms: 10_000,
             max_memory: 1 << 30,
             max_inferences: 0,
             sandbox: true,
             allow_read: Vec::new(),
             allow_write: Vec::new(),
+            allow_pack: Vec::new(),
             allow_net: false,
             allow_http: Vec::new(),
             secrets: BTreeMap::new(),
@@ -142,6 +150,9 @@ pub struct AgentInfo {
     pub why: Option<String>,
     /// The program's path.
     pub program: String,
+    /// The engine that has loaded the program; absent until one has.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub engine: Option<EngineKind>,
     /// The holder's name.
     pub holder: Option<String>,
     /// Its epoch.

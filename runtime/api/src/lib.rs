@@ -5,6 +5,7 @@ mod binding;
 pub mod clock;
 mod code;
 mod doctor;
+mod engine;
 mod error;
 mod facts;
 mod goal;
@@ -34,6 +35,7 @@ pub use agent::*;
 pub use binding::Binding;
 pub use code::Code;
 pub use doctor::*;
+pub use engine::EngineKind;
 pub use error::*;
 pub use facts::*;
 pub use goal::*;
@@ -456,6 +458,9 @@ pub struct PublishRequest {
     pub name: String,
     /// Its Prolog text.
     pub text: String,
+    /// The engine that checks it, unless it names one itself.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub engine: Option<EngineKind>,
     /// The space.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub space: Option<String>,

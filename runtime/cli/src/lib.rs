@@ -6,6 +6,7 @@
 
 mod call_error;
 pub mod client;
+mod engine_arg;
 mod events;
 mod failure;
 mod global;
@@ -23,6 +24,7 @@ mod verb;
 
 pub use call_error::CallError;
 pub use client::{Client, encode};
+pub use engine_arg::{EngineArg, PackArgs};
 pub use events::{EventBuffer, Events, Streamed};
 pub use failure::{Failure, format_problem};
 pub use global::{Global, Verdict};

@@ -4,11 +4,13 @@
 use clap::{Args, ValueEnum};
 use std::path::{Path, PathBuf};
 use synod::api::{AgentOptions, Letters};
-use synod_cli::{Failure, units};
+use synod_cli::{EngineArg, Failure, PackArgs, units};
 
 /// The options of `synod run` that the agent keeps.
 #[derive(Clone, Debug, Args)]
 pub(super) struct OptionArgs {
+    #[command(flatten)]
+    engine: EngineArg,
     /// Receive datagrams of a group: 239.0.0.2:20005%lo; may be repeated
     #[arg(
         long,
@@ -59,6 +61,8 @@ pub(super) struct OptionArgs {
         hide_env = true
     )]
     allow_write: Vec<PathBuf>,
+    #[command(flatten)]
+    packs: PackArgs,
     /// Let it make HTTP requests to a host: api.example.com, localhost:8080, '*.example.com'; may be repeated
     #[arg(
         long,
@@ -93,12 +97,14 @@ impl OptionArgs {
         };
         let default = AgentOptions::default();
         Ok(AgentOptions {
+            engine: self.engine.asked,
             max_time_ms: self.max_time.unwrap_or(default.max_time_ms),
             max_memory: self.max_memory.unwrap_or(default.max_memory),
             max_inferences: self.max_inferences.unwrap_or(default.max_inferences),
             sandbox: !self.no_sandbox,
             allow_read: all(&self.allow_read)?,
             allow_write: all(&self.allow_write)?,
+            allow_pack: self.packs.allow_pack.clone(),
             allow_net: self.allow_net,
             allow_http: self.allow_http.clone(),
             secrets: self.secret.iter().map(|it| secret(it)).collect::<Result<_, _>>()?,

@@ -40,6 +40,7 @@ pub(crate) fn start(
         .env_remove("SYNOD_JSON")
         .env_remove("SYNOD_VERBOSE")
         .envs(certificate_paths())
+        .envs(swipl_path())
         .current_dir("/")
         .stdin(Stdio::null())
         .stdout(Stdio::piped())
@@ -77,6 +78,13 @@ fn last_error(log: &mut File, begins: u64) -> Option<String> {
     let mut text = String::new();
     log.read_to_string(&mut text).ok()?;
     text.lines().rev().find_map(|line| line.strip_prefix("synod: ")).map(str::to_owned)
+}
+
+/// Returns the variable that names `swipl` with an absolute path, unless it is a name to look up in `PATH`.
+fn swipl_path() -> Option<(&'static str, std::path::PathBuf)> {
+    let name = synod_prolog::frame::Swi::VARIABLE;
+    let path = std::env::var(name).ok().filter(|path| path.contains('/'))?;
+    Some((name, std::path::absolute(path).ok()?))
 }
 
 /// Returns the variables for trusted certificates with absolute paths, since the node leaves this folder.

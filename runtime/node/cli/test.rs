@@ -8,9 +8,13 @@ use std::fmt::Write as _;
 use std::path::{Path, PathBuf};
 use std::time::Instant;
 use synod::scratch::Files;
-use synod_agents::sources;
-use synod_api::{AgentInfo, AgentOptions, Answers, Code, GoalRequest, PublishRequest, RunRequest};
-use synod_cli::{CallError, Client, Failure, Global, Signals, Verdict, client};
+use synod_agents::{choice, sources};
+use synod_api::{
+    AgentInfo, AgentOptions, Answers, Code, EngineKind, GoalRequest, PublishRequest, RunRequest,
+};
+use synod_cli::{
+    CallError, Client, EngineArg, Failure, Global, PackArgs, Signals, Verdict, client,
+};
 use synod_verbs::{down, lines};
 
 /// The name of the agent whose program is tested.
@@ -34,14 +38,19 @@ pub(crate) struct Test {
     file: PathBuf,
     /// Only tests whose names contain this
     name: Option<String>,
+    #[command(flatten)]
+    engine: EngineArg,
+    #[command(flatten)]
+    packs: PackArgs,
 }
 
 impl Test {
-    pub(crate) fn run(self, global: &Global) -> Result<Verdict, Failure> {
+    pub(crate) fn run(mut self, global: &Global) -> Result<Verdict, Failure> {
         let failed = |error: &dyn std::fmt::Display| Failure::error(error.to_string());
         let file = self.file.canonicalize();
         let file = file.map_err(|e| Failure::error(format!("{}: {e}", self.file.display())))?;
         let file = tested_by(&file).unwrap_or(file);
+        self.engine.asked = Some(choice::engine_of(&file, self.engine.asked)?);
         let files = Files::create().map_err(|e| failed(&e))?;
         let program = files.path().join("test.pl");
         std::fs::write(&program, program_text(&file)).map_err(|e| failed(&e))?;
@@ -76,12 +85,14 @@ impl Test {
             keep: false,
             from: None,
             options: AgentOptions {
+                engine: self.engine.asked,
+                allow_pack: self.packs.allow_pack.clone(),
                 allow_read: folder.into_iter().collect(),
                 ..Default::default()
             },
         };
         // A module that is refused matters only if the program needs it: its name may be in a comment.
-        let refused = publish_modules(client, file).await;
+        let refused = publish_modules(client, file, self.engine.asked).await;
         let AgentInfo { warnings, .. } = match client.post("/v1/run", &run).await {
             Ok(info) => info,
             Err(error) => {
@@ -150,18 +161,24 @@ async fn ask(client: &Client, goal: String) -> Result<(Value, String), CallError
 }
 
 /// Publishes the files beside a program that it or its tests use as modules of the space. Returns what has failed.
-async fn publish_modules(client: &Client, file: &Path) -> Vec<Failure> {
+async fn publish_modules(client: &Client, file: &Path, engine: Option<EngineKind>) -> Vec<Failure> {
     let folder = file.parent().unwrap_or(Path::new("/"));
     let mut failures = Vec::new();
     for (name, path) in sources::modules_in(folder, &[file, &tests_beside(file)]) {
-        let published = publish(client, name, &path).await;
+        let published = publish(client, name, &path, engine).await;
         failures.extend(published.err().map(|failure| failure.at(&path.to_string_lossy())));
     }
     failures
 }
 
-async fn publish(client: &Client, name: String, path: &Path) -> Result<Value, Failure> {
-    let request = PublishRequest { name, text: sources::bundle(path)?, space: None, author: None };
+async fn publish(
+    client: &Client,
+    name: String,
+    path: &Path,
+    engine: Option<EngineKind>,
+) -> Result<Value, Failure> {
+    let request =
+        PublishRequest { name, text: sources::bundle(path)?, engine, space: None, author: None };
     Ok(client.post("/v1/modules", &request).await?)
 }
 
@@ -184,7 +201,7 @@ fn program_text(file: &Path) -> String {
     let tests = tests_beside(file);
     for path in [file, &tests].into_iter().filter(|path| path.is_file()) {
         let path = path.to_string_lossy().replace('\\', "\\\\").replace('\'', "\\'");
-        let _ = writeln!(text, ":- use_module('{path}').");
+        let _ = writeln!(text, ":- ensure_loaded('{path}').");
     }
     text
 }

@@ -79,7 +79,7 @@ async fn codes(node: &Node) -> Vec<(&'static str, String)> {
         None => "none".to_owned(),
     };
     let (name, text) = ("m".to_owned(), "p.".to_owned());
-    let module = synod_api::PublishRequest { name, text, space: None, author: None };
+    let module = synod_api::PublishRequest { name, text, engine: None, space: None, author: None };
     vec![
         ("facts", facts(false).await),
         ("local facts", facts(true).await),

@@ -110,7 +110,7 @@ async fn list(client: &Client, global: &Global) -> Result<Verdict, Failure> {
 pub(crate) fn table(agents: &[AgentInfo]) -> Table {
     let mut table = Table::new([
         "AGENT", "SPACE", "STATE", "CURSOR", "LAG", "HANDLED", "FAILED", "DEATHS", "LETTERS",
-        "DROPPED", "MEMORY", "",
+        "DROPPED", "MEMORY", "ENGINE", "",
     ]);
     for agent in agents {
         table.row([
@@ -125,6 +125,7 @@ pub(crate) fn table(agents: &[AgentInfo]) -> Table {
             agent.letters.to_string(),
             agent.dropped.to_string(),
             agent.memory.map_or_else(|| "-".to_owned(), bytes),
+            agent.engine.map_or("-", synod_api::EngineKind::name).to_owned(),
             agent.why.clone().unwrap_or_default(),
         ]);
     }

@@ -7,7 +7,9 @@ use std::fmt::Display;
 use std::io::Read;
 use std::path::{Path, PathBuf};
 use synod_api::{ModuleInfo, ModuleText, ModuleVersionInfo, PublishRequest, Published};
-use synod_cli::{CallError, Client, Failure, Global, Table, Verdict, encode, table::bytes, units};
+use synod_cli::{
+    CallError, Client, EngineArg, Failure, Global, Table, Verdict, encode, table::bytes, units,
+};
 use synod_core::command::MAX_MODULE_BYTES;
 use synod_core::module_text;
 use synod_core::plain_text::decode;
@@ -45,6 +47,8 @@ pub(crate) struct Publish {
     #[arg(verbatim_doc_comment)]
     file: PathBuf,
     #[command(flatten)]
+    engine: EngineArg,
+    #[command(flatten)]
     space: SpaceArg,
 }
 
@@ -81,6 +85,8 @@ pub(crate) struct Revert {
     /// The version: its number, or the beginning of its hash [default: the one before the present one]
     version: Option<String>,
     #[command(flatten)]
+    engine: EngineArg,
+    #[command(flatten)]
     space: SpaceArg,
 }
 
@@ -100,12 +106,12 @@ impl Module {
 
 impl Publish {
     async fn run(self, client: &Client, global: &Global) -> Result<Verdict, Failure> {
-        let Self { name, file, space } = self;
+        let Self { name, file, engine, space } = self;
         let text = match file.is_dir() {
             true => read_folder(&file, &name)?,
             false => read(&file)?,
         };
-        publish(client, global, name, text, space.space).await
+        publish(client, global, name, text, engine, space.space).await
     }
 }
 
@@ -114,10 +120,11 @@ async fn publish(
     global: &Global,
     name: String,
     text: String,
+    engine: EngineArg,
     space: Option<String>,
 ) -> Result<Verdict, Failure> {
     let author = std::env::var("USER").ok().filter(|user| !user.is_empty());
-    let request = PublishRequest { name, text, space, author };
+    let request = PublishRequest { name, text, engine: engine.asked, space, author };
     let published: Published = client.post("/v1/modules", &request).await?;
     let version = published.version.map(|version| format!(" as version {version}"));
     let version = version.unwrap_or_default();
@@ -270,12 +277,12 @@ impl Diff {
 
 impl Revert {
     async fn run(self, client: &Client, global: &Global) -> Result<Verdict, Failure> {
-        let Self { name, version, space } = self;
+        let Self { name, version, engine, space } = self;
         let version = match version {
             Some(version) => version,
             None => before_present(client, &name, &space).await?,
         };
         let text = text_of(client, &format!("{name}@{version}"), &space).await?;
-        publish(client, global, name, text, space.space).await
+        publish(client, global, name, text, engine, space.space).await
     }
 }

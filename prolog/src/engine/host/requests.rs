@@ -170,6 +170,13 @@ impl Host {
                 self.loading.exports.push(Export { predicate, about: String::new(), to });
             }
             ("mode", [mode]) => self.loading.is_each = chars(mode) == "each",
+            ("engine", [name]) if (chars(name) == "swi") != self.start.swi.is_some() => {
+                let why = "another engine runs the program: the first agent(engine(Name)) of its main file decides";
+                let formal = ["change", "engine", &chars(name)].map(Term::atom);
+                let formal = Term::structure("permission_error", formal);
+                return Err(Term::structure("error", [formal, Term::atom(why)]));
+            }
+            ("engine", [_]) => {}
             ("records", [is_on]) => self.loading.records = is_true(is_on),
             ("letters", [of]) => self.loading.letters |= chars(of) == "errors",
             ("batch", [max]) => self.loading.max_batch = Some(index(max)?),

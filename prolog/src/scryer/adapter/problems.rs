@@ -2,9 +2,9 @@
 
 use super::Adapter;
 use crate::frame::{Problem, Role, Severity};
-use crate::scryer::near;
 use crate::scryer::problem_text::{is_syntax, message};
 use crate::scryer::source::syntax;
+use crate::scryer::{near, swi_hint};
 use crate::terms::arguments::{arguments, arity_of, chars, indicators};
 use synod_term::{Term, text};
 
@@ -47,6 +47,9 @@ impl Adapter {
                 None => (from, message(what)),
             };
             let (line, column) = line_and_column(&source, at);
+            let shown = source.lines().nth(line as usize - 1).unwrap_or_default();
+            let is_swi = swi_hint::solves(what) || is_syntax(what) && swi_hint::reads(shown);
+            let text = if is_swi { format!("{text}; {}", swi_hint::HINT) } else { text };
             let origin = self.files.origins.get(&file).and_then(|origins| origins.of(line));
             let (file, line) = origin.unwrap_or((file, line));
             let severity = if is_error { Severity::Error } else { Severity::Warning };

@@ -101,8 +101,10 @@ impl Engine {
         let subject_changes = start.subjects.as_ref().map_or(0, |subjects| subjects.changes);
         let (stderr, theirs) = io::pipe()?;
         let template = Arc::clone(template);
-        let spawned = tokio::task::spawn_blocking(move || template.spawn(theirs.into())).await;
-        let Spawned { child, socket } = spawned.map_err(io::Error::other)??;
+        let spawn = move || (template.spawn_for(&start, theirs.into()), start);
+        let (spawned, start) =
+            tokio::task::spawn_blocking(spawn).await.map_err(io::Error::other)?;
+        let Spawned { child, socket } = spawned?;
         let pid = child.id();
         follow_stderr(OwnedFd::from(stderr).into(), Arc::clone(log));
         socket.set_nonblocking(true)?;

@@ -12,14 +12,17 @@ use synod_prolog::frame::{SolveGoal, Solved, SourceFile};
 use tokio::sync::Notify;
 use tokio::time::Instant;
 
+/// The files of a program, and its hash.
+type Accepted = (Arc<[SourceFile]>, [u8; 32]);
+
 /// An agent's side engines.
 pub(crate) struct SideEngines {
     /// Loaded engines that wait for a goal.
     warm: Mutex<Vec<(Engine, Instant)>>,
     /// How often the program was replaced, or may have been. An engine that worked at such a time is not kept.
     pub(crate) replacements: AtomicU64,
-    /// The files of the program that the agent runs, or stands by with.
-    accepted: Mutex<Option<Arc<[SourceFile]>>>,
+    /// The program that the agent runs, or stands by with.
+    accepted: Mutex<Option<Accepted>>,
     /// Whether a task ends those that wait for too long.
     pub(crate) is_watched: AtomicBool,
     /// Engines that solve a goal.
@@ -64,11 +67,16 @@ impl Default for SideEngines {
 
 impl SideEngines {
     pub(crate) fn accepted(&self) -> Option<Arc<[SourceFile]>> {
+        self.accepted_program().map(|(files, _)| files)
+    }
+
+    pub(crate) fn accepted_program(&self) -> Option<Accepted> {
         self.accepted.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
-    pub(crate) fn set_accepted(&self, files: &Arc<[SourceFile]>) {
-        *self.accepted.lock().unwrap_or_else(PoisonError::into_inner) = Some(Arc::clone(files));
+    pub(crate) fn set_accepted(&self, files: &Arc<[SourceFile]>, hash: [u8; 32]) {
+        *self.accepted.lock().unwrap_or_else(PoisonError::into_inner) =
+            Some((Arc::clone(files), hash));
     }
 
     pub(crate) fn note_progress(&self) {

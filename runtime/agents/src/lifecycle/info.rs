@@ -2,6 +2,7 @@
 
 use crate::agent::status::{RunState, State};
 use crate::context::AgentHandle;
+use crate::program::choice::engine_in;
 use std::sync::atomic::Ordering;
 use std::time::Instant;
 use synod_agent_core::MAILBOX_BYTES;
@@ -49,6 +50,7 @@ pub(crate) async fn info(node: &str, agent: &AgentHandle) -> AgentInfo {
         state: run_state.state.name().to_owned(),
         why: run_state.why,
         program: agent.definition.program.display().to_string(),
+        engine: agent.side_engines.accepted_program().map(|(_, hash)| engine_in(&hash)),
         holder: known.as_ref().and_then(|known| known.holder.clone()),
         epoch: known.as_ref().map_or(0, |known| known.epoch),
         cursor: known.as_ref().map_or_else(String::new, |known| known.cursor.to_string()),

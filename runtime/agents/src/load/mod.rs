@@ -9,8 +9,9 @@ use crate::engine::{Engine, EngineError};
 use crate::errors::resource_error;
 use crate::goal::frames::problems;
 use crate::program::alias::alias;
+use crate::program::choice::{engine_in, identity, installation_for, overruled};
 use crate::program::definition::{COPY_AFTER, Definition};
-use crate::program::{LoadError, Loaded, hash, program_text, with_printed};
+use crate::program::{LoadError, Loaded, program_text, with_printed};
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
@@ -104,11 +105,11 @@ pub(crate) async fn load_as(
     let mut attempts = 0;
     loop {
         attempts += 1;
-        let program = hash(&saved_text(&definition.program, known).await?);
+        let program = saved_hash(definition, known).await?;
         let start = start_at_present(context, definition, space, role.clone()).await?;
         let loaded = load_once(context, handle, start, program, None).await;
         // The engine has read the file after this node did.
-        if hash_of(&definition.program).await? != program {
+        if hash_of(definition).await? != program {
             if attempts < MAX_ATTEMPTS {
                 continue;
             }
@@ -164,7 +165,7 @@ async fn load_accepted(
     start: Start,
     fixed_version: Option<u64>,
 ) -> Result<(Engine, Loaded), LoadFailure> {
-    let files = handle.side_engines.accepted().unwrap_or_default();
+    let (files, program) = handle.side_engines.accepted_program().unwrap_or_default();
     if let Some(path) = first_changed(Arc::clone(&files)).await {
         let name = &handle.definition.name;
         let text = format!(
@@ -173,7 +174,7 @@ async fn load_accepted(
         handle.log.line("warning", &text);
     }
     let start = Start { files: files.to_vec(), ..start };
-    load_once(context, handle, start, [0; 32], fixed_version).await
+    load_once(context, handle, start, program, fixed_version).await
 }
 
 /// Returns the first frame for an engine that begins with the facts as they are.
@@ -200,6 +201,9 @@ async fn load_once(
         Role::Agent { .. } => handle.status.next_index(),
         Role::Side { .. } | Role::Check => 0,
     };
+    let (kind, options) = (engine_in(&program), &definition.options);
+    let swi = installation_for(kind, options).await.map_err(LoadFailure::Other)?;
+    let start = Start { swi, ..start };
     let engine = Engine::start(&context.template, space.clone(), &handle.log, start).await;
     let mut engine = engine.map_err(|e| LoadFailure::Other(LoadError::Spawn(e)))?;
     fixed_version.iter().for_each(|version| engine.fix_version(*version));
@@ -227,7 +231,8 @@ async fn load_once(
                 } => {
                     handle.log.output(&output);
                     let declared = declared.into_iter().map(declaration).collect();
-                    let (mode, warnings) = (mode_of(mode), problems(warnings));
+                    let (mode, mut warnings) = (mode_of(mode), problems(warnings));
+                    warnings.extend(overruled(kind, options, &definition.program));
                     return Ok(Ok(Loaded {
                         declared,
                         invariants: invariants.into(),
@@ -287,19 +292,24 @@ async fn load_once(
     }
 }
 
-/// Returns a program's text. If its hash is not the known one, waits while the file may still be being saved.
-async fn saved_text(path: &Path, known: Option<[u8; 32]>) -> Result<String, LoadError> {
+/// Returns a program's hash. If it is not the known one, waits while the file may still be being saved.
+async fn saved_hash(
+    definition: &Definition,
+    known: Option<[u8; 32]>,
+) -> Result<[u8; 32], LoadError> {
+    let path = &definition.program;
     loop {
         let text = text_of(path).await?;
+        let hash = identity(&text, definition.options.engine);
         // On a slow disk, a file is empty for long while it is saved. Such a program would pass over all events.
-        if text.is_empty() && known.is_some_and(|known| known != hash(&text)) {
+        if text.is_empty() && known.is_some_and(|known| known != hash) {
             return Err(LoadError::Changing(path.to_owned()));
         }
         let modified = tokio::fs::metadata(path).await.and_then(|file| file.modified());
         // A time in the future says nothing.
         let age = modified.ok().and_then(|modified| modified.elapsed().ok()).unwrap_or(SAVE_TIME);
-        if known.is_none_or(|known| known == hash(&text)) || age >= SAVE_TIME {
-            return Ok(text);
+        if known.is_none_or(|known| known == hash) || age >= SAVE_TIME {
+            return Ok(hash);
         }
         sleep(SAVE_TIME - age).await;
     }
@@ -317,9 +327,9 @@ async fn first_changed(files: Arc<[SourceFile]>) -> Option<String> {
     tokio::task::spawn_blocking(find).await.ok()?
 }
 
-/// Returns the hash of a program's text.
-pub(crate) async fn hash_of(path: &Path) -> Result<[u8; 32], LoadError> {
-    Ok(hash(&text_of(path).await?))
+/// Returns the hash of an agent's program as it is now.
+pub(crate) async fn hash_of(definition: &Definition) -> Result<[u8; 32], LoadError> {
+    Ok(identity(&text_of(&definition.program).await?, definition.options.engine))
 }
 
 async fn text_of(path: &Path) -> Result<String, LoadError> {

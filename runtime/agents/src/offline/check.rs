@@ -1,15 +1,16 @@
 //! Checks whether a text is a program, without running any of it: an engine reads the text, and is killed before it
 //! would load it.
 
-use super::process::{Process, plain_start};
+use super::process::{EngineFailure, Process, plain_start};
 use super::scratch::{Files, PastGoalError};
 use super::{Answer, no_module};
 use crate::goal::frames::problems;
+use crate::program::choice::installation;
 use crate::program::modules::write_files;
 use std::collections::BTreeMap;
 use std::fs::File;
 use std::time::Duration;
-use synod_api::Problem;
+use synod_api::{EngineKind, Problem};
 use synod_prolog::Template;
 use synod_prolog::frame::{FromEngine, Limits, Role, Start};
 use synod_term::Term;
@@ -28,6 +29,7 @@ pub fn module(
     template: &Template,
     name: &str,
     text: &str,
+    asked: Option<EngineKind>,
     others: &BTreeMap<String, String>,
 ) -> Result<Vec<Problem>, PastGoalError> {
     let files = Files::create()?;
@@ -41,12 +43,13 @@ pub fn module(
         None => no_module(name),
     };
     let null = File::options().write(true).open("/dev/null");
-    let spawned = null.and_then(|null| template.spawn(null.into()));
     let start = Start {
         limits: Limits { time_ms: TIME_MS, memory_bytes: MEMORY_BYTES, inferences: 0 },
         evaluates: false,
+        swi: installation(EngineKind::of(text, asked), &[]).map_err(EngineFailure::from)?,
         ..plain_start(Role::Check, NAME, &program, &files.path().join("modules"))
     };
+    let spawned = null.and_then(|null| template.spawn_for(&start, null.into()));
     let mut engine = Process::start(spawned, start, Some(READ_TIMEOUT))?;
     loop {
         match engine.receive()? {

@@ -7,7 +7,7 @@ use synod_prolog::frame::{
     Frame, FrameError, FromEngine, Limits, Problem, Role, Sandbox, Severity, Start, ToEngine,
     VERSION,
 };
-use synod_prolog::{Death, Spawned};
+use synod_prolog::{Death, NoSwi, Spawned};
 
 /// Why an engine cannot start or go on.
 #[derive(Debug, thiserror::Error)]
@@ -18,6 +18,9 @@ pub enum EngineFailure {
     /// The engine has ended.
     #[error("the engine {0}")]
     Died(String),
+    /// It is not installed.
+    #[error(transparent)]
+    NoSwi(#[from] NoSwi),
     /// No process can be started.
     #[error("an engine cannot be started: {0}; `ulimit -a` shows what this user may have")]
     Spawn(#[from] io::Error),

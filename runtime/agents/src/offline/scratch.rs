@@ -5,13 +5,14 @@ use super::process::{EngineFailure, Process, plain_start};
 use super::{Answer, encoded, no_module};
 use crate::goal::frames::{answer_of, halted, past_error, problems, reply};
 use crate::load::subjects::sealed_facts;
+use crate::program::choice::installation;
 use std::collections::VecDeque;
 use std::path::{Path, PathBuf};
 use std::process::Stdio;
 use std::sync::Arc;
 use std::{fs, io};
 use synod_api::hex::hex;
-use synod_api::{Code, ErrorBody, GoalEvent, error};
+use synod_api::{Code, EngineKind, ErrorBody, GoalEvent, error};
 use synod_core::apply::State;
 use synod_core::kb::Indicator;
 use synod_core::log::Position;
@@ -105,13 +106,15 @@ impl PastEngine {
     /// subjects is read with these keys.
     pub fn start(
         executable: &Path,
+        kind: EngineKind,
         mut state: State,
         subjects: Option<Arc<Subjects>>,
         limits: Limits,
     ) -> Result<Self, PastGoalError> {
+        let swi = installation(kind, &[]).map_err(EngineFailure::from)?;
         let files = Files::create()?;
         let program = files.0.join("replay.pl");
-        fs::write(&program, program_of(&state))
+        fs::write(&program, program_of(&state, kind))
             .map_err(|e| PastGoalError::Io(program.clone(), e))?;
         let index = state.index();
         let declared = Declared::of(state.kb());
@@ -123,6 +126,7 @@ impl PastEngine {
         let start = Start {
             base: Some(base.to_string_lossy().into_owned()),
             at: index,
+            swi,
             limits: frame::Limits { time_ms: limits.time_ms, memory_bytes: 0, inferences: 0 },
             subjects: Some(sealed_facts(&declared, 0)),
             ..plain_start(role, NAME, &program, &files.0.join("modules"))
@@ -279,7 +283,7 @@ fn write_base(folder: &Path, state: &mut State) -> Result<PathBuf, SnapshotError
 }
 
 /// Returns a program that declares all predicates of a state.
-fn program_of(state: &State) -> String {
+fn program_of(state: &State, kind: EngineKind) -> String {
     let mut program = String::from(":- use_module(library(synod)).\n");
     let mut directive = |goal: Term| {
         program.push_str(":- ");
@@ -297,7 +301,8 @@ fn program_of(state: &State) -> String {
         });
         directive(Term::structure("replicated", [declared]));
     }
-    for (library, exports) in LIBRARY {
+    // SWI-Prolog loads them when they are called.
+    for (library, exports) in LIBRARY.iter().filter(|_| kind == EngineKind::Scryer) {
         let is_free =
             |&&(name, arity): &&_| state.kb().predicate(&Indicator::new(name, arity)).is_none();
         let exports = exports.iter().filter(is_free).map(|&(name, arity)| indicator(name, arity));

@@ -1,6 +1,7 @@
 //! An agent's program: its text, what it declares, and why it cannot be loaded.
 
 pub(crate) mod alias;
+pub mod choice;
 pub(crate) mod definition;
 pub(crate) mod modules;
 pub(crate) mod rebuilder;
@@ -15,7 +16,7 @@ use std::time::Duration;
 use synod_agent_core::Program;
 use synod_api::{Code, ErrorBody, Problem, error};
 use synod_core::command::{Declaration, Mode};
-use synod_prolog::{decoded_source, frame};
+use synod_prolog::{NoSwi, decoded_source, frame};
 use synod_space::NotProposed;
 
 /// Bytes of a program's file, at most.
@@ -47,7 +48,7 @@ pub(crate) struct Loaded {
     pub(crate) exports: Vec<frame::Export>,
     /// The files that its engine has read.
     pub(crate) files: Arc<[frame::SourceFile]>,
-    /// BLAKE3 of the program's text.
+    /// See [`choice::identity`].
     pub(crate) program: [u8; 32],
     pub(crate) warnings: Vec<Problem>,
 }
@@ -96,6 +97,9 @@ pub(crate) enum LoadError {
     /// The program's file cannot be read.
     #[error("{}: {why}", path.display())]
     File { path: PathBuf, why: io::Error },
+    /// Its engine is not installed.
+    #[error(transparent)]
+    NoSwi(#[from] NoSwi),
     /// No process can be started.
     #[error("an engine cannot be started: {0}; `ulimit -a` shows what this user may have")]
     Spawn(io::Error),
@@ -144,6 +148,7 @@ impl LoadError {
             Self::HaltedWith(_, warnings) => (Code::Engine, warnings.clone()),
             Self::File { .. } => (Code::NotFound, Vec::new()),
             Self::Spawn(_)
+            | Self::NoSwi(_)
             | Self::NoBase(_)
             | Self::Halted(_)
             | Self::Died(_)
@@ -156,11 +161,6 @@ impl LoadError {
         };
         ErrorBody { problems, ..error(code, self.to_string()) }
     }
-}
-
-/// Returns the hash by which a space knows a program's text.
-pub(crate) fn hash(text: &str) -> [u8; 32] {
-    *blake3::hash(text.as_bytes()).as_bytes()
 }
 
 /// Reads a program's text.

@@ -1,6 +1,6 @@
 //! The files that a program loads, found in its text without running it.
 
-use super::{hash, program_text};
+use super::program_text;
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use synod_api::{Code, ErrorBody, error};
@@ -12,11 +12,6 @@ const MAX_FILES: usize = 256;
 const MAX_BYTES: usize = 1 << 20;
 /// Directives that load a file.
 const LOADERS: [&str; 4] = ["use_module(", "ensure_loaded(", "consult(", "include("];
-
-/// Returns the hash by which a space knows an agent with this program, if the file can be read. Blocks.
-pub fn hash_of(program: &Path) -> Option<[u8; 32]> {
-    program_text(program).ok().map(|text| hash(&text))
-}
 
 /// Returns the program and all files that are loaded by path, directly or not. Calls in comments count too. Paths that
 /// the program computes are not found.

@@ -196,7 +196,7 @@ async fn check_way_back(
         }
         Err(e) => return Err(e.body()),
     }
-    let changed = has_changed(space, &previous.name, &previous.program).await?.then_some(file);
+    let changed = has_changed(space, previous).await?.then_some(file);
     if let Some(file) = changed.or(files.first_changed().await) {
         let text = format!(
             "{file} no longer has the program from before, and the node keeps no copy: put that text there again"

@@ -8,9 +8,9 @@ use super::unsent;
 use crate::ask::outside;
 use crate::context::AgentHandle;
 use crate::load::hash_of;
+use crate::program::definition::Definition;
 use crate::program::warning;
 use crate::{Agents, stopping};
-use std::path::Path;
 use synod_api::{ErrorBody, Problem};
 use synod_core::kb::Indicator;
 use synod_space::Space;
@@ -94,15 +94,11 @@ pub(super) fn of_held_back(rebuild: &AgentHandle, difference: &Difference) -> Op
 }
 
 /// Whether a file has another text than the program that the space knows an agent by.
-pub(super) async fn has_changed(
-    space: &Space,
-    agent: &str,
-    file: &Path,
-) -> Result<bool, ErrorBody> {
-    let agent = agent.to_owned();
+pub(super) async fn has_changed(space: &Space, definition: &Definition) -> Result<bool, ErrorBody> {
+    let agent = definition.name.clone();
     let look = space.read_state(move |state| state.agents().get(&agent).map(|known| known.program));
     let known = look.await.ok_or_else(stopping)?;
-    Ok(hash_of(file).await.ok() != known)
+    Ok(hash_of(definition).await.ok() != known)
 }
 
 /// Names the predicates that are not rebuilt, those that others use meanwhile, and those whose facts leave with the agent's
@@ -193,16 +189,14 @@ fn of_dropped_letters(rebuild: &AgentHandle) -> Option<String> {
 async fn of_programs(agent: &AgentHandle, rebuild: &AgentHandle) -> Result<Vec<String>, ErrorBody> {
     let (old, new) = (&agent.definition, &rebuild.definition);
     let mut texts = Vec::new();
-    let changed = has_changed(&agent.space, &old.name, &old.program)
-        .await?
-        .then(|| old.program.display().to_string());
+    let changed = has_changed(&agent.space, old).await?.then(|| old.program.display().to_string());
     if let Some(file) = changed.or(LoadedFiles::of(agent).first_changed().await) {
         texts.push(format!(
             "{file} no longer has the program from before: `synod rebuild back {}` needs that text there",
             old.name
         ));
     }
-    if has_changed(&agent.space, &new.name, &new.program).await? {
+    if has_changed(&agent.space, new).await? {
         texts.push(
             "it has changed since the rebuild loaded it: the facts are those of the text before"
                 .to_owned(),

@@ -15,7 +15,9 @@ use std::io;
 use std::path::Path;
 use std::time::Duration;
 use synod_agent_core::Release;
-use synod_api::{AgentInfo, AgentOptions, Code, ErrorBody, Placed, RunRequest, error, rfc3339};
+use synod_api::{
+    AgentInfo, AgentOptions, Code, EngineKind, ErrorBody, Placed, RunRequest, error, rfc3339,
+};
 use synod_bridge::{PeerId, Stream};
 use synod_core::apply::MemberRole;
 use synod_net::framing::{read_message, write_message};
@@ -162,7 +164,11 @@ async fn publish_program(
     let text = tokio::task::spawn_blocking(move || sources::bundle(&owned)).await;
     let text = text.map_err(|e| error(Code::Internal, e.to_string()))??;
     let index = record(space, &agent, &text, author).await?;
-    Ok(Program { space: space.clone(), agent, index, options: run.options.clone() })
+    // A node of 0.2.0 refuses this option. So it is sent exactly if that node cannot run the program.
+    let engine =
+        Some(EngineKind::of(&text, run.options.engine)).filter(|it| *it == EngineKind::Swi);
+    let options = AgentOptions { engine, ..run.options.clone() };
+    Ok(Program { space: space.clone(), agent, index, options })
 }
 
 /// Starts an agent on this node, which stands by if another one runs it.
@@ -250,9 +256,12 @@ async fn start_for_peer(
     if let Some(known) = known.filter(|known| known.space.id() == space.id()) {
         let path = known.definition.program.clone();
         let text = tokio::task::spawn_blocking(move || sources::bundle(&path)).await;
-        if !text.is_ok_and(|text| text.is_ok_and(|text| text == version.text)) {
+        let engine = |options: &AgentOptions| EngineKind::of(&version.text, options.engine);
+        if !text.is_ok_and(|text| text.is_ok_and(|text| text == version.text))
+            || engine(&options) != engine(&known.definition.options)
+        {
             let text = format!(
-                "node {here} has {agent} already, with another program: `synod agent stop {agent}` there, and ask again"
+                "node {here} has {agent} already, with another program or engine: `synod agent stop {agent}` there, and ask again"
             );
             return Err(error(Code::Exists, text));
         }
@@ -298,11 +307,18 @@ async fn start_at(
         let mut stream = net.open_to(place, PLACE).await?;
         let failed = |e: io::Error| e.to_string();
         write_message(&mut stream, &encode(&request)?).await.map_err(failed)?;
-        read_message(&mut stream, MAX_BYTES).await.map_err(failed)
+        read_message(&mut stream, MAX_BYTES).await.map_err(|e| match options.engine {
+            Some(_) => format!("{e}; if it runs Synod 0.2.0, which has no engine swi, upgrade it"),
+            None => e.to_string(),
+        })
     };
     let reply = timeout(START_TIMEOUT, asked).await;
     let reply = reply.map_err(|_| unreachable("it does not answer".to_owned()))?;
-    read_reply(&reply.map_err(unreachable)?).map_err(|e| unreachable(e.to_string()))?
+    let reply = read_reply(&reply.map_err(unreachable)?).map_err(|e| unreachable(e.to_string()))?;
+    reply.map_err(|e| match e.code {
+        Code::Engine => error(e.code, format!("on node {}: {}", place.node, e.message)),
+        _ => e,
+    })
 }
 
 /// Puts a program into the log. Returns the index.
@@ -354,13 +370,14 @@ fn check_options(options: &AgentOptions) -> Result<(), ErrorBody> {
     let is_plain = *sandbox
         && !allow_net
         && options.allow_http.is_empty()
+        && options.allow_pack.is_empty()
         && options.secrets.is_empty()
         && rebuild.is_none()
         && [allow_read, allow_write, multicast].iter().all(|granted| granted.is_empty());
     if is_plain {
         return Ok(());
     }
-    let text = "an agent gets files, sockets, hosts, secrets and multicast groups only from the owner of its node: \
+    let text = "an agent gets files, packs, sockets, hosts, secrets and multicast groups only from the owner of its node: \
                 start it there with `synod run`";
     Err(error(Code::Refused, text))
 }
@@ -380,6 +397,7 @@ mod tests {
                 secrets: [("key".into(), "/key".into())].into(),
                 ..AgentOptions::default()
             },
+            AgentOptions { allow_pack: vec!["func".to_owned()], ..AgentOptions::default() },
             AgentOptions { allow_read: vec!["/".to_owned()], ..AgentOptions::default() },
             AgentOptions { multicast: vec!["239.0.0.2:1".to_owned()], ..AgentOptions::default() },
         ] {

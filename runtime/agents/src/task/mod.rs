@@ -181,7 +181,7 @@ impl Task {
 
     /// Makes the agent's program the one that goals are solved with, and that its status tells of.
     fn show_program(&self) {
-        self.handle.side_engines.set_accepted(&self.loaded.files);
+        self.handle.side_engines.set_accepted(&self.loaded.files, self.loaded.program);
         self.handle.status.set_events(self.loaded.events.clone());
         self.handle.status.doubts().impure.clone_from(&self.loaded.impure);
         self.handle.status.doubts().invariants = self.loaded.invariants.to_vec();

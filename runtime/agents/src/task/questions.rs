@@ -48,9 +48,7 @@ impl Task {
                 Some(engine) => engine.newer_module().await,
                 None => None,
             }),
-            Question::FileHash => {
-                Answer::FileHash(hash_of(&self.handle.definition.program).await.ok())
-            }
+            Question::FileHash => Answer::FileHash(hash_of(&self.handle.definition).await.ok()),
             Question::Turn(draft, conflict) => {
                 Answer::Turn(self.turn(agent, draft, conflict).await)
             }

@@ -8,6 +8,7 @@ use crate::context::{AgentHandle, Context};
 use crate::engine::Engine;
 use crate::load::{beginning, declare_subjects_of, load_agent};
 use crate::program::alias::prefix;
+use crate::program::choice::engine_in;
 use crate::program::definition::too_long;
 use crate::program::{LoadError, Loaded};
 use std::sync::Arc;
@@ -175,8 +176,16 @@ impl Start<'_> {
     ) -> Result<(Holder, Standing), LoadError> {
         let standing = standing(&self.handle.space, agent, &self.context.node, program.hash).await;
         let is_other = standing.program != Some(program.hash);
+        let engine = engine_in(&standing.program.unwrap_or(program.hash));
         Err(LoadError::NotClaimed(match standing.holder(&self.context.node, program) {
             _ if !standing.is_open => "the space is closed".to_owned(),
+            Holder::Node(node) if engine != engine_in(&program.hash) && self.is_requested => {
+                format!(
+                    "{agent} runs on node {node} with the engine {0}: stand by with `--engine {0}` and the same \
+                 program, or give this one another name (--agent NAME)",
+                    engine.name()
+                )
+            }
             Holder::Node(node) if is_other && self.is_requested => format!(
                 "{agent} runs on node {node} with another program: give this one another name (--agent NAME), or \
                  put the same program on both"

@@ -6,7 +6,7 @@ use std::fs::{self, File};
 use std::io;
 use std::os::unix::fs::FileExt;
 use std::path::{Component, Path, PathBuf};
-use synod_agents::{MISSED_FILE, sources};
+use synod_agents::{MISSED_FILE, choice, sources};
 use synod_api::hex::hex;
 use synod_api::{REBUILD_SUFFIX, RunRequest};
 use synod_core::level::Level;
@@ -266,8 +266,8 @@ impl Source {
     fn check_program(&mut self, agent: &str, program: &Path) {
         // An agent that runs on each node has the node's name behind its own.
         let known = self.known.iter().filter(|(name, _)| name.split('@').next() == Some(agent));
-        let hashes: Vec<_> = known.map(|(_, hash)| Some(*hash)).collect();
-        if !hashes.is_empty() && !hashes.contains(&sources::hash_of(program)) {
+        let hashes: Vec<_> = known.map(|(_, hash)| hash).collect();
+        if !hashes.is_empty() && !hashes.iter().any(|hash| choice::is_text_of(program, hash)) {
             self.remarks.push(format!(
                 "{} is not the text that the agent {agent} has loaded, and a restored node runs the file as it is now",
                 program.display()

@@ -6,6 +6,8 @@ use std::time::Duration;
 use synod::node::{CLOSED, JOINING};
 use synod_api::{Finding, KnownPeer, MonitorInfo, SpaceInfo};
 use synod_cli::table::bytes;
+use synod_prolog::NoSwi;
+use synod_prolog::frame::Swi;
 
 pub(super) const OK: &str = Finding::OK;
 const WARN: &str = Finding::WARN;
@@ -38,6 +40,15 @@ const NET_RAW: u64 = 1 << 13;
 
 fn mend(text: impl Into<String>) -> Option<String> {
     Some(text.into())
+}
+
+/// A node needs no SWI-Prolog. An agent that does says so when it starts.
+pub(super) fn engines(swi: Result<Swi, NoSwi>) -> Finding {
+    let found = match swi {
+        Ok(swi) => format!("scryer, and swi ({})", swi.library),
+        Err(why) => format!("scryer; {why}"),
+    };
+    Finding::new("engines", OK, found, None)
 }
 
 pub(super) fn no_folder(folder: &str) -> Finding {

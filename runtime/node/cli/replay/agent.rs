@@ -76,6 +76,8 @@ impl Replay {
         let program = Program {
             executable: this_program().to_owned(),
             file,
+            engine: self.engine.asked,
+            packs: self.packs.allow_pack.clone(),
             modules: files.path().to_owned(),
             space: self.space.space.clone().unwrap_or_else(|| "replay".to_owned()),
             subjects: self.subjects(global).await?,

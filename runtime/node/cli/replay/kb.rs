@@ -30,8 +30,9 @@ impl Replay {
             PastGoalError::Told(error) => Failure::in_text(error, goal),
             e => Failure::error(e.to_string()),
         };
+        let engine = self.engine.asked.unwrap_or_default();
         let mut scratch =
-            PastEngine::start(this_program(), state, subjects, limits).map_err(failed)?;
+            PastEngine::start(this_program(), engine, state, subjects, limits).map_err(failed)?;
         scratch.ask(goal).map_err(failed)?;
         loop {
             let event = scratch.next_event().map_err(failed)?;

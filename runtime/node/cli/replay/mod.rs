@@ -6,7 +6,7 @@ mod kb;
 use clap::Args;
 use std::path::PathBuf;
 use synod::past::At;
-use synod_cli::{Failure, Global, Verdict, say, units};
+use synod_cli::{EngineArg, Failure, Global, PackArgs, Verdict, say, units};
 use synod_core::kb::Kb;
 use synod_core::subject::{Declared, Subjects};
 use synod_verbs::SpaceArg;
@@ -21,7 +21,8 @@ library(lists); it cannot write. Works on an export, or on a space with a node a
 
 With --agent another program handles the triggers that the agent handled, each at the version at which it was \
 handled, and what it would have written and sent is compared with what the agent did. Exits 1 if they \
-differ: what `synod log export` wrote yesterday is a test of today's program.")]
+differ: what `synod log export` wrote yesterday is a test of today's program. The engine is the one that the agent had, unless \
+the program or --engine names one.")]
 pub(crate) struct Replay {
     /// An export [default: the space's own log]
     file: Option<PathBuf>,
@@ -64,6 +65,10 @@ pub(crate) struct Replay {
     #[arg(long, env = "SYNOD_MAX_TIME", value_name = "TIME", value_parser = units::milliseconds,
           hide_env = true)]
     max_time: Option<u64>,
+    #[command(flatten)]
+    engine: EngineArg,
+    #[command(flatten)]
+    packs: PackArgs,
 }
 
 impl Replay {

@@ -6,7 +6,8 @@ use std::sync::Arc;
 use synod_agents::versions::ModuleVersion;
 use synod_agents::{Agents, Committed, check, versions};
 use synod_api::{
-    Code, ErrorBody, ModuleVersionInfo, Problem, PublishRequest, Published, error, rfc3339,
+    Code, EngineKind, ErrorBody, ModuleVersionInfo, Problem, PublishRequest, Published, error,
+    rfc3339,
 };
 use synod_core::apply::{Outcome, Refusal, State};
 use synod_core::command::{Command, MAX_NAME_BYTES};
@@ -22,7 +23,7 @@ pub(crate) async fn publish(
     agents: &Agents,
     request: PublishRequest,
 ) -> Result<Published, ErrorBody> {
-    let PublishRequest { name, text, space, author } = request;
+    let PublishRequest { name, text, engine, space, author } = request;
     check_name(&name)?;
     if text.trim().is_empty() {
         let why = format!("the module {name} has no text: give it some");
@@ -32,7 +33,7 @@ pub(crate) async fn publish(
     space.check_writes().map_err(|why| why.body())?;
     // A byte order mark is not part of the text.
     let text = text.strip_prefix('\u{feff}').unwrap_or(&text).to_owned();
-    check_module(agents, &space, &name, &text).await?;
+    check_module(agents, &space, &name, &text, engine).await?;
     if let Some(unrecorded) = history(&space, &name).await?.unrecorded {
         record(&space, &name, &unrecorded).await?;
     }
@@ -116,11 +117,13 @@ async fn check_module(
     space: &Space,
     name: &str,
     text: &str,
+    engine: Option<EngineKind>,
 ) -> Result<(), ErrorBody> {
     let (template, text) = (Arc::clone(agents.template()), text.to_owned());
     let of = name.to_owned();
     let others = texts(space).await?.into_iter().collect();
-    let checked = spawn_blocking(move || check::module(&template, &of, &text, &others)).await;
+    let checked =
+        spawn_blocking(move || check::module(&template, &of, &text, engine, &others)).await;
     let problems = checked.map_err(|_| stopping_error())?.map_err(|e| {
         error(
             Code::Engine,

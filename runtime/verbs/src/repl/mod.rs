@@ -29,7 +29,7 @@ use std::io::{IsTerminal, stdin, stdout};
 use std::path::Path;
 use std::time::{Duration, Instant};
 use synod_api::{AgentInfo, PredicateInfo};
-use synod_cli::{Client, Failure, Global, Out, Verdict, encode, say};
+use synod_cli::{Client, EngineArg, Failure, Global, Out, PackArgs, Verdict, encode, say};
 use tokio::signal::unix::{Signal, SignalKind, signal};
 use watch::{ChangePrinter, Watches};
 
@@ -54,6 +54,10 @@ pub(crate) struct Repl {
     #[arg(long, env = "SYNOD_AGENT", value_name = "NAME", hide_env = true)]
     agent: Option<String>,
     #[command(flatten)]
+    engine: EngineArg,
+    #[command(flatten)]
+    packs: PackArgs,
+    #[command(flatten)]
     space: SpaceArg,
 }
 
@@ -70,8 +74,10 @@ impl Repl {
         let (mut scratch, agent) = match found {
             Some(agent) => (None, agent),
             None => {
+                let (space, packs) = (self.space.space.clone(), self.packs.allow_pack);
+                let engine = self.engine.asked.unwrap_or_default();
                 let started =
-                    Scratch::start(&client, &global.data()?, self.space.space.clone()).await?;
+                    Scratch::start(&client, &global.data()?, space, engine, packs).await?;
                 (Some(started.0), started.1)
             }
         };
@@ -140,7 +146,12 @@ impl Repl {
                 let is_loaded = matches!(&*agent.state, "running" | "standby" | "waiting");
                 // A toplevel that was killed has left its own.
                 let is_scratch = own.is_some_and(|own| Path::new(&agent.program).starts_with(own));
-                is_loaded && !is_scratch && space.is_none_or(|space| agent.space == space)
+                let has_engine =
+                    self.engine.asked.is_none_or(|it| it == agent.engine.unwrap_or_default());
+                is_loaded
+                    && has_engine
+                    && !is_scratch
+                    && space.is_none_or(|space| agent.space == space)
             }
         };
         let known = agents.iter().map(|agent| agent.name.clone()).collect::<Vec<_>>().join(", ");

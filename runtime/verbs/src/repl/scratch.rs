@@ -5,7 +5,7 @@ use std::fs::File;
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 use synod_api::{
-    AgentInfo, AgentOptions, Answers, GoalRequest, Reloaded, RunRequest, TOPLEVEL_AGENT,
+    AgentInfo, AgentOptions, Answers, EngineKind, GoalRequest, Reloaded, RunRequest, TOPLEVEL_AGENT,
 };
 use synod_cli::{CallError, Client, Failure, lock};
 use synod_term::Term;
@@ -16,8 +16,6 @@ const DECLARING: [&str; 4] = ["use_module(", "op(", "dynamic", "set_prolog_flag(
 
 /// How long a goal may take. Ctrl-C ends it before.
 const MAX_TIME_MS: u64 = 3_600_000;
-const BEGINNING: &str =
-    ":- use_module(library(synod)).\n:- use_module(library(files), [working_directory/2]).\n";
 
 /// What a message about an agent's program ends with.
 const GOES_ON: &str = "; the program from before goes on";
@@ -30,6 +28,8 @@ pub(super) struct Scratch {
     /// Goals that change how others are read or what they call. They are repeated when the program has changed.
     declarations: Vec<String>,
     file: PathBuf,
+    engine: EngineKind,
+    /// What was consulted.
     text: String,
     /// What the program has printed when it was last loaded.
     printed: String,
@@ -71,6 +71,8 @@ impl Scratch {
         client: &Client,
         data: &Path,
         space: Option<String>,
+        engine: EngineKind,
+        allow_pack: Vec<String>,
     ) -> Result<(Self, AgentInfo), Failure> {
         let _names = lock_names(&data.join("cli"))?;
         let agents: Vec<AgentInfo> = client.get("/v1/agents").await?;
@@ -79,13 +81,13 @@ impl Scratch {
         let name = std::iter::once(TOPLEVEL_AGENT.to_owned()).chain(numbered).find(is_free);
         let name = name.unwrap_or_default();
         let file = data.join("cli").join(format!("{name}.pl"));
-        let mut text = BEGINNING.to_owned();
+        let mut text = String::new();
         if let Ok(folder) = std::env::current_dir() {
             let folder = folder.to_string_lossy().replace('\\', "\\\\").replace('"', "\\\"");
             text.push_str(&format!(":- initialization(working_directory(_, \"{folder}\")).\n"));
         }
         let (declarations, printed) = (Vec::new(), String::new());
-        let scratch = Self { name, has_solved: false, declarations, file, text, printed };
+        let scratch = Self { name, has_solved: false, declarations, file, engine, text, printed };
         scratch.write(&scratch.text)?;
         let request = RunRequest {
             program: scratch.file.to_string_lossy().into_owned(),
@@ -98,6 +100,7 @@ impl Scratch {
                 sandbox: false,
                 max_time_ms: MAX_TIME_MS,
                 toplevel: true,
+                allow_pack,
                 ..AgentOptions::default()
             },
         };
@@ -106,6 +109,12 @@ impl Scratch {
     }
 
     fn write(&self, text: &str) -> Result<(), Failure> {
+        // Two lines on either engine, so that messages count lines alike.
+        let second = match self.engine {
+            EngineKind::Scryer => "use_module(library(files), [working_directory/2])",
+            EngineKind::Swi => "agent(engine(swi))",
+        };
+        let text = format!(":- use_module(library(synod)).\n:- {second}.\n{text}");
         let folder = self.file.parent().unwrap_or(Path::new("."));
         let written =
             std::fs::create_dir_all(folder).and_then(|()| std::fs::write(&self.file, text));
@@ -114,9 +123,19 @@ impl Scratch {
 
     /// Adds clauses to the program, and returns what loading them prints. If they are wrong, it stays as it was.
     pub(super) async fn add(&mut self, client: &Client, clauses: &str) -> Result<String, Failure> {
+        self.add_on(client, clauses, EngineKind::of(clauses, Some(self.engine))).await
+    }
+
+    async fn add_on(
+        &mut self,
+        client: &Client,
+        clauses: &str,
+        engine: EngineKind,
+    ) -> Result<String, Failure> {
         let typed =
             if self.has_solved { self.typed(client).await.unwrap_or_default() } else { None };
         let text = format!("{}{clauses}\n", self.text);
+        let before = std::mem::replace(&mut self.engine, engine);
         self.write(&text)?;
         let path = format!("/v1/agents/{}/reload", self.name);
         match client.post::<Reloaded>(&path, &Value::Null).await {
@@ -130,6 +149,7 @@ impl Scratch {
                 self.newly_printed(client).await
             }
             Err(mut error) => {
+                self.engine = before;
                 self.write(&self.text)?;
                 if let CallError::ErrorReply(body) = &mut error
                     && let Some(why) = body.message.strip_suffix(GOES_ON)
@@ -143,7 +163,7 @@ impl Scratch {
 
     /// The whole program is loaded anew each time, and prints again what it has printed before.
     async fn newly_printed(&mut self, client: &Client) -> Result<String, Failure> {
-        let goal = "synod_host:host_do(print_loaded(true))".to_owned();
+        let goal = "synod_system:host_do(print_loaded(true))".to_owned();
         let before = std::mem::take(&mut self.printed);
         self.printed = self.ask(client, goal).await?.output;
         Ok(self.printed.strip_prefix(&before).unwrap_or(&self.printed).to_owned())
@@ -182,8 +202,11 @@ impl Scratch {
         let path = found.ok_or_else(|| {
             Failure::error(format!("{name}: {}", std::io::Error::from(ErrorKind::NotFound)))
         })?;
+        let text = std::fs::read(&path).map_err(|e| Failure::in_file(&path, e))?;
+        let text = synod_core::plain_text::decode(&text).unwrap_or_default();
+        let engine = EngineKind::of(&text, Some(self.engine));
         let path = path.to_string_lossy().replace('\\', "\\\\").replace('\'', "\\'");
-        self.add(client, &format!(":- use_module('{path}').")).await
+        self.add_on(client, &format!(":- ensure_loaded('{path}')."), engine).await
     }
 
     /// Ends the agent.

@@ -6,6 +6,7 @@ use crate::errors::{existence_error, no_outside};
 use crate::goal::frames::reply;
 use crate::offline::process::{EngineFailure, Process, plain_start};
 use crate::offline::{self, Answer};
+use crate::program::choice::{engine_of, installation};
 use crate::program::definition::COPY_AFTER;
 use crate::program::modules::write_files;
 use bytes::Bytes;
@@ -15,6 +16,7 @@ use std::process::Stdio;
 use std::sync::Arc;
 use std::time::Duration;
 use synod_agent_core::UNRECORDED;
+use synod_api::EngineKind;
 use synod_core::apply::{Change, Effect as Changed};
 use synod_core::invariant::STORED;
 use synod_core::kb::{Indicator, Kb};
@@ -43,6 +45,10 @@ pub struct Program {
     pub executable: PathBuf,
     /// The absolute path of the program's file.
     pub file: PathBuf,
+    /// Its engine, unless it names one. The default is the one that the agent had at the time.
+    pub engine: Option<EngineKind>,
+    /// The packs of SWI-Prolog that it may load.
+    pub packs: Vec<String>,
     /// A folder for modules of the space.
     pub modules: PathBuf,
     /// The space's name.
@@ -84,11 +90,15 @@ impl Engine {
     /// Starts an engine with the facts of `kb` at `version`, and loads the program.
     pub(super) fn start(
         program: &Program,
-        agent: &str,
+        (agent, recorded): (&str, EngineKind),
         modules: &Modules,
         kb: &Kb,
         version: u64,
     ) -> Result<Self, EngineFailure> {
+        let asked = program.engine.unwrap_or(recorded);
+        // The engine says what is wrong with a file that cannot be read.
+        let kind = engine_of(&program.file, Some(asked)).unwrap_or(asked);
+        let swi = installation(kind, &program.packs)?;
         let spawned = spawn(&program.executable, ["engine"], Stdio::inherit());
         let timeout = match program.max_time_ms {
             0 => None,
@@ -101,6 +111,7 @@ impl Engine {
             at: version,
             limits: Limits { time_ms, memory_bytes, inferences: 0 },
             copy_after: COPY_AFTER,
+            swi,
             ..plain_start(role, "replay", &program.file, &program.modules)
         };
         let mut engine = Self {

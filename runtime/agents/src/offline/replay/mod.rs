@@ -13,6 +13,7 @@ mod run;
 
 pub use super::process::EngineFailure;
 use crate::ask::outside::known_in;
+use crate::program::choice::engine_in;
 use bytes::Bytes;
 use engine::Engine;
 pub use engine::Program;
@@ -21,6 +22,7 @@ pub use run::{Comparison, Line, Mark};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 use synod_agent_core::{Watches, trigger_of};
+use synod_api::EngineKind;
 use synod_core::agenda::{result_in, time_in};
 use synod_core::apply::{Change, Effect, Outcome, State};
 use synod_core::command::{Command, Exchange, Origin, Record};
@@ -47,6 +49,8 @@ pub struct Replay {
     waiting: VecDeque<Arc<Change>>,
     waiting_bytes: usize,
     is_claimed: bool,
+    /// The engine of the last claim.
+    recorded: EngineKind,
     cursor: Position,
     /// The position of the newest event.
     last_event: Option<Position>,
@@ -128,6 +132,7 @@ impl Replay {
             waiting: VecDeque::new(),
             waiting_bytes: 0,
             is_claimed: false,
+            recorded: EngineKind::default(),
             cursor: Position::default(),
             last_event: None,
             watches: Watches::default(),
@@ -279,6 +284,9 @@ impl Replay {
                     self.cursor = agent.cursor;
                 }
                 self.watches = Watches::default();
+                let recorded = engine_in(&claim.program);
+                self.engine.take_if(|_| recorded != self.recorded);
+                self.recorded = recorded;
                 self.follow(index);
                 self.is_claimed = true;
                 return Ok(None);
@@ -394,7 +402,13 @@ impl Replay {
             |engine: &Engine| !engine.has_other_modules(modules) && !engine.has_old_invariants;
         let mut engine = match self.engine.take().filter(is_current) {
             Some(engine) => engine,
-            None => Engine::start(&self.program, &self.agent, modules, replica, version)?,
+            None => Engine::start(
+                &self.program,
+                (&self.agent, self.recorded),
+                modules,
+                replica,
+                version,
+            )?,
         };
         self.knows_sent |= engine.records();
         // The answer was written before the run was.

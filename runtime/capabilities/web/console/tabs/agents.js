@@ -84,7 +84,7 @@ function update(element, agent) {
 
 /** @param {any} agent */
 function describe(agent) {
-  const texts = [agent.program, `space ${agent.space}`, `held by ${agent.holder ?? 'nobody'}`,
+  const texts = [agent.program, agent.engine && `engine ${agent.engine}`, `space ${agent.space}`, `held by ${agent.holder ?? 'nobody'}`,
     `${compact(agent.handled ?? 0)} handled`, `${compact(agent.failed ?? 0)} failed`];
   if (agent.memory) texts.push(bytes(agent.memory));
   if (agent.deaths) texts.push(counted(agent.deaths, 'death'));

@@ -1,0 +1,70 @@
+//! The engine of a program, as part of what a space knows the program by.
+//!
+//! One text means different things to the two engines, so a node that has it on the other one must not stand by. The hash
+//! of a program for SWI-Prolog therefore ends with a mark. To members of any release it is another program, and a replay
+//! reads the engine from the log.
+
+use super::{LoadError, program_text, warning};
+use std::path::Path;
+use synod_api::{AgentOptions, EngineKind, ErrorBody, Problem};
+use synod_prolog::NoSwi;
+use synod_prolog::frame::Swi;
+
+const SWI_MARK: [u8; 8] = *b"\0\0\0\0\0swi";
+
+/// Returns the hash by which a space knows a program.
+pub(crate) fn identity(text: &str, asked: Option<EngineKind>) -> [u8; 32] {
+    let mut hash = *blake3::hash(text.as_bytes()).as_bytes();
+    if EngineKind::of(text, asked) == EngineKind::Swi {
+        hash[32 - SWI_MARK.len()..].copy_from_slice(&SWI_MARK);
+    }
+    hash
+}
+
+/// Returns the engine of the program with this hash.
+pub(crate) fn engine_in(identity: &[u8; 32]) -> EngineKind {
+    if identity.ends_with(&SWI_MARK) { EngineKind::Swi } else { EngineKind::Scryer }
+}
+
+/// Returns the engine for a program's file. Blocks.
+pub fn engine_of(program: &Path, asked: Option<EngineKind>) -> Result<EngineKind, ErrorBody> {
+    Ok(EngineKind::of(&program_text(program).map_err(|e| e.body())?, asked))
+}
+
+/// Whether a file has the text of the program with this hash. Blocks.
+pub fn is_text_of(program: &Path, known: &[u8; 32]) -> bool {
+    program_text(program).is_ok_and(|text| identity(&text, Some(engine_in(known))) == *known)
+}
+
+/// Returns the SWI-Prolog that an engine is to load, if any. Blocks.
+pub(crate) fn installation(engine: EngineKind, packs: &[String]) -> Result<Option<Swi>, NoSwi> {
+    (engine == EngineKind::Swi).then(|| Swi::find()?.with_packs(packs)).transpose()
+}
+
+/// As [`installation`], for an agent.
+pub(crate) async fn installation_for(
+    engine: EngineKind,
+    options: &AgentOptions,
+) -> Result<Option<Swi>, LoadError> {
+    let packs = options.allow_pack.clone();
+    let found = tokio::task::spawn_blocking(move || installation(engine, &packs)).await;
+    Ok(found.map_err(|_| LoadError::given_up())??)
+}
+
+/// Returns a warning about options that do not apply to the engine which runs the program.
+pub(crate) fn overruled(
+    engine: EngineKind,
+    options: &AgentOptions,
+    file: &Path,
+) -> Option<Problem> {
+    let text = match options.engine {
+        Some(asked) if asked != engine => {
+            format!("it runs on {}, as it says itself, and not on {}", engine.name(), asked.name())
+        }
+        _ if engine == EngineKind::Scryer && !options.allow_pack.is_empty() => {
+            "it runs on scryer, which loads no packs: --allow-pack is for `--engine swi`".to_owned()
+        }
+        _ => return None,
+    };
+    Some(warning(&file.display().to_string(), text))
+}
