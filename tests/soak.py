@@ -1,7 +1,9 @@
 #!/usr/bin/env python3
 """Checks that memory and descriptors stay flat while two nodes with all capabilities handle events.
 
-    sudo tests/soak.py target/release/synod [EVENTS]        10,000,000 unless told
+    sudo tests/soak.py target/release/synod [EVENTS [ENGINE]]        10,000,000 on scryer unless told
+
+On the engine swi, each event brings an atom that no earlier one had, and its handler stores another.
 
 The events come in rounds, and each round also uses every capability. The script prints what the nodes and their engines
 hold after each. Its exit status is 1 if the last quarter of the rounds needs more than the second, or if a count is wrong.
@@ -24,8 +26,10 @@ SPARE_SHARE, SPARE_MIB, SPARE_DESCRIPTORS = 0.1, 8, 8
 
 PROGRAM = """
 :- use_module(library(synod)).
-:- replicated([sum/2, total/2, person/2+subject(1)]).
-on(event(_, _, add(K))) :- ( retract(sum(K, S0)) -> true ; S0 = 0 ), S is S0+1, assertz(sum(K, S)), count(events).
+:- replicated([sum/2, total/2, latest/1, person/2+subject(1)]).
+on(event(_, _, add(K, Name))) :-
+    atom_concat(seen_, Name, Seen), retractall(latest(_)), assertz(latest(Seen)),
+    ( retract(sum(K, S0)) -> true ; S0 = 0 ), S is S0+1, assertz(sum(K, S)), count(events).
 on(datagram(_, _, _, _)) :- count(datagrams).
 count(What) :- ( retract(total(What, N0)) -> true ; N0 = 0 ), N is N0+1, assertz(total(What, N)).
 """
@@ -53,7 +57,7 @@ def holdings(pid: int) -> tuple[float, int]:
     return sum(memory for memory, _ in every), sum(descriptors for _, descriptors in every)
 
 
-def set_up(a: Host, b: Host, folder: Path) -> str:
+def set_up(a: Host, b: Host, folder: Path, engine: str) -> str:
     """Connects the hosts and turns everything on. Returns a token for the web."""
     a.ip(f"link add eth type veth peer name eth netns {b.namespace}")
     for host, own, other in (a, 1, 2), (b, 2, 1):
@@ -67,7 +71,7 @@ def set_up(a: Host, b: Host, folder: Path) -> str:
     (folder / "sums.pl").write_text(PROGRAM)
     for host, address in (a, "10.10.10.1/24"), (b, "10.10.10.2/24"):
         host.synod("space", "retain", "soak", "32MiB")
-        host.synod("run", "--detach", str(folder / "sums.pl"))
+        host.synod("run", "--detach", "--engine", engine, str(folder / "sums.pl"))
         host.synod("tunnel", "add", "t", "--group", "239.0.0.2", "--port", "20005", "--order", "soak")
         host.synod("net", "add", "office", "--ip", address)
     wait_for("the private network", lambda: b.succeeds("net", "ping", "a"))
@@ -106,17 +110,20 @@ def is_flat(name: str, samples: list[tuple[float, int]]) -> bool:
 
 
 def main() -> int:
-    if len(sys.argv) not in (2, 3) or os.geteuid() != 0:
+    if len(sys.argv) not in (2, 3, 4) or os.geteuid() != 0:
         sys.exit(__doc__)
     binary = str(Path(sys.argv[1]).resolve())
-    each = (int(sys.argv[2]) if len(sys.argv) == 3 else 10_000_000) // ROUNDS
+    each = (int(sys.argv[2]) if len(sys.argv) > 2 else 10_000_000) // ROUNDS
+    engine = sys.argv[3] if len(sys.argv) > 3 else "scryer"
     with ExitStack() as stack:
         folder = Path(stack.enter_context(tempfile.TemporaryDirectory()))
         a, b = hosts = [Host(stack, binary, folder, name) for name in "ab"]
-        token = set_up(a, b, folder)
-        (folder / "events").write_text("".join(f"add({n % KEYS})\n" for n in range(each)))
+        token = set_up(a, b, folder, engine)
         samples: dict[str, list[tuple[float, int]]] = {host.name: [] for host in hosts}
         for number in range(1, ROUNDS + 1):
+            # Scryer never frees an atom.
+            names = (f"e{number}_{n}" if engine == "swi" else "same" for n in range(each))
+            (folder / "events").write_text("".join(f"add({n % KEYS}, {name})\n" for n, name in enumerate(names)))
             hosts[number % 2].synod("broadcast", "--lines", str(folder / "events"))
             wait_for("the events to be handled", lambda: b.succeeds("facts", f"total(events, {number * each})"))
             use_capabilities(a, b, folder, token, number)

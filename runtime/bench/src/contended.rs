@@ -6,6 +6,7 @@ use super::node::{AGENT, Folder};
 use super::report::Report;
 use super::stream::Stream;
 use std::time::Instant;
+use synod_api::EngineKind;
 use synod_cli::Failure;
 use synod_term::Term;
 
@@ -18,13 +19,15 @@ const MAX_AHEAD: u64 = 4096;
 pub(crate) async fn run(
     folder: &Folder,
     nodes: usize,
+    engine: EngineKind,
     count: u64,
     keys: u64,
     report: &mut Report,
 ) -> Result<(), Failure> {
-    let cluster = LocalCluster::start(folder, nodes).await?;
-    for place in 0..cluster.nodes.len() {
-        cluster.node(place)?.run_named(AGENT, PROGRAM, Some(SPACE), true).await?;
+    let mut cluster = LocalCluster::start(folder, nodes).await?;
+    for node in cluster.nodes.iter_mut().flatten() {
+        node.engine = engine;
+        node.run_named(AGENT, PROGRAM, Some(SPACE), true).await?;
     }
     for (kind, count, name) in [
         ("own", count, "transactions on distinct keys, all nodes"),

@@ -8,6 +8,7 @@ mod call;
 mod capabilities;
 mod clients;
 mod cluster;
+mod compute;
 mod contended;
 mod etcd;
 mod export;
@@ -60,6 +61,7 @@ pub const BENCH: Verb = Verb {
         ),
         ("bench call", &["synod bench call"]),
         ("bench transact", &["synod bench transact"]),
+        ("bench compute", &["synod bench compute"]),
         ("bench update", &["synod bench update"]),
         ("bench lookup", &["synod bench lookup"]),
         ("bench reach", &["synod bench reach"]),
@@ -99,6 +101,7 @@ enum Bench {
     Cluster(cluster::Cluster),
     Call(call::Call),
     Transact(transact::Transact),
+    Compute(compute::Compute),
     Update(update::Update),
     Lookup(lookup::Lookup),
     Reach(reach::Reach),
@@ -130,6 +133,7 @@ impl Bench {
             Self::Cluster(cluster) => cluster.run(folder, report).await,
             Self::Call(call) => call.run(folder, report).await,
             Self::Transact(transact) => transact.run(folder, report).await,
+            Self::Compute(compute) => compute.run(folder, report).await,
             Self::Update(update) => update.run(folder, report).await,
             Self::Lookup(lookup) => lookup.run(folder, report).await,
             Self::Reach(reach) => reach.run(folder, report).await,

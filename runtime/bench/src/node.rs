@@ -9,7 +9,8 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
 use synod_api::{
-    AgentInfo, AgentOptions, GoalEvent, GoalRequest, MeInfo, Outcome, PeerAnswer, RunRequest,
+    AgentInfo, AgentOptions, EngineKind, GoalEvent, GoalRequest, MeInfo, Outcome, PeerAnswer,
+    RunRequest,
 };
 use synod_cli::{Client, Failure, say};
 use tokio::time::sleep;
@@ -70,6 +71,8 @@ impl Drop for Folder {
 pub struct BenchNode {
     process: Process,
     pub(crate) data: PathBuf,
+    /// The engine of the programs that it is given.
+    pub(crate) engine: EngineKind,
     /// The client of its control socket.
     pub client: Client,
 }
@@ -112,7 +115,7 @@ impl BenchNode {
             .stderr(log.map_err(failed)?);
         let mut process = Process::start(&mut command).map_err(failed)?;
         let line = process.first_line().map_err(failed)?;
-        let node = Self { process, client: Client::new(&data), data };
+        let node = Self { process, client: Client::new(&data), data, engine: EngineKind::Scryer };
         if line.is_empty() {
             let log = std::fs::read_to_string(folder.path().join("node.log")).unwrap_or_default();
             let why = log.lines().last().unwrap_or("its log is empty");
@@ -170,7 +173,7 @@ impl BenchNode {
         space: Option<&str>,
         copies: bool,
     ) -> Result<(), Failure> {
-        let path = self.data.join(format!("{name}.pl"));
+        let path = self.program_of(name);
         std::fs::write(&path, program).map_err(|e| Failure::in_file(&path, e))?;
         let request = RunRequest {
             program: path.to_string_lossy().into_owned(),
@@ -178,6 +181,7 @@ impl BenchNode {
             space: space.map(str::to_owned),
             from: None,
             options: AgentOptions {
+                engine: Some(self.engine),
                 max_time_ms: u64::try_from(MAX_TIME.as_millis()).unwrap_or(u64::MAX),
                 max_memory: MAX_MEMORY,
                 copies,
@@ -187,6 +191,11 @@ impl BenchNode {
         };
         let _: AgentInfo = self.client.post("/v1/run", &request).await?;
         Ok(())
+    }
+
+    /// Returns the file of an agent's program.
+    pub(crate) fn program_of(&self, name: &str) -> PathBuf {
+        self.data.join(format!("{name}.pl"))
     }
 
     /// Stops the agent.

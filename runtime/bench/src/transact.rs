@@ -4,17 +4,30 @@ use super::floor::Appends;
 use super::load;
 use super::node::{BenchNode, Folder};
 use super::report::Report;
+use super::rivals::{is_installed, without};
 use clap::Args;
-use synod_cli::{Failure, units};
+use synod_api::EngineKind;
+use synod_cli::{EngineArg, Failure, units};
 use synod_term::Term;
 
-const PROGRAM: &str = include_str!("total.pl");
+struct Handler {
+    name: &'static str,
+    program: &'static str,
+    /// Makes an event of a key and its number.
+    event: fn(u64, u64) -> Term,
+}
+
+const HANDLERS: [Handler; 2] = [
+    Handler { name: "best case", program: include_str!("total.pl"), event: |key, _| add(key) },
+    Handler { name: "ordinary", program: include_str!("payments.pl"), event: pay },
+];
 /// Number of appends for the floor.
 const APPENDS: u64 = 1000;
 /// The part of the events that is handled before the sustained rate is measured.
 const WARM_UP: f64 = 0.1;
 
-/// Transactions of one agent: for each event it reads a fact, adds to it, and writes it back
+/// Transactions of one agent, on each engine. In the best case it adds to a fact; the ordinary handler also
+/// validates, catches an error, sums facts and formats a text
 #[derive(Debug, Args)]
 pub(crate) struct Transact {
     /// Events
@@ -29,21 +42,49 @@ pub(crate) struct Transact {
     /// its own, and a tenth as many on one key that all of them write
     #[arg(long, env = "SYNOD_NODES", value_name = "N", default_value_t = 1, hide_env = true)]
     nodes: usize,
+    #[command(flatten)]
+    engine: EngineArg,
 }
 
 impl Transact {
     pub(crate) async fn run(self, folder: &Folder, report: &mut Report) -> Result<(), Failure> {
         if self.nodes > 1 {
-            let facts = self.facts.max(1);
-            return super::contended::run(folder, self.nodes, self.count, facts, report).await;
+            let (facts, engine) = (self.facts.max(1), self.engine.asked.unwrap_or_default());
+            return super::contended::run(folder, self.nodes, engine, self.count, facts, report)
+                .await;
         }
-        let node = BenchNode::start(folder)?;
-        node.run(PROGRAM).await?;
         let mut floor = Appends::create(folder.path())?.run(APPENDS)?;
-        let facts = self.facts.max(1);
-        let samples = load::run(&node, self.count, |n| add(n % facts), report).await?;
-        node.query(&format!("sum({})", self.count)).await?;
         report.latencies("floor: append 256 bytes, fdatasync", &mut floor)?;
+        let mut engines = self.engine.asked.map_or(EngineKind::ALL.to_vec(), |engine| vec![engine]);
+        if self.engine.asked.is_none()
+            && !is_installed("swipl")
+            && std::env::var_os("SYNOD_SWIPL").is_none()
+        {
+            without("the engine swi", "swipl is not installed");
+            engines = vec![EngineKind::Scryer];
+        }
+        let cases = engines.iter().flat_map(|engine| HANDLERS.iter().map(move |it| (*engine, it)));
+        for (n, (engine, handler)) in cases.enumerate() {
+            let mut node = BenchNode::start_with(folder, n, &[])?;
+            node.engine = engine;
+            report.setting("handler", &format!("{}, on {}", handler.name, engine.name()))?;
+            self.measure(node, handler, report).await?;
+        }
+        Ok(())
+    }
+
+    async fn measure(
+        &self,
+        node: BenchNode,
+        handler: &Handler,
+        report: &mut Report,
+    ) -> Result<(), Failure> {
+        node.run(handler.program).await?;
+        // The trigger `start` is not to be counted as an event.
+        node.took("ready", None).await?;
+        let event = |n| (handler.event)(n % self.facts.max(1), n);
+        let samples = load::run(&node, self.count, event, report).await?;
+        node.query(&format!("sum({})", self.count)).await?;
         let count = self.count as f64;
         let warm = load::when(&samples, count * WARM_UP);
         let end = load::when(&samples, count);
@@ -67,6 +108,11 @@ impl Transact {
         }
         node.stop().await
     }
+}
+
+fn pay(account: u64, n: u64) -> Term {
+    let amount = if n % 10 == 9 { Term::atom("much") } else { Term::integer(1000) };
+    Term::structure("pay", [Term::integer(account), amount])
 }
 
 /// Returns the event `add(Key, 1)`.

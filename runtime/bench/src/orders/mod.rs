@@ -15,7 +15,7 @@ use ledger::Ledger;
 use provider::Provider;
 use shop::Shop;
 use std::path::PathBuf;
-use synod_cli::{Failure, units};
+use synod_cli::{EngineArg, Failure, units};
 
 /// How many discrepancies an error lists.
 const MAX_SHOWN: usize = 10;
@@ -39,6 +39,8 @@ pub(crate) struct Orders {
     /// Nodes; one runs the agent, and the others stand by
     #[arg(long, env = "SYNOD_NODES", value_name = "N", default_value_t = 1, hide_env = true)]
     nodes: usize,
+    #[command(flatten)]
+    engine: EngineArg,
     /// Kill the leader and then the agent's node in mid-run, and start them again; without DBOS
     #[arg(long, env = "SYNOD_KILL", value_parser = units::switch(), hide_env = true)]
     kill: bool,
@@ -66,8 +68,12 @@ impl Orders {
         let load = Load { orders, in_flight, deadline: self.deadline as f64 / 1e3 };
         report.setting("provider", &provider::describe())?;
         let provider = Provider::start(folder)?;
-        let mut shop = Shop::open(folder, self.nodes, &provider, load).await?;
-        report.setting("Synod", &format!("{load}; nodes: {}", shop.size()))?;
+        let engine = self.engine.asked.unwrap_or_default();
+        let mut shop = Shop::open(folder, self.nodes, engine, &provider, load).await?;
+        report.setting(
+            "Synod",
+            &format!("{load}; nodes: {}; engine: {}", shop.size(), engine.name()),
+        )?;
         let books = shop.serve(self.kill, report).await?;
         shop.replay()?;
         drop(shop);

@@ -12,7 +12,7 @@ use std::ops::Range;
 use std::path::PathBuf;
 use std::process::Command;
 use std::time::{Duration, Instant};
-use synod_api::{AgentInfo, Facts};
+use synod_api::{AgentInfo, EngineKind, Facts};
 use synod_cli::Failure;
 use synod_term::Term;
 use tokio::time::sleep;
@@ -42,6 +42,7 @@ impl<'a> Shop<'a> {
     pub(super) async fn open(
         folder: &'a Folder,
         nodes: usize,
+        engine: EngineKind,
         provider: &'a Provider,
         load: Load,
     ) -> Result<Self, Failure> {
@@ -55,7 +56,7 @@ impl<'a> Shop<'a> {
         let shop = Self { folder, provider, program, cluster, load };
         let run = json!({
             "program": shop.program, "name": AGENT, "space": SPACE, "keep": true,
-            "options": { "allow_http": [HOST] },
+            "options": { "allow_http": [HOST], "engine": engine },
         });
         // The first node leads and the last gets the agent, so that the two kills differ.
         for node in shop.cluster.nodes.iter().flatten().rev() {
