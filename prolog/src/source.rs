@@ -37,3 +37,8 @@ pub(crate) fn layout(text: &str) -> &str {
 fn is_layout((kind, piece): &(PieceKind, &str)) -> bool {
     *kind == PieceKind::Comment || piece.trim().is_empty()
 }
+
+/// Returns a text in which line feeds stand for CR LF and CR.
+pub(crate) fn with_line_feeds(text: &str) -> String {
+    text.replace("\r\n", "\n").replace('\r', "\n")
+}

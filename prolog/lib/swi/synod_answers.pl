@@ -53,7 +53,9 @@ equations([Name=Value|Names], Equations, Free) :-
     equations(Names, Equations1, Free1).
 
 binding(Names, Name=Value, b(Name, Text, Term)) :-
-    term_text(Value, 699, Names, Text),
+    (   cyclic_term(Value), term_factorized(Value, Whole, [Part=Cycle]), Whole == Part -> term_text(Cycle, 699, [Name=Whole|Names], Text)
+    ;   term_text(Value, 699, Names, Text)
+    ),
     ( is_term(Value) -> Term = t(Value) ; Term = none ).
 
 % Streams and cycles have a text only.

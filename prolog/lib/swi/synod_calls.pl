@@ -32,6 +32,10 @@ argument(Goal, Module, Argument) :-
         (   is_list(Parameters) -> length(Parameters, Taken), length(Given, All), Left is max(0, All-Taken), closed(Left, Body, Argument)
         ;   true
         )
+    ;   ( Goal = format(Format, _) ; Goal = format(_, Format, _) ) ->
+        % ~@ calls an argument.
+        atomic(Format),
+        once(sub_atom(Format, _, _, _, '~@'))
     ;   '$get_predicate_attribute'(Home:Goal, meta_predicate, Modes),
         arg(N, Modes, Mode),
         ( integer(Mode) -> true ; memberchk(Mode, [^, //]) ),

@@ -70,6 +70,10 @@ surprise(Module, Clause, no_trigger(Name, Arity, [])) :-
     callable(Trigger),
     functor(Trigger, Name, Arity, _),
     \+ memberchk(Name/Arity, Triggers).
+surprise(Module, Clause, 'this clause of on(~w) runs only if the one before fails: put all that is to happen into one'-[Once]) :-
+    member(Once, [start, engine]),
+    \+ \+ handler_head(Once),
+    findall(Found, ( clause(Module:on(Trigger), _, Found), Trigger == Once ), [_, Clause|_]).
 
 is_meant_to_last(Name) :-
     is_replicated(Name, _).

@@ -40,8 +40,14 @@ solve(call(_, Goal, _, Most), Role, Inferences0) :-
 
 % A function on dicts calls a predicate from the middle of an argument.
 judged(Goal, Judged) :-
-    (   has_function(Goal) -> compound_name_arity(Call, '.', 3), Judged = (Call, Goal)
+    (   has_function(Goal) -> compound_name_arity(Call, '.', 3), without_arguments(Goal, Calls), Judged = (Call, Calls)
     ;   Judged = Goal
+    ).
+
+without_arguments(Goal, Calls) :-
+    (   \+ compound(Goal) -> Calls = Goal
+    ;   compound_name_arity(Goal, Name, Arity),
+        ( memberchk(Name, [',', ;, ->, \+]) -> mapargs(without_arguments, Goal, Calls) ; functor(Calls, Name, Arity) )
     ).
 
 has_function(Term) :-

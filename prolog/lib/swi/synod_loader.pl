@@ -26,7 +26,9 @@ load_source(File, Module) :-
 % All engines of an agent read the same bytes, even if the file changes.
 open_source(File, Stream) :-
     host(source(File), Text),
-    open_string(Text, Stream),
+    % Only a wide character makes the stream UTF-8, which included files inherit.
+    format(string(Wide), '~s~n% \u220E~n', [Text]),
+    open_string(Wide, Stream),
     set_stream(Stream, file_name(File)).
 
 load(net(Name0), Module, Options) :-
@@ -136,7 +138,7 @@ in_program(Module) :-
 prolog:open_source_hook(File, Stream, Options) :-
     is_own_file(File),
     thread_self(main),
-    \+ ( memberchk(encoding(Encoding), Options), Encoding \== default ),
+    \+ ( memberchk(encoding(Encoding), Options), Encoding \== utf8 ),
     open_source(File, Stream).
 
 user:prolog_load_file(Module:What, Options) :-

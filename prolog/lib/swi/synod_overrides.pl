@@ -18,7 +18,7 @@ override(assertz(M:C), [:], ( is_other(C) -> assertz(M:C) ; add(z, M, C) )).
 override(asserta(M:C), [:], ( is_other(C) -> asserta(M:C) ; add(a, M, C) )).
 override(retract(M:C), [:], ( is_other(C) -> retract(M:C) ; take(M, C) )).
 override(retractall(M:H), [:], ( is_fact(M, H) -> take_all(H) ; retractall(M:H) )).
-override(clause(M:H, B), [:, ?], ( is_fact(M, H) -> B = true, fact(H) ; own(M:H, Own), clause(Own, B) )).
+override(clause(M:H, B), [:, ?], ( is_fact(M, H) -> is_true(B), fact(H) ; own(M:H, Own), clause(Own, B) )).
 override(assert(C, R), [:, -], ( has_references(C), assertz(C, R) )).
 override(assertz(C, R), [:, -], ( has_references(C), assertz(C, R) )).
 override(asserta(C, R), [:, -], ( has_references(C), asserta(C, R) )).
@@ -70,7 +70,7 @@ parts(Module, Clause, Head, Body) :-
 
 add(End, Module, Clause) :-
     (   parts(Module, Clause, Head, Body) ->
-        ( Body == true -> add(End, Head) ; refuse(modify, replicated_procedure, Head, assertz/1) )
+        ( Body == true -> add(End, Head) ; must_be(callable, Body), refuse(modify, replicated_procedure, Head, assertz/1) )
     ;   End == z -> assertz(Module:Clause)
     ;   asserta(Module:Clause)
     ).
@@ -79,6 +79,9 @@ take(Module, Clause) :-
     (   parts(Module, Clause, Head, Body) -> Body = true, take(Head)
     ;   retract(Module:Clause)
     ).
+
+is_true(Body) :-
+    ( Body = true -> true ; must_be(callable, Body), fail ).
 
 has_references(Module:Clause) :-
     (   parts(Module, Clause, Head, _) -> refuse(reference, replicated_procedure, Head, _)

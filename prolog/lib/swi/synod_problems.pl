@@ -40,7 +40,7 @@ taken(Kind, Term, Lines) :-
         problem(Kind, Place, What)
     ).
 
-is_expected(discontiguous(PI, _, _)) :- strip_module(PI, _, on/1).
+is_expected(Term) :- functor(Term, discontiguous, _), arg(1, Term, PI), strip_module(PI, _, on/1).
 is_expected(ignored_weak_import(_, Library:_)) :- memberchk(Library, [synod, synod_test]).
 is_expected(import_private(_, synod:_)).
 

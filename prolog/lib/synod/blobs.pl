@@ -14,7 +14,7 @@
 % ```
 %
 % ```
-% ?- blob(_, Hash).
+% ?- blob_store(_, Hash).
 %    error(instantiation_error,blob/2).
 % ```
 blob(File, Hash) :-

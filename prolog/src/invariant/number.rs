@@ -7,8 +7,23 @@ use synod_term::{BigInt, MAX_INTEGER_BYTES, Term};
 const MAX_BITS: u64 = 8 * MAX_INTEGER_BYTES as u64;
 const UNARY: [&str; 10] =
     ["-", "+", "abs", "sign", "float", "sqrt", "floor", "ceiling", "round", "truncate"];
-const BINARY: [&str; 14] =
-    ["+", "-", "*", "/", "//", "div", "mod", "rem", "rdiv", "min", "max", "^", "/\\", "\\/"];
+const BINARY: [&str; 15] = [
+    "$quotient",
+    "+",
+    "-",
+    "*",
+    "/",
+    "//",
+    "div",
+    "mod",
+    "rem",
+    "rdiv",
+    "min",
+    "max",
+    "^",
+    "/\\",
+    "\\/",
+];
 
 #[derive(Clone, Debug, PartialEq)]
 pub(super) enum Number {
@@ -168,6 +183,10 @@ impl Number {
         }
         let has_float = self.is_float() || other.is_float();
         match name {
+            "$quotient" => {
+                let is_whole = self.binary("rem", other) == Ok(Self::Small(0));
+                self.binary(if is_whole { "//" } else { "/" }, other)
+            }
             "min" => Ok(if self.compare(other).is_le() { self } else { other }.clone()),
             "max" => Ok(if self.compare(other).is_ge() { self } else { other }.clone()),
             "/" | "//" | "div" | "mod" | "rem" if other.compare(&Self::Small(0)).is_eq() => {

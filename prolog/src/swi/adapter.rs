@@ -8,7 +8,7 @@ use crate::engine::host::{Host, Reply};
 use crate::frame::{Problem, Role, Severity, Trigger};
 use crate::invariant::Source;
 use crate::library::FOR_SWI;
-use crate::source::decoded;
+use crate::source::{decoded, with_line_feeds};
 use crate::terms::arguments::{arity_of, chars, indicators, items, predicate, take};
 use crate::terms::errors::{self, Ball};
 use synod_core::kb::Indicator;
@@ -57,7 +57,7 @@ impl Adapter {
         match (name, args) {
             ("next_goal", []) => {
                 return host.next_goal(|host, text, kind| {
-                    Ok(Some(host.unread_goal(Term::String(text.into()), kind)))
+                    Ok(Some(host.unread_goal(Term::String(with_line_feeds(text).into()), kind)))
                 });
             }
             ("throw", [ball]) => return Err(take(ball)),
@@ -75,6 +75,7 @@ impl Adapter {
                 let packs = host.start.swi.iter().flat_map(|swi| &swi.packs);
                 return Ok(Reply::Term(Term::List(packs.map(|it| Term::atom(&**it)).collect())));
             }
+("line_feeds", [text]) => return Ok(Reply::Term(Term::string(with_line_feeds(&chars(text))))),
             ("is_check", []) => return Ok(is_check.into()),
             ("source", [path]) => return self.source(&chars(path)).map(Reply::Term),
             ("use_chars", []) => {
@@ -97,6 +98,7 @@ impl Adapter {
             }
             ("invariant", args @ [_, _, _, _]) => {
                 args.iter_mut().for_each(Term::normalize);
+                divide_as_swi(&mut args[1..3]);
                 let source = Source {
                     facts: host.facts.replica.predicates().cloned().collect(),
                     clauses: items(&args[2]).iter().collect(),
@@ -145,10 +147,29 @@ impl Adapter {
             });
             rest.into()
         });
-        let text = text.replace("\r\n", "\n").replace('\r', "\n");
+        let text = with_line_feeds(&text);
         if path == self.host.start.program {
             self.text.clone_from(&text);
         }
         Ok(Term::String(text.into()))
+    }
+}
+
+/// Makes `4/2` an integer in the arithmetic of an invariant, as it is in the program.
+fn divide_as_swi(terms: &mut [Term]) {
+    let mut open: Vec<_> = terms.iter_mut().map(|term| (term, false)).collect();
+    while let Some((term, is_evaluated)) = open.pop() {
+        match term {
+            Term::List(items) => open.extend(items.iter_mut().map(|item| (item, false))),
+            Term::Compound(name, args) => {
+                if is_evaluated && &**name == "/" {
+                    *name = "$quotient".into();
+                }
+                let evaluates = is_evaluated
+                    || matches!(&**name, "is" | "<" | ">" | "=<" | ">=" | "=:=" | "=\\=");
+                open.extend(args.iter_mut().map(|arg| (arg, evaluates)));
+            }
+            _ => {}
+        }
     }
 }

@@ -159,6 +159,7 @@ fn fact(found: &Found, is_handle: bool) -> Term {
 /// The end of the machine's own `halt/1`, which has run the program's hooks and closed its files.
 extern "C" fn halted(status: c_int, _: usize) -> c_int {
     drop(serve("initializes", &mut []));
-    drop(serve("halt", &mut [Term::integer(status)]));
+    // The upper bits are flags.
+    drop(serve("halt", &mut [Term::integer(status & 0xffff)]));
     exit::fail(exit::PANIC, "SWI-Prolog has halted where the engine cannot")
 }

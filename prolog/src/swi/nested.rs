@@ -49,7 +49,10 @@ impl Nested {
 
 impl Notation for Nested {
     fn read(&self, text: &str) -> Option<Read> {
-        let read = self.compute(Term::structure("goal_of", [Term::String(text.into())]))?;
+        let read = self.compute(Term::structure(
+            "goal_of",
+            [Term::String(crate::source::with_line_feeds(text).into())],
+        ))?;
         let [term, names] = <[Term; 2]>::try_from(parts(read).ok()?.1).ok()?;
         let variable = |name: &Term| match arguments(name) {
             [name, Term::Var(n)] => Some((chars(name), *n)),

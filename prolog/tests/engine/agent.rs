@@ -1,6 +1,6 @@
 //! The engine of an agent: handlers, commits and conflicts.
 
-use super::node::{Node, Options, encoded};
+use super::node::{Node, Options, either, encoded, with_chars};
 use std::time::{Duration, Instant};
 use synod_prolog::frame::*;
 
@@ -144,7 +144,7 @@ on(event(_, _, caught(N, Times))) :-
     ;   true
     ).
 ";
-    let mut node = Node::start(program, Options::agent());
+    let mut node = Node::start(&with_chars(program), Options::agent());
     node.events(&["write(1, 6)", "caught(2, 6)", "write(3, 11)", "write(4, 1)"]);
     let mut written: Vec<String> = node.facts("p", 2).iter().map(|f| f[..3].to_owned()).collect();
     written.dedup();
@@ -229,7 +229,14 @@ on(event(_, _, ok)) :- asserta(p(4)), assertz(p(5)).
     assert_eq!(node.facts("p", 1), ["p(4)", "p(5)"]);
     assert_eq!(
         node.failures(),
-        ["failed", "error(type_error(evaluable,foo/0),(is)/2)", "f(_A,'A',_A,[a,_B])"]
+        [
+            "failed",
+            either(
+                "error(type_error(evaluable,foo/0),(is)/2)",
+                "error(type_error(evaluable,foo/0),context(system:(is)/2,_A))"
+            ),
+            "f(_A,'A',_A,[a,_B])"
+        ]
     );
     assert_eq!(node.printed(), "printed");
     assert_eq!(node.proposals[0].1.len(), 1);
@@ -240,7 +247,7 @@ fn every_kind_of_trigger_arrives() {
 :- use_module(library(synod)).
 on(T) :- writeq(T), nl.
 ";
-    let mut node = Node::start(program, Options::agent());
+    let mut node = Node::start(&with_chars(program), Options::agent());
     let position = Position { index: 9, n: 2, time: 0 };
     let (from, term) = (|| "bert".to_owned(), || encoded("f(X,Y,X)"));
     node.handle(vec![Trigger::Start]);
@@ -348,7 +355,7 @@ on(event(_, _, bad(G))) :- catch(call(G), error(E, _), ( writeq(E), nl )).
         node.printed().lines().collect::<Vec<_>>(),
         [
             "instantiation_error",
-            "type_error(atom,[s])",
+            either("type_error(atom,[s])", "type_error(atom,\"s\")"),
             "domain_error(seconds,-1)",
             "domain_error(timer_period,0)",
             "existence_error(replicated_procedure,q/7)",

@@ -19,7 +19,7 @@ const TRUE: &[&str] = &[
     r#"again("{\"[]\":\"\",\"\":[],\"-\":-1,\"...\":{},\",\":1.0,\"|\":[\"a\",\"b\"],\"{}\":\"...\"}")"#,
     r#"again("[18446744073709551617,-9223372036854775808,5e-324,0.30000000000000004]")"#,
     r#"again("{\"\\u0000a\":\"a\\u0000\\n\\\\😀\"}")"#,
-    r#"json_text(J, "\"\\ud83d\\ude00\\u00a0\\ufeff\""), maplist(char_code, J, [128512,160,65279])"#,
+    r#"json_text(J, "\"\\ud83d\\ude00\\u00a0\\ufeff\""), atom_chars(A, J), atom_codes(A, [128512,160,65279])"#,
     r#"json_text(object([a=X]), "{\"a\": 1}"), X == 1, \+ json_text(1.0, "1")"#,
     r#"json_get(object([a=object([b=k])]), [a,b], k), \+ json_get(object([ab=1]), [a,b], _)"#,
     r#"json_get(array(['@again']), 0, '@again'), \+ json_get("plain text", id, _)"#,

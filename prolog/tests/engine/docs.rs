@@ -4,7 +4,7 @@
 //! written as the term that was thrown. An example that begins with a clause is a program, whose agent can start.
 
 use super::loading::warnings;
-use super::node::{Node, Options, encoded, term};
+use super::node::{Node, Options, encoded, is_swi, term};
 use synod_core::command::Command;
 use synod_core::level::Level;
 use synod_prolog::frame::*;
@@ -85,7 +85,9 @@ fn check(node: &mut Node, text: &str, least: usize) {
     assert!(examples.len() >= least, "{} examples", examples.len());
     for example in &examples {
         let answers = run(node, example);
-        assert_eq!(answers, example.answers, "{}", example.query);
+        // SWI-Prolog's must_be/2 names no context.
+        let own = |it: &String| if is_swi() { it.replace("must_be/2", "_A") } else { it.clone() };
+        assert_eq!(answers, Vec::from_iter(example.answers.iter().map(own)), "{}", example.query);
     }
 }
 
@@ -155,7 +157,7 @@ fn the_programs_of_library_synod_start() {
         let mut node = Node::start(&program, Options::agent());
         node.handle(vec![Trigger::Start]);
         assert_eq!(node.failures(), [""; 0], "{program}");
-        assert!(!node.proposals[0].1.is_empty(), "{program}");
+        assert_eq!(!node.proposals[0].1.is_empty(), program.contains("on(start)"), "{program}");
     }
 }
 

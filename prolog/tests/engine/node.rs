@@ -67,6 +67,16 @@ pub(crate) fn is_swi() -> bool {
     IS_SWI.load(Ordering::Relaxed)
 }
 
+/// Returns what holds for the machine of the running test.
+pub(crate) fn either<T>(scryer: T, swi: T) -> T {
+    if is_swi() { swi } else { scryer }
+}
+
+/// Returns a program whose strings are lists of characters on both machines.
+pub(crate) fn with_chars(program: &str) -> String {
+    format!("{}{program}", either("", ":- set_prolog_flag(double_quotes, chars). "))
+}
+
 /// The default of [`Options::copy_after`].
 pub(crate) static COPY_AFTER: AtomicU64 = AtomicU64::new(0);
 

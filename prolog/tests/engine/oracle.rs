@@ -2,7 +2,7 @@
 //!
 //! `SEEDS=N` sets the number of programs, and `SEED` the first one. A failure names its seed.
 
-use super::node::{Node, Options};
+use super::node::{Node, Options, either, is_swi};
 use super::support::{installed, skip};
 use scryer_prolog::{LeafAnswer, MachineBuilder, OutputStreamConfig, StreamConfig};
 use std::fmt::Write;
@@ -163,6 +163,22 @@ impl Program {
         ];
         const SCRYERS: &[&str] =
             &["- 1", "-(1)", "1 rdiv 3", "1.0e100", "'\\x0\\'", "\"a\\x0\\b\"", "'...'"];
+        const SWIS: &[&str] = &[
+            "[a,b]",
+            "\"ab\"",
+            "'[]'",
+            "\"\"",
+            "[]",
+            "1r3",
+            "rdiv(1,3)",
+            "0.0",
+            "-0.0",
+            "t{a:[b]}",
+            "_{a:_}",
+        ];
+        if is_swi() && self.below(2) == 0 {
+            return self.pick(SWIS).to_owned();
+        }
         let is_any = self.system == System::Any || self.below(4) > 0;
         self.pick(if is_any { ANY } else { SCRYERS }).to_owned()
     }
@@ -232,7 +248,7 @@ const ALONE: Duration = Duration::from_secs(15);
 pub(crate) fn seeds() -> impl Iterator<Item = u64> {
     let number = |name: &str| std::env::var(name).ok().map(|text| text.parse::<u64>().unwrap());
     let first = number("SEED").unwrap_or(0);
-    first..first + number("SEEDS").unwrap_or(SEEDS)
+    first..first + number("SEEDS").unwrap_or(SEEDS * either(1, 4))
 }
 
 fn answers_are_those_of_scryer_alone() {
@@ -254,7 +270,8 @@ fn answers_are_those_of_swi_prolog() {
     }
     for seed in seeds() {
         let program = Program::generate(seed, System::Any);
-        let head = ":- set_prolog_flag(double_quotes, chars).\n:- dynamic([f/1, g/2]).\n";
+        let flag = either(":- set_prolog_flag(double_quotes, chars).", "");
+        let head = format!("{flag}\n:- dynamic([f/1, g/2]).\n");
         let wanted = alone(&format!("{head}{COMMON}{program}"), |path, first| {
             let mut swipl = Command::new("swipl");
             let goal = format!("forall(between({first}, {}, N), run(N))", GOALS - 1);

@@ -4,7 +4,8 @@
 with_source(Text, Goal) :-
     ( sources_allowed -> true ; throw(error(permission_error(load, source, src_text), synod)) ),
     synod_program:program_module(Module),
-    setup_call_cleanup(open_string(Text, Stream), add_clauses(Stream, Module), close(Stream)),
+    host(line_feeds(Text), Lines),
+    setup_call_cleanup(open_string(Lines, Stream), add_clauses(Stream, Module), close(Stream)),
     call(Module:Goal).
 
 add_clauses(Stream, Module) :-

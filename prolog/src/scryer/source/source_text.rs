@@ -12,7 +12,7 @@ use synod_term::text::{self, Dialect, PieceKind, Pieces, escape_len};
 
 /// Returns the text of a whole file for the machine. Its lines may end with CR LF or CR, also in quoted text.
 pub(crate) fn converted_file(text: &str) -> String {
-    let text = text.replace("\r\n", "\n").replace('\r', "\n");
+    let text = crate::source::with_line_feeds(text);
     converted(&text).unwrap_or(text)
 }
 
