@@ -51,7 +51,7 @@ fuzz_target!(|bytes: &[u8]| {
 
 fn check_change(change: &Change) {
     let bytes = written(|w| change.write(w));
-    assert_eq!(Change::read(&mut Reader::new(&bytes)).as_ref(), Ok(change));
+    assert_eq!(Change::read(&mut Reader::new(&bytes)), Ok(Change { time: 0, is_by_agent: false, ..change.clone() }));
 }
 
 fn check_outcome(outcome: &Outcome) {

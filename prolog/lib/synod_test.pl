@@ -85,19 +85,27 @@ elapse(Expression) :-
 %
 % What the handlers of this test have planned and is not over: `event(Term)`, `timer(Term)` or `activity(Key, Work)`.
 pending(What) :-
+    (   \+ member(What, [event(_), timer(_), activity(_, _)]) -> domain_error(event_or_timer_or_activity, What, pending/1)
+    ;   true
+    ),
     host(test_agenda(pending), All),
     member(What, All).
 
 %% result(?Key, +Result) is det.
 %
-% Ends the first pending activity that matches Key with `ok(Value)` or `error(Why)`, and has that handled if a clause
-% matches. The test fails if there is no such activity.
+% Ends the first pending activity that matches Key with `ok(Value)` or `error(Why)`, and has that handled. The test
+% fails if there is no such activity, or no clause for its error.
 result(Key, Result) :-
-    expect(synod_test:pending(activity(Key, _))),
+    expect(synod_test:pending(activity(Key, Work))),
+    (   Work = http(_, _), nonvar(Result), Result = ok(Value),
+        \+ ( Value = response(Status, _, _), integer(Status), Status // 100 =:= 2 ) ->
+        domain_error(response_with_status_2xx, Value, result/2)
+    ;   true
+    ),
     (   nonvar(Result), ( Result = ok(_) ; Result = error(_) ) -> host(test_agenda(ended(Key)), _)
     ;   throw(error(domain_error(ok_or_error, Result), result/2))
     ),
-    (   \+ used_head(activity(Key, Result)) -> true
+    (   Result = ok(_), \+ used_head(activity(Key, Result)) -> true
     ;   trigger(activity(Key, Result))
     ).
 

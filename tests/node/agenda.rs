@@ -85,6 +85,7 @@ fn activities_are_retried_cancelled_and_seen_and_only_their_agent_gets_results()
     assert_eq!(pending(&world, "waits")[0]["last_error"], "closed");
     assert!(world.metrics().contains("synod_space_activities{space=\"local\"} 3"));
     world.run_ok(["transact", "--agent", "planner", "cancel_activity(dropped)"]);
+    assert_eq!(world.run(["pending", "--cancel", "Given_up"]).code, 2);
     assert_eq!([0, 1].map(|_| world.run(["pending", "--cancel", "given_up"]).code), [0, 1]);
     node.kill();
 

@@ -168,6 +168,8 @@ impl Host {
         if relayed.is_empty() {
             return Err(why);
         }
+        // libp2p drops a circuit through a relay that it is still dialling.
+        self.addresses().await;
         self.dial(peer, relayed).await.map_err(|other| format!("{why}; by relay: {other}"))
     }
 

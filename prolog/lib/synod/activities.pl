@@ -24,6 +24,8 @@
 %
 % **Attempts are at least once**: one that has timed out may have had its effect, and one whose node has died is repeated even with
 % `retries(0)`. All attempts of an HTTP activity carry the same `Idempotency-Key`, by which the server can tell.
+% The writes of a goal commit one by one, as those of a query do, and outlast a failed attempt: write in the handler of the result, or in
+% `transaction/1`. An error that no clause matches counts as a handler that has failed.
 %
 % Key is a ground term, and an agent has one activity for each. While that is pending, the same call again changes nothing, and
 % one with other Work or Options cancels it first. If Key names a [subject](erasure.md), Work and the result are sealed whole.

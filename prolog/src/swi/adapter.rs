@@ -75,7 +75,9 @@ impl Adapter {
                 let packs = host.start.swi.iter().flat_map(|swi| &swi.packs);
                 return Ok(Reply::Term(Term::List(packs.map(|it| Term::atom(&**it)).collect())));
             }
-("line_feeds", [text]) => return Ok(Reply::Term(Term::string(with_line_feeds(&chars(text))))),
+            ("line_feeds", [text]) => {
+                return Ok(Reply::Term(Term::string(with_line_feeds(&chars(text)))));
+            }
             ("is_check", []) => return Ok(is_check.into()),
             ("source", [path]) => return self.source(&chars(path)).map(Reply::Term),
             ("use_chars", []) => {

@@ -5,6 +5,7 @@ use std::time::{Duration, Instant};
 use synod_prolog::frame::*;
 
 crate::tests! {
+    a_failed_activity_without_a_clause_is_a_failure
     a_handler_is_a_transaction
     handlers_wait_for_changes_that_did_not_fit_into_a_frame
     later_handlers_of_a_batch_see_earlier_writes
@@ -456,4 +457,19 @@ fn memory_stays_flat_over_100_000_turns() {
     let before = turn(&mut node, 10_000);
     let after = turn(&mut node, 100_000);
     assert!(after < before + (4 << 20), "{before} {after}");
+}
+
+fn a_failed_activity_without_a_clause_is_a_failure() {
+    let mut node = Node::start(BANK, Options::agent());
+    let position = Position { index: 1, n: 0, time: 0 };
+    let ended = |result| Trigger::Activity {
+        position: position.clone(),
+        key: encoded("mail"),
+        result: encoded(result),
+    };
+    node.handle(["ok(sent)", "error(timeout)"].map(ended).into());
+    assert_eq!(
+        node.failures(),
+        ["the activity has failed, and no clause of on/1 matches its result"]
+    );
 }

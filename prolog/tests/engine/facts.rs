@@ -111,7 +111,10 @@ fn clause_and_retractall_and_asserta() {
     assert_eq!(all(&mut node, "p(X)"), ["X = 2", "X = 1", "X = 3"]);
     assert_eq!(all(&mut node, "clause(p(3), B)"), ["B = true"]);
     assert_eq!(all(&mut node, "clause(p(X), foo)"), Vec::<String>::new());
-    assert_eq!(all(&mut node, "X #< 3, retractall(p(X))"), [either("clpz:(X in inf..2)", "X in inf..2")]);
+    assert_eq!(
+        all(&mut node, "X #< 3, retractall(p(X))"),
+        [either("clpz:(X in inf..2)", "X in inf..2")]
+    );
     assert_eq!(node.facts("p", 1), ["p(3)"]);
     all(&mut node, "retractall(p(_)), retractall(p(9))");
     assert!(node.facts("p", 1).is_empty());
@@ -223,7 +226,7 @@ fn every_term_comes_back_as_it_was() {
         "f(X,Y,X)",
         "[a|V]",
         "[1,2|V]",
-either("- 1", "1 - 1"),
+        either("- 1", "1 - 1"),
         "-(1)",
         "1 - -1",
         "(a:-b,c;d->e)",

@@ -391,7 +391,11 @@ fn golden_bytes_are_read_as_what_was_written() {
     let (mut state, changes) = state();
     for (n, change) in changes.iter().enumerate() {
         let bytes = golden(&format!("change-{n}"));
-        assert_eq!(Change::read(&mut Reader::new(&bytes)).as_ref(), Ok(change));
+        // Engines are not told the time.
+        assert_eq!(
+            Change::read(&mut Reader::new(&bytes)),
+            Ok(Change { time: 0, ..change.clone() })
+        );
     }
     let mut restore = Restore::whole();
     for n in 0..items(&mut state).len() {

@@ -141,7 +141,7 @@ surprise(_, File, From, From, used_handler) :-
     (   synod_program:directive(File, _, _, module(_, Exports)) -> \+ \+ member(on/1, Exports)
     ;   true
     ),
-    \+ ( synod_program:checked(Other), synod_imports:is_tests_file(Other) ).
+    \+ synod_imports:imported(_, library(synod_test), _).
 surprise(_, File, From, To, no_input(Name/Arity)) :-
     member(Name/Arity, [read/1, read_term/2, get_char/1, get_code/1, get_single_char/1]),
     synod_calls:called(From, To, File, [], Name, Arity, _),

@@ -36,6 +36,8 @@ const UNHANDLED_GAP: &str = "these commands went with retention before the agent
 /// The message about a letter for which the program has no clause. It may be the only copy of its event.
 const UNHANDLED_LETTER: &str = "no clause of on/1 matches it: mend the program, or drop the letter";
 
+const UNHANDLED_ERROR: &str = "the activity has failed, and no clause of on/1 matches its result";
+
 /// The message about a handler that may conflict with the writes of its own calls.
 const CONFLICTING_CALLS: &str = "it calls another agent or system, and what it has read changes each time before it commits. \
      Does the called predicate write what the handler reads? It was called at each run: once_outside/2 calls it once";
@@ -248,11 +250,16 @@ impl Host {
         Reply::Term(Term::atom("stop"))
     }
 
-    /// Ends a handler for which `on/1` has no clause. Only a gap or a letter is then an error.
+    /// Ends a handler for which `on/1` has no clause. Only a gap, a letter or a failed activity is then an error.
     pub(super) fn handler_skipped(&mut self) -> Result<Reply, Ball> {
         let at = self.batch.first + self.batch.ended;
         let failed = match self.batch.items.get(at) {
             Some(Trigger::Gap { .. }) => Some(UNHANDLED_GAP),
+            Some(Trigger::Activity { result, .. })
+                if synod_term::shape::predicate(result) == Some(("error", 1)) =>
+            {
+                Some(UNHANDLED_ERROR)
+            }
             // A replay hands out timers and messages in the form of letters.
             Some(Trigger::Recorded { .. }) if !self.batch.is_fixed => Some(UNHANDLED_LETTER),
             _ => None,

@@ -455,7 +455,7 @@ impl Restore {
         }
         if !held.is_empty() {
             out.line(format_args!(
-                "agents that do not, for they reach outside of it, were not detached or were not wanted: {}; see \
+                "agents that do not start, since they reach outside of the node, were not detached or were not wanted: {}; see \
                  --agents, or `synod run` them",
                 held.join(", ")
             ))?;

@@ -27,7 +27,7 @@ pub(super) fn planned_at(at: Position, now: u64) -> Option<Op> {
     note(&match at.index % 32 {
         2 | 18 => schedule(Term::atom(ONCE)),
         7 => schedule(Term::structure("every", [Term::Float(0.5)])),
-        11 => cancelled(SCHEDULES, key("ring")),
+        11 | 19 => cancelled(SCHEDULES, key("ring")),
         5 | 13 | 21 => {
             let work = Term::structure("work", [Term::integer(at.index), Term::integer(at.n)]);
             let progress = Progress { cause: Term::EMPTY, failed: 0, error: String::new() }.term();
