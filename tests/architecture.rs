@@ -189,15 +189,18 @@ fn only_order_names_the_consensus_library() {
 }
 
 #[test]
-fn only_scryers_part_of_the_engine_names_scryer() {
+fn only_the_machines_and_the_entry_name_a_machine() {
     let is_neutral = |path: &str| {
-        path.strip_prefix("prolog/src/")
-            .is_some_and(|it| it != "lib.rs" && !it.starts_with("scryer/"))
+        path.strip_prefix("prolog/src/").is_some_and(|it| {
+            !["lib.rs", "entry.rs", "scryer/", "swi/"].iter().any(|own| it.starts_with(own))
+        })
     };
     let mut violations = Vec::new();
     for file in rust().into_iter().filter(|file| is_neutral(&file.path) && !file.is_test()) {
         for (number, line) in file.without_tests().lines().enumerate() {
-            let names = line.to_lowercase().contains("scryer") || line.contains("library::");
+            let names = line.to_lowercase().contains("scryer")
+                || line.contains("library::")
+                || line.contains("swi::");
             violations.extend(names.then(|| file.at(number)));
         }
     }

@@ -7,11 +7,11 @@ use std::process::Command;
 
 const LIB: &str = "prolog/lib/";
 
-/// Returns the module of a file. The files of a folder `synod` or `swi` are one.
+/// Returns the module of a file. The files of a folder `synod`, and those of `scryer/swi`, are one.
 fn module_of(path: &str) -> Option<&str> {
     let mut names = path.strip_prefix(LIB)?.strip_suffix(".pl")?.rsplit('/');
     let stem = names.next();
-    names.next().filter(|folder| ["synod", "swi"].contains(folder)).or(stem)
+    names.next().filter(|folder| *folder == "synod" || path.contains("scryer/swi/")).or(stem)
 }
 
 /// Returns the names that a text imports or has before a colon, also in goals that it only builds. An optional library is
@@ -45,27 +45,32 @@ fn uses(files: &[File]) -> BTreeMap<&str, BTreeSet<&str>> {
 
 #[test]
 fn no_modules_use_each_other_in_a_circle() {
-    let files = text_files();
-    let uses = uses(&files);
-    assert!(uses["synod_engine"].is_superset(&["synod_host", "synod", "swi"].into()));
-    let found: Vec<_> = modules::reaching_themselves(&uses).map(|it| (*it).to_owned()).collect();
-    assert_none("Prolog modules in circles", &found);
+    for other in ["lib/swi/", "lib/scryer/"] {
+        let mut files = text_files();
+        files.retain(|file| !file.path.contains(other));
+        let uses = uses(&files);
+        assert!(uses["synod_engine"].is_superset(&["synod_host", "synod_program"].into()));
+        assert_eq!(uses["synod_engine"].contains("swi"), other == "lib/swi/");
+        let found: Vec<_> =
+            modules::reaching_themselves(&uses).map(|it| (*it).to_owned()).collect();
+        assert_none("Prolog modules in circles", &found);
+    }
 }
 
 #[test]
 fn the_portable_libraries_name_only_their_interface() {
     let mut files = text_files();
-    files.retain(|file| !file.path.contains("/scryer/"));
+    files.retain(|file| file.path.contains("lib/synod/") || file.path.ends_with("lib/cbor.pl"));
     let mut names: BTreeSet<_> = uses(&files).into_values().flatten().collect();
     names.retain(|name| name.starts_with(char::is_lowercase));
     assert_eq!(names, ["synod_system"].into());
 }
 
 #[test]
-fn the_portable_libraries_run_in_swi_prolog() {
+fn the_portable_libraries_call_only_iso_prolog_and_their_interface() {
     if !support::installed("swipl") {
         return support::skip(
-            "the_portable_libraries_run_in_swi_prolog",
+            "the_portable_libraries_call_only_iso_prolog_and_their_interface",
             "`swipl` is not installed",
         );
     }

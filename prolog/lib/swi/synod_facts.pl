@@ -73,7 +73,7 @@ matches(Head, Fact) :-
         assertz(warned(Name, Arity)),
         % Values may be about subjects, so they stay out of the log.
         format(user_error, 'a call of ~q has missed a fact that is written differently: here "ab" is not [a,b], and "" is not []; \c
-            `synod help engines` says what to do~n', [Name/Arity]),
+            write both the same way, or set the flag double_quotes to chars~n', [Name/Arity]),
         fail
     ).
 

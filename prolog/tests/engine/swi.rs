@@ -6,7 +6,6 @@ use synod_prolog::Death;
 use synod_prolog::frame::*;
 
 crate::tests! {
-    scratch
     terms_come_back_as_they_were_written
     what_would_not_come_back_is_refused
     programs_have_what_swipl_has
@@ -323,34 +322,4 @@ fn limits_hold_against_a_catch() {
     node.expect_next();
     node.send_triggers(vec![node.event("caught")]);
     assert_eq!(node.next_or_death(), Err(Death::Inferences));
-}
-
-fn scratch() {
-    let Ok(file) = std::env::var("SCRATCH") else { return };
-    let text = std::fs::read_to_string(file).unwrap();
-    let (program, goals) = text.split_once("\n---\n").unwrap();
-    let mut options = Options::side();
-    options.sandbox.on = std::env::var("BOX").is_ok();
-    let start = std::time::Instant::now();
-    let mut node = Node::launch(program, options);
-    println!("{:?} {:?} {}", node.next_or_death(), start.elapsed(), node.stderr());
-    for goal in goals.lines() {
-        let start = std::time::Instant::now();
-        let (answers, end) = match goal.strip_prefix("T ") {
-            Some(goal) => node.transact(goal),
-            None => node.query(goal),
-        };
-        let end = match end {
-            End::Error { text, .. } => text,
-            end => format!("{end:?}"),
-        };
-        println!(
-            "{goal}\n    {} | {end} | {} {:?}",
-            answers.join(" ; "),
-            node.printed(),
-            start.elapsed()
-        );
-        node.proposals.clear();
-    }
-    println!("{}", node.stderr());
 }
