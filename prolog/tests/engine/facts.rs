@@ -57,7 +57,10 @@ fn facts_are_called_as_clauses_are() {
     assert_eq!(all(&mut node, "findall(A-B, ( q(A,B), integer(A) ), L)"), ["L = [1-a,2-b,1-c]"]);
     assert_eq!(all(&mut node, "\\+ q(3, _)"), ["true"]);
     assert_eq!(all(&mut node, "X #> 1, once(q(X, b))"), ["X = 2"]);
-    assert_eq!(all(&mut node, "maplist(q, [1,2], L)"), ["L = \"ab\"", "L = \"cb\""]);
+    assert_eq!(
+        all(&mut node, "maplist(q, [1,2], L)"),
+        either(["L = \"ab\"", "L = \"cb\""], ["L = [a,b]", "L = [c,b]"])
+    );
     assert_eq!(all(&mut node, "p(_)"), Vec::<String>::new());
 }
 

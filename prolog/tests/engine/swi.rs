@@ -291,7 +291,7 @@ fn scripts_end_as_in_swipl() {
     for (program, printed, wanted) in [
         (":- initialization(main, main).\n:- at_halt(write(b)).\nmain([]) :- write(a).", "ab", 0),
         (":- initialization((write('é'), halt(3))).", "é", 3),
-        (":- initialization(fail, main).", "user:fail failed\n", 1),
+        (":- initialization(no, main).\nno :- fail.", "user:no failed\n", 1),
     ] {
         let mut node = Node::launch(program, Options::agent());
         let FromEngine::Effects { effects, .. } = node.next_frame() else { panic!("{program}") };

@@ -205,7 +205,7 @@ impl Host {
         }
         let call = Term::integer(call);
         let more = Term::atom(if more { "true" } else { "false" });
-        Ok(Reply::Term(Term::structure("call", [call, Term::list(terms), more])))
+        Ok(Reply::Term(Term::structure("call", [call, Term::List(terms), more])))
     }
 
     /// Calls several agents at once: `calls` is a list of `c(Agent, Goal)`. Replies a list of `r(Answers, End)`, where End
