@@ -121,7 +121,9 @@ trigger(Trigger) :-
     fresh_tables,
     (   host(has_refused, true) -> true
     ;   var(Why) -> true
-    ;   throw(failed(Why))
+    ;   ( Why = [threw(Error)|_] -> Result = threw(Error) ; Result = no ),
+        ( host(locate, explain) -> explain(tested(Result, Module:on(Trigger))) ; true ),
+        throw(failed(Why))
     ).
 
 %% effect(?Effect) is nondet.
@@ -161,7 +163,8 @@ attempt(Goal) :-
     (   catch(user:Goal, Ball, true) ->
         (   var(Ball) -> Why = []
         ;   why(Ball, Why0),
-            with_hint(Ball, Why0, Why)
+            with_place(Ball, Why0, Why1),
+            with_hint(Ball, Why1, Why)
         )
     ;   Why = "a goal of it failed; expect(Goal) says which"
     ),
@@ -178,6 +181,11 @@ why(Ball, Why) :-
         said("the handler of ", Term, " threw ", Why0),
         said(Why0, Error, "", Why)
     ;   said("it threw ", Ball, "", Why)
+    ).
+
+with_place(Ball, Why0, Why) :-
+    (   ( Ball = failed([no_handler(_)]) ; Ball = failed([threw(_)|_]) ), host(place, at(Place)) -> joined([Why0, " at ", Place], Why)
+    ;   Why = Why0
     ).
 
 with_hint(Ball, Why0, Why) :-

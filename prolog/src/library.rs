@@ -36,6 +36,7 @@ pub(crate) const FOR_SWI: &[(&str, &str)] = &[
     module!(".", "cbor"),
     ("synod", synod!("swi/synod": "sources")),
     ("synod_test", text!(".": "synod_test"; "swi": "synod_test")),
+    ("synod_explain", text!(".": "synod_explain"; "swi": "synod_explain")),
     module!("swi", "synod_answers"),
     module!("swi", "synod_calls"),
     module!("swi", "synod_changes"),
@@ -107,6 +108,7 @@ pub(crate) const AT_BOOT: &[(&str, &str)] = &[
 pub(crate) const ON_DEMAND: &[(&str, &str)] = &[
     ("swi", SWI),
     module!("scryer", "dcg_basics"),
+    ("synod_explain", text!(".": "synod_explain"; "scryer": "synod_explain")),
     module!("scryer", "synod_http_open"),
     module!("scryer", "synod_listing"),
     module!("scryer/workarounds", "synod_negation"),

@@ -162,6 +162,8 @@ serve(side, Inferences) :-
 
 % Fails after a list, and succeeds at the end. The host may stop a list early.
 handle_all(stop, _).
+handle_all(explain, _) :-
+    explain(overrun).
 handle_all([Event|Events], Inferences) :-
     member(E, [Event|Events]),
     handle(E, Inferences, Word),
@@ -172,7 +174,22 @@ handle_all([Event|Events], Inferences) :-
 handle(Event, Inferences, Word) :-
     fresh_tables,
     catch(synod_engine:run(Inferences, Event, Result), Ball, Result = threw(Ball)),
-    handled(Result, Event, Word).
+    handled(Result, Event, Word),
+    (   Word == explain -> explain(Result)
+    ;   true
+    ).
+
+% Only in a copy of the engine, which ends with it. The program's operators must not change how the interpreter is read.
+explain(Given) :-
+    synod_operators:operators(Operators),
+    synod_program:program_ends(Standard, _),
+    synod_operators:set_operators(Standard),
+    Module = synod_explain,
+    synod_host:fetch_library(Module),
+    synod_operators:set_operators(Operators),
+    call(Module:explain(Given)).
+explain(_) :-
+    host_do(give_up).
 
 run(0, Event, Result) :-
     (   dispatch(Event) -> Result = ok
@@ -228,9 +245,14 @@ solve_typed(IsOutside, Kind, Told, Goal0, Names, Inferences0) :-
     standard_goal(Goal2, Goal3),
     synod_program:program_module(Module),
     import_for_goal(Goal3, Module, Goal),
-    solved_here(Goal),
-    writes_known(Kind, Goal, Module),
-    solve(Kind, Told, Goal, Names, Inferences).
+    (   Kind == explain ->
+        writes_known(Kind, Goal, Module),
+        host_do(explain, explain),
+        explain(goal(Goal, Inferences))
+    ;   solved_here(Goal),
+        writes_known(Kind, Goal, Module),
+        solve(Kind, Told, Goal, Names, Inferences)
+    ).
 
 % At a toplevel, directives are operators as in a program.
 typed_goal(File, Goal, Names) :-

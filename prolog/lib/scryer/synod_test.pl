@@ -32,6 +32,9 @@ clean_up :-
     ;   true
     ).
 
+explain(Given) :-
+    synod_engine:explain(Given).
+
 joined(Parts, Text) :-
     lists:append(Parts, Text).
 

@@ -70,6 +70,7 @@ serve(agent, Inferences) :-
     !,
     repeat,
     host(next, Events),
+    ( Events == explain -> explain(overrun) ; true ),
     once(( member(Event, Events), handle(Event, Inferences, Word), Word == stop )),
     fail.
 serve(Role, Inferences) :-
@@ -84,7 +85,8 @@ handle(Event, Inferences, Word) :-
     abolish_all_tables,
     catch(run(Inferences, Event, Result), Ball, Result = threw(Ball)),
     handled(Result, Event, Word),
-    !.
+    !,
+    ( Word == explain -> explain(Result) ; true ).
 
 run(Inferences, Event, Result) :-
     ( limited(Inferences, dispatch(Event)) -> Result = ok ; Result = no ).

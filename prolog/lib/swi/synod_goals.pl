@@ -1,6 +1,6 @@
 /** Goals of clients and of other agents. */
 
-:- module(synod_goals, [limited/2, solve/3]).
+:- module(synod_goals, [explain/1, limited/2, solve/3]).
 
 :- use_module(library(lists), [member/2]).
 :- use_module(library(synod), []).
@@ -26,7 +26,7 @@ solve(goal(IsOutside, Kind, Text), Role, Inferences0) :-
     ),
     expand_goal(Permitted, Goal),
     writes_known(Kind, Module, Goal),
-    solved_here(Role, Module, Goal),
+    ( Kind == explain -> host(explain, explain), explain(goal(Goal, Inferences)) ; solved_here(Role, Module, Goal) ),
     (   Kind == transact ->
         answers(synod:transaction(synod_goals:with_answer(Module:Goal, text(Names), Inferences), [fresh]), held(text(Names)))
     ;   ( Kind == terms -> Form = terms(Names) ; Kind == call -> Form = goal(Read) ; Form = text(Names) ),
@@ -37,6 +37,11 @@ solve(call(_, Goal, _, Most), Role, Inferences0) :-
     solved_here(Role, Module, Goal),
     synod:least(Most, Inferences0, Inferences),
     answers(limited(Inferences, Module:Goal), goal(Goal)).
+
+% Only in a copy of the engine, which ends with it.
+explain(Given) :-
+    ignore(catch(( use_module(library(synod_explain), []), synod_explain:explain(Given) ), _, true)),
+    host_do(give_up).
 
 % A function on dicts calls a predicate from the middle of an argument.
 judged(Goal, Judged) :-

@@ -26,6 +26,9 @@ next_index(Index) :-
 
 clean_up.
 
+explain(Given) :-
+    synod_goals:explain(Given).
+
 joined(Parts, Text) :-
     atomics_to_string(Parts, Text).
 

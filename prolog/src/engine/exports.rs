@@ -172,6 +172,11 @@ impl Exports {
         limits.ok_or_else(|| refused(test))
     }
 
+    /// Whether callers from elsewhere are kept from some of the program's predicates.
+    pub(super) fn hides_rules(&self) -> bool {
+        !self.rules.is_empty()
+    }
+
     /// Whether any predicate is exported with `writes`.
     pub(super) fn has_writers(&self) -> bool {
         self.rules.iter().any(|rule| rule.writes)

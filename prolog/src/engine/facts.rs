@@ -6,7 +6,7 @@ use super::invariants::Invariants;
 use super::mirror::Mirror;
 use super::replica::Replica;
 use super::watched::Watched;
-use crate::frame::{Changes, Reading};
+use crate::frame::{Changes, Reading, StoredFact};
 use crate::terms::arguments::encoded;
 use crate::terms::errors::{self, Ball};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -184,6 +184,16 @@ impl Facts {
     pub(super) fn find_here(&mut self, goal: Term) -> Result<Page, Ball> {
         let enumeration = self.enumerate(goal, false)?;
         Ok(self.page(enumeration, None))
+    }
+
+    /// Returns where the fact is from that has given this answer. None if the run has asserted it.
+    pub(super) fn origin(&mut self, answer: Term) -> Option<StoredFact> {
+        let bytes = answer.encode().ok()?;
+        let (of, page) = (Indicator::of(&bytes)?, self.find_here(answer).ok()?);
+        page.more.and_then(|it| self.enumerations.remove(&it));
+        let order = page.facts.iter().find(|it| it.fact == bytes).or(page.facts.first())?.order;
+        let id = self.replica.kb.predicate(&of)?.fact(order)?.id;
+        (!self.view.has_added(&of, order)).then_some(StoredFact { index: id.index, n: id.n })
     }
 
     /// Returns further facts of an enumeration.

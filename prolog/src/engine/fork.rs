@@ -47,7 +47,7 @@ pub(super) fn fork(watchdog: &Watchdog) -> io::Result<Process> {
     }
 }
 
-fn wait(child: libc::pid_t) -> libc::c_int {
+pub(super) fn wait(child: libc::pid_t) -> libc::c_int {
     let mut status = 0;
     // SAFETY: the status is written to a local variable, and nothing else waits for the child.
     while unsafe { libc::waitpid(child, &raw mut status, 0) } < 0 {

@@ -7,6 +7,7 @@ mod batch;
 mod callers;
 mod calls;
 mod evaluated;
+mod explaining;
 mod goals;
 mod group;
 mod http;
@@ -17,6 +18,7 @@ mod requests;
 mod retract;
 mod solve;
 mod transact;
+mod trial;
 mod writes;
 
 use super::alias::Alias;
@@ -74,6 +76,9 @@ pub(crate) struct Host {
     pub(crate) has_spellings: bool,
     next_call: u64,
     asked: Asked,
+    explaining: explaining::Explaining,
+    /// Only in a copy of the engine that explains something.
+    trial: Option<Box<trial::Trial>>,
     /// The goals of open calls to other agents, if the machine is told only the values of their variables.
     called: BTreeMap<u64, Shape>,
     /// The goals of all open calls, if the machine needs their spellings in the answers.
@@ -135,6 +140,8 @@ impl Host {
             notation,
             next_call: 0,
             asked: Asked::default(),
+            explaining: Default::default(),
+            trial: None,
             called: BTreeMap::new(),
             spelled_calls: BTreeMap::new(),
         };

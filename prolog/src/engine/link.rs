@@ -3,6 +3,7 @@
 use super::exit;
 use crate::frame::{Answer, End, Frame, FrameError, FromEngine, ToEngine};
 use std::io::{self, Write};
+use std::os::fd::{AsRawFd, RawFd};
 use std::os::unix::net::UnixStream;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, TryLockError};
 use std::time::{Duration, Instant};
@@ -41,6 +42,10 @@ impl Link {
         let waiting = Waiting { socket: socket_out, bytes, answers, answer_bytes: 0, goal: (0, 0) };
         let outgoing = Outgoing(Arc::new(Mutex::new(waiting)));
         Ok(Self { socket, outgoing, sent_at: Instant::now() })
+    }
+
+    pub(super) fn descriptors(&self) -> [RawFd; 2] {
+        [self.socket.as_raw_fd(), self.outgoing.lock().socket.as_raw_fd()]
     }
 
     /// Returns the frames that wait, for the watchdog.

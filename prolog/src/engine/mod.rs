@@ -22,6 +22,7 @@ mod diagnostics;
 mod earlier_reads;
 pub(crate) mod evaluator;
 pub mod exit;
+mod explain;
 mod exports;
 pub(crate) mod facts;
 mod fork;

@@ -111,6 +111,82 @@ wire_enum! {
     }
 }
 
+wire_struct! {
+    /// Where a handler has failed, thrown or passed a limit.
+    pub struct Place {
+        /// The goal with its values, if these are known.
+        pub goal: Option<String>,
+        /// Its `name/arity`.
+        pub predicate: String,
+        /// The clauses that have led to it, the innermost first, each as `name/arity (file:line)`.
+        pub clauses: Vec<String>,
+    }
+}
+
+wire_enum! {
+    /// What a copy of an engine tells that engine. It may end at any moment, so it tells what it knows so far.
+    pub enum Finding {
+        /// The goal or the handler has ended.
+        0 => Ended {
+            /// How.
+            verdict: Verdict,
+            /// The goal with its answer.
+            goal: String,
+            /// What is equal in runs that end in the same way.
+            essence: String,
+        },
+        /// A trace goes on.
+        1 => Step {
+            /// Its next step.
+            step: Step,
+        },
+        /// A trace lacks steps.
+        2 => Omitted {
+            /// The reason.
+            why: String,
+        },
+        /// A proof, in the place of earlier ones.
+        3 => Proof {
+            /// As in [`Explanation`].
+            steps: Vec<Step>,
+            /// As there.
+            incomplete: Option<String>,
+        },
+        /// Where the handler is.
+        4 => At {
+            /// None if it is in no clause.
+            place: Option<Place>,
+        },
+        /// The run has too many steps, and another one is to leave a call to the machine.
+        5 => Heavy {
+            /// The call's number.
+            call: u64,
+            /// Where the run was in it.
+            place: Option<Place>,
+        },
+        /// The handler reads what may have been different in its first run.
+        6 => Unsure,
+    }
+}
+
+impl std::fmt::Display for Place {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(
+            f,
+            "{} in {}",
+            self.goal.as_ref().unwrap_or(&self.predicate),
+            self.clauses.join(", from ")
+        )
+    }
+}
+
+impl Step {
+    pub(crate) fn new(kind: StepKind, port: Port, goal: String) -> Self {
+        let (predicate, file) = Default::default();
+        Self { depth: 0, kind, port, goal, predicate, file, line: 0, fact: None, is_cut: false }
+    }
+}
+
 impl Explanation {
     /// The most steps that can be asked for.
     pub const MAX_STEPS: u32 = 10_000;

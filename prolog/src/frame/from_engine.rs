@@ -173,6 +173,11 @@ wire_enum! {
             /// The version of the replica.
             at: u64,
         },
+        /// The reply to `Locate`.
+        20 => Located {
+            /// None if it was not found.
+            place: Option<super::Place>,
+        },
         /// The reply to `Solve`.
         18 => Solved {
             /// What came of each goal, in their order; none for one that needs the machine or takes too long.
@@ -351,6 +356,8 @@ wire_struct! {
         pub text: String,
         /// Whether its event becomes a letter: it has passed a limit although it ran alone, or all errors make letters.
         pub is_letter: bool,
+        /// Where it has failed, if that was found.
+        pub place: Option<super::Place>,
     }
 }
 

@@ -31,7 +31,7 @@ mod trigger;
 mod wire;
 
 pub use effect::Effect;
-pub use explanation::{Explanation, Port, Step, StepKind, StoredFact, Verdict};
+pub use explanation::{Explanation, Finding, Place, Port, Step, StepKind, StoredFact, Verdict};
 pub use from_engine::{
     Answer, Ask, Binding, Called, Declaration, End, Export, Failed, FromEngine, GroupResult, Mode,
     Problem, Reading, Renewal, Run, Severity, Solved, Wanted,
@@ -149,6 +149,16 @@ impl Frame for ToEngine {
 }
 
 impl Frame for FromEngine {
+    fn encode(&self) -> Result<Vec<u8>, FrameError> {
+        encode(self)
+    }
+
+    fn decode(bytes: &[u8]) -> Result<Self, FrameError> {
+        decode(bytes)
+    }
+}
+
+impl Frame for Finding {
     fn encode(&self) -> Result<Vec<u8>, FrameError> {
         encode(self)
     }

@@ -32,6 +32,7 @@ fn samples() -> (Vec<ToEngine>, Vec<FromEngine>) {
         ToEngine::Changes { changes: changes.clone() },
         ToEngine::Triggers {
             is_fixed: false,
+            locates: false,
             batch: 2,
             changes: changes.clone(),
             items: vec![
@@ -122,7 +123,7 @@ fn samples() -> (Vec<ToEngine>, Vec<FromEngine>) {
         batch: 2,
         first: 0,
         done: 9,
-        failed: vec![Failed { item: 3, text: "failed".into(), is_letter: true }],
+        failed: vec![Failed { item: 3, text: "failed".into(), is_letter: true, place: None }],
         skipped: vec![4],
     };
     let from_engine = vec![

@@ -29,6 +29,15 @@ wire_enum! {
             watched: Vec<Predicate>,
             /// Whether all triggers are due whatever their handlers cancel or watch, as those of a recorded run are.
             is_fixed: bool,
+            /// Whether the engine is to find where handlers fail.
+            locates: bool,
+        },
+        /// In place of `Triggers`: asks where a handler passes a limit. The engine sends `Located`, and `Next` again.
+        15 => Locate {
+            /// Its trigger, which is not handled by this.
+            trigger: Trigger,
+            /// Whether the limit is that of inferences, or else that of time.
+            counts: bool,
         },
         /// The reply to `Propose`.
         3 => Outcome {

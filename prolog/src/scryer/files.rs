@@ -24,6 +24,8 @@ pub(super) struct Files {
     pub(super) origins: BTreeMap<String, Origins>,
     /// The bytes of files that conditional compilation leaves out.
     pub(super) left_out: BTreeMap<String, Vec<Range<usize>>>,
+    /// The offsets of the line breaks in texts.
+    breaks: BTreeMap<String, Vec<usize>>,
     /// The text that the machine reads next.
     text_file: Option<File>,
 }
@@ -37,6 +39,18 @@ impl Files {
     pub(super) fn text(&mut self, file: &str) -> String {
         let read = || std::fs::read_to_string(file).unwrap_or_default();
         self.texts.entry(file.to_owned()).or_insert_with(read).clone()
+    }
+
+    /// Returns `File-Line` for an offset in a text, which may be in an included file.
+    pub(super) fn line(&mut self, file: &str, offset: usize) -> Term {
+        if !self.breaks.contains_key(file) {
+            let breaks = self.text(file).match_indices('\n').map(|(at, _)| at).collect();
+            self.breaks.insert(file.to_owned(), breaks);
+        }
+        let line = self.breaks[file].partition_point(|at| *at < offset) as u32 + 1;
+        let origin = self.origins.get(file).and_then(|origins| origins.of(line));
+        let (file, line) = origin.unwrap_or((file.to_owned(), line));
+        Term::structure("-", [Term::atom(file), Term::integer(line)])
     }
 
     /// Returns the path of a library's text, for the machine to load; an empty string if the machine has it.

@@ -159,7 +159,7 @@ on(event(_, _, caught(N, Times))) :-
         Run::Transaction | Run::Group { .. } => panic!("a handler's writes are its list's"),
     });
     let text = "error(resource_error(transaction_size),synod)".into();
-    let aside = vec![Failed { item: 2, text, is_letter: true }];
+    let aside = vec![Failed { item: 2, text, is_letter: true, place: None }];
     assert_eq!(
         runs.collect::<Vec<_>>(),
         [(0, 1, vec![]), (1, 1, vec![]), (2, 1, aside), (3, 1, vec![])]

@@ -22,6 +22,7 @@ mod docs;
 mod dynamic;
 mod errors;
 mod evaluator;
+mod explanations;
 mod facts;
 mod groups;
 mod invariants;
@@ -89,6 +90,7 @@ fn main() -> ExitCode {
         dynamic::TESTS,
         errors::TESTS,
         evaluator::TESTS,
+        explanations::TESTS,
         facts::TESTS,
         groups::TESTS,
         invariants::TESTS,

@@ -37,6 +37,8 @@ pub(crate) struct Node {
     stderr: File,
     batch: u64,
     goal: u64,
+    /// Whether the engine is to find where handlers fail.
+    pub(crate) locates: bool,
     /// Whether goals are from elsewhere.
     pub(crate) is_restricted: bool,
     /// The role of whoever asks them.
@@ -179,6 +181,7 @@ impl Node {
             stderr,
             batch: 0,
             goal: 0,
+            locates: false,
             is_restricted: false,
             role: "voter",
             conflicts: 0,
@@ -421,7 +424,14 @@ impl Node {
         self.batch += 1;
         let changes = self.changes_since(0);
         let (batch, watched) = (self.batch, self.watched.clone());
-        self.send(&ToEngine::Triggers { batch, changes, items, watched, is_fixed: false });
+        self.send(&ToEngine::Triggers {
+            batch,
+            changes,
+            items,
+            watched,
+            is_fixed: false,
+            locates: self.locates,
+        });
     }
 
     /// Handles events after a frame that had no room for any change.
@@ -436,6 +446,7 @@ impl Node {
             items,
             watched: vec![],
             is_fixed: false,
+            locates: self.locates,
         });
         self.wait_for_next();
     }

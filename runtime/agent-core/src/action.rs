@@ -61,6 +61,8 @@ pub enum Order {
     Shutdown,
     /// Send the engine a batch with this number, which names these subjects.
     Batch(u64, Vec<Trigger>, BTreeSet<KeyId>),
+    /// Ask the engine where the handler of a trigger passes the limit of inferences (true) or of time.
+    Locate(Trigger, bool),
     /// Send the engine the outcome of a proposal.
     Outcome(u64, frame::Outcome),
     /// Send the engine why a proposal cannot be committed.

@@ -76,7 +76,7 @@ mod tests {
                 'e' | 'E' => Item::positioned(Trigger::Gap { from: 1, to: 1 }, at, at),
                 _ => Item::unpositioned(Trigger::Timer { term: Vec::new() }),
             };
-            let failed = Failed { item: 0, text: String::new(), is_letter: false };
+            let failed = Failed { item: 0, text: String::new(), is_letter: false, place: None };
             failures.note(&[item], 1, 0, kind.is_uppercase().then_some(failed).as_slice(), &[]);
         }
         failures.pause_reason().is_some()
@@ -95,7 +95,7 @@ mod tests {
     #[test]
     fn failures_in_a_row_pause_the_agent() {
         let failed = |items: &[u32]| -> Vec<Failed> {
-            let of = |&item| Failed { item, text: String::new(), is_letter: false };
+            let of = |&item| Failed { item, text: String::new(), is_letter: false, place: None };
             items.iter().map(of).collect()
         };
         let options = AgentOptions { pause_after: Some(3), ..AgentOptions::default() };

@@ -6,7 +6,7 @@ use synod_core::apply::{DeadLetter, MAX_LETTER_BYTES, MAX_LETTERS, State};
 use synod_core::command::{MAX_COMMAND_BYTES, MAX_NAME_BYTES, MAX_REASON_BYTES};
 use synod_core::kb::Position;
 use synod_core::subject::Subjects;
-use synod_prolog::frame::Trigger;
+use synod_prolog::frame::{Place, Trigger};
 use synod_prolog::trigger_term;
 use synod_term::Term;
 
@@ -17,6 +17,19 @@ pub const UNRECORDED: &str = "unrecorded";
 pub(crate) fn recorded(term: Option<Vec<u8>>, room: usize) -> Bytes {
     let fits = term.filter(|term| term.len() <= room);
     fits.or_else(|| Term::atom(UNRECORDED).encode().ok()).unwrap_or_default().into()
+}
+
+/// Stands between the reason of a letter and its place. A written term has no line break.
+const BEFORE_PLACE: &str = "\nplace: ";
+
+/// Splits the stored reason of a letter.
+pub fn reason_and_place(stored: &str) -> (&str, Option<&str>) {
+    stored.split_once(BEFORE_PLACE).map_or((stored, None), |(why, place)| (why, Some(place)))
+}
+
+/// Returns a place as it may be stored. Values may be about other subjects than those whose keys would seal them.
+pub(crate) fn storable(place: &Place, has_subjects: bool) -> String {
+    Place { goal: place.goal.clone().filter(|_| !has_subjects), ..place.clone() }.to_string()
 }
 
 /// Letters as they are stored, and so perhaps sealed.
@@ -42,6 +55,8 @@ pub fn letters_of(
 pub(crate) struct NewLetter {
     pub(crate) event: Bytes,
     pub(crate) why: String,
+    /// Where its handler has failed.
+    failed_at: Option<String>,
     pub(crate) time: Option<u64>,
     /// The letters that the space drops for it.
     pub(crate) displaced: Vec<Position>,
@@ -49,10 +64,24 @@ pub(crate) struct NewLetter {
 
 impl NewLetter {
     /// Returns `None` for a trigger that cannot become a letter.
-    pub(crate) fn of(trigger: &Trigger, why: String) -> Option<Self> {
+    pub(crate) fn of(trigger: &Trigger, why: String, failed_at: Option<String>) -> Option<Self> {
         let room = MAX_COMMAND_BYTES - MAX_REASON_BYTES - 2 * MAX_NAME_BYTES;
         let event = trigger.can_be_letter().then(|| recorded(trigger_term(trigger), room))?;
-        Some(Self { event, why, time: trigger.position().map(|it| it.time), displaced: Vec::new() })
+        Some(Self {
+            event,
+            why,
+            failed_at,
+            time: trigger.position().map(|it| it.time),
+            displaced: Vec::new(),
+        })
+    }
+
+    /// Returns the reason to store. A long one gives way to the place, also if sealing leaves only half of the room.
+    pub(crate) fn reason(&self) -> String {
+        let cut = |text: &str, most| text[..text.floor_char_boundary(most)].to_owned();
+        let Some(place) = &self.failed_at else { return cut(&self.why, MAX_REASON_BYTES) };
+        let place = cut(&format!("{BEFORE_PLACE}{place}"), MAX_REASON_BYTES / 4);
+        cut(&self.why, MAX_REASON_BYTES / 2 - place.len()) + &place
     }
 
     /// Finds the letters that it displaces. `to` is the cursor after it, if it has a position.

@@ -2,9 +2,7 @@
 
 use crate::letters::NewLetter;
 use std::sync::Arc;
-use synod_core::command::{
-    Claim, Command, Declaration, Letter, MAX_REASON_BYTES, Mode, Origin, Record, Transaction,
-};
+use synod_core::command::{Claim, Command, Declaration, Letter, Mode, Origin, Record, Transaction};
 use synod_core::kb::Position;
 use synod_prolog::frame::SourceFile;
 
@@ -76,9 +74,8 @@ impl Tenure {
 
     /// Returns the epoch's next command, which makes an event a letter and moves the cursor to `to`.
     pub(crate) fn letter(&mut self, letter: &NewLetter, to: Position) -> Command {
-        let (event, why, time) = (letter.event.clone(), &letter.why, letter.time);
+        let (event, reason, time) = (letter.event.clone(), letter.reason(), letter.time);
         self.seq += 1;
-        let reason = why[..why.floor_char_boundary(MAX_REASON_BYTES)].to_owned();
         let (agent, epoch, seq, from) = (self.agent.clone(), self.epoch, self.seq, self.cursor);
         Command::Letter(Letter { agent, epoch, seq, from, to, event, reason, time })
     }

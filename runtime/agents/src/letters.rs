@@ -169,11 +169,13 @@ fn choose(
 }
 
 fn letter_info((position, letter): (&Position, &DeadLetter)) -> LetterInfo {
+    let (reason, place) = synod_agent_core::reason_and_place(&letter.reason);
     LetterInfo {
         position: position.to_string(),
         event: event_text(&letter.event),
         trigger: term_text(&letter.event),
-        reason: letter.reason.clone(),
+        reason: reason.to_owned(),
+        place: place.map(str::to_owned),
         index: letter.index,
     }
 }

@@ -221,6 +221,9 @@ pub struct LetterInfo {
     pub trigger: String,
     /// The reason.
     pub reason: String,
+    /// Where its handler has failed, if that was found: the goal, and the clauses with their files and lines.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub place: Option<String>,
     /// The index of the command that created the letter.
     pub index: u64,
 }

@@ -45,14 +45,17 @@ impl Letters {
             (None, Some(positions)) => {
                 let request = letters_request("--drop", &name, positions, all)?;
                 let dropped = client.post(&format!("{path}/drop"), &request).await;
-                print(&mut out, dropped.map_err(CallError::or_no)?, |_| "dropped")
+                print(&mut out, dropped.map_err(CallError::or_no)?, |_| "dropped".to_owned())
             }
             (None, None) if all => Err(Failure::error(format!(
                 "--all of what? synod agent letters {name} --retry --all"
             ))),
             (None, None) => {
                 let letters = client.get(&path).await.map_err(CallError::or_no)?;
-                print(&mut out, letters, |letter| &letter.reason)
+                print(&mut out, letters, |letter| match &letter.place {
+                    Some(place) => format!("{} at {place}", letter.reason),
+                    None => letter.reason.clone(),
+                })
             }
         }
     }
@@ -75,7 +78,7 @@ fn letters_request(
 fn print(
     out: &mut Out,
     letters: Vec<LetterInfo>,
-    note: fn(&LetterInfo) -> &str,
+    note: fn(&LetterInfo) -> String,
 ) -> Result<Verdict, Failure> {
     for letter in &letters {
         out.either(letter, format!("{}  {}  {}", letter.position, letter.event, note(letter)))?;

@@ -145,7 +145,11 @@ impl Host {
         self.answered_if(false, answer)
     }
 
-    fn send_answer(&mut self, is_open: bool, answer: frame::Answer) -> Result<Reply, Ball> {
+    pub(super) fn send_answer(
+        &mut self,
+        is_open: bool,
+        answer: frame::Answer,
+    ) -> Result<Reply, Ball> {
         if self.goals.holds_answer {
             self.run.add_answer(&answer);
             self.goals.held_answer = Some(answer);

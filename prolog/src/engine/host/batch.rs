@@ -14,9 +14,9 @@ use crate::engine::descriptors::{Descriptors, Left};
 use crate::engine::evaluator::Handled;
 use crate::engine::run::{CONFLICT_TIMEOUT, Mark, Phase, Proposed, conflict, unexpected};
 use crate::engine::{diagnostics, exit};
-use crate::frame::{Effect, Failed, FromEngine, Run, ToEngine, Trigger};
+use crate::frame::{Effect, Failed, FromEngine, Place, Run, ToEngine, Trigger};
 use crate::terms::errors::{self, Ball};
-use std::ops::Range;
+use std::ops::{ControlFlow, Range};
 use std::time::{Duration, Instant};
 use synod_term::Term;
 
@@ -81,6 +81,11 @@ pub(super) struct Batch {
 }
 
 impl Batch {
+    /// Has a copy of the engine run this trigger by itself.
+    pub(super) fn set_only(&mut self, trigger: Trigger) {
+        (self.items, self.first, self.ended) = (vec![trigger], 0, 0);
+    }
+
     /// The trigger whose handler runs.
     pub(super) fn handled_trigger(&self) -> Option<&Trigger> {
         self.items.get(self.first + self.ended)
@@ -98,7 +103,9 @@ impl Host {
                 exit::fail(exit::FILES, "too few files can be opened: a new engine continues");
             }
             while self.batch.first >= self.batch.items.len() {
-                self.fetch_batch();
+                if let ControlFlow::Break(reply) = self.fetch_batch() {
+                    return Ok(reply);
+                }
             }
             // What handlers read would be old. Each commit of a rebuild would take it for new.
             self.pull_if_behind();
@@ -143,8 +150,10 @@ impl Host {
         self.batch.has_passed_limit |= errors::is_limit(ball);
     }
 
-    /// Ends a handler, which has failed if there is a message. Replies `stop` if the list ends here.
+    /// Ends a handler, which has failed if there is a message. Replies `stop` if the list ends here, and `explain` in a copy.
     pub(super) fn handler_ended(&mut self, failed: Option<String>) -> Result<Reply, Ball> {
+        let has_place = self.run.refusal.is_none()
+            && failed.as_deref().is_some_and(|it| ![UNHANDLED_GAP, UNHANDLED_LETTER].contains(&it));
         let failed = self.settle_refusal(self.batch.mark, failed);
         let failed = failed.or_else(|| self.violation().map(|ball| ball.to_string()));
         let printed = self.output.drain();
@@ -169,9 +178,13 @@ impl Host {
             self.undo_handler();
             return Ok(self.end_list());
         }
+        let place = match (has_place && fits).then(|| self.locate_failure()) {
+            Some(ControlFlow::Break(reply)) => return Ok(reply),
+            found => found.and_then(ControlFlow::continue_value).flatten(),
+        };
         self.batch.ended += 1;
         if let Some(text) = failed {
-            self.add_failure(text, has_passed_limit);
+            self.add_failure(text, has_passed_limit, place);
             if has_passed_limit {
                 return Ok(self.end_list());
             }
@@ -214,13 +227,13 @@ impl Host {
     }
 
     /// Rolls back the handler that has just ended, except its output, and notes that it has failed.
-    fn add_failure(&mut self, text: String, is_letter: bool) {
+    fn add_failure(&mut self, text: String, is_letter: bool, place: Option<Place>) {
         if let Some(mark) = self.batch.mark {
             self.run.roll_back(&mut self.facts, mark);
         }
         self.run.reserve(text.len());
         let item = u32::try_from(self.batch.first + self.batch.ended - 1).unwrap_or(u32::MAX);
-        self.batch.failed.push(Failed { item, text, is_letter });
+        self.batch.failed.push(Failed { item, text, is_letter, place });
     }
 
     /// Returns whether a handler may have behaved differently for lack of descriptors.
@@ -276,7 +289,8 @@ impl Host {
         self.batch.skipped.extend(u32::try_from(self.batch.first + self.batch.ended - 1));
     }
 
-    fn fetch_batch(&mut self) {
+    /// Breaks in a copy of the engine, with its reply.
+    fn fetch_batch(&mut self) -> ControlFlow<Reply> {
         if let Some(why) =
             self.renewal.reason(self.watchdog.excess_memory(), self.batch.descriptors.left())
         {
@@ -285,8 +299,8 @@ impl Host {
         self.watchdog.stop_timer();
         self.link.send(&FromEngine::Next);
         match self.link.receive() {
-            ToEngine::Triggers { batch, changes, items, watched, is_fixed } => {
-                self.batch.is_fixed = is_fixed;
+            ToEngine::Triggers { batch, changes, items, watched, is_fixed, locates } => {
+                (self.batch.is_fixed, self.explaining.locates) = (is_fixed, locates);
                 self.facts.watched.set_predicates(&watched);
                 self.watchdog.start_timer();
                 self.facts.apply(&changes);
@@ -294,8 +308,10 @@ impl Host {
                 self.batch.items = items;
                 self.batch.first = 0;
             }
+            ToEngine::Locate { trigger, counts } => self.locate_overrun(trigger, counts)?,
             other => unexpected("triggers", &other),
         }
+        ControlFlow::Continue(())
     }
 
     fn start_list(&mut self) {
@@ -383,7 +399,7 @@ impl Host {
     }
 
     /// Undoes all that the running handler has done.
-    fn undo_handler(&mut self) {
+    pub(super) fn undo_handler(&mut self) {
         if let Some(mark) = self.batch.mark {
             self.run.roll_back_all(&mut self.facts, mark);
         }
@@ -394,6 +410,7 @@ impl Host {
         self.batch.has_passed_limit = false;
         self.batch.has_lost_call = false;
         self.batch.callers.begin_handler();
+        self.explaining.exchanges.clear();
         self.asked.begin(false);
         self.facts.watched.begin_handler();
         self.watchdog.start_timer();
@@ -488,7 +505,7 @@ impl Host {
         self.facts.begin();
         self.run.clear();
         let item = u32::try_from(self.batch.first).unwrap_or(u32::MAX);
-        let failed = vec![Failed { item, text, is_letter: true }];
+        let failed = vec![Failed { item, text, is_letter: true, place: None }];
         let run = Run::Batch {
             batch: self.batch.number,
             first: item,

@@ -50,6 +50,10 @@ pub(super) struct Goals {
     /// How the goal has ended, if not by a lack of (further) answers.
     pub(super) end: Option<End>,
     pub(super) descriptors: Descriptors,
+    /// For an explanation: what is asked, why the caller may not ask it, and its limits.
+    pub(super) to_explain: Option<GoalKind>,
+    pub(super) refusal: Option<Ball>,
+    pub(super) limits: CallLimits,
     /// Whether the machine has got the goal, and so may have opened something.
     pub(super) is_in_machine: bool,
 }
@@ -130,6 +134,8 @@ impl Host {
                 is_transaction: matches!(kind, GoalKind::Transact),
                 gathers: matches!(kind, GoalKind::Call | GoalKind::Terms),
                 caller,
+                to_explain: matches!(kind, GoalKind::Why { .. } | GoalKind::Trace { .. })
+                    .then(|| kind.clone()),
                 descriptors: std::mem::take(&mut self.goals.descriptors),
                 ..Goals::default()
             };
@@ -230,6 +236,7 @@ impl Host {
 
     /// Limits the running goal, which is from elsewhere.
     fn limit_goal(&mut self, limits: CallLimits) {
+        self.goals.limits = limits;
         self.goals.left = (limits.answers > 0).then_some(limits.answers);
         self.watchdog.limit_time(limits.time);
         self.watchdog.limit_memory(limits.memory);

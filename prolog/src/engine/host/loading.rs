@@ -135,7 +135,9 @@ impl Host {
         let mut known = self.start.files.iter().chain(&self.loading.files);
         let known = known.find(|file| file.path == path);
         // A goal that consults a file wants it as it is now.
-        if let Some(file) = known.filter(|_| is_loading || path == self.start.program) {
+        if let Some(file) =
+            known.filter(|_| is_loading || self.is_trial() || path == self.start.program)
+        {
             return Some(file.bytes.clone());
         }
         let bytes = saved?;

@@ -13,11 +13,8 @@ use synod_core::kb::End;
 use synod_term::Term;
 
 impl Host {
-    /// Carries out a request, whose arguments it may take.
-    pub(crate) fn request(&mut self, name: &str, args: &mut [Term]) -> Result<Reply, Ball> {
-        if self.has_spellings {
-            conversions::adapt_swi(name, args);
-        }
+    /// Does the work of [`Host::request`].
+    pub(super) fn carry_out(&mut self, name: &str, args: &mut [Term]) -> Result<Reply, Ball> {
         match (name, args) {
             // The most frequent request: an answer for another agent, which may not be the last.
             ("v", values) => self.answered_values(true, values),
@@ -44,7 +41,12 @@ impl Host {
             ("has_refused", []) => self.end_tested_handler(),
 
             ("twin", []) => self.fork(),
-            ("permit", [called]) => self.permit_goal(called),
+            ("locate", []) => Ok(self.locate_tested()),
+            ("place", []) => Ok(self.tested_place()),
+            ("explain", []) => self.explain_goal(),
+            ("permit", [called]) => {
+                self.permit_goal(called).inspect_err(|it| self.goals.refusal = Some(it.clone()))
+            }
             ("goal_names", []) => self.goal_names(),
             ("last", [values]) => self.answered_values(false, arguments(values)),
             ("answer", [open, text, bindings, residuals]) => {

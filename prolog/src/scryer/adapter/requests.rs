@@ -43,6 +43,7 @@ impl Adapter {
             ("store", [request]) => self.store.request(request)?,
             ("store_changes", []) => Term::integer(self.store.changes()),
             ("source", [file]) => files.source(host, &chars(file))?,
+            ("line", [file, offset]) => files.line(&chars(file), index(offset)?),
             ("resolve", [file, path]) => files::resolve(file, path),
             ("library", [name]) => files.library(name)?,
             ("text", [text]) => files.file_of(&chars(text))?,

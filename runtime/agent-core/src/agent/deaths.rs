@@ -1,20 +1,31 @@
 //! What follows the end of an engine: a fresh one after a delay, a letter for the trigger that kills them, or a pause.
 
 use super::{Agent, Pending, Phase, Purpose};
-use crate::action::{Action, Failure, LettersFirst, Note, Question};
+use crate::action::{Action, Failure, LettersFirst, Note, Order, Question};
 use crate::input::View;
-use crate::letters::{Letters, NewLetter};
+use crate::letters::{Letters, NewLetter, storable};
 use crate::triggers::Item;
 use std::time::Duration;
 use synod_core::command::Command;
 use synod_core::kb::Position;
+use synod_core::time::Time;
 use synod_prolog::Death;
-use synod_prolog::frame::{Level, Trigger};
+use synod_prolog::frame::{Level, Place, Trigger};
 
 /// Deaths of engines on one trigger, after which it becomes a letter.
 const MAX_DEATHS: u32 = 3;
 /// The shortest and the longest delay before the next engine.
 const BACK_OFF: (Duration, Duration) = (Duration::from_millis(20), Duration::from_secs(5));
+/// The least time between two searches for where a handler passes a limit, unless they are for letters.
+const LOCATE_INTERVAL: Duration = Duration::from_secs(60);
+
+/// A trigger whose handler has passed the limit of time or of inferences. The next engine finds where.
+struct Overrun {
+    trigger: Trigger,
+    death: Death,
+    is_asked: bool,
+    place: Option<Place>,
+}
 
 /// How many engines have died.
 #[derive(Default)]
@@ -25,6 +36,8 @@ pub(super) struct Deaths {
     pub(super) on_load: u32,
     pub(super) on_engine: u32,
     pub(super) on_start: u32,
+    overrun: Option<Overrun>,
+    locates_from: Option<Time>,
 }
 
 impl Deaths {
@@ -46,10 +59,57 @@ impl<C: Clone> Agent<C> {
         match death {
             Death::Memory if is_used => self.note(Note::Died(death.to_string())),
             Death::Spent => {}
+            Death::Time | Death::Inferences => {
+                let place =
+                    self.note_overrun(death).map(|it| storable(&it, view.subjects().is_some()));
+                return self.engine_died_at(&death.to_string(), place);
+            }
             _ => return self.engine_died(&death.to_string()),
         }
         self.replace_engine(view);
         self.log(Level::Info, format!("the engine {death}; a fresh one goes on"));
+    }
+
+    /// Returns where the running handler has passed this limit before. That is looked for before its last run, or else
+    /// after its only one.
+    fn note_overrun(&mut self, death: Death) -> Option<Place> {
+        let ([item], 0) = (&self.queue.batch.items[..], self.queue.batch.done) else { return None };
+        let is_due = match item.trigger {
+            Trigger::Engine => self.deaths.on_engine + 1 == MAX_DEATHS,
+            Trigger::Start => self.deaths.on_start + 2 == MAX_DEATHS,
+            _ if item.position.is_some() => item.deaths + 2 == MAX_DEATHS,
+            _ => self.deaths.locates_from <= Some(self.now),
+        };
+        let known =
+            self.deaths.overrun.take().filter(|it| it.trigger == item.trigger && it.death == death);
+        if is_due {
+            self.deaths.overrun = Some(Overrun {
+                trigger: item.trigger.clone(),
+                death,
+                is_asked: false,
+                place: None,
+            });
+            self.deaths.locates_from = Some(self.now + LOCATE_INTERVAL);
+        }
+        known?.place
+    }
+
+    /// Returns the order to look for that place, once.
+    pub(super) fn overrun_to_locate(&mut self) -> Option<Order> {
+        let overrun = self.deaths.overrun.as_mut().filter(|it| !it.is_asked)?;
+        overrun.is_asked = true;
+        Some(Order::Locate(overrun.trigger.clone(), overrun.death == Death::Inferences))
+    }
+
+    pub(super) fn on_located(&mut self, view: &impl View, place: Option<Place>) {
+        let (Some(overrun), Some(place)) = (&mut self.deaths.overrun, place) else { return };
+        let text = format!(
+            "a handler {} at {}",
+            overrun.death,
+            storable(&place, view.subjects().is_some())
+        );
+        overrun.place = Some(place);
+        self.log(Level::Error, text);
     }
 
     /// Has a fresh engine handle what is left of the batch.
@@ -79,6 +139,10 @@ impl<C: Clone> Agent<C> {
     }
 
     pub(super) fn engine_died(&mut self, why: &str) {
+        self.engine_died_at(why, None);
+    }
+
+    fn engine_died_at(&mut self, why: &str, place: Option<String>) {
         let delay = back_off(&mut self.deaths.in_a_row);
         self.end_engine(delay);
         self.note(Note::Died(why.to_owned()));
@@ -102,8 +166,11 @@ impl<C: Clone> Agent<C> {
         if *deaths < MAX_DEATHS {
             return self.keep_suspect(item);
         }
-        match NewLetter::of(&item.trigger, format!("three engines died on it; the last one {why}"))
-        {
+        match NewLetter::of(
+            &item.trigger,
+            format!("three engines died on it; the last one {why}"),
+            place,
+        ) {
             Some(letter) => self.ask(Question::Letters(None), Pending::Letter(item, letter)),
             None => self.log(Level::Error, "on(engine) killed three engines and is passed over"),
         }

@@ -56,6 +56,8 @@ impl Serving {
 enum Next {
     Batch(Vec<Item>),
     Letter,
+    /// The search for where a handler has passed a limit.
+    Locate(Box<Order>),
     /// That depends on the changes after this index.
     Unread(u64),
     /// What waits is for an engine with newer modules.
@@ -80,6 +82,11 @@ impl<C: Clone> Agent<C> {
         }
         match self.next(view, serving) {
             Next::Batch(items) => self.send(view, items),
+            Next::Locate(order) => {
+                self.with_engine(|it| it.is_idle = false);
+                self.hear_engine();
+                self.order(*order);
+            }
             Next::Letter => self.ask(Question::Letters(self.retries.next()), Pending::Retry),
             Next::Unread(after) => self.ask(Question::Changes(after), Pending::Batch(after)),
             Next::Renewal if self.next_engine.is_none() => {
@@ -106,6 +113,9 @@ impl<C: Clone> Agent<C> {
         }
         if !serving.has_had_batch && !self.deaths.skips_engine() {
             return alone(Trigger::Engine);
+        }
+        if let Some(order) = self.overrun_to_locate() {
+            return Next::Locate(Box::new(order));
         }
         if !self.is_started {
             return alone(Trigger::Start);

@@ -3,7 +3,7 @@
 use super::{Agent, Pending, Purpose};
 use crate::action::{Action, Failure, Note, Order, Question};
 use crate::input::{LoadReason, Release, Verdict, View};
-use crate::letters::{Letters, NewLetter, recorded};
+use crate::letters::{Letters, NewLetter, recorded, storable};
 use crate::reports::Endings;
 use crate::triggers::{Item, MAX_TIMERS};
 use std::ops::Range;
@@ -56,6 +56,7 @@ impl<C: Clone> Agent<C> {
                 self.ask(Question::Turn(draft, None), Pending::Run(run));
             }
             FromEngine::Effects { run, effects } => self.record(view, self.proposal(run, effects)),
+            FromEngine::Located { place } => self.on_located(view, place),
             FromEngine::Renew { why } => {
                 self.log(Level::Info, format!("the engine is renewed: {why:?}"));
                 if self.next_engine.is_none() {
@@ -159,7 +160,7 @@ impl<C: Clone> Agent<C> {
             Ok(reservation) => reservation,
             Err(outcome) => return self.order(Order::Outcome(*number, outcome)),
         };
-        run.letter = self.letter_of(&run);
+        run.letter = self.letter_of(view, &run);
         if run.letter.is_some() {
             return self.ask(Question::Letters(None), Pending::Run(run));
         }
@@ -176,14 +177,15 @@ impl<C: Clone> Agent<C> {
         self.commit_run(view, run, Command::Transact(transaction));
     }
 
-    fn letter_of(&self, run: &Proposal) -> Option<NewLetter> {
+    fn letter_of(&self, view: &impl View, run: &Proposal) -> Option<NewLetter> {
         let failure = run.failed.iter().find(|failure| failure.is_letter)?;
         let why = match self.program.letters {
             true => "its handler did not succeed",
             false => "it cannot be handled, even by itself",
         };
         let item = self.queue.batch.items.get(failure.item as usize)?;
-        NewLetter::of(&item.trigger, format!("{why}: {}", failure.text))
+        let place = failure.place.as_ref().map(|it| storable(it, view.subjects().is_some()));
+        NewLetter::of(&item.trigger, format!("{why}: {}", failure.text), place)
     }
 
     /// Commits the letter of a run in place of its writes.
@@ -265,7 +267,7 @@ impl<C: Clone> Agent<C> {
             self.tenure.cursor = self.cursor_after(&run).unwrap_or(self.tenure.cursor);
         }
         if !run.items.is_empty() {
-            self.mark_handled(&run);
+            self.mark_handled(view, &run);
         }
         run.letter.iter().for_each(|letter| self.log_letter(letter));
         run.effects.into_iter().for_each(|effect| self.perform(effect));
@@ -277,14 +279,15 @@ impl<C: Clone> Agent<C> {
         }
     }
 
-    fn mark_handled(&mut self, run: &Proposal) {
+    fn mark_handled(&mut self, view: &impl View, run: &Proposal) {
         let batch = &mut self.queue.batch;
         batch.done = batch.done.max(run.items.end);
         let (first, done) = (run.items.start as u32, run.items.len() as u32);
         self.failures.note(&batch.items, done, first, &run.failed, &run.skipped);
         let failed =
             run.failed.iter().filter_map(|it| Some((it, batch.items.get(it.item as usize)?)));
-        let (failures, lines): (Vec<Failure>, Vec<Note>) = failed.map(report).unzip();
+        let (failures, lines): (Vec<Failure>, Vec<Note>) =
+            failed.map(|it| report(view, it)).unzip();
         let mut notes = vec![Note::Handled(done.into(), failures)];
         notes.extend(lines);
         if let Some(of) = &self.settings.options.rebuild {
@@ -339,7 +342,7 @@ impl<C: Clone> Agent<C> {
 }
 
 /// Returns what is counted of a handler that has not succeeded, and what is logged.
-fn report((failed, item): (&Failed, &Item)) -> (Failure, Note) {
+fn report(view: &impl View, (failed, item): (&Failed, &Item)) -> (Failure, Note) {
     let mut of = trigger_term(&item.trigger).map_or_else(String::new, |term| text_of(&term));
     if of.len() > MAX_TEXT_BYTES {
         of.truncate(of.floor_char_boundary(MAX_TEXT_BYTES));
@@ -350,7 +353,10 @@ fn report((failed, item): (&Failed, &Item)) -> (Failure, Note) {
         _ => 0,
     };
     let skipped = item.position.filter(|_| !failed.is_letter).map(|(at, _)| at);
-    let line = format!("the handler of {of} did not succeed: {}", failed.text);
+    let mut line = format!("the handler of {of} did not succeed: {}", failed.text);
+    line.extend(
+        failed.place.iter().map(|it| format!(" at {}", storable(it, view.subjects().is_some()))),
+    );
     // The text is the ball as a written term.
     let is_error = failed.text.starts_with("error(");
     (Failure { skipped, is_error, missed }, Note::Log(Level::Error, line))

@@ -43,6 +43,8 @@ fn as_known_here(
 ) -> Option<Handler> {
     for why in handler.letters.values_mut() {
         *why = space.subjects().open_text(why).unwrap_or_else(|| "forgotten".to_owned());
+        // A sender need not have the right to see rules and values.
+        why.truncate(synod_agent_core::reason_and_place(why).0.len());
     }
     let is_member =
         |node: &String| space.membership().members().values().any(|it| it.node == *node);

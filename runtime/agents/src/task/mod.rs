@@ -152,10 +152,13 @@ impl Task {
                     subjects.map(|of| -> Seal { Box::new(move |it| of.seal_text(it, &about)) });
                 self.handle.log.set_seal(seal);
                 let (changes, watched) = (engine.changes()?, engine.watched(&self.name));
-                let is_fixed = false;
+                let (is_fixed, locates) = (false, true);
                 engine
-                    .send(&ToEngine::Triggers { batch, changes, items, watched, is_fixed })
+                    .send(&ToEngine::Triggers { batch, changes, items, watched, is_fixed, locates })
                     .await?;
+            }
+            Order::Locate(trigger, counts) => {
+                engine.send(&ToEngine::Locate { trigger, counts }).await?
             }
             Order::Outcome(proposal, outcome) => engine.send_outcome(proposal, outcome).await?,
             Order::Refuse(proposal, why) => {

@@ -38,7 +38,7 @@ export function letters(api) {
     count.textContent = all.length > MOST ? `the first ${MOST} of ${all.length}` : String(all.length || 'none');
     buttons.hidden = all.length === 0;
     sync(list, all.slice(0, MOST), (letter) => letter.position, (letter) => h('li', {},
-      h('code', {}, letter.event), h('span', { class: 'reason' }, letter.reason),
+      h('code', {}, letter.event), h('span', { class: 'reason' }, letter.place ? `${letter.reason} at ${letter.place}` : letter.reason),
       h('span', { class: 'buttons' },
         h('button', { type: 'button', onclick: () => act('retry', { positions: [letter.position] }) }, 'Retry'),
         carefulButton('Drop', 'Drop it?', () => act('drop', { positions: [letter.position] })))));

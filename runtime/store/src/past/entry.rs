@@ -156,7 +156,8 @@ pub(super) fn describe_command(
         Command::Letter(letter) => {
             "letter".clone_into(&mut entry.kind);
             let (event, reason) = (opener.shown(&letter.event), opener.reason(letter.reason));
-            entry.what = Some(format!("{event} could not be handled: {reason}"));
+            entry.what =
+                Some(format!("{event} could not be handled: {}", reason.replace('\n', "; ")));
             of_agent(entry, letter.agent);
         }
         Command::Release { agent, epoch } => {

@@ -205,6 +205,7 @@ impl Engine {
             items,
             watched,
             is_fixed: true,
+            locates: false,
         })?;
         while !self.is_idle && !handled.is_over {
             let frame = self.process.receive()?;

@@ -102,6 +102,7 @@ impl Engine {
                         item: self.first,
                         text: "thrown".to_owned(),
                         is_letter: true,
+                        place: None,
                     });
                     done = 1;
                 }

@@ -242,6 +242,7 @@ impl Shell {
                 }
                 engine.take_batch(number, triggers);
             }
+            Order::Locate(..) => engine.take_batch(0, Vec::new()),
             Order::Outcome(_, outcome) => engine.take_outcome(&outcome),
             Order::Refuse(..) => {
                 engine.take_outcome(&frame::Outcome::Refused { error: Vec::new() })

@@ -1,0 +1,52 @@
+//! Where a handler has failed, thrown or passed a limit.
+
+use super::text::readable;
+use super::tree::{Kind, Tree};
+use crate::frame::Place;
+use std::path::Path;
+
+/// The most clauses that a place names, and the most calls among which they are looked for.
+const MAX_CLAUSES: usize = 5;
+const MAX_CALLS: usize = 200;
+
+/// Returns the innermost call that has failed, along the clauses that got furthest. Of equals the last counts, since
+/// earlier ones tend to be special cases.
+pub(crate) fn failed_call(tree: &Tree) -> Option<usize> {
+    let inner = |call: &usize| {
+        let attempts = tree.failed_attempts(&tree.calls[*call]).iter();
+        attempts.filter_map(|it| tree.attempts[*it].furthest).max_by_key(|it| tree.held_before(*it))
+    };
+    std::iter::successors(tree.attempts[0].furthest, inner).last()
+}
+
+/// Returns the place of a call, if it is in a clause. Files are named from the program's folder, and others without theirs.
+pub(crate) fn place(tree: &Tree, call: usize, program: &Path) -> Option<Place> {
+    let mut clauses = Vec::new();
+    for inner in tree.ancestors(call).take(MAX_CALLS) {
+        let attempt = tree.attempt_at(tree.calls[inner].at);
+        let of = attempt.call.map(|it| &tree.calls[it]).filter(|it| it.kind == Kind::Rule);
+        clauses.extend(of.map(|it| (&it.predicate, &attempt.file, attempt.line)));
+    }
+    clauses.dedup();
+    let folder = program.parent()?;
+    let named = clauses.into_iter().take(MAX_CLAUSES).map(|(predicate, file, line)| {
+        let file = Path::new(&**file);
+        match line {
+            0 => predicate.to_string(),
+            _ => format!(
+                "{predicate} ({}:{line})",
+                file.strip_prefix(folder)
+                    .unwrap_or(file.file_name().map_or(file, Path::new))
+                    .display()
+            ),
+        }
+    });
+    let (clauses, call): (Vec<_>, _) = (named.collect(), &tree.calls[call]);
+    // A condition has the text of its negation.
+    let goal = Some(readable(&call.goal));
+    (!clauses.is_empty() && call.kind != Kind::If).then(|| Place {
+        goal,
+        predicate: call.predicate.to_string(),
+        clauses,
+    })
+}

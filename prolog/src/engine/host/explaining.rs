@@ -1,0 +1,272 @@
+//! The engine's side of explanations: it has copies of itself run a goal or a handler ([`super::trial`]), and judges what they find.
+
+use super::trial::{Exchange, Purpose, Trial, is_outward};
+use super::{Host, Reply};
+use crate::engine::explain::copy::{self, Forked};
+use crate::engine::{conversions, exit};
+use crate::frame::{
+    Answer, Explanation, Finding, FromEngine, GoalKind, Place, Port, Step, StepKind, Trigger,
+    Verdict,
+};
+use crate::terms::errors::{self, Ball};
+use std::ops::ControlFlow::{self, Break, Continue};
+use std::os::unix::process::ExitStatusExt;
+use std::process::ExitStatus;
+use std::time::{Duration, Instant};
+use synod_term::Term;
+
+/// The time of an interpreted run, if it is not that of the program's own limit.
+const MAX_TIME: Duration = Duration::from_secs(5);
+/// How often a run begins anew, each time leaving another heavy call to the machine.
+const MAX_TRIALS: usize = 5;
+/// How long failed handlers may be run again in a row. The node bears ten seconds of silence.
+const BURST: Duration = Duration::from_secs(8);
+/// What each such run counts for at least, and how many times as long it takes to earn that again.
+const MIN_COST: Duration = Duration::from_secs(1);
+const REST: u32 = 20;
+/// The most replies from outside that are kept for a handler's second run.
+const MAX_EXCHANGES: usize = 32;
+
+#[derive(Default)]
+pub(super) struct Explaining {
+    /// Whether the node wants the places of failures.
+    pub(super) locates: bool,
+    /// When all time that was spent on them is earned again.
+    rested_at: Option<Instant>,
+    /// Where the last handler of a test has failed.
+    tested: Option<Place>,
+    /// What the running handler has asked of others.
+    pub(super) exchanges: Vec<Exchange>,
+}
+
+/// What the last copy has found.
+#[derive(Default)]
+struct Found {
+    ending: Option<(Verdict, String, String)>,
+    steps: Vec<Step>,
+    incomplete: Option<String>,
+    place: Option<Place>,
+    status: ExitStatus,
+}
+
+impl Found {
+    /// Returns why the run has no ending.
+    fn why_stopped(&self) -> String {
+        match (self.status.code(), self.status.signal()) {
+            (_, Some(libc::SIGSYS)) => {
+                "it would use a file, a socket or another program".to_owned()
+            }
+            (Some(exit::TIME | exit::MEMORY | exit::INFERENCES), _) => {
+                format!("it {}", crate::Death::from(self.status))
+            }
+            _ => "its steps cannot be followed".to_owned(),
+        }
+    }
+}
+
+/// In the copy, this breaks with the reply that has the machine start the interpreter.
+type InEngine<T> = ControlFlow<Reply, T>;
+
+impl Host {
+    /// Carries out a request, whose arguments it may take.
+    pub(crate) fn request(&mut self, name: &str, args: &mut [Term]) -> Result<Reply, Ball> {
+        if self.has_spellings {
+            conversions::adapt_swi(name, args);
+        }
+        if self.trial.is_some() {
+            return self.request_in_trial(name, args);
+        }
+        let reply = self.carry_out(name, args);
+        let Explaining { locates, exchanges, .. } = &mut self.explaining;
+        if *locates && is_outward(name) && exchanges.len() < MAX_EXCHANGES {
+            exchanges.push(Exchange::new(name, args, &reply));
+        }
+        reply
+    }
+
+    fn try_out(&mut self, purpose: &Purpose, time: Duration) -> InEngine<Found> {
+        let (began, mut native, mut is_unsure) = (Instant::now(), Vec::new(), false);
+        let is_goal = !matches!(purpose, Purpose::Failure | Purpose::Overrun { .. });
+        let shared = if is_goal { self.link.descriptors().to_vec() } else { Vec::new() };
+        let mut found = Found::default();
+        for _ in 0..MAX_TRIALS {
+            let (mut heavy, mut new) = (None, Found::default());
+            let note = |finding| match finding {
+                Finding::Ended { verdict, goal, essence } => {
+                    new.ending = Some((verdict, goal, essence))
+                }
+                Finding::Step { step } => new.steps.push(step),
+                Finding::Proof { steps, incomplete } => {
+                    (new.steps, new.incomplete) = (steps, incomplete)
+                }
+                Finding::Omitted { why } => new.incomplete = Some(why),
+                Finding::At { place } => new.place = place,
+                Finding::Heavy { call, place } => heavy = Some((call as usize, place)),
+                Finding::Unsure => is_unsure = true,
+            };
+            self.watchdog.stop_timer();
+            // Otherwise the copy might find it locked by a thread that it does not have.
+            let waiting = self.link.lock();
+            let (left, bytes) =
+                (time.saturating_sub(began.elapsed()), self.start.limits.memory_bytes);
+            let forked = copy::fork(left, least(bytes, self.goals.limits.memory), &shared, note);
+            drop(waiting);
+            match forked {
+                Ok(Forked::Copy(findings)) => {
+                    let exchanges = std::mem::take(&mut self.explaining.exchanges);
+                    self.begin_trial(Trial::new(purpose.clone(), findings, native, exchanges));
+                    return Break(Reply::Term(Term::atom("explain")));
+                }
+                // Of a handler without end, the first trace shows most.
+                Ok(Forked::Engine(status)) if new.ending.is_none() && !found.steps.is_empty() => {
+                    found.status = status
+                }
+                Ok(Forked::Engine(status)) => found = Found { status, ..new },
+                Err(_) => break,
+            }
+            if is_goal {
+                // The node may still know the copy's calls.
+                self.next_call += 1 << 24;
+            }
+            let Some(heavy) = heavy else { break };
+            // The calls after it get other numbers.
+            native.retain(|(call, _)| *call < heavy.0);
+            native.push(heavy);
+        }
+        self.watchdog.start_timer();
+        if is_unsure {
+            // The same error vouches for the place, though not for the values. Another failure vouches for nothing.
+            let has_thrown = matches!(found.ending, Some((Verdict::Threw { .. }, ..)));
+            found.place = found.place.filter(|_| has_thrown).map(|it| Place { goal: None, ..it });
+        }
+        Continue(found)
+    }
+
+    /// Returns the time limit of what runs.
+    fn time_limit(&self) -> Option<Duration> {
+        let millis = least(self.start.limits.time_ms, self.goals.limits.time);
+        (millis > 0).then(|| Duration::from_millis(millis))
+    }
+
+    /// Finds where the running handler has failed or thrown, if there is time for that.
+    pub(super) fn locate_failure(&mut self) -> InEngine<Option<Place>> {
+        let began = Instant::now();
+        let rested_at = self.explaining.rested_at.unwrap_or(began).max(began);
+        let left = BURST.saturating_sub((rested_at - began) / REST);
+        if !self.explaining.locates || left < MIN_COST {
+            return Continue(None);
+        }
+        let found = self.try_out(&Purpose::Failure, left.min(MAX_TIME))?;
+        self.explaining.rested_at = Some(rested_at + began.elapsed().max(MIN_COST) * REST);
+        Continue(found.place)
+    }
+
+    /// The same for the handler that a test has just rolled back.
+    pub(super) fn locate_tested(&mut self) -> Reply {
+        let found = self.try_out(&Purpose::Failure, MAX_TIME);
+        found
+            .map_continue(|it| self.explaining.tested = it.place)
+            .break_value()
+            .unwrap_or(Reply::Done)
+    }
+
+    /// Replies that place as `at(Text)`, if it was found.
+    pub(super) fn tested_place(&mut self) -> Reply {
+        let at = |place: Place| Term::structure("at", [Term::string(place.to_string())]);
+        Reply::Term(self.explaining.tested.take().map_or(Term::EMPTY, at))
+    }
+
+    /// Tells the node where a handler is when it passes the limit at which another engine has died.
+    pub(super) fn locate_overrun(&mut self, trigger: Trigger, counts: bool) -> InEngine<()> {
+        let (inferences, status) =
+            if counts { (self.start.limits.inferences, exit::INFERENCES) } else { (0, exit::TIME) };
+        let time = self.time_limit().unwrap_or(MAX_TIME);
+        let found =
+            self.try_out(&Purpose::Overrun { trigger, inferences, time }, time + MAX_TIME)?;
+        let place = found.place.filter(|_| found.status.code() == Some(status));
+        self.link.send(&FromEngine::Located { place });
+        Continue(())
+    }
+
+    /// Answers the running goal with its proof or its trace.
+    pub(super) fn explain_goal(&mut self) -> Result<Reply, Ball> {
+        let most = |steps: u32| steps.clamp(1, Explanation::MAX_STEPS) as usize;
+        let explained = match (self.goals.to_explain.take(), self.goals.refusal.take()) {
+            (_, Some(ball)) => Continue(Err(ball)),
+            (Some(GoalKind::Why { max_steps }), _) => self.prove(most(max_steps)),
+            (Some(GoalKind::Trace { triggers, time, max_steps }), _) => {
+                self.batch.time = time;
+                self.trace(triggers, most(max_steps)).map_continue(Ok)
+            }
+            _ => return Err(errors::system("there is nothing to explain")),
+        };
+        match explained {
+            Break(reply) => Ok(reply),
+            Continue(Ok(explanation)) => {
+                let (text, bindings, residuals) = Default::default();
+                self.send_answer(
+                    false,
+                    Answer { text, bindings, residuals, term: Some(explanation.encode()) },
+                )
+            }
+            Continue(Err(ball)) => {
+                self.goal_threw(ball.to_string(), Some(&ball));
+                Ok(Reply::Done)
+            }
+        }
+    }
+
+    /// The verdict is the machine's. The interpreter's steps count only if it comes to the same end.
+    fn prove(&mut self, max_steps: usize) -> InEngine<Result<Explanation, Ball>> {
+        let time = self.time_limit().unwrap_or(Duration::from_secs(u32::MAX.into()));
+        let began = Instant::now();
+        let real = self.try_out(&Purpose::Verdict { time }, time + MAX_TIME)?;
+        let refused = |why| Continue(Err(errors::permission("explain", "goal", Term::string(why))));
+        let (verdict, goal, essence) = match (real.ending.clone(), real.status.code()) {
+            (Some((Verdict::Stopped { why }, ..)), _) => return refused(why),
+            (Some(ending), _) => ending,
+            (None, Some(status @ (exit::TIME | exit::MEMORY | exit::INFERENCES))) => {
+                exit::with(status)
+            }
+            (None, _) => return refused(real.why_stopped()),
+        };
+        let why = if self.goals.caller.is_some() && self.loading.access.hides_rules() {
+            "the program exports its answers, and not its rules".to_owned()
+        } else {
+            let left = time.min(4 * MAX_TIME + 2 * began.elapsed()).saturating_sub(began.elapsed());
+            let found = self.try_out(&Purpose::Proof { max_steps }, left.max(MAX_TIME))?;
+            match &found.ending {
+                Some((_, _, same)) if *same == essence && !found.steps.is_empty() => {
+                    let Found { steps, incomplete, .. } = found;
+                    return Continue(Ok(Explanation { verdict, steps, incomplete }));
+                }
+                Some(_) => "a second run, step by step, has ended otherwise".to_owned(),
+                None => {
+                    format!("a second run, step by step, was given up: {}", found.why_stopped())
+                }
+            }
+        };
+        let port = match verdict {
+            Verdict::True => Port::Exit,
+            Verdict::False => Port::Fail,
+            _ => Port::Throw,
+        };
+        let steps = vec![Step { is_cut: true, ..Step::new(StepKind::Rule, port, goal) }];
+        Continue(Ok(Explanation { verdict, steps, incomplete: Some(why) }))
+    }
+
+    fn trace(&mut self, mut triggers: Vec<Trigger>, max_steps: usize) -> InEngine<Explanation> {
+        // An engine for goals has run it after loading.
+        triggers.retain(|it| *it != Trigger::Engine);
+        let time = self.time_limit().unwrap_or(12 * MAX_TIME);
+        let found = self.try_out(&Purpose::Trace { triggers, max_steps }, time + MAX_TIME)?;
+        let stopped = Verdict::Stopped { why: found.why_stopped() };
+        let Found { ending, steps, incomplete, .. } = found;
+        Continue(Explanation { verdict: ending.map_or(stopped, |it| it.0), steps, incomplete })
+    }
+}
+
+/// Returns the lower of two limits, where 0 is none.
+fn least(a: u64, b: u64) -> u64 {
+    if a == 0 || b == 0 { a.max(b) } else { a.min(b) }
+}

@@ -1,0 +1,390 @@
+//! The host in a copy of the engine that runs a goal or a handler for an explanation. Nothing is committed, and nobody is called twice.
+
+mod steps;
+
+use super::{Host, Reply};
+use crate::engine::exit;
+use crate::engine::explain::copy;
+use crate::engine::explain::place::{failed_call, place};
+use crate::engine::explain::proof::{Root, proof};
+use crate::engine::explain::tables::Tables;
+use crate::engine::explain::text::{readable, shortened};
+use crate::engine::explain::trace::{ROLLBACK, Trace};
+use crate::engine::explain::tree::Tree;
+use crate::engine::run::{Mark, Phase};
+use crate::frame::{Effect, Finding, Frame, Place, Port, Role, Step, StepKind, Trigger, Verdict};
+use crate::terms::arguments::{arguments, chars, index};
+use crate::terms::errors::Ball;
+use std::collections::{BTreeMap, VecDeque};
+use std::io::PipeWriter;
+use std::path::Path;
+use std::sync::Arc;
+use std::time::Duration;
+use synod_core::transaction::Savepoint;
+use synod_term::Term;
+
+/// What a copy is to find out.
+#[derive(Clone)]
+pub(super) enum Purpose {
+    /// How a goal ends in the machine.
+    Verdict {
+        time: Duration,
+    },
+    Proof {
+        max_steps: usize,
+    },
+    Trace {
+        triggers: Vec<Trigger>,
+        max_steps: usize,
+    },
+    /// Where the handler that has just ended has failed or thrown.
+    Failure,
+    /// Where a handler is after this time, or these inferences if they are not 0.
+    Overrun {
+        trigger: Trigger,
+        inferences: u64,
+        time: Duration,
+    },
+}
+
+/// A request that has left the engine, and its reply.
+pub(super) struct Exchange(String, Vec<Term>, Result<Option<Term>, Ball>);
+
+impl Exchange {
+    pub(super) fn new(name: &str, args: &[Term], reply: &Result<Reply, Ball>) -> Self {
+        let term =
+            |reply: &Reply| if let Reply::Term(term) = reply { Some(term.clone()) } else { None };
+        Self(name.to_owned(), args.to_vec(), reply.as_ref().map(term).map_err(Ball::clone))
+    }
+}
+
+/// Whether a request is answered from outside of the engine.
+pub(super) fn is_outward(name: &str) -> bool {
+    matches!(
+        name,
+        "call"
+            | "call_more"
+            | "call_all"
+            | "udp_request"
+            | "http"
+            | "outside"
+            | "other_outside"
+            | "failed_outside"
+            | "capability"
+            | "about"
+            | "fate"
+    )
+}
+
+/// The state of a copy.
+pub(super) struct Trial {
+    purpose: Purpose,
+    findings: PipeWriter,
+    /// The calls that earlier copies have found too heavy, each with a place inside of it.
+    native: Vec<(usize, Option<Place>)>,
+    exchanges: VecDeque<Exchange>,
+    tree: Tree,
+    tables: Tables,
+    trace: Trace,
+    /// How often each predicate was called.
+    counts: BTreeMap<Arc<str>, usize>,
+    /// How many steps of a trace there were: writes and effects, and others.
+    traced: [usize; 2],
+    /// The handlers that are still to run, and the state before the running one.
+    triggers: VecDeque<Trigger>,
+    mark: Option<Mark>,
+    /// How the handler's first run has ended, and how much it had written.
+    first: (String, Option<Savepoint>),
+    root: Option<Root>,
+}
+
+impl Trial {
+    pub(super) fn new(
+        purpose: Purpose,
+        findings: PipeWriter,
+        native: Vec<(usize, Option<Place>)>,
+        exchanges: Vec<Exchange>,
+    ) -> Self {
+        let (tables, trace, counts, traced, triggers, mark, first, root) = Default::default();
+        let (exchanges, tree) = (exchanges.into(), Tree::new());
+        Self {
+            purpose,
+            findings,
+            native,
+            exchanges,
+            tree,
+            tables,
+            trace,
+            counts,
+            traced,
+            triggers,
+            mark,
+            first,
+            root,
+        }
+    }
+
+    fn tell(&mut self, finding: &Finding) {
+        if finding.write_to(&mut self.findings).is_err() {
+            exit::success();
+        }
+    }
+
+    /// Ends the copy before something that it must not do.
+    fn stop(&mut self, action: &str) -> ! {
+        let who =
+            if self.triggers.is_empty() { "it" } else { "an earlier handler of the same commit" };
+        let verdict = Verdict::Stopped { why: format!("{who} would {action}") };
+        self.tell(&Finding::Ended { verdict, goal: String::new(), essence: String::new() });
+        exit::success()
+    }
+
+    fn is_tracing(&self) -> bool {
+        matches!(self.purpose, Purpose::Trace { .. }) && self.triggers.is_empty()
+    }
+}
+
+impl Host {
+    /// Whether this is a copy for an explanation.
+    pub(crate) fn is_trial(&self) -> bool {
+        self.trial.is_some()
+    }
+
+    pub(super) fn begin_trial(&mut self, mut trial: Trial) {
+        match &trial.purpose {
+            Purpose::Verdict { .. } | Purpose::Proof { .. } => self.run.phase = Phase::Transaction,
+            Purpose::Failure => {
+                trial.first.1 = self.run.recorded.is_none().then(|| self.facts.savepoint());
+                trial.triggers.extend(self.batch.handled_trigger().cloned());
+                self.undo_handler();
+            }
+            Purpose::Overrun { trigger, .. } => {
+                trial.triggers.push_back(trigger.clone());
+                self.facts.begin();
+                self.run.phase = Phase::Handler;
+            }
+            Purpose::Trace { triggers, .. } => {
+                trial.triggers.extend(triggers.iter().cloned());
+                self.start.role =
+                    Role::Agent { name: self.agent().to_owned(), epoch: 0, first: false };
+                self.run.phase = Phase::Handler;
+            }
+        }
+        self.trial = Some(Box::new(trial));
+    }
+
+    pub(super) fn request_in_trial(
+        &mut self,
+        name: &str,
+        args: &mut [Term],
+    ) -> Result<Reply, Ball> {
+        let Some(mut trial) = self.trial.take() else { exit::success() };
+        let mut done = |finding: Option<Finding>| {
+            finding.iter().for_each(|it| trial.tell(it));
+            Ok(Reply::Done)
+        };
+        let reply = match (name, args) {
+            ("unsure", []) => done(Some(Finding::Unsure)),
+            ("step", [step, term @ ..]) => {
+                self.step(&mut trial, step, term.first_mut()).map(Reply::Term)
+            }
+            ("task", []) => Ok(Reply::Term(self.next_task(&mut trial))),
+            ("trigger", []) => Ok(Reply::Triggers(0..1)),
+            ("needs_clauses", []) => Ok((!matches!(trial.purpose, Purpose::Verdict { .. })).into()),
+            ("first", [outcome]) => {
+                trial.first.0 = ending(outcome).2;
+                Ok(Reply::Done)
+            }
+            ("ended", [outcome, point]) => {
+                self.end_run(&mut trial, outcome, index(point).unwrap_or(0));
+                Ok(Reply::Done)
+            }
+            ("give_up", []) => exit::success(),
+            ("halt", _) => trial.stop("halt"),
+            (_, args) => self.request_of_program(&mut trial, name, args),
+        };
+        trial.send_trace();
+        self.trial = Some(trial);
+        reply
+    }
+
+    fn request_of_program(
+        &mut self,
+        trial: &mut Trial,
+        name: &str,
+        args: &mut [Term],
+    ) -> Result<Reply, Ball> {
+        let is_goal = matches!(trial.purpose, Purpose::Verdict { .. } | Purpose::Proof { .. });
+        match (name, &trial.purpose) {
+            // The node has brought the replica up to date, and both runs have to see the same.
+            ("linearizable", _) if is_goal => return Ok(Reply::Done),
+            ("call_close", _) if !is_goal => return Ok(Reply::Done),
+            ("other_outside", Purpose::Trace { .. }) => return Ok(Reply::Done),
+            (_, Purpose::Failure | Purpose::Overrun { .. }) if is_outward(name) => {
+                let known = trial.exchanges.pop_front().filter(|it| it.0 == name && it.1 == args);
+                let Some(Exchange(.., reply)) = known else { exit::success() };
+                return reply.map(|term| term.map_or(Reply::Done, Reply::Term));
+            }
+            ("http" | "udp_request", _) => trial.stop("call another system"),
+            ("call" | "call_all", Purpose::Trace { .. }) => trial.stop("call another agent"),
+            ("capability", _) if args.len() > 1 => trial.stop("store a file"),
+            ("outside", _) if is_goal => trial.stop("call once_outside/2"),
+            ("as_of", _) if is_goal => self.run.phase = Phase::Goal,
+            _ => {}
+        }
+        let asked = trial.is_tracing().then(|| args.to_vec());
+        let before = self.run.mark(&self.facts);
+        let reply = copy::talking(|| self.carry_out(name, args));
+        let has_written = self.facts.savepoint() != before.savepoint;
+        if is_goal {
+            self.run.phase = Phase::Transaction;
+            // It would learn for free what comes of a write.
+            if has_written && self.goals.caller.is_some() {
+                trial.stop("write");
+            }
+        }
+        if name == "outside" && !matches!(reply, Ok(Reply::Term(Term::Compound(..)))) {
+            trial.stop("call once_outside/2, whose answer is not kept");
+        }
+        if let (Some(args), Ok(reply)) = (asked, &reply) {
+            let effect = self.run.effects_since(before).first();
+            if has_written || effect.is_some() || matches!(name, "reply" | "rollback") {
+                let (kind, goal) = action(name, args, reply, effect);
+                trial.trace.act(&trial.tree, kind, shortened(goal.to_string()));
+            }
+        }
+        reply
+    }
+
+    fn next_task(&mut self, trial: &mut Trial) -> Term {
+        if let Some(trigger) = trial.triggers.pop_front() {
+            self.batch.set_only(trigger);
+        }
+        trial.mark = Some(self.run.mark(&self.facts));
+        self.output.drain();
+        let handler = |purpose| Term::structure("handler", [purpose]);
+        match (&trial.purpose, trial.root) {
+            (&Purpose::Proof { max_steps }, Some(root)) => {
+                trial.tables.task().unwrap_or_else(|| {
+                    // Told after each round, since the next may be too much.
+                    let mut found = proof(&trial.tree, &trial.tables, root, max_steps);
+                    if trial.tree.calls.is_empty() {
+                        found.steps.push(Step::new(StepKind::Builtin, Port::Exit, "true".into()));
+                    }
+                    trial
+                        .tell(&Finding::Proof { steps: found.steps, incomplete: found.incomplete });
+                    trial.tables.ask(found.needs);
+                    trial.tables.task().unwrap_or_else(|| exit::success())
+                })
+            }
+            (_, Some(_)) => exit::success(),
+            (Purpose::Proof { .. }, _) => Term::atom("proof"),
+            (Purpose::Trace { .. }, _) if !trial.triggers.is_empty() => Term::atom("earlier"),
+            (Purpose::Trace { .. }, _) => handler(Term::atom("trace")),
+            (Purpose::Failure, _) => handler(Term::atom("failure")),
+            // Loading the interpreter is not the program's time.
+            (Purpose::Verdict { time }, _) => {
+                copy::limit_time(*time);
+                Term::atom("verdict")
+            }
+            (Purpose::Overrun { inferences, time, .. }, _) => {
+                if *inferences == 0 {
+                    copy::limit_time(*time);
+                }
+                handler(Term::structure("overrun", [Term::integer(*inferences)]))
+            }
+        }
+    }
+
+    fn end_run(&mut self, trial: &mut Trial, outcome: &Term, point: usize) {
+        let ((mut verdict, goal, essence), Some(mark)) = (ending(outcome), trial.mark) else {
+            exit::success()
+        };
+        let root = match (&verdict, trial.tree.thrower) {
+            (Verdict::True, _) => Root::Held(point),
+            (Verdict::Threw { .. }, Some(call)) => Root::Threw(call),
+            // The interpreter itself has thrown.
+            (Verdict::Threw { .. }, None) if !trial.tree.calls.is_empty() => exit::success(),
+            _ => Root::Failed,
+        };
+        let threw = |ball: Ball| Verdict::Threw { text: shortened(ball.to_string()) };
+        match (&trial.purpose, self.run.refusal.take()) {
+            (Purpose::Failure, None)
+                if trial.first.0 == essence
+                    && trial.first.1.is_none_or(|it| it == self.facts.savepoint()) =>
+            {
+                let call = if let Root::Threw(call) = root {
+                    Some(call)
+                } else {
+                    failed_call(&trial.tree)
+                };
+                let place =
+                    call.and_then(|it| place(&trial.tree, it, Path::new(&self.start.program)));
+                trial.tell(&Finding::At { place });
+            }
+            (Purpose::Failure | Purpose::Overrun { .. }, _) => exit::success(),
+            (Purpose::Trace { .. }, Some(why)) => {
+                verdict = why
+                    .map_or_else(threw, |it| Verdict::Refused { text: shortened(it.to_string()) });
+            }
+            _ if verdict == Verdict::True => {
+                verdict = copy::talking(|| self.check_invariants(mark.savepoint))
+                    .map_or_else(threw, |()| verdict);
+            }
+            _ => {}
+        }
+        if !trial.triggers.is_empty() {
+            if verdict != Verdict::True {
+                self.run.roll_back_all(&mut self.facts, mark);
+            }
+            return;
+        }
+        trial.trace.return_to(&trial.tree, None);
+        let printed = self.output.drain();
+        if trial.is_tracing() && !printed.is_empty() {
+            let output =
+                Term::structure("output", [Term::string(String::from_utf8_lossy(&printed))]);
+            trial.trace.act(&trial.tree, StepKind::Effect, shortened(output.to_string()));
+        }
+        trial.root = Some(root);
+        trial.tell(&Finding::Ended { verdict, goal, essence });
+    }
+}
+
+/// Returns the verdict of an outcome, the goal, and what has to be equal in two runs.
+fn ending(outcome: &Term) -> (Verdict, String, String) {
+    let text = |n: usize| readable(&arguments(outcome).get(n).map(chars).unwrap_or_default());
+    let (verdict, essence) = match outcome.functor() {
+        Some(("true", _)) => (Verdict::True, format!("true {}", text(0))),
+        Some(("false", _)) => (Verdict::False, "false".to_owned()),
+        _ => (Verdict::Threw { text: shortened(text(2)) }, format!("threw {}", text(1))),
+    };
+    (verdict, shortened(text(0)), essence)
+}
+
+/// Returns the goal that stands for a request with a write or an effect.
+fn action(
+    name: &str,
+    mut args: Vec<Term>,
+    reply: &Reply,
+    effect: Option<&Effect>,
+) -> (StepKind, Term) {
+    let (kind, name) = match (name, reply) {
+        ("add", _) if chars(&args.remove(0)) == "a" => (StepKind::Write, "asserta"),
+        ("add", _) => (StepKind::Write, "assertz"),
+        ("take_all", _) => (StepKind::Write, "retractall"),
+        ("take_handle", _) => {
+            args = arguments(&args[0])[..1].to_vec();
+            (StepKind::Write, "retract")
+        }
+        (_, Reply::Facts(page)) => {
+            args = page.facts.iter().filter_map(|it| Term::decode(&it.fact).ok()).collect();
+            (StepKind::Write, "retract")
+        }
+        ("rollback" | "keep", _) => return (StepKind::Write, Term::atom(ROLLBACK)),
+        ("emit", _) => (StepKind::Effect, "broadcast"),
+        ("log", _) => (StepKind::Effect, "agent_log"),
+        _ => (StepKind::Effect, name),
+    };
+    (kind, effect.and_then(Effect::goal).unwrap_or(Term::Compound(name.into(), args)))
+}

@@ -1,0 +1,177 @@
+//! The interpreter's steps, and which calls it is to leave to the machine.
+
+use super::{Host, Purpose, Trial};
+use crate::engine::exit;
+use crate::engine::explain::place::place;
+use crate::engine::explain::text::shortened;
+use crate::engine::explain::tree::{Attempt, Exit, Kind};
+use crate::frame::{Explanation, Finding, StepKind};
+use crate::terms::arguments::{arguments, arity_of, chars, index, take, unknown};
+use crate::terms::errors::Ball;
+use std::path::Path;
+use synod_term::Term;
+
+/// The calls of one predicate that are interpreted, so that a long computation leaves time for what follows it.
+const MAX_CALLS: usize = 1000;
+/// The size of a tree at which the run begins anew without its heaviest call.
+const MAX_SIZE: usize = 20_000;
+/// The size at which no further derivations of tabled goals are looked for.
+const MAX_SIZE_WITH_TABLES: usize = 1_000_000;
+
+impl Host {
+    pub(super) fn step(
+        &mut self,
+        trial: &mut Trial,
+        step: &Term,
+        term: Option<&mut Term>,
+    ) -> Result<Term, Ball> {
+        let (term, is_tracing) = (term.map(take), trial.is_tracing());
+        let program = Path::new(&self.start.program);
+        let number = |n: usize| Term::integer(n as u64);
+        let (call, reply) = match (step.functor().map_or("", |it| it.0), arguments(step)) {
+            ("call", [at, kind, goal, name, arity]) => {
+                let (kind, goal) = (Kind::named(&chars(kind)), shortened(chars(goal)));
+                let predicate = format!("{}/{}", chars(name), arity_of(arity)?);
+                let call = trial.tree.call(index(at)?, kind, goal, predicate.into());
+                let how = if trial.begin_call(call, term) { "native" } else { "interpreted" };
+                trial.note_place(call, program);
+                (call, Term::structure("-", [number(call), Term::atom(how)]))
+            }
+            ("enter", [call, file, line]) => {
+                let (call, file, line) = (index(call)?, chars(file).into(), index(line)? as u32);
+                let point = trial.tree.enter(Attempt {
+                    call: Some(call),
+                    file,
+                    line,
+                    ..Attempt::default()
+                });
+                if is_tracing {
+                    trial.trace.enter(&trial.tree, call, point);
+                }
+                (call, number(point))
+            }
+            ("exit", [call, body, goal]) => {
+                let (call, body) = (index(call)?, Some(index(body)?).filter(|it| *it > 0));
+                let mut exit = Exit { call, goal: shortened(chars(goal)), body, ..Exit::default() };
+                match trial.tree.calls[call].kind {
+                    Kind::Fact => exit.fact = term.and_then(|it| self.facts.origin(it)),
+                    kind => {
+                        exit.tabled = term.and_then(|it| trial.tables.number(it));
+                        trial
+                            .tables
+                            .derivations
+                            .extend(exit.tabled.zip(body).filter(|_| kind == Kind::Derived));
+                    }
+                }
+                (call, number(trial.exit(exit)))
+            }
+            // A negated goal or a condition has no further answer.
+            ("none", [call]) => {
+                let call = index(call)?;
+                if trial.tree.calls[call].has_exited {
+                    return Ok(Term::atom("no"));
+                }
+                let goal = trial.tree.calls[call].goal.clone();
+                (call, number(trial.exit(Exit { call, goal, ..Exit::default() })))
+            }
+            (name, [of]) => {
+                match (name, index(of)?) {
+                    ("answer", point) => trial.tree.answer(point),
+                    ("redo", call) if is_tracing => trial.trace.redo(&trial.tree, call),
+                    ("redo", call) => trial.note_place(call, program),
+                    (_, call) => trial.tree.thrower = trial.tree.thrower.or(Some(call)),
+                }
+                return Ok(Term::EMPTY);
+            }
+            _ => return Err(unknown("step")),
+        };
+        trial.tree.thrower = None;
+        trial.check_size(call, program);
+        Ok(reply)
+    }
+}
+
+impl Trial {
+    /// Returns whether the machine is to run a call.
+    fn begin_call(&mut self, id: usize, goal: Option<Term>) -> bool {
+        let call = &mut self.tree.calls[id];
+        call.tabled = goal.and_then(|it| self.tables.number(it));
+        let count = self.counts.entry(call.predicate.clone()).or_default();
+        *count += 1;
+        let is_full =
+            matches!(self.purpose, Purpose::Trace { max_steps, .. } if self.traced[1] > max_steps);
+        call.is_native |= match call.kind {
+            Kind::Tabled => {
+                !(self.tables.is_deriving && self.tables.interpreted.contains(&call.predicate))
+            }
+            // Any of these calls may be the one that a derivation needs.
+            _ if self.root.is_some() => false,
+            kind => {
+                kind.is_optional()
+                    && (*count > MAX_CALLS || is_full || self.native.iter().any(|it| it.0 == id))
+            }
+        };
+        self.tables
+            .failures
+            .extend(call.tabled.filter(|_| call.kind == Kind::Failing).map(|it| (it, id)));
+        if self.is_tracing() {
+            self.trace.call(&self.tree, id);
+        }
+        self.tree.calls[id].is_native
+    }
+
+    fn exit(&mut self, exit: Exit) -> usize {
+        if self.is_tracing() {
+            self.trace.exit(&self.tree, &exit);
+        }
+        self.tree.exit(exit)
+    }
+
+    /// Tells where the run is, in case that it passes its limit there.
+    fn note_place(&mut self, call: usize, program: &Path) {
+        let Purpose::Overrun { inferences, .. } = self.purpose else { return };
+        let inside = self.native.iter().find(|it| it.0 == call).and_then(|it| it.1.clone());
+        if let place @ Some(_) = inside.or_else(|| place(&self.tree, call, program)) {
+            self.tell(&Finding::At { place });
+        }
+        if (1..call as u64).contains(&inferences) {
+            exit::with(exit::INFERENCES);
+        }
+    }
+
+    fn check_size(&mut self, call: usize, program: &Path) {
+        if self.tree.size() < if self.root.is_some() { MAX_SIZE_WITH_TABLES } else { MAX_SIZE } {
+            return;
+        }
+        if let (None, Some(heavy)) = (self.root, self.tree.heavy_around(call)) {
+            let inside = self.tree.ancestors(call).take_while(|it| *it != heavy);
+            let inside = inside
+                .filter(|it| !matches!(self.tree.calls[*it].kind, Kind::If | Kind::Or))
+                .last();
+            let place = inside.and_then(|it| place(&self.tree, it, program));
+            self.tell(&Finding::Heavy { call: heavy as u64, place });
+        }
+        exit::success()
+    }
+
+    /// Sends the new steps of a trace. Writes and effects have a limit of their own, so that no computation crowds them out.
+    pub(super) fn send_trace(&mut self) {
+        let Purpose::Trace { max_steps, .. } = self.purpose else { return };
+        for step in std::mem::take(&mut self.trace.steps) {
+            let (count, most, what) = match step.kind {
+                StepKind::Write | StepKind::Effect => {
+                    (&mut self.traced[0], Explanation::MAX_STEPS as usize, "writes and effects")
+                }
+                _ => (&mut self.traced[1], max_steps, "steps beside its writes and effects"),
+            };
+            *count += 1;
+            if *count <= most {
+                self.tell(&Finding::Step { step });
+            } else if *count == most + 1 {
+                self.tell(&Finding::Omitted {
+                    why: format!("the trace has more than {most} {what}"),
+                });
+            }
+        }
+    }
+}

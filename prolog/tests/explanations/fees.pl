@@ -1,0 +1,7 @@
+:- module(fees, [fee/2, twice/1]).
+:- op(700, xfx, costs).
+:- meta_predicate(twice(0)).
+
+fig costs 2.
+fee(Item, Fee) :- Item costs Fee.
+twice(Goal) :- call(Goal), call(Goal).

@@ -1,0 +1,2 @@
+% Included.
+sweet(fig).
