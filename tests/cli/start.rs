@@ -211,7 +211,7 @@ test(plunit, [throws(x)]) :- throw(x).
         "ok      clears",
         "ok      undone",
         "FAILED  wrong: expected stock(a,2)",
-        "FAILED  refused: no handler takes the event add(b,0), or it failed",
+        "FAILED  refused: no handler takes the event add(b,0), or it failed at ",
         "FAILED  thrown: the handler of add(b,x) threw error(type_error(evaluable,x/0),",
         "FAILED  failed: a goal of it failed; expect(Goal) says which",
         "FAILED  misspelt: stok/2 is given, and neither replicated nor dynamic",

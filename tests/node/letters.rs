@@ -429,3 +429,39 @@ fn a_mend_of_a_file_that_the_program_loads_hands_the_letters_out_too() {
     node.wait_query("a", "last(1)");
     node.down();
 }
+
+#[test]
+fn letters_and_the_log_say_where_and_keep_values_of_subjects_out() {
+    let world = World::new();
+    let node = world.up(&[]);
+    let program = |facts: &str| {
+        format!(
+            ":- use_module(library(synod)).
+:- agent(letters(errors)).
+:- replicated({facts}).
+on(event(_, _, check)) :- assertz(age(erika, 17)), age(Who, Age), adult(Who-Age).
+on(event(_, _, wait)) :- sleep(60).
+adult(_-18)."
+        )
+    };
+    node.run_agent(&world.program("a.pl", &program("age/2")), "a", json!({ "max_time_ms": 400 }));
+    let said = world.run(["broadcast", "--wait", "check"]).stdout;
+    assert!(said.contains("dead letter") && !said.contains("adult"), "{said}");
+    node.broadcast("wait");
+    node.wait_agent("a", |agent| agent["letters"] == 2);
+    world.program("a.pl", &program("age/2+subject(1)"));
+    node.post("/v1/agents/a/reload", &Value::Null);
+    node.broadcast("check");
+    node.wait_agent("a", |agent| agent["letters"] == 3 && agent["failed"].as_u64() >= Some(3));
+    let (letters, log) = (node.letters("a"), node.log("a"));
+    assert_eq!(letters[0]["reason"], "its handler did not succeed: failed");
+    let places = [
+        "adult(erika-17) in on/1 (a.pl:4)",
+        "sleep(60) in on/1 (a.pl:5)",
+        "adult/1 in on/1 (a.pl:4)",
+    ];
+    for (letter, place) in letters.iter().zip(places) {
+        assert_eq!(letter["place"], place);
+        assert!(log.iter().any(|line| line.ends_with(place)), "{place}: {log:#?}");
+    }
+}

@@ -108,7 +108,8 @@ grammar_goal(Body, S0, S, Goal) :-
     dcg_translate_rule((phrase --> Body), (phrase(S0, S) :- Goal)).
 
 run_query(M, Goal) :-
-    call(M:Goal).
+    call_delays(M:Goal, Condition),
+    ( strip_module(Condition, _, true) -> true ; host_do(undefined) ).
 
 text(Term, Text) :-
     synod_program:program_module(M),

@@ -76,6 +76,18 @@ standard.
 - After a gap the facts are complete; only the events in it are missing. A program without a clause for `gap/2` has an
   error in its agent's log instead, and `synod status` shows it. `synod space retain` sets how much a node keeps.
 
+### Where a handler has failed
+
+If a handler throws, fails, or passes the limit of time or inferences, the agent's log and the dead letter name the goal with
+its values, and the first lines of the clauses that have led to it: `at _ is _*1 in net_sum/3 (shop.pl:6), from on/1 (shop.pl:7)`.
+For a failure that is the goal at which the clause that got furthest has stopped. `synod test` says the same.
+
+For this the handler runs a second time, in a copy of its engine that can have no effects. Calls to other agents and systems
+get the answers of the first run. The place is left out if the second run ends otherwise, would open a file for writing, or passes
+one of its [limits](limits.md#agents). It is also left out if the handler reads the clock, chance, or dynamic predicates and
+global variables that it changes; an error is then still located, without values. In a space with subjects, places never have
+values. `synod agent trace` shows all steps of an event.
+
 ### Dead letters
 
 Waiting events are handled in batches, but each succeeds or fails alone. An event that ends three engines, or exceeds a

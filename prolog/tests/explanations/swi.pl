@@ -11,6 +11,8 @@ sign(0, Sign) => Sign = zero.
 adult(Person) :- Person.age >= 18.
 above(X) :- X #>= 4.
 
+%? why undefined
+%  error(permission_error(explain,goal,"it would be neither true nor false, but undefined"),synod)
 %? why path(a, c, N), sign(0, S), aggregate_all(count, edge(b, _), C), maplist(adult, [p{age:20}]), above(X), sign(1, _)
 %  Threw error(existence_error(matching_rule
 %  Rule Exit path(a,c,2) program.pl:5

@@ -200,6 +200,7 @@ impl Host {
                 Ok(Reply::Done)
             }
             ("give_up", []) => exit::success(),
+            ("undefined", []) => trial.stop("be neither true nor false, but undefined"),
             ("halt", _) => trial.stop("halt"),
             (_, args) => self.request_of_program(&mut trial, name, args),
         };
@@ -378,7 +379,7 @@ fn action(
             (StepKind::Write, "retract")
         }
         (_, Reply::Facts(page)) => {
-            args = page.facts.iter().filter_map(|it| Term::decode(&it.fact).ok()).collect();
+            args = page.facts.iter().filter_map(|it| Term::decode_spelled(&it.fact).ok()).collect();
             (StepKind::Write, "retract")
         }
         ("rollback" | "keep", _) => return (StepKind::Write, Term::atom(ROLLBACK)),
