@@ -167,7 +167,7 @@ impl Host {
         found
             .map_continue(|it| self.explaining.tested = it.place)
             .break_value()
-            .unwrap_or(Reply::Done)
+            .unwrap_or(Reply::Term(Term::EMPTY))
     }
 
     /// Replies that place as `at(Text)`, if it was found.
