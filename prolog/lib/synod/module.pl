@@ -117,6 +117,8 @@ not replicated. It gives file, line and the name that may have been meant.
 
 ### Imports, and programs written for SWI-Prolog
 
+This section is about Scryer. A program for SWI-Prolog runs unchanged on [that engine](engines.md).
+
 A program need not import what it calls: what it does not define is imported from the library of Scryer Prolog that has
 it, as SWI-Prolog's autoloader does. What the program defines always wins. Predicates for files, processes and the
 network, and those of `library(clpz)`, have to be imported; a warning names the library. `:- agent(autoload(false)).`

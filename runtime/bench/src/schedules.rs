@@ -67,8 +67,8 @@ impl Schedules {
         report: &mut Report,
     ) -> Result<Usage, Failure> {
         let time = Duration::from_millis(self.time);
-        // A snapshot may still be under way.
-        sleep(time / 2).await;
+        // A snapshot and the log's index follow a burst of writes.
+        sleep(time * 2).await;
         let ((_, before), start) = (node.progress().await?, Instant::now());
         sleep(time).await;
         let after = before.again()?;
