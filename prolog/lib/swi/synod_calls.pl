@@ -34,8 +34,11 @@ argument(Goal, Module, Argument) :-
         )
     ;   ( Goal = format(Format, _) ; Goal = format(_, Format, _) ) ->
         % ~@ calls an argument.
-        atomic(Format),
-        once(sub_atom(Format, _, _, _, '~@'))
+        \+ ( atomic(Format), \+ sub_atom(Format, _, _, _, '~@') )
+    ;   compound_name_arguments(Goal, '.', [_, Function, _]) ->
+        % The tag of the dict says whose function it is.
+        compound(Function),
+        \+ memberchk(Function, [get(_), get(_, _), put(_), put(_, _)])
     ;   '$get_predicate_attribute'(Home:Goal, meta_predicate, Modes),
         arg(N, Modes, Mode),
         ( integer(Mode) -> true ; memberchk(Mode, [^, //]) ),

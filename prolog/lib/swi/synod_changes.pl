@@ -26,7 +26,7 @@ may_change(Module, Goal) :-
     May == true.
 
 note(Head, Module, May) :-
-    (   predicate_property(Module:Head, meta_predicate(_)) -> true
+    (   ( predicate_property(Module:Head, meta_predicate(_)) ; functor(Head, '.', 3) ) -> true
     ;   assertz(known(Head, Module, May))
     ).
 
@@ -54,7 +54,9 @@ keeps(Home, Name, Head) :-
         changer(Beginning),
         sub_atom(Name, 0, _, _, Beginning)
     ;   is_own_module(Home), \+ predicate_property(Home:Head, foreign) ->
-        rule_of(Home:Head, Body, _),
+        % A table with modes calls what joins its answers.
+        ( Rule = Head ; predicate_property(Home:Head, tabled), Rule = '$table_update'(Head, _, _, _) ),
+        rule_of(Home:Rule, Body, _),
         changes(Home, Body)
     ;   true
     ).
@@ -70,10 +72,10 @@ is_pure(Library) :-
 % that sleeps must not hold up a group.
 changer(Beginning) :-
     member(Beginning, [
-        $, '[|]', @, abolish, abort, add_import, append, apply, assert, at_halt, attach, autoload, char_conversion, close, compile,
+        $, '[|]', @, abolish, add_import, append, apply, assert, at_halt, attach, autoload, char_conversion, close, compile,
         consult, copy_predicate, create_prolog_flag, debug, delete_import, discontiguous, dynamic, engine, ensure_loaded, erase,
         export, flag, format_predicate, import, load, locale, message_queue, meta_predicate, module, multifile, mutex, nb_delete,
-        nb_linkval, nb_setval, on_signal, op, prolog_listen, prompt, protocol, qcompile, recorda, recordz, redefine, reexport, see,
+        nb_link, nb_set, on_signal, op, print, prolog_listen, prompt, protocol, put_attr, qcompile, recorda, recordz, redefine, reexport, see,
         set_, setenv, setlocale, sleep, style_check, table, tell, thread, tmp_file, told, trace, trie, unload, unsetenv, untable,
         use_, working_directory
     ]).

@@ -97,11 +97,13 @@ take(Head) :-
     ).
 
 take_all(Head) :-
-    (   is_plain(Head) -> Kept = []
-    ;   host(handles(Head), Page),
-        findall(Order, ( candidate(Page, h(Order, Fact)), \+ matches(Head, Fact) ), Kept)
+    (   is_plain(Head) -> host(take_all(Head), _)
+    ;   repeat,
+        host(handles(Head), Page),
+        findall(Order-Is, ( candidate(Page, h(Order, Fact)), ( matches(Head, Fact) -> Is = true ; Is = false ) ), Verdicts),
+        host(take_all(Head, Verdicts), true),
+        !
     ),
-    host(take_all(Head, Kept), _),
     changed.
 
 % Each candidate matches it.

@@ -32,11 +32,12 @@ solve(goal(IsOutside, Kind, Text), Role, Inferences0) :-
     ;   ( Kind == terms -> Form = terms(Names) ; Kind == call -> Form = goal(Read) ; Form = text(Names) ),
         answers(limited(Inferences, Module:Goal), Form)
     ).
-solve(call(_, Goal, _, Most), Role, Inferences0) :-
+solve(call(Kind, Asked, _, Most), Role, Inferences0) :-
     program_module(Module),
+    ( Kind == exported -> Goal = Asked ; expand_goal(Asked, Goal) ),
     solved_here(Role, Module, Goal),
     synod:least(Most, Inferences0, Inferences),
-    answers(limited(Inferences, Module:Goal), goal(Goal)).
+    answers(limited(Inferences, Module:Goal), goal(Asked)).
 
 % Only in a copy of the engine, which ends with it.
 explain(Given) :-
@@ -146,10 +147,11 @@ goal_of(Text, Goal-Names) :-
 text_of(Value, Text) :-
     catch(term_text(Value, 699, [], Text), _, fail).
 
-answers_of(Wanted, Most, Goal, Values, Answers) :-
+answers_of(Wanted, Most, Asked, Values, Answers) :-
     program_module(Module),
     catch(
-        (   \+ may_change(Module, Goal),
+        (   expand_goal(Asked, Goal),
+            \+ may_change(Module, Goal),
             abolish_all_tables,
             statistics(inferences, Before),
             call_with_inference_limit(findall(Values, plain_answer(Wanted, Module:Goal, Values), Answers), Most, _),

@@ -27,10 +27,12 @@ override(abolish(PI), [:], ( can_go(PI), abolish(PI) )).
 override(abolish(M:N, A), [:, ?], ( can_go(M:N/A), abolish(M:N, A) )).
 override(predicate_property(H, P), [:, ?], property(H, P)).
 override(listing(What), [:], list(What)).
-override(transaction(G), [0], transaction(synod_overrides:both(G, []))).
-override(transaction(G, Options), [0, +], ( own_options(Options, Own, Others), transaction(synod_overrides:both(G, Own), Others) )).
-override(transaction(G, Test, Mutex), [0, 0, +], both(transaction(G, Test, Mutex), [])).
-override(snapshot(G), [0], snapshot(synod_overrides:undone(G))).
+override(transaction(G), [0], both(G, [], system:transaction)).
+override(transaction(G, Options), [0, +], ( own_options(Options, Own, Others), both(G, Own, synod_overrides:local(Others)) )).
+override(transaction(G, Test, Mutex), [0, 0, +], both(system:transaction(G, Test, Mutex), [], system:transaction)).
+override(snapshot(G), [0], undone(G)).
+% No catch/3 ends the exception of the built-in one.
+override(abort, [], throw(aborted)).
 override(halt, [], quit(0)).
 override(halt(Status), [+], quit(Status)).
 
@@ -134,19 +136,26 @@ list(Module:What) :-
     ;   listing(Module:What)
     ).
 
-% SWI-Prolog's transaction, around this, has the program's own dynamic predicates.
-both(Goal, Options) :-
-    (   synod_program:uses_synod, \+ synod_program:loading(_) -> synod:transaction(Goal, Options)
-    ;   call(Goal)
-    ).
+% Around is SWI-Prolog's transaction, which has the program's own dynamic predicates.
+both(Goal, Options, Around) :-
+    ( has_space -> synod:transact(Goal, Options, Around) ; call(Around, Goal) ).
+
+has_space :-
+    synod_program:uses_synod,
+    \+ synod_program:loading(_),
+    catch(host_do(nesting), error(permission_error(access, space, thread), _), fail).
+
+local(Options, Goal) :-
+    transaction(Goal, Options).
 
 own_options(Options, Own, Others) :-
     must_be(list, Options),
     partition(subsumes_term(bulk(_)), Options, Others, Own).
 
 undone(Goal) :-
-    term_variables(Goal, Values),
-    catch(both(synod_overrides:( Goal -> throw(synod_undone(Values)) ), []), synod_undone(Values), true).
+    (   has_space -> host(nesting, Level), call_cleanup(( host_do(begin(false)), snapshot(Goal) ), synod:undo_from(Level))
+    ;   snapshot(Goal)
+    ).
 
 % A script ends as in swipl. Later on, the host may want other handlers to be committed first.
 quit(Status) :-

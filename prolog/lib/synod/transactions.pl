@@ -35,19 +35,16 @@ transaction(Goal) :-
 %    error(domain_error(transaction_option,stale),transaction/2).
 % ```
 transaction(Goal, Options) :-
+    transact(Goal, Options, call).
+
+% Around calls each run with its commit. A limit of time or inferences can throw between any two goals, so what to undo is known
+% before anything begins.
+transact(Goal, Options, Around) :-
     must_be(list, Options),
     has_option(Options, fresh, transaction_option, transaction/2, Fresh),
-    host(begin(Fresh), Where),
-    (   Where = savepoint(N) ->
-        attempt(Goal, Result),
-        nested_end(Result, N)
-    ;   repeat,
-        fresh_tables,
-        attempt(Goal, Result),
-        top_end(Result),
-        !,
-        ended(Result)
-    ).
+    host(nesting, Level),
+    catch(synod:runs(Level, Fresh, Around, Goal), Ball, synod:undo_and_throw(Level, Ball)),
+    !.
 
 % has_option(+Options, +Only, +Domain, +Context, -Bool): for a predicate that has only one option.
 has_option([], _, _, _, false).
@@ -57,40 +54,30 @@ has_option([Option|Options], Only, Domain, Context, true) :-
     ;   domain_error(Domain, Option, Context)
     ).
 
-attempt(Goal, Result) :-
-    catch(synod:attempt_(Goal, Result), Ball, Result = threw(Ball)).
-
-attempt_(Goal, Result) :-
-    (   call(Goal) -> Result = true
-    ;   Result = false
+runs(Level, Fresh, Around, Goal) :-
+    host_do(begin(Fresh)),
+    repeat,
+    ( Level =:= 0 -> fresh_tables ; true ),
+    (   call(Around, synod:committed(Level, Goal)) -> true
+    ;   Level =:= 0, host(has_conflicted, true) -> fail
+    ;   !,
+        undo_from(Level),
+        fail
     ).
 
-nested_end(true, N) :-
-    host_do(keep(N)).
-nested_end(false, N) :-
-    roll_back(N),
-    fail.
-nested_end(threw(Ball), N) :-
-    roll_back(N),
+committed(Level, Goal) :-
+    call(Goal),
+    !,
+    ( Level =:= 0 -> host(commit, true) ; host_do(keep(Level)) ).
+
+undo_and_throw(Level, Ball) :-
+    undo_from(Level),
     throw(Ball).
 
 % A table may have answers from the writes that are undone.
-roll_back(N) :-
-    host_do(rollback(N)),
+undo_from(Level) :-
+    host_do(rollback(Level)),
     fresh_tables.
-
-% Fails if the goal has to run again.
-top_end(true) :-
-    host(commit, Committed),
-    Committed == true.
-top_end(false) :-
-    host_do(abort).
-top_end(threw(_)) :-
-    host_do(abort).
-
-ended(true).
-ended(threw(Ball)) :-
-    throw(Ball).
 
 %% linearizable(:Goal) is nondet.
 %

@@ -244,16 +244,26 @@ impl Facts {
         }
     }
 
-    /// Retracts all facts that match, but those with these clause orders.
-    pub(super) fn retract_all(&mut self, goal: Term, kept: &BTreeSet<i64>) -> Result<(), Ball> {
-        let mut enumeration = self.enumerate(goal, false)?;
-        let indicator = enumeration.cursor.predicate().clone();
+    /// Retracts all facts that match.
+    pub(super) fn retract_all(&mut self, goal: Term) -> Result<(), Ball> {
+        self.retract_chosen(goal, |_| Some(true)).map(drop)
+    }
+
+    /// Retracts those of them that are chosen by their clause orders. Returns false, and retracts none, if one is not known.
+    pub(super) fn retract_chosen(
+        &mut self,
+        goal: Term,
+        is_chosen: impl Fn(i64) -> Option<bool>,
+    ) -> Result<bool, Ball> {
+        let (mut enumeration, mut chosen) = (self.enumerate(goal, false)?, Vec::new());
         while let Some(found) = enumeration.next(&self.replica.kb, &self.view) {
-            if !kept.contains(&found.order) {
-                self.retract(&indicator, found.order, Some(&found.fact))?;
-            }
+            let Some(is_chosen) = is_chosen(found.order) else { return Ok(false) };
+            chosen.extend(is_chosen.then_some(found));
         }
-        Ok(())
+        for found in chosen {
+            self.retract(enumeration.cursor.predicate(), found.order, Some(&found.fact))?;
+        }
+        Ok(true)
     }
 
     /// Retracts a fact, whose bytes may be given. Returns false if it is gone.

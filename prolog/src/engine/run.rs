@@ -69,6 +69,8 @@ pub(super) struct RunState {
     pub(super) test_agenda: super::test_agenda::TestAgenda,
     /// The bytes of the effects and of the messages about failed handlers.
     bytes: usize,
+    /// Whether the transaction has to run again.
+    pub(super) has_conflicted: bool,
     marks: Vec<Mark>,
     proposal: u64,
     backoff: Backoff,
@@ -102,6 +104,7 @@ impl RunState {
     pub(super) fn clear(&mut self) {
         self.effects.clear();
         self.answers.clear();
+        self.has_conflicted = false;
         (self.recorded, self.recorded_earlier, self.refusal) = (None, 0, None);
         self.bytes = 0;
         self.marks.clear();
@@ -173,10 +176,13 @@ impl RunState {
         self.bytes = mark.bytes + self.effects[mark.effects..].iter().map(size).sum::<usize>();
     }
 
-    /// Begins a nested transaction and returns its number.
-    pub(super) fn begin_nested(&mut self, facts: &Facts) -> usize {
+    /// Returns the number that a nested transaction would get, or 0 if it would be one of its own.
+    pub(super) fn nesting(&self) -> usize {
+        if matches!(self.phase, Phase::Goal | Phase::Loading) { 0 } else { self.marks.len() + 1 }
+    }
+
+    pub(super) fn begin_nested(&mut self, facts: &Facts) {
         self.marks.push(self.mark(facts));
-        self.marks.len()
     }
 
     /// Returns where a nested transaction has begun, if it is the outermost one of a test.

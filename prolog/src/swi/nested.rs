@@ -132,7 +132,7 @@ fn request(world: &mut dyn World, name: &str, args: &mut [Term]) -> Result<Answe
     match name {
         "find" | "handles" | "more" => return world.page(name, args).map(Answer::Facts),
         "add" | "take_handle" | "take_all" | "emit" | "publish" | "send" | "schedule_event"
-        | "cancel_event" | "begin" | "keep" | "rollback" => world.may_write()?,
+        | "cancel_event" | "nesting" | "begin" | "keep" | "rollback" => world.may_write()?,
         _ if QUESTIONS.contains(&name) => {}
         _ => return Err(Beyond),
     }

@@ -4,6 +4,7 @@ use super::node::{Node, Options, either, error_of, term};
 use synod_prolog::frame::End;
 
 crate::tests! {
+    a_transaction_that_a_limit_interrupts_is_undone_and_ended
     facts_are_called_as_clauses_are
     retract_is_nondeterministic_and_respects_constraints
     what_a_goal_has_taken_itself_is_found_by_a_retraction_that_began_before
@@ -340,4 +341,14 @@ fn a_module_changes_its_own_clauses() {
     assert_eq!(all(&mut node, "one(X)"), ["X = 1"]);
     // Its library is loaded for the goal, and has clauses of its own, too.
     assert_eq!(all(&mut node, "time(X = 1)"), ["X = 1"]);
+}
+
+fn a_transaction_that_a_limit_interrupts_is_undone_and_ended() {
+    let program =
+        ":- use_module(library(synod)). :- use_module(library(iso_ext)). :- replicated(p/1).
+        cut(N) :- call_with_inference_limit(transaction(( assertz(p(lost)), fail )), N, _).
+        all(Last) :- ( between(1, 150, N), cut(N), fail ; \\+ cut(151), assertz(p(Last)) ).";
+    let mut node = Node::start(program, Options::side());
+    assert_eq!([node.query("all(1)").0, node.transact("all(2)").0], [["true"]; 2]);
+    assert_eq!(node.facts("p", 1), ["p(1)", "p(2)"]);
 }

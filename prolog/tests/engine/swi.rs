@@ -14,6 +14,7 @@ crate::tests! {
     visitors_call_nothing_from_within_arguments
     a_group_commits_once_and_leaves_out_what_cannot_be_undone
     live_goals_are_solved_in_one_step_and_tables_hide_no_reads
+    a_conflict_repeats_no_local_write_and_retracts_no_other_spelling
     problems_have_their_lines
     scripts_end_as_in_swipl
     limits_hold_against_a_catch
@@ -130,6 +131,7 @@ turn(X) :- rule(a, X), assertz(own(X)).
         far(a, a, N) ⇒ N = 2
         win(a) ⇒ undefined
         count(A), assertz(p(1)), count(B) ⇒ A = 0, B = 1
+        snapshot(( assertz(p(2)), count(A) )), count(B) ⇒ A = 2, B = 1
         sign(-1, S), X = _{a:"é"}.a, string_upper(X, Y) ⇒ S = minus, X = "é", Y = "É"
         transaction(_, A, _), send(_, B), blob(a, C) ⇒ A = ann, B = b, C = text
         solve(turn(X)) ⇒ X = b
@@ -171,6 +173,8 @@ even(0).
 even(N) :- succ(M, N), odd(M).
 odd(N) :- succ(M, N), even(M), flag(odd, F, F+1).
 any(G) :- G.
+m:next(_, N) :- flag(next, N, N+1).
+:- nb_setval(cell, c(0)).
 step --> [X], { assertz(own(X)) }.
 sum(S) :- findall(X, p(X), L), foldl([X, A, B]>>(B is A+X), L, 0, S), format(atom(_), '~w', [S]), assertz(rule(S, S)).
 ",
@@ -188,6 +192,8 @@ sum(S) :- findall(X, p(X), L), foldl([X, A, B]>>(B is A+X), L, 0, S), format(ato
             format('~@', [assertz(own(4))]), own(X) ⇒ X = 4
             \+ nb_current(k, _), nb_setval(k, 1) ⇒ true
             \+ current_op(_, _, has), op(200, xfx, has) ⇒ true
+            X = m{}.next() ⇒ X = 0
+            nb_getval(cell, C), C = c(0), nb_setarg(1, C, 1) ⇒ C = c(1)
             synod_changes:may_change(user, sum(_)) ⇒ false",
         );
     }
@@ -253,6 +259,19 @@ fn live_goals_are_solved_in_one_step_and_tables_hide_no_reads() {
     let [Some(first), Some(second), None, None, None] = &results[..] else { panic!("{results:?}") };
     assert_eq!((&*first.answers[0].text, &*first.reads[0].name), ("X = b", "rule"));
     assert_eq!(first, second);
+}
+
+fn a_conflict_repeats_no_local_write_and_retracts_no_other_spelling() {
+    let mut node = side("");
+    node.conflicts = 1;
+    check(
+        &mut node,
+        "transaction(( assertz(own(1)), assertz(p([a,b])) )), own(X) ⇒ X = 1\np(X) ⇒ X = [a,b]",
+    );
+    node.ask("retractall(p([a,b]))", GoalKind::Query, 1);
+    node.assert("p(\"ab\")");
+    assert!(matches!(node.next_frame(), FromEngine::Answers { end: End::Done, .. }));
+    check(&mut node, "p(X) ⇒ X = \"ab\"");
 }
 
 fn problems_have_their_lines() {

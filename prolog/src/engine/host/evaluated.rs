@@ -126,7 +126,7 @@ impl World for Host {
 
     fn retract_all(&mut self, goal: Term) -> Result<(), Beyond> {
         self.may_write()?;
-        Ok(self.facts.retract_all(goal, &Default::default())?)
+        Ok(self.facts.retract_all(goal)?)
     }
 
     fn call(&mut self, agent: &str, goal: &Term) -> Result<Answers, Beyond> {

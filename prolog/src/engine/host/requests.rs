@@ -1,11 +1,12 @@
 //! The requests of any machine by name and arguments, and what carries out each.
 
 use super::{Host, Reply};
+use crate::engine::run::Phase;
 use crate::engine::{cbor, conversions, descriptors, exit};
 use crate::frame::{Ask, Effect, Export, Run, Trigger};
 use crate::terms::arguments::{
     arguments, arity_of, chars, encoded, index, indicator, indicators, is_true, items, number,
-    predicate, signed, take,
+    predicate, take,
 };
 use crate::terms::errors::Ball;
 use std::time::UNIX_EPOCH;
@@ -27,9 +28,12 @@ impl Host {
                 self.write_facts(|facts| facts.retract_first(goal)).map(Reply::from)
             }
             ("take_more", [of]) => self.retract_found(number(of)?).map(Reply::from),
+            ("take_all", [goal, verdicts]) => self.retract_chosen(take(goal), verdicts),
             ("take_handle", [handle]) => self.retract_handle(handle),
             ("begin", [is_fresh]) => self.begin(is_true(is_fresh)),
+            ("nesting", []) => Ok(Reply::Term(Term::integer(self.run.nesting()))),
             ("commit", []) => self.commit(Run::Transaction),
+            ("has_conflicted", []) => Ok(std::mem::take(&mut self.run.has_conflicted).into()),
             ("linearizable", []) => self.linearizable(),
             ("as_of", [index]) => self.as_of(number(index)?),
 
@@ -113,10 +117,9 @@ impl Host {
                 let fact = encoded(fact)?;
                 self.write_facts(|facts| facts.add(end, &fact))?;
             }
-            ("take_all", [goal, kept @ ..]) => {
-                let kept = kept.iter().flat_map(items).map(signed).collect::<Result<_, _>>()?;
+            ("take_all", [goal]) => {
                 let goal = take(goal);
-                self.write_facts(|facts| facts.retract_all(goal, &kept))?;
+                self.write_facts(|facts| facts.retract_all(goal))?;
             }
             ("emit", [event]) => {
                 if let Some(recorded) = &mut self.run.recorded {
@@ -131,10 +134,13 @@ impl Host {
             ("reply", [term]) => self.reply(take(term))?,
             ("refuse", [why]) => self.refuse(take(why))?,
             ("keep", [nested]) if self.run.refusal.is_none() => self.keep_nested(index(nested)?)?,
+            ("rollback", [Term::Integer(0)]) if self.run.phase == Phase::Transaction => {
+                self.end_transaction()
+            }
+            ("rollback", [Term::Integer(0)]) => {}
             ("keep" | "rollback", [nested]) => {
                 self.run.roll_back_nested(&mut self.facts, index(nested)?)
             }
-            ("abort", []) => self.end_transaction(),
             ("as_of_end", []) => self.facts.leave_past(),
 
             ("named", [names]) => self.named_goal(names),

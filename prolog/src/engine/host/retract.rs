@@ -2,8 +2,9 @@
 
 use super::{Host, Page, Reply};
 use crate::engine::facts::ToRetract;
-use crate::terms::arguments::{arguments, signed, unknown};
+use crate::terms::arguments::{arguments, is_true, items, signed, unknown};
 use crate::terms::errors::Ball;
+use std::collections::BTreeMap;
 use synod_core::kb::Indicator;
 use synod_term::Term;
 
@@ -28,6 +29,17 @@ impl Host {
             }
         }
         Ok(None)
+    }
+
+    /// Takes `Order-IsRetracted` for each fact that may match. Replies false if there are others after a conflict.
+    pub(super) fn retract_chosen(&mut self, goal: Term, verdicts: &Term) -> Result<Reply, Ball> {
+        let verdict = |it: &Term| match arguments(it) {
+            [Term::Integer(order), is_chosen] => Some((*order, is_true(is_chosen))),
+            _ => None,
+        };
+        let verdicts: &BTreeMap<_, _> = &items(verdicts).iter().filter_map(verdict).collect();
+        self.write_facts(|facts| facts.retract_chosen(goal, |order| verdicts.get(&order).copied()))
+            .map(Reply::from)
     }
 
     /// Retracts the fact `h(Head, Order)`, and replies whether it was there.

@@ -15,8 +15,8 @@ impl Host {
     pub(super) fn begin(&mut self, is_fresh: bool) -> Result<Reply, Ball> {
         match self.run.phase {
             Phase::Handler | Phase::Transaction | Phase::Engine => {
-                let number = self.run.begin_nested(&self.facts) as i64;
-                Ok(Reply::Term(Term::structure("savepoint", [Term::Integer(number)])))
+                self.run.begin_nested(&self.facts);
+                Ok(Reply::Done)
             }
             Phase::Loading => Err(errors::permission("begin", "transaction", Term::atom("load"))),
             Phase::Goal => {
@@ -31,7 +31,7 @@ impl Host {
                 self.facts.renew_view();
                 self.run.clear();
                 self.run.phase = Phase::Transaction;
-                Ok(Reply::Term(Term::atom("top")))
+                Ok(Reply::Done)
             }
         }
     }
@@ -57,6 +57,7 @@ impl Host {
                 self.pull_if_behind();
                 self.facts.renew_view();
                 self.run.clear();
+                self.run.has_conflicted = true;
                 // What the failed attempt has printed.
                 self.output.drain();
                 Ok(false.into())
