@@ -21,6 +21,7 @@ check_program(Module) :-
     forall(synod_loader:declared(In, Declaration, Place), check(Declaration, In, Place)),
     findall(Name/Arity, ( used(Name, Arity, _, How, _), How \== calls ), Written),
     sort(Written, Sorted),
+    forall(member(PI, Sorted), assertz(synod_program:writes(PI))),
     host_do(written(Sorted)),
     findall(PI, impure(PI), Impure),
     host_do(impure(Impure)),
@@ -33,6 +34,8 @@ note(Module:Goal, Clause) :-
     (   written(Module:Goal, Where, Head), nonvar(Head) ->
         ( memberchk(Goal, [retract(_), retractall(_)]) -> How = retracts ; How = asserts ),
         note(Where, Head, How, Clause)
+    ;   % Any unknown predicate may be meant to come later.
+        ( written(Module:Goal, _, _) ; functor(Goal, current_predicate, _, _) ) -> flag(synod_is_open, _, 1)
     ;   true
     ).
 
@@ -51,7 +54,8 @@ surprise(_, Clause, What) :-
     \+ home(Module, Head, _),
     \+ ( used(Name, Arity, _, How, _), How \== calls ),
     (   is_replicated(Name, Arity) -> What = unshared(Name, Arity, [])
-    ;   visible_names(Names), What = unknown(Name, Arity, Names)
+    ;   ( synod_program:uses_synod -> true ; get_flag(synod_is_open, 0) ),
+        visible_names(Names), What = unknown(Name, Arity, Names)
     ).
 surprise(_, Clause, What) :-
     used(Name, Arity, Module, asserts, Clause),

@@ -91,6 +91,7 @@ writes_known(Kind, Module, Goal) :-
         \+ is_fact(Where, Head),
         functor(Head, Name, Arity, _),
         \+ current_predicate(Where:Name/Arity),
+        \+ synod_program:writes(Name/Arity),
         ( Kind == transact ; is_replicated(Name, _) ) ->
         findall(N/A, is_replicated(N, A), Names),
         problem(error, at('', 1, 1), no_fact(Name, Arity, Names)),

@@ -133,8 +133,15 @@ list(Module:What) :-
     (   nonvar(What), ( atom(What) -> Name = What ; What = Name/Arity -> true ; What = Head, functor(Head, Name, Arity) ),
         \+ \+ fact_head(Module, Name, Arity, Head) ->
         forall(( fact_head(Module, Name, Arity, Head), fact(Head) ), portray_clause(Head))
+    ;   \+ is_list(What), catch('$find_predicate'(Module:What, Found), error(_, _), fail), partition(is_synods, Found, [_|_], Others) ->
+        % A name in the module of the toplevel stands for all modules.
+        '$current_typein_module'(Toplevel),
+        setup_call_cleanup('$set_typein_module'(system), maplist(listing, Others), '$set_typein_module'(Toplevel))
     ;   listing(Module:What)
     ).
+
+is_synods(Module:_) :-
+    sub_atom(Module, 0, _, _, synod).
 
 % Around is SWI-Prolog's transaction, which has the program's own dynamic predicates.
 both(Goal, Options, Around) :-

@@ -83,6 +83,7 @@ advice(permission_error(import_into(_), procedure, _:broadcast/1),
 advice(existence_error(module, Name), no_module(Name, 0, [])).
 advice(existence_error(source_sink, library(Name)),
     'library(~q) does not exist: if it is of a pack, install that and grant it by --allow-pack'-[Name]).
+advice(existence_error(source_sink, File), '~q does not exist, or is outside of the program\'s folder and needs --allow-read'-[File]).
 advice(existence_error(procedure, PI), '~q is a declaration of library(synod): put `:- use_module(library(synod)).` before it'-[Plain]) :-
     strip_module(PI, _, Plain),
     memberchk(Plain, [replicated/1, exported/1, exported/2, invariant/2]).

@@ -46,12 +46,14 @@ note_case(Clause, Clauses) :-
     nonvar(Clause),
     Clause = (Head :- Body),
     nonvar(Head),
-    ( Head = test(Name) ; Head = test(Name, _) ),
+    ( Head = test(Name), Options = [] ; Head = test(Name, Options) ),
     prolog_load_context(file, File),
     synod_program:is_own_file(File),
     prolog_load_context(module, Module),
     (   atom_concat(plunit_, Unit, Module) ->
         \+ case(Unit:Name, _),
+        % plunit would skip it, and say that all is well.
+        \+ ( ( Own = Options ; plunit:current_test_unit(Unit, Own) ), flatten(Own, All), ( memberchk(blocked(_), All) ; memberchk(fixme(_), All) ) ),
         assertz(case(Unit:Name, synod_test:run_unit_test(Unit:Name))),
         fail
     ;   Head = test(_) -> expand_goal(Body, Expanded), Goal = Module:Expanded
@@ -64,3 +66,11 @@ note_case(Clause, Clauses) :-
 % Clauses of test/1 in two files would replace each other, so they are kept here.
 user:term_expansion(Clause, Clauses) :-
     note_case(Clause, Clauses).
+% What `synod test` has written to load the program stands in another folder.
+user:term_expansion((:- ensure_loaded(Program)), _) :-
+    prolog_load_context(file, File),
+    synod_program:loading(File),
+    is_absolute_file_name(Program),
+    file_directory_name(Program, Folder),
+    working_directory(_, Folder),
+    fail.

@@ -149,6 +149,7 @@ fn no_way_leads_around_replicated_predicates() {
         atom_concat(asse, rt, G), call(G, p(1)), m:asserta((user:p(0) :- true)), fail ⇒ false
         predicate_property(p(_), number_of_clauses(N)), clause(p(X), B) ⇒ N = 2, X = 0, B = true ; N = 2, X = 1, B = true
         with_output_to(atom(A), listing(p/1)) ⇒ A = 'p(0).\np(1).\n'
+        assertz(fact(a)), with_output_to(atom(A), listing(fact/1)) ⇒ A = ':- dynamic fact/1.\n\nfact(a).\n\n'
         snapshot(( retract(p(X)), assertz(own(X)) )), p(X), \+ own(_) ⇒ X = 0
         \+ transaction(( retractall(p(_)), assertz(own(1)), fail )), p(1), \+ own(_) ⇒ true
         assertz(p(2), _) ⇒ permission_error(reference,replicated_procedure,p/1)

@@ -199,7 +199,14 @@ lacks(Char, Text, Context) :-
 %%%% Results that are given.
 
 iso_ext:call_with_inference_limit(Goal, Limit, Result) :-
+    synod_host:host(nesting, Level),
     call_with_inference_limit(user:Goal, Limit, Found),
+    % The limit passes each catch/3 by, also that of a transaction.
+    (   Found == inference_limit_exceeded, \+ synod_host:host(nesting, Level) ->
+        synod_host:host_do(rollback(Level)),
+        synod_tables:fresh_tables
+    ;   true
+    ),
     Result = Found.
 
 between:gen_nat(N) :-

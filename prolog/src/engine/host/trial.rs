@@ -373,7 +373,10 @@ fn action(
     let (kind, name) = match (name, reply) {
         ("add", _) if chars(&args.remove(0)) == "a" => (StepKind::Write, "asserta"),
         ("add", _) => (StepKind::Write, "assertz"),
-        ("take_all", _) => (StepKind::Write, "retractall"),
+        ("take_all", _) => {
+            args.truncate(1);
+            (StepKind::Write, "retractall")
+        }
         ("take_handle", _) => {
             args = arguments(&args[0])[..1].to_vec();
             (StepKind::Write, "retract")
