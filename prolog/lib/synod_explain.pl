@@ -104,7 +104,10 @@ solve(Goal, M, P0, P) :-
     ;   Goal = (A ; B) -> either(A, B, M, P0, P)
     ;   Goal = (A -> B) -> begin(P0, if, \+ A, [], Call, _), ( condition(Call, A, M, P1) -> solve(B, M, P1, P) )
     ;   Goal = '*->'(A, B) -> solve((call(A), B), M, P0, P)
-    ;   Goal = (\+ A) -> begin(P0, not, Goal, [], Call, _), \+ inner(Call, M, A), host(step(none(Call)), P)
+    ;   Goal = (\+ A) ->
+        begin(P0, not, Goal, [], Call, How),
+        (   How == native -> native(Call, M, Goal) ; \+ inner(Call, M, A) ),
+        host(step(none(Call)), P)
     ;   functor(Goal, Name, Arity), is_replicated(Name, Arity) -> leaf(fact, Goal, M, P0, P)
     ;   definition(M, Goal, Home, Kind) -> qualified(Goal, M, Home, Head), defined(Kind, Head, Home, P0, P)
     ;   Goal =.. [Name|Arguments], unfolded(Name, Arguments, A) -> opaque(A, M, P0, P)

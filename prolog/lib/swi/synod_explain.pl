@@ -76,7 +76,10 @@ general_case(_:Goal, Constraint) :-
 replaced(Var, Value, A0, A) :-
     ( A0 == Var -> A = Value ; A = A0 ).
 
-% Those of lambdas and maplist/N.
+% By library(apply_macros) and library(yall).
+generated(_, Goal, forall(Condition, Action)) :-
+    subsumes_term(\+ (_, \+ _), Goal),
+    Goal = (\+ (Condition, \+ Action)).
 generated(M, Goal, Body) :-
     functor(Goal, Name, _, _),
     sub_atom(Name, 0, _, _, '__aux_'),
