@@ -102,7 +102,7 @@ solve(Goal, M, P0, P) :-
     ;   shown_as(Goal, A) -> begin(P0, builtin, A, [], Call, _), native(Call, M, Goal), exit(Call, 0, A, [], P)
     ;   generated(M, Goal, A) -> opaque(A, M, P0, P)
     ;   Goal = (A ; B) -> either(A, B, M, P0, P)
-    ;   Goal = (A -> B) -> begin(P0, if, \+ A, [], Call, _), ( condition(Call, A, M, P1) -> solve(B, M, P1, P) )
+    ;   Goal = (A -> B) -> begin(P0, if, \+ A, [], Call, How), ( condition(Call, How, A, M, P1) -> solve(B, M, P1, P) )
     ;   Goal = '*->'(A, B) -> solve((call(A), B), M, P0, P)
     ;   Goal = (\+ A) ->
         begin(P0, not, Goal, [], Call, How),
@@ -121,20 +121,21 @@ solve(Goal, M, P0, P) :-
 
 either(A, Else, M, P0, P) :-
     (   nonvar(A), ( A = (If -> Then) ; A = '*->'(If, Then) ) ->
-        begin(P0, if, \+ If, [], Call, _),
-        (   condition(Call, If, M, P1), ( A = (_ -> _) -> ! ; true ), solve(Then, M, P1, P)
+        begin(P0, if, \+ If, [], Call, How),
+        (   condition(Call, How, If, M, P1), ( A = (_ -> _) -> ! ; true ), solve(Then, M, P1, P)
         ;   host(step(none(Call)), P1), integer(P1), solve(Else, M, P1, P)
         )
-    ;   begin(P0, or, (A ; Else), [], Call, _),
-        ( Branch = A ; Branch = Else ),
+    ;   begin(P0, or, (A ; Else), [], Call, First),
+        % The first branch may be a loop.
+        ( Branch = A, How = First ; Branch = Else ),
         host(step(enter(Call, '', 0)), P1),
-        solve(Branch, M, P1, P2),
+        (   How == native, \+ part(A, M, _, !) -> leaf(opaque, A, M, P1, P2) ; solve(Branch, M, P1, P2) ),
         (   P2 == cut -> P = cut ; exit(Call, P2, true, [], P) )
     ).
 
-condition(Call, Goal, M, P) :-
+condition(Call, How, Goal, M, P) :-
     host(step(enter(Call, '', 0)), P1),
-    opaque(Goal, M, P1, P2),
+    (   How == native -> leaf(opaque, Goal, M, P1, P2) ; opaque(Goal, M, P1, P2) ),
     exit(Call, P2, true, [], P).
 
 %%%% Calls.
@@ -142,7 +143,7 @@ condition(Call, Goal, M, P) :-
 % Term is what the host needs to find a fact or a table.
 begin(P, Kind, Goal, Term, Call, How) :-
     text(Goal, Text),
-    functor(Goal, Name, Arity),
+    (   callable(Goal) -> functor(Goal, Name, Arity) ; Name = call, Arity = 1 ),
     step(call(P, Kind, Text, Name, Arity), Term, Call-How).
 
 exit(Call, Body, Goal, Term, P) :-

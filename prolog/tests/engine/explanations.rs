@@ -121,7 +121,7 @@ fn proofs_show_rules_and_facts_and_how_far_clauses_got() {
 }
 
 fn proofs_through_tables_are_well_founded() {
-    let edges = (0..1000).flat_map(|n| [n + 1, 3 * n].map(|to| format!("edge({n},{})", to % 1000)));
+    let edges = (0..200).flat_map(|n| [n + 1, 3 * n].map(|to| format!("edge({n},{})", to % 200)));
     let small = ["edge(a,b)", "edge(b,a)", "edge(b,c)"].map(str::to_owned);
     check("tables.pl", &small.into_iter().chain(edges).collect::<Vec<_>>());
 }

@@ -4,7 +4,7 @@
 take(Item, N) :- retract(stock(Item, Old)), New is Old-N, New >= 0, assertz(stock(Item, New)).
 count(0) :- !.
 count(N) :- M is N-1, count(M).
-spin :- repeat, fail.
+spin :- spin.
 on(timer(take(Item, N))) :- take(Item, N), broadcast(took(N)), after(1, tick), write(done).
 on(timer(long)) :- count(20000), take(kiwi, 1).
 on(timer(once)) :- \+ seen(it), assertz(seen(it)), take(kiwi, 1).
@@ -34,7 +34,7 @@ on(timer(clears)) :- ( retract(stock(_, _)), fail ; true ).
 %? time sleeps
 %  sleep(60) in on/1 (program.pl:14)
 %? inferences spins
-%  repeat in spin/0 (program.pl:7), from on/1 (program.pl:15)
+%  spin in spin/0 (program.pl:7)
 %? trace take(fig,9) then take(fig,1) then take(fig,2)
 %  True
 %  Rule Call on(timer(take(fig,2)))

@@ -51,6 +51,8 @@ const MISSING: &[i64] = &[libc::SYS_clone3, libc::SYS_ioctl];
 
 /// The limits, for the signal's handler: the end by [`now`], and resident bytes.
 static DEADLINE: AtomicU64 = AtomicU64::new(0);
+/// The latest to which the end can be moved.
+static LATEST: AtomicU64 = AtomicU64::new(0);
 static MAX_BYTES: AtomicU64 = AtomicU64::new(0);
 static IS_TALKING: AtomicBool = AtomicBool::new(false);
 
@@ -75,6 +77,7 @@ pub(crate) fn fork(
         -1 => Err(io::Error::last_os_error()),
         0 => {
             drop(reader);
+            LATEST.store(now() + time.as_millis() as u64, SeqCst);
             limit_time(time);
             MAX_BYTES.store(bytes, SeqCst);
             let usable = [shared, &[writer.as_raw_fd()]].concat();
@@ -95,9 +98,9 @@ pub(crate) fn fork(
     }
 }
 
-/// Gives this copy so much time from now on.
+/// Gives this copy so much time from now on, within that of [`fork`].
 pub(crate) fn limit_time(time: Duration) {
-    DEADLINE.store(now().saturating_add(time.as_millis() as u64), SeqCst);
+    DEADLINE.store((now() + time.as_millis() as u64).min(LATEST.load(SeqCst)), SeqCst);
 }
 
 /// Talks with the node. The copy must not end meanwhile, or the engine would get the reply.

@@ -44,7 +44,7 @@ impl Kind {
 
     /// Whether the machine can run it as a whole in place of the interpreter.
     pub(crate) fn is_optional(self) -> bool {
-        matches!(self, Self::Rule | Self::Not | Self::All | Self::Last)
+        matches!(self, Self::Rule | Self::Not | Self::If | Self::Or | Self::All | Self::Last)
     }
 }
 

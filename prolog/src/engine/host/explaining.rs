@@ -18,7 +18,7 @@ use synod_term::Term;
 /// The time of an interpreted run, if it is not that of the program's own limit.
 const MAX_TIME: Duration = Duration::from_secs(5);
 /// How often a run begins anew, each time leaving another heavy call to the machine.
-const MAX_TRIALS: usize = 5;
+const MAX_TRIALS: usize = 8;
 /// How long failed handlers may be run again in a row. The node bears ten seconds of silence.
 const BURST: Duration = Duration::from_secs(8);
 /// What each such run counts for at least, and how many times as long it takes to earn that again.

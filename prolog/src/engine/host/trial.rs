@@ -19,7 +19,7 @@ use std::collections::{BTreeMap, VecDeque};
 use std::io::PipeWriter;
 use std::path::Path;
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 use synod_core::transaction::Savepoint;
 use synod_term::Term;
 
@@ -96,6 +96,7 @@ pub(super) struct Trial {
     /// How the handler's first run has ended, and how much it had written.
     first: (String, Option<Savepoint>),
     root: Option<Root>,
+    last_step: Option<Instant>,
 }
 
 impl Trial {
@@ -121,6 +122,7 @@ impl Trial {
             mark,
             first,
             root,
+            last_step: None,
         }
     }
 
@@ -288,10 +290,7 @@ impl Host {
                 copy::limit_time(*time);
                 Term::atom("verdict")
             }
-            (Purpose::Overrun { inferences, time, .. }, _) => {
-                if *inferences == 0 {
-                    copy::limit_time(*time);
-                }
+            (Purpose::Overrun { inferences, .. }, _) => {
                 handler(Term::structure("overrun", [Term::integer(*inferences)]))
             }
         }

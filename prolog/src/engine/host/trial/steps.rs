@@ -2,6 +2,7 @@
 
 use super::{Host, Purpose, Trial};
 use crate::engine::exit;
+use crate::engine::explain::copy;
 use crate::engine::explain::place::place;
 use crate::engine::explain::text::shortened;
 use crate::engine::explain::tree::{Attempt, Exit, Kind};
@@ -9,14 +10,17 @@ use crate::frame::{Explanation, Finding, StepKind};
 use crate::terms::arguments::{arguments, arity_of, chars, index, take, unknown};
 use crate::terms::errors::Ball;
 use std::path::Path;
+use std::time::{Duration, Instant};
 use synod_term::Term;
 
-/// The calls of one predicate that are interpreted, so that a long computation leaves time for what follows it.
+/// The calls of one predicate, or answers for one `findall/3`, that are interpreted, so that a long computation leaves time for what follows it.
 const MAX_CALLS: usize = 1000;
 /// The size of a tree at which the run begins anew without its heaviest call.
 const MAX_SIZE: usize = 20_000;
 /// The size at which no further derivations of tabled goals are looked for.
 const MAX_SIZE_WITH_TABLES: usize = 1_000_000;
+/// The time between two calls that counts as the interpreter's, and not against the limit of a handler.
+const OWN_TIME: Duration = Duration::from_millis(20);
 
 impl Host {
     pub(super) fn step(
@@ -76,7 +80,7 @@ impl Host {
             }
             (name, [of]) => {
                 match (name, index(of)?) {
-                    ("answer", point) => trial.tree.answer(point),
+                    ("answer", point) => trial.answer(point),
                     ("redo", call) if is_tracing => trial.trace.redo(&trial.tree, call),
                     ("redo", call) => trial.note_place(call, program),
                     (_, call) => trial.tree.thrower = trial.tree.thrower.or(Some(call)),
@@ -120,6 +124,16 @@ impl Trial {
         self.tree.calls[id].is_native
     }
 
+    fn answer(&mut self, point: usize) {
+        self.tree.answer(point);
+        let is_heavy =
+            |it: &usize| self.root.is_none() && self.tree.calls[*it].answers.len() > MAX_CALLS;
+        if let Some(call) = self.tree.attempt_at(point).call.filter(is_heavy) {
+            self.tell(&Finding::Heavy { call: call as u64, place: None });
+            exit::success();
+        }
+    }
+
     fn exit(&mut self, exit: Exit) -> usize {
         if self.is_tracing() {
             self.trace.exit(&self.tree, &exit);
@@ -129,7 +143,13 @@ impl Trial {
 
     /// Tells where the run is, in case that it passes its limit there.
     fn note_place(&mut self, call: usize, program: &Path) {
-        let Purpose::Overrun { inferences, .. } = self.purpose else { return };
+        let Purpose::Overrun { inferences, ref mut time, .. } = self.purpose else { return };
+        if inferences == 0 {
+            let taken =
+                self.last_step.replace(Instant::now()).map_or(Duration::ZERO, |it| it.elapsed());
+            *time = time.saturating_sub(taken.saturating_sub(OWN_TIME));
+            copy::limit_time(*time);
+        }
         let inside = self.native.iter().find(|it| it.0 == call).and_then(|it| it.1.clone());
         if let place @ Some(_) = inside.or_else(|| place(&self.tree, call, program)) {
             self.tell(&Finding::At { place });
