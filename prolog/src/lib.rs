@@ -16,6 +16,7 @@ mod installation;
 pub mod invariant;
 pub mod library;
 mod near;
+mod passing;
 mod process;
 mod scryer;
 mod source;

@@ -1,6 +1,8 @@
 //! The process of an engine.
 
+use crate::engine::sandbox::supervisor::Supervisor;
 use std::io;
+use std::os::unix::net::UnixStream;
 use std::os::unix::process::ExitStatusExt;
 use std::process::ExitStatus;
 
@@ -9,12 +11,15 @@ use std::process::ExitStatus;
 pub struct Process {
     pid: libc::pid_t,
     status: Option<ExitStatus>,
+    supervisor: Supervisor,
 }
 
 impl Process {
-    /// `pid` is a child that nothing else waits for.
-    pub(crate) fn new(pid: libc::pid_t) -> Self {
-        Self { pid, status: None }
+    /// `pid` is a child that nothing else waits for. Nothing was sent on its socket yet.
+    pub(crate) fn new(pid: libc::pid_t, socket: &UnixStream) -> io::Result<Self> {
+        let process = Self { pid, status: None, supervisor: Supervisor::default() };
+        process.supervisor.start(pid, socket)?;
+        Ok(process)
     }
 
     /// Returns the process id.
@@ -57,6 +62,7 @@ impl Process {
                 e => Err(e),
             },
             _ => {
+                let status = self.supervisor.verdict().map_or(status, |it| libc::W_EXITCODE(it, 0));
                 self.status = Some(ExitStatus::from_raw(status));
                 Ok(self.status)
             }

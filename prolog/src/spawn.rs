@@ -50,7 +50,7 @@ pub fn spawn(
         .process_group(0)
         .spawn()?;
     // Nothing else waits for it: a child that the standard library drops goes on.
-    Ok(Spawned { child: Process::new(child.id().cast_signed()), socket: ours })
+    Ok(Spawned { child: Process::new(child.id().cast_signed(), &ours)?, socket: ours })
 }
 
 /// Creates the memory file for what a program prints.

@@ -8,10 +8,7 @@
 use crate::frame::{Frame, Start, ToEngine};
 use crate::process::Process;
 use crate::spawn::{Spawned, output, spawn};
-use rustix::io::retry_on_intr;
-use rustix::net::{SendAncillaryBuffer, SendAncillaryMessage, SendFlags, sendmsg};
-use std::io::{self, IoSlice, Read};
-use std::mem::MaybeUninit;
+use std::io::{self, Read};
 use std::os::fd::{AsFd, OwnedFd};
 use std::os::unix::net::UnixStream;
 use std::path::{Path, PathBuf};
@@ -72,7 +69,7 @@ impl Template {
         match copied {
             Ok(pid) => {
                 *running = Some(template);
-                Ok(Spawned { child: Process::new(pid), socket: ours })
+                Ok(Spawned { child: Process::new(pid, &ours)?, socket: ours })
             }
             Err(error) => {
                 let why = end(template).map_or_else(|e| e.to_string(), |status| status.to_string());
@@ -99,11 +96,7 @@ fn copy(
     mut socket: &UnixStream,
     fds: &[std::os::fd::BorrowedFd<'_>; 3],
 ) -> io::Result<libc::pid_t> {
-    let mut space = [MaybeUninit::uninit(); rustix::cmsg_space!(ScmRights(3))];
-    let mut control = SendAncillaryBuffer::new(&mut space);
-    control.push(SendAncillaryMessage::ScmRights(fds));
-    let parts = [IoSlice::new(&[1])];
-    retry_on_intr(|| sendmsg(socket, &parts, &mut control, SendFlags::NOSIGNAL))?;
+    crate::passing::send(socket, fds)?;
     let mut pid = [0; 4];
     socket.read_exact(&mut pid)?;
     match libc::pid_t::from_ne_bytes(pid) {

@@ -34,7 +34,7 @@ pub(crate) mod output;
 mod renewal;
 mod replica;
 mod run;
-mod sandbox;
+pub(crate) mod sandbox;
 mod test_agenda;
 mod values;
 mod visitors;
@@ -51,6 +51,7 @@ pub(crate) fn take_socket(fd: RawFd) -> io::Result<UnixStream> {
     let socket = high(unsafe { BorrowedFd::borrow_raw(fd) })?;
     let null = std::fs::File::open("/dev/null")?;
     rustix::stdio::dup2_stdin(&null)?;
+    sandbox::prepare(&socket)?;
     Ok(socket)
 }
 

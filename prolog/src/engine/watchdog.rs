@@ -2,18 +2,23 @@
 //! sends answers that wait for others. It sleeps while nothing runs.
 //!
 //! The machine cannot be interrupted safely: an interrupt is an exception, which a program can catch. The node replaces
-//! an engine that has ended.
+//! an engine that has ended. Native code could stop this thread, so the sandbox's supervisor checks the limits, too.
 
 use super::exit;
 use super::link::Outgoing;
 use super::output;
 use crate::frame::Limits;
 use rustix::event::{PollFd, PollFlags};
+use rustix::fs::{MemfdFlags, SealFlags};
+use rustix::net::SendFlags;
 use std::fs::File;
 use std::io;
+use std::mem::offset_of;
+use std::os::fd::AsRawFd;
 use std::os::unix::fs::FileExt;
 use std::os::unix::net::UnixStream;
 use std::sync::atomic::{AtomicBool, AtomicI32, AtomicU64, Ordering};
+use std::sync::{Arc, OnceLock};
 use std::thread::{self, Thread};
 use std::time::{Duration, Instant};
 
@@ -26,11 +31,15 @@ const LOAD_WAIT: Duration = Duration::from_secs(20);
 const CHECK_INTERVAL: Duration = Duration::from_millis(20);
 /// The share of the memory limit beyond which an engine asks to be renewed, in percent.
 const RENEWAL_PERCENT: u64 = 75;
+/// Stands for the child that the engine is about to fork.
+pub(super) const FORKING: i32 = -1;
 
 /// The machine's side of the watchdog.
 #[derive(Debug)]
 pub(super) struct Watchdog {
     shared: &'static Shared,
+    /// The memory file that has it.
+    file: File,
     thread: Thread,
     memory: Memory,
 }
@@ -48,6 +57,47 @@ struct Shared {
     goal_bytes: AtomicU64,
     /// The forked child that runs instead of this process, or 0.
     child: AtomicI32,
+    /// How often the time limit was started.
+    runs: AtomicU64,
+}
+
+/// What another process sees of [`Shared`].
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(super) struct Progress {
+    runs: u64,
+    is_loading: bool,
+    pub(super) is_running: bool,
+    pub(super) goal_bytes: u64,
+    pub(super) child: i32,
+}
+
+impl Progress {
+    /// Reads [`Watchdog::progress_file`], whose bytes may be any.
+    pub(super) fn read(file: &File) -> Self {
+        fn field<const N: usize>(bytes: &[u8], offset: usize) -> [u8; N] {
+            std::array::from_fn(|n| bytes[offset + n])
+        }
+        let mut bytes = [0; size_of::<Shared>()];
+        // The file is in memory, and its size is sealed.
+        drop(file.read_exact_at(&mut bytes, 0));
+        let number = |offset| u64::from_ne_bytes(field(&bytes, offset));
+        Self {
+            runs: number(offset_of!(Shared, runs)),
+            is_loading: bytes[offset_of!(Shared, is_loading)] != 0,
+            is_running: number(offset_of!(Shared, started_at)) != 0,
+            goal_bytes: number(offset_of!(Shared, goal_bytes)),
+            child: i32::from_ne_bytes(field(&bytes, offset_of!(Shared, child))),
+        }
+    }
+
+    /// Returns the longest time that the watchdog gives to this run.
+    pub(super) fn timeout(&self, limits: &Limits) -> Option<Duration> {
+        let limit = Duration::from_millis(limits.time_ms);
+        match self.is_loading {
+            true => Some(limit.max(MIN_LOAD_TIMEOUT) + LOAD_WAIT),
+            false => (!limit.is_zero()).then_some(limit),
+        }
+    }
 }
 
 /// Measures the memory of the process.
@@ -56,6 +106,7 @@ struct Memory {
     statm: File,
     output: File,
     limit: u64,
+    supervisor: Arc<OnceLock<UnixStream>>,
 }
 
 impl Watchdog {
@@ -71,19 +122,33 @@ impl Watchdog {
             statm: File::open("/proc/self/statm")?,
             output,
             limit: limits.memory_bytes,
+            supervisor: Arc::default(),
         };
         let other = Memory {
             statm: memory.statm.try_clone()?,
             output: memory.output.try_clone()?,
             limit: memory.limit,
+            supervisor: Arc::clone(&memory.supervisor),
         };
-        let shared = Shared::new()?;
+        let flags = MemfdFlags::CLOEXEC | MemfdFlags::ALLOW_SEALING;
+        let file = File::from(rustix::fs::memfd_create("synod-watchdog", flags)?);
+        let shared = Shared::new(&file)?;
         let timeout = limits.time_ms.saturating_mul(1000);
         let thread = thread::Builder::new()
             .name("watchdog".into())
             .stack_size(256 << 10)
             .spawn(move || shared.watch(timeout, &other, &node, &outgoing))?;
-        Ok(Self { shared, thread: thread.thread().clone(), memory })
+        Ok(Self { shared, file, thread: thread.thread().clone(), memory })
+    }
+
+    /// Returns the file from which the supervisor reads the [`Progress`].
+    pub(super) fn progress_file(&self) -> io::Result<File> {
+        self.file.try_clone()
+    }
+
+    /// Leaves it to the supervisor to measure forked children, which the sandbox hides.
+    pub(super) fn set_supervisor(&self, socket: UnixStream) {
+        self.memory.supervisor.get_or_init(|| socket);
     }
 
     /// Starts the time limit anew.
@@ -94,6 +159,7 @@ impl Watchdog {
     /// Starts the time limit, of which so many microseconds are used up.
     fn start_timer_after(&self, taken: u64) {
         let start = self.shared.elapsed_micros().saturating_sub(taken).max(1);
+        self.shared.runs.fetch_add(1, Ordering::SeqCst);
         self.shared.started_at.store(start, Ordering::SeqCst);
         if self.shared.is_asleep.load(Ordering::SeqCst) {
             self.thread.unpark();
@@ -159,13 +225,15 @@ impl Watchdog {
 }
 
 impl Shared {
-    fn new() -> io::Result<&'static Self> {
-        let (access, kind) =
-            (libc::PROT_READ | libc::PROT_WRITE, libc::MAP_SHARED | libc::MAP_ANONYMOUS);
+    fn new(file: &File) -> io::Result<&'static Self> {
+        file.set_len(size_of::<Self>() as u64)?;
+        rustix::fs::fcntl_add_seals(file, SealFlags::GROW | SealFlags::SHRINK)?;
+        let (access, kind, fd) =
+            (libc::PROT_READ | libc::PROT_WRITE, libc::MAP_SHARED, file.as_raw_fd());
         // SAFETY: the mapping is new, large enough and aligned to a page. It is written before anything else refers to
         // it, and lasts as long as the process.
         unsafe {
-            let at = libc::mmap(std::ptr::null_mut(), size_of::<Self>(), access, kind, -1, 0);
+            let at = libc::mmap(std::ptr::null_mut(), size_of::<Self>(), access, kind, fd, 0);
             if at == libc::MAP_FAILED {
                 return Err(io::Error::last_os_error());
             }
@@ -178,6 +246,7 @@ impl Shared {
                 goal_micros: AtomicU64::new(0),
                 goal_bytes: AtomicU64::new(0),
                 child: AtomicI32::new(0),
+                runs: AtomicU64::new(0),
             });
             Ok(&*at)
         }
@@ -226,7 +295,7 @@ impl Shared {
             if timeout > 0 && taken > timeout {
                 exit::fail(exit::TIME, "the time limit is passed");
             }
-            let used = if child == 0 { memory.used() } else { memory.used_by(child) };
+            let used = if child <= 0 { memory.used() } else { memory.used_by(child) };
             let limit = lower(memory.limit, &self.goal_bytes);
             if limit > 0 && used > limit {
                 exit::fail(exit::MEMORY, "the memory limit is passed");
@@ -259,8 +328,13 @@ impl Memory {
         self.with_output(&text[..read])
     }
 
-    /// Returns the same for a forked child.
+    /// Returns the same for a forked child, or has the supervisor check it.
     fn used_by(&self, child: i32) -> u64 {
+        if let Some(supervisor) = self.supervisor.get() {
+            // It fails if enough requests wait, or if the node has gone.
+            let _ = rustix::net::send(supervisor, &[0], SendFlags::DONTWAIT | SendFlags::NOSIGNAL);
+            return 0;
+        }
         self.with_output(&std::fs::read(format!("/proc/{child}/statm")).unwrap_or_default())
     }
 

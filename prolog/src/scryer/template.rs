@@ -1,13 +1,10 @@
 //! The template's side of [`crate::template`]: copies of this process become engines.
 
 use crate::engine::host::Host;
-use crate::engine::{exit, high};
+use crate::engine::{exit, high, sandbox};
 use crate::frame::{Frame, ToEngine};
 use rustix::event::{PollFd, PollFlags, poll};
-use rustix::io::retry_on_intr;
-use rustix::net::{RecvAncillaryBuffer, RecvAncillaryMessage, RecvFlags, recvmsg};
-use std::io::{self, IoSliceMut, Write};
-use std::mem::MaybeUninit;
+use std::io::{self, Write};
 use std::os::fd::OwnedFd;
 use std::os::unix::net::UnixStream;
 use std::thread::{self, JoinHandle};
@@ -70,18 +67,7 @@ pub(super) fn copies(mut socket: UnixStream, watch: BootWatch) -> Host {
 
 /// Returns the next engine's socket, output and standard error, or none if the node has closed the socket.
 fn receive(socket: &UnixStream) -> io::Result<Option<[OwnedFd; 3]>> {
-    let mut byte = [0];
-    let mut space = [MaybeUninit::uninit(); rustix::cmsg_space!(ScmRights(3))];
-    let mut control = RecvAncillaryBuffer::new(&mut space);
-    retry_on_intr(|| {
-        let parts = &mut [IoSliceMut::new(&mut byte)];
-        recvmsg(socket, parts, &mut control, RecvFlags::CMSG_CLOEXEC)
-    })?;
-    let rights = control.drain().filter_map(|message| match message {
-        RecvAncillaryMessage::ScmRights(rights) => Some(rights),
-        _ => None,
-    });
-    Ok(<[OwnedFd; 3]>::try_from(rights.flatten().collect::<Vec<_>>()).ok())
+    Ok(crate::passing::receive(socket)?.try_into().ok())
 }
 
 /// Forks a sibling of this process, so that the node can wait for it as for its other children. Returns 0 in the copy.
@@ -103,6 +89,7 @@ fn become_engine(node: OwnedFd, output: &OwnedFd, stderr: &OwnedFd) -> io::Resul
     rustix::stdio::dup2_stdout(output)?;
     rustix::stdio::dup2_stderr(stderr)?;
     let mut socket = high(node)?;
+    sandbox::prepare(&socket)?;
     match ToEngine::read_from(&mut socket) {
         Ok(Some(ToEngine::Start { start })) => super::host(socket, *start),
         Ok(None) => exit::success(),

@@ -163,7 +163,7 @@ pub(crate) fn enter_kernel(name: &str) {
     let number = |call: i64| u32::try_from(call).unwrap();
     let einval = libc::SECCOMP_RET_ERRNO | libc::EINVAL as u32;
     let enosys = libc::SECCOMP_RET_ERRNO | libc::ENOSYS as u32;
-    let (load, equals, ends) = (0x20, 0x15, 0x06);
+    let (load, equals, has, ends) = (0x20, 0x15, 0x45, 0x06);
     let step = |code, jt, jf, k| libc::sock_filter { code, jt, jf, k };
     let allowed = step(ends, 0, 0, libc::SECCOMP_RET_ALLOW);
     let mut filter = match name {
@@ -178,7 +178,7 @@ pub(crate) fn enter_kernel(name: &str) {
             step(load, 0, 0, 0),
             step(equals, 0, 3, number(libc::SYS_seccomp)),
             step(load, 0, 0, 24),
-            step(equals, 0, 1, libc::SECCOMP_FILTER_FLAG_NEW_LISTENER as u32),
+            step(has, 0, 1, libc::SECCOMP_FILTER_FLAG_NEW_LISTENER as u32),
             step(ends, 0, 0, einval),
             allowed,
         ],

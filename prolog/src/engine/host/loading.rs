@@ -77,7 +77,7 @@ impl Host {
             let _ = std::env::set_current_dir(folder);
         }
         // The machine has opened its streams and loaded the libraries. From here on it runs the program.
-        if let Err(error) = sandbox::enter(&self.start) {
+        if let Err(error) = sandbox::enter(&self.start, &self.watchdog) {
             exit::fail(exit::SETUP, &format!("cannot set up the sandbox: {error}"));
         }
         let role = match self.start.role {

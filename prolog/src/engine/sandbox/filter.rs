@@ -1,92 +1,123 @@
-//! The seccomp filter.
+//! Rules about system calls as a seccomp filter.
 
-use super::calls::{BY_LANDLOCK, FILES, FORK, OPEN, PROGRAMS, SOCKETS, SYSTEM};
-use super::permissions::Permissions;
-use seccompiler::{
-    BpfProgram, SeccompAction, SeccompCmpArgLen, SeccompCmpOp, SeccompCondition, SeccompFilter,
-    SeccompRule, TargetArch,
+use libc::{
+    BPF_ABS, BPF_ALU, BPF_AND, BPF_JEQ, BPF_JGE, BPF_JMP, BPF_LD, BPF_RET, seccomp_data,
+    sock_filter,
 };
-use std::collections::BTreeMap;
 use std::io;
+use std::mem::offset_of;
+use std::os::fd::{FromRawFd, OwnedFd};
 
-/// Marks the actions to replace by a notification, which seccompiler does not offer.
-const MARK: u16 = 0x5359;
-/// The code of the BPF instruction that returns an action.
-const RETURN: u16 = 0x06;
+/// The calling convention of this program (`AUDIT_ARCH_*`: 64 bits, little-endian). In another, numbers mean other calls.
+const ARCH: u32 = 0xc000_0000 | MACHINE as u32;
+#[cfg(target_arch = "x86_64")]
+const MACHINE: u16 = libc::EM_X86_64;
+#[cfg(target_arch = "aarch64")]
+const MACHINE: u16 = libc::EM_AARCH64;
+/// The first of the calls since Linux 5.1. Libraries try them, and use older ones if the kernel seems to lack them.
+const FIRST_RECENT: u32 = libc::SYS_pidfd_send_signal as u32;
 
-/// What the kernel does with a restricted call.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+/// What the kernel does with a call.
+#[derive(Clone, Copy, Debug)]
 pub(super) enum Action {
-    /// Notifies the supervisor, which decides.
-    Notify,
-    /// Refuses the call.
-    Refuse,
+    Allow,
+    /// Fails it with this error, without a line in the log.
+    Fail(i32),
+    /// Has the supervisor decide, or fails it if nobody listens.
+    Stop,
 }
 
-/// Returns the filter for some permissions. With landlock, and if the supervisor is notified, it also stops calls that
-/// may be permitted, so that refused ones are logged. Older kernels cannot let a call continue that a filter has
-/// stopped.
-pub(super) fn program(
-    permissions: &Permissions,
-    has_landlock: bool,
-    action: Action,
-) -> io::Result<BpfProgram> {
-    let notifies_all = has_landlock && action == Action::Notify;
-    let mut calls: BTreeMap<i64, Vec<SeccompRule>> = BTreeMap::new();
-    let mut stop = |all: &[i64]| calls.extend(all.iter().map(|call| (*call, Vec::new())));
-    stop(PROGRAMS);
-    stop(SYSTEM);
-    if !permissions.net {
-        stop(SOCKETS);
+/// A condition on 32 bits of an argument.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Test {
+    word: usize,
+    mask: i32,
+    value: i32,
+}
+
+/// Some bits of an argument have this value.
+pub(super) fn bits(argument: usize, mask: i32, value: i32) -> Test {
+    Test { word: 2 * argument, mask, value }
+}
+
+/// An argument of type `int` has this value.
+pub(super) fn is(argument: usize, value: i32) -> Test {
+    bits(argument, !0, value)
+}
+
+pub(super) fn is_null(argument: usize) -> [Test; 2] {
+    [0, 1].map(|half| Test { word: 2 * argument + half, mask: !0, value: 0 })
+}
+
+/// The first rule that fits a call decides. Without one, the call is stopped.
+#[derive(Debug, Default)]
+pub(super) struct Rules(Vec<(Vec<i64>, Vec<Test>, Action)>);
+
+impl Rules {
+    pub(super) fn add(&mut self, calls: &[i64], tests: &[Test], action: Action) {
+        self.0.push((calls.to_vec(), tests.to_vec(), action));
     }
-    let is_read_only = permissions.writable.is_empty();
-    for (call, _) in FILES {
-        if notifies_all || is_read_only || !BY_LANDLOCK.contains(call) {
-            stop(&[*call]);
+
+    fn program(&self, listens: bool) -> Result<Vec<sock_filter>, std::num::TryFromIntError> {
+        let step = |code: u32, k, jt, jf| sock_filter { code: code as u16, jt, jf, k };
+        let load = |offset: usize| step(BPF_LD | BPF_ABS, offset as u32, 0, 0);
+        let equals = |value, then, or| step(BPF_JMP | BPF_JEQ, value, then, or);
+        let end = |action| {
+            let code = match action {
+                Action::Allow => libc::SECCOMP_RET_ALLOW,
+                Action::Fail(error) => libc::SECCOMP_RET_ERRNO | error as u32,
+                Action::Stop if listens => libc::SECCOMP_RET_USER_NOTIF,
+                Action::Stop => libc::SECCOMP_RET_ERRNO | libc::EACCES as u32,
+            };
+            step(BPF_RET, code, 0, 0)
+        };
+        let (number, unknown) =
+            (load(offset_of!(seccomp_data, nr)), end(Action::Fail(libc::ENOSYS)));
+        let mut program = vec![load(offset_of!(seccomp_data, arch)), equals(ARCH, 1, 0), unknown];
+        for (calls, tests, action) in self.0.iter().filter(|(calls, ..)| !calls.is_empty()) {
+            // A jump is the number of instructions to skip.
+            let to_next_rule = |tests_left: usize| u8::try_from(3 * tests_left + 1);
+            program.push(number);
+            for (left, call) in (0..calls.len()).rev().zip(calls) {
+                let or = if left == 0 { to_next_rule(tests.len())? } else { 0 };
+                program.push(equals(*call as u32, left.try_into()?, or));
+            }
+            for (left, test) in (0..tests.len()).rev().zip(tests) {
+                program.extend([
+                    load(offset_of!(seccomp_data, args) + 4 * test.word),
+                    step(BPF_ALU | BPF_AND, test.mask as u32, 0, 0),
+                    equals(test.value as u32, 0, to_next_rule(left)?),
+                ]);
+            }
+            program.push(end(*action));
         }
+        program.extend([
+            number,
+            step(BPF_JMP | BPF_JGE, FIRST_RECENT, 0, 1),
+            unknown,
+            end(Action::Stop),
+        ]);
+        Ok(program)
     }
-    calls.insert(libc::SYS_clone, vec![not_a_fork()?]);
-    for call in OPEN {
-        let rules = if notifies_all { Vec::new() } else { writing(*call, is_read_only)? };
-        calls.insert(*call, rules);
-    }
-    let arch = TargetArch::try_from(std::env::consts::ARCH).map_err(io::Error::other)?;
-    let action = match action {
-        Action::Notify => SeccompAction::Trace(u32::from(MARK)),
-        Action::Refuse => SeccompAction::Errno(libc::EACCES as u32),
-    };
-    let filter = SeccompFilter::new(calls, SeccompAction::Allow, action, arch);
-    let mut program: BpfProgram = filter.and_then(TryInto::try_into).map_err(io::Error::other)?;
-    for instruction in program.iter_mut().filter(|instruction| instruction.code == RETURN) {
-        if instruction.k == libc::SECCOMP_RET_TRACE | u32::from(MARK) {
-            instruction.k = libc::SECCOMP_RET_USER_NOTIF;
-        }
-    }
-    Ok(program)
 }
 
-/// Returns the rule that restricts `clone(2)` to forks.
-fn not_a_fork() -> io::Result<SeccompRule> {
-    let is_not = |flags: &i32| {
-        SeccompCondition::new(0, SeccompCmpArgLen::Qword, SeccompCmpOp::Ne, *flags as u64)
-    };
-    let other: Result<_, _> = FORK.iter().map(is_not).collect();
-    other.and_then(SeccompRule::new).map_err(io::Error::other)
-}
-
-/// Returns the rules that stop opening a file for writing: in `any_mode`, or, where landlock decides by folder, only
-/// the truncation in read-only mode, which early versions of landlock do not see.
-fn writing(call: i64, any_mode: bool) -> io::Result<Vec<SeccompRule>> {
-    let flags = if call == libc::SYS_openat { 2 } else { 1 };
-    let has = |mask: i32, value: i32| {
-        let (mask, value) = (SeccompCmpOp::MaskedEq(mask as u64), value as u64);
-        SeccompCondition::new(flags, SeccompCmpArgLen::Dword, mask, value)
-            .and_then(|condition| SeccompRule::new(vec![condition]))
-            .map_err(io::Error::other)
-    };
-    if !any_mode {
-        return Ok(vec![has(libc::O_ACCMODE | libc::O_TRUNC, libc::O_RDONLY | libc::O_TRUNC)?]);
+/// Installs rules on all threads. If somebody `listens`, returns the descriptor that tells of stopped calls.
+pub(super) fn install(rules: &Rules, listens: bool) -> io::Result<Option<OwnedFd>> {
+    let mut program = rules.program(listens).map_err(io::Error::other)?;
+    let len = u16::try_from(program.len()).map_err(io::Error::other)?;
+    let filter = libc::sock_fprog { len, filter: program.as_mut_ptr() };
+    let mut flags = libc::SECCOMP_FILTER_FLAG_TSYNC;
+    if listens {
+        flags |= libc::SECCOMP_FILTER_FLAG_NEW_LISTENER | libc::SECCOMP_FILTER_FLAG_TSYNC_ESRCH;
     }
-    let writes = [libc::O_WRONLY, libc::O_RDWR, libc::O_CREAT, libc::O_TRUNC];
-    writes.into_iter().map(|flag| has(flag, flag)).collect()
+    rustix::thread::set_no_new_privs(true)?;
+    let set = libc::SECCOMP_SET_MODE_FILTER;
+    // SAFETY: the filter has `len` instructions, which the kernel copies and checks.
+    match unsafe { libc::syscall(libc::SYS_seccomp, set, flags, &raw const filter) } {
+        -1 => Err(io::Error::last_os_error()),
+        // SAFETY: the kernel has returned a new descriptor, which nothing else owns.
+        fd if listens => Ok(Some(unsafe { OwnedFd::from_raw_fd(fd as i32) })),
+        0 => Ok(None),
+        thread => Err(io::Error::other(format!("thread {thread} cannot be restricted"))),
+    }
 }

@@ -1,83 +1,130 @@
-//! The sandbox: a program starts no other program, opens no socket, writes no file, and reads only its own folder.
+//! The sandbox: a program starts no other program, opens no socket, writes no file, reaches no other process, and reads
+//! only its own folder.
 //!
-//! Scryer has no sandbox (any program can call `shell/1` or the machine's system calls), so the kernel provides it:
-//! seccomp for what the numbers of a system call show, landlock for paths. Both restrict the machine's thread, which
-//! starts no other, as soon as its streams are open.
-//!
-//! What is refused fails with `EACCES`. The [supervisor], a thread without restrictions, names it on standard error,
-//! which is the agent's log. Where the kernel cannot notify the supervisor, it refuses the same calls.
+//! A program may load native code, so nothing in its process can be trusted, and the kernel restricts all threads: seccomp
+//! by what the numbers of a system call show ([`calls`]), landlock by paths ([`paths`]). The [`supervisor`] is a thread of
+//! the node. It names in the agent's log what is refused, decides what a filter cannot, and backs up the watchdog.
 
 mod calls;
+mod channel;
+mod decision;
 mod filter;
+mod limits;
+mod paths;
 mod permissions;
-mod supervisor;
+mod processes;
+mod stopped;
+pub(crate) mod supervisor;
 
-use crate::engine::diagnostics::warn;
+use super::diagnostics::warn;
+use super::watchdog::Watchdog;
 use crate::frame::Start;
-use landlock::{
-    ABI, Access, AccessFs, CompatLevel, Compatible, Ruleset, RulesetAttr, RulesetCreatedAttr,
-    RulesetStatus, path_beneath_rules,
-};
+use channel::Greeting;
 use permissions::Permissions;
 use rustix::process::{Resource, Rlimit, setrlimit};
 use std::io;
-use std::path::{Path, PathBuf};
-use supervisor::Supervisor;
+use std::os::fd::{OwnedFd, RawFd};
+use std::os::unix::net::UnixStream;
+use std::path::Path;
+use std::sync::{Mutex, OnceLock, PoisonError};
 
 /// The most open files, the engine's own included.
 const MAX_FILES: u64 = 256;
-/// What every program may read: time zones, and devices without contents.
-const READABLE: [&str; 5] =
-    ["/dev/null", "/dev/zero", "/dev/urandom", "/etc/localtime", "/usr/share/zoneinfo"];
 
-/// Restricts the calling thread as `start` says.
-pub(super) fn enter(start: &Start) -> io::Result<()> {
+/// The socket to the supervisor, until the sandbox is entered.
+static SUPERVISOR: Mutex<Option<UnixStream>> = Mutex::new(None);
+/// The descriptors that were left open by whatever has started the node.
+static INHERITED: OnceLock<Vec<RawFd>> = OnceLock::new();
+
+/// Takes the socket to the supervisor, which a node sends before its first frame.
+pub(crate) fn prepare(node: &UnixStream) -> io::Result<()> {
+    // SAFETY: takes numbers only. All that this process has opened so far has the flag `FD_CLOEXEC`.
+    let is_inherited = |fd: &RawFd| *fd > 2 && unsafe { libc::fcntl(*fd, libc::F_GETFD) } == 0;
+    INHERITED.get_or_init(|| processes::numbers_in("/proc/self/fd").filter(is_inherited).collect());
+    let socket = crate::passing::receive(node)?.pop().map(UnixStream::from);
+    *SUPERVISOR.lock().unwrap_or_else(PoisonError::into_inner) = socket;
+    Ok(())
+}
+
+/// Restricts the process as `start` says. Only the calling thread may fork from here on.
+pub(super) fn enter(start: &Start, watchdog: &Watchdog) -> io::Result<()> {
     setrlimit(Resource::Core, Rlimit { current: Some(0), maximum: Some(0) })?;
+    let supervisor = SUPERVISOR.lock().unwrap_or_else(PoisonError::into_inner).take();
     if !start.sandbox.on {
         return Ok(());
     }
+    let supervisor = supervisor.ok_or_else(|| io::Error::other("it has no supervisor"))?;
+    for fd in INHERITED.get().into_iter().flatten() {
+        // SAFETY: nothing owns the descriptor, and only one call comes this far.
+        unsafe { libc::close(*fd) };
+    }
     setrlimit(Resource::Nofile, Rlimit { current: Some(MAX_FILES), maximum: Some(MAX_FILES) })?;
-    let permissions = Permissions {
-        readable: readable(start),
-        writable: start.sandbox.write.iter().map(PathBuf::from).collect(),
-        net: start.sandbox.net,
-    };
-    // Started first, because threads inherit restrictions.
-    let supervisor = Supervisor::start(permissions.clone())?;
-    let has_landlock = restrict_paths(&permissions)?;
+    let permissions = Permissions::of(start);
+    if permissions.is_native && !Path::new("/proc/thread-self/children").exists() {
+        return Err(too_weak("this kernel lists no children of processes (CONFIG_PROC_CHILDREN)"));
+    }
+    let has_landlock = paths::restrict(&permissions)?;
     if !has_landlock {
+        if permissions.is_native {
+            return Err(too_weak("this kernel has no landlock (Linux 5.13 does)"));
+        }
         if !permissions.writable.is_empty() {
             let text = "writing in some folders only needs landlock, which this kernel lacks";
             return Err(io::Error::other(text));
         }
         warn(format_args!("this kernel has no landlock: reading of files is not restricted"));
     }
-    supervisor.restrict_calls(&permissions, has_landlock)
-}
-
-fn readable(start: &Start) -> Vec<PathBuf> {
-    let parent = |path: &str| Path::new(path).parent().map(Path::to_path_buf);
-    let mut readable: Vec<PathBuf> = READABLE.iter().map(PathBuf::from).collect();
-    readable.extend(parent(&start.program));
-    readable.extend(start.base.as_deref().and_then(parent));
-    readable.push(PathBuf::from(&start.modules));
-    readable.extend(start.sandbox.read.iter().map(PathBuf::from));
-    readable.extend(start.swi.iter().map(|swi| PathBuf::from(&swi.home)));
-    readable
-}
-
-/// Restricts paths by landlock. Returns whether the kernel has it.
-fn restrict_paths(permissions: &Permissions) -> io::Result<bool> {
-    let abi = ABI::V3;
-    let restricted = || {
-        Ruleset::default()
-            .set_compatibility(CompatLevel::BestEffort)
-            .handle_access(AccessFs::from_all(abi))?
-            .create()?
-            .add_rules(path_beneath_rules(&permissions.readable, AccessFs::from_read(abi)))?
-            .add_rules(path_beneath_rules(&permissions.writable, AccessFs::from_all(abi)))?
-            .restrict_self()
+    if permissions.is_native && permissions.names_paths() {
+        repeat_calls_after(libc::SIGUSR2);
+    }
+    let greeting = Greeting {
+        start: Start { files: Vec::new(), ..start.clone() },
+        machine: rustix::thread::gettid().as_raw_pid(),
+        has_landlock,
+        log: rustix::stdio::stderr().try_clone_to_owned()?.into(),
+        output: rustix::stdio::stdout().try_clone_to_owned()?.into(),
+        progress: watchdog.progress_file()?,
+        listener: restrict_calls(&permissions, has_landlock)?,
     };
-    let status = restricted().map_err(io::Error::other)?;
-    Ok(status.ruleset != RulesetStatus::NotEnforced)
+    greeting.send(&supervisor)?;
+    watchdog.set_supervisor(supervisor);
+    Ok(())
+}
+
+fn too_weak(why: &str) -> io::Error {
+    io::Error::other(format!(
+        "SWI-Prolog can load native code, which cannot be confined here: {why}. \
+         If you trust the program, run it with --no-sandbox"
+    ))
+}
+
+/// Installs the filter. Returns the descriptor that tells of stopped calls, if the kernel gives one.
+fn restrict_calls(permissions: &Permissions, has_landlock: bool) -> io::Result<Option<OwnedFd>> {
+    let install =
+        |listens| filter::install(&calls::rules(permissions, has_landlock, listens), listens);
+    install(true).or_else(|error| {
+        let why = match error.raw_os_error() {
+            Some(libc::EBUSY) => {
+                "what started the node listens already to system calls, as some container runtimes do"
+                    .into()
+            }
+            _ => format!("this kernel tells nobody of system calls (Linux 5.7 does): {error}"),
+        };
+        if permissions.is_native {
+            return Err(too_weak(&why));
+        }
+        warn(format_args!("what the sandbox refuses is not named here: {why}"));
+        install(false)
+    })
+}
+
+/// Keeps a signal from failing a call that waits for the supervisor. It still ends a sleep.
+fn repeat_calls_after(signal: i32) {
+    // SAFETY: the action is the one that the kernel has filled in, with one more flag.
+    unsafe {
+        let mut action: libc::sigaction = std::mem::zeroed();
+        libc::sigaction(signal, std::ptr::null(), &raw mut action);
+        action.sa_flags |= libc::SA_RESTART;
+        libc::sigaction(signal, &raw const action, std::ptr::null_mut());
+    }
 }

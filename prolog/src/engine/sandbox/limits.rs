@@ -1,0 +1,62 @@
+//! The limits of an engine, checked from outside: for threads that run while its watchdog sleeps, for its forks, and in
+//! case that the watchdog was stopped.
+
+use super::channel::Greeting;
+use super::processes;
+use crate::engine::watchdog::Progress;
+use crate::engine::{exit, output};
+use std::time::{Duration, Instant};
+
+/// How long the watchdog has to end a run by itself.
+const GRACE: Duration = Duration::from_secs(2);
+
+/// What was seen of an engine.
+pub(super) struct Usage<'a> {
+    pid: i32,
+    engine: &'a Greeting,
+    progress: Progress,
+    /// When that progress was first seen, and the processor time of the program's threads then.
+    since: (Instant, Duration),
+}
+
+impl<'a> Usage<'a> {
+    pub(super) fn new(pid: i32, engine: &'a Greeting) -> Self {
+        Self { pid, engine, progress: Progress::default(), since: (Instant::now(), Duration::ZERO) }
+    }
+
+    /// Returns the exit status and the reason if a limit is passed.
+    pub(super) fn excess(&mut self) -> Option<(i32, &'static str)> {
+        let (pid, limits) = (self.pid, &self.engine.start.limits);
+        // Taken first, in case that this thread is held up.
+        let taken = self.since.0.elapsed();
+        let progress = Progress::read(&self.engine.progress);
+        let named = Some(progress.child).filter(|it| *it > 0 && processes::is_child(*it, pid));
+        let child = named.or_else(|| processes::child(pid));
+
+        // A fork shares most of its pages, so it is measured by itself.
+        let printed = output::length(&self.engine.output);
+        let passes = |used: u64, limit: u64| limit > 0 && used + printed > limit;
+        let forked = child.map_or(0, processes::memory);
+        if passes(forked.max(processes::memory(pid)), limits.memory_bytes)
+            || named.is_some() && passes(forked, progress.goal_bytes)
+        {
+            return Some((exit::MEMORY, "the memory limit is passed"));
+        }
+
+        // Between runs the machine's thread works for the node.
+        let threads = processes::time_beside(pid, self.engine.machine)
+            + child.map_or(Duration::ZERO, |child| processes::time_beside(child, child));
+        if progress != self.progress {
+            (self.progress, self.since) = (progress, (Instant::now(), threads));
+            return None;
+        }
+        let timeout = progress.timeout(limits)?;
+        if progress.is_running {
+            return (taken > timeout + GRACE).then_some((exit::TIME, "the time limit is passed"));
+        }
+        // Threads that only wait take a little, too.
+        let is_over = threads.saturating_sub(self.since.1) > timeout + taken / 20;
+        is_over
+            .then_some((exit::TIME, "the time limit is passed by a thread that was left running"))
+    }
+}

@@ -1,0 +1,54 @@
+//! What `/proc` says of processes. Of one that has ended it says nothing, which counts as zero.
+
+use std::time::Duration;
+
+/// Returns the names in a folder that are numbers.
+pub(super) fn numbers_in(folder: &str) -> impl Iterator<Item = i32> + use<> {
+    let entries = std::fs::read_dir(folder).into_iter().flatten().flatten();
+    entries.filter_map(|entry| entry.file_name().to_str()?.parse().ok())
+}
+
+fn threads(process: i32) -> impl Iterator<Item = i32> {
+    numbers_in(&format!("/proc/{process}/task"))
+}
+
+/// The name of a thread, which some files have, need not be UTF-8.
+fn read(id: i32, file: &str) -> String {
+    let bytes = std::fs::read(format!("/proc/{id}/{file}")).unwrap_or_default();
+    String::from_utf8_lossy(&bytes).into_owned()
+}
+
+/// Returns the sum of some fields of a thread's status.
+pub(super) fn status(thread: i32, names: &[&str]) -> u64 {
+    let text = read(thread, "status");
+    let fields = text.lines().filter_map(|line| line.split_once(':'));
+    let named = fields.filter(|(name, _)| names.contains(name));
+    named.filter_map(|(_, value)| value.split_whitespace().next()?.parse::<u64>().ok()).sum()
+}
+
+pub(super) fn is_child(process: i32, parent: i32) -> bool {
+    status(process, &["PPid"]) == parent as u64
+}
+
+/// Returns the child of a process that has at most one.
+pub(super) fn child(process: i32) -> Option<i32> {
+    let of = |thread| read(process, &format!("task/{thread}/children"));
+    threads(process).find_map(|thread| of(thread).split(' ').next()?.parse().ok())
+}
+
+/// Returns the resident bytes, with the page tables. The first thread shows none if it has ended.
+pub(super) fn memory(process: i32) -> u64 {
+    let mut sizes = threads(process).map(|thread| status(thread, &["VmRSS", "VmPTE"]));
+    sizes.find(|size| *size > 0).unwrap_or(0) << 10
+}
+
+/// Returns the processor time of all threads of a process but one.
+pub(super) fn time_beside(process: i32, thread: i32) -> Duration {
+    let ticks = |file: &str| -> u64 {
+        let text = read(process, file);
+        let fields = text.rsplit(')').next().unwrap_or_default().split_whitespace();
+        fields.skip(11).take(2).flat_map(str::parse::<u64>).sum()
+    };
+    let ticks = ticks("stat").saturating_sub(ticks(&format!("task/{thread}/stat")));
+    Duration::from_millis(ticks * 1000 / rustix::param::clock_ticks_per_second())
+}
