@@ -74,6 +74,7 @@ pub(crate) const AT_BOOT: &[(&str, &str)] = &[
     ("synod_keyed", ":- module(synod_keyed, [])."),
     ("synod_text", ":- module(synod_text, [])."),
     module!("scryer", "synod_printing"),
+    module!("scryer/workarounds", "synod_resumable"),
     module!("scryer/workarounds", "synod_tables"),
     module!("scryer", "synod_system"),
     module!(".", "cbor"),

@@ -173,7 +173,9 @@ Files are read as UTF-8, or as UTF-16 if that is what they are. One in ISO 8859-
   keep all of it there.
 - Each handler, goal and transaction begins with empty tables (`:- table`), also when it runs again. Its own writes do
   not change a table that it has filled: `abolish_all_tables/0` empties them. A tabled predicate may negate or collect
-  another one that does not depend on it. Answers have no constraints, and tables no modes such as `min`.
+  another one that does not depend on it. Answers have no constraints, and tables no modes such as `min`. A recursive call
+  takes each answer once. If it is in a condition, before a cut, under constraints, in an argument of a goal such as `call/1`, or
+  leads through a dynamic predicate or another file, the caller's clauses run again for new answers, which is slower.
 - A goal that is built at run time from a bare name, such as `G = maplist(assertz)`, is not translated by this library.
   On a replicated predicate it throws a permission_error.
 */

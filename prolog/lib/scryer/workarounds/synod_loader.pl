@@ -66,6 +66,19 @@ compile(Original, Term, Load) :-
     ;   synod_normal:compile(Original, Term, Load)
     ).
 
+note_for_tables(Original, Term, Load) :-
+    (   synod_resumable:is_noting,
+        Term \= (:- _),
+        predicate_of(Term, Module, Name, Arity),
+        \+ synod_normal:is_expanded_again(Original, Term, Load) ->
+        synod_resumable:note(Term, Module, Name, Arity)
+    ;   true
+    ).
+
+load_file(Stream, Load) :-
+    synod_resumable:read_file(Stream, Load),
+    loader:run_initialization_goals.
+
 % A library, or a text that has been converted, does not come from the file whose name it has.
 converted_stream(Stream0, File, Stream) :-
     (   stream_property(Stream0, file_name(Name)), Name == File, synod_imports:may_be_converted(File) ->
@@ -80,11 +93,12 @@ loader:file_load(Stream0, File, Load) :-
     synod_loader:converted_stream(Stream0, File, Stream),
     loader:create_file_load_context(Stream, File, Load),
     '$add_in_situ_filename_module'(Load),
-    catch(loader:file_load_init(Stream, Load), Ball, loader:file_load_cleanup(Load, Ball)),
+    catch(synod_loader:load_file(Stream, Load), Ball, loader:file_load_cleanup(Load, Ball)),
     '$pop_load_context'.
 
 loader:compile_dispatch_or_clause(Original, Term, Load) :-
     (   var(Term) -> throw(error(instantiation_error, load/1))
     ;   synod_loader:prepare(Term, Load),
+        synod_loader:note_for_tables(Original, Term, Load),
         synod_loader:compile(Original, Term, Load)
     ).

@@ -20,6 +20,10 @@ fresh_tables :-
 
 % tabled(+Goal, +Clauses): Clauses is the goal that runs the clauses of Goal. A table holds the values of its variables.
 tabled(Goal, Clauses) :-
+    tabled(Goal, Clauses, unknown).
+
+% Rest says what the caller does with an answer (synod_resumable). It ends with the values for the caller's own table.
+tabled(Goal, Clauses, Rest) :-
     term_variables(Goal, Vars),
     host(table(call(Goal)), Table0),
     (   Table0 = fill(Id) ->
@@ -29,15 +33,40 @@ tabled(Goal, Clauses) :-
         catch(synod_tables:fill(Id, Free, Table), Ball, synod_tables:abandon(Id, Ball))
     ;   Table = Table0
     ),
-    answer(Table, Vars).
+    answer(Table, Vars, Rest).
 
-fill(Id, Vars-Clauses, Table) :-
-    repeat,
-    (   call(Clauses), add_answer(Id, Vars), fail
-    ;   host(table(round), Table)
+fill(Id, Free, Table) :-
+    (   work(run(Id, Free))
+    ;   repeat,
+        host(table(next), Next),
+        (   Next = done(Table) -> !
+        ;   Next == again -> work(run(Id, Free))
+        ;   Next == clauses -> host_do(table(clauses(Id, Free))), fail
+        ;   work(Next)
+        )
+    ).
+
+% Adds answers, and fails.
+work(run(Id, Values-Clauses)) :-
+    (   Clauses = Module:Goal, synod_resumable:resumable(Module, Goal, values(Values), Second) ->
+        '$module_call'(Module, Second)
+    ;   call(Clauses)
     ),
-    Table \== again,
-    !.
+    add_answer(Id, Values),
+    fail.
+work(resume(Id, Consumer, Answers)) :-
+    % The host numbers the variables of each term from 0.
+    copy_term(Consumer, Vars-Rest),
+    member(Vars, Answers),
+    resume(Rest, Id),
+    fail.
+
+resume(values(Values), Id) :-
+    add_answer(Id, Values).
+resume([after(Module, Name, Variables)|Rest], Id) :-
+    Goal =.. [Name, Variables, Rest],
+    '$module_call'(Module, Goal),
+    resume(Rest, Id).
 
 add_answer(Id, Values) :-
     (   '$term_attributed_variables'(Values, []) -> host_do(table(answer(Id, Values)))
@@ -48,15 +77,23 @@ abandon(Id, Ball) :-
     host_do(table(abandon(Id))),
     throw(Ball).
 
-answer(complete(Answers), Values) :-
+answer(complete(Answers), Values, _) :-
     member(Values, Answers).
-answer(growing(Id), Values) :-
-    answer_from(Id, 0, Values).
+answer(growing(Id), Values, Rest) :-
+    answer_from(Id, 0, Values, Rest).
 
-% Answers that are added meanwhile are taken, too, which saves rounds.
-answer_from(Id, From, Values) :-
+% Answers that are added meanwhile are taken, too. Then the caller waits for later ones.
+answer_from(Id, From, Values, Rest) :-
     host(table(answers(Id, From)), Next-Answers),
-    Answers \== [],
-    (   member(Values, Answers)
-    ;   answer_from(Id, Next, Values)
+    (   Answers == [] -> wait(Id, Values, Rest), fail
+    ;   member(Values, Answers)
+    ;   answer_from(Id, Next, Values, Rest)
+    ).
+
+% The host cannot keep constraints, cycles and the like.
+wait(Id, Values, Rest) :-
+    (   Rest \== unknown,
+        '$term_attributed_variables'(Values-Rest, []),
+        catch(synod_host:host_do(table(wait(Id, Values-Rest))), error(_, _), fail) -> true
+    ;   host_do(table(wait(Id)))
     ).
