@@ -28,6 +28,7 @@ mod groups;
 mod invariants;
 mod line_ends;
 mod loading;
+mod native;
 mod node;
 mod oracle;
 mod own_names;
@@ -109,6 +110,7 @@ fn main() -> ExitCode {
     ]
     .concat();
     let on_swi = all.iter().filter(|(name, _)| swi::is_shared(name)).chain(swi::TESTS);
+    let on_swi = on_swi.chain(native::TESTS);
     let on_swi = on_swi.map(|(name, test)| (&*format!("{name}{ON_SWI}").leak(), *test)).collect();
     let all: Vec<Test> = [all, on_swi].concat();
     let has = |flag: &str| args.iter().any(|arg| arg == flag);

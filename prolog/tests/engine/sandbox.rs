@@ -82,6 +82,8 @@ fn files_cannot_be_written_unless_allowed() {
         let inside = allowed.path().join("written");
         assert_eq!(node.query(&format!("write_file('{}')", inside.display())).0, ["true"]);
         assert!(inside.exists());
+        let copy = format!("file_copy(\"data.txt\", {inside:?})");
+        assert_eq!(node.query(&copy).0, ["true"]);
         let outside = node.folder().join("written");
         node.query(&format!("write_file('{}')", outside.display()));
         assert!(!outside.exists());
@@ -145,14 +147,16 @@ fn the_fence_holds_where_the_kernel_can_do_less() {
         let there = |name: &str| node.folder().join(name).exists();
         assert_eq!(["data.txt", "written", "touched"].map(there), [true, false, false], "{kernel}");
         for folder in write {
-            let goal = format!("write_file('{folder}/x'), delete_file(\"{folder}/x\")");
+            let goal = format!(
+                "write_file('{folder}/x'), file_copy(\"{folder}/x\", \"{folder}/y\"), delete_file(\"{folder}/x\")"
+            );
             assert_eq!(node.query(&goal).0, ["true"], "{kernel}");
         }
     }
 }
 
 /// Less capable kernels, and what the engine logs there.
-const KERNELS: &[(&str, &str)] = &[
+pub(crate) const KERNELS: &[(&str, &str)] = &[
     ("without landlock", "reading of files is not restricted"),
     ("without listeners", "this kernel tells nobody"),
     ("with a listener", "listens already"),

@@ -78,7 +78,11 @@ impl Host {
         }
         // The machine has opened its streams and loaded the libraries. From here on it runs the program.
         if let Err(error) = sandbox::enter(&self.start, &self.watchdog) {
-            exit::fail(exit::SETUP, &format!("cannot set up the sandbox: {error}"));
+            let (file, text) =
+                (self.start.program.clone(), format!("cannot set up the sandbox: {error}"));
+            self.add_problem(Problem { severity: Severity::Error, file, line: 0, column: 0, text });
+            self.report_not_loaded();
+            exit::with(exit::SETUP);
         }
         let role = match self.start.role {
             Role::Agent { .. } => "agent",
