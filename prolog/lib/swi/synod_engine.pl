@@ -22,9 +22,15 @@ main :-
     % The machine does not notice that the host has entered this folder.
     file_directory_name(File, Folder),
     catch(working_directory(_, Folder), error(_, _), true),
+    ( host(has_sandbox, true) -> refuse_shell ; true ),
     set_prolog_flag(argv, []),
     ( Role == toplevel -> set_stream(user_output, alias(user_error)) ; true ),
     ( load_program(File) -> serve(Role, Inferences) ; true ).
+
+% If it cannot fork, shell/2 succeeds with status 0.
+refuse_shell :-
+    Error = error(permission_error(run, program, Command), context(shell/2, 'the sandbox refuses it (--no-sandbox)')),
+    '$wrap_predicate'(system:shell(Command, _), synod, _, _, throw(Error)).
 
 load_program(File) :-
     assertz(synod_program:loading(File)),

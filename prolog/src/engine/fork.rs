@@ -2,7 +2,7 @@
 //! files) ends with the copy, so the next goal finds the program as it was loaded.
 
 use super::exit;
-use super::watchdog::{FORKING, Watchdog};
+use super::watchdog::Watchdog;
 use std::io;
 
 /// The process in which [`fork`] returns.
@@ -17,14 +17,10 @@ pub(super) enum Process {
 /// learns why.
 pub(super) fn fork(watchdog: &Watchdog) -> io::Result<Process> {
     let parent = rustix::process::getpid();
-    watchdog.set_child(FORKING);
     // SAFETY: the child has this thread only. It shares no locks with the other threads but those of the C library,
     // which handles forks, and that of standard error, to which they do not write while this thread forks.
-    match unsafe { libc::fork() } {
-        -1 => {
-            watchdog.set_child(0);
-            Err(io::Error::last_os_error())
-        }
+    match unsafe { watchdog.fork() } {
+        -1 => Err(io::Error::last_os_error()),
         0 => {
             // SAFETY: takes numbers only.
             let is_bound =

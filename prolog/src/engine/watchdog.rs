@@ -31,8 +31,6 @@ const LOAD_WAIT: Duration = Duration::from_secs(20);
 const CHECK_INTERVAL: Duration = Duration::from_millis(20);
 /// The share of the memory limit beyond which an engine asks to be renewed, in percent.
 const RENEWAL_PERCENT: u64 = 75;
-/// Stands for the child that the engine is about to fork.
-pub(super) const FORKING: i32 = -1;
 
 /// The machine's side of the watchdog.
 #[derive(Debug)]
@@ -59,6 +57,8 @@ struct Shared {
     child: AtomicI32,
     /// How often the time limit was started.
     runs: AtomicU64,
+    /// How many processes are within [`Watchdog::fork`].
+    forking: AtomicU64,
 }
 
 /// What another process sees of [`Shared`].
@@ -67,6 +67,7 @@ pub(super) struct Progress {
     runs: u64,
     is_loading: bool,
     pub(super) is_running: bool,
+    pub(super) is_forking: bool,
     pub(super) goal_bytes: u64,
     pub(super) child: i32,
 }
@@ -85,6 +86,7 @@ impl Progress {
             runs: number(offset_of!(Shared, runs)),
             is_loading: bytes[offset_of!(Shared, is_loading)] != 0,
             is_running: number(offset_of!(Shared, started_at)) != 0,
+            is_forking: number(offset_of!(Shared, forking)) != 0,
             goal_bytes: number(offset_of!(Shared, goal_bytes)),
             child: i32::from_ne_bytes(field(&bytes, offset_of!(Shared, child))),
         }
@@ -149,6 +151,25 @@ impl Watchdog {
     /// Leaves it to the supervisor to measure forked children, which the sandbox hides.
     pub(super) fn set_supervisor(&self, socket: UnixStream) {
         self.memory.supervisor.get_or_init(|| socket);
+    }
+
+    /// Calls `fork(3)` so that the supervisor knows it from a call by the program.
+    ///
+    /// # Safety
+    /// The child must need no lock that another thread holds.
+    pub(super) unsafe fn fork(&self) -> libc::pid_t {
+        self.shared.forking.fetch_add(1, Ordering::SeqCst);
+        loop {
+            // SAFETY: the caller's duty.
+            match unsafe { libc::fork() } {
+                0 => return 0,
+                -1 if io::Error::last_os_error().kind() == io::ErrorKind::Interrupted => {}
+                result => {
+                    self.shared.forking.fetch_sub(1, Ordering::SeqCst);
+                    return result;
+                }
+            }
+        }
     }
 
     /// Starts the time limit anew.
@@ -247,6 +268,7 @@ impl Shared {
                 goal_bytes: AtomicU64::new(0),
                 child: AtomicI32::new(0),
                 runs: AtomicU64::new(0),
+                forking: AtomicU64::new(0),
             });
             Ok(&*at)
         }
@@ -295,7 +317,7 @@ impl Shared {
             if timeout > 0 && taken > timeout {
                 exit::fail(exit::TIME, "the time limit is passed");
             }
-            let used = if child <= 0 { memory.used() } else { memory.used_by(child) };
+            let used = if child == 0 { memory.used() } else { memory.used_by(child) };
             let limit = lower(memory.limit, &self.goal_bytes);
             if limit > 0 && used > limit {
                 exit::fail(exit::MEMORY, "the memory limit is passed");

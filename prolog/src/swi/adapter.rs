@@ -78,6 +78,7 @@ impl Adapter {
             ("line_feeds", [text]) => {
                 return Ok(Reply::Term(Term::string(with_line_feeds(&chars(text)))));
             }
+            ("has_sandbox", []) => return Ok(host.start.sandbox.on.into()),
             ("is_check", []) => return Ok(is_check.into()),
             ("source", [path]) => return self.source(&chars(path)).map(Reply::Term),
             ("use_chars", []) => {

@@ -108,6 +108,7 @@ fn signals_between_threads_fail_no_call() {
 fn every_thread_is_restricted() {
     let (mut node, secret) = (node(|_| ()), tempfile::NamedTempFile::new().unwrap());
     holds(&mut node, "thread_create(thread_get_message(_), _)");
+    expect(&mut node, "memfd", "", 0, EACCES);
     assert!(threads(&node).len() >= 3);
     for thread in threads(&node) {
         expect(&mut node, "read_in socket_in", &secret, thread, EACCES);
@@ -130,8 +131,11 @@ fn other_processes_are_out_of_reach() {
         for file in ["mem", "fd/0"] {
             expect(&mut node, "read", format!("/proc/{pid}/{file}"), 0, EACCES);
         }
-        expect(&mut node, "fork setpgid memfd share", "", 0, EACCES);
-        holds(&mut node, "\\+ catch(shell(true), _, fail)");
+        expect(&mut node, "fork setpgid share", "", 0, EACCES);
+        holds(&mut node, "catch((shell(true), fail), error(permission_error(_, _, _), _), true)");
+        for goal in ["process_create(path(true), [], [])", "open(pipe(true), read, _)"] {
+            holds(&mut node, &format!("catch(({goal}, fail), error(_, _), true)"));
+        }
         assert!(node.stderr().contains(&format!("refused a signal to process {pid}")));
     }
     assert!(other.wait().unwrap().success());

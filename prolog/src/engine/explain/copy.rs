@@ -2,6 +2,7 @@
 //! However it ends, the engine only reads what it has found.
 
 use crate::engine::exit;
+use crate::engine::watchdog::Watchdog;
 use crate::frame::{Finding, Frame};
 use rustix::fs::{FileType, MemfdFlags, OFlags};
 use rustix::process::{Resource, Signal};
@@ -65,7 +66,8 @@ pub(crate) enum Forked {
 }
 
 /// Makes a copy that ends after some time, or at so many bytes (0: no limit). It may use the descriptors in `shared`.
-pub(crate) fn fork(
+pub(in crate::engine) fn fork(
+    watchdog: &Watchdog,
     time: Duration,
     bytes: u64,
     shared: &[RawFd],
@@ -73,7 +75,7 @@ pub(crate) fn fork(
 ) -> io::Result<Forked> {
     let (reader, writer) = io::pipe()?;
     // SAFETY: as for the forks of goals.
-    match unsafe { libc::fork() } {
+    match unsafe { watchdog.fork() } {
         -1 => Err(io::Error::last_os_error()),
         0 => {
             drop(reader);

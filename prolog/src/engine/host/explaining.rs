@@ -109,7 +109,13 @@ impl Host {
             let waiting = self.link.lock();
             let (left, bytes) =
                 (time.saturating_sub(began.elapsed()), self.start.limits.memory_bytes);
-            let forked = copy::fork(left, least(bytes, self.goals.limits.memory), &shared, note);
+            let forked = copy::fork(
+                &self.watchdog,
+                left,
+                least(bytes, self.goals.limits.memory),
+                &shared,
+                note,
+            );
             drop(waiting);
             match forked {
                 Ok(Forked::Copy(findings)) => {

@@ -107,7 +107,9 @@ fn process(rules: &mut Rules, is_native: bool) {
     rules.add(&[SYS_madvise], &[bits(2, !31, 0)], Allow);
     rules.add(&[SYS_kill, SYS_tgkill], &[is(0, std::process::id().cast_signed())], Allow);
     rules.add(&[SYS_prlimit64], &is_null(2), Allow);
-    for option in [PR_SET_NAME, PR_GET_NAME, PR_SET_PDEATHSIG] {
+    // A further filter can only refuse more, if it has no listener.
+    rules.add(&[SYS_seccomp], &[is(0, SECCOMP_SET_MODE_FILTER as i32), is(1, 0)], Allow);
+    for option in [PR_SET_NO_NEW_PRIVS, PR_SET_NAME, PR_GET_NAME, PR_SET_PDEATHSIG] {
         rules.add(&[SYS_prctl], &[is(0, option)], Allow);
     }
     rules.add(&[SYS_madvise, SYS_prctl], &[], Fail(EINVAL));

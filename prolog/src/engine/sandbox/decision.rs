@@ -2,10 +2,11 @@
 
 use super::calls::{CHANGES, FORK, OPEN, THREAD, WRITING};
 use super::channel::Greeting;
+use super::memory_files::MemoryFiles;
 use super::permissions::{Permissions, RESOLVER};
 use super::processes;
 use super::stopped::{Answer, Call};
-use crate::engine::watchdog::{FORKING, Progress};
+use crate::engine::watchdog::Progress;
 use rustix::fs::{AtFlags, CWD, Mode, OFlags, Timespec, Timestamps};
 use rustix::io::Errno;
 use std::os::fd::AsRawFd;
@@ -33,7 +34,7 @@ pub(super) struct Judge<'a> {
 }
 
 impl Judge<'_> {
-    pub(super) fn decide(&self, call: &Call) -> Decision {
+    pub(super) fn decide(&self, call: &Call, files: &mut MemoryFiles) -> Decision {
         // Without landlock, the filter stops only those that write.
         let by_landlock =
             if self.engine.has_landlock { Answer::Continue } else { Answer::Fail(libc::EACCES) };
@@ -61,12 +62,17 @@ impl Judge<'_> {
             libc::SYS_execve => {
                 refused(format!("to run {:?}", call.path(0, false).unwrap_or_default()))
             }
-            libc::SYS_kill | libc::SYS_tgkill if processes::is_child(first, self.pid) => PERMITTED,
+            libc::SYS_kill | libc::SYS_tgkill if self.is_fork(first) => PERMITTED,
             libc::SYS_kill | libc::SYS_tgkill => refused(format!("a signal to process {first}")),
             libc::SYS_socket | libc::SYS_socketpair if self.permissions.net => {
                 refused("a socket that is neither TCP nor UDP")
             }
             libc::SYS_socket | libc::SYS_socketpair => refused("a socket (--allow-net)"),
+            libc::SYS_memfd_create if self.is_fork(call.thread) => {
+                let fd =
+                    self.engine.listener.as_ref().and_then(|it| call.give(it, files.create()?));
+                (fd.map_or(Answer::Fail(libc::EMFILE), Answer::Done), None)
+            }
             libc::SYS_mmap | libc::SYS_memfd_create => refused("shared memory"),
             #[cfg(target_arch = "x86_64")]
             libc::SYS_chmod => self.set_mode(call.path(0, false), call.args[1]),
@@ -77,11 +83,15 @@ impl Judge<'_> {
         }
     }
 
-    /// One thread forks, and only when it has no child, so there is never a process that the limits miss.
+    fn is_fork(&self, process: i32) -> bool {
+        processes::forks(self.pid).contains(&process)
+    }
+
+    /// An engine has one fork, which may have another. One thread of each may fork, so no two calls pass at a time.
     fn may_fork(&self, thread: i32) -> bool {
-        thread == self.engine.machine
-            && Progress::read(&self.engine.progress).child == FORKING
-            && processes::child(self.pid).is_none()
+        let forks = processes::forks(self.pid);
+        Progress::read(&self.engine.progress).is_forking
+            && (forks.is_empty() && thread == self.engine.machine || forks == [thread])
     }
 
     fn refusal_to_open(&self, call: &Call, argument: usize) -> Option<String> {
@@ -137,7 +147,7 @@ impl Judge<'_> {
             if !std::fs::read_link(&link).is_ok_and(is_granted) {
                 return Ok(refused(to_change(&path)));
             }
-            change(&link).map(|()| (Answer::Done, None))
+            change(&link).map(|()| (Answer::Done(0), None))
         });
         decided.unwrap_or_else(|error| (Answer::Fail(error.raw_os_error()), None))
     }

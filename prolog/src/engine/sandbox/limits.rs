@@ -2,6 +2,7 @@
 //! case that the watchdog was stopped.
 
 use super::channel::Greeting;
+use super::memory_files::MemoryFiles;
 use super::processes;
 use crate::engine::watchdog::Progress;
 use crate::engine::{exit, output};
@@ -24,21 +25,37 @@ impl<'a> Usage<'a> {
         Self { pid, engine, progress: Progress::default(), since: (Instant::now(), Duration::ZERO) }
     }
 
+    /// A fork that explains a goal ends itself at the memory limit, and the engine goes on. This is for one that does not.
+    fn limit_other_forks(&self, of_goal: Option<i32>, files: &mut MemoryFiles) {
+        let limit = self.engine.start.limits.memory_bytes;
+        let is_far_over = |used: u64| limit > 0 && used / 5 > limit / 4;
+        let forks = processes::forks(self.pid);
+        if forks.is_empty() || is_far_over(files.bytes()) {
+            *files = MemoryFiles::default();
+        }
+        for fork in forks {
+            if Some(fork) != of_goal && is_far_over(processes::memory(fork)) {
+                // SAFETY: takes numbers only.
+                unsafe { libc::kill(fork, libc::SIGKILL) };
+            }
+        }
+    }
+
     /// Returns the exit status and the reason if a limit is passed.
-    pub(super) fn excess(&mut self) -> Option<(i32, &'static str)> {
+    pub(super) fn excess(&mut self, files: &mut MemoryFiles) -> Option<(i32, &'static str)> {
         let (pid, limits) = (self.pid, &self.engine.start.limits);
         // Taken first, in case that this thread is held up.
         let taken = self.since.0.elapsed();
         let progress = Progress::read(&self.engine.progress);
-        let named = Some(progress.child).filter(|it| *it > 0 && processes::is_child(*it, pid));
-        let child = named.or_else(|| processes::child(pid));
+        let child = Some(progress.child).filter(|it| *it > 0 && processes::is_child(*it, pid));
+        self.limit_other_forks(child, files);
 
         // A fork shares most of its pages, so it is measured by itself.
         let printed = output::length(&self.engine.output);
         let passes = |used: u64, limit: u64| limit > 0 && used + printed > limit;
         let forked = child.map_or(0, processes::memory);
         if passes(forked.max(processes::memory(pid)), limits.memory_bytes)
-            || named.is_some() && passes(forked, progress.goal_bytes)
+            || child.is_some() && passes(forked, progress.goal_bytes)
         {
             return Some((exit::MEMORY, "the memory limit is passed"));
         }

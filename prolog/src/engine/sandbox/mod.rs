@@ -10,6 +10,7 @@ mod channel;
 mod decision;
 mod filter;
 mod limits;
+mod memory_files;
 mod paths;
 mod permissions;
 mod processes;
@@ -63,6 +64,10 @@ pub(super) fn enter(start: &Start, watchdog: &Watchdog) -> io::Result<()> {
     if permissions.is_native && !Path::new("/proc/thread-self/children").exists() {
         return Err(too_weak("this kernel lists no children of processes (CONFIG_PROC_CHILDREN)"));
     }
+    // No fork drops out of the supervisor's sight when its parent ends.
+    rustix::process::set_child_subreaper(Some(rustix::process::getpid()))?;
+    // The first call may read `/proc`, and panics if it cannot.
+    std::hint::black_box(rustix::param::page_size());
     let has_landlock = paths::restrict(&permissions)?;
     if !has_landlock {
         if permissions.is_native {

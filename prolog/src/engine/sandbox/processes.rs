@@ -30,10 +30,12 @@ pub(super) fn is_child(process: i32, parent: i32) -> bool {
     status(process, &["PPid"]) == parent as u64
 }
 
-/// Returns the child of a process that has at most one.
-pub(super) fn child(process: i32) -> Option<i32> {
-    let of = |thread| read(process, &format!("task/{thread}/children"));
-    threads(process).find_map(|thread| of(thread).split(' ').next()?.parse().ok())
+/// Returns the children of a process, theirs, and so on.
+pub(super) fn forks(process: i32) -> Vec<i32> {
+    let lists: String =
+        threads(process).map(|it| read(process, &format!("task/{it}/children"))).collect();
+    let children = lists.split_whitespace().flat_map(str::parse);
+    children.flat_map(|child| [child].into_iter().chain(forks(child))).collect()
 }
 
 /// Returns the resident bytes, with the page tables. The first thread shows none if it has ended.

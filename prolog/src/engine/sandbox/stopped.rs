@@ -20,8 +20,8 @@ pub(super) struct Call {
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Answer {
     Continue,
-    /// The supervisor has made the call.
-    Done,
+    /// The supervisor has made the call, with this result.
+    Done(i32),
     Fail(i32),
 }
 
@@ -39,16 +39,28 @@ impl Call {
     }
 
     pub(super) fn answer(&self, listener: &OwnedFd, answer: Answer) {
-        let (error, flags) = match answer {
-            Answer::Continue => (0, libc::SECCOMP_USER_NOTIF_FLAG_CONTINUE as u32),
-            Answer::Done => (0, 0),
-            Answer::Fail(error) => (-error, 0),
+        let (val, error, flags) = match answer {
+            Answer::Continue => (0, 0, libc::SECCOMP_USER_NOTIF_FLAG_CONTINUE as u32),
+            Answer::Done(result) => (result.into(), 0, 0),
+            Answer::Fail(error) => (0, -error, 0),
         };
-        let mut response = libc::seccomp_notif_resp { id: self.id, val: 0, error, flags };
+        let mut response = libc::seccomp_notif_resp { id: self.id, val, error, flags };
         // SAFETY: the response is complete, and the kernel copies it. The call fails if the caller has gone meanwhile.
         unsafe {
             libc::ioctl(listener.as_raw_fd(), libc::SECCOMP_IOCTL_NOTIF_SEND, &raw mut response)
         };
+    }
+
+    /// Gives the caller a descriptor for a file, and returns its number.
+    pub(super) fn give(&self, listener: &OwnedFd, file: &File) -> Option<i32> {
+        let srcfd = file.as_raw_fd().cast_unsigned();
+        let added =
+            libc::seccomp_notif_addfd { id: self.id, flags: 0, srcfd, newfd: 0, newfd_flags: 0 };
+        // SAFETY: the request is complete, and the kernel copies it.
+        let fd = unsafe {
+            libc::ioctl(listener.as_raw_fd(), libc::SECCOMP_IOCTL_NOTIF_ADDFD, &raw const added)
+        };
+        (fd >= 0).then_some(fd)
     }
 
     /// Reads what an argument points to, and returns the number of bytes.

@@ -3,6 +3,7 @@
 use super::channel::Greeting;
 use super::decision::Judge;
 use super::limits::Usage;
+use super::memory_files::MemoryFiles;
 use super::permissions::Permissions;
 use super::stopped::Call;
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
@@ -79,6 +80,7 @@ fn supervise(
     }
     let (mut usage, mut checked_at) = (Usage::new(pid, engine), Instant::now());
     let (mut named, mut named_since) = (BTreeSet::new(), Instant::now());
+    let mut files = MemoryFiles::default();
     let mut fds = vec![PollFd::new(socket, PollFlags::IN)];
     fds.extend(engine.listener.iter().map(|listener| PollFd::new(listener, PollFlags::IN)));
     loop {
@@ -95,7 +97,7 @@ fn supervise(
             && fds[1].revents().contains(PollFlags::IN)
             && let Some(call) = Call::receive(listener)
         {
-            let (answer, refused) = judge.decide(&call);
+            let (answer, refused) = judge.decide(&call, &mut files);
             if named_since.elapsed() > NAMING_INTERVAL {
                 (named, named_since) = (BTreeSet::new(), Instant::now());
             }
@@ -107,7 +109,7 @@ fn supervise(
             call.answer(listener, answer);
         }
         if is_asked || is_native && checked_at.elapsed() >= CHECK_INTERVAL {
-            let excess = usage.excess();
+            let excess = usage.excess(&mut files);
             if has_ended(pid) {
                 return Ok(());
             }
