@@ -1,6 +1,6 @@
 //! Test of what users are promised: generated programs run on real nodes during generated bursts of events and faults.
 //! At the end, each agent has handled each committed event exactly once and in order, or has it as a dead letter.
-//! One more agent makes schedules and activities of the events.
+//! One more agent makes schedules and activities of the events. The agents take the two engines in turns.
 //!
 //! `CONTRACT_SEED` repeats the programs, events and faults. `CONTRACT_SECONDS` sets the duration (28), `CONTRACT_NODES`
 //! the number of nodes (3). A long run has rounds, each with new nodes and the next seed.
@@ -57,10 +57,12 @@ fn round(seed: u64, count: usize, time: Duration) {
     };
     let plan = Plan::new(seed, count);
     cluster.share();
-    for Program { name, text, nodes, .. } in &plan.programs {
-        nodes.iter().for_each(|n| start(&cluster, *n, name, text));
+    let has_swi = support::has_swi(TEST);
+    let engine = |turn: u64| if has_swi && turn.is_multiple_of(2) { "swi" } else { "scryer" };
+    for (turn, Program { name, text, nodes, .. }) in (seed..).zip(&plan.programs) {
+        nodes.iter().for_each(|n| start(&cluster, *n, name, text, engine(turn)));
     }
-    (0..count).for_each(|n| start(&cluster, n, "agenda", agenda::PROGRAM));
+    (0..count).for_each(|n| start(&cluster, n, "agenda", agenda::PROGRAM, engine(seed + 1)));
     let from = cluster.index(0);
     let acknowledged = run_clients(&cluster, seed, time);
     let (mut most, mut until) = (0, Instant::now() + PROGRESS_TIMEOUT);
@@ -103,9 +105,9 @@ fn round(seed: u64, count: usize, time: Duration) {
 }
 
 /// Runs a program on a node.
-fn start(cluster: &Cluster, n: usize, name: &str, text: &str) {
+fn start(cluster: &Cluster, n: usize, name: &str, text: &str, engine: &str) {
     let path = cluster.members[n].world.program(&format!("{name}.pl"), text);
-    let options = json!({"max_time_ms": 60_000});
+    let options = json!({"max_time_ms": 60_000, "engine": engine});
     let run = json!({"program": path, "name": name, "keep": true, "options": options});
     cluster.ask_ok(n, "/v1/run", &run);
 }

@@ -89,7 +89,6 @@ const ME_OF_EACH: &str = "me(A) :-
 
 const HEAD: &str = "
 :- use_module(library(synod)).
-:- use_module(library(between)).
 :- use_module(library(lists)).
 :- replicated([count/2, done/4, rows/3, got/4, shared/2, heap/2]).
 

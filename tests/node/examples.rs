@@ -1,6 +1,6 @@
 //! Tests that run the commands at the tops of the examples.
 
-use crate::support::{in_namespace, installed, skip, stated_commands};
+use crate::support::{has_swi, in_namespace, installed, skip, stated_commands};
 use crate::world::{Process, RunOutput, SYNOD, World, ask, json_lines, wait_for};
 use serde_json::Value;
 use std::path::Path;
@@ -131,6 +131,15 @@ fn an_order_is_paid() {
         let ran = world.run(["broadcast", "--wait", "order(2, tea, 9)"]);
         assert!(ran.code == 1 && format!("{ran:?}").contains("refused: sold_out(tea)"), "{ran:?}");
     });
+}
+
+#[test]
+fn meetings_are_scheduled() {
+    if has_swi("examples::meetings_are_scheduled") {
+        let world = World::new();
+        drop(run_stated(&world, "examples/scheduler.pl"));
+        world.run_ok(["test", concat!(env!("CARGO_MANIFEST_DIR"), "/examples/scheduler.pl")]);
+    }
 }
 
 #[test]

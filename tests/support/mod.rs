@@ -43,6 +43,15 @@ pub(crate) fn installed(program: &str) -> bool {
     std::env::split_paths(&path).any(|folder| folder.join(program).is_file())
 }
 
+/// Whether nodes find an SWI-Prolog. If not, reports that the test, or its part on that engine, is skipped.
+pub(crate) fn has_swi(test: &str) -> bool {
+    let has = installed("swipl") || std::env::var_os("SYNOD_SWIPL").is_some();
+    if !has {
+        skip(test, "`swipl` is not installed (Debian's swi-prolog-nox)");
+    }
+    has
+}
+
 /// Runs `body` in a new network namespace after the shell commands in `setup`; `lo` is up. Skips the test if the
 /// machine does not allow namespaces. `test` is the path of the calling test function, which does nothing else.
 ///
