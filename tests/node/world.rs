@@ -451,6 +451,14 @@ pub(crate) fn ask(
 ) -> std::io::Result<(u16, Value)> {
     let mut socket = UnixStream::connect(data.join("control.sock"))?;
     socket.set_read_timeout(Some(TIMEOUT))?;
+    let mut body = body.clone();
+    // The variable of the command line, by which any test can be tried on the other engine.
+    if let ("/v1/run", Ok(engine)) = (path, std::env::var("SYNOD_ENGINE"))
+        && body["program"].is_string()
+        && body["options"]["engine"].is_null()
+    {
+        body["options"]["engine"] = engine.into();
+    }
     let body = if body.is_null() { String::new() } else { body.to_string() };
     let head = format!(
         "{method} {path} HTTP/1.1\r\nHost: synod\r\nConnection: close\r\nAccept: application/json\r\n\
