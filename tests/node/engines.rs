@@ -82,6 +82,8 @@ fn the_engine_holds_for_goals_restarts_and_replays_until_the_program_names_anoth
     let halve = || world.run_ok(["broadcast", "--wait", "halve(4)"]);
     let file = world.program("halves.pl", HALVES);
     world.run_ok(["run", "--detach", "--engine", "swi", &file]);
+    world.run_ok(["agent", "stop", "halves"]);
+    assert!(world.run(["run", "--detach", &file]).stderr.contains("as the agent did before"));
     node.down();
     let node = world.up(&[]);
     assert_eq!(node.wait_agent("halves", |it| it["state"] == "running")["engine"], "swi");
@@ -206,8 +208,12 @@ fn the_scheduler_and_permissions_go_on_after_a_failover() {
     let place = ["run", "--space", SPACE, "--max-time", "60s", "--on", "beta", "--standby"];
     world.run_ok([&place[..], &["2", &scheduler]].concat());
     world.run_ok([&place[..], &["1", &permissions, "--engine", "swi"]].concat());
-    refused(&world, &["run", "--detach", &permissions], "with the engine swi");
-    world.run_ok(["run", "--detach", &permissions, "--engine", "swi"]);
+    refused(
+        &world,
+        &["run", "--detach", &permissions, "--engine", "scryer"],
+        "with the engine swi",
+    );
+    world.run_ok(["run", "--detach", &permissions]);
     let send = |event: &str| world.run_ok(["broadcast", "--wait", event]);
     assert_eq!(send("book(review, _{hours: 2, people: [a, b]})"), "starts(9)\n");
     for event in ["join(ann, editors)", "join(editors, staff)", "join(staff, editors)"] {

@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 pub struct AgentOptions {
-    /// The engine, unless the program names one itself. The default is `scryer`.
+    /// The engine, unless the program names one itself. The default is the one that the agent had before, else `scryer`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub engine: Option<EngineKind>,
     /// The maximum time for one handler, goal or load, in milliseconds.

@@ -38,7 +38,7 @@ impl EngineKind {
 
     /// Returns the engine of the first `:- agent(engine(Name)).` Only tokens are read, since no reader of terms knows the
     /// program's syntax before its engine runs. That engine refuses directives which name another one.
-    fn declared_in(text: &str) -> Option<Self> {
+    pub fn declared_in(text: &str) -> Option<Self> {
         if !text.contains("engine") {
             return None;
         }

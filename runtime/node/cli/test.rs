@@ -1,5 +1,6 @@
 //! `synod test FILE`: runs a program's tests on a node of their own, which ends with them.
 
+use super::agent_options::absolute;
 use super::detach;
 use super::foreground::NodeArgs;
 use clap::Args;
@@ -42,6 +43,15 @@ pub(crate) struct Test {
     engine: EngineArg,
     #[command(flatten)]
     packs: PackArgs,
+    /// Let it read files in a folder besides its own; may be repeated
+    #[arg(
+        long,
+        env = "SYNOD_ALLOW_READ",
+        value_name = "DIR",
+        value_delimiter = ':',
+        hide_env = true
+    )]
+    allow_read: Vec<PathBuf>,
 }
 
 impl Test {
@@ -77,7 +87,7 @@ impl Test {
         file: &Path,
     ) -> Result<Verdict, Failure> {
         let text = |path: &Path| path.to_string_lossy().into_owned();
-        let folder = file.parent().map(text);
+        let folders = self.allow_read.iter().map(PathBuf::as_path).chain(file.parent());
         let run = RunRequest {
             program: text(program),
             name: Some(AGENT.to_owned()),
@@ -87,7 +97,7 @@ impl Test {
             options: AgentOptions {
                 engine: self.engine.asked,
                 allow_pack: self.packs.allow_pack.clone(),
-                allow_read: folder.into_iter().collect(),
+                allow_read: folders.map(absolute).collect::<Result<_, _>>()?,
                 ..Default::default()
             },
         };

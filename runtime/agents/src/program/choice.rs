@@ -4,11 +4,13 @@
 //! of a program for SWI-Prolog therefore ends with a mark. To members of any release it is another program, and a replay
 //! reads the engine from the log.
 
+use super::definition::{Definition, definition_of};
 use super::{LoadError, program_text, warning};
 use std::path::Path;
-use synod_api::{AgentOptions, EngineKind, ErrorBody, Problem};
+use synod_api::{AgentOptions, EngineKind, ErrorBody, Problem, RunRequest};
 use synod_prolog::NoSwi;
 use synod_prolog::frame::Swi;
+use synod_space::Space;
 
 const SWI_MARK: [u8; 8] = *b"\0\0\0\0\0swi";
 
@@ -29,6 +31,28 @@ pub(crate) fn engine_in(identity: &[u8; 32]) -> EngineKind {
 /// Returns the engine for a program's file. Blocks.
 pub fn engine_of(program: &Path, asked: Option<EngineKind>) -> Result<EngineKind, ErrorBody> {
     Ok(EngineKind::of(&program_text(program).map_err(|e| e.body())?, asked))
+}
+
+/// Keeps an agent that the space knows on SWI-Prolog there, if neither the request nor the program names an engine: a
+/// forgotten flag would change what its program means. Returns the warning that says so.
+pub async fn inherit(space: &Space, run: &mut RunRequest) -> Option<Problem> {
+    if run.options.engine.is_some() || run.options.toplevel {
+        return None;
+    }
+    let Definition { name, program, .. } = definition_of(space, run).ok()?;
+    let last = space.read_state(move |state| {
+        let instances =
+            state.agents().iter().filter(|(known, _)| known.split('@').next() == Some(&name));
+        instances.max_by_key(|(_, known)| known.epoch).map(|(_, known)| engine_in(&known.program))
+    });
+    let engine = last.await?.filter(|engine| *engine == EngineKind::Swi)?;
+    let text = tokio::task::spawn_blocking(move || program_text(&program)).await.ok()?.ok()?;
+    if EngineKind::declared_in(&text).is_some() {
+        return None;
+    }
+    run.options.engine = Some(engine);
+    let text = "it runs on swi, as the agent did before: `--engine scryer` changes that";
+    Some(warning(&run.program, text.to_owned()))
 }
 
 /// Whether a file has the text of the program with this hash. Blocks.

@@ -6,8 +6,8 @@
 use super::place_wire::{Request, decode, encode, read_reply};
 use crate::lifecycle::info::info;
 use crate::program::modules::write_files;
-use crate::program::sources;
 use crate::program::versions::{self, ModuleVersion};
+use crate::program::{choice, sources};
 use crate::remote::with_timeout;
 use crate::{Agents, Committed};
 use std::collections::BTreeMap;
@@ -52,15 +52,16 @@ struct Program {
 pub async fn place(
     agents: &Agents,
     space: &Space,
-    run: RunRequest,
+    mut run: RunRequest,
     on: Option<&str>,
     standby: usize,
     author: &str,
 ) -> Result<Placed, ErrorBody> {
+    let inherited = choice::inherit(space, &mut run).await;
     let program = publish_program(space, &run, author).await?;
     let others = others(agents, space);
     let mut refused = Vec::new();
-    let (node, info) = match on {
+    let (node, mut info) = match on {
         None => (agents.context.node.clone(), run_here(agents, space, &run).await?),
         Some("any") => {
             let first = start_at_first(agents, &program, others.values(), &mut refused).await;
@@ -99,6 +100,7 @@ pub async fn place(
         );
         return Err(error(Code::Refused, text));
     }
+    info.warnings.extend(inherited);
     Ok(Placed { node, agent: info, standby: copies })
 }
 

@@ -4,7 +4,7 @@ pub(super) mod failover;
 
 use super::requests::sessions::keep_to_session;
 use super::spaces::Spaces;
-use synod_agents::{Agents, SolveKind};
+use synod_agents::{Agents, SolveKind, choice};
 use synod_api::{AgentInfo, Code, ErrorBody, GoalEvent, GoalRequest, RunRequest, error};
 use synod_space::{OBSERVER_ERROR, Space};
 use tokio::sync::mpsc;
@@ -13,14 +13,17 @@ use tokio::sync::mpsc;
 pub async fn run_agent(
     spaces: &Spaces,
     agents: &Agents,
-    run: RunRequest,
+    mut run: RunRequest,
 ) -> Result<AgentInfo, ErrorBody> {
     let space = spaces.get(run.space.as_deref())?;
     if space.is_observed() {
         let text = format!("an agent writes, and {OBSERVER_ERROR}");
         return Err(error(Code::Observer, text));
     }
-    agents.run(space, run).await
+    let inherited = choice::inherit(&space, &mut run).await;
+    let mut info = agents.run(space, run).await?;
+    info.warnings.extend(inherited);
+    Ok(info)
 }
 
 /// Solves a goal in a side engine. Dropping the receiver ends the goal.
