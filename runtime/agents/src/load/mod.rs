@@ -196,7 +196,6 @@ async fn load_once(
     fixed_version: Option<u64>,
 ) -> Result<(Engine, Loaded), LoadFailure> {
     let (definition, space) = (&handle.definition, &handle.space);
-    let has_spellings = start.swi.is_some();
     let begins_at = match start.role {
         Role::Agent { .. } => handle.status.next_index(),
         Role::Side { .. } | Role::Check => 0,
@@ -204,6 +203,7 @@ async fn load_once(
     let (kind, options) = (engine_in(&program), &definition.options);
     let swi = installation_for(kind, options).await.map_err(LoadFailure::Other)?;
     let start = Start { swi, ..start };
+    let has_spellings = start.swi.is_some();
     let engine = Engine::start(&context.template, space.clone(), &handle.log, start).await;
     let mut engine = engine.map_err(|e| LoadFailure::Other(LoadError::Spawn(e)))?;
     fixed_version.iter().for_each(|version| engine.fix_version(*version));
