@@ -78,6 +78,12 @@ surprise(Module, Clause, 'this clause of on(~w) runs only if the one before fail
     member(Once, [start, engine]),
     \+ \+ handler_head(Once),
     findall(Found, ( clause(Module:on(Trigger), _, Found), Trigger == Once ), [_, Clause|_]).
+surprise(Module, Clause, 'this is a fact, and keeps nobody from calling any predicate: put `:-` before it') :-
+    synod_program:uses_synod,
+    member(Fact, [exported(PIs), exported(PIs, _)]),
+    current_predicate(_, Module:Fact),
+    clause(Module:Fact, true, Clause),
+    once(( sub_term(PI, PIs), subsumes_term(_/_, PI) )).
 
 is_meant_to_last(Name) :-
     is_replicated(Name, _).

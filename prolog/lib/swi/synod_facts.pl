@@ -11,6 +11,9 @@ The host finds candidates by their normal form, in which "ab" is [a,b]. Unificat
 :- dynamic(is_replicated/2).    % Name, Arity
 :- dynamic(declared/2).         % Head, Module
 :- dynamic(warned/2).           % Name, Arity
+:- dynamic(suspect/1).          % Clause: it may be about facts
+
+suspect((_ :- _)).
 
 :- set_module(synod_space:base(system)).
 
@@ -21,6 +24,7 @@ replicate(Module, Name, Arity) :-
         assertz(synod_space:(Head :- synod_facts:fact(Head))),
         compile_predicates([synod_space:Name/Arity]),
         export(synod_space:Name/Arity),
+        assertz(suspect(Head)),
         assertz(is_replicated(Name, Arity))
     ),
     (   declared(Head, Module) -> true

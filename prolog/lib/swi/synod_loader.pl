@@ -117,7 +117,15 @@ refuse(What) :-
     problem(error, Place, What).
 
 refuse_foreign(Clause) :-
-    ( Clause = (Head :- _) -> true ; Head = Clause ),
+    (   Clause = (:- Declaration) ->
+        memberchk(Declaration, [multifile(PIs), dynamic(PIs)]),
+        synod:item(PIs, (:-)/1, PI),
+        ground(PI),
+        PI = _:_/_,
+        pi_head(PI, Head)
+    ;   Clause = (Head :- _) -> true
+    ;   Head = Clause
+    ),
     nonvar(Head),
     Head = Other:Plain,
     in_program(Module),

@@ -13,10 +13,10 @@ reaches goals that are built at run time. SWI-Prolog's libraries do not inherit 
 :- dynamic(is_overridden/1).    % Head
 
 % override(?Head, ?Modes, ?Body). Clauses of the program's own dynamic predicates take one test more than without Synod.
-override(assert(M:C), [:], ( is_other(C) -> assertz(M:C) ; add(z, M, C) )).
-override(assertz(M:C), [:], ( is_other(C) -> assertz(M:C) ; add(z, M, C) )).
-override(asserta(M:C), [:], ( is_other(C) -> asserta(M:C) ; add(a, M, C) )).
-override(retract(M:C), [:], ( is_other(C) -> retract(M:C) ; take(M, C) )).
+override(assert(M:C), [:], ( synod_facts:suspect(C) -> add(z, M, C) ; assertz(M:C) )).
+override(assertz(M:C), [:], ( synod_facts:suspect(C) -> add(z, M, C) ; assertz(M:C) )).
+override(asserta(M:C), [:], ( synod_facts:suspect(C) -> add(a, M, C) ; asserta(M:C) )).
+override(retract(M:C), [:], ( synod_facts:suspect(C) -> take(M, C) ; retract(M:C) )).
 override(retractall(M:H), [:], ( is_fact(M, H) -> take_all(H) ; retractall(M:H) )).
 override(clause(M:H, B), [:, ?], ( is_fact(M, H) -> is_true(B), fact(H) ; own(M:H, Own), clause(Own, B) )).
 override(assert(C, R), [:, -], ( has_references(C), assertz(C, R) )).
@@ -56,10 +56,6 @@ define(Head, Modes, Body) :-
     assertz(is_overridden(Any)),
     compile_predicates([synod_builtins:Name/Arity]),
     '$set_predicate_attribute'(synod_builtins:Head, system, true).
-
-is_other(Clause) :-
-    \+ synod_facts:declared(Clause, _),
-    Clause \= (_ :- _).
 
 % The clause is about facts of the space.
 parts(Module, Clause, Head, Body) :-

@@ -298,6 +298,7 @@ fn problems_have_their_lines() {
         ("on(evnt(_, _, _)).", "did you mean event/3"),
         ("on(start) :- assertz(own(1)). a. on(timer(_)).", "own/1 changes in the engine alone"),
         ("on(start). on(start).", "only if the one before fails"),
+        ("exported([p/1]).", "put `:-` before it"),
         (":- exported nothing/0.", "has no clause"),
     ] {
         has(warnings(&format!("{FACTS}{text}\n")), wanted);
