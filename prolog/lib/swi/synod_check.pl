@@ -25,6 +25,10 @@ check_program(Module) :-
     host_do(written(Sorted)),
     findall(PI, impure(PI), Impure),
     host_do(impure(Impure)),
+    (   member(Table, Predicates), predicate_property(Table, tabled(Kind)), memberchk(Kind, [incremental, monotonic]) ->
+        assertz(synod_program:is_incremental)
+    ;   true
+    ),
     report_triggers(Module),
     retractall(used(_, _, _, _, _)).
 

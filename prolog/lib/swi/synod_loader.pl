@@ -61,11 +61,6 @@ directive(agent(Options), Module, []) :-
     synod:declare_agent(Options).
 % The host has decoded the file.
 directive(encoding(_), _, []).
-directive(table(Tables), _, _) :-
-    \+ synod_program:is_incremental,
-    once(( sub_term(Kind, Tables), ( Kind == incremental ; Kind == monotonic ) ; current_prolog_flag(table_incremental, true) )),
-    assertz(synod_program:is_incremental),
-    fail.
 directive(set_prolog_flag(double_quotes, Value), Module, _) :-
     Value == chars,
     note(Module, chars),
