@@ -15,7 +15,7 @@ read_file(File) :-
     current_prolog_flag(double_quotes, Quotes),
     (   synod_program:directive(File, _, _, set_prolog_flag(double_quotes, _)) -> set_prolog_flag(double_quotes, chars) ; true ),
     synod_directives:declare_directives,
-    (   synod_check:exported(_, Exported), synod_operators:declare_operators(Exported), fail ; true ),
+    (   synod_program:file_ends(File, Own) -> synod_operators:set_operators(Own) ; true ),
     synod_source:open_program(File, Stream, _),
     (   catch(synod_explain:read_terms(Stream, File, M), _, fail) -> true ; assertz(unclear(File)) ),
     close(Stream),
@@ -41,12 +41,6 @@ read_terms(Stream, File, M) :-
 
 follow(op(Priority, Type, Names)) :- op(Priority, Type, Names).
 follow(set_prolog_flag(double_quotes, Quotes)) :- set_prolog_flag(double_quotes, Quotes).
-follow(Directive) :-
-    ( Use = Directive ; synod_directives:same_directive(Directive, Use) ),
-    Use =.. [use_module, library(Library)|_],
-    host(exports(Library), Exports),
-    member(op(Priority, Type, Name), Exports),
-    op(Priority, Type, Name).
 
 keep(Clause, M, File, From) :-
     (   Clause = (Head :- Body) -> true ; Clause \= (:- _), Head = Clause, Body = true ),

@@ -22,6 +22,7 @@ Callers name the module, since an import of a dynamic predicate would not follow
 :- dynamic(uses_synod/0).       % library(synod) has been used so far
 :- dynamic(directive/4).        % File, From, To, Directive: with its offsets
 :- dynamic(program_ends/2).     % Before, End: operators before the program and at its end
+:- dynamic(file_ends/2).        % File, Operators: those at the end of a file that the program uses
 
 % From loading.
 :- dynamic(loading/2).          % File, Module: the program, until it has been loaded

@@ -81,12 +81,12 @@ count(N) :- M is N-1, count(M).
 %  Builtin Fail forall(stock(_,_A),_A>0)
 %    Fact Exit stock(plum,0) @2.1
 %    Builtin Fail 0>0
-%? why assertz(stock(nut, _)), write(x), stock(nut, N), once(half(N, _))
+%? why assertz(stock(nut, _)), write(x), stock(nut, N), findall(N, half(N, _), _)
 %  Threw error(instantiation_error
 %  Builtin Exit assertz(stock(nut,_))
 %  Builtin Exit write(x)
 %  Fact Exit stock(nut,_)
-%  Builtin Throw once(half(_,_))
+%  Builtin Throw findall(_A,half(_A,_),_)
 %    Rule Throw half(_,_)
 %      Clause Throw half(_,_) program.pl:15
 %        Builtin Throw _ is _//2

@@ -428,6 +428,8 @@ check_used(File) :-
     bb_get(synod_previous, Previous),
     operators(Before),
     check_file(File, used),
+    operators(End),
+    ( synod_program:file_ends(File, _) -> true ; assertz(synod_program:file_ends(File, End)) ),
     (   exported(File, Operators) ->
         set_operators(Before),
         declare_operators(Operators)
