@@ -116,6 +116,7 @@ solve(Goal, M, P0, P) :-
         (   How == native -> native(Call, M, Goal) ; noting_errors(Call, M:Wrapped) ),
         exit(Call, 0, Goal, [], P)
     ;   ( task(handler(failure)), reads(Goal, State) -> note_read(State) ; true ),
+        ( member(Goal, [open(File, _, _), open(File, _, _, _), see(File)]) -> host_do(opens(File)) ; true ),
         leaf(builtin, Goal, M, P0, P)
     ).
 

@@ -20,7 +20,10 @@ fn named(text: &str) -> BTreeSet<&str> {
     let code = text.strip_prefix("/**").map_or(text, |rest| rest.split_once("*/").unwrap().1);
     let mut names = BTreeSet::new();
     for line in code.lines().filter_map(|line| line.split("% ").next()) {
-        let before_colons = line.match_indices(':').map(|(at, _)| &line[..at]);
+        let before_colons = line
+            .match_indices(':')
+            .filter(|(at, _)| !line[*at..].starts_with("://"))
+            .map(|(at, _)| &line[..at]);
         let behind = [
             line.strip_prefix(":- use_module(library("),
             line.split("'$module_call'(").nth(1),

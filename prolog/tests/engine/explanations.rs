@@ -173,7 +173,7 @@ fn a_second_run_has_no_effects_and_is_limited_in_rate() {
     assert_eq!((node.printed(), node.stderr().matches("said").count()), ("x".into(), 1));
     assert_eq!(
         places(&mut node),
-        ["7>7 in on/1 (program.pl:5)", "1>2 in on/1 (program.pl:3)", "nowhere"]
+        [">/2 in on/1 (program.pl:5)", "1>2 in on/1 (program.pl:3)", "nowhere"]
     );
     for file in ["kept", "new"] {
         assert_eq!(std::fs::read(folder.path().join(file)).unwrap(), b"x");

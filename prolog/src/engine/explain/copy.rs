@@ -83,7 +83,10 @@ pub(in crate::engine) fn fork(
             limit_time(time);
             MAX_BYTES.store(bytes, SeqCst);
             let usable = [shared, &[writer.as_raw_fd()]].concat();
-            match watch_limits().and_then(|()| restrict(&part_files(&usable)?)) {
+            // The timer would interrupt the calls that wait for the supervisor.
+            match part_files(&usable)
+                .and_then(|others| watch_limits().and_then(|()| restrict(&others)))
+            {
                 Ok(()) => Ok(Forked::Copy(writer)),
                 Err(_) => exit::with(exit::SETUP),
             }

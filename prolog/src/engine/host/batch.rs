@@ -153,7 +153,9 @@ impl Host {
     /// Ends a handler, which has failed if there is a message. Replies `stop` if the list ends here, and `explain` in a copy.
     pub(super) fn handler_ended(&mut self, failed: Option<String>) -> Result<Reply, Ball> {
         let has_place = self.run.refusal.is_none()
-            && failed.as_deref().is_some_and(|it| ![UNHANDLED_GAP, UNHANDLED_LETTER].contains(&it));
+            && failed.as_deref().is_some_and(|it| {
+                ![UNHANDLED_GAP, UNHANDLED_LETTER, UNHANDLED_ERROR].contains(&it)
+            });
         let failed = self.settle_refusal(self.batch.mark, failed);
         let failed = failed.or_else(|| self.violation().map(|ball| ball.to_string()));
         let printed = self.output.drain();

@@ -164,7 +164,9 @@ impl Host {
         }
         let found = self.try_out(&Purpose::Failure, left.min(MAX_TIME))?;
         self.explaining.rested_at = Some(rested_at + began.elapsed().max(MIN_COST) * REST);
-        Continue(found.place)
+        // The answers of another agent may be about the subjects of its space.
+        let has_called = self.explaining.exchanges.iter().any(Exchange::is_call);
+        Continue(found.place.map(|it| Place { goal: it.goal.filter(|_| !has_called), ..it }))
     }
 
     /// The same for the handler that a test has just rolled back.

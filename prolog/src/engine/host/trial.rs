@@ -51,6 +51,10 @@ pub(super) enum Purpose {
 pub(super) struct Exchange(String, Vec<Term>, Result<Option<Term>, Ball>);
 
 impl Exchange {
+    pub(super) fn is_call(&self) -> bool {
+        self.0.starts_with("call")
+    }
+
     pub(super) fn new(name: &str, args: &[Term], reply: &Result<Reply, Ball>) -> Self {
         let term =
             |reply: &Reply| if let Reply::Term(term) = reply { Some(term.clone()) } else { None };
@@ -201,6 +205,10 @@ impl Host {
                 self.end_run(&mut trial, outcome, index(point).unwrap_or(0));
                 Ok(Reply::Done)
             }
+            ("opens", [path]) if std::fs::metadata(chars(path)).is_ok_and(|it| !it.is_file()) => {
+                trial.stop("take input from a pipe or a device")
+            }
+            ("opens", [_]) => Ok(Reply::Done),
             ("give_up", []) => exit::success(),
             ("undefined", []) => trial.stop("be neither true nor false, but undefined"),
             ("halt", _) => trial.stop("halt"),
