@@ -10,6 +10,8 @@ test('a letter is retried, and another one dropped', async (t) => {
   const page = await openTab(t, 'Agents');
   const letter = (/** @type {string} */ event) => page.locator('.letters li').filter({ hasText: event });
   const [late, never] = [letter('pay(late,5)'), letter('pay(never,5)')];
+  await late.getByRole('button', { name: 'Trace' }).click();
+  await page.locator('.proof code').filter({ hasText: 'retract(account(late,' }).waitFor();
   await late.getByRole('button', { name: 'Retry' }).click();
   await page.getByText('1 letter could not be handled again').waitFor();
   assert.ok(await late.isVisible());

@@ -9,3 +9,4 @@ import './log.test.js';
 import './pending.test.js';
 import './sign-in.test.js';
 import './text.test.js';
+import './why.test.js';

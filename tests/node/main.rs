@@ -132,4 +132,5 @@ mod upgrade;
 mod versions;
 #[cfg(feature = "web")]
 mod web;
+mod why;
 mod world;

@@ -8,6 +8,7 @@ mod names;
 mod socket;
 mod socket_limits;
 mod steps;
+mod why;
 mod writes;
 
 use crate::support::{installed, skip};

@@ -187,13 +187,30 @@ impl Facts {
     }
 
     /// Returns where the fact is from that has given this answer. None if the run has asserted it.
-    pub(super) fn origin(&mut self, answer: Term) -> Option<StoredFact> {
-        let bytes = answer.encode().ok()?;
-        let (of, page) = (Indicator::of(&bytes)?, self.find_here(answer).ok()?);
-        page.more.and_then(|it| self.enumerations.remove(&it));
-        let order = page.facts.iter().find(|it| it.fact == bytes).or(page.facts.first())?.order;
+    /// `last` is the clause order of the call's answer before, which tells equal facts apart.
+    pub(super) fn origin(
+        &mut self,
+        answer: Term,
+        has_bound: bool,
+        last: &mut Option<i64>,
+    ) -> Option<StoredFact> {
+        // A ground call gets the same answer from a fact with variables.
+        let (bytes, takes_any) = (answer.encode().ok()?, !has_bound && answer.is_ground());
+        let (of, mut all) = (Indicator::of(&bytes)?, self.enumerate(answer, false).ok()?);
+        let all = std::iter::from_fn(|| all.next(&self.replica.kb, &self.view));
+        let mut later =
+            all.filter(|it| Some(it.order) > *last).map(|it| (it.order, it.fact == bytes, it.fact));
+        let first = later.next()?;
+        let is_meant = first.1 || takes_any && !synod_term::shape::is_ground(&first.2);
+        let (order, is_as_stored, _) =
+            if is_meant { first } else { later.find(|it| it.1).unwrap_or(first) };
+        *last = Some(order);
         let id = self.replica.kb.predicate(&of)?.fact(order)?.id;
-        (!self.view.has_added(&of, order)).then_some(StoredFact { index: id.index, n: id.n })
+        (!self.view.has_added(&of, order)).then_some(StoredFact {
+            index: id.index,
+            n: id.n,
+            is_as_stored,
+        })
     }
 
     /// Returns further facts of an enumeration.

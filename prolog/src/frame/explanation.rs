@@ -71,6 +71,8 @@ wire_struct! {
         pub index: u64,
         /// The number of the operation in it.
         pub n: u32,
+        /// Whether the goal shows just the fact. Otherwise the call may have bound variables of it.
+        pub is_as_stored: bool,
     }
 }
 

@@ -31,6 +31,7 @@ mod service;
 mod side;
 mod subscriptions;
 mod task;
+mod why;
 
 pub use agenda::pending;
 pub use agenda::schedules::fire_schedules;

@@ -30,6 +30,7 @@ mod socket;
 mod solved;
 mod space;
 mod visitor;
+mod why;
 
 pub use agent::*;
 pub use binding::Binding;
@@ -57,6 +58,7 @@ pub use space::*;
 use std::collections::BTreeMap;
 use synod_term::text::{self, Dialect};
 pub use visitor::*;
+pub use why::*;
 
 /// The maximum number of concurrent proposals in a stream of `POST /v1/propose`.
 pub const MAX_IN_FLIGHT: usize = 1024;

@@ -77,6 +77,17 @@ impl NamesSpace for LiveRequest {
     }
 }
 
+impl NamesSpace for crate::WhyRequest {
+    fn space_mut(&mut self) -> &mut Option<String> {
+        &mut self.space
+    }
+
+    fn asked_by(&mut self, visitor: &Visitor) -> Result<(), ErrorBody> {
+        self.visitor = Some(visitor.clone());
+        Ok(())
+    }
+}
+
 /// Keeps a request to the space and the agent that its client is kept to.
 pub fn confined<T: NamesSpace>(mut request: T, visitor: Option<&Visitor>) -> Result<T, ErrorBody> {
     if let Some(visitor) = visitor {

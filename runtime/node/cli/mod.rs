@@ -33,7 +33,7 @@ Usage: synod VERB ...   Prolog programs as distributed agents that agree
 Run     run FILE, up, down run a program as an agent; start or stop the node
         new, example, repl write a first program with its test; read some; ask
         status, agent ..., pending   show it; its agents; schedules, activities
-Ask     query, call, facts answers of a goal, here or elsewhere; facts alone
+Ask     query, call, why, facts   answers here or elsewhere; their proofs; facts
 Tell    broadcast TERM     put an event in a space's order
         transact, outcome  run a goal once, as one transaction; ask how it ended
         publish, subscribe gossip under a topic, on all nodes

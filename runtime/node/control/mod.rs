@@ -31,6 +31,7 @@ mod routes;
 mod socket;
 mod spaces;
 mod streaming;
+mod why;
 
 use crate::node::Node;
 use limits::{DRAIN_TIMEOUT, MAX_CONNECTIONS, MAX_LISTENING, MAX_LISTENING_ELSEWHERE, Slots};

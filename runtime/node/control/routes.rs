@@ -62,6 +62,7 @@ pub(super) fn router(node: Node, slots: Slots) -> Routes {
         .merge(facts::router())
         .merge(super::pending::router())
         .merge(live::router())
+        .merge(super::why::router())
         .merge(rebuild::router())
         .merge(super::invariants::router())
         .merge(spaces::router())

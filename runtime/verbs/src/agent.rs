@@ -3,6 +3,7 @@
 use super::invariants::Invariants;
 use super::letters::Letters;
 use super::lines;
+use super::why::Trace;
 use clap::{Args, Subcommand};
 use serde_json::Value;
 use synod_api::{AgentInfo, ExportInfo, LogLine, MoveRequest, Reloaded};
@@ -42,6 +43,7 @@ pub(crate) enum Agent {
     /// Print an agent's log
     Logs(Logs),
     Letters(Letters),
+    Trace(Trace),
     Invariants(Invariants),
 }
 
@@ -95,6 +97,7 @@ impl Agent {
             Self::Move(Move { name, node }) => move_to(&client, &name, node, global).await,
             Self::Exports(Named { name }) => exports(&client, &name, global).await,
             Self::Invariants(it) => it.run(&client, global).await,
+            Self::Trace(trace) => trace.run(&client, global).await,
             Self::Logs(logs) => logs.run(&client, global).await,
             Self::Letters(letters) => letters.run(&client, global).await,
         }

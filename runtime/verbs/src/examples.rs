@@ -7,6 +7,10 @@ pub const EXAMPLES: Examples = &[
     ("down", &["synod down"]),
     ("status", &["synod status", "synod status --ready --strict"]),
     ("query", &["synod query 'account(alice, X)'", "synod query --limit 5 'account(Name, X)'"]),
+    (
+        "why",
+        &["synod why 'may(ann, read, doc7)'", "synod why --as-of yesterday 'may(bob, read, doc7)'"],
+    ),
     ("facts", &["synod facts 'account(alice, X)'", "synod facts --limit 5 'account(_, _)'"]),
     ("pending", &["synod pending", "synod pending --cancel 'charge(17)'"]),
     ("repl", &["synod repl", "synod repl family.pl", "synod repl --agent bank"]),
@@ -54,6 +58,7 @@ pub const EXAMPLES: Examples = &[
     ("agent invariants", &["synod agent invariants", "synod agent invariants --drop bank"]),
     ("agent logs", &["synod agent logs bank -f", "synod agent logs bank -n 20"]),
     ("agent letters", &["synod agent letters bank", "synod agent letters bank --retry --all"]),
+    ("agent trace", &["synod agent trace bank 12.0", "synod agent trace bank 12.0 --as-of now"]),
     ("rebuild", &["synod rebuild bank new_bank.pl", "synod rebuild bank new_bank.pl --swap"]),
     ("rebuild diff", &["synod rebuild diff bank"]),
     ("rebuild accept", &["synod rebuild accept bank"]),

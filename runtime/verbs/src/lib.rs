@@ -37,6 +37,7 @@ mod status;
 mod templates;
 mod text_args;
 mod transact;
+mod why;
 
 use clap::{ArgMatches, Command, Subcommand};
 pub use examples::EXAMPLES;
@@ -50,6 +51,7 @@ enum Verb {
     Down,
     Status(status::Status),
     Query(query::Query),
+    Why(why::Why),
     Facts(facts::Facts),
     Pending(pending::Pending),
     Repl(repl::Repl),
@@ -95,6 +97,7 @@ impl Verb {
             Self::Down => down::run(global).await,
             Self::Status(status) => status.run(global).await,
             Self::Query(query) => query.run(global).await,
+            Self::Why(why) => why.run(global).await,
             Self::Facts(facts) => facts.run(global).await,
             Self::Pending(pending) => pending.run(global).await,
             Self::Repl(repl) => repl.run(global).await,

@@ -57,11 +57,7 @@ impl Query {
         }
         let (space, info) = self.space.for_goal(&client, self.agent.as_deref()).await?;
         let mut last_index = LastIndex::load(global, &info);
-        let as_of = match self.as_of {
-            Some(At::Index(index)) => Some(index),
-            Some(at @ At::Time(_)) => Some(space.index_at(&client, at).await?),
-            None => None,
-        };
+        let as_of = space.as_of(&client, self.as_of).await?;
         let request = GoalRequest {
             goal: self.goal,
             agent: self.agent,

@@ -66,6 +66,19 @@ impl SpaceArg {
         Ok(index)
     }
 
+    /// Returns the index that `--as-of` means.
+    pub(crate) async fn as_of(
+        &self,
+        client: &Client,
+        at: Option<At>,
+    ) -> Result<Option<u64>, Failure> {
+        Ok(match at {
+            Some(At::Index(index)) => Some(index),
+            Some(at @ At::Time(_)) => Some(self.index_at(client, at).await?),
+            None => None,
+        })
+    }
+
     /// Says so if times do not lead to the commands that were made then.
     pub(crate) async fn warn_of_time(&self, client: &Client) -> Result<(), Failure> {
         if let Some(ahead_s) = self.find(client).await?.ahead_s {

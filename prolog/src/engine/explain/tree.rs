@@ -61,6 +61,8 @@ pub(crate) struct Call {
     /// The points at which the goals of a meta-predicate have succeeded.
     pub(crate) answers: Vec<usize>,
     pub(crate) has_exited: bool,
+    /// The clause order of the fact that has given its last answer.
+    pub(crate) last_fact: Option<i64>,
     /// Its number among tabled goals.
     pub(crate) tabled: Option<usize>,
 }
@@ -137,6 +139,7 @@ impl Tree {
             attempts: Vec::new(),
             answers: Vec::new(),
             has_exited: false,
+            last_fact: None,
             tabled: None,
         });
         id

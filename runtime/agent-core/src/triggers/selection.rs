@@ -9,7 +9,7 @@ use synod_prolog::frame::{self, Trigger, What};
 use synod_term::swi::{self, DatagramError, Swi};
 
 /// The predicates that an agent watches, each with whether only the changes of others count.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub struct Watches(BTreeMap<Indicator, bool>);
 
 impl Watches {

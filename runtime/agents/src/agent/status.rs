@@ -48,6 +48,8 @@ pub(crate) struct Status {
     /// The index at which it is exchanged with its rebuild, once that is known.
     last_index: OnceLock<u64>,
     pub(crate) doubts: Arc<Mutex<Doubts>>,
+    /// The predicates that it watches, for traces.
+    watches: Mutex<synod_agent_core::Watches>,
     /// The last index for which a goal has waited in vain.
     overdue_index: AtomicU64,
     /// Whether the program was mended, and has its letters to handle before anything else.
@@ -257,6 +259,10 @@ impl Status {
 
     pub(crate) fn doubts(&self) -> MutexGuard<'_, Doubts> {
         self.doubts.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    pub(crate) fn watches(&self) -> MutexGuard<'_, synod_agent_core::Watches> {
+        synod_api::lock(&self.watches)
     }
 
     pub(crate) fn set_begins_with_letters(&self, is_so: bool) {

@@ -81,7 +81,10 @@ impl<'a> GoalRun<'a> {
         goal: &'a Goal,
         events: &'a mpsc::Sender<SideEvent>,
     ) -> Self {
-        let is_repeatable = matches!(goal.kind, GoalKind::Call | GoalKind::Query | GoalKind::Live);
+        let is_repeatable = matches!(
+            goal.kind,
+            GoalKind::Call | GoalKind::Query | GoalKind::Live | GoalKind::Why { .. }
+        );
         Self {
             agent,
             context,

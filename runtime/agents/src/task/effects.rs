@@ -20,6 +20,7 @@ impl Task {
     pub(super) async fn perform(&mut self, effect: Effect) {
         let (context, handle) = (&self.context, &self.handle);
         let Watches { predicates, goals } = &mut self.watches;
+        handle.status.watches().apply(&effect);
         match &effect {
             Effect::Watch { name, arity, others } => {
                 let (of, not_by) = (Indicator::new(name, *arity), others.then_some(&*self.name));
@@ -45,6 +46,7 @@ impl Task {
 
     pub(super) fn reset(&mut self) {
         (self.watches, self.reader, self.log_end) = Default::default();
+        *self.handle.status.watches() = Default::default();
         self.handle.unsubscribe_all();
         self.handle.mailbox.restart();
     }

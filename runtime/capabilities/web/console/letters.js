@@ -4,6 +4,7 @@
 import { h, sync } from './dom.js';
 import { counted } from './format.js';
 import { carefulButton, notice } from './parts.js';
+import { proof } from './proof.js';
 
 const MOST = 100;
 
@@ -12,12 +13,14 @@ export function letters(api) {
   const result = notice();
   const count = h('span', { class: 'muted' });
   const list = h('ul', { class: 'letters' });
+  const tree = proof();
   let name = '';
 
   const path = () => `/v1/agents/${encodeURIComponent(name)}/letters`;
 
   /** @param {'retry' | 'drop'} what @param {unknown} which */
   async function act(what, which) {
+    tree.clear();
     try {
       const done = await api.ask(`${path()}/${what}`, which);
       const kept = done.filter((/** @type {any} */ letter) => letter.outcome === 'kept');
@@ -25,6 +28,21 @@ export function letters(api) {
       else if (kept.length === 0) result.say(`${counted(done.length, 'letter')} handled.`);
       else result.fail(`${counted(kept.length, 'letter')} could not be handled again: ${kept[0].why ?? ''}`);
       await load();
+    } catch (why) {
+      result.fail(why);
+    }
+  }
+
+  /** @param {string} position */
+  async function trace(position) {
+    const asked = name;
+    result.clear();
+    tree.clear();
+    try {
+      const told = await api.ask(`/v1/agents/${encodeURIComponent(name)}/trace`, { position });
+      if (asked !== name) return;
+      tree.show(told);
+      tree.element.scrollIntoView({ block: 'nearest' });
     } catch (why) {
       result.fail(why);
     }
@@ -40,6 +58,7 @@ export function letters(api) {
     sync(list, all.slice(0, MOST), (letter) => letter.position, (letter) => h('li', {},
       h('code', {}, letter.event), h('span', { class: 'reason' }, letter.place ? `${letter.reason} at ${letter.place}` : letter.reason),
       h('span', { class: 'buttons' },
+        h('button', { type: 'button', onclick: () => trace(letter.position) }, 'Trace'),
         h('button', { type: 'button', onclick: () => act('retry', { positions: [letter.position] }) }, 'Retry'),
         carefulButton('Drop', 'Drop it?', () => act('drop', { positions: [letter.position] })))));
   }
@@ -47,7 +66,7 @@ export function letters(api) {
   const buttons = h('span', { class: 'buttons' },
     h('button', { type: 'button', onclick: () => act('retry', { all: true }) }, 'Retry all'),
     carefulButton('Drop all', 'Drop all of them?', () => act('drop', { all: true })));
-  const element = h('section', { class: 'card flush' }, h('div', { class: 'head' }, h('h3', {}, 'Letters'), count, buttons), result.element, list);
+  const element = h('section', { class: 'card flush' }, h('div', { class: 'head' }, h('h3', {}, 'Letters'), count, buttons), result.element, tree.element, list);
   return {
     element,
     load,
@@ -55,6 +74,7 @@ export function letters(api) {
     choose(agent) {
       name = agent;
       result.clear();
+      tree.clear();
       sync(list, [], () => 0, () => h('li'));
     },
   };

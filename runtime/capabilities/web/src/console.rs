@@ -44,6 +44,7 @@ const FILES: &[(&str, &str)] = &[
     file!("main.js"),
     file!("parts.js"),
     file!("past.js"),
+    file!("proof.js"),
     file!("session.js"),
     file!("table.js"),
     file!("tabs/agents.js"),

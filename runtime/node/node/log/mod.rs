@@ -105,6 +105,11 @@ pub(crate) struct Logs {
 }
 
 impl Logs {
+    /// Waits for the right to read a log, which lasts until the result is dropped.
+    pub(crate) async fn reader(&self) -> Result<impl Send + use<>, ErrorBody> {
+        self.readers.take().await
+    }
+
     /// Streams the commands of a span that match a filter, and later ones if `follow` is set. After an error the stream
     /// is incomplete.
     pub(crate) async fn entries(

@@ -58,7 +58,12 @@ impl Host {
                 let (call, body) = (index(call)?, Some(index(body)?).filter(|it| *it > 0));
                 let mut exit = Exit { call, goal: shortened(chars(goal)), body, ..Exit::default() };
                 match trial.tree.calls[call].kind {
-                    Kind::Fact => exit.fact = term.and_then(|it| self.facts.origin(it)),
+                    Kind::Fact => {
+                        let call = &mut trial.tree.calls[call];
+                        let has_bound = call.goal != exit.goal;
+                        exit.fact = term
+                            .and_then(|it| self.facts.origin(it, has_bound, &mut call.last_fact));
+                    }
                     kind => {
                         exit.tabled = term.and_then(|it| trial.tables.number(it));
                         trial

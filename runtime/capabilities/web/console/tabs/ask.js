@@ -8,6 +8,7 @@ import { fill, h } from '../dom.js';
 import { counted, number } from '../format.js';
 import { carefulButton, choice, notice } from '../parts.js';
 import { past } from '../past.js';
+import { proof } from '../proof.js';
 
 const PAGE = 100;
 const ALIVE = ['running', 'starting', 'standby', 'waiting'];
@@ -22,11 +23,13 @@ export function create(panel, api) {
   const agent = choice('Agent', () => void learn());
   const live = h('input', { type: 'checkbox', role: 'switch' });
   const start = h('button', { type: 'submit', class: 'primary' }, 'Ask');
+  const whyButton = h('button', { type: 'button', onclick: () => submit(explain) }, 'Why?');
   const commit = carefulButton('Run as transaction', 'Commit its writes?', () => submit(write));
   const stopButton = h('button', { type: 'button', disabled: true, onclick: () => finish('Stopped.') }, 'Stop');
   const state = h('p', { class: 'muted', role: 'status' });
   const output = h('pre', { class: 'printed', hidden: true, 'aria-label': 'Output' });
   const found = answers();
+  const tree = proof();
   const more = h('button', { type: 'button', hidden: true, onclick: () => ask(asked, limit * 10) }, 'More answers');
   const form = h('form', { class: 'card', onsubmit: (/** @type {Event} */ event) => {
     event.preventDefault();
@@ -34,9 +37,9 @@ export function create(panel, api) {
   } },
   h('label', { for: 'goal', class: 'hidden' }, 'Goal'),
   h('div', { class: 'goal' }, field, complete.element),
-  h('div', { class: 'row' }, start, stopButton, commit, h('label', { class: 'check' }, live, 'Live'), agent.element,
+  h('div', { class: 'row' }, start, whyButton, stopButton, commit, h('label', { class: 'check' }, live, 'Live'), agent.element,
     h('span', { class: 'muted hint' }, 'Enter asks, Shift+Enter begins a line, ↑ earlier goals, Tab completes')));
-  fill(panel, form, error.element, state, output, found.element, more);
+  fill(panel, form, error.element, state, output, found.element, tree.element, more);
 
   /** The spaces of agents. @type {Map<string, string>} */
   let spaces = new Map();
@@ -81,6 +84,7 @@ export function create(panel, api) {
   function begin() {
     stop?.();
     found.clear();
+    tree.clear();
     error.clear();
     output.hidden = true;
     output.textContent = '';
@@ -130,6 +134,24 @@ export function create(panel, api) {
       },
       end: (why) => why && refuse(why),
     }, false);
+  }
+
+  /** @param {string} goal */
+  async function explain(goal) {
+    begin();
+    let isWanted = true;
+    stop = () => {
+      isWanted = false;
+    };
+    try {
+      const told = await api.ask('/v1/why', { goal, ...target() });
+      if (!isWanted) return;
+      tree.show(told);
+      display(told);
+      finish(`The goal ${told.result} · at index ${number(told.index)}`);
+    } catch (why) {
+      if (isWanted) fail(why);
+    }
   }
 
   /** @param {SynodError} why */

@@ -72,7 +72,7 @@ impl Log {
     }
 
     /// Returns the commands of a block.
-    fn commands(&mut self, nth: usize) -> Result<Commands, PastError> {
+    pub(super) fn commands(&mut self, nth: usize) -> Result<Commands, PastError> {
         if let Some((_, commands)) = self.read.iter().find(|(of, _)| *of == nth) {
             return Ok(Arc::clone(commands));
         }
@@ -86,7 +86,7 @@ impl Log {
     }
 
     /// Returns the block that contains a command.
-    fn block_of(&self, index: u64) -> Option<usize> {
+    pub(super) fn block_of(&self, index: u64) -> Option<usize> {
         let nth = self.blocks.partition_point(|block| block.last() < index);
         let is_there = index > self.base.map_or(0, |(base, _)| base.index);
         (is_there && nth < self.blocks.len()).then_some(nth)
@@ -136,7 +136,7 @@ impl Log {
     }
 
     /// The label of a session, whose number is the index at which it was opened.
-    fn label(&mut self, session: u64) -> Result<Option<String>, PastError> {
+    pub(super) fn label(&mut self, session: u64) -> Result<Option<String>, PastError> {
         if let Some(label) = self.labels.get(&session) {
             return Ok(label.clone());
         }

@@ -46,8 +46,17 @@ pub(super) struct Indexing {
 impl Index {
     /// Reads the index, and adds what the log has since. Calls `progress` with the index of the log that is reached. Waits
     /// if another thread or process does so.
-    pub(super) fn open(past: &Past, mut progress: impl FnMut(u64)) -> Result<Self, PastError> {
-        let mut indexing = Indexing::begin(past, &mut progress)?;
+    pub(super) fn open(past: &Past, progress: impl FnMut(u64)) -> Result<Self, PastError> {
+        Self::open_until(past, u64::MAX, progress)
+    }
+
+    /// The same, but takes the stored blocks as they are if they reach an index of the log. Reading a block checks it.
+    pub(super) fn open_until(
+        past: &Past,
+        until: u64,
+        mut progress: impl FnMut(u64),
+    ) -> Result<Self, PastError> {
+        let mut indexing = Indexing::begin(past, until, &mut progress)?;
         indexing.advance(|index| {
             progress(index);
             true
@@ -58,7 +67,11 @@ impl Index {
 
 impl Indexing {
     /// Reads what there is of the index.
-    pub(super) fn begin(past: &Past, progress: &mut impl FnMut(u64)) -> Result<Self, PastError> {
+    pub(super) fn begin(
+        past: &Past,
+        until: u64,
+        progress: &mut impl FnMut(u64),
+    ) -> Result<Self, PastError> {
         let first = if past.reader.first_index() > 1 { past.first()? } else { 1 };
         let base = match first {
             1 => None,
@@ -76,7 +89,7 @@ impl Indexing {
             store.file = None;
         }
         if let Some(block) = blocks.last()
-            && is_last(past, block)?
+            && (block.last() >= until || is_last(past, block)?)
         {
             return Ok(Self { index: Index { blocks, base }, store, rest: None });
         }

@@ -13,6 +13,7 @@ mod goal;
 mod index;
 #[cfg(test)]
 mod tests;
+mod writers;
 
 use super::{Past, PastError};
 pub use changes::FactChanges;
@@ -41,7 +42,7 @@ impl Past {
         }
         // Without it, the thread only takes more of the time of others.
         let _ = rustix::process::nice(LOWEST);
-        let mut indexing = Indexing::begin(self, &mut |_| {})?;
+        let mut indexing = Indexing::begin(self, u64::MAX, &mut |_| {})?;
         let is_complete = indexing.advance(|_| !is_waited_for())?;
         Ok((!is_complete).then_some(Unfinished(indexing)))
     }

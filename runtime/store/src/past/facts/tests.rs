@@ -153,7 +153,7 @@ fn a_question_waits_for_the_index_that_another_thread_makes() {
     let data = tempfile::tempdir().unwrap();
     let past = Past::of_folder(&log(data.path(), 3000, 5)).unwrap();
     let goal = filter::fact(GOALS[0]).unwrap();
-    let mut indexing = Indexing::begin(&past, &mut |_| {}).unwrap();
+    let mut indexing = Indexing::begin(&past, u64::MAX, &mut |_| {}).unwrap();
     std::thread::scope(|threads| {
         let question = threads.spawn(|| {
             let again = |index| panic!("it is made again, at {index}");

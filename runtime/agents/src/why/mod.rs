@@ -1,0 +1,98 @@
+//! Has a side engine explain a goal, or trace the handler of a past event.
+
+mod recorded;
+mod steps;
+mod trace;
+
+use crate::context::AgentHandle;
+use crate::goal::{Goal, SideEvent, scope_of};
+use crate::{Agents, SolveKind, stopping};
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use synod_api::{Code, Conclusion, ErrorBody, Explanation, GoalRequest, WhyRequest, error};
+use synod_prolog::frame::{self, GoalKind, Verdict};
+use synod_space::Space;
+
+const DEFAULT_STEPS: u32 = 500;
+
+impl Agents {
+    /// Explains a goal. Also returns the space in whose log the positions of the facts are.
+    pub async fn why(&self, request: WhyRequest) -> Result<(Explanation, Space), ErrorBody> {
+        let WhyRequest { goal, agent, space, min_index, as_of, max_steps, visitor, .. } = request;
+        let kind = GoalKind::Why { max_steps: checked(max_steps)? };
+        let (name, scope) = (agent.as_deref(), scope_of(visitor.as_ref()));
+        let agent =
+            self.goals.agent_for_goal(name, space.as_deref(), scope).map_err(|unknown| {
+                name.and_then(|name| self.elsewhere(name))
+                    .filter(|_| scope.is_none())
+                    .unwrap_or(unknown)
+            })?;
+        let request = GoalRequest { goal, min_index, as_of, visitor, ..GoalRequest::default() };
+        Ok((self.explain(&agent, kind, request).await?, agent.space))
+    }
+
+    /// Returns the error for an agent whose program only other nodes have.
+    fn elsewhere(&self, name: &str) -> Option<ErrorBody> {
+        let net = self.context.net().filter(|_| self.context.agent(name).is_none())?;
+        let node = net.node_running(name)?;
+        let text = format!("this node lacks the program of {name}: ask on {node}, or on a standby");
+        Some(error(Code::Refused, text))
+    }
+
+    async fn explain(
+        &self,
+        agent: &AgentHandle,
+        kind: GoalKind,
+        request: GoalRequest,
+    ) -> Result<Explanation, ErrorBody> {
+        let is_visitor = request.visitor.is_some();
+        let goal =
+            Goal { kind, is_read_only: true, ..self.goals.prepare(SolveKind::Query, request)? };
+        let (read, is_behind) =
+            (agent.space.begin_local_read().await, Arc::clone(&goal.agent_behind));
+        let mut events = agent.solve(&self.context, goal)?;
+        let (answers, index) = loop {
+            match events.recv().await.ok_or_else(stopping)? {
+                SideEvent::End { answers, index, .. } => break (answers, index),
+                SideEvent::Failed(body) => return Err(body),
+                SideEvent::Threw { text, .. } => return Err(error(Code::Threw, text)),
+                SideEvent::Answers(_) | SideEvent::Output(_) | SideEvent::More => {}
+            }
+        };
+        let told =
+            answers.first().and_then(|it| frame::Explanation::decode(it.term.as_ref()?).ok());
+        let told =
+            told.ok_or_else(|| error(Code::Engine, "the engine has given no explanation"))?;
+        let (mut steps, mut notes) = (told.steps, Vec::from_iter(told.incomplete));
+        if is_visitor {
+            steps::hide_rules(&mut steps);
+            notes.push("rules are left out: they take a token of the role admin".to_owned());
+        }
+        let (result, reason) = match told.verdict {
+            Verdict::True => (Conclusion::Succeeded, None),
+            Verdict::False => (Conclusion::Failed, None),
+            Verdict::Threw { text } => (Conclusion::Threw, Some(text)),
+            Verdict::Refused { text } => (Conclusion::Refused, Some(text)),
+            Verdict::Stopped { why } => (Conclusion::Stopped, Some(why)),
+        };
+        let modules = self.context.folders.of(&agent.definition.name).join("modules");
+        let convert = |step| steps::convert(step, &agent.definition.program, &modules);
+        Ok(Explanation {
+            result,
+            reason,
+            index,
+            steps: steps.into_iter().map(convert).collect(),
+            notes,
+            stale_ms: read.stale_ms(),
+            agent_behind: is_behind.load(Ordering::Relaxed),
+        })
+    }
+}
+
+fn checked(max_steps: Option<u32>) -> Result<u32, ErrorBody> {
+    const MOST: u32 = frame::Explanation::MAX_STEPS;
+    match max_steps.unwrap_or(DEFAULT_STEPS) {
+        steps @ 1..=MOST => Ok(steps),
+        _ => Err(error(Code::BadRequest, format!("max_steps (--max-steps) is from 1 to {MOST}"))),
+    }
+}

@@ -1,0 +1,145 @@
+//! Who wrote facts, when, and on what occasion. A fact knows the index of its command, so only a few blocks are read.
+
+use super::commands::Log;
+use super::index::Index;
+use crate::past::opener::Opener;
+use crate::past::{Past, PastError};
+use bytes::Bytes;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use synod_api::{HandledEvent, REBUILD_SUFFIX, Writing, rfc3339};
+use synod_core::agenda::result_in;
+use synod_core::apply::State;
+use synod_core::command::{Command, Op, Origin, Transaction};
+use synod_core::kb::Position;
+
+/// The most commands that are searched for the events of one run: twice what the cursor of an idle agent may lag.
+const MAX_SEARCHED: u64 = 16_384;
+/// Longer texts of events are cut.
+const MAX_TEXT_BYTES: usize = 200;
+
+impl Past {
+    /// Describes the transactions at these indexes, except those that the log no longer has. Blocks.
+    pub fn writers(&self, indexes: &BTreeSet<u64>) -> Result<BTreeMap<u64, Writing>, PastError> {
+        let describe = |until| {
+            let Index { blocks, base } = Index::open_until(self, until, |_| {})?;
+            let place = base.as_ref().map(|(state, entry)| (state.place(), *entry));
+            let log = Log::new(self.clone(), Arc::new(blocks), place);
+            let oldest = base.map(|(state, _)| state);
+            let mut writers = Writers { log, oldest, opener: self.opener() };
+            let mut found = BTreeMap::new();
+            for index in indexes {
+                found.extend(writers.at(*index)?.map(|it| (*index, it)));
+            }
+            Ok(found)
+        };
+        let Some(last) = indexes.last() else { return Ok(BTreeMap::new()) };
+        // The index may be that of another log, and retention may have cut this one meanwhile.
+        describe(*last).or_else(|_: PastError| describe(u64::MAX))
+    }
+}
+
+struct Writers {
+    log: Log,
+    /// The state at which a log begins that was cut. It knows the sessions from before.
+    oldest: Option<State>,
+    opener: Opener,
+}
+
+impl Writers {
+    fn at(&mut self, index: u64) -> Result<Option<Writing>, PastError> {
+        let Some((time, Transaction { origin, .. })) = self.transaction(index)? else {
+            return Ok(None);
+        };
+        let (time, by) = (rfc3339::format(time), self.name(&origin)?);
+        let mut writing = Writing { time, by, ..Writing::default() };
+        let Origin::Agent { name, from, to, record, letter, .. } = origin else {
+            return Ok(Some(writing));
+        };
+        let handled = match letter {
+            Some(at) => vec![at],
+            None => self.triggers(&name, from, to)?,
+        };
+        if let [only] = *handled {
+            writing.event = self.event(only)?;
+        }
+        writing.on = match (&writing.event, &*record.triggers, &*handled) {
+            (Some(HandledEvent { at, by, term, .. }), ..) => {
+                Some(format!("{term} from {by} at {at}"))
+            }
+            (_, [only], _) => Some(self.text(only)),
+            (_, [], []) => None,
+            (_, [], [only]) => Some(format!("the trigger at {only}")),
+            (_, [], [first, .., last]) => {
+                Some(format!("one of {} events, {first} to {last}", handled.len()))
+            }
+            (_, many, _) => Some(format!("one of {} timers or messages", many.len())),
+        };
+        Ok(Some(writing))
+    }
+
+    /// Returns the transaction at an index and its time, unless it had no effect.
+    fn transaction(&mut self, index: u64) -> Result<Option<(u64, Transaction)>, PastError> {
+        let block = self.log.block_of(index).filter(|nth| !self.log.blocks[*nth].is_void(index));
+        let Some(nth) = block else { return Ok(None) };
+        let commands = self.log.commands(nth)?;
+        let found = commands.iter().find(|(place, _)| place.index == index);
+        Ok(found.and_then(|(place, bytes)| match Command::decode(bytes) {
+            Ok(Command::Transact(transaction)) => Some((place.time, transaction)),
+            _ => None,
+        }))
+    }
+
+    fn name(&mut self, origin: &Origin) -> Result<String, PastError> {
+        if let Origin::Agent { name, .. } = origin {
+            return Ok(name.clone());
+        }
+        let id = origin.session().unwrap_or_default();
+        let older = || Some(self.oldest.as_ref()?.session(id)?.label.clone());
+        Ok(self.log.label(id)?.or_else(older).unwrap_or_else(|| format!("session {id}")))
+    }
+
+    /// Returns the positions of what a run has handled, or nothing if a part of that cannot be searched.
+    fn triggers(
+        &mut self,
+        agent: &str,
+        from: Position,
+        to: Position,
+    ) -> Result<Vec<Position>, PastError> {
+        let mut found = Vec::new();
+        let is_cut = self.log.block_of(from.index.max(1)).is_none();
+        if from >= to || is_cut || to.index - from.index > MAX_SEARCHED {
+            return Ok(found);
+        }
+        let agent = agent.strip_suffix(REBUILD_SUFFIX).unwrap_or(agent);
+        for index in from.index..=to.index {
+            let ops = self.transaction(index)?.map(|(_, it)| it.ops).unwrap_or_default();
+            for (n, op) in (0..).zip(&ops) {
+                let is_trigger = match op {
+                    Op::Emit { .. } => true,
+                    Op::Note { note } => result_in(note).is_some_and(|(of, ..)| of == agent),
+                    // The log does not say what is watched, but a run ends with a trigger.
+                    Op::Assert { .. } | Op::Retract { .. } => to == Position { index, n: n + 1 },
+                };
+                let at = Position { index, n };
+                found.extend((is_trigger && (from..to).contains(&at)).then_some(at));
+            }
+        }
+        Ok(found)
+    }
+
+    fn event(&mut self, at: Position) -> Result<Option<HandledEvent>, PastError> {
+        let Some((time, transaction)) = self.transaction(at.index)? else { return Ok(None) };
+        let Some(Op::Emit { event }) = transaction.ops.get(at.n as usize) else { return Ok(None) };
+        let (time, by) = (rfc3339::format(time), self.name(&transaction.origin)?);
+        Ok(Some(HandledEvent { at: at.to_string(), time, by, term: self.text(event) }))
+    }
+
+    fn text(&self, term: &Bytes) -> String {
+        let text = self.opener.shown(term);
+        match text.len() > MAX_TEXT_BYTES {
+            true => format!("{}…", &text[..text.floor_char_boundary(MAX_TEXT_BYTES)]),
+            false => text,
+        }
+    }
+}

@@ -1,0 +1,144 @@
+//! `synod why GOAL` and `synod agent trace NAME POSITION`.
+
+mod lines;
+
+use super::answers::say_warnings;
+use super::last_index::LastIndex;
+use super::space_arg::SpaceArg;
+use super::text_args::TextArgs;
+use clap::Args;
+use synod_api::{Code, Conclusion, Explanation, GoalEvent, ProofStep, TraceRequest, WhyRequest};
+use synod_cli::{CallError, Client, Failure, Global, Verdict, encode, units};
+use synod_store::past::At;
+
+/// Print why a goal holds or fails: its rules, and who wrote each fact when
+#[derive(Debug, Args)]
+#[command(
+    after_help = "Prints the proof of the first answer and exits 0, or how far each clause got and exits 1. \
+                        Exits 2 if the goal throws. What the goal writes is discarded."
+)]
+pub(crate) struct Why {
+    /// The goal, as at Prolog's toplevel
+    goal: String,
+    /// The agent in whose program it is solved [default: the only one]
+    #[arg(long, env = "SYNOD_AGENT", value_name = "NAME", hide_env = true)]
+    agent: Option<String>,
+    #[command(flatten)]
+    space: SpaceArg,
+    #[command(flatten)]
+    options: Options,
+    #[command(flatten)]
+    args: TextArgs,
+}
+
+/// Run a past event or a dead letter again, and print its calls and writes
+///
+/// The agent's present program runs on the facts that the handler saw. It changes nothing and calls
+/// nobody. Exits 0 if the handler succeeds, 1 if it fails, throws or refuses, and 2 if it cannot be
+/// run to its end.
+#[derive(Debug, Args)]
+pub(crate) struct Trace {
+    /// The agent
+    #[arg(value_parser = units::agent)]
+    name: String,
+    /// The position of the event or the letter, as in 12.0 or 12-0; or its index, 12
+    position: String,
+    #[command(flatten)]
+    options: Options,
+}
+
+#[derive(Debug, Args)]
+struct Options {
+    /// On the facts as of this index, or this time: 2025-01-31T09:30:00Z, 2h ago, now
+    #[arg(long, env = "SYNOD_AS_OF", value_name = "INDEX|TIME", hide_env = true)]
+    as_of: Option<At>,
+    /// The maximum number of steps, up to 10000 [default: 500]
+    #[arg(long, env = "SYNOD_MAX_STEPS", value_name = "N", hide_env = true)]
+    max_steps: Option<u32>,
+}
+
+impl Why {
+    pub(crate) async fn run(self, global: &Global) -> Result<Verdict, Failure> {
+        let client = global.client()?;
+        let (space, info) = self.space.for_goal(&client, self.agent.as_deref()).await?;
+        let mut last_index = LastIndex::load(global, &info);
+        let as_of = space.as_of(&client, self.options.as_of).await?;
+        let request = WhyRequest {
+            goal: self.goal,
+            agent: self.agent,
+            space: space.space,
+            min_index: if as_of.is_some() { 0 } else { last_index.get() },
+            as_of,
+            max_steps: self.options.max_steps,
+            bindings: self.args.into_bindings(),
+            visitor: None,
+        };
+        let may_miss = request.agent.is_some() && as_of.is_none();
+        let told: Explanation =
+            client.post("/v1/why", &request).await.map_err(|error| match error {
+                CallError::ErrorReply(it) if may_miss && it.code == Code::NotFound => {
+                    Failure::No(it.message)
+                }
+                CallError::ErrorReply(it) => Failure::in_text(it, &request.goal),
+                error => error.into(),
+            })?;
+        last_index.update_by_read(told.index, told.stale_ms.is_some());
+        let end = match told.result {
+            Conclusion::Succeeded => Some("true."),
+            Conclusion::Failed => Some("false."),
+            _ => None,
+        };
+        print(global, told, lines::of_proof, end)
+    }
+}
+
+impl Trace {
+    pub(crate) async fn run(self, client: &Client, global: &Global) -> Result<Verdict, Failure> {
+        let Self { name, position, options: Options { as_of, max_steps } } = self;
+        let (space, _) = SpaceArg { space: None }.for_goal(client, Some(&name)).await?;
+        let request =
+            TraceRequest { position, as_of: space.as_of(client, as_of).await?, max_steps };
+        let told: Explanation =
+            client.post(&format!("/v1/agents/{}/trace", encode(&name)), &request).await?;
+        let reason = told.reason.as_deref().unwrap_or_default();
+        let end = match told.result {
+            Conclusion::Succeeded => Some("The handler succeeds.".to_owned()),
+            Conclusion::Failed => Some("The handler fails, so its writes do not count.".to_owned()),
+            Conclusion::Threw => {
+                Some(format!("The handler throws {reason}, so its writes do not count."))
+            }
+            Conclusion::Refused => {
+                Some(format!("The handler refuses with {reason}, so its writes do not count."))
+            }
+            Conclusion::Stopped => None,
+        };
+        print(global, told, lines::of_trace, end.as_deref())
+    }
+}
+
+/// Prints the steps, the notes and the last line. Without one, the reason is an error.
+fn print(
+    global: &Global,
+    told: Explanation,
+    lines: fn(&[ProofStep]) -> Vec<String>,
+    end: Option<&str>,
+) -> Result<Verdict, Failure> {
+    let mut out = global.out().for_verdict();
+    if out.is_json() {
+        out.json(&told)?;
+    } else {
+        let notes = told.notes.iter().map(|note| format!("% {note}"));
+        let mut all = lines(&told.steps).into_iter().chain(notes).chain(end.map(str::to_owned));
+        all.try_for_each(|line| out.line(line))?;
+    }
+    let Explanation { result, reason, index, stale_ms, agent_behind, .. } = told;
+    let (succeeded, more, has_written) = (result == Conclusion::Succeeded, false, false);
+    say_warnings(&GoalEvent::End { succeeded, more, index, stale_ms, agent_behind, has_written });
+    match end {
+        Some(_) => Ok(if succeeded { Verdict::Yes } else { Verdict::No }),
+        None if result == Conclusion::Stopped => {
+            Err(Failure::error(format!("the trace stops here: {}", reason.unwrap_or_default())))
+        }
+        None => Err(Failure::error(reason.unwrap_or_default())),
+    }
+}
