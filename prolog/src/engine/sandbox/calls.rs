@@ -87,8 +87,8 @@ pub(super) fn rules(permissions: &Permissions, has_landlock: bool, listens: bool
     descriptors(&mut rules);
     sockets(&mut rules, permissions.net);
     files(&mut rules, has_landlock, listens && permissions.names_paths());
-    if !listens && !permissions.writable.is_empty() {
-        // Copying a file needs it. Native code never runs without a listener.
+    if !permissions.is_native && !permissions.writable.is_empty() {
+        // Copying a file needs it, also where the supervisor cannot make the call.
         rules.add(&[SYS_fchmod], &[], Allow);
     }
     rules
@@ -102,6 +102,10 @@ fn process(rules: &mut Rules, is_native: bool) {
     if !is_native {
         rules.add(&[SYS_memfd_create], &[], Allow);
         rules.add(&[SYS_clone], &[is(0, FORK)], Allow);
+        // As other C libraries fork.
+        rules.add(&[SYS_clone], &[is(0, SIGCHLD)], Allow);
+        #[cfg(target_arch = "x86_64")]
+        rules.add(&[SYS_fork], &[], Allow);
     }
     // Higher numbers include advice that takes memory out of service.
     rules.add(&[SYS_madvise], &[bits(2, !31, 0)], Allow);

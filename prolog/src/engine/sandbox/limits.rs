@@ -48,7 +48,9 @@ impl<'a> Usage<'a> {
         let taken = self.since.0.elapsed();
         let progress = Progress::read(&self.engine.progress);
         let child = Some(progress.child).filter(|it| *it > 0 && processes::is_child(*it, pid));
-        self.limit_other_forks(child, files);
+        if self.engine.start.swi.is_some() {
+            self.limit_other_forks(child, files);
+        }
 
         // A fork shares most of its pages, so it is measured by itself.
         let printed = output::length(&self.engine.output);
@@ -60,9 +62,9 @@ impl<'a> Usage<'a> {
             return Some((exit::MEMORY, "the memory limit is passed"));
         }
 
-        // Between runs the machine's thread works for the node.
-        let threads = processes::time_beside(pid, self.engine.machine)
-            + child.map_or(Duration::ZERO, |child| processes::time_beside(child, child));
+        // Between runs the machine's thread works for the node. If `/proc` cannot be read, the next check decides.
+        let threads = processes::time_beside(pid, self.engine.machine)?
+            + child.map_or(Some(Duration::ZERO), |child| processes::time_beside(child, child))?;
         if progress != self.progress {
             (self.progress, self.since) = (progress, (Instant::now(), threads));
             return None;

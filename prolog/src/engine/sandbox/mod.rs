@@ -64,6 +64,9 @@ pub(super) fn enter(start: &Start, watchdog: &Watchdog) -> io::Result<()> {
     if permissions.is_native && !Path::new("/proc/thread-self/children").exists() {
         return Err(too_weak("this kernel lists no children of processes (CONFIG_PROC_CHILDREN)"));
     }
+    if permissions.is_native && !processes::has_own_ids() {
+        return Err(too_weak("/proc is that of another PID namespace"));
+    }
     // No fork drops out of the supervisor's sight when its parent ends.
     rustix::process::set_child_subreaper(Some(rustix::process::getpid()))?;
     // The first call may read `/proc`, and panics if it cannot.

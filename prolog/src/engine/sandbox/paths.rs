@@ -1,7 +1,7 @@
 //! Landlock, for all threads of the process.
 
 use super::permissions::Permissions;
-use super::processes::numbers_in;
+use super::processes::own_threads;
 use landlock::{
     ABI, Access, AccessFs, CompatLevel, Compatible, Ruleset, RulesetAttr, RulesetCreatedAttr,
     path_beneath_rules,
@@ -31,7 +31,7 @@ pub(super) fn restrict(permissions: &Permissions) -> io::Result<bool> {
     let ruleset: Option<OwnedFd> = ruleset().map_err(io::Error::other)?.into();
     let Some(ruleset) = ruleset else { return Ok(false) };
     RULESET.store(ruleset.as_raw_fd(), SeqCst);
-    let threads: Vec<_> = numbers_in("/proc/self/task").collect();
+    let threads = own_threads();
     if !threads.contains(&rustix::thread::gettid().as_raw_pid()) {
         return Err(io::Error::other("/proc does not list the threads of this process"));
     }

@@ -12,6 +12,20 @@ fn threads(process: i32) -> impl Iterator<Item = i32> {
     numbers_in(&format!("/proc/{process}/task"))
 }
 
+/// Returns the threads of this process by the ids that it knows. `/proc` may be that of an outer PID namespace.
+pub(super) fn own_threads() -> Vec<i32> {
+    let inner = |thread| {
+        let text = read(thread, "status");
+        text.lines().find(|line| line.starts_with("NSpid:"))?.rsplit('\t').next()?.parse().ok()
+    };
+    numbers_in("/proc/self/task").map(|thread| inner(thread).unwrap_or(thread)).collect()
+}
+
+/// Whether `/proc` is that of this process's PID namespace.
+pub(super) fn has_own_ids() -> bool {
+    std::fs::read_link("/proc/self").is_ok_and(|id| id.ends_with(std::process::id().to_string()))
+}
+
 /// The name of a thread, which some files have, need not be UTF-8.
 fn read(id: i32, file: &str) -> String {
     let bytes = std::fs::read(format!("/proc/{id}/{file}")).unwrap_or_default();
@@ -45,12 +59,12 @@ pub(super) fn memory(process: i32) -> u64 {
 }
 
 /// Returns the processor time of all threads of a process but one.
-pub(super) fn time_beside(process: i32, thread: i32) -> Duration {
-    let ticks = |file: &str| -> u64 {
+pub(super) fn time_beside(process: i32, thread: i32) -> Option<Duration> {
+    let ticks = |file: &str| -> Option<u64> {
         let text = read(process, file);
         let fields = text.rsplit(')').next().unwrap_or_default().split_whitespace();
-        fields.skip(11).take(2).flat_map(str::parse::<u64>).sum()
+        fields.skip(11).take(2).flat_map(str::parse::<u64>).reduce(|a, b| a + b)
     };
-    let ticks = ticks("stat").saturating_sub(ticks(&format!("task/{thread}/stat")));
-    Duration::from_millis(ticks * 1000 / rustix::param::clock_ticks_per_second())
+    let ticks = ticks("stat")?.saturating_sub(ticks(&format!("task/{thread}/stat"))?);
+    Some(Duration::from_millis(ticks * 1000 / rustix::param::clock_ticks_per_second()))
 }
