@@ -74,7 +74,7 @@ async fn options_make_the_request_and_text_stays_text() {
 fn what_cannot_be_sent_as_it_is_meant_is_refused() {
     for (options, error) in [
         (r#"[path([".."])]"#, r#"domain_error(path_segment, "..")"#),
-        (r#"[path([orders, ""])]"#, "domain_error(path_segment, [])"),
+        (r#"[path([orders, ""])]"#, "domain_error(path_segment, \"\")"),
         (r#"[header(a, "b\r\nc: d")]"#, r#"domain_error(header_value, "b\r\nc: d")"#),
         ("[header('a: b', c)]", "domain_error(header_name, 'a: b')"),
         ("[header('Host', c)]", "permission_error(modify, http_header, 'Host')"),
@@ -124,7 +124,7 @@ async fn a_body_is_json_text_or_bytes() {
     for (kind, body, options, expected) in [
         ("application/problem+JSON", &b"\xef\xbb\xbf{\"a\":1}"[..], "[]", "object([a=1])"),
         ("application/json", b"<p>", "[]", "\"<p>\""),
-        ("application/json", b"", "[]", "[]"),
+        ("application/json", b"", "[]", "\"\""),
         ("application/json", b"12", "[as(text)]", "\"12\""),
         ("text/plain", b"12", "[as(json)]", "12"),
         ("text/plain", b"12", "[as(bytes)]", "bytes([49,50])"),
@@ -137,7 +137,7 @@ async fn a_body_is_json_text_or_bytes() {
     }
     let server = Server::always("200", "a".repeat(MAX_RESPONSE_BYTES + 1));
     assert_eq!(agent.why(&server.url, "[]").await, "response_too_large(200,1000000)");
-    assert_eq!(agent.call(&server.url, "[as(none)]").await, Ok(term("response(200, [], [])")));
+    assert_eq!(agent.call(&server.url, "[as(none)]").await, Ok(term("response(200, [], \"\")")));
     let server = Server::always("200", vec![255; MAX_RESPONSE_BYTES / 2]);
     assert_eq!(agent.why(&server.url, "[]").await, "response_too_large(200,1000000)");
 }
@@ -178,21 +178,21 @@ async fn a_redirect_needs_a_grant_and_takes_no_credentials_elsewhere() {
     assert!(far.starts_with("GET") && far.contains("Y: z"), "{far}");
     assert!(!far.contains(SECRET) && !far.contains("plain"), "{far}");
     let telling = Server::always(&format!("307\nLocation: {}/?{SECRET}", other.url), "");
-    assert_eq!(agent.why(&telling.url, options).await, "response(307,[],[])");
+    assert_eq!(agent.why(&telling.url, options).await, "response(307,[],\"\")");
     let moved = Server::always(&format!("302\nLocation: {}", other.url), "");
     assert_eq!(
         agent.why(&moved.url, options).await,
-        "response(302,[],[])",
+        "response(302,[],\"\")",
         "a POST does not become a GET"
     );
 
-    assert_eq!(agent.why(&first.url, "[max_redirects(0)]").await, "response(307,[],[])");
+    assert_eq!(agent.why(&first.url, "[max_redirects(0)]").await, "response(307,[],\"\")");
     assert_eq!(agent.why(&first.url, "[max_redirects(1)]").await, "too_many_redirects(1)");
     agent.hosts = vec![first.url.replace("http://", "")];
     assert!(
         agent.why(&first.url, "[]").await.contains(&other.url.replace("http://", "--allow-http "))
     );
-    assert_eq!(agent.why(&first.url, options).await, "response(303,[],[])", "the POST was sent");
+    assert_eq!(agent.why(&first.url, options).await, "response(303,[],\"\")", "the POST was sent");
     assert_eq!(other.requests().len(), 1);
 }
 

@@ -71,7 +71,10 @@ fn the_word_term_in_a_file_of_terms_makes_no_header() {
         ("% id, term, sum\npolicy(3,life,300).\n", 1),
     ] {
         let events = read(text.as_bytes(), None).unwrap();
-        let lines = text.lines().filter(|line| has_term(line)).map(|it| term(it).to_string());
+        let lines = text
+            .lines()
+            .filter(|line| has_term(line))
+            .map(|it| text::read_as_written(it, Dialect::Scryer).unwrap().to_string());
         assert_eq!((events.len(), events), (count, lines.collect()), "{text}");
     }
     assert!(read(b"policy(2,term,200.\npolicy(3,life,300).\n", None).is_err());
@@ -434,7 +437,7 @@ proptest! {
 
     #[test]
     fn an_exported_text_is_read_again(text in "['\"=,\\-\t\r\n a1]{0,6}") {
-        let event = Term::structure("p", [Term::string(text)]);
+        let event = Term::structure("p", [Term::String(text.into())]);
         for format in [Format::Csv, Format::Jsonl] {
             let of = Some("p(Text:string)");
             let file = written(format, of, std::slice::from_ref(&event));
