@@ -45,6 +45,8 @@ fn datagrams_that_are_not_swi_prologs_arrive_as_bytes() {
             "a",
             "heard(_, Bs), Bs = [A,B,C|_], maplist(char_code, [A,B,C], [0,1,255])",
         );
+        socket.send(b"%-prolog-\nsend(_{a:1})").unwrap();
+        node.wait_query("a", "heard(_:_, ['%'|_])");
         socket.send(b"").unwrap();
         node.wait_query("a", "heard(_, [])");
         node.down();

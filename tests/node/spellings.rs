@@ -23,11 +23,13 @@ fn a_space_without_swi_prolog_has_only_normal_forms() {
     world.run_ok(["broadcast", "--lines", &world.program("events", "keep([c])\n")]);
     node.wait_query("keeper", r#"kept("c")"#);
     assert_eq!(facts(&node, "kept(_)"), [r#"kept(f("ab",[],1 rdiv 3))"#, r#"kept("c")"#]);
+    let ran = world.run(["broadcast", "--lines", &world.program("wrong", "a\nkeep(f())\n")]);
+    assert!(ran.code == 2 && ran.stderr.contains("line 2: dicts, f()"), "{ran:?}");
     let log = world.run_ok(["log", "show"]);
     assert!(log.contains(r#"keep("c")"#) && !log.contains("level"), "{log}");
 }
 
-const TERMS: [&str; 13] = [
+const TERMS: [&str; 12] = [
     "\"ab\"",
     "[a,b]",
     "\"\"",
@@ -40,7 +42,6 @@ const TERMS: [&str; 13] = [
     "_{a:[x],b:t{}}",
     "f()",
     "-1.0Inf",
-    "[a|'[]']",
 ];
 
 fn on_swi(program: &str) -> String {
@@ -115,4 +116,10 @@ fn forgetting_erases_all_spellings_of_a_subject() {
         (&json!(2), &json!(2))
     );
     assert_eq!(node.query("keeper", "kept(X)"), ["X = [c]"]);
+    node.broadcast("note(_{t:1},_{id:1})");
+    let ran = world.run(["forget", "--json", "_{id:1}"]);
+    assert!(ran.stdout.contains("note/2"), "{ran:?}");
+    assert!(
+        world.run(["pending", "--cancel", "due(_{who:Ann})"]).stderr.contains("Ann is a variable")
+    );
 }

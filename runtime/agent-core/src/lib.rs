@@ -30,4 +30,4 @@ pub use input::{Answer, Input, LoadReason, Release, Request, Unread, Verdict, Vi
 pub use letters::{UNRECORDED, letters_of, reason_and_place};
 pub use standing::{Holder, Outdated, Standing};
 pub use tenure::{Program, Tenure};
-pub use triggers::{MAILBOX_BYTES, Mailbox, Watches, swi_term, trigger_of};
+pub use triggers::{MAILBOX_BYTES, Mailbox, Watches, swi_message, swi_term, trigger_of};

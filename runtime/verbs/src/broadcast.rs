@@ -4,6 +4,7 @@ mod lines;
 mod proposals;
 mod sender;
 mod stream;
+mod swi_terms;
 mod waiting;
 
 use super::last_index::LastIndex;

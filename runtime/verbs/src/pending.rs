@@ -4,7 +4,7 @@ use super::space_arg::SpaceArg;
 use clap::Args;
 use synod_api::{PendingEntry, PendingKind, PendingRequest};
 use synod_cli::{Failure, Global, Verdict, say, units};
-use synod_term::text::{Dialect, read_named};
+use synod_term::text::{Dialect, read_named_as_written};
 
 /// Print the activities and scheduled events that are pending in a space; cancel them
 ///
@@ -34,7 +34,8 @@ pub(crate) struct Pending {
 impl Pending {
     pub(crate) async fn run(self, global: &Global) -> Result<Verdict, Failure> {
         let Self { pattern, space, kind, of: agent, cancel, limit } = self;
-        let read = pattern.as_deref().and_then(|text| read_named(text, Dialect::Scryer).ok());
+        let read =
+            pattern.as_deref().and_then(|text| read_named_as_written(text, Dialect::Scryer).ok());
         let mut names = read.iter().flat_map(|read| &read.variables).map(|(name, _)| name);
         if cancel && let Some(name) = names.find(|name| !name.starts_with('_')) {
             return Err(Failure::error(format!(

@@ -12,6 +12,7 @@ use std::sync::Arc;
 use std::time::Duration;
 use synod_core::apply::Change;
 use synod_core::command::{Command, Record, Transaction};
+use synod_core::spellings::MARK;
 use synod_core::time::Time;
 use synod_prolog::frame::{Level, Trigger};
 use synod_prolog::trigger_term;
@@ -172,6 +173,8 @@ impl<C: Clone> Agent<C> {
         }
         match read {
             Ok((changes, to)) => {
+                self.queue.scan.is_swi =
+                    self.program.declared.iter().any(|it| it.predicate == *MARK);
                 let warnings = self.queue.scan.read(changes, to);
                 warnings.into_iter().for_each(|warning| self.log(Level::Warning, warning));
             }

@@ -10,5 +10,5 @@ mod timers;
 pub(crate) use item::Item;
 pub use mailbox::{MAILBOX_BYTES, Mailbox};
 pub(crate) use queue::{Batch, Queue};
-pub use selection::{Watches, swi_term, trigger_of};
+pub use selection::{Watches, swi_message, swi_term, trigger_of};
 pub(crate) use timers::{MAX_TIMERS, Timers};

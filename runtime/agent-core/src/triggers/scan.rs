@@ -23,6 +23,8 @@ pub(crate) struct Scan {
     pub(crate) watches: Watches,
     /// Whether the program may have a clause for ordered datagrams.
     pub(crate) datagrams: bool,
+    /// Whether it runs on SWI-Prolog.
+    pub(crate) is_swi: bool,
     /// The last index whose triggers are taken, if the agent is to stop there.
     pub(crate) last: Option<u64>,
     /// The first position that was not read yet.
@@ -82,7 +84,7 @@ impl Scan {
             for (n, effect) in &change.effects {
                 let at = Position { index: change.index, n: *n };
                 if at >= self.next && self.selects(change, effect) {
-                    let (trigger, why) = trigger_of(change, *n, effect);
+                    let (trigger, why) = trigger_of(change, *n, effect, self.is_swi);
                     warnings.extend(why.filter(|_| warnings.len() < MAX_WARNINGS));
                     let after = Position { n: at.n + 1, ..at };
                     let item = Item::positioned(trigger, at, after);

@@ -7,6 +7,7 @@ use synod_core::datagrams::Datagram;
 use synod_core::kb::Indicator;
 use synod_prolog::frame::{self, Trigger, What};
 use synod_term::swi::{self, DatagramError, Swi};
+use synod_term::text::{self, Dialect};
 
 /// The predicates that an agent watches, each with whether only the changes of others count.
 #[derive(Clone, Debug, Default)]
@@ -44,7 +45,12 @@ impl Watches {
 }
 
 /// Returns the trigger of an effect of a change, and why the term of a datagram of SWI-Prolog could not be read.
-pub fn trigger_of(change: &Change, n: u32, effect: &Effect) -> (Trigger, Option<String>) {
+pub fn trigger_of(
+    change: &Change,
+    n: u32,
+    effect: &Effect,
+    is_swi: bool,
+) -> (Trigger, Option<String>) {
     let (by, position) =
         (&change.by, frame::Position { index: change.index, n, time: change.time });
     let (what, fact) = match effect {
@@ -57,7 +63,7 @@ pub fn trigger_of(change: &Change, n: u32, effect: &Effect) -> (Trigger, Option<
         }
         Effect::Emitted { event } => {
             return match Datagram::read(by, event) {
-                Some(datagram) => ordered(position, datagram),
+                Some(datagram) => ordered(position, datagram, is_swi),
                 None => {
                     let (from, term) = (by.to_owned(), event.to_vec());
                     (Trigger::Event { position, from, term }, None)
@@ -72,10 +78,14 @@ pub fn trigger_of(change: &Change, n: u32, effect: &Effect) -> (Trigger, Option<
 }
 
 /// The same for a datagram of a tunnel: a term if `udp_broadcast` sent it, else its bytes.
-fn ordered(position: frame::Position, datagram: Datagram) -> (Trigger, Option<String>) {
+fn ordered(
+    position: frame::Position,
+    datagram: Datagram,
+    is_swi: bool,
+) -> (Trigger, Option<String>) {
     let Datagram { tunnel: _, node: _, to, from, bytes } = datagram;
     let from = from.to_string();
-    let why = match swi_term(&bytes) {
+    let why = match swi_term(&bytes, is_swi) {
         Ok(Some(term)) => {
             let scope = to.to_string();
             return (Trigger::OrderedUdp { position, scope, from, term }, None);
@@ -88,14 +98,30 @@ fn ordered(position: frame::Position, datagram: Datagram) -> (Trigger, Option<St
 }
 
 /// Returns the encoded term of a datagram of SWI-Prolog, or `None` for any other datagram.
-pub fn swi_term(bytes: &[u8]) -> Result<Option<Vec<u8>>, String> {
-    match swi::read(bytes) {
+pub fn swi_term(bytes: &[u8], is_swi: bool) -> Result<Option<Vec<u8>>, String> {
+    match swi_message(bytes, is_swi) {
         Ok(Swi::Send(term) | Swi::Request { term, .. } | Swi::Reply { term, .. }) => {
             term.encode().map(Some).map_err(|e| e.to_string())
         }
         Err(DatagramError::NotSwi) => Ok(None),
         Err(e) => Err(format!("SWI-Prolog's, and not read: {e}")),
     }
+}
+
+/// Reads a datagram of SWI-Prolog. Unless the agent runs on that, dicts and their like are refused, and so arrive as bytes.
+pub fn swi_message(bytes: &[u8], is_swi: bool) -> Result<Swi, DatagramError> {
+    let message = swi::read(bytes)?;
+    let (Swi::Send(term) | Swi::Request { term, .. } | Swi::Reply { term, .. }) = &message;
+    let mut pending = if is_swi { Vec::new() } else { vec![term] };
+    while let Some(part) = pending.pop() {
+        if part.reserved().is_some() {
+            let latin: String = bytes.iter().copied().map(char::from).collect();
+            text::read(latin.split_once('\n').unwrap_or_default().1, Dialect::Swi)?;
+            break;
+        }
+        pending.extend(part.parts());
+    }
+    Ok(message)
 }
 
 #[cfg(test)]
@@ -114,6 +140,7 @@ mod tests {
             ordered(
                 frame::Position { index: 4, n: 2, time: 0 },
                 Datagram { tunnel, node, to, from, bytes },
+                false,
             )
         };
         let position = frame::Position { index: 4, n: 2, time: 0 };

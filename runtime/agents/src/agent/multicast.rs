@@ -5,11 +5,11 @@ use crate::log::AgentLog;
 use std::net::{SocketAddr, SocketAddrV4};
 use std::os::fd::AsFd;
 use std::sync::Arc;
-use synod_agent_core::swi_term;
+use synod_agent_core::{swi_message, swi_term};
 use synod_api::{Code, ErrorBody, error};
 use synod_prolog::frame::Trigger;
 use synod_term::Term;
-use synod_term::swi::{self, Asked, Swi};
+use synod_term::swi::{Asked, Swi};
 use synod_udp_shim::network::monitor::Monitor;
 use synod_udp_shim::{Join, JoinSpec, MAX_DATAGRAM_BYTES};
 use tokio::io::Interest;
@@ -36,6 +36,7 @@ pub(crate) fn deliver(
     capture: Join,
     mailbox: &Arc<Mailbox>,
     log: &Arc<AgentLog>,
+    is_swi: impl Fn() -> bool + Send + 'static,
     on_request: impl Fn(SocketAddr, Asked, Term) + Send + 'static,
 ) {
     for warning in capture.warnings() {
@@ -56,12 +57,12 @@ pub(crate) fn deliver(
             });
             let Ok((from, bytes)) = taken.await else { continue };
             let Some(mailbox) = mailbox.upgrade() else { return };
-            if let Ok(Swi::Request { term, .. }) = swi::read(&bytes)
+            if let Ok(Swi::Request { term, .. }) = swi_message(&bytes, is_swi())
                 && let Ok(asked) = Asked::read(&bytes)
             {
                 on_request(from, asked, term);
             }
-            mailbox.put(trigger(&group, from.to_string(), bytes, &log));
+            mailbox.put(trigger(&group, from.to_string(), bytes, is_swi(), &log));
         }
     });
 }
@@ -72,9 +73,10 @@ pub(crate) fn trigger(
     group: &SocketAddrV4,
     from: String,
     bytes: Vec<u8>,
+    is_swi: bool,
     log: &AgentLog,
 ) -> Trigger {
-    match swi_term(&bytes) {
+    match swi_term(&bytes, is_swi) {
         Ok(Some(term)) => return Trigger::Udp { scope: group.to_string(), from, term },
         Ok(None) => {}
         Err(why) => log.line("warning", &format!("from {from}: {why}")),

@@ -10,8 +10,9 @@ use std::net::SocketAddr;
 use std::sync::atomic::Ordering;
 use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
+use synod_agent_core::swi_message;
 use synod_term::Term;
-use synod_term::swi::{self, Asked, Swi};
+use synod_term::swi::{Asked, Swi};
 use synod_udp_shim::{Join, MAX_DATAGRAM_BYTES};
 use tokio::net::UdpSocket;
 
@@ -43,7 +44,10 @@ pub(crate) fn start(captures: Vec<Join>, agent: &AgentHandle, context: &Arc<Cont
                 group.answer(&weak, &name, from, request, term);
             }
         };
-        multicast::deliver(capture, &agent.mailbox, &agent.log, on_request);
+        let status = Arc::downgrade(&agent.status);
+        let is_swi =
+            move || status.upgrade().is_some_and(|it| it.has_spellings.load(Ordering::Relaxed));
+        multicast::deliver(capture, &agent.mailbox, &agent.log, is_swi, on_request);
         if let Some(group) = group {
             let name = agent.definition.name.clone();
             let receiving = receive(Arc::clone(&group), name, Arc::downgrade(context));
@@ -62,7 +66,8 @@ async fn receive(group: Arc<Group>, agent: String, context: Weak<Context>) {
         let Some(handle) = context.upgrade().and_then(|context| context.agent(&agent)) else {
             return;
         };
-        match swi::read(&buffer[..len]) {
+        let is_swi = handle.status.has_spellings.load(Ordering::Relaxed);
+        match swi_message(&buffer[..len], is_swi) {
             Ok(Swi::Reply { id: Term::Integer(id), term }) => group.receive_reply(id, term),
             Ok(Swi::Reply { .. }) => {}
             Ok(Swi::Request { term, .. }) => {
@@ -72,7 +77,13 @@ async fn receive(group: Arc<Group>, agent: String, context: Weak<Context>) {
             }
             _ => {
                 let (from, bytes) = (from.to_string(), buffer[..len].to_vec());
-                handle.mailbox.put(multicast::trigger(&group.address, from, bytes, &handle.log));
+                handle.mailbox.put(multicast::trigger(
+                    &group.address,
+                    from,
+                    bytes,
+                    is_swi,
+                    &handle.log,
+                ));
             }
         }
     }
@@ -94,7 +105,7 @@ impl Group {
             return;
         }
         let Some(agent) = context.running_agent(agent) else { return };
-        let (group, goal) = (Arc::clone(self), goal(&self.scope(), from, term));
+        let (group, goal) = (Arc::clone(self), goal(&self.scope(), from, term.clone()));
         tokio::spawn(async move {
             let Ok(_permit) = group.answering.try_acquire() else {
                 let text = format!("{from} is not answered: {MAX_ANSWERING} others are already");
@@ -110,7 +121,14 @@ impl Group {
             };
             let mut received = 0;
             let has_spellings = agent.status.has_spellings.load(Ordering::Relaxed);
-            let reply = if has_spellings { Asked::reply_as_written } else { Asked::reply };
+            let reply = |mut answer: Term| {
+                if !has_spellings {
+                    return request.reply(answer);
+                }
+                // A program whose texts are lists of characters has dropped the request's spellings.
+                answer.spell_like(&term);
+                request.reply_as_written(answer)
+            };
             while let Some(event) = events.recv().await {
                 let (answers, mut failed) = match event {
                     SideEvent::Answers(answers) | SideEvent::End { answers, .. } => (answers, None),
@@ -125,7 +143,7 @@ impl Group {
                 for answer in answers {
                     received += 1;
                     if let Some(term) = reply_of(answer.term.as_deref())
-                        && let Err(why) = group.send_datagram(reply(&request, term), from).await
+                        && let Err(why) = group.send_datagram(reply(term), from).await
                     {
                         failed = Some(why);
                     }

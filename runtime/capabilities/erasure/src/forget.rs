@@ -2,6 +2,7 @@
 
 use super::letters::Letters;
 use super::unsealed::{Plain, is_blank_before};
+use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use synod_agents::{Committed, agents_behind, commit_draft, is_of_rebuild, was_forgotten};
@@ -306,9 +307,7 @@ impl Traces {
                 state.kb().predicate(predicate).into_iter().flat_map(|of| of.facts_after(None));
             let of_subject = facts.filter(|(_, fact)| {
                 arguments.iter().any(|n| {
-                    let argument = shape::argument(&fact.bytes, *n as usize);
-                    argument
-                        .map(spelling::normal)
+                    argument_alone(&fact.bytes, *n as usize)
                         .is_some_and(|arg| *arg == *self.sealed || *arg == *self.plain)
                 })
             });
@@ -345,4 +344,13 @@ fn sealed_since(state: &State) -> u64 {
 
 fn stopping() -> ErrorBody {
     error(Code::Stopping, "the node is going down: ask again when it is up")
+}
+
+/// Returns an argument in normal form, with its variables numbered as if it stood alone.
+fn argument_alone(fact: &[u8], n: usize) -> Option<Cow<'_, [u8]>> {
+    let argument = shape::argument(fact, n)?;
+    if shape::is_ground(argument) {
+        return Some(spelling::normal(argument));
+    }
+    Some(Term::decode(fact).ok()?.parts().nth(n - 1)?.encode().ok()?.into())
 }

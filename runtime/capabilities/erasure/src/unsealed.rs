@@ -17,9 +17,17 @@ pub(crate) struct Plain {
 }
 
 impl Plain {
+    /// The open tags of dicts have other numbers in each term.
+    fn is(&self, part: &Term) -> bool {
+        *part == self.term
+            || part.functor() == self.term.functor()
+                && !shape::is_ground(&self.bytes)
+                && part.encode().is_ok_and(|it| it == self.bytes)
+    }
+
     /// Whether it is an encoded term, or a part of it.
     pub(crate) fn is_in(&self, term: &[u8]) -> bool {
-        self.has_part(term, |part| *part == self.term)
+        self.has_part(term, |part| self.is(part))
     }
 
     /// Whether an encoded term, or a part of it, has it in an argument that is declared as a subject.
@@ -27,7 +35,10 @@ impl Plain {
         self.has_part(term, |part| {
             let Term::Compound(name, args) = part else { return false };
             let named = declared.arguments(&Indicator::new(name, args.len() as u32));
-            named.unwrap_or_default().iter().any(|n| args.get(*n as usize - 1) == Some(&self.term))
+            named
+                .unwrap_or_default()
+                .iter()
+                .any(|n| args.get(*n as usize - 1).is_some_and(|it| self.is(it)))
         })
     }
 
@@ -66,7 +77,9 @@ impl Plain {
     /// A cheap test: a ground term has the same bytes wherever it stands, unless it is spelled.
     fn may_be_in(&self, bytes: &[u8]) -> bool {
         let is_at = |part: &[u8]| part.last() == self.bytes.last() && part == self.bytes;
-        bytes.windows(self.bytes.len()).any(is_at) || spelling::is_spelled(bytes)
+        bytes.windows(self.bytes.len()).any(is_at)
+            || spelling::is_spelled(bytes)
+            || !shape::is_ground(&self.bytes)
     }
 
     /// Searches all of the log that is kept. Blocks.

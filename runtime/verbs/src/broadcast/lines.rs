@@ -12,6 +12,7 @@ use super::super::transact::{FIRST_SEQ, LabelArg, open_session};
 use super::doubtful;
 use super::sender::{Group, Mark, Sender, Stop, encoded};
 use super::stream::{self, Arrivals};
+use super::swi_terms;
 use clap::Args;
 use rustix::fs::{FileType, fstat};
 use serde_json::json;
@@ -120,12 +121,17 @@ impl LineArgs {
             }
             return Ok(Verdict::Yes);
         }
-        let checksum = check(file, &rows)?;
+        let (checksum, swi_line) = check(file, &rows)?;
         let Some(Ok((_, first))) = rows.events().next() else {
             return Err(Failure::error(format!("{}: there is no event in it", file.display())));
         };
         let client = global.client()?;
         let info = space.find(&client).await?;
+        if let Some(line) = swi_line
+            && let Some(why) = swi_terms::refusal(&client, &space).await?
+        {
+            return Err(wrong_lines(file, vec![ReadError { line, why }]));
+        }
         let mut last_index = LastIndex::load(global, &info);
         let mark = match self.resume {
             Some(mark) if mark.checksum != checksum => {
@@ -205,16 +211,20 @@ fn read(file: &Path) -> Result<Vec<u8>, Failure> {
     read.map_err(|e| Failure::error(format!("{}: {e}", file.display())))
 }
 
-/// Checks all lines. Returns the checksum of the events.
-fn check(file: &Path, rows: &Rows) -> Result<u32, Failure> {
-    let (mut wrong, mut checksum) = (Vec::new(), 0);
+/// Checks all lines. Returns the checksum of the events, and the first line that needs SWI-Prolog.
+fn check(file: &Path, rows: &Rows) -> Result<(u32, Option<usize>), Failure> {
+    let (mut wrong, mut checksum, mut swi_line) = (Vec::new(), 0, None);
     for row in rows.events() {
         match row {
-            Ok((_, event)) => checksum = crc32c::crc32c_append(checksum, &encoded(&event)),
+            Ok((line, event)) => {
+                let event = encoded(&event);
+                checksum = crc32c::crc32c_append(checksum, &event);
+                swi_line = swi_line.or_else(|| swi_terms::are_in(&event).then_some(line));
+            }
             Err(e) => wrong.push(e),
         }
     }
-    if wrong.is_empty() { Ok(checksum) } else { Err(wrong_lines(file, wrong)) }
+    if wrong.is_empty() { Ok((checksum, swi_line)) } else { Err(wrong_lines(file, wrong)) }
 }
 
 /// The error for a file with wrong lines, of which the first ones are named.

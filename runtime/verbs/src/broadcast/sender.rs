@@ -2,6 +2,7 @@
 
 use super::super::space_arg::SpaceArg;
 use super::proposals::{Answer, Proposals};
+use super::swi_terms;
 use bytes::Bytes;
 use std::fmt;
 use std::path::Path;
@@ -138,6 +139,12 @@ impl<'a> Sender<'a> {
         group: &Group,
     ) -> Result<Option<u64>, Stop> {
         let not_sent = if self.is_behind { Stop::Unknown } else { Stop::NotSent };
+        if group.events.iter().any(|event| swi_terms::are_in(event))
+            && let Some(why) =
+                swi_terms::refusal(self.client, self.space).await.map_err(not_sent)?
+        {
+            return Err(not_sent(Failure::error(why)));
+        }
         let mut why = String::new();
         for _ in 0..RETRIES {
             let proposals = match &mut self.open {

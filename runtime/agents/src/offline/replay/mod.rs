@@ -367,7 +367,7 @@ impl Replay {
                 self.watches.includes(predicate, change.is_by(&self.agent))
             }
         };
-        is_selected.then(|| trigger_of(change, at.n, effect).0)
+        is_selected.then(|| trigger_of(change, at.n, effect, self.recorded == EngineKind::Swi).0)
     }
 
     /// Moves the cursor, and drops the changes before it.
