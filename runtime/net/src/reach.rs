@@ -23,15 +23,6 @@ impl Net {
 
     /// Opens a stream to a node, and connects first if necessary.
     pub async fn open_to(&self, place: &Place, name: &'static str) -> Result<Stream, String> {
-        self.open_first(place, &[name]).await.map(|(stream, _)| stream)
-    }
-
-    /// As [`Net::open_to`], by the first of these protocols that the node speaks.
-    pub async fn open_first(
-        &self,
-        place: &Place,
-        names: &[&'static str],
-    ) -> Result<(Stream, &'static str), String> {
         let bridge = self.bridge().ok_or("the network is down")?;
         if bridge.free(place.peer, synod_bridge::Lane::Normal).is_none() {
             // A peer behind NAT or a firewall may connect long before a dial to it times out.
@@ -41,14 +32,7 @@ impl Net {
                 reached = bridge.reach(place.peer, self.addresses_of(place.peer)) => reached?,
             }
         }
-        let mut why = "no protocol was named".to_owned();
-        for name in names {
-            match bridge.open(place.peer, name).await {
-                Ok(stream) => return Ok((stream, name)),
-                Err(e) => why = e.to_string(),
-            }
-        }
-        Err(why)
+        bridge.open(place.peer, name).await.map_err(|e| e.to_string())
     }
 
     /// Counts a rejected request or message of a peer.

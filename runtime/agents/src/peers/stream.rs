@@ -120,6 +120,27 @@ impl CallStream {
     }
 }
 
+/// Opens a stream by the newer of two protocols if the peer [confirms](confirm) that. The bridge opens a stream of any name,
+/// and a node that does not know the name closes it.
+pub(crate) async fn open_newest(
+    net: &Net,
+    place: &Place,
+    [newer, older]: [&'static str; 2],
+) -> Result<(Stream, &'static str), String> {
+    let mut stream = net.open_to(place, newer).await?;
+    if stream.read_u8().await.is_ok() {
+        return Ok((stream, newer));
+    }
+    drop(stream);
+    Ok((net.open_to(place, older).await?, older))
+}
+
+/// Tells the peer by one byte that this node knows the protocol of its stream.
+pub(crate) async fn confirm(stream: &mut Stream) -> io::Result<()> {
+    stream.write_u8(1).await?;
+    stream.flush().await
+}
+
 /// Takes a whole message from the beginning of a buffer.
 fn take_message(received: &mut BytesMut) -> io::Result<Option<Vec<u8>>> {
     let Some(prefix) = received.first_chunk::<PREFIX>() else { return Ok(None) };
@@ -149,7 +170,7 @@ impl IdleStreams {
                 return Ok(stream);
             }
         }
-        let opened = timeout(PEER_TIMEOUT, net.open_first(place, &CALLS)).await;
+        let opened = timeout(PEER_TIMEOUT, open_newest(net, place, [CALLS[0], CALLS[1]])).await;
         let (stream, protocol) = opened.map_err(|_| "it does not answer".to_owned())??;
         Ok(CallStream::new(stream, protocol))
     }

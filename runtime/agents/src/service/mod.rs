@@ -10,7 +10,7 @@ use crate::context::{AgentHandle, Context};
 use crate::effects::topics;
 use crate::peers::messages::{self, Message};
 use crate::peers::outbox::SEND;
-use crate::peers::stream::CALLS;
+use crate::peers::stream::{CALLS, confirm};
 use place::PLACE;
 use std::collections::BTreeSet;
 use std::sync::{Arc, Weak};
@@ -33,9 +33,12 @@ impl Service for Agents {
         net: Arc<Net>,
         peer: PeerId,
         protocol: &'static str,
-        stream: Stream,
+        mut stream: Stream,
     ) -> Serving {
         Box::pin(async move {
+            if [CALLS[0], SEND[0]].contains(&protocol) {
+                confirm(&mut stream).await?;
+            }
             match protocol {
                 _ if SEND.contains(&protocol) => {
                     inbox::receive_messages(&self.context, &net, peer, stream).await
