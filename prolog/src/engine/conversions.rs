@@ -49,7 +49,7 @@ fn right(value: Term) -> Term {
     Term::structure("-", [Term::Var(0), value])
 }
 
-/// Brings those arguments of a request of SWI-Prolog that the host interprets into the form that Scryer gives them.
+/// Brings those arguments of a request of SWI-Prolog that the host interprets into the form that it expects.
 pub(crate) fn adapt_swi(name: &str, args: &mut [Term]) {
     match (name, args) {
         ("json_text", [json, _]) => *json = synod_json::from_dicts(json),

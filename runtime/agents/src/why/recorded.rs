@@ -7,6 +7,7 @@ use synod_core::agenda::{result_in, time_in};
 use synod_core::apply::{DeadLetter, Effect, Outcome};
 use synod_core::command::{Command, Op, Origin, Transaction};
 use synod_core::kb::Position;
+use synod_core::spellings::MARK;
 use synod_core::subject::Subjects;
 use synod_prolog::frame::Trigger;
 use synod_store::past::{At, Past, PastError};
@@ -107,6 +108,8 @@ pub(super) fn triggers(
         let Some(mut change) = state.apply(stamp, &bytes).change else { continue };
         found.is_forgotten =
             subjects.open_change(&mut change).contains(&last.n) && change.index == last.index;
+        let known = state.agents().get(agent);
+        let is_swi = known.is_some_and(|it| it.declared.iter().any(|of| of.predicate == *MARK));
         for (n, effect) in &change.effects {
             let at = Position { index: change.index, n: *n };
             let is_selected = match effect {
@@ -120,7 +123,7 @@ pub(super) fn triggers(
                     watches.includes(predicate, change.is_by(agent))
                 }
             };
-            let trigger = || trigger_of(&change, *n, effect).0;
+            let trigger = || trigger_of(&change, *n, effect, is_swi).0;
             if at == last {
                 (found.last, found.is_unwatched) = (Some(trigger()), !is_selected);
             } else if is_selected {
