@@ -85,7 +85,7 @@ For a failure that is the goal at which the clause that got furthest has stopped
 For this the handler runs a second time, in a copy of its engine that can have no effects. Calls to other agents and systems
 get the answers of the first run. The place is left out if the second run ends otherwise, would open a file for writing, or passes
 one of its [limits](limits.md#agents). It is also left out if the handler reads the clock, chance, or dynamic predicates and
-global variables that it changes; an error is then still located, without values. In a space with subjects, places never have
+global variables that it changes; an error is then still located, without values. In a space with subjects, and after a call of another agent, places never have
 values. `synod agent trace` shows all steps of an event.
 
 ### Dead letters
