@@ -151,19 +151,20 @@ fn the_examples_are_in_the_program() {
     let listed = here(&world, &["example"]).stdout;
     let names: Vec<_> =
         listed.lines().skip(1).filter_map(|line| line.split_whitespace().next()).collect();
+    for name in &names {
+        let written = here(&world, &["example", name]);
+        assert_eq!(written.code, 0, "{written:?}");
+        let first = world.path().join(written.stdout.lines().next().unwrap());
+        assert!(std::fs::read_to_string(first).unwrap().starts_with("/** "), "{name}");
+    }
     let folder = concat!(env!("CARGO_MANIFEST_DIR"), "/examples");
     for entry in std::fs::read_dir(folder).unwrap() {
         let path = entry.unwrap().path();
         let name = path.file_stem().unwrap().to_str().unwrap().to_owned();
         // The cluster is the bank on three nodes, alerts are no program, and the others are pages.
         let is_other = matches!(&*name, "browser" | "cluster" | "gateway" | "monitoring");
-        assert!(names.contains(&&*name) || is_other, "{name} is missing in {listed}");
-    }
-    for name in names {
-        let written = here(&world, &["example", name]);
-        assert_eq!(written.code, 0, "{written:?}");
-        let first = world.path().join(written.stdout.lines().next().unwrap());
-        assert!(std::fs::read_to_string(first).unwrap().starts_with("/** "), "{name}");
+        let is_written = world.path().join(path.file_name().unwrap()).exists();
+        assert!(names.contains(&&*name) || is_written || is_other, "{name} is missing in {listed}");
     }
     let unknown = here(&world, &["example", "nothing"]);
     assert!(unknown.code == 2 && unknown.stderr.contains("there is: hello, "), "{unknown:?}");

@@ -233,4 +233,14 @@ fn the_scheduler_and_permissions_go_on_after_a_failover() {
     send("allow(staff, read, doc7)");
     assert_eq!(node.query("permissions", "may(Who, read, doc7), Who == ann"), ["Who = ann"]);
     assert!(node.query("permissions", "may(bob, read, doc7)").is_empty());
+    let [granted, denied] = ["may(ann, read, doc7)", "may(bob, read, doc7)"]
+        .map(|goal| world.run(["why", "--agent", "permissions", goal]));
+    assert!(
+        granted.code == 0 && granted.stdout.contains("on join(ann,editors) from cli"),
+        "{granted:?}"
+    );
+    assert!(
+        denied.code == 1 && denied.stdout.contains("grant(bob,read,doc7)  % no such fact"),
+        "{denied:?}"
+    );
 }

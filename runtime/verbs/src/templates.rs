@@ -7,11 +7,33 @@ use std::path::Path;
 use synod_cli::{Failure, Global, Table, Verdict};
 
 /// The examples: their files, each with its text.
-const EXAMPLES: [(&str, &[(&str, &str)]); 6] = [
+const EXAMPLES: [(&str, &[(&str, &str)]); 9] = [
     ("hello", &[("hello.pl", include_str!("../../../examples/hello.pl"))]),
     ("counter", &[("counter.pl", include_str!("../../../examples/counter.pl"))]),
     ("bank", &[("bank.pl", include_str!("../../../examples/bank.pl"))]),
     ("words", &[("words.pl", include_str!("../../../examples/words.pl"))]),
+    (
+        "orders",
+        &[
+            ("orders.pl", include_str!("../../../examples/orders.pl")),
+            ("orders_test.pl", include_str!("../../../examples/orders_test.pl")),
+            ("provider.py", include_str!("../../../examples/provider.py")),
+        ],
+    ),
+    (
+        "permissions",
+        &[
+            ("permissions.pl", include_str!("../../../examples/permissions.pl")),
+            ("permissions_test.pl", include_str!("../../../examples/permissions_test.pl")),
+        ],
+    ),
+    (
+        "scheduler",
+        &[
+            ("scheduler.pl", include_str!("../../../examples/scheduler.pl")),
+            ("scheduler_test.pl", include_str!("../../../examples/scheduler_test.pl")),
+        ],
+    ),
     (
         "library",
         &[
