@@ -32,15 +32,15 @@ const HELP: &str = "\
 Usage: synod VERB ...   Prolog programs as distributed agents that agree
 Run     run FILE, up, down run a program as an agent; start or stop the node
         new, example, repl write a first program with its test; read some; ask
-        status, agent ..., pending   show it; its agents; schedules, activities
-Ask     query, call, why, facts   answers here or elsewhere; their proofs; facts
-Tell    broadcast TERM     put an event in a space's order
-        transact, outcome  run a goal once, as one transaction; ask how it ended
+        status, agent ...  show it; agents: list, stop, logs, letters, trace
+Ask     query, call, facts answers of a goal, here or elsewhere; facts alone
+Tell    broadcast, transact put an event in order; run a goal as a transaction
+        outcome, pending   how a write has ended; schedules and activities
         publish, subscribe gossip under a topic, on all nodes
-Share   space ..., peer ... ticket, join, members, ...: many nodes; the network
+Share   space, peer, module tickets and members; the network; shared code
 {capabilities}\
-Keep    log, diff, replay  what was done, what changed, facts as of then
-        rebuild, module .. a changed program over the past; shared code
+Keep    log, diff, why     what was done; what changed; why a goal holds
+        replay, rebuild    facts as of then; a changed program over the past
 Tools   test, doctor, bench a program's tests; what is wrong here; measure
         completions, man   for a shell; manual pages
   -v  --json  --data DIR   say more; JSON; data folder. As variable: SYNOD_DATA
