@@ -112,6 +112,7 @@ report_triggers(Module) :-
         )
     ).
 
+check(module, _, _).
 check(chars, Module, _) :-
     ( ( program_module(Module) ; synod_facts:declared(_, Module) ) -> host_do(use_chars) ; true ).
 check(exported(PI), Module, Place) :-

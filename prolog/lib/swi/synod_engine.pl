@@ -43,6 +43,7 @@ load_program(File) :-
     with_problems(check_program(Module)),
     host(checked, true),
     run_script,
+    guard_tests,
     retractall(synod_program:loading(_)),
     % Tests call the handlers themselves.
     (   current_predicate(Module:on/1), \+ module_property(synod_test, file(_)) ->
@@ -51,6 +52,15 @@ load_program(File) :-
     ;   true
     ),
     host(loaded, true).
+
+% Their fixtures would otherwise replace the facts of the space.
+guard_tests :-
+    forall(
+        (   synod_program:uses_synod, \+ module_property(synod_test, file(_)),
+            current_predicate(plunit:run_tests/Arity), functor(Head, run_tests, Arity)
+        ),
+        wrap_predicate(plunit:Head, synod, Run, synod_overrides:undone(Run))
+    ).
 
 % initialization/2 leaves these to the toplevel.
 run_script :-

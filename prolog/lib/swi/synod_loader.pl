@@ -21,7 +21,8 @@ load_source(File, Module) :-
     setup_call_cleanup(open_source(File, Stream), load_files(user:File, [stream(Stream)]), close(Stream)),
     % They would change how terms are written.
     forall(( retract(lent(Priority, Type, Name)), current_op(Priority, Type, user:Name) ), op(0, Type, user:Name)),
-    ( module_property(Module, file(File)) -> true ; Module = user ).
+    % A file can also have the modules of its tests.
+    ( declared(Module, module, at(File, _, _)) -> true ; Module = user ).
 
 % All engines of an agent read the same bytes, even if the file changes.
 open_source(File, Stream) :-
@@ -59,6 +60,13 @@ load(File, Module, Options0) :-
 directive(agent(Options), Module, []) :-
     \+ current_predicate(Module:agent/1),
     synod:declare_agent(Options).
+directive(Declaration, _, _) :-
+    functor(Declaration, module, Arity, _),
+    Arity >= 2,
+    arg(1, Declaration, Name),
+    ( var(Name) -> prolog_load_context(file, File), file_base_name(File, Base), file_name_extension(Module, _, Base) ; Module = Name ),
+    note(Module, module),
+    fail.
 % The host has decoded the file.
 directive(encoding(_), _, []).
 directive(set_prolog_flag(double_quotes, Value), Module, _) :-

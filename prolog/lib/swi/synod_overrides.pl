@@ -30,7 +30,7 @@ override(listing(What), [:], list(What)).
 override(transaction(G), [0], both(G, [], system:transaction)).
 override(transaction(G, Options), [0, +], ( own_options(Options, Own, Others), both(G, Own, synod_overrides:local(Others)) )).
 override(transaction(G, Test, Mutex), [0, 0, +], both(system:transaction(G, Test, Mutex), [], system:transaction)).
-override(snapshot(G), [0], undone(G)).
+override(snapshot(G), [0], undone(snapshot(G))).
 % No catch/3 ends the exception of the built-in one.
 override(abort, [], throw(aborted)).
 override(halt, [], quit(0)).
@@ -156,8 +156,8 @@ own_options(Options, Own, Others) :-
     partition(subsumes_term(bulk(_)), Options, Others, Own).
 
 undone(Goal) :-
-    (   has_space -> host(nesting, Level), call_cleanup(( host_do(begin(false)), snapshot(Goal) ), synod:undo_from(Level))
-    ;   snapshot(Goal)
+    (   has_space -> host(nesting, Level), call_cleanup(( host_do(begin(false)), once(Goal) ), synod:undo_from(Level))
+    ;   once(Goal)
     ).
 
 % A script ends as in swipl. Later on, the host may want other handlers to be committed first.

@@ -37,10 +37,13 @@ run_unit_test(Test) :-
     stream_property(Log, alias(user_error)),
     with_output_to(string(Said), setup_call_cleanup(
         ( current_output(Output), set_stream(Output, alias(user_error)) ),
-        ( plunit:run_tests(Test) -> Has = passed ; Has = failed ),
+        ( statistics(errors, Errors), plunit:run_tests(Test), statistics(errors, Errors) -> Has = passed ; Has = failed ),
         set_stream(Log, alias(user_error))
     )),
-    ( Has == passed -> true ; normalize_space(string(Why), Said), throw(failed([said(Why)])) ).
+    (   Has == failed -> normalize_space(string(Why), Said), throw(failed([said(Why)]))
+    ;   get_flag(synod_test_ran, 0) -> throw(failed([said("skipped")]))
+    ;   true
+    ).
 
 note_case(Clause, Clauses) :-
     nonvar(Clause),
@@ -51,26 +54,27 @@ note_case(Clause, Clauses) :-
     synod_program:is_own_file(File),
     prolog_load_context(module, Module),
     (   atom_concat(plunit_, Unit, Module) ->
-        \+ case(Unit:Name, _),
-        % plunit would skip it, and say that all is well.
-        \+ ( ( Own = Options ; plunit:current_test_unit(Unit, Own) ), flatten(Own, All), ( memberchk(blocked(_), All) ; memberchk(fixme(_), All) ) ),
-        assertz(case(Unit:Name, synod_test:run_unit_test(Unit:Name))),
-        fail
-    ;   Head = test(_) -> expand_goal(Body, Expanded), Goal = Module:Expanded
-    ;   sub_atom(File, _, _, 0, '_test.pl'),
-        Goal = throw(failed([said("a test with options stands between begin_tests/1 and end_tests/1")]))
-    ),
-    assertz(case(Name, Goal)),
-    Clauses = [].
+        ( case(Unit:Name, _) -> true ; assertz(case(Unit:Name, synod_test:run_unit_test(Unit:Name))) ),
+        % run_tests/1 also succeeds for a test that is blocked, that has a false condition, or that is known to fail.
+        \+ ( flatten(Options, All), memberchk(fixme(_), All) ),
+        Clauses = [(Head :- system:set_flag(synod_test_ran, 1), Body)]
+    ;   (   Head = test(_) -> expand_goal(Body, Expanded), Goal = Module:Expanded
+        ;   sub_atom(File, _, _, 0, '_test.pl'),
+            Goal = throw(failed([said("a test with options stands between begin_tests/1 and end_tests/1")]))
+        ),
+        assertz(case(Name, Goal)),
+        Clauses = []
+    ).
 
 % Clauses of test/1 in two files would replace each other, so they are kept here.
 user:term_expansion(Clause, Clauses) :-
     note_case(Clause, Clauses).
-% What `synod test` has written to load the program stands in another folder.
-user:term_expansion((:- ensure_loaded(Program)), _) :-
+% What `synod test` has written to load the program stands in another folder. plunit's tests may be in NAME.plt.
+user:term_expansion((:- ensure_loaded(Program)), [(:- ensure_loaded(Program)), (:- ensure_loaded(Tests))]) :-
     prolog_load_context(file, File),
     synod_program:loading(File),
     is_absolute_file_name(Program),
     file_directory_name(Program, Folder),
     working_directory(_, Folder),
-    fail.
+    atom_concat(Program, t, Tests),
+    exists_file(Tests).

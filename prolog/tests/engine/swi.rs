@@ -15,6 +15,7 @@ crate::tests! {
     a_group_commits_once_and_leaves_out_what_cannot_be_undone
     live_goals_are_solved_in_one_step_and_tables_hide_no_reads
     a_conflict_repeats_no_local_write_and_retracts_no_other_spelling
+    unit_tests_reach_neither_goals_nor_facts_and_pass_only_if_they_ran
     problems_have_their_lines
     scripts_end_as_in_swipl
     limits_hold_against_a_catch
@@ -273,6 +274,20 @@ fn a_conflict_repeats_no_local_write_and_retracts_no_other_spelling() {
     node.assert("p(\"ab\")");
     assert!(matches!(node.next_frame(), FromEngine::Answers { end: End::Done, .. }));
     check(&mut node, "p(X) ⇒ X = \"ab\"");
+}
+
+fn unit_tests_reach_neither_goals_nor_facts_and_pass_only_if_they_ran() {
+    let tests = "rate(10).\n:- begin_tests(u).\nrate(999).\ntest(a, cleanup(retractall(p(_)))) :- rate(999).\n";
+    let mut node = side(&format!("{tests}:- end_tests(u).\n"));
+    node.assert("p(1)");
+    check(&mut node, "rate(X) ⇒ X = 10\nrun_tests ⇒ true\np(X) ⇒ X = 1");
+    let others = "test(b, X == 1) :- X = 2.\ntest(c, setup(fail)) :- true.\ntest(d, blocked(later)) :- fail.\n";
+    let mut node =
+        side(&format!(":- use_module(library(synod_test)).\n{tests}{others}:- end_tests(u).\n"));
+    for (n, wanted) in (1..).zip(["X = []", "wrong answer", "failed", "X = \"skipped\""]) {
+        let found = node.query(&format!("synod_test:tested({n}, X)"));
+        assert!(found.0.concat().contains(wanted), "{n}: {found:?}");
+    }
 }
 
 fn problems_have_their_lines() {

@@ -132,7 +132,9 @@ impl Test {
             // It is an error if this ends the engine.
             drop(ask(client, "synod_test:clean_up, X = done".to_owned()).await);
             let is_passed = why.is_empty();
-            *(if is_passed { &mut passed } else { &mut failed }) += 1;
+            // Only plunit skips tests.
+            let is_skipped = why == "skipped";
+            *(if is_passed { &mut passed } else { &mut failed }) += usize::from(!is_skipped);
             if out.is_json() {
                 out.json(
                     &json!({"test": name, "passed": is_passed, "why": why, "output": output}),
@@ -142,6 +144,7 @@ impl Test {
             out.text(&output)?;
             match is_passed {
                 true => out.line(format_args!("ok      {name}"))?,
+                false if is_skipped => out.line(format_args!("skipped {name}"))?,
                 false => out.line(format_args!("FAILED  {name}: {why}"))?,
             }
         }

@@ -30,7 +30,10 @@ impl Replay {
             PastGoalError::Told(error) => Failure::in_text(error, goal),
             e => Failure::error(e.to_string()),
         };
-        let engine = self.engine.asked.unwrap_or_default();
+        // Scryer would take terms for equal that the space's agents tell apart.
+        let usual =
+            synod_core::spellings::are_wanted(state.kb()).then_some(synod_api::EngineKind::Swi);
+        let engine = self.engine.asked.or(usual).unwrap_or_default();
         let mut scratch =
             PastEngine::start(this_program(), engine, state, subjects, limits).map_err(failed)?;
         scratch.ask(goal).map_err(failed)?;
