@@ -268,7 +268,17 @@ impl Host {
     /// Ends a handler for which `on/1` has no clause. Only a gap, a letter or a failed activity is then an error.
     pub(super) fn handler_skipped(&mut self) -> Result<Reply, Ball> {
         let at = self.batch.first + self.batch.ended;
-        let failed = match self.batch.items.get(at) {
+        let failed = self.why_unhandled();
+        let reply = self.handler_ended(failed.map(str::to_owned));
+        if failed.is_none() && self.batch.first + self.batch.ended > at {
+            self.note_skipped();
+        }
+        reply
+    }
+
+    /// Returns the error if the running trigger needs a clause.
+    fn why_unhandled(&self) -> Option<&'static str> {
+        match self.batch.handled_trigger() {
             Some(Trigger::Gap { .. }) => Some(UNHANDLED_GAP),
             Some(Trigger::Activity { result, .. })
                 if synod_term::shape::predicate(result) == Some(("error", 1)) =>
@@ -278,12 +288,7 @@ impl Host {
             // A replay hands out timers and messages in the form of letters.
             Some(Trigger::Recorded { .. }) if !self.batch.is_fixed => Some(UNHANDLED_LETTER),
             _ => None,
-        };
-        let reply = self.handler_ended(failed.map(str::to_owned));
-        if failed.is_none() && self.batch.first + self.batch.ended > at {
-            self.note_skipped();
         }
-        reply
     }
 
     /// Notes that the handler that has just ended had no clause.
@@ -365,7 +370,8 @@ impl Host {
                 break;
             }
             // The machine reports a violation, as it does any error.
-            if handled.is_err() || self.violation().is_some() {
+            let is_missed = handled == Ok(Handled::Skipped) && self.why_unhandled().is_some();
+            if handled.is_err() || is_missed || self.violation().is_some() {
                 self.undo_handler();
                 let asked = std::mem::take(&mut self.asked);
                 self.start_handler();
