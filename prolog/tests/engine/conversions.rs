@@ -58,7 +58,7 @@ fn json_and_dates_cross_to_the_machine_unchanged() {
     let mut node = Node::start(PROGRAM, Options::side());
     let list = either(
         "throws(json_text([1], _), type_error('array(List)', [1]))",
-        r#"json_text([1], "[1]")"#,
+        r#"json_text([1], T), T == "[1]""#,
     );
     let solved = TRUE.iter().chain([&list]).map(|goal| (goal, node.query(goal)));
     let wrong: Vec<_> = solved.filter(|(_, (answers, _))| answers.len() != 1).collect();

@@ -365,7 +365,10 @@ fn what_the_loader_stops_at_is_told_by_name() {
         (":- use_module(library(no_such)).", "library(no_such) does not exist"),
         (":- use_module(no_such_file).", "file no_such_file does not exist"),
         (":- initialization(throw(oops)).", "oops"),
-        (":- begin_tests(bank).", "the clauses of test/1 without begin_tests and end_tests"),
+        (
+            ":- begin_tests(bank).",
+            "the clauses of test/1 without begin_tests and end_tests; SWI-Prolog has that: use `--engine swi`",
+        ),
         (
             ":- no_such_directive(1).",
             "no_such_directive/1 is no directive: a goal that is to run when the program has been loaded \

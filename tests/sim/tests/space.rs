@@ -226,7 +226,7 @@ fn no_read_is_stale_when_nodes_are_paused_and_single_links_are_slow() {
 #[test]
 fn an_agent_handles_each_event_once_and_in_order_and_catches_up() {
     let scenario = |seed: u64| if seed % 4 == 3 { Scenario::Pauses } else { Scenario::Faults };
-    let counts = run_seeds(24, |seed| World::with(seed, scenario(seed)).with_agents());
+    let counts = run_seeds(36, |seed| World::with(seed, scenario(seed)).with_agents());
     assert_enough(&counts, LEAST_AGENTS);
 }
 
