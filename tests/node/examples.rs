@@ -82,6 +82,12 @@ fn words_are_counted_together() {
 }
 
 #[test]
+fn meters_are_read_by_partitions() {
+    let world = World::new();
+    drop(run_stated(&world, "examples/meters.pl"));
+}
+
+#[test]
 fn permissions_pass_through_groups() {
     let world = World::new();
     drop(run_stated(&world, "examples/permissions.pl"));

@@ -80,6 +80,7 @@ mod observers;
 #[cfg(feature = "tunnels")]
 mod ordered;
 mod outside;
+mod partitions;
 mod pauses;
 mod peers;
 mod placing;

@@ -126,11 +126,18 @@ check(remote(Agent, PIs), _, Place) :-
         problem(warning, Place, '~q does not export ~q: it exports ~q'-[Agent, PI, Known])
     ).
 check(invariant(Name, Goal), Module, Place) :-
+    needed_clauses(Module, Goal, Clauses, Opaque),
+    catch(host_do(invariant(Name, Goal, Clauses, Opaque)), Ball, unchecked(Ball, Place)).
+check(partitions, Module, Place) :-
+    needed_clauses(Module, partition_key(_, _), Clauses, Opaque),
+    catch(host_do(key_rule(Clauses, Opaque)), _,
+          problem(error, Place, 'partition_key/2 has a function on dicts, or a term that cannot be stored'-[])).
+
+needed_clauses(Module, Goal, Clauses, Opaque) :-
     retractall(needed(_, _, _)),
     need(Module, Goal),
     findall(N/A, ( needed(N, A, Home), \+ is_plain(N, A, Home) ), Opaque),
-    findall((Head :- Body), ( needed(N, A, Home), is_plain(N, A, Home), functor(Head, N, A), clause(Home:Head, Body) ), Clauses),
-    catch(host_do(invariant(Name, Goal, Clauses, Opaque)), Ball, unchecked(Ball, Place)).
+    findall((Head :- Body), ( needed(N, A, Home), is_plain(N, A, Home), functor(Head, N, A), clause(Home:Head, Body) ), Clauses).
 
 unchecked(Ball, Place) :-
     ( Ball = invariant(Why) -> true ; Why = 'it has a function on dicts, or a term that cannot be stored' ),

@@ -59,7 +59,8 @@ load(File, Module, Options0) :-
 
 directive(agent(Options), Module, []) :-
     \+ current_predicate(Module:agent/1),
-    synod:declare_agent(Options).
+    synod:declare_agent(Options),
+    ( synod:has_partitions(Options) -> note(Module, partitions) ; true ).
 directive(Declaration, _, _) :-
     functor(Declaration, module, Arity, _),
     Arity >= 2,

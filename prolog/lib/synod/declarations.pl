@@ -16,6 +16,8 @@
 %
 % - `one`, the default: of all nodes that run the program, one is active and the others stand by for failover.
 % - `each`: every node that runs the program has an active agent of its own, `Name@Node`.
+% - `partitions(N)`: N engines [share the events](partitions.md), on all nodes that run the program. Its rule
+%   `partition_key(Event, Key)` gives an event's key, and the events of one key are handled in their order.
 % - `engine(swi)` or `engine(scryer)`: the [Prolog that runs it](engines.md), whatever `--engine` says. It counts in the
 %   program's main file, also within `:- if`. In any other file it is an error unless that engine runs.
 % - `record(true)`: the log records every trigger that the agent handles, also messages and timers for which it
@@ -43,6 +45,9 @@ declare_agent(Options) :-
     ;   agent_option(Options)
     ).
 
+has_partitions(Options) :-
+    once(( item(Options, agent/1, Option), Option = partitions(_) )).
+
 agent_option(Option) :-
     (   var(Option) -> instantiation_error(agent/1)
     ;   member(Option, [one, each]) -> host_do(mode(Option))
@@ -51,6 +56,7 @@ agent_option(Option) :-
     ;   Option = letters(Which), member(Which0, [fatal, errors]), Which == Which0 -> host_do(letters(Which))
     ;   Option = events(PIs) -> forall(item(PIs, agent/1, Item), event_subjects(Item))
     ;   Option = batch(N), integer(N), N >= 1, N =< 256 -> host_do(batch(N))
+    ;   Option = partitions(N) -> host_do(partitions(N))
     ;   Option = autoload(Bool), member(Bool0, [true, false]), Bool == Bool0 -> true
     ;   Option == sources(true) ->
         (   sources_allowed -> true

@@ -13,6 +13,7 @@ mod group;
 mod http;
 mod invariants;
 mod loading;
+mod partitions;
 mod replies;
 mod requests;
 mod retract;
@@ -190,7 +191,7 @@ impl Host {
             return &alias.agent;
         }
         match &self.start.role {
-            Role::Agent { name, .. } => name,
+            Role::Agent { name, .. } => synod_core::command::whole_name(name),
             Role::Side { agent, .. } => agent,
             Role::Check => "check",
         }

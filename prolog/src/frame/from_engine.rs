@@ -14,6 +14,10 @@ wire_enum! {
             subjects: Vec<Declaration>,
             /// Its invariants, as encoded facts without an owner.
             invariants: Vec<Vec<u8>>,
+            /// The number of its partitions, or 0.
+            partitions: u32,
+            /// The clauses for the keys of events, as an encoded list.
+            key_rule: Vec<u8>,
             /// Whether one node or each node runs an instance.
             mode: Mode,
             /// Whether the log records all that the agent handles and sends.

@@ -131,6 +131,8 @@ fn samples() -> (Vec<ToEngine>, Vec<FromEngine>) {
             declared: vec![Declaration { name: "a".into(), arity: 2, keys: vec![2] }],
             subjects: Vec::new(),
             invariants: Vec::new(),
+            partitions: 2,
+            key_rule: vec![0x80],
             mode: Mode::Each,
             records: true,
             letters: false,

@@ -8,6 +8,7 @@
 mod analysis;
 mod builtins;
 mod heap;
+mod key_rule;
 mod number;
 mod plan;
 mod rules;
@@ -16,6 +17,8 @@ mod solver;
 use crate::terms::errors;
 use analysis::{Analysis, Risk, is_provided};
 use heap::{Cell, cells_of};
+pub(crate) use key_rule::KEY_RULE;
+pub use key_rule::KeyRule;
 use plan::Plan;
 use rules::{predicate_of, rules, split};
 use solver::{Clauses, Solver};

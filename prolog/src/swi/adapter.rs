@@ -102,17 +102,15 @@ impl Adapter {
             ("invariant", args @ [_, _, _, _]) => {
                 args.iter_mut().for_each(Term::normalize);
                 divide_as_swi(&mut args[1..3]);
-                let source = Source {
-                    facts: host.facts.replica.predicates().cloned().collect(),
-                    clauses: items(&args[2]).iter().collect(),
-                    opaque: indicators(&args[3])
-                        .iter()
-                        .map(|(name, n)| Indicator::new(name, *n))
-                        .collect(),
-                    ..Source::default()
-                };
+                let source = source_of(host, &args[2], &args[3]);
                 host.declare_invariant(&source, &args[0], &args[1])
                     .map_err(|why| Term::structure("invariant", [Term::atom(why)]))?;
+            }
+            ("key_rule", args @ [_, _]) => {
+                args.iter_mut().for_each(Term::normalize);
+                divide_as_swi(&mut args[..1]);
+                let source = source_of(host, &args[0], &args[1]);
+                host.declare_key_rule(&source);
             }
             ("loaded", []) => {
                 let start = &host.start;
@@ -174,5 +172,14 @@ fn divide_as_swi(terms: &mut [Term]) {
             }
             _ => {}
         }
+    }
+}
+
+fn source_of<'a>(host: &Host, clauses: &'a Term, opaque: &Term) -> Source<'a> {
+    Source {
+        facts: host.facts.replica.predicates().cloned().collect(),
+        clauses: items(clauses).iter().collect(),
+        opaque: indicators(opaque).iter().map(|(name, n)| Indicator::new(name, *n)).collect(),
+        ..Source::default()
     }
 }

@@ -373,6 +373,7 @@ impl Node {
     pub(crate) fn claim(&mut self, name: &str, arity: u32, keys: &[u32]) {
         let predicate = Indicator::new(name, arity);
         let claim = Claim {
+            layout: Default::default(),
             agent: "a".into(),
             node: "n1".into(),
             program: [1; 32],

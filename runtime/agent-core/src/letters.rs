@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use std::collections::{BTreeMap, BTreeSet};
 use synod_core::apply::{DeadLetter, MAX_LETTER_BYTES, MAX_LETTERS, State};
-use synod_core::command::{MAX_COMMAND_BYTES, MAX_NAME_BYTES, MAX_REASON_BYTES};
+use synod_core::command::{MAX_COMMAND_BYTES, MAX_NAME_BYTES, MAX_REASON_BYTES, whole_name};
 use synod_core::kb::Position;
 use synod_core::subject::Subjects;
 use synod_prolog::frame::{Place, Trigger};
@@ -43,7 +43,7 @@ pub fn letters_of(
 ) -> BTreeMap<Position, DeadLetter> {
     let all = state
         .agents()
-        .get(agent)
+        .get(whole_name(agent))
         .into_iter()
         .flat_map(|it| it.letters.range(only.unwrap_or_default()..));
     let wanted = all.take_while(|(at, _)| only.is_none_or(|only| only == **at));

@@ -19,6 +19,7 @@ mod agent;
 mod failures;
 mod input;
 mod letters;
+pub mod partitions;
 mod reports;
 mod standing;
 mod tenure;

@@ -1,8 +1,8 @@
 //! What a space says of an agent, and so which node may run it.
 
 use crate::tenure::Program;
-use synod_core::apply::{Outcome, State};
-use synod_core::command::Mode;
+use synod_core::apply::{Outcome, Partitioning, State};
+use synod_core::command::{Mode, whole_name};
 
 /// An agent in the state of its space. The default is what is known of a closed space.
 #[derive(Clone, Debug, Default)]
@@ -17,6 +17,8 @@ pub struct Standing {
     pub members: Vec<String>,
     /// Whether this node's program is from before a rebuild on another node.
     pub is_rebuilt: bool,
+    /// That of the whole agent.
+    pub(crate) partitioning: Box<Partitioning>,
     pub(crate) holder: Option<String>,
     /// The number of the epoch's last command, and its outcome.
     pub(crate) last: Option<(u64, Outcome)>,
@@ -49,6 +51,9 @@ impl Standing {
     pub fn of(state: &State, agent: &str, has_changes_from: impl Fn(u64) -> bool) -> Self {
         let members = state.membership().members().values().map(|it| it.node.clone()).collect();
         let unknown = Self { is_open: true, members, ..Self::default() };
+        let whole = state.agents().get(whole_name(agent));
+        // The holder of the main engine goes back there if the layout changes.
+        let first = state.cursor_of(agent).unwrap_or_default();
         let Some(agent) = state.agents().get(agent) else { return unknown };
         let seq = agent.next_seq() - 1;
         Self {
@@ -56,7 +61,8 @@ impl Standing {
             program: Some(agent.program),
             holder: agent.holder.clone(),
             last: agent.outcome(seq).map(|outcome| (seq, outcome.clone())),
-            has_gap: !has_changes_from(agent.cursor.index),
+            has_gap: !has_changes_from(first.index),
+            partitioning: whole.map(|it| it.partitioning.clone().into()).unwrap_or_default(),
             ..unknown
         }
     }

@@ -2,7 +2,9 @@
 
 use crate::letters::NewLetter;
 use std::sync::Arc;
-use synod_core::command::{Claim, Command, Declaration, Letter, Mode, Origin, Record, Transaction};
+use synod_core::command::{
+    Claim, Command, Declaration, Layout, Letter, Mode, Origin, Record, Transaction, split_name,
+};
 use synod_core::kb::Position;
 use synod_prolog::frame::SourceFile;
 
@@ -15,6 +17,8 @@ pub struct Program {
     pub files: Arc<[SourceFile]>,
     /// On how many nodes it runs.
     pub mode: Mode,
+    /// Its partitions.
+    pub layout: Layout,
     /// Its replicated predicates.
     pub declared: Vec<Declaration>,
     /// Its invariants, which the driver declares with a claim.
@@ -34,17 +38,18 @@ impl Program {
     pub(crate) fn is_same_as(&self, claimed: &Self) -> bool {
         (self.hash, self.mode, &self.declared) == (claimed.hash, claimed.mode, &claimed.declared)
             && self.invariants == claimed.invariants
+            && self.layout == claimed.layout
     }
 }
 
 /// Where an agent stands in its epoch.
 #[derive(Clone, Debug, Default)]
 pub struct Tenure {
-    /// The agent's name in the space: `NAME@NODE` if each node runs an instance.
+    /// The agent's name in the space: `NAME@NODE` if each node runs an instance, `NAME#N` for a partition.
     pub agent: String,
     /// This node's name.
     pub node: String,
-    /// The last epoch in which this node has held it; 0 if there is none.
+    /// The last epoch in which this node has held it; 0 if there is none. A partition begins with the one to claim it after.
     pub epoch: u64,
     /// The number of the epoch's last command.
     pub seq: u64,
@@ -56,8 +61,14 @@ impl Tenure {
     /// Returns a claim for this node, which is refused if the agent was claimed after the epoch `after`.
     pub fn claim(&self, program: &Program, after: u64) -> Claim {
         let (agent, node) = (self.agent.clone(), self.node.clone());
-        let Program { hash, mode, declared, .. } = program.clone();
-        Claim { agent, node, program: hash, mode, after, declared }
+        let Program { hash, mode, declared, layout, .. } = program.clone();
+        let (declared, layout) =
+            if self.is_partition() { Default::default() } else { (declared, layout) };
+        Claim { agent, node, program: hash, mode, after, declared, layout }
+    }
+
+    pub(crate) fn is_partition(&self) -> bool {
+        split_name(&self.agent).1 > 0
     }
 
     /// Returns the origin of the epoch's next command, which moves the cursor to `to`.

@@ -145,7 +145,7 @@ pub struct AgentInfo {
     pub space: String,
     /// `starting`, `running`, `standby`, `waiting` (to restart its engine), `paused`, `stopped` or `failed`.
     pub state: String,
-    /// Why it is not running.
+    /// Why it is not running; with partitions, also how many run here.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub why: Option<String>,
     /// The program's path.
@@ -205,7 +205,7 @@ pub struct AgentInfo {
     pub max_queue_bytes: u64,
     /// The process id of its engine.
     pub pid: Option<u32>,
-    /// The resident memory of its engine, in bytes.
+    /// The resident memory of its engine, in bytes; with partitions, of the largest on this node.
     pub memory: Option<u64>,
     /// The maximum resident memory, in bytes; 0 for no limit.
     pub max_memory: u64,
@@ -224,6 +224,28 @@ pub struct AgentInfo {
     /// The predicates that can be called from elsewhere; empty if all can be.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub exports: Vec<ExportInfo>,
+    /// Its partitions, if it has any.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub partitions: Vec<PartitionInfo>,
+}
+
+/// A partition of an agent.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+pub struct PartitionInfo {
+    /// Its number, from 1.
+    pub partition: u32,
+    /// The node that runs it.
+    pub holder: Option<String>,
+    /// Its cursor, `INDEX.N`.
+    pub cursor: String,
+    /// The number of commands from its first event that is not handled.
+    pub lag: u64,
+    /// Its state, as that of an agent, if it is on this node.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub state: Option<String>,
+    /// The process id of its engine, if it is on this node.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub pid: Option<u32>,
 }
 
 /// How far an agent has come that handles the past.

@@ -22,6 +22,7 @@ mod lookup;
 mod machine;
 mod node;
 mod orders;
+mod partitions;
 mod pengines;
 mod postgres;
 mod publish;
@@ -71,6 +72,7 @@ pub const BENCH: Verb = Verb {
             "bench orders",
             &["synod bench orders", "synod bench orders --nodes 3 --kill --deadline 2s"],
         ),
+        ("bench partitions", &["synod bench partitions"]),
         ("bench schedules", &["synod bench schedules"]),
         ("bench web", &["synod bench web", "synod bench web --only transfers --time 3s"]),
         #[cfg(feature = "tunnels")]
@@ -108,6 +110,7 @@ enum Bench {
     Export(export::Export),
     Replay(replay::Replay),
     Orders(orders::Orders),
+    Partitions(partitions::Partitions),
     Schedules(schedules::Schedules),
     Web(web::Web),
     #[cfg(feature = "tunnels")]
@@ -140,6 +143,7 @@ impl Bench {
             Self::Export(export) => export.run(folder, report),
             Self::Replay(replay) => replay.run(folder, report).await,
             Self::Orders(orders) => orders.run(folder, report).await,
+            Self::Partitions(bench) => bench.run(folder, report).await,
             Self::Schedules(schedules) => schedules.run(folder, report).await,
             Self::Web(web) => web.run(folder, report).await,
             #[cfg(feature = "tunnels")]

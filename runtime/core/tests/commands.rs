@@ -70,6 +70,7 @@ fn claim() -> Claim {
         node: "älvsborg".to_owned(),
         program: [0xab; 32],
         mode: Mode::Each,
+        layout: Default::default(),
         after: 0,
         declared: vec![declaration("account", 2, &[]), declaration("job", 3, &[3, 2])],
     }
@@ -120,6 +121,7 @@ fn commands() -> Vec<(&'static str, Command)> {
         ("transact-letter", transaction(retry, vec![], vec![])),
         ("claim", Command::Claim(claim())),
         ("claim-plain", Command::Claim(Claim { mode: Mode::One, declared: vec![], ..claim() })),
+        ("claim-partitions", Command::Claim(partitioned())),
         ("letter", Command::Letter(letter)),
         ("release", Command::Release { agent: "bank".to_owned(), epoch: 2 }),
         (
@@ -194,6 +196,12 @@ fn commands() -> Vec<(&'static str, Command)> {
         ("raise", Command::Raise { level: synod_core::level::Level::SECOND, last_id: 3 }),
         ("correct-time", Command::CorrectTime),
     ]
+}
+
+fn partitioned() -> Claim {
+    let layout =
+        synod_core::command::Layout { count: 16, rule: term(&Term::EMPTY), files: [0xcd; 32] };
+    Claim { mode: Mode::One, declared: vec![], layout, ..claim() }
 }
 
 fn reserve(lock: Option<u64>) -> Command {

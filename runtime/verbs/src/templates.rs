@@ -7,10 +7,11 @@ use std::path::Path;
 use synod_cli::{Failure, Global, Table, Verdict};
 
 /// The examples: their files, each with its text.
-const EXAMPLES: [(&str, &[(&str, &str)]); 9] = [
+const EXAMPLES: [(&str, &[(&str, &str)]); 10] = [
     ("hello", &[("hello.pl", include_str!("../../../examples/hello.pl"))]),
     ("counter", &[("counter.pl", include_str!("../../../examples/counter.pl"))]),
     ("bank", &[("bank.pl", include_str!("../../../examples/bank.pl"))]),
+    ("meters", &[("meters.pl", include_str!("../../../examples/meters.pl"))]),
     ("words", &[("words.pl", include_str!("../../../examples/words.pl"))]),
     (
         "orders",

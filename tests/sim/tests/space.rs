@@ -231,6 +231,20 @@ fn an_agent_handles_each_event_once_and_in_order_and_catches_up() {
 }
 
 #[test]
+fn partitions_keep_the_order_of_each_key_and_spread_evenly() {
+    let scenario = |seed: u64| if seed % 2 == 1 { Scenario::Pauses } else { Scenario::Faults };
+    let counts = run_seeds(2, |seed| World::after_boots(seed, 2).with_partitions(scenario(seed)));
+    let least = [
+        ("events handled", 1_000),
+        ("partitions claimed", 150),
+        ("layouts changed with events ahead", 3),
+        ("letters", 50),
+        ("spread over five nodes", 1),
+    ];
+    assert_enough(&counts, &least);
+}
+
+#[test]
 fn the_same_seed_gives_the_same_trace() {
     for seed in 0..2 {
         let trace = || {

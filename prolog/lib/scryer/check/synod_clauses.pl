@@ -78,13 +78,20 @@ has_standard_operators(Standard) :-
 
 % The host takes the rules that an invariant needs from the clauses that it was sent.
 send_invariant(Name, Goal) :-
-    prolog_load_context(source, File),
-    findall(PI, opaque(PI), Opaque),
-    findall(PI, ( synod_program:seen(Other, PI), Other \== File ), Foreign),
+    unclear(Opaque, Foreign),
     host(invariant(Name, Goal, Opaque, Foreign), Why),
     (   Why == [] -> true
     ;   throw(invariant(Why))
     ).
+
+send_key_rule :-
+    unclear(Opaque, Foreign),
+    host_do(key_rule(Opaque, Foreign)).
+
+unclear(Opaque, Foreign) :-
+    prolog_load_context(source, File),
+    findall(PI, opaque(PI), Opaque),
+    findall(PI, ( synod_program:seen(Other, PI), Other \== File ), Foreign).
 
 opaque(PI) :-
     member(Directive, [dynamic(PIs), multifile(PIs), table(PIs), use_module(remote(_), PIs)]),

@@ -20,7 +20,10 @@ user:term_expansion((:- invariant(Name, Goal)), Terms) :-
     \+ ( synod_calls:expanded(term, Own), synod_terms:subsumes((:- invariant(_, _)), Own) ),
     synod:declaration(synod_clauses:send_invariant(Name, Goal), Terms).
 user:term_expansion((:- agent(Mode)), Terms) :-
-    synod:declaration(synod:declare_agent(Mode), Terms).
+    synod:declaration(synod:declare_agent(Mode), Terms),
+    (   ground(Mode), synod:has_partitions(Mode) -> synod_clauses:send_key_rule
+    ;   true
+    ).
 user:term_expansion((:- set_prolog_flag(Flag, Value)), Terms) :-
     Flag == double_quotes,
     synod:declaration(synod:set_flag(Flag, Value), Terms).

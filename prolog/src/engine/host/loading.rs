@@ -28,6 +28,9 @@ const MAX_NOTED_BYTES: usize = MAX_FRAME / 4 * 3;
 pub(super) struct Loading {
     /// Whether each node runs an instance of its own.
     pub(super) is_each: bool,
+    /// The argument of `partitions/1`, and the rule for the keys or what is wrong with it.
+    pub(super) partitions: Option<Term>,
+    pub(super) key_rule: Option<Result<Vec<u8>, String>>,
     pub(super) records: bool,
     /// Whether an event becomes a letter if its handler throws or fails.
     pub(super) letters: bool,
@@ -238,6 +241,7 @@ impl Host {
 
     /// Ends the load of a program with this text. Returns whether it has succeeded.
     pub(crate) fn loaded(&mut self, text: &str) -> bool {
+        let (partitions, key_rule) = self.partitions(text);
         if self.loading.has_errors() {
             self.report_not_loaded();
             return false;
@@ -256,6 +260,8 @@ impl Host {
             declared: self.facts.replica.declarations(),
             subjects: std::mem::take(&mut self.loading.subjects),
             invariants: self.facts.invariants.own.iter().map(|it| it.to_vec()).collect(),
+            partitions,
+            key_rule,
             mode: if self.loading.is_each { Mode::Each } else { Mode::One },
             records: self.loading.records,
             letters: self.loading.letters,

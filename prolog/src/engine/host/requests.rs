@@ -188,6 +188,7 @@ impl Host {
             ("records", [is_on]) => self.loading.records = is_true(is_on),
             ("letters", [of]) => self.loading.letters |= chars(of) == "errors",
             ("batch", [max]) => self.loading.max_batch = Some(index(max)?),
+            ("partitions", [count]) => self.loading.partitions = Some(take(count)),
             ("datagrams", [_]) => self.loading.datagrams = true,
             ("events", [list]) => self.loading.events = Some(indicator_texts(list)),
             ("written", [list]) => self.loading.written = indicator_texts(list),

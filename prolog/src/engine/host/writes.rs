@@ -65,6 +65,10 @@ impl Host {
             }
             // The agent's engine performs it.
             _ if self.is_preparing() => {}
+            Phase::Engine if !is_log && self.is_partition() => {}
+            _ if effect.is_of_agent() && self.is_partition() => {
+                return Err(super::partitions::refusal(&effect));
+            }
             _ if effect.is_of_agent() && matches!(self.start.role, Role::Side { .. }) => {
                 return Err(errors::permission("perform", "effect", Term::atom("goal")));
             }

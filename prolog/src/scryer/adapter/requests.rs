@@ -1,7 +1,7 @@
 //! The requests that only Scryer's machine makes, or that need its part. All others go on to the host.
 
 use super::Adapter;
-use crate::engine::host::Reply;
+use crate::engine::host::{Host, Reply};
 use crate::frame::Role;
 use crate::invariant::Source;
 use crate::scryer::copies::{Copies, most_general};
@@ -75,6 +75,10 @@ impl Adapter {
             ("problem", [severity, file, from, to, what]) => {
                 self.problem(severity, file, number(from)?, number(to)?, what);
             }
+            ("key_rule", [opaque, foreign]) => {
+                let (host, source) = self.rules([opaque, foreign]);
+                host.declare_key_rule(&source);
+            }
             ("refused", [what]) => self.refused(what),
             ("names", [list]) => self.names = indicators(list),
             ("left_out", [file, from, to]) => {
@@ -136,14 +140,18 @@ impl Adapter {
 
     /// Declares an invariant. Returns why it cannot be checked, or `[]`.
     fn invariant(&mut self, name: &Term, goal: &Term, unclear: [&Term; 2]) -> Term {
+        let (host, source) = self.rules(unclear);
+        Term::string(host.declare_invariant(&source, name, goal).err().unwrap_or_default())
+    }
+
+    /// Returns the host, and what it can solve of the program without the machine.
+    fn rules(&mut self, unclear: [&Term; 2]) -> (&mut Host, Source<'_>) {
         let set =
             |list| indicators(list).iter().map(|(name, n)| Indicator::new(name, *n)).collect();
         let [opaque, foreign] = unclear.map(set);
         let facts = self.host.facts.replica.predicates().cloned().collect();
         let clauses = self.clauses.iter().chain(&self.used_clauses).collect();
-        let declared =
-            self.host.declare_invariant(&Source { facts, clauses, opaque, foreign }, name, goal);
-        Term::string(declared.err().unwrap_or_default())
+        (&mut self.host, Source { facts, clauses, opaque, foreign })
     }
 
     /// Compiles the clauses, none of which means something else in the machine.

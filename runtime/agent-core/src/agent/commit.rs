@@ -56,7 +56,9 @@ impl<C: Clone> Agent<C> {
 
     pub(super) fn check_held(&mut self, standing: &Standing) {
         let is_held = standing.epoch == self.tenure.epoch && standing.holder.is_some();
-        if !is_held && standing.is_open {
+        if self.tenure.is_partition() && standing.epoch != self.tenure.epoch {
+            self.leave_partition();
+        } else if !is_held && standing.is_open {
             self.commit(self.reclaim(), Purpose::Reclaim);
         }
     }

@@ -171,7 +171,7 @@ impl<C: Clone> Agent<C> {
             format!("three engines died on it; the last one {why}"),
             place,
         ) {
-            Some(letter) => self.ask(Question::Letters(None), Pending::Letter(item, letter)),
+            Some(letter) => self.ask(Question::Letters(None), Pending::Letter(item.into(), letter)),
             None => self.log(Level::Error, "on(engine) killed three engines and is passed over"),
         }
     }
@@ -214,7 +214,8 @@ impl<C: Clone> Agent<C> {
             synod_term::spelling::normalize(&mut letter.event);
         }
         letter.place(among, to, view.subjects().as_deref());
-        if !letter.displaced.is_empty() && self.failures.keeps_all_letters() {
+        let keeps_all = self.failures.keeps_all_letters() || self.program.layout.count > 0;
+        if !letter.displaced.is_empty() && keeps_all {
             let remedy =
                 format!("`synod agent letters {}` lists and drops them", self.settings.name);
             return Err(format!("it has no room for another letter ({remedy})"));

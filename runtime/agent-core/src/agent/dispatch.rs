@@ -23,6 +23,8 @@ const BATCHES_PER_RETRY: u64 = 4;
 pub const MAX_CURSOR_LAG: u64 = 8192;
 /// For how long it may be behind, if there may be events after it, for which retention would wait.
 const MAX_CURSOR_AGE: Duration = Duration::from_secs(60);
+/// The same with partitions. There it is common, and whoever takes one over reads all events since.
+const MAX_PARTITION_CURSOR_AGE: Duration = Duration::from_secs(10);
 /// How long beyond its time limit an engine may send nothing before it is killed.
 const SILENCE_TIMEOUT: Duration = Duration::from_secs(10);
 
@@ -69,6 +71,9 @@ enum Next {
 impl<C: Clone> Agent<C> {
     pub(super) fn dispatch(&mut self, view: &impl View) {
         let Phase::Serving(serving) = self.phase else { return };
+        if self.queue.scan.routed_in != self.tenure.epoch {
+            return self.ask(Question::Standing, Pending::Router);
+        }
         if Some(serving.modules.0) < serving.unread {
             return self.ask(Question::NewerModule, Pending::Batch(view.applied()));
         }
@@ -214,13 +219,18 @@ impl<C: Clone> Agent<C> {
         // A new member's log begins at a snapshot. To its standby, an older cursor would look like a gap.
         let is_passed = |at: u64| (from.index..to.index).contains(&at);
         let has_new_members = || view.members_changed_in_cut_log().is_some_and(is_passed);
+        let router = &self.queue.scan.router;
+        let max_age =
+            if router.has_partitions() { MAX_PARTITION_CURSOR_AGE } else { MAX_CURSOR_AGE };
+        // The space keeps earlier layouts until all cursors are past them.
+        let ends_layouts = from < router.of.horizon() && router.of.horizon() <= to;
         // Without a leader the commit would keep the agent from its messages.
         let is_due = match is_old {
             _ if to <= from => false,
-            _ if has_new_members() && view.has_leader() => true,
+            _ if (ends_layouts || has_new_members()) && view.has_leader() => true,
             true => view.has_leader() && view.has_event_from(from),
             false => {
-                serving.cursor_due.get_or_insert(now + MAX_CURSOR_AGE);
+                serving.cursor_due.get_or_insert(now + max_age);
                 to.index - from.index >= MAX_CURSOR_LAG
             }
         };

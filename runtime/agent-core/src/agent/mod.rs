@@ -3,6 +3,7 @@
 mod commit;
 mod deaths;
 mod dispatch;
+mod partition;
 mod retries;
 mod runs;
 mod standby;
@@ -92,11 +93,13 @@ enum Pending {
     /// Telling the engine of a proposal's conflict.
     Conflict(u64),
     /// Giving up a trigger on which engines have died.
-    Letter(Item, NewLetter),
+    Letter(Box<Item>, NewLetter),
     Commit(Box<Commit>, Stage),
     CheckHeld,
-    /// A new epoch for the next engine's program.
-    Epoch(Program),
+    /// A new epoch for the next engine's program, and whether the last one is this node's.
+    Epoch(Box<Program>, bool),
+    /// The router of this epoch.
+    Router,
     Standby,
 }
 
@@ -111,7 +114,8 @@ enum Purpose {
 }
 
 impl<C: Clone> Agent<C> {
-    /// Returns an agent whose first engine has loaded its program. It stands by unless the tenure has an epoch.
+    /// Returns an agent whose first engine has loaded its program. It stands by unless the tenure has an epoch. A
+    /// partition makes one claim, and ends if that is refused.
     pub fn new(settings: Settings, program: Program, tenure: Tenure, now: Time) -> Self {
         let mut agent = Self {
             phase: Phase::Standby(Standby::with_engine()),
@@ -131,7 +135,9 @@ impl<C: Clone> Agent<C> {
             tenure,
             now,
         };
-        if agent.tenure.epoch > 0 {
+        if agent.tenure.is_partition() {
+            agent.claim_partition();
+        } else if agent.tenure.epoch > 0 {
             agent.serve();
         }
         agent
@@ -223,6 +229,7 @@ impl<C: Clone> Agent<C> {
             }
             (Request::Retry(letters), _) => self.queue_retries(letters, Some(client)),
             (Request::StopAfter(index), _) => self.queue.scan.last = Some(index),
+            (Request::CheckHeld, _) if self.tenure.is_partition() => self.check_partition(),
             (Request::CheckHeld, Phase::Serving(_)) => {
                 self.ask(Question::Standing, Pending::CheckHeld);
             }
@@ -242,15 +249,23 @@ impl<C: Clone> Agent<C> {
             (P::Run(run), A::Turn(turn)) => self.on_turn(view, run, turn),
             (P::Run(run), A::Letters(among)) => self.set_aside(view, run, &among),
             (P::Conflict(number), A::Turn(turn)) => self.after_conflict(number, turn),
-            (P::Letter(item, new), A::Letters(among)) => self.give_up(view, item, new, &among),
+            (P::Letter(item, new), A::Letters(among)) => self.give_up(view, *item, new, &among),
             (P::Commit(commit, _), A::Propose(verdict)) => self.on_verdict(view, commit, verdict),
             (P::Commit(commit, stage), A::Standing(it)) => self.on_hold(view, commit, stage, it),
             (P::CheckHeld, A::Standing(standing)) => self.check_held(&standing),
-            (P::Epoch(program), A::Standing(standing)) => {
-                let claim = self.tenure.claim(&program, standing.epoch);
-                self.ask(Question::Claim(claim), P::Epoch(program));
+            (P::Router, A::Standing(standing)) => self.on_router(standing),
+            (P::Epoch(program, _), A::Standing(standing)) => {
+                // Placement alone takes a partition from another node.
+                let after =
+                    if self.tenure.is_partition() { self.tenure.epoch } else { standing.epoch };
+                let claim = self.tenure.claim(&program, after);
+                self.ask(Question::Claim(claim), P::Epoch(program, after == self.tenure.epoch));
             }
-            (P::Epoch(program), A::Claim(claimed)) => self.on_epoch(view, program, claimed),
+            (P::Epoch(program, was_here), A::Claim(claimed)) => {
+                self.on_epoch(view, *program, was_here, claimed)
+            }
+            (P::Standby, A::Claim(Err((why, _)))) if self.tenure.is_partition() => self
+                .end(Release::No, Note::Stopped(format!("it is not taken over: {}", why.message))),
             (P::Standby, answer) => self.on_standby_answer(view, answer),
             (_, answer) => unreachable!("{answer:?} answers another question"),
         }
@@ -275,7 +290,7 @@ impl<C: Clone> Agent<C> {
     /// Drops what is left of an earlier epoch, and goes on at the cursor.
     fn reset(&mut self) {
         self.queue = Queue::new(&self.tenure.agent, self.tenure.cursor, self.program.datagrams);
-        (self.is_started, self.timers) = (false, Timers::default());
+        (self.is_started, self.timers) = (self.tenure.is_partition(), Timers::default());
         self.act(Action::Reset);
     }
 

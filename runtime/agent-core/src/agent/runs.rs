@@ -13,7 +13,7 @@ use synod_api::json::text_of;
 use synod_core::agenda::time_in;
 use synod_core::apply::{Outcome, Refusal};
 use synod_core::command::{
-    Command, Draft, MAX_RECORD_BYTES, MAX_RECORD_TERMS, OnCommit, Op, Record, Transaction,
+    Command, Draft, MAX_RECORD_BYTES, MAX_RECORD_TERMS, OnCommit, Op, Origin, Record, Transaction,
 };
 use synod_core::kb::{Indicator, Position};
 use synod_core::subject::Subjects;
@@ -165,7 +165,14 @@ impl<C: Clone> Agent<C> {
             return self.ask(Question::Letters(None), Pending::Run(run));
         }
         let to = self.cursor_after(&run).unwrap_or(self.tenure.cursor);
-        let origin = self.tenure.origin(to, self.record_of(view, &run), self.retried_by(&run));
+        let mut origin = self.tenure.origin(to, self.record_of(view, &run), self.retried_by(&run));
+        // So the log does not give the events of other partitions as the cause of these writes.
+        if let Origin::Agent { from, .. } = &mut origin
+            && self.queue.scan.router.has_partitions()
+        {
+            *from =
+                self.items_of(&run).iter().find_map(|it| it.position).map_or(*from, |(at, _)| at);
+        }
         let Draft { version, reads, mut ops } = Draft::clone(draft);
         if self.settings.rebuild_prefix.is_none() {
             let (first, items) = (run.items.start as u32, self.items_of(&run));

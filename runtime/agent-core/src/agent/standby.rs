@@ -62,6 +62,9 @@ impl Standby {
 impl<C: Clone> Agent<C> {
     /// Stands by with a fresh engine, after another node has taken the agent over.
     pub(super) fn stand_down(&mut self, view: &impl View) {
+        if self.tenure.is_partition() {
+            return self.leave_partition();
+        }
         self.phase = Phase::Standby(Standby::default());
         self.act(Action::Kill);
         self.log(Level::Warning, "another node has taken the agent over");

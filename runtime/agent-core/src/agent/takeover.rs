@@ -78,7 +78,7 @@ impl<C: Clone> Agent<C> {
                 self.tell_clients(&Ok((self.tenure.epoch, false)));
             }
             (Some(Ok(program)), _) if is_restart || !program.is_same_as(&self.program) => {
-                self.ask(Question::Standing, Pending::Epoch(program));
+                self.ask(Question::Standing, Pending::Epoch(program.into(), false));
             }
             // The program's own text is the same, but files that it loads may have changed.
             (Some(Ok(program)), _) => self.adopt(view, program, false),
@@ -89,6 +89,7 @@ impl<C: Clone> Agent<C> {
         &mut self,
         view: &impl View,
         program: Program,
+        was_here: bool,
         claimed: Result<(u64, Position), (ErrorBody, bool)>,
     ) {
         let (epoch, cursor) = match claimed {
@@ -96,7 +97,8 @@ impl<C: Clone> Agent<C> {
             Err((why, _)) => return self.reject(view, why),
         };
         // Another node has run the agent meanwhile, and has handled what waits here.
-        let was_elsewhere = cursor != self.tenure.cursor;
+        // A new layout moves the cursor, too.
+        let was_elsewhere = !was_here && cursor != self.tenure.cursor;
         self.begin_epoch(epoch, cursor, program.hash);
         self.deaths.on_engine = 0;
         let is_restart =
@@ -136,7 +138,7 @@ impl<C: Clone> Agent<C> {
             // Events that killed the old program may be harmless for the new one.
             self.queue.suspects.iter_mut().for_each(|suspect| suspect.deaths = 0);
         }
-        if is_edited && self.program.letters {
+        if is_edited && self.program.letters && !self.tenure.is_partition() {
             self.set_letters_first(LettersFirst::Due);
         }
         self.serve();

@@ -77,6 +77,7 @@ impl Driver {
             hash: [0; 32],
             files: Arc::default(),
             mode: Mode::One,
+            layout: Default::default(),
             declared: Vec::new(),
             records: false,
             letters: false,
@@ -131,6 +132,10 @@ impl Driver {
 fn answer(question: Question) -> Answer {
     match question {
         Question::NewerModule => Answer::NewerModule(None),
+        Question::Standing => {
+            let state = synod_core::apply::State::default();
+            Answer::Standing(Standing::of(&state, "", |_| true))
+        }
         Question::Turn(..) => Answer::Turn(Ok(None)),
         Question::Propose(_) => Answer::Propose(Verdict::Applied(Outcome::Committed(END))),
         Question::Changes(_) => {

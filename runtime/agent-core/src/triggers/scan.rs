@@ -2,11 +2,13 @@
 
 use super::item::{Item, MAX_BATCH, batch_len};
 use super::selection::{Watches, trigger_of};
+use crate::partitions::Router;
 use std::collections::VecDeque;
 use std::sync::Arc;
 use synod_api::REBUILD_SUFFIX;
 use synod_core::agenda::result_in;
 use synod_core::apply::{Change, Effect};
+use synod_core::command::split_name;
 use synod_core::datagrams::Datagram;
 use synod_core::kb::Position;
 use synod_core::replies::is_awaited;
@@ -20,6 +22,12 @@ const MAX_WARNINGS: usize = 16;
 #[derive(Debug, Default)]
 pub(crate) struct Scan {
     agent: String,
+    /// Whose share of the log it selects, and the epoch for which the router was read.
+    partition: u32,
+    pub(crate) router: Router,
+    pub(crate) routed_in: u64,
+    /// Watched changes before this have been dealt with, though a new layout has taken the cursor back.
+    pub(crate) watches_from: Position,
     pub(crate) watches: Watches,
     /// Whether the program may have a clause for ordered datagrams.
     pub(crate) datagrams: bool,
@@ -36,7 +44,8 @@ pub(crate) struct Scan {
 
 impl Scan {
     pub(super) fn new(agent: &str, from: Position, datagrams: bool) -> Self {
-        Self { agent: agent.to_owned(), next: from, datagrams, ..Self::default() }
+        let (agent, partition) = split_name(agent);
+        Self { agent: agent.to_owned(), partition, next: from, datagrams, ..Self::default() }
     }
 
     /// Returns the position of the first waiting trigger, or where reading goes on if none waits.
@@ -77,14 +86,18 @@ impl Scan {
         self.ready.drain(..len).collect()
     }
 
-    /// Selects triggers from the changes up to an index. Returns warnings about datagrams of SWI-Prolog that cannot be read.
+    /// Selects triggers from the changes up to an index. Returns warnings about datagrams and keys that cannot be read.
     pub(crate) fn read(&mut self, changes: Vec<Arc<Change>>, to: u64) -> Vec<String> {
         let mut warnings = Vec::new();
         for change in &changes {
             for (n, effect) in &change.effects {
                 let at = Position { index: change.index, n: *n };
-                if at >= self.next && self.selects(change, effect) {
+                if at >= self.next
+                    && self.selects(change, at, effect)
+                    && self.router.route(change, *n, effect) == Some(self.partition)
+                {
                     let (trigger, why) = trigger_of(change, *n, effect, self.is_swi);
+                    let why = why.or_else(|| self.without_key(change, at, effect));
                     warnings.extend(why.filter(|_| warnings.len() < MAX_WARNINGS));
                     let after = Position { n: at.n + 1, ..at };
                     let item = Item::positioned(trigger, at, after);
@@ -100,7 +113,14 @@ impl Scan {
         warnings
     }
 
-    fn selects(&self, change: &Change, effect: &Effect) -> bool {
+    fn without_key(&self, change: &Change, at: Position, effect: &Effect) -> Option<String> {
+        let why = (self.partition == 0).then(|| self.router.error_of(change, effect))??;
+        Some(format!(
+            "partition_key/2 has met {why} for the event at {at}: the main engine handles it"
+        ))
+    }
+
+    fn selects(&self, change: &Change, at: Position, effect: &Effect) -> bool {
         match effect {
             Effect::Emitted { event } => self.datagrams || !Datagram::is_one(&change.by, event),
             // A rebuild gets the results that its agent got.
@@ -108,7 +128,8 @@ impl Scan {
                 agent == self.agent.strip_suffix(REBUILD_SUFFIX).unwrap_or(&self.agent)
             }),
             Effect::Asserted { predicate, .. } | Effect::Retracted { predicate, .. } => {
-                self.watches.includes(predicate, change.is_by(&self.agent))
+                at >= self.watches_from
+                    && self.watches.includes(predicate, change.is_by(&self.agent))
             }
         }
     }

@@ -3,6 +3,7 @@
 pub(crate) mod mailbox;
 pub(crate) mod missed;
 pub(crate) mod multicast;
+pub(crate) mod partitions;
 pub(crate) mod request;
 pub(crate) mod status;
 pub(crate) mod udp_group;

@@ -32,3 +32,8 @@ pub(crate) async fn request(to: &mpsc::Sender<TaskRequest>, it: Request) -> Opti
         replies.push(reply);
     }
 }
+
+/// Makes a request for which nobody waits, unless the task's queue is full.
+pub(crate) fn tell(to: &mpsc::Sender<TaskRequest>, it: Request) {
+    drop(to.try_send((it, mpsc::unbounded_channel().0)));
+}

@@ -175,9 +175,8 @@ impl Status {
         *self.lock() = RunState { state: State::Stopped, why: Some(why.to_owned()), pid: None };
     }
 
-    pub(crate) fn engine_died(&self, why: &str) {
+    pub(crate) fn add_death(&self) {
         self.deaths.fetch_add(1, Ordering::Relaxed);
-        self.set_waiting(why);
     }
 
     pub(crate) fn add_handled(&self, handled: u64, failed: u64) {

@@ -5,6 +5,7 @@ pub(crate) mod folders;
 pub(crate) mod listeners;
 
 use crate::agent::mailbox::Mailbox;
+use crate::agent::partitions::Partitions;
 use crate::agent::request::TaskRequest;
 use crate::agent::status::Status;
 use crate::agent::udp_group::{Group, Groups};
@@ -24,6 +25,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError, Weak};
 use std::time::Duration;
+use synod_agent_core::partitions::Seats;
 use synod_api::{Code, ErrorBody, REBUILD_SUFFIX, error};
 use synod_net::{Net, Rights};
 use synod_prolog::Template;
@@ -78,6 +80,9 @@ pub(crate) struct AgentHandle {
     pub(crate) status: Arc<Status>,
     pub(crate) side_engines: Arc<SideEngines>,
     pub(crate) requests: mpsc::Sender<TaskRequest>,
+    pub(crate) partitions: Arc<Partitions>,
+    /// If it stands for a partition: its number, and the whole agent. Only its task has such a handle.
+    pub(crate) partition: Option<(u32, Arc<Self>)>,
     topics: Arc<Mutex<BTreeSet<String>>>,
     topics_changed: Arc<Notify>,
     groups: Arc<OnceLock<Groups>>,
@@ -235,10 +240,41 @@ impl AgentHandle {
             status: Arc::default(),
             side_engines: Arc::default(),
             requests,
+            partitions: Arc::default(),
+            partition: None,
             topics: Arc::default(),
             topics_changed: Arc::clone(&context.topics_changed),
             groups: Arc::default(),
         }
+    }
+
+    /// Returns a handle for one of its partitions.
+    pub(crate) fn of_partition(&self, n: u32, requests: mpsc::Sender<TaskRequest>) -> Self {
+        let (mailbox, status, side_engines, partitions, topics) = Default::default();
+        let (log, partition) = (Arc::new(self.log.branch()), Some((n, Arc::new(self.clone()))));
+        Self {
+            log,
+            mailbox,
+            status,
+            side_engines,
+            requests,
+            partitions,
+            partition,
+            topics,
+            ..self.clone()
+        }
+    }
+
+    /// Returns the status that has the counters of all of the agent's engines.
+    pub(crate) fn totals(&self) -> &Status {
+        self.partition.as_ref().map_or(&self.status, |(_, whole)| &whole.status)
+    }
+
+    /// Reads what the space says of the agent's partitions. `None` if it is closed.
+    pub(crate) async fn seats(&self, node: &str) -> Option<Seats> {
+        let (name, node, is_alone) =
+            (self.definition.name.clone(), node.to_owned(), self.space.is_alone());
+        self.space.read_state(move |state| Seats::of(state, &name, &node, is_alone)).await
     }
 
     /// Returns a handle that has no task.

@@ -15,7 +15,8 @@ pub(crate) async fn info(node: &str, agent: &AgentHandle) -> AgentInfo {
     let instance = format!("{name}@{node}");
     let look = agent.space.read_state(move |state| {
         let agents = state.agents();
-        let known = agents.get(&name).or_else(|| agents.get(&instance)).cloned();
+        let mut known = agents.get(&name).or_else(|| agents.get(&instance)).cloned();
+        known.iter_mut().for_each(|it| it.cursor = state.cursor_of(&name).unwrap_or(it.cursor));
         (known, state.index())
     });
     let (known, index) = look.await.unwrap_or_default();
@@ -28,8 +29,10 @@ pub(crate) async fn info(node: &str, agent: &AgentHandle) -> AgentInfo {
         // The cursor follows commands that are not for its agent only now and then.
         index.saturating_sub(agent.status.handled_index().max(known.cursor.index.saturating_sub(1)))
     });
+    // The limit is that of each engine.
+    let pids = agent.partitions.here().into_values().filter_map(|it| it.status.run_state().pid);
     let (memory, max_memory) =
-        (run_state.pid.and_then(resident), agent.definition.options.max_memory);
+        (pids.chain(run_state.pid).filter_map(resident).max(), agent.definition.options.max_memory);
     let dropped_triggers = agent.mailbox.lock().dropped();
     let queue_bytes = agent.mailbox.lock().bytes() as u64;
     let behind = (lag >= near::LAG).then(|| format!("behind: {lag} commands"));
@@ -44,7 +47,7 @@ pub(crate) async fn info(node: &str, agent: &AgentHandle) -> AgentInfo {
         near::limit("size of letters", letter_bytes, MAX_LETTER_BYTES as u64),
         behind,
     ];
-    AgentInfo {
+    let mut info = AgentInfo {
         name: agent.definition.name.clone(),
         space: agent.definition.space.clone(),
         state: run_state.state.name().to_owned(),
@@ -80,7 +83,12 @@ pub(crate) async fn info(node: &str, agent: &AgentHandle) -> AgentInfo {
         is_misordered: agent.log.is_misordered(),
         events: agent.status.events(),
         exports: agent.status.exports(),
+        partitions: Vec::new(),
+    };
+    if known.is_some_and(|it| it.partitioning.layout.count > 0) {
+        super::partitions::add_to(&mut info, node, agent).await;
     }
+    info
 }
 
 /// Returns an agent's state. On a node that is out of the space no event arrives, so its task notices nothing.

@@ -1,9 +1,10 @@
 //! Starts, lists, reloads and stops agents.
 
 pub(crate) mod info;
+mod partitions;
 pub(crate) mod retention;
 
-use crate::agent::request::{Reply, request};
+use crate::agent::request::{Reply, request, tell};
 use crate::agent::{missed, multicast};
 use crate::clients::udp;
 use crate::context::AgentHandle;
@@ -199,6 +200,11 @@ impl Agents {
         agent.drop_warm();
         self.context.live.solve_again(&agent.definition.name);
         let Reply::Loaded(result) = reply? else { return None };
+        if result.is_ok() {
+            // Those of another program end. The others get fresh engines, which also ends a pause.
+            agent.partitions.ask_all(|| Request::CheckHeld).await;
+            agent.partitions.ask_all(|| Request::Load(reason)).await;
+        }
         Some(result)
     }
 
@@ -298,6 +304,7 @@ impl Agents {
 
     /// Has the running agents of a space check whether this node still holds them, if the space says that it does not.
     pub async fn check_held(&self, space: &Space) {
+        partitions::release_orphans(&self.context, space).await;
         let of_space = self.context.agents().into_iter().filter(|agent| agent.space.is(space));
         let held: Vec<_> =
             of_space.filter_map(|it| Some((it.status.held()?, it.requests))).collect();
@@ -312,7 +319,7 @@ impl Agents {
                     .is_none_or(|it| it.epoch != epoch || it.holder.is_none())
                 {
                     // If its queue is full, the agent's next commit shows it.
-                    drop(requests.try_send((Request::CheckHeld, mpsc::unbounded_channel().0)));
+                    tell(&requests, Request::CheckHeld);
                 }
             }
         });

@@ -7,7 +7,8 @@ use crate::program::alias::prefix;
 use crate::task::has_event_from;
 use synod_agent_core::MAX_CURSOR_LAG;
 use synod_api::{AgentBehind, REBUILD_SUFFIX};
-use synod_core::apply::{Agent, State};
+use synod_core::apply::State;
+use synod_core::command::whole_name;
 use synod_core::kb::Position;
 use synod_core::retention::Retention;
 use synod_core::spellings::MARK;
@@ -25,7 +26,7 @@ pub async fn hold_retention(agents: &Agents, space: &Space) {
     });
     let Some((index, cursors)) = look.await else { return };
     let waiting = cursors.into_iter().filter(|(name, cursor)| {
-        is_of_this_node(&agents.context, space, name) && has_event_from(space, *cursor)
+        is_of_this_node(&agents.context, space, whole_name(name)) && has_event_from(space, *cursor)
     });
     space.keep_from(waiting.map(|(_, cursor)| cursor.index).fold(index + 1, u64::min));
 }
@@ -46,9 +47,17 @@ fn is_of_this_node(context: &Context, space: &Space, name: &str) -> bool {
 /// that run and are far behind.
 pub async fn agents_behind(space: &Space) -> Vec<AgentBehind> {
     let look = space.read_state(|state| {
-        let place = |agent: &Agent| (agent.cursor, agent.holder.is_some());
-        let all = state.agents().iter().filter(|(name, _)| !is_dropped_rebuild(state, name));
-        all.map(|(name, agent)| (name.clone(), place(agent))).collect::<Vec<_>>()
+        let place = |name| {
+            (
+                state.cursor_of(name).unwrap_or_default(),
+                state.parts_of(name).all(|it| it.holder.is_some()),
+            )
+        };
+        let all = state
+            .agents()
+            .keys()
+            .filter(|name| whole_name(name) == *name && !is_dropped_rebuild(state, name));
+        all.map(|name| (name.clone(), place(name))).collect::<Vec<_>>()
     });
     let is_behind = |(agent, (cursor, is_held)): (String, (Position, bool))| {
         let lag = space.feed().applied().saturating_sub(cursor.index);
@@ -70,7 +79,8 @@ pub async fn overtaken_warnings(space: &Space) -> Vec<String> {
                 && agent.declared.iter().any(|it| it.predicate != *MARK)
                 && !name.ends_with(REBUILD_SUFFIX)
         });
-        idle.map(|(name, agent)| (name.clone(), agent.cursor.index)).collect::<Vec<_>>()
+        idle.filter_map(|(name, _)| Some((name.clone(), state.cursor_of(name)?.index)))
+            .collect::<Vec<_>>()
     });
     let idle = look.await.unwrap_or_default().into_iter();
     let overtaken = idle.filter(|(_, next)| !space.has_changes_from(*next));

@@ -175,8 +175,7 @@ pub(crate) async fn rewind(
 pub(crate) async fn cursor_index(node: &str, agent: &str, space: &Space) -> u64 {
     let names = [format!("{agent}@{node}"), agent.to_owned()];
     let look = space.read_state(move |state| {
-        let known = names.iter().find_map(|name| state.agents().get(name));
-        known.map(|agent| agent.cursor.index)
+        names.iter().find_map(|name| state.cursor_of(name)).map(|cursor| cursor.index)
     });
     look.await.flatten().unwrap_or(0)
 }

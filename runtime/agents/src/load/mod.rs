@@ -17,7 +17,7 @@ use std::sync::Arc;
 use std::time::Duration;
 use subjects::{sealed_of, subjects_of};
 use synod_api::Letters;
-use synod_core::command::{Declaration, Mode};
+use synod_core::command::{Declaration, Layout, Mode, partition_name};
 use synod_core::kb::Indicator;
 use synod_prolog::frame::{self, FromEngine, Limits, Outcome, Role, Sandbox, SourceFile, Start};
 use synod_space::Space;
@@ -43,6 +43,16 @@ pub(crate) async fn load(
     mode: Mode,
     known: Option<[u8; 32]>,
 ) -> Result<(Engine, Loaded), LoadError> {
+    if let Some((n, _)) = handle.partition {
+        // It has the files that the main engine has read, which has declared all that is in them.
+        let name = partition_name(&handle.definition.name, n);
+        let role = Role::Agent { name, epoch, first: false };
+        let start = start_at_present(context, &handle.definition, &handle.space, role).await?;
+        let (files, program) = handle.side_engines.accepted_program().unwrap_or_default();
+        let start = Start { files: files.to_vec(), ..start };
+        let (engine, loaded) = load_once(context, handle, start, program, None).await?;
+        return Ok((engine, Loaded { files, ..loaded }));
+    }
     loop {
         let (engine, loaded) = load_agent(context, handle, epoch, known).await?;
         if loaded.mode != mode {
@@ -216,6 +226,8 @@ async fn load_once(
                 FromEngine::Loaded {
                     declared,
                     invariants,
+                    partitions,
+                    key_rule,
                     mode,
                     records,
                     letters,
@@ -233,7 +245,15 @@ async fn load_once(
                     let declared = declared.into_iter().map(declaration).collect();
                     let (mode, mut warnings) = (mode_of(mode), problems(warnings));
                     warnings.extend(overruled(kind, options, &definition.program));
+                    // A rebuild has to stop at one place, and a toplevel is for goals.
+                    let layout = match options.rebuild.is_some() || options.toplevel {
+                        true => Layout::default(),
+                        false => {
+                            Layout { count: partitions, rule: key_rule.into(), ..Layout::default() }
+                        }
+                    };
                     return Ok(Ok(Loaded {
+                        layout,
                         declared,
                         invariants: invariants.into(),
                         mode,

@@ -9,7 +9,7 @@ use std::fs::{File, OpenOptions};
 use std::io::{Read, Seek, SeekFrom, Write};
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use synod_api::LogLine;
 use synod_api::clock::unix_micros;
 use synod_api::hex::hex;
@@ -37,6 +37,8 @@ pub(crate) type Seal = Box<dyn Fn(&str) -> String + Send>;
 /// The log of one agent. What was written about subjects is sealed in memory, too: it ends when they are forgotten.
 pub(crate) struct AgentLog {
     inner: Mutex<Inner>,
+    /// The log that takes its lines, if it is a branch.
+    trunk: Option<Arc<Self>>,
     /// Whether an engine has warned of the order of numbers since the program was changed.
     is_misordered: AtomicBool,
 }
@@ -94,16 +96,25 @@ impl AgentLog {
                 seal: None,
                 last_seal: None,
             }),
+            trunk: None,
             is_misordered: AtomicBool::new(false),
         }
     }
 
+    /// Returns a way into this log for an engine that runs beside others, with its own seal and its own incomplete line.
+    pub(crate) fn branch(self: &Arc<Self>) -> Self {
+        let (partial, path, file, seal, last_seal) = Default::default();
+        let kept = watch::Sender::new(Lines::of(Default::default()));
+        let inner = Mutex::new(Inner { kept, partial, path, file, written: 0, seal, last_seal });
+        Self { inner, trunk: Some(Arc::clone(self)), is_misordered: AtomicBool::new(false) }
+    }
+
     pub(crate) fn set_misordered(&self, is_so: bool) {
-        self.is_misordered.store(is_so, Ordering::Relaxed);
+        self.trunk.as_deref().unwrap_or(self).is_misordered.store(is_so, Ordering::Relaxed);
     }
 
     pub(crate) fn is_misordered(&self) -> bool {
-        self.is_misordered.load(Ordering::Relaxed)
+        self.trunk.as_deref().unwrap_or(self).is_misordered.load(Ordering::Relaxed)
     }
 
     /// Has all that follows sealed, or no longer.
@@ -161,6 +172,8 @@ impl AgentLog {
             None => text.to_owned(),
         };
         let line = LogLine { time: unix_micros(), level: level.to_owned(), text };
+        let mut trunk = self.trunk.as_ref().map(|it| it.lock());
+        let inner = trunk.as_deref_mut().unwrap_or(inner);
         inner.write(&line);
         inner.kept.send_modify(|lines| lines.add(line));
     }

@@ -15,7 +15,7 @@ use std::sync::Arc;
 use std::time::Duration;
 use synod_agent_core::Program;
 use synod_api::{Code, ErrorBody, Problem, error};
-use synod_core::command::{Declaration, Mode};
+use synod_core::command::{Declaration, Layout, Mode};
 use synod_prolog::{NoSwi, decoded_source, frame};
 use synod_space::NotProposed;
 
@@ -29,6 +29,8 @@ pub(crate) struct Loaded {
     /// As encoded facts without an owner.
     pub(crate) invariants: Arc<[Vec<u8>]>,
     pub(crate) mode: Mode,
+    /// Its partitions, without the hash of its files.
+    pub(crate) layout: Layout,
     /// Whether the log is to record all that the agent handles and sends.
     pub(crate) records: bool,
     /// Whether an event becomes a letter if its handler throws or fails.
@@ -61,7 +63,22 @@ impl Loaded {
         declared.extend(self.has_spellings.then(synod_core::spellings::declaration));
         let events = self.events.as_ref().is_none_or(|events| !events.is_empty());
         let invariants = Arc::clone(&self.invariants);
-        Program { hash, files, mode, declared, invariants, records, letters, events, datagrams }
+        let mut layout = self.layout.clone();
+        if layout.count > 0 {
+            layout.files = self.files_hash();
+        }
+        Program {
+            hash,
+            files,
+            mode,
+            layout,
+            declared,
+            invariants,
+            records,
+            letters,
+            events,
+            datagrams,
+        }
     }
 
     pub(crate) fn files_hash(&self) -> [u8; 32] {

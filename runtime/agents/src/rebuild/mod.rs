@@ -211,6 +211,14 @@ async fn rebuildable(context: &Context, name: &str) -> Result<AgentHandle, Error
         let text = format!("{name} is itself a rebuild: name the agent that it is of");
         return Err(error(Code::Refused, text));
     }
+    let of = name.to_owned();
+    if agent.space.read_state(move |state| state.is_partitioned(&of)).await == Some(true) {
+        let text = format!(
+            "{name} has partitions, which do not stop at one place: reload it without partitions/1 and let it catch \
+             up. The new program may have them"
+        );
+        return Err(error(Code::Refused, text));
+    }
     match agent.status.held_even_if_paused() {
         Some((known, _)) if known == name => Ok(agent),
         Some(_) => {

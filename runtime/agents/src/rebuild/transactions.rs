@@ -7,7 +7,7 @@ use crate::program::alias::prefix;
 use crate::program::warning;
 use std::collections::BTreeMap;
 use synod_api::{ErrorBody, FactsDifference, Problem, REBUILD_SUFFIX};
-use synod_core::command::{Command, Op, Origin, Transaction};
+use synod_core::command::{Command, Op, Origin, Transaction, whole_name};
 use synod_core::kb::Indicator;
 use synod_core::subject::Subjects;
 
@@ -91,7 +91,7 @@ fn is_repeated(transaction: &Transaction, own: [&str; 2], subjects: &Subjects) -
                 )
             )
         };
-        return own.contains(&name.as_str()) && record.triggers.iter().all(|it| comes_again(it));
+        return own.contains(&whole_name(name)) && record.triggers.iter().all(|it| comes_again(it));
     }
     // A node that seals or forgets facts retracts without having read a fact, which no goal can.
     let retracts = transaction.ops.iter().any(|op| matches!(op, Op::Retract { .. }));

@@ -13,7 +13,7 @@ use std::time::Duration;
 use synod_api::{
     Code, DEFAULT_WAIT_MS, ErrorBody, EventReply, EventStatus, MAX_WAIT_MS, Wait, error,
 };
-use synod_core::kb::Indicator;
+use synod_core::command::whole_name;
 use synod_space::Space;
 use synod_store::past::PastError;
 use tokio::sync::Mutex;
@@ -44,8 +44,9 @@ impl Replies {
         let Some(name) = &wait.agent else { return Ok(()) };
         let is_known = async || {
             let name = name.clone();
-            let look =
-                space.read_state(move |state| state.agents().keys().any(|it| has_name(it, &name)));
+            let look = space.read_state(move |state| {
+                state.agents().keys().any(|it| has_name(whole_name(it), &name))
+            });
             look.await.ok_or_else(stopping)
         };
         // This node may be behind. Without a leader, the commit says what is wrong.
@@ -63,7 +64,7 @@ impl Replies {
     pub async fn wait(&self, space: &Space, index: u64, event: &[u8], wait: Wait) -> EventReply {
         let deadline =
             Instant::now() + Duration::from_millis(wait.timeout_ms.unwrap_or(DEFAULT_WAIT_MS));
-        let mut awaited = Awaited::new(index, Indicator::of(event), wait.agent);
+        let mut awaited = Awaited::new(index, event, wait.agent);
         awaited.is_spelled = space.wants_spellings();
         loop {
             let behind = match self.followers.wait(space, awaited, deadline).await {

@@ -3,7 +3,10 @@
 use super::verdict::{Handler, agent_of};
 use crate::agent::status::State;
 use crate::context::Context;
+use synod_agent_core::partitions::Router;
 use synod_api::{REBUILD_SUFFIX, TOPLEVEL_AGENT};
+use synod_core::apply::Partitioning;
+use synod_core::command::whole_name;
 use synod_core::kb::Position;
 use synod_space::Space;
 
@@ -16,21 +19,21 @@ pub(super) async fn read(
     let look = space.read_state(move |state| {
         let agents =
             state.agents().iter().filter(|(name, _)| !agent_of(name).ends_with(REBUILD_SUFFIX));
-        let agents = agents.map(|(name, agent)| {
+        let agents = agents.filter(|(name, _)| whole_name(name) == *name).map(|(name, agent)| {
             let letters = agent.letters.range(Position { index: from, n: 0 }..);
             let handler = Handler {
                 name: name.clone(),
                 since: agent.first_epoch().unwrap_or(0),
-                cursor: agent.cursor,
+                cursor: state.cursor_of(name).unwrap_or(agent.cursor),
                 letters: letters.map(|(at, letter)| (*at, letter.reason.clone())).collect(),
                 ..Handler::default()
             };
-            (handler, agent.holder.clone())
+            (handler, agent.holder.clone(), agent.partitioning.clone())
         });
         (state.index(), agents.collect::<Vec<_>>())
     });
     let (index, agents) = look.await?;
-    let known = |(handler, holder)| as_known_here(context, space, handler, holder);
+    let known = |(handler, holder, of)| as_known_here(context, space, handler, holder, of);
     Some((index, agents.into_iter().filter_map(known).collect()))
 }
 
@@ -40,18 +43,28 @@ fn as_known_here(
     space: &Space,
     mut handler: Handler,
     holder: Option<String>,
+    partitioning: Partitioning,
 ) -> Option<Handler> {
     for why in handler.letters.values_mut() {
         *why = space.subjects().open_text(why).unwrap_or_else(|| "forgotten".to_owned());
         // A sender need not have the right to see rules and values.
         why.truncate(synod_agent_core::reason_and_place(why).0.len());
     }
+    let here = context.agent(agent_of(&handler.name)).filter(|it| it.space.is(space));
+    if let Some(agent) =
+        here.as_ref().filter(|it| partitioning.layout.count > 0 && it.status.is_alive())
+    {
+        let mut paused = agent.partitions.paused();
+        paused.extend(agent.status.is_paused().then_some(0));
+        handler.paused = (!paused.is_empty()).then(|| (Router::new(partitioning), paused));
+        handler.events = agent.status.events();
+        return Some(handler);
+    }
     let is_member =
         |node: &String| space.membership().members().values().any(|it| it.node == *node);
     if holder.is_some_and(|node| node != context.node && is_member(&node)) {
         return Some(handler);
     }
-    let here = context.agent(agent_of(&handler.name)).filter(|it| it.space.is(space));
     let stem = handler.name.trim_end_matches(|c: char| c.is_ascii_digit() || c == '-');
     handler.halt = match here.as_ref().map(|it| it.status.state()) {
         None if stem == TOPLEVEL_AGENT => return None,

@@ -1,6 +1,7 @@
 //! Decides what a sender is told, from the reports of agents and from where the others stand.
 
 use std::collections::BTreeMap;
+use synod_agent_core::partitions::Router;
 use synod_api::{EventReply, EventStatus, json};
 use synod_core::apply::{Change, Effect};
 use synod_core::kb::{Indicator, Position};
@@ -17,6 +18,7 @@ pub(super) struct Awaited {
     pub(super) is_spelled: bool,
     /// Its `Name/Arity`.
     kind: Option<String>,
+    term: Vec<u8>,
     agent: Option<String>,
     /// The first report of each agent, in the order of the log.
     heard: Vec<(String, Report)>,
@@ -35,6 +37,8 @@ pub(super) struct Handler {
     pub(super) events: Option<Vec<String>>,
     /// Why it handles nothing, if so.
     pub(super) halt: Option<&'static str>,
+    /// Those of its partitions that are paused on this node.
+    pub(super) paused: Option<(Router, Vec<u32>)>,
 }
 
 /// What can be said at the moment.
@@ -66,13 +70,14 @@ pub(super) fn has_name(instance: &str, name: &str) -> bool {
 }
 
 impl Awaited {
-    pub(super) fn new(index: u64, kind: Option<Indicator>, agent: Option<String>) -> Self {
-        let kind = kind.map(|it| format!("{}/{}", it.name, it.arity));
+    pub(super) fn new(index: u64, term: &[u8], agent: Option<String>) -> Self {
+        let kind = Indicator::of(term).map(|it| format!("{}/{}", it.name, it.arity));
         Self {
             event: Position { index, n: 0 },
             read_to: index,
             is_spelled: false,
             kind,
+            term: term.to_vec(),
             agent,
             heard: Vec::new(),
         }
@@ -106,17 +111,19 @@ impl Awaited {
     /// Judges an event without an [answer](Self::answer). Reports must be read up to the state that `handlers` are of.
     pub(super) fn verdict(&self, handlers: &[Handler]) -> Verdict {
         let counts = |it: &&Handler| it.since < self.event.index && self.waits_for(&it.name);
-        let (past, mut before): (Vec<_>, Vec<_>) =
-            handlers.iter().filter(counts).partition(|it| it.cursor > self.event);
+        let (past, mut before): (Vec<_>, Vec<_>) = handlers
+            .iter()
+            .filter(counts)
+            .partition(|it| it.cursor > self.event || it.letters.contains_key(&self.event));
         before.retain(|it| past.iter().all(|other| agent_of(&other.name) != agent_of(&it.name)));
         let about = |status, it: &Handler, text| {
             EventReply::remark(status, Some(&it.name), format!("{} {text}", it.name))
         };
-        if let Some(it) = before.iter().find(|it| it.halt.is_none()) {
+        if let Some(it) = before.iter().find(|it| self.halt_of(it).is_none()) {
             return Verdict::Open(about(EventStatus::Pending, it, "has not handled it in time"));
         }
         if let Some(it) = before.iter().find(|it| self.may_concern(it)) {
-            let mut reply = about(EventStatus::Pending, it, it.halt.unwrap_or_default());
+            let mut reply = about(EventStatus::Pending, it, self.halt_of(it).unwrap_or_default());
             if let Some(other) = self.failure(&past).or_else(|| self.success()) {
                 reply.text =
                     format!("{} ({}; name that agent to hear only it)", reply.text, other.text);
@@ -135,6 +142,14 @@ impl Awaited {
             };
             EventReply::remark(EventStatus::Unhandled, self.agent.as_deref(), text)
         }))
+    }
+
+    fn halt_of(&self, handler: &Handler) -> Option<&'static str> {
+        let paused = handler
+            .paused
+            .as_ref()
+            .filter(|(router, all)| all.contains(&router.partition_of(&self.term)));
+        handler.halt.or(paused.map(|_| "is paused"))
     }
 
     fn may_concern(&self, handler: &Handler) -> bool {

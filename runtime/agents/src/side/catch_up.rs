@@ -12,6 +12,8 @@ use tokio::time::{Instant, sleep, timeout};
 const TIMEOUT: Duration = Duration::from_secs(10);
 /// How long it waits for other triggers than events, and for an agent that is not expected to catch up soon.
 const SHORT_TIMEOUT: Duration = Duration::from_secs(1);
+/// How long it waits for an agent of which a part is paused.
+const PAUSE_TIMEOUT: Duration = Duration::from_millis(100);
 const INTERVAL: Duration = Duration::from_millis(10);
 /// Bytes of the feed that are searched at a time.
 const MAX_FEED_BYTES: usize = 64 << 10;
@@ -26,7 +28,7 @@ pub(super) async fn wait(
     // An agent that does not go on is behind the events of others, too, and that costs no waiting.
     let is_paused = agent.status.state() == State::Paused;
     let index = if is_paused { index.max(agent.space.feed().applied()) } else { index };
-    if index > 0 && agent.status.is_running() {
+    if index > 0 && agent.status.is_running() && agent.partitions.paused().is_empty() {
         drop(timeout(SHORT_TIMEOUT, agent.status.wait_until_handled(index)).await);
     }
     loop {
@@ -53,6 +55,12 @@ pub(super) async fn wait(
 async fn patience(agent: &AgentHandle, context: &Context) -> Duration {
     let AgentHandle { status, space, .. } = agent;
     let state = status.state();
+    // The other partitions go on, and may be about to handle what the goal is after.
+    if !agent.partitions.paused().is_empty()
+        || state == State::Paused && agent.partitions.through().is_some()
+    {
+        return PAUSE_TIMEOUT;
+    }
     if matches!(state, State::Paused | State::Stopped | State::Failed) {
         return Duration::ZERO;
     }
@@ -66,18 +74,19 @@ async fn patience(agent: &AgentHandle, context: &Context) -> Duration {
 /// Whether an event up to `index` is beyond the agent's cursor, which is known here even if another node runs it.
 async fn is_behind(agent: &AgentHandle, context: &Context, index: u64) -> bool {
     let AgentHandle { status, space, definition, .. } = agent;
-    if status.handled_index() >= index {
+    let through = agent.partitions.through();
+    let handled = status.handled_index().max(through.unwrap_or(0));
+    if handled >= index {
         return false;
     }
     let names = [format!("{}@{}", definition.name, context.node), definition.name.clone()];
-    let look = space.read_state(move |state| {
-        names.iter().filter_map(|name| Some(state.agents().get(name)?.cursor)).max()
-    });
+    let look =
+        space.read_state(move |state| names.iter().filter_map(|name| state.cursor_of(name)).max());
     let Some(cursor) = look.await.flatten().filter(|cursor| cursor.index <= index) else {
         return false;
     };
-    let mut after = cursor.index.saturating_sub(1).max(status.handled_index());
-    if status.state() == State::Standby {
+    let mut after = cursor.index.saturating_sub(1).max(handled);
+    if status.state() == State::Standby && through.is_none() {
         // The cursor of an idle agent may stay before the feed, and nothing here would ever say that it is through.
         after = after.max(space.feed().base());
     }

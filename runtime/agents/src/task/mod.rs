@@ -4,6 +4,7 @@ mod effects;
 mod held_back;
 pub(crate) mod kept;
 mod notes;
+mod partitions;
 mod questions;
 mod start;
 mod view;
@@ -24,6 +25,7 @@ use std::sync::Arc;
 use std::time::Duration;
 use synod_agent_core::{Action, Agent, Input, Interest, Order};
 use synod_api::{Problem, Reloaded};
+use synod_core::command::whole_name;
 use synod_core::time::Time;
 use synod_prolog::frame::{FromEngine, Outcome, ToEngine};
 use synod_space::Space;
@@ -52,6 +54,7 @@ struct Task {
     reader: questions::Reader,
     watches: effects::Watches,
     activities: Option<crate::agenda::activities::Running>,
+    tending: partitions::Tending,
 }
 
 impl Task {
@@ -65,6 +68,10 @@ impl Task {
             };
             input.into_iter().for_each(|input| agent.handle(self.now(), &self, input));
         }
+        if self.handle.partition.is_some() {
+            return;
+        }
+        self.end_partitions().await;
         // This ends the streams of the log's readers.
         self.handle.log.close();
         // The clients of its live goals learn so that it has ended.
@@ -151,7 +158,8 @@ impl Task {
                 let seal =
                     subjects.map(|of| -> Seal { Box::new(move |it| of.seal_text(it, &about)) });
                 self.handle.log.set_seal(seal);
-                let (changes, watched) = (engine.changes()?, engine.watched(&self.name));
+                let (changes, watched) =
+                    (engine.changes()?, engine.watched(whole_name(&self.name)));
                 let (is_fixed, locates) = (false, true);
                 engine
                     .send(&ToEngine::Triggers { batch, changes, items, watched, is_fixed, locates })
@@ -167,7 +175,7 @@ impl Task {
             }
             Order::Serve(FromEngine::Pull { since }) => engine.answer_pull(since).await?,
             Order::Serve(frame) => {
-                ask::answer(&self.context, space, &self.name, engine, frame).await?
+                ask::answer(&self.context, space, whole_name(&self.name), engine, frame).await?
             }
             Order::KeepModules => engine.keep_modules(),
             Order::Shutdown => drop(engine.send(&ToEngine::Shutdown).await),
@@ -183,7 +191,8 @@ impl Task {
     }
 
     /// Makes the agent's program the one that goals are solved with, and that its status tells of.
-    fn show_program(&self) {
+    fn show_program(&mut self) {
+        self.tend_partitions();
         self.handle.side_engines.set_accepted(&self.loaded.files, self.loaded.program);
         self.handle.status.set_events(self.loaded.events.clone());
         self.handle.status.doubts().impure.clone_from(&self.loaded.impure);
@@ -198,7 +207,10 @@ impl Task {
     fn log(&self, level: &str, text: &str) {
         // Only at debug level, since the program decides how much it logs.
         tracing::debug!("agent {}: {level}: {text}", self.handle.definition.name);
-        self.handle.log.line(level, text);
+        match &self.handle.partition {
+            Some((n, _)) => self.handle.log.line(level, &format!("partition {n}: {text}")),
+            None => self.handle.log.line(level, text),
+        }
     }
 }
 

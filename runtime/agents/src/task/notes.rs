@@ -13,6 +13,7 @@ pub(crate) const HALTED: &str = "the program called halt: the agent is stopped";
 
 impl Task {
     pub(super) async fn note(&mut self, note: Note) {
+        let Some(note) = self.note_of_partitions(note) else { return };
         let (status, name) = (&self.handle.status, &self.handle.definition.name);
         let pid = self.engine.as_ref().map_or(0, |engine| engine.pid);
         let file = |file: &str| self.context.folders.of(name).join(file);
@@ -43,13 +44,14 @@ impl Task {
                 self.say_stopped("the program called halt");
             }
             Note::Died(why) => {
-                status.engine_died(&why);
+                self.handle.totals().add_death();
+                status.set_waiting(&why);
                 tracing::info!("agent {name}: the engine {why}; a fresh one follows");
             }
             Note::Reached(index) => status.set_handled_index(index),
             Note::Handled(count, failures) => {
                 failures.iter().for_each(|failure| self.count(failure));
-                status.add_handled(count, failures.len() as u64);
+                self.handle.totals().add_handled(count, failures.len() as u64);
             }
             Note::Letter(displaced) => {
                 status.doubts().dropped_letters += displaced as u64;
@@ -77,7 +79,7 @@ impl Task {
     }
 
     fn count(&self, failure: &Failure) {
-        let status = &self.handle.status;
+        let status = self.handle.totals();
         if failure.missed > 0 {
             status.add_missed(failure.missed);
             missed::save(&self.context.folders.of(&self.handle.definition.name), status.missed());

@@ -53,6 +53,10 @@ impl Task {
                 Answer::Turn(self.turn(agent, draft, conflict).await)
             }
             Question::Propose(command) => Answer::Propose(self.propose(command).await),
+            // The main engine's claim has done all else that a new program needs.
+            Question::Claim(it) if self.handle.partition.is_some() => {
+                Answer::Claim(claim(space, it).await.map_err(|e| (e.body(), false)))
+            }
             Question::Claim(it) => {
                 let fresh = self.fresh.as_ref().map(|(_, loaded)| loaded);
                 let loaded = fresh.filter(|of| of.program == it.program).unwrap_or(&self.loaded);
@@ -223,7 +227,7 @@ pub(super) struct Reader {
 }
 
 impl Reader {
-    async fn read(&mut self, space: &Space, after: u64) -> Result<Changes, Unread> {
+    pub(super) async fn read(&mut self, space: &Space, after: u64) -> Result<Changes, Unread> {
         let (subjects, feed) = (space.subjects(), space.feed());
         let (lacked, begun) = (subjects.lacks_keys(), *self.begun.get_or_insert(feed.applied()));
         let open = self.history.take().filter(|history| history.index() == after);

@@ -14,7 +14,7 @@ use crate::program::{LoadError, Loaded};
 use std::sync::Arc;
 use synod_agent_core::{Agent, Holder, LettersFirst, Note, Program, Settings, Standing, Tenure};
 use synod_api::{Code, Problem};
-use synod_core::command::{MAX_NAME_BYTES, Mode};
+use synod_core::command::{MAX_NAME_BYTES, Mode, partition_name};
 use synod_core::kb::Position;
 use tokio::sync::mpsc;
 use tokio::time::Instant;
@@ -111,8 +111,9 @@ impl Start<'_> {
                 Mode::One => name.clone(),
                 Mode::Each => format!("{name}@{node}"),
             };
-            if agent.len() > MAX_NAME_BYTES {
-                return Err(LoadError::Name(too_long(&agent)));
+            let longest = partition_name(&agent, loaded.layout.count);
+            if longest.len() > MAX_NAME_BYTES {
+                return Err(LoadError::Name(too_long(&longest)));
             }
             let (holder, _) = self.holder(&agent, &loaded.for_core()).await?;
             if self.is_new && !matches!(holder, Holder::Node(_)) {
@@ -200,7 +201,7 @@ impl Start<'_> {
 }
 
 impl Task {
-    fn new(
+    pub(super) fn new(
         context: &Arc<Context>,
         handle: &AgentHandle,
         tenure: &Tenure,
@@ -223,6 +224,7 @@ impl Task {
             reader: Default::default(),
             watches: Default::default(),
             activities: None,
+            tending: Default::default(),
         }
     }
 }

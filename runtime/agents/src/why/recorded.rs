@@ -1,11 +1,12 @@
 //! What the log says of how an agent has handled a position. All of this blocks.
 
 use std::ops::Range;
+use synod_agent_core::partitions::Router;
 use synod_agent_core::{Watches, trigger_of};
 use synod_api::REBUILD_SUFFIX;
 use synod_core::agenda::{result_in, time_in};
 use synod_core::apply::{DeadLetter, Effect, Outcome};
-use synod_core::command::{Command, Op, Origin, Transaction};
+use synod_core::command::{Command, Op, Origin, Transaction, split_name, whole_name};
 use synod_core::kb::Position;
 use synod_core::spellings::MARK;
 use synod_core::subject::Subjects;
@@ -20,6 +21,8 @@ pub(super) struct Run {
     /// The time that its handlers were told.
     pub(super) time: u64,
     pub(super) handled: Range<Position>,
+    /// Whose share of these positions it has handled.
+    pub(super) share: Option<(Router, u32)>,
     /// The hash of the program's text.
     pub(super) program: [u8; 32],
     /// The letter that it has made, as it is stored.
@@ -30,14 +33,19 @@ pub(super) struct Run {
 pub(super) fn run(
     past: &Past,
     agent: &str,
+    subjects: &Subjects,
     at: Position,
     after: u64,
 ) -> Result<Option<Run>, PastError> {
     let (mut state, mut commands) = past.state_before(At::Index(after))?;
-    state.skip_changes(true);
-    let mut found = None;
+    let (mut found, mut cause) = (None, None);
     while let Some((stamp, bytes)) = commands.next_command()? {
+        state.skip_changes(state.index() + 1 != at.index);
         let applied = state.apply(stamp, &bytes);
+        if let Some(mut change) = applied.change {
+            subjects.open_change(&mut change);
+            cause = Some(change);
+        }
         let (index, time) = (applied.index, applied.time);
         let is_new = index > after && applied.outcome == Outcome::Committed(index);
         let Some(known) = state.agents().get(agent).filter(|_| is_new) else { continue };
@@ -45,17 +53,26 @@ pub(super) fn run(
         if let Some(letter) = known.letters.get(&at).filter(|letter| letter.index == index) {
             // A letter does not say which facts were read. These are the last that it can have been.
             let (version, letter) = (index - 1, Some(letter.clone()));
-            found = Some(Run { index, version, time, handled: at..at, program, letter });
+            found =
+                Some(Run { index, version, time, handled: at..at, share: None, program, letter });
         } else if let Ok(Command::Transact(Transaction { origin, version, ops, .. })) =
             Command::decode(&bytes)
             && let Origin::Agent { name, from, to, .. } = origin
-            && name == agent
+            && whole_name(&name) == agent
             && (from..to).contains(&at)
         {
+            let (router, partition) = (Router::of(&state, agent), split_name(&name).1);
+            if let Some(change) = &cause
+                && let Some((_, effect)) = change.effects.iter().find(|(n, _)| *n == at.n)
+                && router.route(change, at.n, effect) != Some(partition)
+            {
+                continue;
+            }
+            let share = Some((router, partition));
             let told = |op: &Op| if let Op::Note { note } = op { time_in(note) } else { None };
             let time = ops.iter().find_map(told).unwrap_or(time);
             // Without a version, an idle agent has only moved its cursor.
-            let run = Run { index, version, time, handled: from..to, program, letter: None };
+            let run = Run { index, version, time, handled: from..to, share, program, letter: None };
             found = (version > 0).then_some(run);
         } else {
             continue;
@@ -90,6 +107,7 @@ pub(super) fn triggers(
     (agent, watches): (&str, &Watches),
     subjects: &Subjects,
     (from, last): (Position, Position),
+    share: Option<&(Router, u32)>,
 ) -> Result<Triggers, PastError> {
     let mut found = Triggers::default();
     let (mut state, mut commands) = match past.state_before(At::Index(from.index.saturating_sub(1)))
@@ -126,7 +144,9 @@ pub(super) fn triggers(
             let trigger = || trigger_of(&change, *n, effect, is_swi).0;
             if at == last {
                 (found.last, found.is_unwatched) = (Some(trigger()), !is_selected);
-            } else if is_selected {
+            } else if is_selected
+                && share.is_none_or(|(router, own)| router.route(&change, *n, effect) == Some(*own))
+            {
                 found.earlier.push(trigger());
             }
         }

@@ -82,7 +82,7 @@ impl Present {
         let forgotten = forgotten.flat_map(|(_, facts)| facts.facts_after(None));
         Self {
             index: state.index(),
-            cursor: agent.map(|it| it.cursor).unwrap_or_default(),
+            cursor: state.cursor_of(&name).unwrap_or_default(),
             letter: agent.and_then(|it| it.letters.get(&at).cloned()),
             name,
             forgotten: forgotten.map(|(_, fact)| fact.id.index).max(),
@@ -133,7 +133,9 @@ impl Scene {
 
     fn run(&self, past: &Past) -> Result<Option<Run>, ErrorBody> {
         let Present { name, letter, .. } = &self.now;
-        let from = |index: u64| recorded::run(past, name, self.at, index.saturating_sub(1));
+        let subjects = self.agent.space.subjects().get();
+        let from =
+            |index: u64| recorded::run(past, name, &subjects, self.at, index.saturating_sub(1));
         match (from(self.at.index), letter) {
             // A letter outlasts its event.
             (Err(PastError::Gone { .. }), Some(letter)) => from(letter.index).map_err(|e| {
@@ -166,8 +168,9 @@ impl Scene {
         let (watches, subjects) =
             (self.agent.status.watches().clone(), self.agent.space.subjects().get());
         let range = (run.map_or(at, |run| run.handled.start), at);
-        let found =
-            recorded::triggers(past, (name, &watches), &subjects, range).map_err(|e| e.body())?;
+        let share = run.and_then(|run| run.share.as_ref());
+        let found = recorded::triggers(past, (name, &watches), &subjects, range, share)
+            .map_err(|e| e.body())?;
         let may_watch = self.mentions("watch(") || self.mentions("changed(");
         let Some(last) = found.last.filter(|_| may_watch || !found.is_unwatched) else {
             let text = format!(

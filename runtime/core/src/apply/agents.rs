@@ -1,7 +1,7 @@
 //! The state of agents in a space: their holders, cursors and dead letters.
 
 use super::Outcome;
-use crate::command::{Claim, Declaration, MAX_LETTERS, Mode};
+use crate::command::{Claim, Declaration, Layout, MAX_LETTERS, Mode};
 use crate::kb::Position;
 use bytes::Bytes;
 use std::collections::BTreeMap;
@@ -10,8 +10,10 @@ use std::collections::BTreeMap;
 pub const MAX_AGENTS: usize = 4096;
 /// The maximum total size of the events of an agent's letters, in bytes. The newest letter is always kept.
 pub const MAX_LETTER_BYTES: usize = 4 << 20;
+/// The maximum number of an agent's earlier layouts that still matter.
+pub(super) const MAX_EARLIER_LAYOUTS: usize = 12;
 
-/// An agent.
+/// An agent, or a partition of one.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Agent {
     /// The node that holds it, if any.
@@ -32,6 +34,26 @@ pub struct Agent {
     pub(super) last: Option<(u64, Outcome)>,
     /// Its dead letters, by the position of the event.
     pub letters: BTreeMap<Position, DeadLetter>,
+    /// Its partitions.
+    pub partitioning: Partitioning,
+}
+
+/// How an agent's events are divided. The default is that of an agent without partitions.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Partitioning {
+    /// That of its program.
+    pub layout: Layout,
+    /// Whether its holder has claimed a partition for this program. Until then no other node may.
+    pub is_open: bool,
+    /// Earlier layouts, each with the last cursors of the main engine and of its partitions.
+    pub earlier: Vec<(Layout, Vec<Position>)>,
+}
+
+impl Partitioning {
+    /// Returns the position from which on nothing was handled under an earlier layout.
+    pub fn horizon(&self) -> Position {
+        self.earlier.iter().flat_map(|(_, cursors)| cursors).copied().max().unwrap_or_default()
+    }
 }
 
 impl Agent {
@@ -63,6 +85,15 @@ impl Agent {
             && self.program == claim.program
             && self.mode == claim.mode
             && self.declared == claim.declared
+            && self.partitioning.layout == claim.layout
+    }
+
+    /// Whether a letter of this size displaces no other.
+    pub(super) fn has_room_for_letter(&self, at: Position, len: usize) -> bool {
+        let others = self.letters.iter().filter(|(other, _)| **other != at);
+        let (count, bytes) =
+            others.fold((0, len), |(n, sum), (_, it)| (n + 1, sum + it.event.len()));
+        count == 0 || count < MAX_LETTERS && bytes <= MAX_LETTER_BYTES
     }
 
     /// Adds a letter, and removes the oldest ones beyond the limits.

@@ -1,8 +1,8 @@
 //! The commands of agents other than transactions: claims, letters and releases.
 
 use super::outcome::bound;
-use super::{Agent, DeadLetter, MAX_AGENTS, Outcome, Refusal, State};
-use crate::command::{Claim, Declaration, Letter};
+use super::{Agent, DeadLetter, Outcome, Refusal, State};
+use crate::command::{Claim, Declaration, Letter, split_name, whole_name};
 use crate::kb::key::Keyer;
 use crate::kb::{Indicator, MAX_KEYS, Position};
 use bytes::Bytes;
@@ -19,9 +19,14 @@ impl State {
             }
         } else if claim.after != 0 {
             return self.refused(Refusal::StaleEpoch);
-        } else if self.agents.len() >= MAX_AGENTS {
-            return self.refused(Refusal::Full(bound::AGENTS));
         }
+        if split_name(&claim.agent).1 > 0 {
+            return self.claim_partition(claim);
+        }
+        let (partitioning, cursor) = match self.partitioning_after(&claim) {
+            Ok(after) => after,
+            Err(why) => return self.refused(why),
+        };
         let declared = claim.declared.iter().map(|declaration| declaration.predicate.clone());
         if !self.has_room_for(claim.declared.len(), declared) {
             return self.refused(Refusal::Full(bound::PREDICATES));
@@ -45,16 +50,16 @@ impl State {
             mode: claim.mode,
             program: claim.program,
             declared: claim.declared,
-            // A new agent does not handle earlier events.
-            cursor: Position { index: self.index, n: 0 },
+            cursor,
             last: None,
             letters: BTreeMap::new(),
+            partitioning,
         };
+        if !new.partitioning.is_open {
+            self.renew_partitions(&claim.agent, &new);
+        }
         match self.agents.get_mut(&claim.agent) {
-            Some(agent) => {
-                let (cursor, letters) = (agent.cursor, std::mem::take(&mut agent.letters));
-                *agent = Agent { cursor, letters, ..new };
-            }
+            Some(agent) => *agent = Agent { letters: std::mem::take(&mut agent.letters), ..new },
             None => drop(self.agents.insert(claim.agent, new)),
         }
         Outcome::Committed(self.index)
@@ -86,19 +91,27 @@ impl State {
         if let Some(outcome) = self.check_agent(&name, epoch, seq, from, to) {
             return outcome;
         }
-        let outcome = Outcome::Committed(self.index);
-        let index = self.index;
-        if let Some(agent) = self.agents.get_mut(&name) {
+        let (index, mut outcome) = (self.index, self.refused(Refusal::Conflict(Vec::new())));
+        let position = match to.n.checked_sub(1) {
+            // A trigger without a position gets that of the letter.
+            _ if from >= to => Position { index, n: 0 },
+            // The event is the last one before the new cursor. It need not be the first one after the old cursor.
+            Some(n) => Position { n, ..to },
+            None => from,
+        };
+        // Another partition may have taken the last room since the sender has looked.
+        let fits = |it: &&mut Agent| {
+            it.partitioning.layout.count == 0 || it.has_room_for_letter(position, event.len())
+        };
+        if let Some(agent) = self.agents.get_mut(whole_name(&name)).filter(fits) {
             let event = Bytes::copy_from_slice(&event);
-            let position = match to.n.checked_sub(1) {
-                // A trigger without a position gets that of the letter.
-                _ if from >= to => Position { index, n: 0 },
-                // The event is the last one before the new cursor. It need not be the first one after the old cursor.
-                Some(n) => Position { n, ..to },
-                None => from,
-            };
             agent.add_letter(position, DeadLetter { event, reason, index, time });
-            agent.cursor = to;
+            outcome = Outcome::Committed(index);
+        }
+        if let Some(agent) = self.agents.get_mut(&name) {
+            if let Outcome::Committed(_) = outcome {
+                agent.cursor = to;
+            }
             agent.last = Some((seq, outcome.clone()));
         }
         outcome

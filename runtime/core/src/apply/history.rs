@@ -2,7 +2,7 @@
 
 use super::outcome::{Outcome, Refusal};
 use super::{Agent, State};
-use crate::command::{Exchange, Rewind};
+use crate::command::{Exchange, Rewind, partition_name};
 use std::collections::BTreeSet;
 
 impl State {
@@ -16,6 +16,10 @@ impl State {
             return self.refused(Refusal::Malformed);
         }
         let outcome = Outcome::Committed(self.index);
+        // Those of a new agent, which have not begun.
+        for n in 1..self.parts_of(name).count() as u32 {
+            self.agents.entry(partition_name(name, n)).and_modify(|it| it.cursor = *to);
+        }
         if let Some(agent) = self.agents.get_mut(name) {
             agent.cursor = *to;
             agent.last = Some((*seq, outcome.clone()));
@@ -41,7 +45,7 @@ impl State {
         let is_valid = predicates.iter().all(|(one, other)| one.arity == other.arity)
             && all.clone().all(|it| &*it.name != crate::agenda::PLANNED)
             && all.clone().collect::<BTreeSet<_>>().len() == 2 * predicates.len();
-        if !is_valid {
+        if !is_valid || self.is_partitioned(&agent.0) || self.is_partitioned(&with.0) {
             return self.refused(Refusal::Malformed);
         }
         let invariants = exchange.checked.as_ref().map(|_| crate::invariant::predicate());
@@ -74,6 +78,7 @@ impl State {
                 cursor: new.cursor,
                 last: None,
                 letters: new.letters.clone(),
+                partitioning: Default::default(),
             };
             self.agents.insert(name.clone(), taken);
         }

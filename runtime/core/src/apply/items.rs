@@ -1,11 +1,11 @@
 //! The encoding of a state except for facts and key versions, as items. They are the first ones of a snapshot, and are
 //! part of the digest. `commands.cddl` has the grammar.
 
-use super::agents::{Agent, DeadLetter};
+use super::agents::{Agent, DeadLetter, MAX_EARLIER_LAYOUTS, Partitioning};
 use super::membership::{write_member, write_removed, write_ticket};
 use super::sessions::Session;
 use super::{Module, Outcome, Queued, State};
-use crate::command::{Mode, Reservation, codec};
+use crate::command::{Layout, Mode, Reservation, codec};
 use crate::kb::key::Keyer;
 use crate::kb::{Indicator, MAX_ORDER};
 use crate::level::Level;
@@ -253,7 +253,8 @@ fn read_session(r: &mut Reader<'_>) -> Result<(u64, Session), Error> {
 }
 
 fn write_agent(w: &mut Writer, name: &str, agent: &Agent) {
-    w.array(9).text(name);
+    let is_partitioned = agent.partitioning != Partitioning::default();
+    w.array(9 + usize::from(is_partitioned)).text(name);
     match &agent.holder {
         Some(holder) => w.text(holder),
         None => w.null(),
@@ -269,10 +270,36 @@ fn write_agent(w: &mut Writer, name: &str, agent: &Agent) {
         }
         None => drop(w.null()),
     }
+    if is_partitioned {
+        write_partitioning(w, &agent.partitioning);
+    }
+}
+
+fn write_partitioning(w: &mut Writer, of: &Partitioning) {
+    of.layout.write(w.array(3));
+    w.bool(of.is_open).array(of.earlier.len());
+    for (layout, cursors) in &of.earlier {
+        layout.write(w.array(2));
+        w.array(cursors.len());
+        cursors.iter().for_each(|cursor| codec::write_position(w, *cursor));
+    }
+}
+
+fn read_partitioning(r: &mut Reader<'_>) -> Result<Partitioning, Error> {
+    r.array_of(3)?;
+    let (layout, is_open, mut earlier) = (Layout::read(r)?, r.bool()?, Vec::new());
+    for _ in 0..codec::array_up_to(r, MAX_EARLIER_LAYOUTS, "layouts")? {
+        r.array_of(2)?;
+        let layout = Layout::read(r)?;
+        r.array_of(1 + layout.count as usize)?;
+        let cursors = (0..=layout.count).map(|_| codec::read_position(r));
+        earlier.push((layout, cursors.collect::<Result<_, _>>()?));
+    }
+    Ok(Partitioning { layout, is_open, earlier })
 }
 
 fn read_agent(r: &mut Reader<'_>) -> Result<(String, Agent), Error> {
-    r.array_of(9)?;
+    let len @ (9 | 10) = r.array()? else { return Err(r.invalid("an agent of another length")) };
     let name = codec::read_name(r)?;
     let holder = if r.null() { None } else { Some(codec::read_name(r)?) };
     let (epoch, claimed_after) = (r.uint()?, r.uint()?);
@@ -286,8 +313,19 @@ fn read_agent(r: &mut Reader<'_>) -> Result<(String, Agent), Error> {
         Some((r.uint()?, Outcome::read(r)?))
     };
     let letters = BTreeMap::new();
-    let agent =
-        Agent { holder, epoch, claimed_after, mode, program, declared, cursor, last, letters };
+    let partitioning = if len == 10 { read_partitioning(r)? } else { Partitioning::default() };
+    let agent = Agent {
+        holder,
+        epoch,
+        claimed_after,
+        mode,
+        program,
+        declared,
+        cursor,
+        last,
+        letters,
+        partitioning,
+    };
     Ok((name, agent))
 }
 

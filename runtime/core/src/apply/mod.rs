@@ -23,6 +23,7 @@ mod key_versions;
 mod levels;
 mod membership;
 mod outcome;
+mod partitions;
 mod read;
 mod reservations;
 mod restore;
@@ -36,11 +37,11 @@ use crate::agenda::Agenda;
 pub use crate::change::{Change, Effect};
 pub use crate::command::MAX_ADMITTED;
 pub use crate::command::MAX_LETTERS;
-use crate::command::{ClientNumber, Command, Op, Origin, Transaction};
+use crate::command::{ClientNumber, Command, Op, Origin, Transaction, whole_name};
 use crate::invariant;
 use crate::kb::{Fact, Indicator, Kb, MAX_PREDICATES, Position};
 use crate::subject::FORGOTTEN;
-pub use agents::{Agent, DeadLetter, MAX_AGENTS, MAX_LETTER_BYTES};
+pub use agents::{Agent, DeadLetter, MAX_AGENTS, MAX_LETTER_BYTES, Partitioning};
 pub use answers::MAX_TOTAL_ANSWER_BYTES;
 use bytes::Bytes;
 pub use chain::{Chain, link, time_after};
@@ -341,7 +342,7 @@ impl State {
         from: Position,
         to: Position,
     ) -> Option<Outcome> {
-        let index = self.index;
+        let (index, may_skip) = (self.index, self.is_partitioned(name));
         let Some(agent) = self.agents.get_mut(name).filter(|agent| agent.is_held_in(epoch)) else {
             return Some(self.refused(Refusal::StaleEpoch));
         };
@@ -351,7 +352,10 @@ impl State {
             _ => {}
         }
         // A cursor must not skip future commands.
-        if agent.cursor == from && from <= to && to.index <= index {
+        if (agent.cursor == from || may_skip && agent.cursor < from)
+            && from <= to
+            && to.index <= index
+        {
             return None;
         }
         // Recorded, since the cursor may reach `from` later, and then a late copy must not commit.
@@ -374,7 +378,7 @@ impl State {
             return (Outcome::Committed(self.index), None);
         }
         let by = match &transaction.origin {
-            Origin::Agent { name, .. } => Some(name.clone()),
+            Origin::Agent { name, .. } => Some(whole_name(name).to_owned()),
             origin => {
                 let session = origin.session().and_then(|id| self.session(id));
                 session.map(|session| session.label.clone())

@@ -68,6 +68,7 @@ pub enum Refusal {
 pub(super) mod bound {
     pub(crate) const AGENTS: &str = "agents";
     pub(crate) const KEYS: &str = "keys of a predicate";
+    pub(crate) const LAYOUTS: &str = "changes of partitions that an agent has not caught up with";
     pub(crate) const MEMBERS: &str = "members";
     pub(crate) const MODULE_BYTES: &str = "bytes of modules";
     pub(crate) const MODULES: &str = "modules";
@@ -75,7 +76,7 @@ pub(super) mod bound {
     pub(crate) const RESERVATIONS: &str = "reservations";
     pub(crate) const TICKETS: &str = "tickets";
     pub(crate) const ALL: &[&str] =
-        &[AGENTS, KEYS, MEMBERS, MODULE_BYTES, MODULES, PREDICATES, RESERVATIONS, TICKETS];
+        &[AGENTS, KEYS, LAYOUTS, MEMBERS, MODULE_BYTES, MODULES, PREDICATES, RESERVATIONS, TICKETS];
 }
 
 const CONFLICT: u64 = 0;

@@ -4,6 +4,7 @@ mod agenda;
 mod history;
 mod on_commit;
 mod origins;
+mod partitions;
 mod read;
 mod snapshots;
 
@@ -140,6 +141,7 @@ fn reading(state: &State, key: i64) -> Draft {
 
 fn claim(agent: &str, after: u64) -> Claim {
     Claim {
+        layout: Default::default(),
         agent: agent.to_owned(),
         node: "n".to_owned(),
         program: [1; 32],

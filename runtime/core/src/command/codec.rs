@@ -2,9 +2,9 @@
 
 use super::{Admit, Checkpoint, Configure, Exchange, IssueTicket, MAX_PEER_BYTES, MAX_REVOKED};
 use super::{Claim, Command, Declaration, Letter, MAX_DECLARATIONS, MAX_MODULE_BYTES};
+use super::{Layout, MAX_PARTITIONS, MAX_RULE_BYTES, Recover, Rewind};
 use super::{MAX_ADMITTED, MAX_LETTERS, MAX_NAME_BYTES, MAX_REASON_BYTES};
 use super::{Mode, OnCommit, Op, Origin, Reservation, Transaction};
-use super::{Recover, Rewind};
 use crate::kb::{Indicator, MAX_KEYS, Position};
 use crate::level::Level;
 use bytes::Bytes;
@@ -150,8 +150,8 @@ impl Command {
                 Self::Unreserve { id: r.uint()?, seen: r.uint()? }
             }
             CLAIM => {
-                expect(7)?;
-                Self::Claim(read_claim(&mut r)?)
+                expect(len.clamp(7, 8))?;
+                Self::Claim(read_claim(&mut r, len == 8)?)
             }
             LETTER => {
                 expect(len.clamp(8, 9))?;
@@ -271,16 +271,26 @@ impl Command {
 }
 
 fn write_claim(w: &mut Writer, claim: &Claim) {
-    w.array(7).uint(CLAIM).text(&claim.agent).text(&claim.node).bytes(&claim.program);
+    let has_layout = claim.layout.count > 0;
+    w.array(7 + usize::from(has_layout)).uint(CLAIM);
+    w.text(&claim.agent).text(&claim.node).bytes(&claim.program);
     w.bool(claim.mode == Mode::Each).uint(claim.after);
     write_declared(w, &claim.declared);
+    if has_layout {
+        claim.layout.write(w);
+    }
 }
 
-fn read_claim(r: &mut Reader<'_>) -> Result<Claim, Error> {
+fn read_claim(r: &mut Reader<'_>, has_layout: bool) -> Result<Claim, Error> {
     let (agent, node, program) = (read_name(r)?, read_name(r)?, r.fixed()?);
     let mode = if r.bool()? { Mode::Each } else { Mode::One };
     let after = r.uint()?;
-    Ok(Claim { agent, node, program, mode, after, declared: read_declared(r)? })
+    let declared = read_declared(r)?;
+    let layout = if has_layout { Layout::read(r)? } else { Layout::default() };
+    if has_layout && layout.count == 0 {
+        return Err(r.invalid("a layout without partitions"));
+    }
+    Ok(Claim { agent, node, program, mode, after, declared, layout })
 }
 
 pub(crate) fn write_declared(w: &mut Writer, declared: &[Declaration]) {
@@ -407,4 +417,22 @@ pub(crate) fn read_term(r: &mut Reader<'_>, bytes: &Bytes) -> Result<Bytes, Erro
     let from = r.position();
     r.item()?;
     Ok(bytes.slice(from..r.position()))
+}
+
+impl Layout {
+    pub(crate) fn write(&self, w: &mut Writer) {
+        w.array(3).uint(self.count.into()).bytes(&self.rule).bytes(&self.files);
+    }
+
+    pub(crate) fn read(r: &mut Reader<'_>) -> Result<Self, Error> {
+        r.array_of(3)?;
+        let count @ 0..=MAX_PARTITIONS = r.uint32()? else {
+            return Err(r.invalid("too many partitions"));
+        };
+        Ok(Self {
+            count,
+            rule: read_bytes(r, MAX_RULE_BYTES, "bytes of a rule")?,
+            files: r.fixed()?,
+        })
+    }
 }

@@ -20,6 +20,7 @@ impl Command {
             }
             Self::Exchange(it) if it.checked.is_some() => Level::SECOND,
             Self::Letter(it) if it.time.is_some() => Level::SECOND,
+            Self::Claim(it) if it.layout.count > 0 => Level::SECOND,
             Self::OpenSession { .. }
             | Self::Transact(_)
             | Self::Claim(_)

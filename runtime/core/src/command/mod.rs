@@ -8,6 +8,7 @@ mod checkpoint;
 pub(crate) mod codec;
 mod draft;
 mod history;
+mod layout;
 mod levels;
 mod membership;
 mod on_commit;
@@ -27,6 +28,7 @@ pub use checkpoint::{Checkpoint, MAX_SIGNATURE_BYTES, Mark, Signature};
 pub use codec::MAX_COMMAND_BYTES;
 pub use draft::Draft;
 pub use history::{Exchange, Rewind};
+pub use layout::{Layout, MAX_PARTITIONS, MAX_RULE_BYTES, partition_name, split_name, whole_name};
 pub use membership::{
     Admit, Configure, IssueTicket, MAX_ADMITTED, MAX_PEER_BYTES, MAX_REVOKED, Recover,
 };
@@ -196,7 +198,7 @@ pub enum Origin {
         epoch: u64,
         /// The holder's number for the transaction, counted from 1 in each epoch.
         seq: u64,
-        /// The expected cursor.
+        /// The expected cursor. With partitions it may be a later position: that of the first trigger.
         from: Position,
         /// The new cursor; equal to `from` if the transaction handles no event with a position.
         to: Position,
@@ -308,6 +310,8 @@ pub struct Claim {
     pub after: u64,
     /// The predicates that the program declares replicated.
     pub declared: Vec<Declaration>,
+    /// Its partitions. The claim of one of them has neither these nor declarations.
+    pub layout: Layout,
 }
 
 /// A predicate that a program declares replicated.

@@ -91,6 +91,7 @@ fn claim() -> impl Strategy<Value = Claim> {
     let mode = any::<bool>().prop_map(|each| if each { Mode::Each } else { Mode::One });
     (label(), label(), any::<[u8; 32]>(), mode, any::<u64>(), vec(declaration, 0..4)).prop_map(
         |(agent, node, program, mode, after, declared)| Claim {
+            layout: Default::default(),
             agent,
             node,
             program,
@@ -437,7 +438,15 @@ fn what_passes_a_bound_is_refused_by_name() {
     };
     let claim = |declared| {
         let (agent, node) = ("a".to_owned(), "n".to_owned());
-        Command::Claim(Claim { agent, node, program: [0; 32], mode: Mode::One, after: 0, declared })
+        Command::Claim(Claim {
+            agent,
+            node,
+            program: [0; 32],
+            mode: Mode::One,
+            after: 0,
+            layout: Default::default(),
+            declared,
+        })
     };
     let position = Position::default();
     let letter = |reason: usize| {

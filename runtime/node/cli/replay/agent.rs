@@ -154,7 +154,7 @@ impl Replay {
             let mut agents = std::collections::BTreeSet::new();
             for_each_command(source, file.as_deref(), |_, _, _, command| {
                 if let Ok(Command::Claim(claim)) = Command::decode(command) {
-                    agents.insert(claim.agent);
+                    agents.insert(synod_core::command::whole_name(&claim.agent).to_owned());
                 }
                 Ok(true)
             })?;

@@ -7,7 +7,7 @@ use bytes::Bytes;
 use std::sync::Arc;
 use synod_api::{LogEffect, LogEntry, rfc3339};
 use synod_core::apply::{Applied, Effect, Outcome, State};
-use synod_core::command::{Command, Mode, Origin};
+use synod_core::command::{Command, Mode, Origin, split_name};
 use synod_core::kb::Indicator;
 use synod_core::subject::Subjects;
 use synod_term::shape;
@@ -150,7 +150,10 @@ pub(super) fn describe_command(
             let node = &claim.node;
             // A claim returns the epoch, which is not the index of an equal command.
             entry.first = None;
-            entry.what = Some(format!("held by {node}, mode {mode}"));
+            entry.what = Some(match claim.layout.count {
+                0 => format!("held by {node}, mode {mode}"),
+                count => format!("held by {node}, {count} partitions"),
+            });
             of_agent(entry, claim.agent);
         }
         Command::Letter(letter) => {
@@ -252,6 +255,9 @@ pub(super) fn describe_command(
 }
 
 fn of_agent(entry: &mut LogEntry, agent: String) {
-    entry.by.clone_from(&agent);
-    entry.agent = Some(agent);
+    let (whole, partition) = split_name(&agent);
+    if partition > 0 {
+        entry.what = entry.what.take().map(|what| format!("partition {partition}: {what}"));
+    }
+    (entry.by, entry.agent) = (whole.to_owned(), Some(whole.to_owned()));
 }

@@ -127,6 +127,7 @@ pub(crate) struct Agreed {
 pub(crate) fn beginning() -> Vec<Step> {
     let open = Command::OpenSession { label: "a client".to_owned(), nonce: [0; 16] };
     let claim = Claim {
+        layout: Default::default(),
         agent: "a".to_owned(),
         node: "x".to_owned(),
         program: [0; 32],
@@ -286,6 +287,7 @@ fn claim() -> impl Strategy<Value = Claim> {
         0..3,
     );
     (agent(), 0..2u8, any::<bool>(), declared).prop_map(|(agent, n, is_each, declared)| Claim {
+        layout: Default::default(),
         agent,
         node: format!("node {n}"),
         program: [n; 32],

@@ -49,7 +49,7 @@ impl World {
         }
     }
 
-    fn add_machine(&mut self, m: u64) {
+    pub(crate) fn add_machine(&mut self, m: u64) {
         let machine = Machine {
             peer: Bytes::from(format!("peer {m}")),
             disk: SimDisk::new(self.rng.number()),

@@ -184,6 +184,11 @@ pub(crate) struct World {
 
 impl World {
     pub(crate) fn new(seed: u64) -> Self {
+        Self::after_boots(seed, 0)
+    }
+
+    /// As if so many processes had been started before. The first two are of an older build.
+    pub(crate) fn after_boots(seed: u64, boots: u64) -> Self {
         let mut world = Self {
             rng: Rng::new(seed),
             now: Time::ZERO,
@@ -192,7 +197,7 @@ impl World {
             busy: BTreeSet::new(),
             machines: BTreeMap::new(),
             clients: (0..CLIENTS).map(|_| Client::default()).collect(),
-            boots: 0,
+            boots,
             requests: BTreeMap::new(),
             last_request: 0,
             cuts: BTreeSet::new(),

@@ -20,12 +20,14 @@ pub use engine::Program;
 use modules::Modules;
 pub use run::{Comparison, Line, Mark};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::ops::Range;
 use std::sync::Arc;
+use synod_agent_core::partitions::Router;
 use synod_agent_core::{Watches, trigger_of};
 use synod_api::EngineKind;
 use synod_core::agenda::{result_in, time_in};
 use synod_core::apply::{Change, Effect, Outcome, State};
-use synod_core::command::{Command, Exchange, Origin, Record};
+use synod_core::command::{Command, Exchange, Origin, Record, split_name, whole_name};
 use synod_core::invariant;
 use synod_core::kb::{Kb, Position};
 use synod_core::subject::{FORGOTTEN, KeyId, Opened, find_keys, number_in};
@@ -51,7 +53,9 @@ pub struct Replay {
     is_claimed: bool,
     /// The engine of the last claim.
     recorded: EngineKind,
+    /// The earliest one of its partitions. One engine replays them all, in the order of their commits.
     cursor: Position,
+    router: Router,
     /// The position of the newest event.
     last_event: Option<Position>,
     watches: Watches,
@@ -134,6 +138,7 @@ impl Replay {
             is_claimed: false,
             recorded: EngineKind::default(),
             cursor: Position::default(),
+            router: Router::default(),
             last_event: None,
             watches: Watches::default(),
             modules: Modules::default(),
@@ -242,9 +247,9 @@ impl Replay {
 
     /// Whether a run has handled an event that nobody can read any more. It has passed over those that were forgotten at its
     /// version, as the replay does.
-    fn has_handled_forgotten(&self, to: Position, version: u64) -> bool {
+    fn has_handled_forgotten(&self, handled: &Range<Position>, version: u64) -> bool {
         let was_gone = |key: &KeyId| self.destroyed.get(key).is_some_and(|at| *at <= version);
-        let mut events = self.forgotten.range(self.cursor..).take_while(|(at, _)| **at < to);
+        let mut events = self.forgotten.range(handled.clone());
         events.any(|(_, keys)| !keys.iter().any(was_gone))
     }
 
@@ -278,11 +283,10 @@ impl Replay {
         command: Command,
         change: Option<&Change>,
     ) -> Result<Option<Comparison>, ReplayError> {
-        let (version, to, mut record) = match command {
+        let (name, version, handled, mut record) = match command {
             Command::Claim(claim) if claim.agent == self.agent => {
-                if let Some(agent) = self.state.agents().get(&self.agent) {
-                    self.cursor = agent.cursor;
-                }
+                self.cursor = self.state.cursor_of(&self.agent).unwrap_or(self.cursor);
+                self.router = Router::of(&self.state, &self.agent);
                 self.watches = Watches::default();
                 let recorded = engine_in(&claim.program);
                 self.engine.take_if(|_| recorded != self.recorded);
@@ -299,21 +303,22 @@ impl Replay {
                 self.modules.publish(name, text, index, self.cursor.index);
                 return Ok(None);
             }
-            Command::Letter(letter) if letter.agent == self.agent => {
-                (index - 1, letter.to, Record::default())
+            Command::Letter(letter) if whole_name(&letter.agent) == self.agent => {
+                (letter.agent, index - 1, letter.from..letter.to, Record::default())
             }
             Command::Transact(transaction) => match transaction.origin {
-                Origin::Agent { name, to, record, .. } if name == self.agent => {
-                    (transaction.version, to, record)
+                Origin::Agent { name, from, to, record, .. } if whole_name(&name) == self.agent => {
+                    (name, transaction.version, from..to, record)
                 }
                 _ => return Ok(None),
             },
             _ => return Ok(None),
         };
         self.knows_sent |= !record.sent.is_empty();
-        let is_known = self.open_record(&mut record) && !self.has_handled_forgotten(to, version);
-        let triggers = self.triggers(to, &record);
-        self.pass(to);
+        let is_known =
+            self.open_record(&mut record) && !self.has_handled_forgotten(&handled, version);
+        let triggers = self.triggers(split_name(&name).1, &handled, &record);
+        self.pass(self.state.cursor_of(&self.agent).unwrap_or(handled.end));
         // What the agent did about a subject that is forgotten cannot be done again.
         self.counts.left_out += u64::from(!is_known);
         if triggers.is_empty() || !is_known {
@@ -341,17 +346,19 @@ impl Replay {
         Ok(Some(compared))
     }
 
-    /// Returns the triggers of a run that moved the cursor to `to`.
-    fn triggers(&self, to: Position, record: &Record) -> Vec<Trigger> {
+    /// Returns the triggers of a run that moved the cursor of a partition over some positions.
+    fn triggers(&self, partition: u32, handled: &Range<Position>, record: &Record) -> Vec<Trigger> {
         let unpositioned = record.triggers.iter().map(|term| match Term::decode(term) {
             Ok(Term::Atom(name)) if &*name == "start" => Trigger::Start,
             _ => Trigger::Recorded { term: term.to_vec(), time: None },
         });
         let mut triggers: Vec<Trigger> = unpositioned.collect();
-        for change in &self.waiting {
+        let first = self.waiting.partition_point(|it| it.index < handled.start.index);
+        for change in self.waiting.range(first..).take_while(|it| it.index <= handled.end.index) {
             for (n, effect) in &change.effects {
                 let at = Position { index: change.index, n: *n };
-                if at >= self.cursor && at < to {
+                if handled.contains(&at) && self.router.route(change, *n, effect) == Some(partition)
+                {
                     triggers.extend(self.trigger(change, at, effect));
                 }
             }

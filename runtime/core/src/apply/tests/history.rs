@@ -16,6 +16,7 @@ fn q(key: i64, value: i64) -> Bytes {
 fn claim(name: &str, after: u64) -> Command {
     let declaration = |predicate| Declaration { predicate, keys: vec![2] };
     Command::Claim(Claim {
+        layout: Default::default(),
         agent: name.to_owned(),
         node: "n".to_owned(),
         program: [name.as_bytes()[0]; 32],

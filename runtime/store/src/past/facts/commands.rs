@@ -10,7 +10,7 @@ use std::sync::Arc;
 use synod_api::hex::hex;
 use synod_api::{HandledEvent, Handler, LogEffect, LogEntry, rfc3339};
 use synod_core::apply::Chain;
-use synod_core::command::{Command, Op, Origin};
+use synod_core::command::{Command, Op, Origin, whole_name};
 use synod_core::kb::Position;
 
 /// The maximum number of events that an entry names as what it handled. An agent handles up to 256 together.
@@ -154,9 +154,11 @@ impl Log {
             return Ok(handler.clone());
         }
         let handler = match self.command(epoch)? {
-            Some(Command::Claim(claim)) if claim.agent == agent => {
-                Some(Handler { agent: claim.agent, node: claim.node, program: hex(&claim.program) })
-            }
+            Some(Command::Claim(claim)) if claim.agent == agent => Some(Handler {
+                agent: whole_name(agent).to_owned(),
+                node: claim.node,
+                program: hex(&claim.program),
+            }),
             _ => None,
         };
         self.handlers.insert(epoch, handler.clone());
@@ -186,7 +188,7 @@ impl Log {
                         continue;
                     }
                     let by = match &transaction.origin {
-                        Origin::Agent { name, .. } => name.clone(),
+                        Origin::Agent { name, .. } => whole_name(name).to_owned(),
                         origin => {
                             let id = origin.session().unwrap_or_default();
                             self.label(id)?.unwrap_or_else(|| format!("session {id}"))

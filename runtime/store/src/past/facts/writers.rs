@@ -10,7 +10,7 @@ use std::sync::Arc;
 use synod_api::{HandledEvent, REBUILD_SUFFIX, Writing, rfc3339};
 use synod_core::agenda::result_in;
 use synod_core::apply::State;
-use synod_core::command::{Command, Op, Origin, Transaction};
+use synod_core::command::{Command, Op, Origin, Transaction, whole_name};
 use synod_core::kb::Position;
 
 /// The most commands that are searched for the events of one run: twice what the cursor of an idle agent may lag.
@@ -58,7 +58,7 @@ impl Writers {
         };
         let handled = match letter {
             Some(at) => vec![at],
-            None => self.triggers(&name, from, to)?,
+            None => self.triggers(whole_name(&name), from, to)?,
         };
         if let [only] = *handled {
             writing.event = self.event(only)?;
@@ -92,7 +92,7 @@ impl Writers {
 
     fn name(&mut self, origin: &Origin) -> Result<String, PastError> {
         if let Origin::Agent { name, .. } = origin {
-            return Ok(name.clone());
+            return Ok(whole_name(name).to_owned());
         }
         let id = origin.session().unwrap_or_default();
         let older = || Some(self.oldest.as_ref()?.session(id)?.label.clone());

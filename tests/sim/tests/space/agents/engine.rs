@@ -48,6 +48,8 @@ pub(super) struct Engine {
     pub(super) is_hung: bool,
     /// Whether its handlers use schedules and activities.
     pub(super) plans: bool,
+    /// Whether they leave watches and timers alone, as partitions have to.
+    pub(super) is_plain: bool,
     batch: u64,
     first: u32,
     /// What is left of the batch.
@@ -108,7 +110,10 @@ impl Engine {
                 }
                 break;
             }
-            list.handle(trigger, at, now);
+            match at.filter(|_| self.is_plain) {
+                Some(at) => list.note(at),
+                None => list.handle(trigger, at, now),
+            }
             list.ops.extend(
                 at.filter(|_| self.plans).and_then(|at| super::agenda::planned_at(at, now)),
             );

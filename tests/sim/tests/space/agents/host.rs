@@ -2,6 +2,7 @@
 
 use super::engine::{Engine, position_of};
 use super::oracle::Oracle;
+use super::partitions::{Partitions, layout};
 use crate::clients::Requester;
 use crate::node::Running;
 use crate::shell::Completion;
@@ -11,13 +12,14 @@ use std::collections::VecDeque;
 use std::rc::Rc;
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
+use synod_agent_core::partitions::Seat;
 use synod_agent_core::{
     Action, Agent, Answer, Input, Mailbox, Note, Order, Program, Question, Settings, Standing,
     Tenure, Unread, Verdict, View, letters_of,
 };
 use synod_api::{AgentOptions, Code, error};
 use synod_core::apply::Outcome;
-use synod_core::command::{Command, Mode};
+use synod_core::command::{Command, Mode, partition_name};
 use synod_core::kb::Position;
 use synod_core::subject::Subjects;
 use synod_core::time::Time;
@@ -33,11 +35,20 @@ pub(super) struct Host {
     agent: Agent<Rc<()>>,
     pub(super) shell: Shell,
     pub(super) agenda: super::agenda::Driver,
+    pub(super) partitions: Partitions,
 }
 
 #[derive(Default)]
 pub(super) struct Shell {
     m: u64,
+    /// That of the agent or the partition.
+    name: String,
+    /// The programs of its engine and of the fresh one.
+    pub(super) program: Option<Program>,
+    loaded: Option<Program>,
+    /// The last epoch in which it was held, and the last in which it has got to the log.
+    pub(super) epoch: u64,
+    pub(super) begun: u64,
     pub(super) boot: u64,
     /// Each open request has a copy.
     pub(super) client: Rc<()>,
@@ -61,7 +72,8 @@ pub(super) struct Shell {
     pub(super) is_paused: bool,
 }
 
-fn program(version: u8) -> Program {
+pub(super) fn program(world: &World) -> Program {
+    let version = world.agents.version;
     let (hash, mode, declared) = ([version; 32], Mode::One, Vec::new());
     let (records, letters) = (version % 3 == 2, version.is_multiple_of(2));
     Program {
@@ -70,6 +82,7 @@ fn program(version: u8) -> Program {
         files: Arc::default(),
         mode,
         declared,
+        layout: world.agents.oracle.router.as_ref().map(|_| layout(version)).unwrap_or_default(),
         records,
         letters,
         events: true,
@@ -81,20 +94,28 @@ impl Host {
     pub(super) fn new(
         m: u64,
         run: &Running,
-        version: u8,
+        program: Program,
         shared: Option<[u8; 32]>,
+        seat: Option<(u32, &Seat)>,
         now: Time,
     ) -> Self {
         let options = AgentOptions { max_time_ms: 10, pause_after: Some(3), ..Default::default() };
         let settings = Settings { name: AGENT.to_owned(), options, shared, ..Settings::default() };
+        let (n, epoch, module) =
+            seat.map_or((0, 0, run.state().index()), |(n, it)| (n, it.epoch, it.cursor.index - 1));
+        let name = partition_name(AGENT, n);
         let tenure =
-            Tenure { agent: AGENT.to_owned(), node: format!("node {m}"), ..Tenure::default() };
-        let engine = Some(Engine::new(run.state().index(), run.state().index()));
-        let shell = Shell { m, boot: run.shell.boot, engine, ..Shell::default() };
+            Tenure { agent: name.clone(), epoch, node: format!("node {m}"), ..Tenure::default() };
+        let engine = Some(Engine::new(run.state().index(), module));
+        let mut shell = Shell { m, name, boot: run.shell.boot, engine, ..Shell::default() };
+        shell.program = Some(program.clone());
+        // A partition has its claim to make, and waits for nothing.
+        shell.inputs.extend(seat.map(|_| Input::Changed));
         Self {
-            agent: Agent::new(settings, program(version), tenure, now),
+            agent: Agent::new(settings, program, tenure, now),
             shell,
             agenda: Default::default(),
+            partitions: Partitions::default(),
         }
     }
 
@@ -135,6 +156,7 @@ impl Shell {
 
     fn background(&mut self, world: &mut World) -> Option<Input<Rc<()>>> {
         if let Some((_, program)) = self.loading.take_if(|(at, _)| *at <= world.now) {
+            self.loaded = Some(program.clone());
             let broken = error(Code::Program, "it does not load");
             return Some(Input::Loaded(if world.by_chance(8) { Err(broken) } else { Ok(program) }));
         }
@@ -150,7 +172,8 @@ impl Shell {
     fn decided(&mut self, world: &World, completion: Completion, is_claim: bool) -> Option<Answer> {
         Some(match completion {
             Completion::Applied(Outcome::Committed(epoch)) if is_claim => {
-                self.claimed_at = self.view(world)?.run.state().agents()[AGENT].cursor;
+                let known = self.view(world)?.run.state().agents().get(&self.name);
+                self.claimed_at = known.map(|it| it.cursor).unwrap_or_default();
                 Answer::Claim(Ok((epoch, self.claimed_at)))
             }
             why if is_claim => {
@@ -182,7 +205,7 @@ impl Shell {
     fn hear_engine(&mut self, world: &mut World) -> Option<Input<Rc<()>>> {
         let plans = self.view(world)?.has_second_level() && world.now < LAST;
         let engine = self.engine.as_mut().expect("it listens to no engine");
-        engine.plans = plans;
+        (engine.plans, engine.is_plain) = (plans, world.agents.oracle.router.is_some());
         let step = || engine.step(world.now.as_micros(), &mut world.rng);
         Some(self.is_killed.take().map(Err).or_else(step)?.map_or_else(Input::Died, Input::Frame))
     }
@@ -197,11 +220,15 @@ impl Shell {
             Action::FindLogEnd(at) => self.log_end = Some((at, 0, Time::ZERO)),
             Action::Load { begins_at, .. } => {
                 let ready = world.now + Duration::from_millis(world.rng.below(60));
-                self.loading = Some((ready, program(world.agents.version)));
+                let kept = self.program.clone().filter(|_| self.name != AGENT);
+                self.loading = Some((ready, kept.unwrap_or_else(|| program(world))));
                 let module = begins_at.and_then(|first| first.checked_sub(1));
                 self.fresh = Some(Engine::new(applied, module.unwrap_or(applied)));
             }
-            Action::Adopt => self.engine = Some(self.fresh.take().expect("no engine has loaded")),
+            Action::Adopt => {
+                self.engine = Some(self.fresh.take().expect("no engine has loaded"));
+                self.program = self.loaded.take();
+            }
             Action::Discard => (self.loading, self.fresh) = (None, None),
             Action::Kill => {
                 let triggers = self.engine.take().map(|engine| engine.triggers).unwrap_or_default();
@@ -213,10 +240,14 @@ impl Shell {
             Action::Perform(frame::Effect::Send { term, .. }) => world.agents.oracle.sent(&term),
             Action::Reset => self.mailbox.lock().unwrap().restart(),
             Action::Release(epoch, claim) => {
-                let release = Command::Release { agent: AGENT.to_owned(), epoch };
+                let release = Command::Release { agent: self.name.clone(), epoch };
                 world.propose_as_admin(self.m, claim.map_or(release, Command::Claim).encode());
             }
-            Action::Note(Note::Shared(hash)) => drop(world.agents.shared.insert(self.m, hash)),
+            Action::Note(Note::Held(epoch)) => self.epoch = epoch,
+            Action::Note(Note::Reached(_)) => self.begun = self.epoch,
+            Action::Note(Note::Shared(hash)) if self.name == AGENT => {
+                world.agents.shared.insert(self.m, hash);
+            }
             Action::Note(Note::Paused(_)) => {
                 self.is_paused = true;
                 world.checker.count("agents paused", 1);
@@ -258,7 +289,9 @@ impl Shell {
         let (applied, oracle) = (view.applied(), view.oracle);
         Some(match question {
             Question::Standing => {
-                Answer::Standing(Standing::of(view.run.state(), AGENT, |at| at >= self.first_kept))
+                Answer::Standing(Standing::of(view.run.state(), &self.name, |at| {
+                    at >= self.first_kept
+                }))
             }
             Question::Letters(only) => Answer::Letters(letters_of(view.run.state(), AGENT, only)),
             Question::Changes(after) if after + 1 < self.first_kept => {
@@ -272,7 +305,7 @@ impl Shell {
             Question::NewerModule => {
                 Answer::NewerModule(oracle.module_in(self.engine.as_ref()?.module, applied))
             }
-            Question::FileHash => Answer::FileHash(Some(program(world.agents.version).hash)),
+            Question::FileHash => Answer::FileHash(Some(program(world).hash)),
             Question::Turn(_, conflict) => {
                 world.checker.count("conflicts of handlers", conflict.is_some().into());
                 Answer::Turn(Ok(None))

@@ -7,16 +7,17 @@ mod agenda;
 mod engine;
 mod host;
 mod oracle;
+mod partitions;
 
 use crate::shell::Completion;
 use crate::world::{Event, LAST, World};
-use host::{AGENT, Host};
+use host::{AGENT, Host, program};
 use oracle::Oracle;
 use std::collections::BTreeMap;
 use std::rc::Rc;
 use std::time::Duration;
 use synod_agent_core::{Input, LoadReason, Release, Request};
-use synod_core::command::Command;
+use synod_core::command::{Command, partition_name};
 use synod_core::order::Role;
 use synod_prolog::Death;
 
@@ -33,6 +34,8 @@ pub(crate) struct Agents {
     shared: BTreeMap<u64, [u8; 32]>,
     /// Whether people have had all nodes load the last version.
     is_deployed: bool,
+    /// The node that is kept from running the agent, and where the partitions were before.
+    lost: Option<(u64, Vec<u64>)>,
 }
 
 impl World {
@@ -55,6 +58,9 @@ impl World {
         let Some(mut host) = self.agents.hosts.remove(&m) else { return };
         if (0..=self.rng.below(8)).try_for_each(|_| host.step(self)).is_some() {
             host.agenda.step(self, m);
+            host.partitions
+                .here
+                .retain(|_, it| (0..=self.rng.below(8)).try_for_each(|_| it.step(self)).is_some());
             self.agents.hosts.insert(m, host);
             let pause = 1 + self.rng.below(if self.machines[&m].is_slow { 40_000 } else { 8_000 });
             self.plan(pause, Event::Agent(m));
@@ -66,13 +72,22 @@ impl World {
         self.plan(200_000, Event::Agents);
         let deploys = self.now + Duration::from_secs(10) > LAST
             && !std::mem::replace(&mut self.agents.is_deployed, true);
+        if deploys && self.agents.oracle.router.is_some() {
+            self.agents.version =
+                (self.agents.version + 1).next_multiple_of(partitions::LAYOUTS.len() as u8);
+        }
+        self.lose_a_node();
         for m in self.machines.keys().copied().collect::<Vec<_>>() {
+            if self.agents.lost.as_ref().is_some_and(|(lost, _)| *lost == m) {
+                self.release_agent(m);
+                continue;
+            }
+            self.tend_partitions(m);
             let Some(run) = &self.machines[&m].run else { continue };
             let Some(host) = self.agents.hosts.get(&m) else {
                 let shared = self.agents.shared.get(&m).copied();
-                self.agents
-                    .hosts
-                    .insert(m, Host::new(m, run, self.agents.version, shared, self.now));
+                let host = Host::new(m, run, program(self), shared, None, self.now);
+                self.agents.hosts.insert(m, host);
                 self.plan(0, Event::Agent(m));
                 continue;
             };
@@ -110,6 +125,7 @@ impl World {
             23..27 => {
                 shell.disk_low_until = self.now + Duration::from_millis(self.rng.below(1_500))
             }
+            27..31 if self.agents.oracle.router.is_some() => self.agents.version += 1,
             27..31 => shell.first_kept = state.index(),
             31..45 => self.ask_agent(m, Request::Retry(positions)),
             45..50 => {
@@ -129,13 +145,19 @@ impl World {
 
     /// A leader releases the agent if its holder is gone, or seems so.
     fn release_agent(&mut self, m: u64) {
-        let is_mistaken = self.by_chance(10);
+        let count = if self.agents.oracle.router.is_some() { 16 } else { 0 };
+        (0..=count).for_each(|n| self.release_partition(m, n));
+    }
+
+    fn release_partition(&mut self, m: u64, n: u32) {
+        let (is_mistaken, name) =
+            (self.by_chance(if n == 0 { 10 } else { 50 }), partition_name(AGENT, n));
         let leader = self.machines[&m].run.as_ref().filter(|run| run.role() == Role::Leader);
-        let Some(agent) = leader.and_then(|run| run.state().agents().get(AGENT)) else { return };
+        let Some(agent) = leader.and_then(|run| run.state().agents().get(&name)) else { return };
         let Some(holder) = &agent.holder else { return };
         let is_it = |it: &u64| *holder == format!("node {it}") && !self.cuts.contains(&(*it, m));
         if is_mistaken || !self.agents.hosts.keys().any(is_it) {
-            let release = Command::Release { agent: AGENT.to_owned(), epoch: agent.epoch };
+            let release = Command::Release { agent: name, epoch: agent.epoch };
             self.propose_as_admin(m, release.encode());
         }
     }

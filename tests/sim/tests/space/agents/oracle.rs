@@ -7,8 +7,9 @@ use crate::clients::arguments;
 use bytes::Bytes;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
-use synod_core::apply::{Change, Effect, Outcome};
-use synod_core::command::{Command, Letter, Op, Origin, Transaction};
+use synod_agent_core::partitions::Router;
+use synod_core::apply::{Change, Effect, Outcome, Partitioning};
+use synod_core::command::{Command, Letter, Op, Origin, Transaction, split_name};
 use synod_core::kb::Position;
 use synod_core::time::Time;
 use synod_prolog::frame::Trigger;
@@ -26,6 +27,12 @@ pub(crate) struct Oracle {
     /// The changes of the log, up to `last`.
     pub(super) changes: BTreeMap<u64, Arc<Change>>,
     last: u64,
+    /// With partitions: the router of the last claim, which knows of no earlier one; whose command is being checked; and the
+    /// last position that is handled.
+    pub(super) router: Option<Router>,
+    layout: synod_core::command::Layout,
+    partition: u32,
+    newest: Position,
     /// The node of the last claim.
     holder: Option<String>,
     watching: BTreeSet<Option<String>>,
@@ -59,15 +66,28 @@ impl Oracle {
                 self.promised.committed(now.as_micros(), checker, transaction);
             }
             match command {
+                Some(Command::Claim(claim)) if split_name(&claim.agent).1 > 0 => {
+                    checker.count("partitions claimed", 1)
+                }
                 Some(Command::Claim(claim)) => {
+                    if claim.layout != self.layout {
+                        let is_ahead = self.due.front().is_some_and(|due| due.at < self.newest);
+                        checker.count("layouts changed with events ahead", is_ahead.into());
+                        self.layout = claim.layout.clone();
+                        self.router = Some(Router::new(Partitioning {
+                            layout: claim.layout,
+                            ..Default::default()
+                        }));
+                    }
                     let is_same = self.holder.replace(claim.node) == self.holder;
                     checker.count(if is_same { "claims by the holder" } else { "takeovers" }, 1);
                 }
                 Some(Command::Transact(Transaction {
-                    origin: Origin::Agent { to, letter, .. },
+                    origin: Origin::Agent { name, to, letter, .. },
                     ops,
                     ..
                 })) => {
+                    self.partition = split_name(&name).1;
                     ops.iter().for_each(|op| self.wrote(checker, op, letter));
                     self.pass(to);
                 }
@@ -83,7 +103,7 @@ impl Oracle {
             let is_event = match effect {
                 _ if effect.is_trigger() => true,
                 Effect::Asserted { predicate, .. } | Effect::Retracted { predicate, .. }
-                    if &*predicate.name == WATCHED =>
+                    if &*predicate.name == WATCHED && self.router.is_none() =>
                 {
                     false
                 }
@@ -120,6 +140,7 @@ impl Oracle {
     }
 
     fn set_aside(&mut self, checker: &mut Checker, letter: &Letter) {
+        self.partition = split_name(&letter.agent).1;
         if let Some(at) = position_in(&letter.event) {
             let deaths = self.deaths.get(&at).copied().unwrap_or(0);
             assert!(
@@ -138,7 +159,8 @@ impl Oracle {
     /// Checks that a trigger is the next one. Returns whether it is an event.
     fn take(&mut self, at: Position) -> bool {
         self.pass(at);
-        let due = self.due.pop_front().filter(|due| due.at == at);
+        self.newest = self.newest.max(at);
+        let due = self.next_before(Position { n: at.n + 1, ..at });
         let due = due.unwrap_or_else(|| panic!("{at} is handled twice, or out of order"));
         assert!(due.is_event || self.watching.contains(&self.holder), "{at} is not watched");
         due.is_event
@@ -146,12 +168,29 @@ impl Oracle {
 
     /// Checks that nothing before a position is left to handle.
     fn pass(&mut self, to: Position) {
-        while let Some(due) = self.due.pop_front_if(|due| due.at < to) {
+        while let Some(due) = self.next_before(to) {
             assert!(
                 !due.is_event && !self.watching.contains(&self.holder),
                 "{due:?} is passed over"
             );
         }
+    }
+
+    fn next_before(&mut self, end: Position) -> Option<Due> {
+        let mut before = self.due.iter().take_while(|due| due.at < end);
+        let n = before.position(|due| self.partition_of(due.at) == self.partition)?;
+        self.due.remove(n)
+    }
+
+    fn partition_of(&self, at: Position) -> u32 {
+        let (Some(router), change) = (&self.router, &self.changes[&at.index]) else { return 0 };
+        let (_, effect) = change.effects.iter().find(|(n, _)| *n == at.n).unwrap();
+        router.route(change, at.n, effect).unwrap()
+    }
+
+    pub(super) fn check_handled_up_to(&self, index: u64) {
+        let first = self.due.front();
+        assert!(first.is_none_or(|due| due.at.index > index), "{first:?} is taken for handled");
     }
 
     pub(super) fn sent(&mut self, term: &[u8]) {
@@ -174,7 +213,9 @@ impl Oracle {
             let (_, args) = arguments(&term.clone().into()).expect("it has its time");
             let due = Time::from_micros(args[0] as u64);
             assert!(due <= now, "a timer is early");
-            self.check_handled_before(due);
+            if self.router.is_none() {
+                self.check_handled_before(due);
+            }
             self.last_timer = now;
         }
     }

@@ -1,0 +1,77 @@
+//! What this node has of an agent's partitions. `task/partitions.rs` keeps it up to date.
+
+use super::request::{TaskRequest, request};
+use super::status::Status;
+use futures_util::future::join_all;
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex, MutexGuard};
+use synod_agent_core::Request;
+use synod_api::lock;
+use tokio::sync::{Notify, mpsc};
+
+#[derive(Default)]
+pub(crate) struct Partitions {
+    here: Mutex<BTreeMap<u32, Partition>>,
+    known: Mutex<Known>,
+    /// Notified when there may be one to start.
+    pub(crate) changed: Notify,
+}
+
+/// One that runs here, or is being started.
+#[derive(Clone)]
+pub(crate) struct Partition {
+    pub(crate) status: Arc<Status>,
+    pub(crate) requests: mpsc::Sender<TaskRequest>,
+}
+
+#[derive(Default)]
+pub(crate) struct Known {
+    /// The last epoch in which the main engine has got to the log here, and the index that it has reached.
+    pub(crate) main: (u64, u64),
+    /// The index up to which the main engine and each partition have handled their events. Empty without partitions.
+    pub(crate) through: Vec<u64>,
+    /// Why this node takes none.
+    pub(crate) obstacle: Option<String>,
+}
+
+impl Partitions {
+    pub(crate) fn here(&self) -> BTreeMap<u32, Partition> {
+        let mut here = lock(&self.here);
+        here.retain(|_, it| !it.requests.is_closed());
+        here.clone()
+    }
+
+    /// Returns false if that partition is here already.
+    pub(crate) fn add(&self, n: u32, new: &Partition) -> bool {
+        lock(&self.here)
+            .entry(n)
+            .or_insert_with(|| new.clone())
+            .requests
+            .same_channel(&new.requests)
+    }
+
+    pub(crate) fn known(&self) -> MutexGuard<'_, Known> {
+        lock(&self.known)
+    }
+
+    pub(crate) fn paused(&self) -> Vec<u32> {
+        self.here().iter().filter(|(_, it)| it.status.is_paused()).map(|(n, _)| *n).collect()
+    }
+
+    /// Returns the index up to which all events are handled.
+    pub(crate) fn through(&self) -> Option<u64> {
+        self.known().through.iter().copied().min()
+    }
+
+    /// Has the agent's status say what all of it has handled. The main engine also has triggers that are no events.
+    pub(crate) fn show_progress(&self, status: &Status) {
+        let main = if status.held().is_some() { self.known().main.1 } else { u64::MAX };
+        status.set_handled_index(self.through().unwrap_or(0).min(main));
+    }
+
+    /// Asks the same of all that are here, and waits for them.
+    pub(crate) async fn ask_all(&self, what: impl Fn() -> Request) {
+        let here = self.here();
+        join_all(here.values().map(|it| request(&it.requests, what())).collect::<Vec<_>>()).await;
+    }
+}
