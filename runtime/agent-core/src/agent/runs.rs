@@ -232,7 +232,8 @@ impl<C: Clone> Agent<C> {
             Verdict::Applied(Outcome::Committed(index)) => return self.finish(view, run, index),
             Verdict::Applied(Outcome::Refused(_, Refusal::NoLetter)) => {
                 self.cancel_retry();
-                "the letter is gone".to_owned()
+                // After a conflict this engine would run the handler again, and nothing would tie its writes to the letter.
+                return self.replace_engine(view);
             }
             other if run.draft.is_none() => {
                 self.log(Level::Warning, format!("a run is not in the log: {other:?}"));

@@ -4,7 +4,7 @@ use crate::*;
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 use synod_api::AgentOptions;
-use synod_core::apply::{Change, Effect as Logged, Outcome};
+use synod_core::apply::{Change, DeadLetter, Effect as Logged, Outcome, Refusal};
 use synod_core::command::{Draft, Mode};
 use synod_core::kb::Position;
 use synod_core::subject::Subjects;
@@ -137,6 +137,15 @@ fn answer(question: Question) -> Answer {
             Answer::Standing(Standing::of(&state, "", |_| true))
         }
         Question::Turn(..) => Answer::Turn(Ok(None)),
+        Question::Letters(Some(at)) => {
+            let event = Term::atom("gone").encode().unwrap().into();
+            Answer::Letters(
+                [(at, DeadLetter { event, reason: String::new(), index: 0, time: None })].into(),
+            )
+        }
+        Question::Propose(command) if command.windows(4).any(|it| it == b"gone") => {
+            Answer::Propose(Verdict::Applied(Outcome::Refused(END, Refusal::NoLetter)))
+        }
         Question::Propose(_) => Answer::Propose(Verdict::Applied(Outcome::Committed(END))),
         Question::Changes(_) => {
             let effects =
@@ -162,4 +171,14 @@ fn the_silence_of_an_engine_counts_from_when_it_was_answered() {
 fn an_engine_that_may_get_the_present_batch_loads_the_modules_of_that() {
     let actions = Driver::at_event().tell(Input::Request(Request::Load(LoadReason::Restart), ()));
     assert!(matches!(actions[..], [Action::Load { begins_at: Some(EVENT), .. }]), "{actions:?}");
+}
+
+#[test]
+fn no_engine_goes_on_with_a_letter_that_was_dropped_meanwhile() {
+    let mut driver = Driver::at_event();
+    driver.run(Vec::new());
+    driver.tell(Input::Request(Request::Retry(vec![Position::default()]), ()));
+    assert!(matches!(driver.next_batch()[..], [Trigger::Recorded { .. }]));
+    driver.run(Vec::new());
+    assert!(!driver.agent.interest().engine);
 }
