@@ -54,6 +54,7 @@ mod hostile_tunnel;
 #[cfg(feature = "tunnels")]
 mod hosts;
 mod http;
+mod import;
 mod invariants;
 #[cfg(feature = "tunnels")]
 mod ipv6;

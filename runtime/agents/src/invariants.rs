@@ -125,7 +125,7 @@ pub(crate) async fn remove(
     Err(busy())
 }
 
-async fn catch_up(space: &Space) -> Result<(), ErrorBody> {
+pub(crate) async fn catch_up(space: &Space) -> Result<(), ErrorBody> {
     let index = space.read_index().await;
     space.wait_for_index(index.ok_or_else(|| proposal_error(&NotProposed::NoQuorum))?).await;
     Ok(())

@@ -31,6 +31,9 @@ pub struct GoalRequest {
     /// Whether the goal may neither write facts nor send anything.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub read_only: bool,
+    /// Whether answers have [`Answer::terms`].
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub terms: bool,
     /// For `transact`: makes the transaction happen once.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub once: Option<Once>,
@@ -129,6 +132,9 @@ pub struct Answer {
     pub text: String,
     /// The values of the variables as JSON, in the form that `json` describes.
     pub bindings: serde_json::Map<String, Value>,
+    /// On request: the values as Prolog text with the standard operators. Unlike JSON, that tells atoms from strings.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub terms: BTreeMap<String, String>,
     /// Constraints on unbound variables, as text.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub residuals: Vec<String>,

@@ -15,6 +15,7 @@ mod export;
 mod floor;
 mod generated_log;
 mod hosts;
+mod import;
 mod latency;
 mod load;
 mod local_cluster;
@@ -66,6 +67,7 @@ pub const BENCH: Verb = Verb {
         ("bench update", &["synod bench update"]),
         ("bench lookup", &["synod bench lookup"]),
         ("bench reach", &["synod bench reach"]),
+        ("bench import", &["synod bench import", "synod bench import --count 100k --engine swi"]),
         ("bench export", &["synod bench export"]),
         ("bench replay", &["synod bench replay"]),
         (
@@ -107,6 +109,7 @@ enum Bench {
     Update(update::Update),
     Lookup(lookup::Lookup),
     Reach(reach::Reach),
+    Import(import::Import),
     Export(export::Export),
     Replay(replay::Replay),
     Orders(orders::Orders),
@@ -140,6 +143,7 @@ impl Bench {
             Self::Update(update) => update.run(folder, report).await,
             Self::Lookup(lookup) => lookup.run(folder, report).await,
             Self::Reach(reach) => reach.run(folder, report).await,
+            Self::Import(import) => import.run(folder, report).await,
             Self::Export(export) => export.run(folder, report),
             Self::Replay(replay) => replay.run(folder, report).await,
             Self::Orders(orders) => orders.run(folder, report).await,

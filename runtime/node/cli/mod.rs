@@ -32,14 +32,14 @@ const HELP: &str = "\
 Usage: synod VERB ...   Prolog programs as distributed agents that agree
 Run     run FILE, up, down run a program as an agent; start or stop the node
         new, example, repl write a first program with its test; read some; ask
-        status, agent ...  show it; agents: list, stop, logs, letters, trace
+        status, agent, why show it; list, stop, logs, letters; why a goal holds
 Ask     query, call, facts answers of a goal, here or elsewhere; facts alone
 Tell    broadcast, transact put an event in order; run a goal as a transaction
         outcome, pending   how a write has ended; schedules and activities
         publish, subscribe gossip under a topic, on all nodes
 Share   space, peer, module tickets and members; the network; shared code
 {capabilities}\
-Keep    log, diff, why     what was done; what changed; why a goal holds
+Keep    import, log, diff  facts from a file; what was done; what changed
         replay, rebuild    facts as of then; a changed program over the past
 Tools   test, doctor, bench a program's tests; what is wrong here; measure
         completions, man   for a shell; manual pages

@@ -14,6 +14,7 @@ mod broadcast;
 mod cbor;
 mod facts;
 mod handler;
+mod import;
 mod invariants;
 pub mod limits;
 mod lingering;

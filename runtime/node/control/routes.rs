@@ -60,6 +60,7 @@ pub(super) fn router(node: Node, slots: Slots) -> Routes {
         .merge(agents::router())
         .merge(log::router())
         .merge(facts::router())
+        .merge(super::import::router())
         .merge(super::pending::router())
         .merge(live::router())
         .merge(super::why::router())

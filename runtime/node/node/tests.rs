@@ -63,6 +63,7 @@ async fn codes(node: &Node) -> Vec<(&'static str, String)> {
             min_index: 0,
             as_of: None,
             read_only: false,
+            terms: false,
             once: None,
             step: None,
             bindings: BTreeMap::new(),

@@ -25,12 +25,13 @@ impl Space {
         let read_sizes = |state: &State| {
             let sizes =
                 [state.kb().predicates().len(), state.agents().len(), state.modules().len()];
-            let planned =
-                state.kb().predicate(&synod_core::agenda::predicate()).map_or(0, |it| it.len());
+            let imports = synod_core::kb::Indicator::new(synod_store::past::IMPORTS, 5);
+            let len = |of| state.kb().predicate(&of).map_or(0, |it| it.len());
+            let own = len(synod_core::agenda::predicate()) + len(imports);
             (
                 state.index(),
                 state.time(),
-                (state.kb().len() - planned) as u64,
+                (state.kb().len() - own) as u64,
                 sizes.map(|size| size as u64),
             )
         };

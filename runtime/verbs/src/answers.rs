@@ -1,5 +1,6 @@
 //! Prints the answers of a goal as they arrive: `X = 100.`, `true.`, `false.`, or one JSON object each.
 
+use super::csv_out::Sheet;
 use synod_api::{Code, GoalEvent, GoalRequest};
 use synod_cli::{CallError, Client, Events, Failure, Global, Out, Verdict, eprint, say};
 
@@ -37,6 +38,15 @@ impl From<CallError> for GoalError {
     }
 }
 
+impl From<GoalError> for Failure {
+    fn from(error: GoalError) -> Self {
+        match error {
+            GoalError::Failure(failure) => failure,
+            GoalError::Call(error) => error.into(),
+        }
+    }
+}
+
 /// Prints the answers of `goal`. Its output is printed to stdout too, with `--json` to stderr.
 pub(crate) async fn print(
     out: &mut Out,
@@ -49,8 +59,30 @@ pub(crate) async fn print(
             return Ok(ended);
         }
     }
-    let why = "the node went away before the last answer".to_owned();
-    Err(CallError::NoReply(why).into())
+    Err(went_away().into())
+}
+
+fn went_away() -> CallError {
+    CallError::NoReply("the node went away before the last answer".to_owned())
+}
+
+/// Prints the answers as a table, once all have come.
+pub(crate) async fn print_table(
+    global: &Global,
+    goal: &str,
+    mut events: Events<GoalEvent>,
+    mut sheet: Sheet,
+) -> Result<Ended, Failure> {
+    // As beside JSON, nothing else goes to stdout.
+    let mut aside = Out::new(true);
+    while let Some(event) = events.next().await? {
+        if let GoalEvent::Answer(answer) = &event {
+            sheet.add_answer(answer)?;
+        } else if let Some(ended) = print_event(&mut aside, goal, event)? {
+            return sheet.print(&mut global.out()).map(|()| ended);
+        }
+    }
+    Err(went_away().into())
 }
 
 /// As [`print()`], for a goal that writes nothing, so that all errors are alike. With `-v` it notes that a limit has been
@@ -60,10 +92,7 @@ pub(crate) async fn print_all(
     goal: &str,
     events: Result<Events<GoalEvent>, GoalError>,
 ) -> Result<Ended, Failure> {
-    let ended = print(&mut global.out(), goal, events).await.map_err(|error| match error {
-        GoalError::Failure(failure) => failure,
-        GoalError::Call(error) => error.into(),
-    })?;
+    let ended = print(&mut global.out(), goal, events).await?;
     if ended.more && global.verbosity() > 0 {
         say(format_args!("synod: there may be more answers than --limit lets through"));
     }

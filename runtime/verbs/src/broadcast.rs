@@ -4,7 +4,6 @@ mod lines;
 mod proposals;
 mod sender;
 mod stream;
-mod swi_terms;
 mod waiting;
 
 use super::last_index::LastIndex;

@@ -11,7 +11,22 @@ pub const EXAMPLES: Examples = &[
         "why",
         &["synod why 'may(ann, read, doc7)'", "synod why --as-of yesterday 'may(bob, read, doc7)'"],
     ),
-    ("facts", &["synod facts 'account(alice, X)'", "synod facts --limit 5 'account(_, _)'"]),
+    (
+        "facts",
+        &[
+            "synod facts 'account(alice, X)'",
+            "synod facts --limit 5 'account(_, _)'",
+            "synod facts --csv 'account(Name, Balance)'",
+        ],
+    ),
+    (
+        "import",
+        &[
+            "synod import facts.pl",
+            "synod import items.csv --term item",
+            "synod import prices.csv --term 'price(Sku:atom, Euros)' --decimal-comma",
+        ],
+    ),
     ("pending", &["synod pending", "synod pending --cancel 'charge(17)'"]),
     ("repl", &["synod repl", "synod repl family.pl", "synod repl --agent bank"]),
     ("transact", &["synod transact 'transfer(alice, bob, 30)'"]),

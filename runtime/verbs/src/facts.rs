@@ -1,5 +1,6 @@
 //! `synod facts PATTERN`.
 
+use super::csv_out::{CsvArgs, arguments};
 use super::last_index::LastIndex;
 use super::space_arg::SpaceArg;
 use clap::Args;
@@ -25,6 +26,8 @@ pub(crate) struct Facts {
     /// Read what this node has, also where it reaches no quorum
     #[arg(long, env = "SYNOD_LOCAL", hide_env = true, value_parser = units::switch())]
     local: bool,
+    #[command(flatten)]
+    table: CsvArgs,
 }
 
 impl Facts {
@@ -33,7 +36,7 @@ impl Facts {
         let mut last_index = LastIndex::load(global, &self.space.find(&client).await?);
         let request = FactsRequest {
             pattern: self.pattern,
-            space: self.space.space,
+            space: self.space.space.clone(),
             limit: self.limit,
             // `--local` accepts facts older than those seen before.
             min_index: if self.local { 0 } else { last_index.get() },
@@ -43,17 +46,23 @@ impl Facts {
         let (mut found, mut rest) =
             read(&client, &request).await.map_err(|e| e.in_text(&request.pattern))?;
         last_index.update_by_read(found.index, found.stale_ms.is_some());
+        let columns = || arguments(&request.pattern);
+        let mut sheet = self.table.sheet(global, &client, &self.space, columns).await?;
         let verdict = if found.facts.is_empty() { Verdict::No } else { Verdict::Yes };
         let (mut out, mut left) = (global.out(), self.limit.unwrap_or(u64::MAX));
         loop {
             for (fact, _) in found.facts.iter().zip(0..left) {
-                out.either(fact, format_args!("{}.", fact.text))?;
+                match &mut sheet {
+                    Some(sheet) => sheet.add_fact(&fact.text)?,
+                    None => out.either(fact, format_args!("{}.", fact.text))?,
+                }
             }
             left = left.saturating_sub(found.facts.len() as u64);
             let Some(rest) = rest.as_mut().filter(|_| found.more && left > 0) else { break };
             let broke_off = || Failure::error("the node broke off before the last fact");
             found = rest.next().await?.ok_or_else(broke_off)?;
         }
+        sheet.map_or(Ok(()), |sheet| sheet.print(&mut out))?;
         if !found.is_known {
             let meant = match found.similar.as_slice() {
                 [] => String::new(),

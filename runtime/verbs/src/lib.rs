@@ -5,10 +5,12 @@ pub mod answers;
 mod broadcast;
 mod call;
 mod create;
+mod csv_out;
 mod diff;
 pub mod down;
 mod examples;
 mod facts;
+mod import;
 mod invariants;
 mod last_index;
 mod letters;
@@ -33,7 +35,9 @@ mod repl;
 mod rows;
 mod space_arg;
 mod spaces;
+mod spool;
 mod status;
+mod swi_terms;
 mod templates;
 mod text_args;
 mod transact;
@@ -57,6 +61,7 @@ enum Verb {
     Repl(repl::Repl),
     Transact(transact::Transact),
     Broadcast(broadcast::Broadcast),
+    Import(import::Import),
     Outcome(outcome::Outcome),
     Call(call::Call),
     Publish(publish::Publish),
@@ -103,6 +108,7 @@ impl Verb {
             Self::Repl(repl) => repl.run(global).await,
             Self::Transact(transact) => transact.run(global).await,
             Self::Broadcast(broadcast) => broadcast.run(global).await,
+            Self::Import(import) => import.run(global).await,
             Self::Outcome(outcome) => outcome.run(global).await,
             Self::Call(call) => call.run(global).await,
             Self::Publish(publish) => publish.run(global).await,

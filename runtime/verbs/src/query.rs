@@ -1,6 +1,7 @@
 //! `synod query GOAL`.
 
 use super::answers;
+use super::csv_out::{CsvArgs, variables};
 use super::last_index::LastIndex;
 use super::live;
 use super::space_arg::SpaceArg;
@@ -36,10 +37,12 @@ pub(crate) struct Query {
     read_only: bool,
     /// Go on: print + and an answer that has come since, - and one that has gone, until it is interrupted
     #[arg(long, env = "SYNOD_LIVE", hide_env = true, value_parser = units::switch(),
-          conflicts_with_all = ["limit", "as_of"])]
+          conflicts_with_all = ["limit", "as_of", "csv"])]
     live: bool,
     #[command(flatten)]
     args: TextArgs,
+    #[command(flatten)]
+    table: CsvArgs,
 }
 
 impl Query {
@@ -58,7 +61,9 @@ impl Query {
         let (space, info) = self.space.for_goal(&client, self.agent.as_deref()).await?;
         let mut last_index = LastIndex::load(global, &info);
         let as_of = space.as_of(&client, self.as_of).await?;
+        let sheet = self.table.sheet(global, &client, &space, || variables(&self.goal)).await?;
         let request = GoalRequest {
+            terms: sheet.is_some(),
             goal: self.goal,
             agent: self.agent,
             space: space.space,
@@ -71,7 +76,10 @@ impl Query {
         };
         let may_miss = request.agent.is_some() && as_of.is_none();
         let events = answers::ask(&client, "/v1/query", &request, may_miss).await;
-        let ended = answers::print_all(global, &request.goal, events).await?;
+        let ended = match sheet {
+            Some(sheet) => answers::print_table(global, &request.goal, events?, sheet).await?,
+            None => answers::print_all(global, &request.goal, events).await?,
+        };
         if as_of.is_none() {
             last_index.update_by_read(ended.index, ended.is_stale);
         }

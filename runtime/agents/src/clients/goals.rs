@@ -90,10 +90,11 @@ impl Goals {
             let node = net.and_then(|net| net.node_running(&agent));
             return Err(node.map_or(unknown, |node| remote::out_of_reach(&agent, &node)));
         };
+        let wants_terms = request.terms;
         let (space, mut goal) = (request.space.clone(), self.prepare(kind, request)?);
         // Unless the client requests each answer, the goal goes on as soon as one is forwarded.
         let own_step = goal.step.is_none().then(|| Arc::clone(goal.step.insert(Arc::default())));
-        let circumstances = Circumstances::of(&goal, None);
+        let circumstances = Circumstances::of(&goal, None, wants_terms);
         let events = remote::solve(&self.context, found, RemoteGoal { agent, space, goal });
         Ok(forward(events, own_step, circumstances))
     }
@@ -104,12 +105,12 @@ impl Goals {
         kind: SolveKind,
         request: GoalRequest,
     ) -> Result<mpsc::Receiver<GoalEvent>, ErrorBody> {
-        let goal = self.prepare(kind, request)?;
+        let (wants_terms, goal) = (request.terms, self.prepare(kind, request)?);
         let read = match kind {
             SolveKind::Query => Some(agent.space.begin_local_read().await),
             SolveKind::Transact => None,
         };
-        let circumstances = Circumstances::of(&goal, read);
+        let circumstances = Circumstances::of(&goal, read, wants_terms);
         Ok(forward(agent.solve(&self.context, goal)?, None, circumstances))
     }
 
@@ -223,13 +224,15 @@ fn is_in(agent: &AgentHandle, space: Option<&str>) -> bool {
 /// What a client has to know about a goal, beside its answers.
 struct Circumstances {
     read: Option<LocalRead>,
+    wants_terms: bool,
     is_behind: Arc<AtomicBool>,
     has_written: Arc<AtomicBool>,
 }
 
 impl Circumstances {
-    fn of(goal: &Goal, read: Option<LocalRead>) -> Self {
+    fn of(goal: &Goal, read: Option<LocalRead>, wants_terms: bool) -> Self {
         Self {
+            wants_terms,
             read,
             is_behind: Arc::clone(&goal.agent_behind),
             has_written: Arc::clone(&goal.has_written),
@@ -270,7 +273,12 @@ fn goal_events(event: SideEvent, of: &Circumstances) -> Vec<GoalEvent> {
     let has_written = of.has_written.load(Ordering::Relaxed);
     let stale_here = of.read.as_ref().and_then(LocalRead::stale_ms);
     let told = |answer, stale_ms| {
-        GoalEvent::Answer(Answer { stale_ms, agent_behind, ..answer_of(answer) })
+        let terms = if of.wants_terms {
+            crate::goal::frames::terms_of(&answer)
+        } else {
+            Default::default()
+        };
+        GoalEvent::Answer(Answer { terms, stale_ms, agent_behind, ..answer_of(answer) })
     };
     let mut events = Vec::new();
     let last = match event {

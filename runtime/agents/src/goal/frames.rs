@@ -1,6 +1,7 @@
 //! Converts what engines send into types of the control API.
 
 use crate::errors::error_term;
+use std::collections::BTreeMap;
 use synod_api::{Code, ErrorBody, Problem, Reason, error, json};
 use synod_prolog::frame::{self, Severity, ToEngine};
 use synod_term::Term;
@@ -30,6 +31,12 @@ pub(crate) fn answer_of(answer: frame::Answer) -> synod_api::Answer {
         residuals: answer.residuals,
         ..Default::default()
     }
+}
+
+/// Returns the values of an answer as text that does not depend on the engine or its operators.
+pub(crate) fn terms_of(answer: &frame::Answer) -> BTreeMap<String, String> {
+    let text = |it: &frame::Binding| Some((it.name.clone(), json::text_of(it.term.as_ref()?)));
+    answer.bindings.iter().filter_map(text).collect()
 }
 
 /// Returns the error for writes to past facts.

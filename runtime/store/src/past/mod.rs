@@ -15,7 +15,7 @@ mod opener;
 mod pipeline;
 pub mod spool;
 
-pub use bookkeeping::{REBUILD_PREFIX, is_bookkeeping};
+pub use bookkeeping::{IMPORTS, REBUILD_PREFIX, check_importable, is_bookkeeping};
 pub use diff::diff;
 pub use entries::Told;
 pub use entry::Describer;

@@ -8,11 +8,11 @@
 use super::super::last_index::LastIndex;
 use super::super::rows::{Format, ReadError, Rows, Template};
 use super::super::space_arg::SpaceArg;
+use super::super::swi_terms;
 use super::super::transact::{FIRST_SEQ, LabelArg, open_session};
 use super::doubtful;
 use super::sender::{Group, Mark, Sender, Stop, encoded};
 use super::stream::{self, Arrivals};
-use super::swi_terms;
 use clap::Args;
 use rustix::fs::{FileType, fstat};
 use serde_json::json;

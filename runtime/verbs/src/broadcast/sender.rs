@@ -1,8 +1,8 @@
 //! Sends the events of `--lines` in groups, and says what is committed when that ends early.
 
 use super::super::space_arg::SpaceArg;
+use super::super::swi_terms;
 use super::proposals::{Answer, Proposals};
-use super::swi_terms;
 use bytes::Bytes;
 use std::fmt;
 use std::path::Path;

@@ -49,6 +49,9 @@ pub(super) fn number(text: &str) -> Option<Term> {
     if whole.is_empty() || (whole.len() > 1 && whole.starts_with('0')) {
         return None;
     }
+    if let Ok(small) = text.parse() {
+        return Some(Term::Integer(small));
+    }
     if rest.is_empty() {
         let read = text::read(text, Dialect::Scryer).ok()?;
         return is_number(&read).then_some(read);
@@ -139,6 +142,10 @@ pub(super) fn parse_json(text: &str) -> Result<Term, String> {
 pub(super) fn parse_term(text: &str) -> Result<Term, String> {
     let read = text::read_named_as_written(text, Dialect::Scryer)
         .map_err(|e| format!("column {}: syntax error: {}", e.column, e.what))?;
+    as_data(read)
+}
+
+pub(super) fn as_data(read: text::Read) -> Result<Term, String> {
     match read.variables.iter().find(|(name, _)| !name.starts_with('_')) {
         Some((name, _)) => {
             Err(format!("{name} is a variable: a name or a text is \"{name}\", with quotes"))

@@ -118,9 +118,11 @@ impl<'a> Maker<'a> {
 }
 
 fn with_types(name: &str, why: &str) -> String {
-    format!(
-        "{name}: {why}; say {name}:atom, {name}:string, {name}:number or {name}:json in the template"
-    )
+    // A name from a header may be no variable.
+    let mut letters = name.chars().filter(|c| c.is_alphanumeric() || *c == '_');
+    let it: String =
+        letters.next().into_iter().flat_map(char::to_uppercase).chain(letters).collect();
+    format!("{name}: {why}; say {it}:atom, {it}:string, {it}:number or {it}:json in the template")
 }
 
 /// Checks that a cell is a number if the first one of its column is, and only then.

@@ -1,13 +1,14 @@
 //! Rows of CSV as people and spreadsheets save it.
 
+use super::TERM;
 use super::cell::{Cell, cell, has_thousands, quoted, text_of, unguarded};
 use super::columns::{Target, like};
-use super::template::Kind;
-use super::{TERM, Template};
+use super::decimal::{Decimal, respelled};
+use super::template::{Kind, is_number, typed};
 use csv::{ReaderBuilder, StringRecord};
 
 /// The separators that programs use, in the order in which they are tried.
-const SEPARATORS: [u8; 4] = *b",;\t|";
+pub(super) const SEPARATORS: [u8; 4] = *b",;\t|";
 /// The header may follow titles and the like; it is among this many rows.
 pub(super) const MAX_ABOVE: usize = 20;
 
@@ -24,23 +25,46 @@ pub(super) struct Layout {
     places: Vec<usize>,
     /// The cell with the whole event, as exports have it.
     whole: Option<usize>,
+    numbers: Option<Numbers>,
+}
+
+/// How numbers are read where they may have other forms than that of JSON.
+#[derive(Clone, Copy, Debug)]
+struct Numbers {
+    decimal: Option<Decimal>,
+    is_point_likely: bool,
 }
 
 impl Layout {
     /// Finds the header, and by it the separator.
     pub(super) fn find(text: &str, target: Target<'_>) -> Result<Self, String> {
+        Self::find_by(text, target, |cell| cell)
+    }
+
+    /// The same, where the name of a column is a part of its cell.
+    pub(super) fn find_by(
+        text: &str,
+        target: Target<'_>,
+        name: fn(&str) -> &str,
+    ) -> Result<Self, String> {
         for separator in SEPARATORS {
             for (above, row) in (1..=MAX_ABOVE).zip(records(text, separator)) {
                 let Ok(row) = row else { break };
-                if let Some(places) = target.places(row.iter()) {
+                if let Some(places) = target.places(row.iter().map(name)) {
                     check_quotes(text, &row, separator)
                         .map_err(|why| format!("in the header, {why}"))?;
-                    let names: Vec<&str> = row.iter().map(str::trim).collect();
-                    let width = names.iter().rposition(|name| !name.is_empty());
-                    let width = width.map_or(0, |last| last + 1);
-                    let whole = names.iter().position(|name| *name == TERM);
-                    return Self { separator, header: row, above, width, places, whole }
-                        .checked(text);
+                    let (width, whole) =
+                        (width(&row), row.iter().position(|name| name.trim() == TERM));
+                    return Self {
+                        separator,
+                        header: row,
+                        above,
+                        width,
+                        places,
+                        whole,
+                        numbers: None,
+                    }
+                    .checked(text);
                 }
             }
         }
@@ -58,6 +82,45 @@ impl Layout {
             }
             None => "the file is empty".to_owned(),
         })
+    }
+
+    /// Returns the layout whose columns are the first cells, below so many rows and a header.
+    pub(super) fn in_order(
+        text: &str,
+        separator: u8,
+        above: usize,
+        header: Option<StringRecord>,
+        width: usize,
+    ) -> Result<Self, String> {
+        if let Some(header) = &header {
+            check_quotes(text, header, separator).map_err(|why| format!("in the header, {why}"))?;
+        }
+        let (above, header) = (above + usize::from(header.is_some()), header.unwrap_or_default());
+        Ok(Self {
+            separator,
+            header,
+            above,
+            width,
+            places: (0..width).collect(),
+            whole: None,
+            numbers: None,
+        })
+    }
+
+    /// The header's cell for each column.
+    pub(super) fn names(&self) -> impl Iterator<Item = &str> {
+        self.places.iter().filter_map(|place| self.header.get(*place))
+    }
+
+    /// Has numbers read by a convention, or refused if they depend on one.
+    pub(super) fn read_numbers_by(&mut self, decimal: Option<Decimal>) {
+        // Programs that write decimal commas put something else between cells, which one column does not show.
+        let is_known = self.width > 1 || self.names().any(|name| typed(name).1 != Kind::Auto);
+        if self.width == 1 && self.separator == b',' && decimal == Some(Decimal::Comma) {
+            self.separator = b';';
+        }
+        self.numbers =
+            Some(Numbers { decimal, is_point_likely: is_known && self.separator == b',' });
     }
 
     /// Refuses a row above the header that is as full as those below it, as after a sheet was sorted with its header.
@@ -119,7 +182,7 @@ impl Layout {
             if self.is_header(&record) {
                 return Some((line, Err("this is the header again: remove it".to_owned())));
             }
-Some((line, self.cells(&record, &quotes, target)))
+            Some((line, self.cells(&record, &quotes, target)))
         })
     }
 
@@ -140,26 +203,36 @@ Some((line, self.cells(&record, &quotes, target)))
             ));
         }
         let exported = target.exported(self.whole.and_then(|at| record.get(at)).map(unguarded));
-        let read = self.places.iter().enumerate().map(|(column, place)| {
-            let text = record.get(*place).ok_or("the row has fewer cells than the header")?;
-            let cell = match quotes.get(*place).copied().flatten() {
-                // The reader adds what follows the closing quote to the cell.
-                Some(behind) => quoted(text.strip_suffix(behind).unwrap_or(text)),
-                None => cell(text),
-            };
-            if let Some(Some(value)) = exported.get(column) {
-                return if text_of(value) == text {
-                    Ok(Cell::Other(value.clone()))
-                } else {
-                    like(cell, value)
+        let read =
+            self.places.iter().zip(target.kinds()).enumerate().map(|(column, (place, kind))| {
+                let text = record.get(*place).ok_or("the row has fewer cells than the header")?;
+                let value = exported.get(column).and_then(Option::as_ref);
+                if let Some(Numbers { decimal, is_point_likely }) = self.numbers
+                    && matches!(kind, Kind::Auto | Kind::Number | Kind::Term)
+                    && value.is_none_or(is_number)
+                    && let Some(plain) = respelled(text, decimal, is_point_likely)?
+                {
+                    return Ok(cell(&plain));
+                }
+                let cell = match quotes.get(*place).copied().flatten() {
+                    // The reader adds what follows the closing quote to the cell.
+                    Some(behind) => quoted(text.strip_suffix(behind).unwrap_or(text)),
+                    None => cell(text),
                 };
-            }
-            let is_doubtful = self.separator == b';' && has_thousands(text);
-            if is_doubtful && matches!(cell, Cell::Number(..)) && is_auto(target, column) {
-                return Ok(Cell::Doubtful(text.trim().to_owned()));
-            }
-            Ok(cell)
-        });
+                if let Some(value) = value {
+                    return if text_of(value) == text {
+                        Ok(Cell::Other(value.clone()))
+                    } else {
+                        like(cell, value)
+                    };
+                }
+                let is_doubtful =
+                    self.numbers.is_none() && self.separator == b';' && has_thousands(text);
+                if is_doubtful && matches!(cell, Cell::Number(..)) && kind == Kind::Auto {
+                    return Ok(Cell::Doubtful(text.trim().to_owned()));
+                }
+                Ok(cell)
+            });
         read.collect()
     }
 }
@@ -171,12 +244,15 @@ fn is_unended(text: &str, record: &StringRecord) -> bool {
     rest.is_some_and(|rest| !rest.trim_start_matches(['\r', '\n']).contains(['\r', '\n']))
 }
 
-fn is_auto(target: Target<'_>, column: usize) -> bool {
-    let columns = |template: &Template| template.columns().get(column).map(|column| column.kind);
-    matches!(target, Target::Template(template) if columns(template) == Some(Kind::Auto))
+/// The number of cells up to the last that is not empty.
+pub(super) fn width(row: &StringRecord) -> usize {
+    row.len() - row.iter().rev().take_while(|cell| cell.trim().is_empty()).count()
 }
 
-fn records(text: &str, separator: u8) -> impl Iterator<Item = csv::Result<StringRecord>> {
+pub(super) fn records(
+    text: &str,
+    separator: u8,
+) -> impl Iterator<Item = csv::Result<StringRecord>> {
     let mut reader = ReaderBuilder::new();
     reader.has_headers(false).flexible(true).delimiter(separator);
     reader.from_reader(text.as_bytes()).into_records()

@@ -1,5 +1,7 @@
 //! The text of a file or a stream, whatever Unicode encoding it has.
 
+pub(crate) const NOT_UTF8: &str = "this is not UTF-8: save the file as UTF-8";
+
 /// Returns the text of a file. Carriage returns that end lines alone become line feeds.
 ///
 /// # Errors
@@ -66,7 +68,7 @@ impl Decoder {
                 let (valid, rest) = e.as_bytes().split_at(e.utf8_error().valid_up_to());
                 text.push_str(&String::from_utf8_lossy(valid));
                 if is_end || e.utf8_error().error_len().is_some() {
-                    return Err("this is not UTF-8: save the file as UTF-8");
+                    return Err(NOT_UTF8);
                 }
                 self.bytes = rest.to_vec();
             }

@@ -50,14 +50,23 @@ impl<'a> Visitor<'a> for Members<'a> {
     }
 }
 
-fn cells(line: &str, maker: &mut Maker<'_>) -> Result<Vec<Cell>, String> {
-    let target = maker.target;
+/// Returns the names of an object's members, and their values.
+pub(super) fn members(line: &str) -> Result<(Vec<String>, Vec<&RawValue>), String> {
     let Members(object) = serde_json::from_str(line).map_err(|e| {
         let why = e.to_string();
         // There is one line only.
         format!("no JSON object: {}", why.replace("at line 1 column", "at column"))
     })?;
-    let (names, values): (Vec<String>, Vec<&RawValue>) = object.into_iter().unzip();
+    Ok(object.into_iter().unzip())
+}
+
+fn cells(line: &str, maker: &mut Maker<'_>) -> Result<Vec<Cell>, String> {
+    let (target, (names, values)) = (maker.target, members(line)?);
+    if matches!(target, Target::Template(it) if it.takes_all && it.columns().len() < names.len()) {
+        return Err(
+            "it has more members than the first line: name the wanted ones in --term".to_owned()
+        );
+    }
     let Some(places) = target.places(names.iter().map(String::as_str)) else {
         let wanted = target.names().join(", ");
         let hint = match target {

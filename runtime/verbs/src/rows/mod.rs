@@ -1,24 +1,37 @@
 //! Events as rows of tables: CSV, JSON lines, and Prolog terms one a line. `log export --events` writes them and
-//! `broadcast --lines` reads them.
+//! `broadcast --lines` reads them. `facts --csv` and `import` do the same with facts.
 //!
 //! A [`Template`] says which part of an event is in which column. A cell is data whatever it contains; the only text
 //! that is parsed as Prolog is that of a column `term`, and of columns that the template gives the type `term`.
 
 mod cell;
+mod clauses;
 mod columns;
 mod csv_rows;
+mod decimal;
 mod decode;
+#[cfg(test)]
+mod fact_tests;
 mod json_rows;
 mod read;
+mod sheet;
+mod source;
 mod stream;
+mod table;
 mod template;
 #[cfg(test)]
 mod tests;
 mod write;
 
 use clap::ValueEnum;
-pub(crate) use read::{ReadError, Rows, has_term};
+pub(crate) use clauses::read_clauses;
+pub(crate) use decimal::Decimal;
+pub(crate) use decode::NOT_UTF8;
+pub(crate) use read::{ReadError, Row, Rows, has_term};
+pub(crate) use sheet::{SheetColumn, Style};
+pub(crate) use source::Source;
 pub(crate) use stream::RowStream;
+pub(crate) use table::{Hints, Shape, Table};
 pub(crate) use template::Template;
 pub(crate) use write::{EventRow, RowWriter};
 

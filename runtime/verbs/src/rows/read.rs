@@ -20,7 +20,7 @@ pub(crate) struct ReadError {
 type Events<'a> = Box<dyn Iterator<Item = Result<(usize, Term), ReadError>> + 'a>;
 
 /// The number of a row's line, and its event or what is wrong with it.
-type Row = (usize, Result<Term, String>);
+pub(crate) type Row = (usize, Result<Term, String>);
 
 /// The rows of a file.
 #[derive(Debug)]
@@ -114,16 +114,16 @@ impl Form {
         }
     }
 
-    /// Returns the events of a text that has so many lines `before` it.
-    pub(super) fn events<'a, 't: 'a>(
+    /// Returns the rows of a text that has so many lines `before` it.
+    pub(super) fn rows<'a, 't: 'a>(
         &'a self,
         text: &'a str,
         before: usize,
         mut maker: impl BorrowMut<Maker<'t>> + 'a,
-    ) -> Events<'a> {
+    ) -> Box<dyn Iterator<Item = Row> + 'a> {
         let target = maker.borrow().target;
         let lines = (before + 1..).zip(text.lines());
-        let rows: Box<dyn Iterator<Item = Row> + '_> = match self {
+        match self {
             Self::Csv(layout) => Box::new(layout.rows(text, target).map(move |(line, cells)| {
                 let line = before + line;
                 (line, cells.and_then(|cells| maker.borrow_mut().event(line, cells)))
@@ -136,7 +136,17 @@ impl Form {
             Self::Terms => Box::new(
                 lines.filter(|(_, text)| has_term(text)).map(|(line, text)| (line, term_of(text))),
             ),
-        };
+        }
+    }
+
+    /// Returns those rows as events.
+    pub(super) fn events<'a, 't: 'a>(
+        &'a self,
+        text: &'a str,
+        before: usize,
+        maker: impl BorrowMut<Maker<'t>> + 'a,
+    ) -> Events<'a> {
+        let (target, rows) = (maker.borrow().target, self.rows(text, before, maker));
         let is_export = matches!(target, Target::Whole) && !matches!(self, Self::Terms);
         Box::new(rows.map(move |(line, event)| match event.and_then(|it| checked(it, is_export)) {
             Ok(event) => Ok((line, event)),

@@ -3,7 +3,8 @@
 use super::columns::{Maker, Target};
 use super::csv_rows::MAX_ABOVE;
 use super::decode::{Decoder, line_feeds};
-use super::read::{Form, ReadError, has_events};
+use super::read::{Form, ReadError, Row, has_events};
+use super::source::Source;
 use super::{Format, Template};
 use std::io::{ErrorKind, Read};
 use synod_term::Term;
@@ -48,6 +49,26 @@ impl<'a, R: Read> RowStream<'a, R> {
             error: None,
             titles: 0,
         }
+    }
+
+    /// Passes each row of a file whose form is known to `take`, wrong ones too, as long as that returns true.
+    pub(super) fn read_all(
+        source: Source<R>,
+        template: &'a Template,
+        form: Form,
+        mut take: impl FnMut(Row) -> bool,
+    ) -> Result<(), ReadError> {
+        let Source { input, decoder, text, .. } = source;
+        let mut stream =
+            Self { decoder, text, form: Some(form), ..Self::new(input, Some(template), None) };
+        let mut goes_on = true;
+        while goes_on && !stream.has_ended {
+            stream.advance(|form, text, before, maker| {
+                goes_on = form.rows(text, before, maker).all(&mut take);
+                Ok(())
+            })?;
+        }
+        Ok(())
     }
 
     /// Waits for more text.
@@ -96,8 +117,11 @@ impl<'a, R: Read> RowStream<'a, R> {
         Ok(())
     }
 
-    /// Reads once, and adds the events up to the first error.
-    fn advance(&mut self, events: &mut Vec<(usize, Term)>) -> Result<(), ReadError> {
+    /// Reads once, and passes on the complete rows with the number of lines before them.
+    fn advance(
+        &mut self,
+        read: impl FnOnce(&Form, &str, usize, &mut Maker<'a>) -> Result<(), ReadError>,
+    ) -> Result<(), ReadError> {
         let filled = self.fill();
         let is_whole = self.has_ended && filled.is_ok();
         if self.form.is_none() {
@@ -105,9 +129,7 @@ impl<'a, R: Read> RowStream<'a, R> {
         }
         let end = self.complete(is_whole);
         if let Some(form) = self.form.as_mut().filter(|_| end > 0) {
-            for event in form.events(&self.text[..end], self.before, &mut self.maker) {
-                events.push(event?);
-            }
+            read(form, &self.text[..end], self.before, &mut self.maker)?;
             if is_whole {
                 return Ok(());
             }
@@ -134,7 +156,11 @@ impl<R: Read> Iterator for RowStream<'_, R> {
     fn next(&mut self) -> Option<Self::Item> {
         let mut events = Vec::new();
         while events.is_empty() && !self.has_ended {
-            self.error = self.advance(&mut events).err();
+            let advanced = self.advance(|form, text, before, maker| {
+                form.events(text, before, maker)
+                    .try_for_each(|event| event.map(|it| events.push(it)))
+            });
+            self.error = advanced.err();
             self.has_ended |= self.error.is_some();
         }
         if events.is_empty() { self.error.take().map(Err) } else { Some(Ok(events)) }

@@ -29,6 +29,20 @@ const KINDS: [(&str, Kind); 6] = [
     ("line", Kind::Line),
 ];
 
+impl Kind {
+    pub(super) fn name(self) -> &'static str {
+        KINDS.iter().find(|(_, kind)| *kind == self).map_or("", |(name, _)| name)
+    }
+}
+
+/// Splits a cell of a header, such as `Name:string`, into the name and the type.
+pub(super) fn typed(cell: &str) -> (&str, Kind) {
+    let split = cell.trim().rsplit_once(':').and_then(|(name, of)| {
+        Some((name, KINDS.iter().find(|(it, kind)| *it == of && *kind != Kind::Line)?.1))
+    });
+    split.unwrap_or((cell.trim(), Kind::Auto))
+}
+
 /// A column.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Column {
@@ -44,6 +58,8 @@ pub(crate) struct Template {
     /// The term, without the types.
     term: Term,
     columns: Vec<Column>,
+    /// Whether a row must have no other columns.
+    pub(super) takes_all: bool,
 }
 
 impl Template {
@@ -58,10 +74,35 @@ impl Template {
         }
         let term = without_kinds(&read.term, &mut columns)?;
         match &term {
-            Term::Compound(..) if !columns.is_empty() => Ok(Self { term, columns }),
+            Term::Compound(..) if !columns.is_empty() => {
+                Ok(Self { term, columns, takes_all: false })
+            }
             _ => Err(format!(
                 "`{text}` is no template: that is a term with a variable a column, as in deposit(Name, Amount)"
             )),
+        }
+    }
+
+    /// Returns the template with an argument for each of these columns.
+    pub(super) fn of_all(name: &str, columns: Vec<String>) -> Result<Self, String> {
+        let column = |(variable, name)| Column { name, kind: Kind::Auto, variable };
+        let columns: Vec<_> = (0..).zip(columns).map(column).collect();
+        let term = Term::compound(name, columns.iter().map(|it| Term::Var(it.variable)).collect());
+        Ok(Self { term: term.map_err(|e| e.to_string())?, columns, takes_all: true })
+    }
+
+    /// Returns the template whose term is in one column.
+    pub(super) fn whole(name: &str) -> Self {
+        let columns = vec![Column { name: name.to_owned(), kind: Kind::Term, variable: 0 }];
+        Self { term: Term::Var(0), columns, takes_all: false }
+    }
+
+    /// Gives types to the columns that have none.
+    pub(super) fn default_kinds(&mut self, kinds: impl Iterator<Item = Kind>) {
+        for (column, kind) in self.columns.iter_mut().zip(kinds) {
+            if column.kind == Kind::Auto {
+                column.kind = kind;
+            }
         }
     }
 

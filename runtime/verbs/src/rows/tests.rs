@@ -389,7 +389,7 @@ fn a_cell_that_was_edited_after_its_export_keeps_its_type() {
 }
 
 /// Terms with text that some reader or writer of tables may misread.
-fn terms() -> impl Strategy<Value = Term> {
+pub(super) fn terms() -> impl Strategy<Value = Term> {
     let text = prop_oneof![
         "\\PC{0,6}",
         "['\"=+@,;\\-\t\r\n \u{feff}a-]{0,6}",

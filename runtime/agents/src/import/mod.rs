@@ -1,0 +1,279 @@
+//! Adds facts in bulk, without an engine: one transaction after another, each of which moves the import's [record].
+
+mod guard;
+mod record;
+mod rows;
+
+use crate::draft::{Committed, commit_draft};
+use crate::invariants::catch_up;
+use crate::stopping;
+use bytes::Bytes;
+use futures_util::stream::BoxStream;
+use guard::Guard;
+use record::Record;
+use rows::Rows;
+use std::collections::BTreeSet;
+use std::mem::take;
+use std::time::Duration;
+use synod_api::{Code, ErrorBody, ImportQuery, ImportedFacts, error};
+use synod_core::command::{Draft, MAX_RESERVED_KEYS, Op, Wanted};
+use synod_core::kb::End;
+use synod_core::similar::similar;
+use synod_core::{invariant, spellings};
+use synod_space::{NotProposed, Space, proposal_error};
+use synod_term::spelling::is_spelled;
+
+/// The size of a transaction. Other writers get their turn in between, and agents stay within the feed.
+const BATCH_BYTES: usize = 256 << 10;
+/// The size of the facts by which a corrected file is recognised.
+const START_BYTES: usize = 1 << 10;
+/// How often a transaction is tried, and the pause if the space has no room for it.
+const MAX_ATTEMPTS: usize = 100;
+const PAUSE: Duration = Duration::from_millis(100);
+const MAX_ID_BYTES: usize = 64;
+/// The most undeclared predicates that are named.
+const MAX_NAMED: usize = 10;
+
+/// Adds those facts of a body that no earlier import of them has added.
+pub async fn import(
+    space: &Space,
+    query: ImportQuery,
+    body: BoxStream<'static, Bytes>,
+) -> Result<ImportedFacts, ErrorBody> {
+    let is_id = (1..=MAX_ID_BYTES).contains(&query.id.len())
+        && query.id.bytes().all(|byte| byte.is_ascii_alphanumeric());
+    if !is_id || i64::try_from(query.count).is_err() {
+        let why = format!("id has 1 to {MAX_ID_BYTES} letters and digits, and count is below 2^63");
+        return Err(error(Code::BadRequest, why));
+    }
+    catch_up(space).await?;
+    let mut rows = Rows::new(body, query.count);
+    let first = rows.peek(START_BYTES).await?.len();
+    let mut import = Import {
+        space,
+        start: rows.hash_with(first),
+        query,
+        rows,
+        guard: Guard::default(),
+        seen: 0,
+        batch_bytes: BATCH_BYTES,
+        is_contended: false,
+        has_lost_spellings: false,
+        added: 0,
+    };
+    import.run().await?;
+    let (added, skipped) = (import.added, import.query.count - import.added);
+    let warnings = if added > 0 { import.warnings().await? } else { Vec::new() };
+    Ok(ImportedFacts { added, skipped, index: space.feed().applied(), warnings })
+}
+
+struct Import<'a> {
+    space: &'a Space,
+    query: ImportQuery,
+    start: String,
+    rows: Rows,
+    guard: Guard,
+    /// The clause order that its record last had. A newer one has a higher order.
+    seen: i64,
+    batch_bytes: usize,
+    /// Whether others write what its invariants read.
+    is_contended: bool,
+    has_lost_spellings: bool,
+    added: u64,
+}
+
+impl Import<'_> {
+    async fn run(&mut self) -> Result<(), ErrorBody> {
+        let mut inherited = None;
+        if let (Some((order, record)), _) = self.record().await? {
+            let (is_own, is_done) = (record.id == self.query.id, record.done >= record.count);
+            if is_own && record.count != self.query.count {
+                return Err(other_facts(&record));
+            }
+            let begins_anew = self.query.again && (is_done || !is_own);
+            // The same facts were checked before the first of them was written.
+            if !begins_anew && is_own && (is_done || self.query.check) {
+                return Ok(());
+            }
+            if !begins_anew {
+                self.skip(&record).await?;
+            }
+            inherited = Some(order);
+        }
+        while self.rows.position < self.query.count {
+            match self.query.check {
+                true if self.guard.is_full() => break,
+                true => self.rehearse().await?,
+                false => self.write(inherited).await?,
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns its record, and the one that a new one would displace.
+    async fn record(&mut self) -> Result<(Option<(i64, Record)>, Option<i64>), ErrorBody> {
+        let (id, start, from) = (self.query.id.clone(), self.start.clone(), self.seen);
+        let look = self.space.read_state(move |state| {
+            (Record::find(state.kb(), &id, &start, from), record::surplus(state.kb()))
+        });
+        let (found, surplus) = look.await.ok_or_else(stopping)?;
+        self.seen = found.as_ref().map_or(from, |(order, _)| *order);
+        Ok((found, surplus))
+    }
+
+    /// Passes over the facts that are done, which must be those of the record.
+    async fn skip(&mut self, record: &Record) -> Result<(), ErrorBody> {
+        while let left @ 1.. = record.done.min(self.query.count).saturating_sub(self.rows.position)
+        {
+            let len = self.rows.peek(BATCH_BYTES).await?.len();
+            self.rows.pass(left.min(len as u64) as usize);
+        }
+        if self.rows.hash_with(0) == record.hash { Ok(()) } else { Err(other_facts(record)) }
+    }
+
+    /// Returns how many of the next rows make a transaction that keeps the invariants.
+    async fn admit(&mut self) -> Result<usize, ErrorBody> {
+        let left = self.query.count - self.rows.position;
+        let rows = self.rows.peek(self.batch_bytes).await?;
+        let admitted =
+            take(&mut self.guard).admit(rows, rows.len() as u64 == left, self.query.check);
+        let (guard, len) = admitted.await?;
+        self.guard = guard;
+        Ok(len)
+    }
+
+    fn advance(&mut self, len: usize) {
+        self.rows.pass(len);
+        self.added += len as u64;
+    }
+
+    /// Checks the next transaction as if those before it were committed.
+    async fn rehearse(&mut self) -> Result<(), ErrorBody> {
+        self.rows.peek(self.batch_bytes).await?;
+        self.guard = take(&mut self.guard).cover(self.space, &self.rows.predicates).await?;
+        self.admit().await.map(|len| self.advance(len))
+    }
+
+    /// Commits the next transaction, or finds that another request has. `inherited` is the record that it began with.
+    async fn write(&mut self, inherited: Option<i64>) -> Result<(), ErrorBody> {
+        let space = self.space;
+        self.rows.peek(self.batch_bytes).await?;
+        for _ in 0..MAX_ATTEMPTS {
+            let reserved = self.is_contended.then(|| space.reservation()).flatten();
+            if let Some(reserved) = &reserved {
+                let reads = self.guard.reads.iter().copied().take(MAX_RESERVED_KEYS).collect();
+                reserved.wait_for_turn(&Wanted { reads, ..Wanted::default() }).await;
+            }
+            // In this order, the replica has none of the facts that the record lacks.
+            self.guard = take(&mut self.guard).renew(space, &self.rows.predicates).await?;
+            let (found, surplus) = self.record().await?;
+            let (position, id) = (self.rows.position, &self.query.id);
+            let (replaced, reads) = match found {
+                Some((order, _)) if Some(order) == inherited => (Some(order), record::keys(id)),
+                Some((order, it)) if it.id == *id && it.done == position => {
+                    (Some(order), Vec::new())
+                }
+                Some((_, it)) if it.id == *id && it.done > position => {
+                    drop(reserved);
+                    return self.skip(&it).await;
+                }
+                _ if position == 0 => (surplus, record::keys(id)),
+                _ => {
+                    return Err(error(
+                        Code::Exists,
+                        "another import of these facts has taken over",
+                    ));
+                }
+            };
+            let len = self.admit().await?;
+            let draft = self.draft(len, replaced, reads).await?;
+            if reserved.is_none() && space.may_have_to_wait(None, &draft) {
+                space.give_way(draft.clone()).await;
+            }
+            match commit_draft(space, &[], draft).await {
+                Committed::At(index) => {
+                    space.wait_for_index(index).await;
+                    self.advance(len);
+                    return Ok(());
+                }
+                Committed::Conflict(_) => self.is_contended = !self.guard.reads.is_empty(),
+                // Sealing makes facts larger.
+                Committed::NotProposed(NotProposed::TooLarge) if len > 1 => {
+                    self.batch_bytes = self.batch_bytes.div_ceil(2);
+                }
+                Committed::NotProposed(NotProposed::TooLarge) => {
+                    let line = self.rows.peek(1).await?[0].line;
+                    let why = format!("line {line}: the fact is too large to be sealed");
+                    return Err(error(Code::TooLarge, why));
+                }
+                Committed::NotProposed(NotProposed::Busy) => tokio::time::sleep(PAUSE).await,
+                Committed::NotProposed(why) => return Err(proposal_error(&why)),
+                Committed::Refused(why) => return Err(why),
+                // The record lets only one of the attempts commit.
+                Committed::Unknown(_) => catch_up(space).await?,
+            }
+        }
+        Err(error(Code::Busy, "other writers leave the import no turn"))
+    }
+
+    async fn draft(
+        &mut self,
+        len: usize,
+        replaced: Option<i64>,
+        reads: Vec<u64>,
+    ) -> Result<Draft, ErrorBody> {
+        let rows = &self.rows.peek(self.batch_bytes).await?[..len];
+        let mut ops: Vec<_> =
+            rows.iter().map(|row| Op::Assert { end: End::Last, fact: row.fact.clone() }).collect();
+        if !self.space.keeps_spellings() && rows.iter().any(|row| is_spelled(&row.fact)) {
+            spellings::normalize(&mut ops);
+            self.has_lost_spellings = true;
+        }
+        let record = Record {
+            id: self.query.id.clone(),
+            start: self.start.clone(),
+            hash: self.rows.hash_with(len),
+            done: self.rows.position + len as u64,
+            count: self.query.count,
+        };
+        let version = self.guard.version;
+        ops.extend(replaced.map(record::retraction));
+        ops.push(record.assertion());
+        ops.extend(self.guard.is_needed().then(|| invariant::checked(version)));
+        let reads = self.guard.reads.union(&reads.into_iter().collect()).copied().collect();
+        Ok(Draft { version, reads, ops })
+    }
+
+    /// Names the predicates that no program would see.
+    async fn warnings(&mut self) -> Result<Vec<String>, ErrorBody> {
+        let look = self.space.read_state(|state| {
+            let all = state.agents().values().flat_map(|agent| &agent.declared);
+            all.map(|it| it.predicate.clone()).collect::<BTreeSet<_>>()
+        });
+        let declared = look.await.ok_or_else(stopping)?;
+        let known: Vec<_> = declared.iter().map(|of| (of.name.to_string(), of.arity)).collect();
+        let mut warnings = Vec::new();
+        for of in self.rows.predicates.difference(&declared).take(MAX_NAMED) {
+            let meant = match similar(&of.name, of.arity, &known).as_slice() {
+                [] => String::new(),
+                found => format!("; did you mean {}?", found.join(" or ")),
+            };
+            warnings
+                .push(format!("no program of the space declares {of} as replicated yet{meant}"));
+        }
+        if self.has_lost_spellings && (self.space.wants_spellings() || !warnings.is_empty()) {
+            let text = "terms such as [a,b] and \"\" are stored in normal form, as \"ab\" and []: only a space with an \
+                        agent on SWI-Prolog and feature level 2 keeps them apart";
+            warnings.push(text.to_owned());
+        }
+        Ok(warnings)
+    }
+}
+
+fn other_facts(Record { done, count, .. }: &Record) -> ErrorBody {
+    let why = format!(
+        "an import that began like this one has added {done} of its {count} facts, and those differ from these: \
+         finish it with its own file, or retract them and say --again"
+    );
+    error(Code::Exists, why)
+}

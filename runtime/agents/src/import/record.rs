@@ -1,0 +1,79 @@
+//! How far each import has come: a fact `'$import'(Id, Start, Hash, Done, Count)`.
+//!
+//! Each transaction of an import retracts it and asserts the next. So no part is added twice, whoever sends it and when, and
+//! a restored space knows exactly what it has.
+
+use synod_core::command::Op;
+use synod_core::kb::key::Keyer;
+use synod_core::kb::{End, Indicator, Kb};
+use synod_store::past::IMPORTS;
+use synod_term::{Term, shape};
+
+/// The most imports that a space remembers. A further one replaces the oldest.
+const MAX_RECORDS: usize = 100_000;
+
+#[derive(Clone, Debug)]
+pub(super) struct Record {
+    pub(super) id: String,
+    /// The hash of the first few facts, by which a file is recognised after a correction.
+    pub(super) start: String,
+    /// The hash of the facts that are done.
+    pub(super) hash: String,
+    pub(super) done: u64,
+    pub(super) count: u64,
+}
+
+fn predicate() -> Indicator {
+    Indicator::new(IMPORTS, 5)
+}
+
+impl Record {
+    /// Returns the record with an id, or else an unfinished one with the same start, and its clause order.
+    pub(super) fn find(kb: &Kb, id: &str, start: &str, from: i64) -> Option<(i64, Self)> {
+        let all = kb.predicate(&predicate())?;
+        let with = |n, text| {
+            all.facts_after(Some(from - 1)).filter_map(move |(order, fact)| {
+                let is_meant = shape::predicate(shape::argument(&fact.bytes, n)?)? == (text, 0);
+                Some((order, is_meant.then(|| Self::of(&fact.bytes))??))
+            })
+        };
+        with(1, id).next().or_else(|| with(2, start).find(|(_, it)| it.done < it.count))
+    }
+
+    fn of(fact: &[u8]) -> Option<Self> {
+        use Term::{Atom, Integer};
+        match *Term::decode(fact).ok()?.parts().collect::<Vec<_>>() {
+            [Atom(id), Atom(start), Atom(hash), Integer(done), Integer(count)] => Some(Self {
+                id: id.to_string(),
+                start: start.to_string(),
+                hash: hash.to_string(),
+                done: (*done).try_into().ok()?,
+                count: (*count).try_into().ok()?,
+            }),
+            _ => None,
+        }
+    }
+
+    pub(super) fn assertion(self) -> Op {
+        let [id, start, hash] = [self.id, self.start, self.hash].map(Term::atom);
+        let args = [id, start, hash, Term::integer(self.done), Term::integer(self.count)];
+        let fact = Term::structure(IMPORTS, args).encode().unwrap_or_default();
+        Op::Assert { end: End::Last, fact: fact.into() }
+    }
+}
+
+pub(super) fn retraction(order: i64) -> Op {
+    Op::Retract { predicate: predicate(), order }
+}
+
+/// The clause order of the record that has to make room for a new one.
+pub(super) fn surplus(kb: &Kb) -> Option<i64> {
+    let all = kb.predicate(&predicate()).filter(|all| all.len() >= MAX_RECORDS)?;
+    all.facts_after(None).next().map(|(order, _)| order)
+}
+
+/// The keys that were read by finding no record with an id.
+pub(super) fn keys(id: &str) -> Vec<u64> {
+    let id = Term::atom(id).encode().unwrap_or_default();
+    Keyer::new(&predicate(), 1).read(&id).iter().map(|key| key.0).collect()
+}

@@ -1,0 +1,182 @@
+//! Reads and checks all facts of a file, and keeps them as the node takes them.
+
+use super::input::{Converted, Watched, encoding};
+use crate::rows::{
+    self, Decimal, Hints, NOT_UTF8, ReadError, Row, Shape, Source, Table, read_clauses,
+};
+use crate::spool::Spool;
+use crate::swi_terms;
+use clap::{Args, ValueEnum};
+use encoding_rs::Encoding;
+use std::collections::BTreeSet;
+use std::fs::File;
+use std::io::Read;
+use std::os::fd::AsFd;
+use std::path::{Path, PathBuf};
+use synod_cli::{Failure, say, units};
+use synod_core::kb::{Indicator, MAX_PREDICATES};
+use synod_store::past::check_importable;
+use synod_term::Term;
+use synod_term::cbor::Writer;
+
+/// The number of wrong lines after which the check ends.
+const MAX_WRONG: usize = 10;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+enum Format {
+    Pl,
+    Csv,
+    Jsonl,
+}
+
+/// A file, and how it is read.
+#[derive(Debug, Args)]
+pub(super) struct FileArgs {
+    /// Prolog facts, CSV or JSON lines; `-` is stdin
+    file: PathBuf,
+    /// What a row is: item for all columns in their order, or by their names: 'item(Id, Name:string)'
+    #[arg(long = "term", env = "SYNOD_TERM", hide_env = true, value_name = "NAME|TEMPLATE",
+          value_parser = Shape::parse)]
+    shape: Option<Shape>,
+    /// The file's format [default: by its name, or its content]
+    #[arg(
+        long,
+        env = "SYNOD_FORMAT",
+        hide_env = true,
+        value_enum,
+        hide_possible_values = true,
+        value_name = "pl|csv|jsonl"
+    )]
+    format: Option<Format>,
+    /// The file's encoding, such as windows-1252 [default: UTF-8 or UTF-16]
+    #[arg(long, env = "SYNOD_ENCODING", hide_env = true, value_name = "NAME", value_parser = encoding)]
+    encoding: Option<&'static Encoding>,
+    /// Numbers in CSV are written as 1.234,5
+    #[arg(long, env = "SYNOD_DECIMAL_COMMA", hide_env = true, value_parser = units::switch())]
+    decimal_comma: bool,
+    /// Numbers in CSV are written as 1,234.5
+    #[arg(long, env = "SYNOD_DECIMAL_POINT", hide_env = true, value_parser = units::switch(),
+          conflicts_with = "decimal_comma")]
+    decimal_point: bool,
+    /// The first row of CSV is data; columns are taken in their order
+    #[arg(long, env = "SYNOD_NO_HEADER", hide_env = true, value_parser = units::switch())]
+    no_header: bool,
+}
+
+/// What is known of the facts of a file.
+#[derive(Default)]
+pub(super) struct Summary {
+    pub(super) count: u64,
+    /// Of the facts alone, so that a file that was renamed or saved in another way is the same.
+    pub(super) hasher: blake3::Hasher,
+    pub(super) predicates: BTreeSet<Indicator>,
+    /// The first line that needs SWI-Prolog.
+    pub(super) swi_line: Option<usize>,
+}
+
+impl Summary {
+    fn add(&mut self, line: usize, fact: &Term) -> Result<Vec<u8>, String> {
+        let fact = fact.encode().map_err(|e| e.to_string())?;
+        self.predicates.insert(check_importable(&fact)?);
+        if self.predicates.len() > MAX_PREDICATES {
+            return Err(format!("a space has at most {MAX_PREDICATES} predicates"));
+        }
+        self.swi_line = self.swi_line.or_else(|| swi_terms::are_in(&fact).then_some(line));
+        self.hasher.update(&fact);
+        self.count += 1;
+        Ok(fact)
+    }
+}
+
+impl FileArgs {
+    fn is_stdin(&self) -> bool {
+        self.file == Path::new("-")
+    }
+
+    pub(super) fn name(&self) -> String {
+        if self.is_stdin() { "stdin".to_owned() } else { self.file.display().to_string() }
+    }
+
+    /// Returns the body of the request, or the text of the facts.
+    pub(super) fn check(
+        &self,
+        as_text: Option<fn(&Term) -> String>,
+    ) -> Result<(Spool, Summary), Failure> {
+        let file = match self.is_stdin() {
+            true => std::io::stdin().as_fd().try_clone_to_owned().map(File::from),
+            false => File::open(&self.file),
+        };
+        let (file, _progress) =
+            Watched::new(file.map_err(|e| Failure::in_file(&self.file, e))?, "checking");
+        let input: Box<dyn Read> = match self.encoding {
+            Some(encoding) => Box::new(Converted::new(file, encoding)),
+            None => Box::new(file),
+        };
+        let (mut spool, mut summary) = (Spool::new()?, Summary::default());
+        let (mut wrong, mut written) = (Vec::new(), Ok(()));
+        let read = self.read(input, |(line, fact)| {
+            match (fact.and_then(|fact| Ok((summary.add(line, &fact)?, fact))), as_text) {
+                (Ok((_, fact)), Some(text)) => written = spool.write(text(&fact).as_bytes()),
+                (Ok((bytes, _)), None) => {
+                    let mut row = Writer::onto(Vec::with_capacity(bytes.len() + 16));
+                    written = spool.write(row.array(2).uint(line as u64).bytes(&bytes).as_slice());
+                }
+                (Err(why), _) => wrong.push(ReadError { line, why }),
+            }
+            written.is_ok() && wrong.len() < MAX_WRONG
+        });
+        written?;
+        wrong.extend(read.err());
+        if wrong.is_empty() { Ok((spool, summary)) } else { Err(self.refusal(&wrong)) }
+    }
+
+    fn read(&self, input: impl Read, take: impl FnMut(Row) -> bool) -> Result<(), ReadError> {
+        let wrong = |why: &str| Err(ReadError { line: 1, why: why.to_owned() });
+        let extension = self.file.extension().unwrap_or_default().to_string_lossy().to_lowercase();
+        let named = match &*extension {
+            _ if self.format.is_some() => self.format,
+            "pl" | "pro" | "prolog" => Some(Format::Pl),
+            "csv" | "tsv" => Some(Format::Csv),
+            "jsonl" | "ndjson" | "json" => Some(Format::Jsonl),
+            "cbor" | "cborseq" => return wrong("an exported log is for `synod log import`"),
+            "xlsx" | "xls" | "ods" => return wrong("save the sheet as CSV"),
+            _ => None,
+        };
+        let source = Source::open(input)?;
+        let format = match (named, &self.shape) {
+            _ if source.text.is_empty() => return Ok(()),
+            (Some(Format::Jsonl), _) => rows::Format::Jsonl,
+            (None, _) if source.text.trim_start().starts_with('{') => rows::Format::Jsonl,
+            (Some(Format::Csv), _) | (None, Some(_)) => rows::Format::Csv,
+            (Some(Format::Pl), Some(_)) => return wrong("--term is for CSV and JSON lines"),
+            (Some(Format::Pl) | None, None) => return read_clauses(source, take),
+        };
+        let decimal = self.decimal_comma.then_some(Decimal::Comma);
+        let decimal = decimal.or(self.decimal_point.then_some(Decimal::Point));
+        let hints =
+            Hints { format, shape: self.shape.as_ref(), decimal, has_header: !self.no_header };
+        let table = Table::find(&source.text, hints)?;
+        if let Some(remark) = &table.remark {
+            say(format_args!("synod: {}: {remark}", self.name()));
+        }
+        table.read(source, take)
+    }
+
+    pub(super) fn refusal(&self, wrong: &[ReadError]) -> Failure {
+        let said = |ReadError { line, why }: &ReadError| {
+            let or = if why == NOT_UTF8 {
+                ", or say what it is, as in --encoding windows-1252"
+            } else {
+                ""
+            };
+            format!("line {line}: {why:.1000}{or}")
+        };
+        let (name, count) = (self.name(), wrong.len());
+        if let [only] = wrong {
+            return Failure::error(format!("{name}, {}; nothing was imported", said(only)));
+        }
+        let more = if count >= MAX_WRONG { " or more" } else { "" };
+        let line = format!("{name}: {count}{more} lines are wrong, and nothing was imported");
+        Failure::detailed(line, wrong.iter().map(|it| format!("  {}", said(it))).collect())
+    }
+}

@@ -1,0 +1,105 @@
+//! Readers that show their progress, and that convert legacy encodings.
+
+use encoding_rs::{Decoder, Encoding};
+use std::fs::File;
+use std::io::{self, Cursor, IsTerminal, Read};
+use std::sync::{Arc, Mutex, Weak};
+use std::time::{Duration, Instant};
+use synod_api::lock;
+use synod_cli::{Progress, bar, say};
+
+const CHUNK: u64 = 64 << 10;
+/// How often a line of progress is printed where it cannot be overwritten.
+const LOG_INTERVAL: Duration = Duration::from_secs(5);
+
+/// A file that shows how much of it has been read.
+pub(super) struct Watched {
+    file: File,
+    label: &'static str,
+    /// 0 for a pipe.
+    len: u64,
+    done: u64,
+    begun: Instant,
+    logged: Option<Instant>,
+    progress: Weak<Mutex<Progress>>,
+}
+
+impl Watched {
+    /// Dropping the second value clears the line and ends the file, also while another thread reads it.
+    pub(super) fn new(file: File, label: &'static str) -> (Self, Arc<Mutex<Progress>>) {
+        let (len, begun) = (file.metadata().map_or(0, |it| it.len()), Instant::now());
+        let logged = (!io::stderr().is_terminal()).then_some(begun);
+        let line = Arc::new(Mutex::new(Progress::new(label)));
+        (Self { file, label, len, done: 0, begun, logged, progress: Arc::downgrade(&line) }, line)
+    }
+
+    fn line(&self) -> String {
+        let share = self.done as f64 / self.len as f64;
+        let left = self.begun.elapsed().as_secs_f64() * (1.0 - share) / share;
+        match self.len {
+            0 => format!("{} {} MB", self.label, self.done / 1_000_000),
+            _ => format!("{} {}", self.label, bar(share, Some(left.ceil() as u64))),
+        }
+    }
+}
+
+impl Read for Watched {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        let Some(progress) = self.progress.upgrade() else { return Ok(0) };
+        let len = self.file.read(buffer)?;
+        self.done += len as u64;
+        lock(&progress).show(|| self.line());
+        if self.logged.is_some_and(|at| at.elapsed() >= LOG_INTERVAL) {
+            self.logged = Some(Instant::now());
+            say(format_args!("synod: {}", self.line()));
+        }
+        Ok(len)
+    }
+}
+
+pub(super) fn encoding(name: &str) -> Result<&'static Encoding, &'static str> {
+    Encoding::for_label_no_replacement(name.as_bytes())
+        .ok_or("encodings have names such as windows-1252, iso-8859-2, macintosh and shift_jis")
+}
+
+/// Gives a text in another encoding as UTF-8.
+pub(super) struct Converted<R> {
+    input: R,
+    /// `None` at the end.
+    decoder: Option<Decoder>,
+    ready: Cursor<String>,
+    error: Option<io::Error>,
+}
+
+impl<R> Converted<R> {
+    pub(super) fn new(input: R, from: &'static Encoding) -> Self {
+        Self { input, decoder: Some(from.new_decoder()), ready: Cursor::default(), error: None }
+    }
+}
+
+impl<R: Read> Read for Converted<R> {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        loop {
+            let len = self.ready.read(buffer)?;
+            if len > 0 || buffer.is_empty() {
+                return Ok(len);
+            }
+            let Some(mut decoder) = self.decoder.take() else {
+                return self.error.take().map_or(Ok(0), Err);
+            };
+            let mut bytes = Vec::new();
+            let is_end = self.input.by_ref().take(CHUNK).read_to_end(&mut bytes)? == 0;
+            let mut text =
+                String::with_capacity(decoder.max_utf8_buffer_length(bytes.len()).unwrap_or(0));
+            let (result, _) =
+                decoder.decode_to_string_without_replacement(&bytes, &mut text, is_end);
+            self.ready = Cursor::new(text);
+            if result == encoding_rs::DecoderResult::InputEmpty {
+                self.decoder = (!is_end).then_some(decoder);
+            } else {
+                self.error =
+                    Some(io::Error::other(format!("this is not {}", decoder.encoding().name())));
+            }
+        }
+    }
+}

@@ -1,0 +1,174 @@
+//! Tests of `synod import`, and of facts and answers as CSV.
+
+use crate::group::Group;
+use crate::support::has_swi;
+use crate::world::{Process, World, json_lines, wait_for};
+use std::io::Write;
+use std::os::unix::net::UnixStream;
+use synod_term::Term;
+use synod_term::cbor::Writer;
+
+const LIBRARY: &str = ":- use_module(library(synod)).\n";
+
+/// Facts of which about 250 make a transaction.
+fn items(numbers: impl Iterator<Item = usize>) -> String {
+    numbers.map(|n| format!("item({n},{}).\n", "x".repeat(1000))).collect()
+}
+
+/// Returns how many facts were added, and how many skipped.
+#[track_caller]
+fn import(world: &World, args: &[&str]) -> (u64, u64) {
+    let told = &json_lines(&world.run_ok(["import", "--json"].iter().chain(args)))[0];
+    (told["added"].as_u64().unwrap(), told["skipped"].as_u64().unwrap())
+}
+
+fn facts(world: &World, pattern: &str) -> String {
+    world.run(["facts", pattern]).stdout
+}
+
+#[track_caller]
+fn refused(world: &World, args: &[&str], why: &[&str]) {
+    let ran = world.run(args);
+    assert!(ran.code == 2 && why.iter().all(|it| ran.stderr.contains(it)), "{ran:?}");
+}
+
+/// Sends the first 300 facts as the command does, and waits until some are committed. The request stays open.
+fn begin(world: &World, text: &str) -> UnixStream {
+    let read = |line| synod_term::text::read(line, synod_term::text::Dialect::Scryer).unwrap();
+    let all: Vec<_> = text.lines().map(|line| Term::encode(&read(line)).unwrap()).collect();
+    let (id, mut body) = (blake3::hash(&all.concat()).to_hex(), Writer::new());
+    for fact in &all[..300] {
+        body.array(2).uint(1).bytes(fact);
+    }
+    let mut socket = UnixStream::connect(synod::api::socket_path(&world.data).unwrap()).unwrap();
+    let path = format!("/v1/import?id={}&count={}", &id[..32], all.len());
+    write!(socket, "POST {path} HTTP/1.1\r\nHost: synod\r\nContent-Length: 9999999\r\n\r\n")
+        .unwrap();
+    socket.write_all(body.as_slice()).unwrap();
+    wait_for("the first facts", || !facts(world, text.lines().next().unwrap()).is_empty());
+    socket
+}
+
+#[test]
+fn an_import_goes_on_after_a_kill_and_adds_no_fact_twice() {
+    let (world, text) = (World::new(), items(0..800));
+    let (node, file) = (world.up(&[]), world.program("items.pl", &text));
+    let _request = begin(&world, &text);
+    node.kill();
+    let node = world.up(&[]);
+    let (added, skipped) = import(&world, &[&file]);
+    assert!(added > 0 && skipped > 0 && facts(&world, "item/2") == text);
+    let renamed = world.program("other.pl", &text.replace('\n', "\r\n"));
+    assert_eq!(import(&world, &[&renamed]), (0, 800));
+    assert_eq!(import(&world, &[&file, "--again"]), (800, 0));
+    assert_eq!(node.space("local")["facts"], 1600);
+}
+
+#[test]
+fn a_corrected_file_goes_on_only_if_the_imported_part_is_the_same() {
+    let (world, text) = (World::new(), items(0..800));
+    let _node = world.up(&[]);
+    drop(begin(&world, &text));
+    let early = world.program("early.pl", &text.replace("(100,", "(a,"));
+    refused(&world, &["import", &early], &["of its 800 facts", "--again"]);
+    let late = text.replace("(700,", "(a,");
+    import(&world, &[&world.program("late.pl", &late)]);
+    assert!(facts(&world, "item/2") == late);
+}
+
+#[test]
+fn imports_of_one_file_on_three_nodes_at_once_add_it_once() {
+    let (group, text) = (Group::of_three(), items(0..1500));
+    let start = |world: &World| {
+        Process::start(world.command(["import", &world.program("items.pl", &text)]), true)
+    };
+    for mut it in group.running().map(|it| start(&it.world)).collect::<Vec<_>>() {
+        assert_eq!(it.wait(), 0, "{:?}", it.rest());
+    }
+    assert!(group.running().all(|it| facts(&it.world, "item/2") == text));
+}
+
+#[test]
+fn nothing_is_imported_from_a_wrong_file() {
+    let world = World::new();
+    let node = world.up(&[]);
+    let wrong = items(0..600) + "p(X) :- q(X).\n:- halt.\n'$forgotten'(1).\n7.\np(a b).\n";
+    let why = ["601: a rule", "602: a directive", "603: the name", "604: a fact is", "605: syntax"];
+    refused(&world, &["import", &world.program("wrong.pl", &wrong)], &why);
+    let file = world.program("prices.csv", "");
+    std::fs::write(&file, b"Ware;Preis\r\nK\xe4se \x80;1.234,50\r\n").unwrap();
+    let args = ["import", &file, "--encoding=windows-1252", "--term=price", "--decimal-comma"];
+    for (len, flag) in (2..).zip(["--encoding", "--term", "--decimal-comma"]) {
+        refused(&world, &args[..len], &[flag]);
+    }
+    assert_eq!(node.space("local")["facts"], 0);
+    assert!(world.run(args).stderr.contains("no program of the space declares price/2"));
+    assert_eq!(facts(&world, "price/2"), "price('Käse €',1234.5).\n");
+}
+
+#[test]
+fn invariants_bind_an_import_also_of_sealed_facts() {
+    let program = ":- replicated([item/2+subject(1), owner/2]).\n\
+                   :- invariant(unowned(I), (item(I, _), \\+ owner(I, _))).\n\
+                   :- invariant(twice(I), (item(I, A), item(I, B), A \\== B)).\n";
+    let world = World::new();
+    let node = world.up_with("shop", &format!("{LIBRARY}{program}"));
+    // Each transaction would end between an item and its owner.
+    let text: String = (0..600).map(|n| format!("{}owner({n}, ann).\n", items(n..=n))).collect();
+    let wrong = world.program("wrong.pl", &format!("{text}item(3, y).\n"));
+    refused(&world, &["import", &wrong], &["line 1201: invariant_violated(twice(3))"]);
+    assert_eq!(facts(&world, "owner/2"), "");
+    assert_eq!(import(&world, &[&world.program("right.pl", &text)]), (1200, 0));
+    refused(&world, &["import", &world.program("more.pl", "item(5, y).")], &["twice(5)"]);
+    node.wait_query("shop", "item(599, _)");
+    let export = world.path().join("log.cbor");
+    world.run_ok(["log", "export", export.to_str().unwrap()]);
+    let log = String::from_utf8_lossy(&std::fs::read(export).unwrap()).into_owned();
+    assert!(log.contains("owner") && !log.contains("xxxxxxxx"));
+}
+
+#[test]
+fn facts_and_answers_come_back_from_csv_as_they_were() {
+    let text =
+        "p(1, tea, \"=1+1\", '007', -1.5, [a,b]).\np(2, 'a;b', \"\", '12', 1.234, f(\"x\", y)).\n";
+    for engine in ["scryer", "swi"].into_iter().filter(|it| *it != "swi" || has_swi("import")) {
+        let world = World::new();
+        let _node = world
+            .up_with("a", &format!("{LIBRARY}:- agent(engine({engine})).\n:- replicated(p/6).\n"));
+        import(&world, &[&world.program("p.pl", text)]);
+        let (stored, goal) = (facts(&world, "p/6"), "p(N, A, S, Zip, F, T)");
+        assert_eq!(stored.contains("[a,b]"), engine == "swi");
+        let csv = world.run_ok(["facts", "--csv", goal]);
+        assert!(
+            csv.starts_with("N,A,S:string,Zip:atom,F,T:term\r\n1,tea,'=1+1,\"007\",-1.5,"),
+            "{csv}"
+        );
+        let noisy = format!("{goal}, write(hello), findall(X, fail, _)");
+        assert_eq!(world.run_ok(["query", "--csv", &noisy]), csv);
+        let german = world.run_ok(["query", "--csv", "--decimal-comma", "--bom", goal]);
+        import(&world, &[&world.program("a.csv", &csv), "--again", "--term=p"]);
+        import(
+            &world,
+            &[&world.program("b.csv", &german), "--again", "--term", goal, "--decimal-comma"],
+        );
+        import(&world, &[&world.program("c", &world.run_ok(["facts", "--json", goal]))]);
+        assert_eq!(facts(&world, "p/6"), stored.repeat(6));
+        let none = world.run(["query", "--csv", "p(3, A, _, _, _, _)"]);
+        assert_eq!((none.code, &*none.stdout), (1, "A\r\n"));
+    }
+}
+
+#[cfg(feature = "web")]
+#[test]
+fn an_import_over_the_network_takes_an_admin_token() {
+    let world = World::on_loopback();
+    let _node = world.up(&["--web", "127.0.0.1:0"]);
+    let (url, file) = (world.run_ok(["web", "url"]), world.program("items.pl", &items(0..3000)));
+    for (role, said) in
+        [("write", "admin"), ("admin", "3000 facts imported"), ("admin", "imported before")]
+    {
+        let token = world.run_ok(["web", "token", "--role", role]);
+        let ran = world.run(["--node", url.trim(), "--token", token.trim(), "import", &file]);
+        assert!(format!("{}{}", ran.stdout, ran.stderr).contains(said), "{ran:?}");
+    }
+}
