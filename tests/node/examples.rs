@@ -140,6 +140,13 @@ fn an_order_is_paid() {
 }
 
 #[test]
+fn devices_are_watched() {
+    let world = World::new();
+    drop(run_stated(&world, "examples/devices.pl"));
+    world.run_ok(["test", concat!(env!("CARGO_MANIFEST_DIR"), "/examples/devices.pl")]);
+}
+
+#[test]
 fn meetings_are_scheduled() {
     if has_swi("examples::meetings_are_scheduled") {
         let world = World::new();

@@ -124,6 +124,7 @@ mod stock_apps;
 mod stored;
 mod story;
 mod stream;
+mod tables;
 mod timers;
 mod together;
 #[cfg(feature = "tunnels")]

@@ -47,7 +47,7 @@ declares_invariants :-
 pi_of(PIs, PI) :-
     nonvar(PIs),
     (   ( PIs = [A|B] ; PIs = (A, B) ) -> ( pi_of(A, PI) ; pi_of(B, PI) )
-    ;   ( PIs = A+key(_) ; PIs = A+subject(_) ) -> pi_of(A, PI)
+    ;   ( PIs = A+key(_) ; PIs = A+ordered(_) ; PIs = A+subject(_) ) -> pi_of(A, PI)
     ;   PIs = _/_ -> PI = PIs
     ).
 

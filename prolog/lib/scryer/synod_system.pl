@@ -9,6 +9,9 @@ declarations of a program, and that turn assertz/1 and its relatives into reques
     host_do/1,              % +Request: the same without an answer
     fact/1,                 % +Head: the facts of the space, on backtracking
     is_replicated/2,        % +Name, +Arity: the program has declared it
+    is_matched_by_host/1,   % @Head: it has no constraints, which the host does not know
+    take_once/1,            % +Head: retracts the first fact that unifies with it
+    take_range/2,           % +Head, +Request: has the host retract facts; fails if it cannot tell which unify
     is_built_in/1,          % +Head: no program can define it
     fresh_tables/0,         % drops the answers of tabled predicates
     variables/2,            % @Term, -Variables: in the order in which the host finds them
@@ -31,6 +34,16 @@ declarations of a program, and that turn assertz/1 and its relatives into reques
 
 is_replicated(Name, Arity) :-
     synod_program:replicated_pi(Name, Arity).
+
+is_matched_by_host(Head) :-
+    '$term_attributed_variables'(Head, []).
+
+take_once(Head) :-
+    host(take(Head), _).
+
+take_range(Head, Request) :-
+    is_matched_by_host(Head),
+    host_do(Request).
 
 is_built_in(Head) :-
     predicate_property(Head, built_in).

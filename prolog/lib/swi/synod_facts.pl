@@ -3,7 +3,7 @@
 The host finds candidates by their normal form, in which "ab" is [a,b]. Unification here decides.
 */
 
-:- module(synod_facts, [add/2, fact/1, is_fact/2, is_replicated/2, replicate/3, take/1, take_all/1]).
+:- module(synod_facts, [add/2, fact/1, is_fact/2, is_replicated/2, replicate/3, take/1, take_all/1, take_range/2]).
 
 :- use_module(library(synod_host)).
 :- use_module(library(synod_program), []).
@@ -108,6 +108,11 @@ take_all(Head) :-
         host(take_all(Head, Verdicts), true),
         !
     ),
+    changed.
+
+take_range(Head, Request) :-
+    is_plain(Head),
+    host(Request, _),
     changed.
 
 % Each candidate matches it.

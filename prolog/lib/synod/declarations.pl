@@ -7,6 +7,8 @@
 % fast as those that bind the first argument, and conflict as rarely. A clause of a replicated predicate in the
 % program's text is permission_error(modify, replicated_procedure, PI).
 %
+% `reading/3+ordered(2)` keeps the facts sorted by their second argument, for ascending/3 and descending/3.
+%
 % `person/3+subject(1)` says that the first argument names a subject, such as a person: what the facts say is stored
 % under a key of the subject's own, which `synod forget` destroys.
 
@@ -91,6 +93,9 @@ replicated_keys(Declaration, PI, Keys, Subjects) :-
     (   Declaration = PI0+key(Key) ->
         replicated_keys(PI0, PI, Keys0, Subjects),
         append(Keys0, [Key], Keys)
+    ;   Declaration = PI0+ordered(Key) ->
+        replicated_keys(PI0, PI, Keys0, Subjects),
+        append(Keys0, [ordered(Key)], Keys)
     ;   Declaration = PI0+subject(Subject) ->
         replicated_keys(PI0, PI, Keys, Subjects0),
         append(Subjects0, [Subject], Subjects)
@@ -132,7 +137,8 @@ must_be_free(Name, Arity) :-
     ).
 
 must_be_keys([], _).
-must_be_keys([Key|Keys], Arity) :-
+must_be_keys([Key0|Keys], Arity) :-
+    ( nonvar(Key0), Key0 = ordered(Key) -> true ; Key = Key0 ),
     must_be(integer, Key),
     (   Key >= 1, Key =< Arity -> true
     ;   domain_error(argument_number, Key, replicated/1)

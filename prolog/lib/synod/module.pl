@@ -184,6 +184,12 @@ Files are read as UTF-8, or as UTF-16 if that is what they are. One in ISO 8859-
     op(650, xfy, ::),
     transaction/1,          % :Goal
     transaction/2,          % :Goal, +Options
+    ascending/2,            % -Key, ?Fact
+    ascending/3,            % -Key, ?Fact, +Options
+    descending/2,           % -Key, ?Fact
+    descending/3,           % -Key, ?Fact, +Options
+    retract_range/3,        % -Key, +Fact, +Options
+    count_facts/2,          % +Fact, -Count
     broadcast/1,            % +Term
     reply/1,                % +Term
     refuse/1,               % +Why

@@ -5,7 +5,7 @@ use crate::frame;
 use bytes::Bytes;
 use std::collections::BTreeSet;
 use synod_core::apply::{Change, Effect};
-use synod_core::command::Op;
+use synod_core::command::{Op, RangeRead};
 use synod_core::kb::{Indicator, Kb};
 use synod_core::transaction::Draft;
 use synod_term::shape;
@@ -91,7 +91,11 @@ impl Alias {
             let known = Indicator::of(fact)?;
             shape::renamed(fact, &self.stored(&known).name).map(Bytes::from)
         };
-        let ops = draft.ops.iter().map(|op| match op {
+        let ops = draft
+            .ops
+            .iter()
+            .filter(|op| !matches!(op, Op::Note { note } if RangeRead::is_one(note)));
+        let ops = ops.map(|op| match op {
             Op::Assert { end, fact } => {
                 Op::Assert { end: *end, fact: stored(fact).unwrap_or_else(|| fact.clone()) }
             }

@@ -2,21 +2,28 @@
 
 use crate::frame::Reading;
 use std::collections::{BTreeMap, BTreeSet};
+use synod_core::kb::Range;
 
 #[derive(Debug, Default)]
 pub(super) struct EarlierReads {
     /// The keys by predicate; `None` if all of it was read.
     keys: BTreeMap<(String, u32), Option<BTreeSet<u64>>>,
+    ranges: BTreeMap<(String, u32), BTreeSet<Range>>,
     /// The version of the first read. Changes after it may concern the goal.
     version: Option<u64>,
 }
 
 impl EarlierReads {
     pub(super) fn add(&mut self, version: u64, readings: Vec<Reading>) {
-        for Reading { name, arity, keys } in readings {
+        for Reading { name, arity, keys, ranges } in readings {
+            let is_whole = keys.is_empty() && ranges.is_empty();
+            self.ranges
+                .entry((name.clone(), arity))
+                .or_default()
+                .extend(ranges.into_iter().map(Range::from));
             self.version.get_or_insert(version);
             match self.keys.entry((name, arity)).or_insert_with(|| Some(BTreeSet::new())) {
-                Some(known) if !keys.is_empty() => known.extend(keys),
+                Some(known) if !is_whole => known.extend(keys),
                 all => *all = None,
             }
         }
@@ -25,10 +32,10 @@ impl EarlierReads {
     /// Returns all that was read, given the reads of the last view, and the oldest version that was.
     pub(super) fn finish(mut self, version: u64, last: Vec<Reading>) -> (Vec<Reading>, u64) {
         self.add(version, last);
-        let reading = |((name, arity), keys): (_, Option<BTreeSet<u64>>)| Reading {
-            name,
-            arity,
-            keys: keys.into_iter().flatten().collect(),
+        let reading = |(of, keys): ((String, u32), Option<BTreeSet<u64>>)| {
+            let ranges = self.ranges.remove(&of).filter(|_| keys.is_some());
+            let ranges = ranges.into_iter().flatten().map(Into::into).collect();
+            Reading { name: of.0, arity: of.1, keys: keys.into_iter().flatten().collect(), ranges }
         };
         (self.keys.into_iter().map(reading).collect(), self.version.unwrap_or(version))
     }

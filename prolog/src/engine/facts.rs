@@ -1,6 +1,7 @@
 //! The program's calls and writes of facts: a view over the replica, and the enumerations that calls have begun.
 
 use super::earlier_reads::EarlierReads;
+use super::enumerations::{Enumeration, Enumerations, FIRST_PAGE_FACTS, Source};
 use super::exit;
 use super::invariants::Invariants;
 use super::mirror::Mirror;
@@ -9,21 +10,11 @@ use super::watched::Watched;
 use crate::frame::{Changes, Reading, StoredFact};
 use crate::terms::arguments::encoded;
 use crate::terms::errors::{self, Ball};
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::{BTreeMap, BTreeSet};
 use synod_core::apply::Effect;
-use synod_core::kb::{End, Indicator, Kb, Pattern};
-use synod_core::transaction::{Cursor, Draft, Found, Savepoint, View};
+use synod_core::kb::{End, Indicator, Kb, Range};
+use synod_core::transaction::{Draft, Found, Savepoint, View};
 use synod_term::Term;
-
-/// Facts in the first page of a call. Each further page has four times as many.
-const FIRST_PAGE_FACTS: usize = 8;
-/// The most facts in a page.
-const MAX_PAGE_FACTS: usize = 1024;
-/// The most bytes of facts in a page. A page has at least one fact.
-const MAX_PAGE_BYTES: usize = 256 << 10;
-/// The most enumerations at a time. The machine does not report a cut, so an enumeration stays until its run ends.
-/// Beyond this the oldest is dropped, and continuing it is an error.
-const MAX_ENUMERATIONS: usize = 1 << 16;
 
 /// Some facts of an enumeration.
 #[derive(Debug, Default)]
@@ -50,9 +41,7 @@ pub(crate) struct Facts {
     pub(super) watched: Watched,
     pub(super) invariants: Invariants,
     view: View,
-    enumerations: BTreeMap<u64, Enumeration>,
-    /// The number of the newest enumeration.
-    last: u64,
+    enumerations: Enumerations,
     /// Whether the node has further changes that did not fit into its last frame.
     pub(super) is_behind: bool,
     /// The time of the running goal, once it has asked.
@@ -65,24 +54,11 @@ pub(crate) struct Facts {
     pub(super) earlier_reads: Option<EarlierReads>,
 }
 
-#[derive(Debug)]
-struct Enumeration {
-    cursor: Cursor,
-    pattern: Pattern,
-    /// Facts that were found but not returned yet.
-    ready: VecDeque<Found>,
-    /// Whether the cursor is at its end.
-    is_last: bool,
-    /// How many facts the next page may have.
-    page: usize,
-    are_handles: bool,
-}
-
 impl Facts {
     pub(super) fn new(replica: Replica) -> Self {
         let view = View::new(replica.version());
         let (copies, watched) = (Box::new(()), Watched::default());
-        let (enumerations, retracted) = (BTreeMap::new(), BTreeMap::new());
+        let (enumerations, retracted) = (Enumerations::default(), BTreeMap::new());
         Self {
             replica,
             copies,
@@ -90,7 +66,6 @@ impl Facts {
             view,
             enumerations,
             invariants: Invariants::default(),
-            last: 0,
             is_behind: false,
             time: None,
             retracted,
@@ -109,19 +84,33 @@ impl Facts {
         self.earlier_reads = is_live.then(EarlierReads::default);
     }
 
-    /// Starts a new view at the replica's version. Enumerations continue with what they have found.
+    /// Starts a new view at the replica's version. Enumerations continue with the facts of their own.
     pub(super) fn renew_view(&mut self) {
         if let Some(mut earlier) = self.earlier_reads.take() {
             earlier.add(self.view.version(), self.readings());
+            // No view will know how far these are read.
+            let whole = |of| self.reading(of, Vec::new(), Vec::new());
+            earlier.add(self.view.version(), self.enumerations.open_ranges().map(whole).collect());
             self.earlier_reads = Some(earlier);
         }
+        self.enumerations.detach();
         self.view = View::new(self.replica.version());
         self.copies.begin_view(&self.replica.kb, &mut self.view);
     }
 
     /// Applies changes to the replica and its copies.
     pub(super) fn apply(&mut self, changes: &Changes) {
-        let copies = &mut self.copies;
+        let invariants = self.replica.invariants();
+        self.enumerations.detach();
+        if let Some(base) = &changes.base {
+            self.enumerations.end_era(&self.replica.kb);
+            self.copies.note_reads(&mut self.view);
+            match self.replica.rebase(base.as_ref()) {
+                Ok(changed) => changed.iter().for_each(|of| self.copies.drop_predicate(of)),
+                Err(why) => exit::fail(exit::SETUP, &format!("the facts cannot be read: {why}")),
+            }
+        }
+        let (copies, enumerations) = (&mut self.copies, &mut self.enumerations);
         let written = |effect: &Effect, kb: &Kb| match effect {
             Effect::Asserted { predicate, order, fact } => {
                 let end = kb.predicate(predicate).map_or(Some(End::Last), |known| {
@@ -134,10 +123,17 @@ impl Facts {
                 });
                 copies.replica_adds(predicate, end, fact);
             }
-            Effect::Retracted { predicate, fact, .. } => copies.replica_removes(predicate, fact),
+            Effect::Retracted { predicate, order, fact } => {
+                let stored = || Some(kb.predicate(predicate)?.fact(*order)?.bytes);
+                let Some(fact) = Some(fact.clone()).filter(|it| !it.is_empty()).or_else(stored)
+                else {
+                    return;
+                };
+                copies.replica_removes(predicate, &fact);
+                enumerations.loses(kb, predicate, Found { order: *order, fact });
+            }
             Effect::Emitted { .. } | Effect::Noted { .. } => {}
         };
-        let invariants = self.replica.invariants();
         if let Err(error) = self.replica.apply(changes, written) {
             exit::fail(exit::SETUP, &format!("malformed changes: {error}"));
         }
@@ -151,17 +147,6 @@ impl Facts {
         self.copies.updates(present)
     }
 
-    /// Has enumerations read all that they are still to return, because the replica is about to change in the middle of
-    /// a goal (logical update view).
-    pub(super) fn finish_enumerations(&mut self) {
-        let Self { replica, view, enumerations, .. } = self;
-        for enumeration in enumerations.values_mut() {
-            while !enumeration.is_last {
-                enumeration.refill(&replica.kb, view, MAX_PAGE_FACTS);
-            }
-        }
-    }
-
     /// Returns the first facts that match a goal.
     pub(crate) fn find(&mut self, goal: Term, are_handles: bool) -> Result<Page, Ball> {
         let first = match &goal {
@@ -170,20 +155,67 @@ impl Facts {
         };
         let first = first.cloned();
         let enumeration = self.enumerate(goal, are_handles)?;
-        let indicator = enumeration.cursor.predicate();
+        let indicator = enumeration.predicate();
         if let Some(first) = first
             && self.past.is_none()
             && !self.view.has_written(indicator)
         {
             self.copies.looked_up(indicator, self.replica.kb.predicate(indicator), &first);
         }
-        Ok(self.page(enumeration, None))
+        Ok(self.page(enumeration))
     }
 
     /// The same for a goal that is not called in the machine, which needs no copy for it.
     pub(super) fn find_here(&mut self, goal: Term) -> Result<Page, Ball> {
         let enumeration = self.enumerate(goal, false)?;
-        Ok(self.page(enumeration, None))
+        Ok(self.page(enumeration))
+    }
+
+    /// Returns the first `page` facts in a range that match a goal.
+    pub(super) fn find_range(
+        &mut self,
+        goal: Term,
+        range: Range,
+        descends: bool,
+        page: usize,
+    ) -> Result<Page, Ball> {
+        let enumeration = self.enumerate_range(goal, range, descends, page)?;
+        Ok(self.page(enumeration))
+    }
+
+    /// Retracts the first `max` of them.
+    pub(super) fn retract_range(
+        &mut self,
+        goal: Term,
+        range: Range,
+        max: usize,
+    ) -> Result<(), Ball> {
+        let enumeration = self.enumerate_range(goal, range, false, max)?;
+        self.retract_each(enumeration, max)
+    }
+
+    fn enumerate_range(
+        &mut self,
+        goal: Term,
+        range: Range,
+        descends: bool,
+        page: usize,
+    ) -> Result<Enumeration, Ball> {
+        let (bytes, (kb, view)) = (encoded(&goal)?, self.seen());
+        let cursor = view.open_range(kb, &bytes, range, descends).map_err(errors::unwritable)?;
+        let mut new = Enumeration::new(Source::Range(cursor), goal, page);
+        new.is_inner = self.is_inner(&new);
+        Ok(new)
+    }
+
+    /// Returns the number of facts that match a goal.
+    pub(super) fn count(&mut self, goal: Term) -> Result<usize, Ball> {
+        let (bytes, (kb, view)) = (encoded(&goal)?, self.seen());
+        if let Some(count) = view.count(kb, &bytes) {
+            return Ok(count);
+        }
+        let (mut all, (kb, view)) = (self.enumerate(goal, false)?, self.seen());
+        Ok(std::iter::from_fn(|| all.next(kb, view)).count())
     }
 
     /// Returns where the fact is from that has given this answer. None if the run has asserted it.
@@ -197,7 +229,7 @@ impl Facts {
         // A ground call gets the same answer from a fact with variables.
         let (bytes, takes_any) = (answer.encode().ok()?, !has_bound && answer.is_ground());
         let (of, mut all) = (Indicator::of(&bytes)?, self.enumerate(answer, false).ok()?);
-        let all = std::iter::from_fn(|| all.next(&self.replica.kb, &self.view));
+        let all = std::iter::from_fn(|| all.next(&self.replica.kb, &mut self.view));
         let mut later =
             all.filter(|it| Some(it.order) > *last).map(|it| (it.order, it.fact == bytes, it.fact));
         let first = later.next()?;
@@ -215,16 +247,14 @@ impl Facts {
 
     /// Returns further facts of an enumeration.
     pub(super) fn more(&mut self, number: u64) -> Result<Page, Ball> {
-        let Some(enumeration) = self.enumerations.remove(&number) else {
-            return Err(unknown_enumeration(number));
-        };
-        Ok(self.page(enumeration, Some(number)))
+        let enumeration = self.enumerations.take(number)?;
+        Ok(self.page(enumeration))
     }
 
     /// Retracts the first fact that matches.
     pub(super) fn retract_first(&mut self, goal: Term) -> Result<Option<ToRetract>, Ball> {
         let enumeration = self.enumerate(goal, false)?;
-        let Some(next) = self.next_match(enumeration, None) else { return Ok(None) };
+        let Some(next) = self.next_match(enumeration) else { return Ok(None) };
         // A new enumeration finds no retracted fact, so this one is there.
         self.retract(&next.indicator, next.found.order, Some(&next.found.fact))?;
         Ok(Some(next))
@@ -232,10 +262,8 @@ impl Facts {
 
     /// Returns the next fact that matches, for [`Facts::retract_found`].
     pub(super) fn next_to_retract(&mut self, number: u64) -> Result<Option<ToRetract>, Ball> {
-        let Some(enumeration) = self.enumerations.remove(&number) else {
-            return Err(unknown_enumeration(number));
-        };
-        Ok(self.next_match(enumeration, Some(number)))
+        let enumeration = self.enumerations.take(number)?;
+        Ok(self.next_match(enumeration))
     }
 
     /// Retracts a fact that was found. Returns false if another transaction has retracted it. What the goal itself has
@@ -261,9 +289,20 @@ impl Facts {
         }
     }
 
-    /// Retracts all facts that match.
+    /// Retracts all facts that match, or none if they are too many.
     pub(super) fn retract_all(&mut self, goal: Term) -> Result<(), Ball> {
-        self.retract_chosen(goal, |_| Some(true)).map(drop)
+        let enumeration = self.enumerate(goal, false)?;
+        self.retract_each(enumeration, usize::MAX)
+    }
+
+    fn retract_each(&mut self, mut enumeration: Enumeration, max: usize) -> Result<(), Ball> {
+        let before = self.savepoint();
+        for _ in 0..max {
+            let Some(found) = enumeration.next(&self.replica.kb, &mut self.view) else { break };
+            let retracted = self.retract(enumeration.predicate(), found.order, Some(&found.fact));
+            retracted.inspect_err(|_| self.rollback(before))?;
+        }
+        Ok(())
     }
 
     /// Retracts those of them that are chosen by their clause orders. Returns false, and retracts none, if one is not known.
@@ -273,12 +312,14 @@ impl Facts {
         is_chosen: impl Fn(i64) -> Option<bool>,
     ) -> Result<bool, Ball> {
         let (mut enumeration, mut chosen) = (self.enumerate(goal, false)?, Vec::new());
-        while let Some(found) = enumeration.next(&self.replica.kb, &self.view) {
+        while let Some(found) = enumeration.next(&self.replica.kb, &mut self.view) {
             let Some(is_chosen) = is_chosen(found.order) else { return Ok(false) };
             chosen.extend(is_chosen.then_some(found));
         }
+        let before = self.savepoint();
         for found in chosen {
-            self.retract(enumeration.cursor.predicate(), found.order, Some(&found.fact))?;
+            let retracted = self.retract(enumeration.predicate(), found.order, Some(&found.fact));
+            retracted.inspect_err(|_| self.rollback(before))?;
         }
         Ok(true)
     }
@@ -344,13 +385,19 @@ impl Facts {
     /// Returns what the run has read.
     pub(super) fn readings(&mut self) -> Vec<Reading> {
         self.copies.note_reads(&mut self.view);
-        let reading = |of: synod_core::transaction::Reading| {
-            let stored = self.replica.alias.stored(&of.predicate);
-            // The space has other keys where it has another name.
-            let keys = if stored == of.predicate { of.keys } else { Vec::new() };
-            Reading { name: stored.name.to_string(), arity: stored.arity, keys }
-        };
-        self.view.readings().into_iter().map(reading).collect()
+        self.view
+            .readings()
+            .into_iter()
+            .map(|it| self.reading(&it.predicate, it.keys, it.ranges))
+            .collect()
+    }
+
+    fn reading(&self, of: &Indicator, keys: Vec<u64>, ranges: Vec<Range>) -> Reading {
+        let stored = self.replica.alias.stored(of);
+        // The space has other keys where it has another name.
+        let (keys, ranges) = if stored == *of { (keys, ranges) } else { Default::default() };
+        let ranges = ranges.into_iter().map(Into::into).collect();
+        Reading { name: stored.name.to_string(), arity: stored.arity, keys, ranges }
     }
 
     /// Returns what the run read and wrote.
@@ -387,95 +434,45 @@ impl Facts {
         self.past.is_some()
     }
 
+    /// The facts that calls read: those of the past, or the present ones.
+    fn seen(&mut self) -> (&mut Kb, &mut View) {
+        match self.past.as_deref_mut() {
+            Some((kb, view)) => (kb, view),
+            None => (&mut self.replica.kb, &mut self.view),
+        }
+    }
+
+    fn is_inner(&self, new: &Enumeration) -> bool {
+        self.is_past() || !self.view.is_read_only() && self.view.has_written(new.predicate())
+    }
+
     fn enumerate(&mut self, goal: Term, are_handles: bool) -> Result<Enumeration, Ball> {
-        let bytes = goal.encode().map_err(errors::unencodable)?;
-        let cursor = match &mut self.past {
-            Some(past) => {
-                let (kb, view) = &mut **past;
-                view.open(kb, &bytes)
-            }
-            None => self.view.open(&mut self.replica.kb, &bytes),
-        };
-        Ok(Enumeration {
-            cursor: cursor.map_err(errors::unwritable)?,
-            pattern: Pattern::new(goal),
-            ready: VecDeque::new(),
-            is_last: false,
-            page: FIRST_PAGE_FACTS,
-            are_handles,
-        })
+        let (bytes, (kb, view)) = (goal.encode().map_err(errors::unencodable)?, self.seen());
+        let cursor = view.open(kb, &bytes).map_err(errors::unwritable)?;
+        let mut new = Enumeration::new(Source::Clauses(cursor), goal, FIRST_PAGE_FACTS);
+        (new.are_handles, new.is_inner) = (are_handles, self.is_inner(&new));
+        Ok(new)
     }
 
-    fn page(&mut self, mut enumeration: Enumeration, number: Option<u64>) -> Page {
-        let (kb, view) = match &self.past {
-            Some(past) => (&past.0, &past.1),
-            None => (&self.replica.kb, &self.view),
-        };
-        let wanted = enumeration.page;
-        while enumeration.ready.len() < wanted && !enumeration.is_last {
-            enumeration.refill(kb, view, wanted);
+    fn fill(&mut self, enumeration: &mut Enumeration, wanted: usize) {
+        match self.past.as_deref_mut() {
+            Some((kb, view)) => self.enumerations.fill(enumeration, kb, view, wanted),
+            None => self.enumerations.fill(enumeration, &self.replica.kb, &mut self.view, wanted),
         }
-        let mut bytes = 0;
-        let mut facts = Vec::new();
-        while let Some(found) = enumeration.ready.front() {
-            bytes += found.fact.len();
-            if facts.len() >= wanted || (bytes > MAX_PAGE_BYTES && !facts.is_empty()) {
-                break;
-            }
-            facts.extend(enumeration.ready.pop_front());
-        }
-        enumeration.page = (wanted * 4).min(MAX_PAGE_FACTS);
-        let are_handles = enumeration.are_handles;
-        Page { facts, more: self.store(enumeration, number), are_handles }
     }
 
-    fn next_match(
-        &mut self,
-        mut enumeration: Enumeration,
-        number: Option<u64>,
-    ) -> Option<ToRetract> {
-        let indicator = enumeration.cursor.predicate().clone();
-        let found = enumeration.next(&self.replica.kb, &self.view)?;
-        // Read ahead before the write, so that the last fact leaves no choice point.
-        if enumeration.ready.is_empty() && !enumeration.is_last {
-            enumeration.refill(&self.replica.kb, &self.view, FIRST_PAGE_FACTS);
-        }
-        Some(ToRetract { indicator, found, more: self.store(enumeration, number) })
+    fn page(&mut self, mut enumeration: Enumeration) -> Page {
+        let wanted = enumeration.turn_page();
+        self.fill(&mut enumeration, wanted);
+        let (facts, are_handles) = (enumeration.take(wanted), enumeration.are_handles);
+        Page { facts, more: self.enumerations.store(enumeration), are_handles }
     }
 
-    /// Keeps an enumeration for further facts, and returns its number; none if it is at its end.
-    fn store(&mut self, enumeration: Enumeration, number: Option<u64>) -> Option<u64> {
-        if enumeration.is_last && enumeration.ready.is_empty() {
-            return None;
-        }
-        let number = number.unwrap_or_else(|| {
-            if self.enumerations.len() >= MAX_ENUMERATIONS {
-                self.enumerations.pop_first();
-            }
-            self.last += 1;
-            self.last
-        });
-        self.enumerations.insert(number, enumeration);
-        Some(number)
+    fn next_match(&mut self, mut enumeration: Enumeration) -> Option<ToRetract> {
+        // One more, so that the last fact leaves no choice point.
+        self.fill(&mut enumeration, 2);
+        let (indicator, found) = (enumeration.predicate().clone(), enumeration.take(1).pop());
+        let more = self.enumerations.store(enumeration);
+        Some(ToRetract { indicator, found: found?, more })
     }
-}
-
-impl Enumeration {
-    fn next(&mut self, kb: &Kb, view: &View) -> Option<Found> {
-        while self.ready.is_empty() && !self.is_last {
-            self.refill(kb, view, FIRST_PAGE_FACTS);
-        }
-        self.ready.pop_front()
-    }
-
-    fn refill(&mut self, kb: &Kb, view: &View, facts: usize) {
-        let chunk = view.next(kb, &mut self.cursor, facts, MAX_PAGE_BYTES);
-        self.is_last = chunk.is_last;
-        let matching = chunk.facts.into_iter().filter(|found| self.pattern.matches(&found.fact));
-        self.ready.extend(matching);
-    }
-}
-
-fn unknown_enumeration(number: u64) -> Ball {
-    errors::existence("enumeration", Term::integer(number))
 }

@@ -14,6 +14,7 @@ mod http;
 mod invariants;
 mod loading;
 mod partitions;
+mod ranges;
 mod replies;
 mod requests;
 mod retract;

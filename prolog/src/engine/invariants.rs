@@ -29,9 +29,9 @@ pub(super) struct Invariants {
 pub(super) fn of_space(replica: &Replica, except: Option<&str>) -> Vec<Definition> {
     let is_declared = |of: &Indicator| replica.predicates().any(|it| it == of);
     let concerns = |it: &Definition| it.predicates.iter().any(is_declared);
-    let facts = stored(&replica.kb).map(|(_, fact)| &fact.bytes);
+    let facts = stored(&replica.kb).map(|(_, fact)| fact.bytes);
     let facts = facts.filter(|fact| except.is_none_or(|agent| !is_of(fact, agent)));
-    facts.filter_map(|fact| Definition::of(fact)).filter(concerns).collect()
+    facts.filter_map(|fact| Definition::of(&fact)).filter(concerns).collect()
 }
 
 impl Invariants {

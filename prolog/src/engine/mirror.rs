@@ -19,6 +19,8 @@ pub(crate) trait Mirror: Send {
     fn replica_removes(&mut self, indicator: &Indicator, fact: &[u8]) {}
     /// Drops copies with writes of the running goal, because these were rolled back or have reached the replica.
     fn reset_own_writes(&mut self) {}
+    /// Drops the copies of a predicate whose facts were replaced.
+    fn drop_predicate(&mut self, indicator: &Indicator) {}
     /// Drops all copies.
     fn drop_all(&mut self) {}
     /// Follows the change to a new view, and notes in it what is read from the beginning.

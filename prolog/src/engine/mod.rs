@@ -14,12 +14,14 @@
 //! and optionally `Mirror` and `Evaluator`.
 
 mod alias;
+mod base;
 mod cbor;
 mod conflict;
 pub(crate) mod conversions;
 mod descriptors;
 mod diagnostics;
 mod earlier_reads;
+mod enumerations;
 pub(crate) mod evaluator;
 pub mod exit;
 mod explain;

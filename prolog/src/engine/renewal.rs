@@ -14,6 +14,8 @@ const SLOW_MICROS: u64 = 200;
 pub(crate) struct RenewalPolicy {
     /// A reason that only the machine knows.
     pub(crate) of_machine: Option<Renewal>,
+    /// The resident bytes before the first batch.
+    pub(super) fresh_memory: Option<u64>,
     /// The mean microseconds of a handler in the best window, and in the last one.
     best: Option<u64>,
     last: Option<u64>,

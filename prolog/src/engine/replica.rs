@@ -1,19 +1,15 @@
 //! The engine's replica of the facts: a base file, which all engines map, and the changes since.
 
 use super::alias::Alias;
+use super::base::Base;
 use crate::frame::{Changes, Declaration, SealedFacts};
-use crate::terms::errors::{self, Ball};
-use bytes::Bytes;
-use memmap2::Mmap;
+use crate::terms::errors::Ball;
 use std::collections::{BTreeMap, BTreeSet};
-use std::fs::File;
 use std::path::{Path, PathBuf};
-use synod_core::apply::{Change, Effect, Restore};
+use synod_core::apply::{Change, Effect};
 use synod_core::invariant;
 use synod_core::kb::{Indicator, Kb};
-use synod_core::snapshot::Snapshot;
 use synod_core::subject::{Declared, KeyId, KeyRing, Subjects, find_keys};
-use synod_term::Term;
 use synod_term::cbor::Reader;
 
 /// Returns the keys with these numbers.
@@ -24,7 +20,9 @@ pub(super) type KeysOf<'a> = &'a mut dyn FnMut(BTreeSet<KeyId>) -> Result<KeyRin
 pub(crate) struct Replica {
     pub(super) kb: Kb,
     version: u64,
-    base: Option<PathBuf>,
+    /// The path of the first base, until it is opened.
+    unopened: Option<PathBuf>,
+    base: Option<Base>,
     /// The declared predicates, with the arguments that are keys besides the first.
     declared: BTreeMap<Indicator, Vec<u32>>,
     /// Further predicates: that of the invariants, and what these read.
@@ -39,11 +37,12 @@ impl Replica {
     pub(super) fn new(base: Option<PathBuf>, alias: Alias, sealed: Option<&SealedFacts>) -> Self {
         let sealed = sealed.iter().flat_map(|sealed| &sealed.predicates);
         let sealed = sealed.map(|of| Indicator::new(&of.name, of.arity)).collect();
-        let (kb, declared) = (Kb::new(), BTreeMap::new());
+        let (kb, declared) = (Kb::replica(), BTreeMap::new());
         Self {
             kb,
             version: 0,
-            base,
+            unopened: base,
+            base: None,
             declared,
             further: [invariant::predicate()].into(),
             alias,
@@ -112,7 +111,7 @@ impl Replica {
         new: BTreeSet<Indicator>,
         keys: KeysOf<'_>,
     ) -> Result<(), Ball> {
-        let (mut kb, _) = self.load(base, new.clone(), keys)?;
+        let (mut kb, _) = self.load(&Base::open(base, None)?, new.clone(), keys)?;
         for of in &new {
             *self.kb.define(of) = kb.define(of).clone();
         }
@@ -127,11 +126,14 @@ impl Replica {
 
     /// Reads the base again, for the predicates that are declared now.
     pub(super) fn reload(&mut self, keys: KeysOf<'_>) -> Result<(), Ball> {
+        if let Some(path) = &self.unopened {
+            (self.base, self.unopened) = (Some(Base::open(path, None)?), None);
+        }
         (self.kb, self.version) = match &self.base {
-            Some(path) => {
-                self.load(path, self.predicates().chain(&self.further).cloned().collect(), keys)?
+            Some(base) => {
+                self.load(base, self.predicates().chain(&self.further).cloned().collect(), keys)?
             }
-            None => (Kb::new(), 0),
+            None => (Kb::replica(), 0),
         };
         self.further.intersection(&self.sealed).for_each(|of| self.kb.read_whole(of));
         for (indicator, keys) in &self.declared {
@@ -146,6 +148,36 @@ impl Replica {
         Ok(())
     }
 
+    /// Whether the program declares this key.
+    pub(super) fn has_key(&self, predicate: &Indicator, key: u32) -> bool {
+        self.declared.get(predicate).is_some_and(|keys| keys.contains(&key))
+    }
+
+    /// Whether it reads a predicate as the space stores it. Of others it has a copy of its own.
+    fn shares(&self, predicate: &Indicator) -> bool {
+        !self.sealed.contains(predicate) && self.alias.stored(predicate) == *predicate
+    }
+
+    /// Takes the shared predicates from a newer base, and returns those whose facts differ there. [`Self::apply`] has to follow.
+    pub(super) fn rebase(&mut self, path: &Path) -> Result<Vec<Indicator>, Ball> {
+        let base = Base::open(path, self.base.as_ref())?;
+        let shared: BTreeSet<_> =
+            self.predicates().chain(&self.further).filter(|of| self.shares(of)).cloned().collect();
+        let (mut kb, mut changed) = (base.read(shared.clone(), None)?, Vec::new());
+        for of in shared {
+            let old = self.kb.define(&of);
+            for key in old.declared() {
+                kb.declare_key(&of, *key);
+            }
+            let new = kb.define(&of);
+            new.inherit(old);
+            changed.extend(((old.len(), old.ends()) != (new.len(), new.ends())).then_some(of));
+            std::mem::swap(old, new);
+        }
+        (self.base, self.unopened) = (Some(base), None);
+        Ok(changed)
+    }
+
     /// Applies changes. Calls `written` before each effect.
     pub(super) fn apply(
         &mut self,
@@ -154,7 +186,12 @@ impl Replica {
     ) -> Result<(), synod_term::cbor::Error> {
         let mut r = Reader::new(&changes.sequence);
         while !r.is_at_end() {
-            let change = self.alias.change(Change::read(&mut r)?);
+            let mut change = self.alias.change(Change::read(&mut r)?);
+            if self.base.as_ref().is_some_and(|base| change.index <= base.index()) {
+                change.effects.retain(|(_, effect)| {
+                    matches!(effect, Effect::Asserted { predicate, .. } | Effect::Retracted { predicate, .. } if !self.shares(predicate))
+                });
+            }
             if change.index > self.version {
                 change.apply_to_with(&mut self.kb, &mut written);
             }
@@ -165,50 +202,29 @@ impl Replica {
 
     /// Returns the facts of an older version from its base file.
     pub(super) fn load_past(&self, base: &Path, keys: KeysOf<'_>) -> Result<(Kb, u64), Ball> {
-        self.load(base, self.predicates().cloned().collect(), keys)
+        self.load(&Base::open(base, None)?, self.predicates().cloned().collect(), keys)
     }
 
     fn load(
         &self,
-        path: &Path,
+        base: &Base,
         declared: BTreeSet<Indicator>,
         keys: KeysOf<'_>,
     ) -> Result<(Kb, u64), Ball> {
         let stored: BTreeSet<Indicator> =
             declared.iter().map(|known| self.alias.stored(known)).collect();
         let sealed: BTreeSet<Indicator> = stored.intersection(&self.sealed).cloned().collect();
-        let mut subjects = None;
+        let mut kb = base.read(stored, None)?;
         if !sealed.is_empty() {
-            let (kb, _) = load(path, sealed, None)?;
             let mut ids = BTreeSet::new();
-            let facts = kb.predicates().flat_map(|(_, facts)| facts.facts_after(None));
+            let facts =
+                sealed.iter().filter_map(|of| kb.predicate(of)).flat_map(|it| it.facts_after(None));
             facts.for_each(|(_, fact)| find_keys(&fact.bytes, &mut ids));
-            subjects = Some(Subjects { declared: Declared::default(), keys: keys(ids)? });
+            let subjects = Subjects { declared: Declared::default(), keys: keys(ids)? };
+            let mut opened = base.read(sealed.clone(), Some(subjects))?;
+            sealed.iter().for_each(|of| std::mem::swap(kb.define(of), opened.define(of)));
         }
-        let (mut kb, version) = load(path, stored, subjects)?;
         self.alias.rename(&mut kb, &declared);
-        Ok((kb, version))
+        Ok((kb, base.index()))
     }
-}
-
-/// Reads a base, which is a snapshot of the space. The file is mapped, and facts are slices of it.
-fn load(
-    path: &Path,
-    declared: BTreeSet<Indicator>,
-    subjects: Option<Subjects>,
-) -> Result<(Kb, u64), Ball> {
-    let gone = |_| errors::existence("base", Term::string(path.to_string_lossy()));
-    let file = File::open(path).map_err(gone)?;
-    // SAFETY: the node writes a base once, renames it into place and never changes it.
-    let map = unsafe { Mmap::map(&file) }.map_err(gone)?;
-    let base = Bytes::from_owner(map);
-    let damaged = |error: String| errors::system(format!("base {}: {error}", path.display()));
-    let snapshot = Snapshot::open(base, path, None).map_err(|error| damaged(error.to_string()))?;
-    let mut restore = Restore::replica(declared).opened_by(subjects);
-    for chunk in snapshot.chunks() {
-        restore.item(&chunk.items).map_err(|error| damaged(error.to_string()))?;
-    }
-    let state = restore.finish().map_err(|error| damaged(error.to_string()))?;
-    let index = state.index();
-    Ok((state.into_kb(), index))
 }

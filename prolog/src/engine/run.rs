@@ -234,7 +234,6 @@ impl RunState {
             }
             other => unexpected("an outcome", &other),
         };
-        facts.finish_enumerations();
         let invariants = facts.replica.invariants();
         facts.apply(&changes);
         if !matches!(outcome, Outcome::Conflict { .. } | Outcome::Reserved { .. }) {

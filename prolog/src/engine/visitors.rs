@@ -59,6 +59,13 @@ impl Own {
             } else if let Some(added) = added_by(name, arity) {
                 let (name, given) = parts(&args[0]);
                 self.permit_predicate(name, given.len() + added)?;
+            } else if matches!(
+                (name, arity),
+                ("ascending" | "descending", 2 | 3) | ("count_facts", 2) | ("retract_range", 3)
+            ) && !has(&self.rules, name, arity)
+                && !has(&self.facts, name, arity)
+            {
+                open.push(&args[usize::from(name != "count_facts")]);
             } else if !self.writes_fact(name, args) {
                 self.permit_predicate(name, arity)?;
             }

@@ -237,11 +237,11 @@ impl Watchdog {
         self.shared.child.store(child, Ordering::SeqCst);
     }
 
-    /// Returns the resident bytes if they exceed [`RENEWAL_PERCENT`] of the limit.
-    pub(super) fn excess_memory(&self) -> Option<u64> {
-        let used = self.memory.used();
-        let share = self.memory.limit / 100 * RENEWAL_PERCENT;
-        (self.memory.limit > 0 && used > share).then_some(used)
+    /// Returns the resident bytes if they exceed [`RENEWAL_PERCENT`] of the limit, and a fresh engine would be much smaller.
+    pub(super) fn excess_memory(&self, fresh: &mut Option<u64>) -> Option<u64> {
+        let (used, limit) = (self.memory.used(), self.memory.limit);
+        let share = (limit / 100 * RENEWAL_PERCENT).max(fresh.get_or_insert(used).midpoint(limit));
+        (limit > 0 && used > share).then_some(used)
     }
 }
 
@@ -361,9 +361,14 @@ impl Memory {
     }
 
     fn with_output(&self, statm: &[u8]) -> u64 {
-        let mut fields = statm.split(|byte| *byte == b' ');
-        let pages = fields.nth(1).and_then(|field| std::str::from_utf8(field).ok()?.parse().ok());
-        let page = rustix::param::page_size() as u64;
-        pages.unwrap_or(0u64).saturating_mul(page) + output::length(&self.output)
+        own_bytes(statm) + output::length(&self.output)
     }
+}
+
+/// Returns the resident bytes in a `statm` file, without those of mapped files, such as the facts that engines share.
+fn own_bytes(statm: &[u8]) -> u64 {
+    let fields = statm.split(|byte| *byte == b' ').skip(1);
+    let mut sizes = fields.filter_map(|field| std::str::from_utf8(field).ok()?.parse::<u64>().ok());
+    let pages = sizes.next().unwrap_or(0).saturating_sub(sizes.next().unwrap_or(0));
+    pages.saturating_mul(rustix::param::page_size() as u64)
 }

@@ -2,6 +2,7 @@
 
 use super::effect::Effect;
 use super::wire::{wire_enum, wire_struct};
+use synod_core::kb::{Range, Sorting};
 
 wire_enum! {
     /// A frame from an engine to the node.
@@ -238,8 +239,34 @@ wire_struct! {
         pub name: String,
         /// Its arity.
         pub arity: u32,
-        /// The keys by which its facts were looked up; none if all were read.
+        /// The keys by which its facts were looked up.
         pub keys: Vec<u64>,
+        /// The ranges. If there are neither, all facts were read.
+        pub ranges: Vec<ReadRange>,
+    }
+}
+
+wire_struct! {
+    /// A [`Range`].
+    pub struct ReadRange {
+        /// The number of its sorting.
+        pub sorting: u32,
+        /// The first bytes within it.
+        pub low: Vec<u8>,
+        /// The first bytes beyond it.
+        pub high: Vec<u8>,
+    }
+}
+
+impl From<Range> for ReadRange {
+    fn from(Range { sorting, low, high }: Range) -> Self {
+        Self { sorting: sorting.number(), low, high }
+    }
+}
+
+impl From<ReadRange> for Range {
+    fn from(ReadRange { sorting, low, high }: ReadRange) -> Self {
+        Self { sorting: Sorting::numbered(sorting), low, high }
     }
 }
 

@@ -11,6 +11,8 @@ wire_struct! {
         pub more: bool,
         /// The time of the space, in microseconds since 1970. With triggers, it is that of those without a position.
         pub time: u64,
+        /// The path of a newer base, which takes the place of the changes up to its index.
+        pub base: Option<String>,
         /// A CBOR sequence of `synod_core::apply::Change`, each with its index.
         pub sequence: Vec<u8>,
     }

@@ -3,7 +3,7 @@ use proptest::prelude::*;
 
 /// One of each frame, and inside them one of each type and most variants.
 fn samples() -> (Vec<ToEngine>, Vec<FromEngine>) {
-    let changes = Changes { to: 7, more: true, sequence: vec![0x80], time: 0 };
+    let changes = Changes { to: 7, more: true, base: None, sequence: vec![0x80], time: 0 };
     let position = Position { index: 6, n: 1, time: 0 };
     let text = || "anna".to_owned();
     let term = || vec![0x01];
@@ -201,14 +201,24 @@ fn samples() -> (Vec<ToEngine>, Vec<FromEngine>) {
         FromEngine::Wants { predicates: vec![] },
         FromEngine::Reads {
             id: 1,
-            reads: vec![Reading { name: "a".into(), arity: 2, keys: vec![7, u64::MAX] }],
+            reads: vec![Reading {
+                name: "a".into(),
+                arity: 2,
+                ranges: vec![],
+                keys: vec![7, u64::MAX],
+            }],
         },
         FromEngine::Solved {
             results: vec![
                 None,
                 Some(Solved {
                     answers: vec![],
-                    reads: vec![Reading { name: "a".into(), arity: 2, keys: vec![7] }],
+                    reads: vec![Reading {
+                        name: "a".into(),
+                        arity: 2,
+                        ranges: vec![],
+                        keys: vec![7],
+                    }],
                     has_called: true,
                 }),
             ],

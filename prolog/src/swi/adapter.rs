@@ -9,7 +9,7 @@ use crate::frame::{Problem, Role, Severity, Trigger};
 use crate::invariant::Source;
 use crate::library::FOR_SWI;
 use crate::source::{decoded, with_line_feeds};
-use crate::terms::arguments::{arity_of, chars, indicators, items, predicate, take};
+use crate::terms::arguments::{arity_of, chars, indicators, items, keys_of, predicate, take};
 use crate::terms::errors::{self, Ball};
 use synod_core::kb::Indicator;
 use synod_core::plain_text::{TextError, from_latin_1};
@@ -50,7 +50,7 @@ impl Adapter {
         let host = &mut self.host;
         let is_check = matches!(host.start.role, Role::Check);
         // Each fetch reads the whole base, so there is one for all declarations before it.
-        if self.lacks_facts && !is_check && matches!(name, "find" | "handles") {
+        if self.lacks_facts && !is_check && matches!(name, "find" | "handles" | "range" | "count") {
             self.lacks_facts = false;
             host.fetch_facts()?;
         }
@@ -86,7 +86,7 @@ impl Adapter {
                 self.machine.use_chars();
             }
             ("declare", [name, arity, keys]) if !self.is_loaded => {
-                let keys = items(keys).iter().map(arity_of).collect::<Result<_, _>>()?;
+                let keys = keys_of(keys)?;
                 self.lacks_facts |= host.facts.replica.declare(predicate(name, arity)?, keys);
             }
             ("checked", []) => {

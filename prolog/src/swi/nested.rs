@@ -15,7 +15,8 @@ const MODULE: &str = "synod_goals";
 const MAX_INFERENCES: u64 = 500_000;
 
 /// Requests that can be made again, should the goal have to run by itself.
-const QUESTIONS: [&str; 11] = [
+const QUESTIONS: [&str; 12] = [
+    "count",
     "self",
     "node",
     "event_time",
@@ -130,9 +131,11 @@ impl Evaluator for Nested {
 /// Carries out what only reads, and what a rollback takes back.
 fn request(world: &mut dyn World, name: &str, args: &mut [Term]) -> Result<Answer, Beyond> {
     match name {
-        "find" | "handles" | "more" => return world.page(name, args).map(Answer::Facts),
-        "add" | "take_handle" | "take_all" | "emit" | "publish" | "send" | "schedule_event"
-        | "cancel_event" | "nesting" | "begin" | "keep" | "rollback" => world.may_write()?,
+        "find" | "handles" | "range" | "more" => return world.page(name, args).map(Answer::Facts),
+        "add" | "take_handle" | "take_all" | "take_range" | "emit" | "publish" | "send"
+        | "schedule_event" | "cancel_event" | "nesting" | "begin" | "keep" | "rollback" => {
+            world.may_write()?
+        }
         _ if QUESTIONS.contains(&name) => {}
         _ => return Err(Beyond),
     }

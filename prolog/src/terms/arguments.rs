@@ -117,3 +117,12 @@ pub(crate) fn indicator((name, arity): (impl Into<Box<str>>, u32)) -> Term {
 pub(crate) fn predicate(name: &Term, arity: &Term) -> Result<Indicator, Ball> {
     Ok(Indicator::new(&chars(name), arity_of(arity)?))
 }
+
+/// Returns the declared keys in a list of `N` and `ordered(N)`.
+pub(crate) fn keys_of(list: &Term) -> Result<Vec<u32>, Ball> {
+    let key = |key| match arguments(key) {
+        [ordered] => Ok(synod_core::kb::ORDERED + arity_of(ordered)?),
+        _ => arity_of(key),
+    };
+    items(list).iter().map(key).collect()
+}

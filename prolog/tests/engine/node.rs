@@ -338,7 +338,7 @@ impl Node {
         let mut w = Writer::new();
         let from = self.changes.partition_point(|change| change.index <= since);
         self.changes[from..].iter().for_each(|change| change.write(&mut w));
-        Changes { to: self.state.index(), more: false, sequence: w.into_vec(), time: 0 }
+        Changes { to: self.state.index(), more: false, base: None, sequence: w.into_vec(), time: 0 }
     }
 
     fn decide(&mut self, draft: Draft) -> Outcome {
@@ -439,7 +439,7 @@ impl Node {
     pub(crate) fn events_before_changes(&mut self, texts: &[&str]) {
         self.expect_next();
         self.batch += 1;
-        let changes = Changes { to: 0, more: true, sequence: Vec::new(), time: 0 };
+        let changes = Changes { to: 0, more: true, base: None, sequence: Vec::new(), time: 0 };
         let items = texts.iter().map(|text| self.event(text)).collect();
         self.send(&ToEngine::Triggers {
             batch: self.batch,
@@ -562,11 +562,12 @@ impl Node {
         text
     }
 
-    /// Returns the resident bytes of the engine.
+    /// Returns the resident bytes of the engine, without mapped files.
     pub(crate) fn resident(&self) -> u64 {
         let statm = format!("/proc/{}/statm", self.engine.child.id());
         let text = std::fs::read_to_string(statm).unwrap();
-        text.split(' ').nth(1).unwrap().parse::<u64>().unwrap() * 4096
+        let pages = |n| text.split(' ').nth(n).unwrap().parse::<u64>().unwrap();
+        (pages(1) - pages(2)) * 4096
     }
 }
 

@@ -8,7 +8,7 @@ use std::time::Duration;
 use synod_api::{Code, ErrorBody, InvariantInfo, error};
 use synod_core::command::{Draft, MAX_RESERVED_KEYS, Op, Wanted};
 use synod_core::invariant::{Definition, declares, is_of, owner, predicate, stored};
-use synod_core::kb::{End, Fact, Indicator, Kb, key};
+use synod_core::kb::{End, Fact, Indicator, Kb, Predicate, key};
 use synod_core::level::Level;
 use synod_prolog::invariant::Checker;
 use synod_space::{NotProposed, Reserved, Space, proposal_error, unknown_outcome};
@@ -35,9 +35,9 @@ pub async fn drop_all(space: &Space, agent: &str) -> Result<Vec<InvariantInfo>, 
     let look = space.read_state(move |state| {
         let owners = stored(state.kb())
             .filter(|(_, it)| is_of(&it.bytes, &name))
-            .map(|(_, it)| owner(&it.bytes));
-        let holder = |owner| state.agents().get(owner)?.holder.clone();
-        owners.map(|it| (it.to_owned(), holder(it))).collect::<BTreeMap<_, _>>()
+            .map(|(_, it)| owner(&it.bytes).to_owned());
+        let holder = |owner: &str| state.agents().get(owner)?.holder.clone();
+        owners.map(|it| (it.clone(), holder(&it))).collect::<BTreeMap<_, _>>()
     });
     let (holders, mut dropped) = (look.await.ok_or_else(stopping)?, Vec::new());
     for (owner, _) in holders.iter().filter(|(_, holder)| holder.is_none()) {
@@ -210,16 +210,14 @@ impl<'a> Check<'a> {
             return Err(error(Code::Busy, synod_core::subject::SealError::NoKeys.to_string()));
         }
         let look = space.read_state(move |state| {
-            let facts_of = |place| {
-                let facts =
-                    state.kb().predicate(&place).into_iter().flat_map(|it| it.facts_after(None));
-                facts.map(|(order, fact)| (order, fact.clone())).collect::<Vec<_>>()
-            };
-            let facts = read.into_iter().map(|(place, of)| (of, facts_of(place)));
+            let facts = read.into_iter().filter_map(|(place, of)| {
+                Some((of, (state.kb().predicate(&place)?.clone(), place)))
+            });
             (facts.collect::<BTreeMap<_, _>>(), state.index())
         });
         let (facts, version) = look.await.ok_or_else(stopping)?;
-        if !facts[&predicate()].iter().map(|(order, _)| order).eq(known.keys()) {
+        let stored = facts.get(&predicate()).into_iter().flat_map(|it| it.0.facts_after(None));
+        if !stored.map(|(order, _)| order).eq(known.keys().copied()) {
             return Ok(None);
         }
         let space = space.clone();
@@ -248,10 +246,14 @@ impl<'a> Check<'a> {
     }
 }
 
-/// Returns stored facts as a program sees them.
-fn opened(space: &Space, facts: BTreeMap<Indicator, Vec<(i64, Fact)>>) -> Kb {
-    let mut kb = Kb::new();
-    for (of, facts) in facts {
+/// Returns stored predicates, each with its name in the space, as a program sees them.
+fn opened(space: &Space, facts: BTreeMap<Indicator, (Predicate, Indicator)>) -> Kb {
+    let mut kb = Kb::replica();
+    for (of, (facts, place)) in facts {
+        if place == of && space.subjects().declared().arguments(&of).is_none() {
+            kb.share(facts);
+            continue;
+        }
         let open = |(order, Fact { id, bytes }): (i64, Fact)| {
             let mut bytes = space.subjects().open_term(&bytes).of(&bytes)?;
             if shape::predicate(&bytes)?.0 != &*of.name {
@@ -259,7 +261,7 @@ fn opened(space: &Space, facts: BTreeMap<Indicator, Vec<(i64, Fact)>>) -> Kb {
             }
             Some((order, Fact { id, bytes }))
         };
-        kb.insert_all(&of, facts.into_iter().filter_map(open).collect());
+        kb.insert_all(&of, facts.facts_after(None).filter_map(open).collect());
     }
     kb
 }

@@ -12,6 +12,7 @@ mod compute;
 mod contended;
 mod etcd;
 mod export;
+mod facts;
 mod floor;
 mod generated_log;
 mod hosts;
@@ -64,6 +65,7 @@ pub const BENCH: Verb = Verb {
         ("bench call", &["synod bench call"]),
         ("bench transact", &["synod bench transact"]),
         ("bench compute", &["synod bench compute"]),
+        ("bench facts", &["synod bench facts --facts 300k"]),
         ("bench update", &["synod bench update"]),
         ("bench lookup", &["synod bench lookup"]),
         ("bench reach", &["synod bench reach"]),
@@ -106,6 +108,7 @@ enum Bench {
     Call(call::Call),
     Transact(transact::Transact),
     Compute(compute::Compute),
+    Facts(facts::Facts),
     Update(update::Update),
     Lookup(lookup::Lookup),
     Reach(reach::Reach),
@@ -140,6 +143,7 @@ impl Bench {
             Self::Call(call) => call.run(folder, report).await,
             Self::Transact(transact) => transact.run(folder, report).await,
             Self::Compute(compute) => compute.run(folder, report).await,
+            Self::Facts(facts) => facts.run(folder, report).await,
             Self::Update(update) => update.run(folder, report).await,
             Self::Lookup(lookup) => lookup.run(folder, report).await,
             Self::Reach(reach) => reach.run(folder, report).await,

@@ -1,6 +1,6 @@
 //! The changes of the knowledge base by a command, and their encoding, which engines receive.
 
-use crate::command::codec;
+use crate::command::{codec, orders};
 use crate::kb::{Fact, Indicator, Kb, MAX_ORDER, Position};
 use bytes::Bytes;
 use synod_term::cbor::{Error, Reader, Writer};
@@ -54,6 +54,11 @@ pub enum Effect {
 }
 
 impl Effect {
+    fn retraction(&self) -> Option<(&Indicator, i64, &Bytes)> {
+        let Self::Retracted { predicate, order, fact } = self else { return None };
+        Some((predicate, *order, fact))
+    }
+
     /// Whether it is a trigger of some agent without being watched: an event, or the result of an activity.
     pub fn is_trigger(&self) -> bool {
         match self {
@@ -68,17 +73,22 @@ const ASSERTED: u64 = 0;
 const RETRACTED: u64 = 1;
 const EMITTED: u64 = 2;
 const NOTED: u64 = 3;
+const RETRACTED_MANY: u64 = 4;
+/// The bytes of retracted facts beyond which a replica only gets their clause orders.
+const MAX_RETRACTED_BYTES: usize = 256 << 10;
 
 impl Change {
     /// Writes one item: `[index, by, [n, kind, …]*]`.
     pub fn write(&self, w: &mut Writer) {
-        self.write_effects(w, |_| true);
+        self.write_effects(w, false, |_| true);
     }
 
     /// Like [`Change::write`], but only with the effects on these predicates, for an engine's replica. Writes nothing
-    /// if there are none.
+    /// if there are none. Retractions may be read back without their facts and numbers.
     pub fn write_for(&self, w: &mut Writer, is_wanted: impl Fn(&Indicator) -> bool) {
-        self.write_effects(w, |effect| match effect {
+        let retracted = self.effects.iter().filter_map(|(_, effect)| effect.retraction());
+        let is_large = retracted.map(|(.., fact)| fact.len()).sum::<usize>() > MAX_RETRACTED_BYTES;
+        self.write_effects(w, is_large, |effect| match effect {
             Effect::Asserted { predicate, .. } | Effect::Retracted { predicate, .. } => {
                 is_wanted(predicate)
             }
@@ -86,14 +96,26 @@ impl Change {
         });
     }
 
-    fn write_effects(&self, w: &mut Writer, is_wanted: impl Fn(&Effect) -> bool) {
-        let len = self.effects.iter().filter(|(_, effect)| is_wanted(effect)).count();
+    fn write_effects(&self, w: &mut Writer, packs: bool, is_wanted: impl Fn(&Effect) -> bool) {
+        let is_run = |a: &(u32, Effect), b: &(u32, Effect)| {
+            packs && a.1.retraction().zip(b.1.retraction()).is_some_and(|(a, b)| a.0 == b.0)
+        };
+        let runs = || self.effects.chunk_by(is_run).filter(|run| is_wanted(&run[0].1));
+        let len = runs().count();
         if len == 0 {
             return;
         }
         w.array(3).uint(self.index).text(&self.by).array(len);
-        for (n, effect) in self.effects.iter().filter(|(_, effect)| is_wanted(effect)) {
+        for run in runs() {
+            let (n, effect) = &run[0];
             match effect {
+                Effect::Retracted { predicate, .. } if packs => {
+                    codec::write_indicator(
+                        w.array(4).uint(u64::from(*n)).uint(RETRACTED_MANY),
+                        predicate,
+                    );
+                    w.bytes(&orders::pack(run.iter().filter_map(|it| Some(it.1.retraction()?.1))));
+                }
                 Effect::Asserted { predicate: _, order, fact } => {
                     w.array(4).uint(u64::from(*n)).uint(ASSERTED).int(*order).raw(fact);
                 }
@@ -122,6 +144,13 @@ impl Change {
         for _ in 0..len {
             let items = r.array()?;
             let (n, kind) = (r.uint32()?, r.uint()?);
+            if (kind, items) == (RETRACTED_MANY, 4) {
+                let of = codec::read_indicator(r)?;
+                let effect =
+                    |order| Effect::Retracted { predicate: of.clone(), order, fact: Bytes::new() };
+                effects.extend(orders::read(r)?.into_iter().map(|order| (n, effect(order))));
+                continue;
+            }
             effects.push((
                 n,
                 match (kind, items) {

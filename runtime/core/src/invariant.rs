@@ -73,7 +73,7 @@ pub fn predicate() -> Indicator {
 }
 
 /// Returns the facts with their clause order.
-pub fn stored(kb: &Kb) -> impl Iterator<Item = (i64, &Fact)> {
+pub fn stored(kb: &Kb) -> impl Iterator<Item = (i64, Fact)> {
     kb.predicate(&predicate()).into_iter().flat_map(|it| it.facts_after(None))
 }
 

@@ -4,8 +4,9 @@
 //! a change of what nobody has read costs one look-up.
 
 use crate::apply::{Change, Effect};
-use crate::kb::Indicator;
 use crate::kb::key::{Key, KeyHash, Keyer};
+use crate::kb::sorting::Sorter;
+use crate::kb::{Indicator, Range, Sorting};
 use crate::transaction::Reading;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use synod_term::shape;
@@ -25,6 +26,16 @@ struct PredicateReaders<T> {
     by_key: HashMap<u64, BTreeSet<T>, KeyHash>,
     /// The arguments by which facts were looked up, counted from 1.
     arguments: Vec<(usize, Keyer)>,
+    /// The ranges of each index, by the key of the first argument if they are within one.
+    ranges: BTreeMap<Sorting, (Sorter, RangeReaders<T>)>,
+}
+
+type RangeReaders<T> = BTreeMap<Vec<u8>, Vec<(Range, T)>>;
+
+fn group_of(sorting: Sorting, key: &[u8]) -> &[u8] {
+    key.get(..size_of::<Key>())
+        .filter(|_| matches!(sorting, Sorting::Grouped(_)))
+        .unwrap_or_default()
 }
 
 impl<T> Default for Readers<T> {
@@ -37,10 +48,16 @@ impl<T: Clone + Ord> Readers<T> {
     /// Notes what a reader has read, in the place of what it had read before.
     pub fn set(&mut self, reader: T, readings: Vec<Reading>) {
         self.remove(&reader);
-        for Reading { predicate, keys } in &readings {
+        for Reading { predicate, keys, ranges } in &readings {
             let new = || PredicateReaders::new(predicate);
             let readers = self.predicates.entry(predicate.clone()).or_insert_with(new);
-            if keys.is_empty() {
+            for range @ Range { sorting, low, .. } in ranges {
+                let new = || (Sorter::new(predicate, *sorting), BTreeMap::new());
+                let (_, groups) = readers.ranges.entry(*sorting).or_insert_with(new);
+                let group = groups.entry(group_of(*sorting, low).to_vec()).or_default();
+                group.push((range.clone(), reader.clone()));
+            }
+            if keys.is_empty() && ranges.is_empty() {
                 readers.whole.insert(reader.clone());
             }
             for key in keys {
@@ -60,7 +77,8 @@ impl<T: Clone + Ord> Readers<T> {
 
     /// Forgets a reader.
     pub fn remove(&mut self, reader: &T) {
-        for Reading { predicate, keys } in self.readings.remove(reader).unwrap_or_default() {
+        for Reading { predicate, keys, ranges } in self.readings.remove(reader).unwrap_or_default()
+        {
             let Some(readers) = self.predicates.get_mut(&predicate) else { continue };
             readers.whole.remove(reader);
             for key in keys {
@@ -72,7 +90,15 @@ impl<T: Clone + Ord> Readers<T> {
                     readers.by_key.remove(&key);
                 }
             }
-            if readers.whole.is_empty() && readers.by_key.is_empty() {
+            for Range { sorting, low, .. } in ranges {
+                let Some((_, groups)) = readers.ranges.get_mut(&sorting) else { continue };
+                if let Some((key, mut group)) = groups.remove_entry(group_of(sorting, &low)) {
+                    group.retain(|(_, of)| of != reader);
+                    groups.extend((!group.is_empty()).then_some((key, group)));
+                }
+            }
+            readers.ranges.retain(|_, (_, groups)| !groups.is_empty());
+            if readers.whole.is_empty() && readers.ranges.is_empty() && readers.by_key.is_empty() {
                 self.predicates.remove(&predicate);
             }
         }
@@ -88,6 +114,11 @@ impl<T: Clone + Ord> Readers<T> {
             };
             let Some(readers) = self.predicates.get(predicate) else { continue };
             found.extend(readers.whole.iter().cloned());
+            for (sorting, (sorter, groups)) in &readers.ranges {
+                let Some(key) = sorter.key(fact) else { continue };
+                let group = groups.get(group_of(*sorting, &key)).into_iter().flatten();
+                found.extend(group.filter(|it| it.0.contains(&key)).map(|it| it.1.clone()));
+            }
             for (argument, keyer) in &readers.arguments {
                 let Some(argument) = shape::argument(fact, *argument) else { continue };
                 for key in keyer.written(argument).iter() {
@@ -101,7 +132,12 @@ impl<T: Clone + Ord> Readers<T> {
 impl<T> PredicateReaders<T> {
     fn new(predicate: &Indicator) -> Self {
         let arguments = vec![(1, Keyer::new(predicate, 1))];
-        Self { whole: BTreeSet::new(), by_key: HashMap::default(), arguments }
+        Self {
+            whole: BTreeSet::new(),
+            by_key: HashMap::default(),
+            arguments,
+            ranges: BTreeMap::new(),
+        }
     }
 
     /// Notes that facts were looked up by an argument that a program has declared, whose own key this is.

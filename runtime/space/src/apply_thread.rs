@@ -4,13 +4,17 @@
 //! If it is idle, the order thread applies small batches by itself, which saves a wake-up for each write.
 
 mod driver;
+mod images;
 mod inline;
+mod packer;
 
 use super::clock;
-use super::fatal::fatal;
+use super::fatal::{exit_on_panic, fatal};
 use super::mailbox::{Receiver, Sender};
+use super::sharing::PackOrder;
 pub(super) use driver::{ApplyDriver, Report};
 pub(super) use inline::try_apply;
+use packer::Packer;
 use std::sync::mpsc::{RecvTimeoutError, TryRecvError};
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::{Duration, Instant};
@@ -19,7 +23,7 @@ use synod_core::group::Place;
 use synod_core::member::{Applier, ApplierDriver, ApplierInput};
 use synod_core::order::Position;
 use synod_core::snapshot::SnapshotError;
-use synod_store::snapshots::Saved;
+use synod_store::snapshots::{SNAPSHOT_BYTES, Saved};
 use tokio::sync::oneshot;
 
 /// How long the thread writes a snapshot before it checks for commands.
@@ -31,6 +35,8 @@ pub(super) enum ApplyInput {
     Member(ApplierInput),
     /// Pass the state to a function.
     Inspect(Box<dyn FnOnce(&mut State) + Send>),
+    /// Pass all of the replica to a function.
+    Call(Box<dyn FnOnce(&mut Replica) + Send>),
     /// Take a snapshot, unless there is one of this index or later. [`Snapshots`](synod_store::snapshots::Snapshots)
     /// publishes it.
     Snapshot { at_least: u64 },
@@ -61,6 +67,8 @@ pub(super) struct ApplyThread {
     /// Locked only while there is something to do, so that the order thread can apply commands, too.
     pub(super) replica: Arc<Mutex<Replica>>,
     pub(super) inputs: Receiver<ApplyInput>,
+    /// Those of the packer, until it is started.
+    pub(super) orders: Option<Receiver<PackOrder>>,
 }
 
 /// The state of a space, and what depends on its progress.
@@ -75,6 +83,27 @@ pub(super) struct Replica {
 
 impl ApplyThread {
     pub(super) fn run(mut self) {
+        let (packer, orders) = (Packer::new(&lock(&self.replica)), self.orders.take());
+        let pack = move || {
+            exit_on_panic("pack", || {
+                if let Some(orders) = orders {
+                    packer.run(orders)
+                }
+            })
+        };
+        let packer = std::thread::Builder::new().name("pack".to_owned()).spawn(pack);
+        let packer = packer.unwrap_or_else(|e| fatal(&format!("a thread cannot be started: {e}")));
+        self.serve();
+        drop(self.inputs);
+        let mut replica = lock(&self.replica);
+        drop(replica.driver.sharing.orders.send(PackOrder::Stop));
+        drop(packer.join());
+        replica.driver.sharing.is_pending.send_replace(false);
+        replica.write_last_image();
+        replica.driver.snapshots.images().sweep();
+    }
+
+    fn serve(&mut self) {
         loop {
             let Some(input) = self.next_input() else { continue };
             let mut replica = lock(&self.replica);
@@ -95,6 +124,9 @@ impl ApplyThread {
             let can_begin = !replica.driver.is_writing() && !replica.applier.is_wrong();
             if can_begin && replica.is_snapshot_due() {
                 replica.begin_snapshot();
+            }
+            if replica.driver.since_image as u64 >= SNAPSHOT_BYTES {
+                replica.write_image(&[]);
             }
             replica.write_snapshot();
         }
@@ -157,8 +189,10 @@ impl Replica {
         }
     }
 
+    /// Snapshots are at least as far apart as they are large, so that they write no more than the log does.
     fn is_snapshot_due(&self) -> bool {
-        self.applier.since_snapshot() as u64 >= self.driver.shared.snapshot_bytes()
+        let since = self.applier.since_snapshot();
+        since as u64 >= self.driver.shared.snapshot_bytes() && since >= self.driver.snapshot_size
     }
 
     fn begin_snapshot(&mut self) {
@@ -225,6 +259,7 @@ impl Replica {
                     self.begin_snapshot();
                 }
             }
+            ApplyInput::Call(call) => call(self),
             ApplyInput::Wake => {}
             ApplyInput::Stop => return true,
         }

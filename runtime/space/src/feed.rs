@@ -1,17 +1,20 @@
 //! The newest changes of a space, in memory, for those that follow them: engines for their replicas, agents for their
 //! events.
 
+mod saved;
+
 use super::watched::Watched;
 use std::collections::VecDeque;
 use std::sync::{Arc, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
 use synod_core::apply::{Applied, Change, Effect};
+use synod_store::images::Image;
 use tokio::sync::watch;
 
 /// The maximum size of the changes in the feed, in bytes. Readers that need older ones read the log. Agents and engines
 /// that keep up need a fraction of it.
 const MAX_BYTES: usize = 16 << 20;
-/// The maximum number of changes in the feed, because small ones take more memory than their bytes.
-const MAX_CHANGES: usize = 1 << 18;
+/// How far behind a reader may be, so that the largest change does not push out what it lacks.
+const FRESH_BYTES: usize = MAX_BYTES / 8 * 3;
 /// The memory that a change takes beside its facts and events, in bytes.
 const CHANGE_OVERHEAD: usize = 128;
 
@@ -29,6 +32,12 @@ struct Buffer {
     base: u64,
     changes: VecDeque<Published>,
     bytes: usize,
+    /// How many of the changes are older than the newest [`FRESH_BYTES`], and their size.
+    aged: (usize, usize),
+    /// The index at which it last began anew.
+    restarted: u64,
+    /// The newest base for engines since then.
+    image: Option<Arc<Image>>,
 }
 
 /// A change in the feed.
@@ -47,8 +56,10 @@ impl From<Change> for Published {
 }
 
 impl Published {
+    /// What it counts for. One large retraction must not push itself out before anybody has read it.
     fn size(&self) -> usize {
-        size(&self.change) + self.sealed.as_ref().map_or(0, |(sealed, _)| size(sealed))
+        let sealed = self.sealed.as_ref().map_or(0, |(sealed, _)| size(sealed));
+        (size(&self.change) + sealed).min(MAX_BYTES / 2 + 2 * CHANGE_OVERHEAD)
     }
 }
 
@@ -66,7 +77,14 @@ pub struct Changes<T = Arc<Change>> {
 impl Feed {
     /// Creates the feed of a space at this index.
     pub fn new(index: u64) -> Self {
-        let buffer = Buffer { base: index, changes: VecDeque::new(), bytes: 0 };
+        let buffer = Buffer {
+            base: index,
+            changes: VecDeque::new(),
+            bytes: 0,
+            aged: (0, 0),
+            restarted: 0,
+            image: None,
+        };
         let (applied, watched) = (watch::Sender::new(index), Arc::default());
         Self { buffer: RwLock::new(buffer), applied, watched }
     }
@@ -102,9 +120,14 @@ impl Feed {
             buffer.bytes += change.size();
             buffer.changes.push_back(change);
         }
-        while buffer.bytes > MAX_BYTES || buffer.changes.len() > MAX_CHANGES {
+        while buffer.bytes - buffer.aged.1 > FRESH_BYTES {
+            let (count, bytes) = buffer.aged;
+            buffer.aged = (count + 1, bytes + buffer.changes[count].size());
+        }
+        while buffer.bytes > MAX_BYTES {
             let Some(oldest) = buffer.changes.pop_front() else { break };
             buffer.bytes -= oldest.size();
+            buffer.aged = (buffer.aged.0 - 1, buffer.aged.1 - oldest.size());
             buffer.base = oldest.change.index;
         }
         drop(buffer);
@@ -115,6 +138,7 @@ impl Feed {
     pub fn restart(&self, index: u64) {
         let mut buffer = self.write();
         (buffer.base, buffer.bytes) = (index, 0);
+        (buffer.aged, buffer.restarted, buffer.image) = ((0, 0), index, None);
         buffer.changes.clear();
         drop(buffer);
         self.applied.send_replace(index);
@@ -161,13 +185,21 @@ impl Feed {
         (index >= buffer.base).then(|| after.any(|published| is_wanted(&published.change)))
     }
 
-    /// Whether a reader at `index` should catch up, because the changes after it may leave the feed soon: the feed is
-    /// half full, and more than half of it is newer.
+    /// Whether a reader at `index` should catch up, because the changes after it may leave the feed soon.
     pub fn is_ageing(&self, index: u64) -> bool {
-        let applied = self.applied();
         let buffer = self.read();
-        buffer.bytes > MAX_BYTES / 2
-            && index.saturating_sub(buffer.base) < applied.saturating_sub(buffer.base) / 2
+        buffer.aged.0.checked_sub(1).is_some_and(|last| index < buffer.changes[last].change.index)
+    }
+
+    pub(super) fn set_image(&self, image: Arc<Image>) {
+        self.write().image = Some(image);
+    }
+
+    /// The newest base, if an engine at `index` can go on from it.
+    pub fn image_from(&self, index: u64) -> Option<Arc<Image>> {
+        let buffer = self.read();
+        let is_usable = |at: u64| (buffer.restarted..=at).contains(&index) && at >= buffer.base;
+        buffer.image.as_ref().filter(|image| is_usable(image.meta.index)).cloned()
     }
 
     /// The index after which all changes are in the feed.
@@ -270,8 +302,10 @@ mod tests {
         feed.push(2, [change(1, 8), change(2, 8)]);
         assert!(!feed.is_ageing(0), "there is room for long");
         feed.push(3, [change(3, MAX_BYTES / 2)]);
-        assert!(feed.is_ageing(0));
-        assert!(!feed.is_ageing(2) && !feed.is_ageing(3));
+        feed.push(9, [change(9, 8)]);
+        assert_eq!([0, 2, 3].map(|index| feed.is_ageing(index)), [true, true, false]);
+        feed.push(10, [change(10, 9 * MAX_BYTES)]);
+        assert_eq!(feed.changes_after(3, usize::MAX).unwrap().changes.len(), 2);
     }
 
     #[test]

@@ -69,6 +69,7 @@ impl Space {
                 .failure()
                 .filter(|_| !is_full)
                 .map(|why| format!("no snapshot was written, so retention waits: {why}")),
+            self.inner.sharing.failure().filter(|_| !is_full),
             damage.as_ref().map(|(_, why)| {
                 format!("a snapshot had to be taken anew, so check this disk: {why}")
             }),

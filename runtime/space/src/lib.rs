@@ -44,6 +44,7 @@ mod scrub;
 mod session;
 mod setting;
 mod shared;
+mod sharing;
 mod spellings;
 mod subjects;
 #[cfg(test)]
@@ -71,6 +72,7 @@ pub use observing::ServedEntries;
 pub use open::{FOUNDER, LocalMember, OpenSpace, OpenSpaceError};
 use order_thread::OrderInput;
 pub use order_thread::closed_index;
+pub use past::Base;
 pub use polling::BUSY_POLL;
 pub use progress::MemberProgress;
 pub use proposal::{Ended, MAX_PROPOSAL_BYTES, MAX_PROPOSALS, NotProposed, Reply, unknown_outcome};
@@ -127,6 +129,7 @@ struct Inner {
     subjects: Arc<SpaceSubjects>,
     shared: Arc<Shared>,
     snapshots: Arc<Snapshots>,
+    sharing: Arc<sharing::Sharing>,
     scrubber: Arc<Scrubber>,
     node_session: NodeSession,
     schedule_session: NodeSession,

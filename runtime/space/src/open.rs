@@ -1,4 +1,7 @@
-//! Opening a space: reads the newest snapshot and the log after it, and starts the threads.
+//! Opening a space: reads the newest stored state and the log after it, and starts the threads.
+
+mod error;
+mod stored;
 
 use super::apply_thread::{ApplyDriver, ApplyInput, ApplyThread, Replica};
 use super::clock;
@@ -12,31 +15,33 @@ use super::order_thread::{OrderDriver, OrderInput, OrderThread};
 use super::polling::Polling;
 use super::scrub::Scrubber;
 use super::session::NodeSession;
+use super::sharing::Sharing;
 use super::subjects::SpaceSubjects;
 use super::{Feed, Inner, Leader, MarkSchedule, Shared, Space};
 use crate::order_thread::reporter;
 use bytes::Bytes;
+pub use error::OpenSpaceError;
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError, mpsc};
 use std::thread;
 use std::time::Duration;
+use stored::Stored;
 use synod_core::agenda::SENDER;
 use synod_core::apply::State;
 use synod_core::command::Batch;
 use synod_core::group::observer::{Anchor, Observer};
 use synod_core::group::{Identity, MAX_FORWARDED_BYTES, Place};
 use synod_core::level::{Level, TooNew};
-use synod_core::log::disk::{Disk, DiskError};
-use synod_core::log::{self, Limits, Log, OpenError, ReadError};
+use synod_core::log::disk::Disk;
+use synod_core::log::{self, Limits, Log, OpenError};
 use synod_core::member::{Applier, ReplicaId, Resumed, Sequencer, Start, resume};
-use synod_core::order::{self, Config, Members, Recovered, StartError};
+use synod_core::order::{self, Config, Members, Recovered};
 use synod_core::retention::Retention;
-use synod_core::snapshot::SnapshotError as FileError;
-use synod_store::files::{BEGUN, HAS_SYNCED, RESTORED, SHORTENED, SYNCED};
-use synod_store::folder::{FolderError, is_copied, require_level};
+use synod_store::files::{BEGUN, RESTORED, SHORTENED, SYNCED};
+use synod_store::folder::{is_copied, require_level};
 use synod_store::fs_disk::FsDisk;
-use synod_store::snapshots::{Loaded, SnapshotError, Snapshots};
+use synod_store::snapshots::Snapshots;
 
 /// The Raft id of the founder of a space, which is the first one.
 pub const FOUNDER: u64 = 1;
@@ -97,134 +102,6 @@ impl LocalMember {
     }
 }
 
-/// Why a space cannot be opened.
-#[derive(Debug, thiserror::Error)]
-pub enum OpenSpaceError {
-    /// A file operation has failed.
-    #[error(transparent)]
-    Disk(#[from] DiskError),
-    /// The log cannot be opened.
-    #[error(transparent)]
-    Log(#[from] OpenError),
-    /// The log goes on at a level that is not supported.
-    #[error(transparent)]
-    TooNew(#[from] TooNew),
-    /// The version of the data folder cannot be raised.
-    #[error(transparent)]
-    Version(FolderError),
-    /// The log is missing.
-    #[error(
-        "{} is gone or empty, and the space has had a log: put it back, or start with another data folder",
-        .0.display()
-    )]
-    LogMissing(PathBuf),
-    /// The log is shorter than it was.
-    #[error(
-        "{} ends at entry {last}, and had come to entry {closed} when it was closed: what was \
-         acknowledged after that is lost; put the log back, or remove {} to go on without it",
-        log.display(), mark.display()
-    )]
-    LogShort {
-        /// The log's folder.
-        log: PathBuf,
-        /// The last entry.
-        last: u64,
-        /// The last entry when it was closed.
-        closed: u64,
-        /// The file that records this.
-        mark: PathBuf,
-    },
-    /// The log ends below its high-water mark.
-    #[error(
-        "the log has lost its end: {} had been synced up to byte {bytes}. Only if no other voter comes back with it, remove {} \
-         and {HAS_SYNCED}: the whole space may then lose acknowledged writes",
-        segment.display(), mark.display()
-    )]
-    EndLost {
-        /// The segment that the log ended in.
-        segment: PathBuf,
-        /// Its length then.
-        bytes: u64,
-        /// The file that records this.
-        mark: PathBuf,
-    },
-    /// The high-water mark cannot be read.
-    #[error(
-        "{} is damaged or gone, so nothing tells whether the log has lost its end. Only if no other voter comes back, remove that \
-         file and {HAS_SYNCED} beside it: if the end is lost, the whole space may then lose acknowledged writes",
-        .0.display()
-    )]
-    EndUnknown(PathBuf),
-    /// No snapshot has what retention has removed from the log.
-    #[error(
-        "the snapshots in {} are damaged or gone, and the log begins only at entry {first}: put them back, or restore \
-         a backup",
-        folder.display()
-    )]
-    SnapshotMissing {
-        /// The folder of the snapshots.
-        folder: PathBuf,
-        /// The first entry of the log.
-        first: u64,
-    },
-    /// The log has lost entries that this node had acknowledged.
-    #[error("{0}")]
-    Shortened(String),
-    /// The log cannot be read.
-    #[error(transparent)]
-    Read(#[from] ReadError),
-    /// The snapshots cannot be used.
-    #[error(transparent)]
-    Snapshot(#[from] SnapshotError),
-    /// The log and the snapshot are inconsistent.
-    #[error(transparent)]
-    Order(#[from] StartError),
-    /// The retention setting cannot be read.
-    #[error("{}: {why}; write `everything` into it, or what is to be kept", path.display())]
-    Retention {
-        /// The file.
-        path: PathBuf,
-        /// The reason.
-        why: String,
-    },
-    /// The number of voters cannot be read.
-    #[error("{}: {why}; write the number of voters into it, or remove it", path.display())]
-    Voters {
-        /// The file.
-        path: PathBuf,
-        /// The reason.
-        why: String,
-    },
-    /// The keys of its subjects cannot be read.
-    #[error("{0}")]
-    SubjectKeys(std::io::Error),
-    /// A thread cannot be started.
-    #[error("a thread cannot be started: {0}")]
-    Thread(#[from] std::io::Error),
-}
-
-impl OpenSpaceError {
-    /// Whether the log or a snapshot names another space than the genesis beside it.
-    pub fn is_of_other_space(&self) -> bool {
-        matches!(
-            self,
-            Self::Log(OpenError::OtherSpace { .. })
-                | Self::Snapshot(SnapshotError::File(FileError::OtherSpace { .. }))
-        )
-    }
-
-    /// Whether acknowledged entries are lost, so that this node must not vote under its Raft id again.
-    pub fn is_data_loss(&self) -> bool {
-        match self {
-            Self::Log(e) => matches!(e, OpenError::Damaged(_) | OpenError::Missing(_)),
-            Self::LogMissing(_) | Self::LogShort { .. } | Self::EndLost { .. } => true,
-            Self::Shortened(_) | Self::EndUnknown(_) => true,
-            Self::SnapshotMissing { .. } | Self::Read(ReadError::Damaged(_)) => true,
-            _ => false,
-        }
-    }
-}
-
 impl OpenSpace {
     /// Opens the space. Creates it if its folder is empty.
     pub fn open(self) -> Result<Space, OpenSpaceError> {
@@ -232,19 +109,16 @@ impl OpenSpace {
         if let Ok(why) = std::fs::read_to_string(self.folder.join(SHORTENED)) {
             return Err(OpenSpaceError::Shortened(why));
         }
-        let (snapshots, newest) = Snapshots::open(disk.clone(), self.id)?;
+        let snapshots = Snapshots::open(disk.clone(), self.id)?;
+        let mut stored = Stored::read(&snapshots, self.id)?;
         super::received_snapshot::remove_temporary(&disk)?;
         let retention = super::retention::read(&disk)?;
         let target_voters = super::voters::read(&disk)?;
-        let founders = || Members::of_voters([FOUNDER]);
-        let (mut state, applied, at_snapshot, file) = match newest {
-            Some(Loaded { state, at, members, path }) => {
-                (state, at, members.unwrap_or_else(founders), Some(path))
-            }
-            None => (State::new(self.id), order::Position::default(), founders(), None),
-        };
-        let snapshot_time = file.as_ref().map(|_| state.time());
-        let log = self.open_log(&disk, applied)?;
+        let log = self.open_log(&disk, stored.snapshot_end())?;
+        if !stored.is_in(&log) {
+            stored = Stored::of_snapshot(&snapshots, self.id)?;
+        }
+        let applied = stored.snapshot_end();
         let (last, closed) = (log.last().index, closed_index(&self.folder));
         if last < closed {
             let (log, mark) = (self.folder.join("log"), self.folder.join("closed"));
@@ -254,20 +128,25 @@ impl OpenSpace {
             let (folder, first) = (self.folder.join("snapshots"), log.before().index + 1);
             return Err(OpenSpaceError::SnapshotMissing { folder, first });
         }
-        let feed = Feed::new(state.index());
+        let Stored { mut state, through, changes, snapshot } = stored;
+        let snapshot_time = snapshot.as_ref().map(|(.., time)| *time);
+        // Otherwise a large space that is often restarted would never have another snapshot.
+        let since_snapshot = changes.as_ref().map_or(0, |_| log.bytes_after(applied.index));
         let subjects =
             SpaceSubjects::open(&self.folder, &state).map_err(OpenSpaceError::SubjectKeys)?;
+        let feed =
+            Feed::restored(state.index(), &changes.unwrap_or_default(), |it| subjects.publish(it));
         // An observer writes only committed entries. In a copied folder, it will never be known which are.
         let is_all_committed = self.observes.is_some() || self.folder.join(RESTORED).exists();
-        let snapshot = order::SnapshotMeta { position: applied, members: at_snapshot };
         let mut replayed = Ok(());
         let apply = |_, _, batch| {
             replayed = replayed.and_then(|()| replay(&mut state, &feed, &subjects, &batch));
         };
-        let resumed = resume(&log, self.me.member, &snapshot, is_all_committed, apply)?;
+        let resumed = resume(&log, self.me.member, &through, is_all_committed, apply)?;
         replayed?;
         require_level(&self.folder, state.level()).map_err(OpenSpaceError::Version)?;
-        let Resumed { recovered, through, members } = resumed;
+        let Resumed { mut recovered, through, members } = resumed;
+        recovered.snapshot = snapshot.as_ref().filter(|_| applied.index > 0).map(|it| it.0.clone());
         let opened = Opened {
             disk,
             log,
@@ -278,11 +157,12 @@ impl OpenSpace {
             through,
             members,
             snapshot_time,
+            since_snapshot,
             retention,
             target_voters,
         };
         if let Some(anchor) = self.observes.clone() {
-            return self.start_observer(opened, file.map_or(0, |_| applied.index), anchor);
+            return self.start_observer(opened, applied.index, anchor);
         }
         let generation = self.me.generation.max(opened.state.membership().generation());
         let config = Config {
@@ -293,7 +173,7 @@ impl OpenSpace {
             is_copy: !self.folder.join(RESTORED).exists() && is_copied(&self.folder),
             ..Config::new(self.me.member, self.id, self.boot())
         };
-        let snapshot = file.map(|file| (snapshot, file));
+        let snapshot = snapshot.map(|(meta, file, _)| (meta, file));
         self.start_member(opened, config, recovered, snapshot)
     }
 
@@ -460,8 +340,10 @@ impl OpenSpace {
         let (order, inputs) = mailbox();
         let (apply, apply_inputs) = mailbox();
         let (space, boot, schedule) = (self.id, self.boot(), self.mark_schedule);
-        let applier =
+        let mut applier =
             Applier::new(ReplicaId { space, member, boot, schedule }, state, through, members);
+        applier.add_since_snapshot(opened.since_snapshot as usize);
+        let (sharing, orders) = Sharing::new();
         shared.set_agreed(applier.agreed());
         let driver = ApplyDriver {
             to_order: reporter(order.clone()),
@@ -472,15 +354,24 @@ impl OpenSpace {
             writing: None,
             snapshot_time: opened.snapshot_time,
             rebuilding: None,
+            sharing: Arc::clone(&sharing),
+            since_image: 0,
+            since_packing: 0,
+            declared_keys: 0,
+            snapshot_size: applier.state().kb().snapshot_bytes(),
         };
         let replica = Replica { applier, driver, to_self: apply.clone(), waiting: Vec::new() };
-        let apply_thread =
-            ApplyThread { replica: Arc::new(Mutex::new(replica)), inputs: apply_inputs };
+        let apply_thread = ApplyThread {
+            replica: Arc::new(Mutex::new(replica)),
+            inputs: apply_inputs,
+            orders: Some(orders),
+        };
         let writer = LogWriter::new(log, Arc::clone(&shared));
         let inner = Inner {
             name: self.name.clone(),
             id: self.id,
             order,
+            sharing,
             scrubber: Arc::new(Scrubber::new(Arc::clone(&snapshots), apply.clone())),
             apply,
             feed,
@@ -545,6 +436,7 @@ struct Opened {
     through: order::Position,
     members: Members,
     snapshot_time: Option<u64>,
+    since_snapshot: u64,
     retention: Retention,
     target_voters: usize,
 }

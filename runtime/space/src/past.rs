@@ -1,16 +1,60 @@
 //! Earlier states and changes of a space, for engines and readers that begin before the feed.
 
 use super::apply_thread::ApplyInput;
+use super::sharing::PackOrder;
 use super::{History, Inner, Space};
 use std::path::PathBuf;
 use std::sync::Arc;
+use synod_store::images::Image;
 use synod_store::past::{At, Past, PastError};
 use synod_store::snapshots::folders;
+use tokio::sync::oneshot;
+
+/// The bytes of changes after a base that are worth a newer one.
+const MAX_CHANGES_BYTES: usize = 1 << 20;
+
+/// The file with which an engine begins.
+#[derive(Debug)]
+pub struct Base {
+    /// Its path; none if the feed has all changes of the space.
+    pub path: Option<PathBuf>,
+    /// Keeps it from being removed.
+    _image: Option<Arc<Image>>,
+}
 
 impl Space {
+    /// Returns a base after which the feed has all changes: an image if there are tables, else a snapshot.
+    pub async fn base(&self) -> Result<Base, String> {
+        self.wait_for_indexes().await;
+        let feed = &self.inner.feed;
+        let is_recent = |it: &Arc<Image>| {
+            feed.changes_after(it.meta.index, MAX_CHANGES_BYTES).is_some_and(|it| !it.more)
+        };
+        let mut image = feed.image_from(feed.base()).filter(is_recent);
+        if image.is_none() {
+            let (reply, written) = oneshot::channel();
+            drop(self.inner.sharing.orders.send(PackOrder::Base(reply)));
+            image = written.await.ok().flatten().or_else(|| feed.image_from(feed.base()));
+        }
+        let path = match &image {
+            Some(image) => Some(image.path.clone()),
+            None => self.base_snapshot().await?,
+        };
+        Ok(Base { path, _image: image })
+    }
+
+    /// Waits until the tables have the indexes of all declared keys, or cannot be written.
+    pub async fn wait_for_indexes(&self) {
+        if *self.inner.sharing.is_pending.borrow() {
+            drop(
+                self.inner.sharing.is_pending.subscribe().wait_for(|is_pending| !is_pending).await,
+            );
+        }
+    }
+
     /// Returns a snapshot after which the feed has all changes. Takes a new one if the newest is too old for that.
     /// `None` if the feed has all changes of the space, and there is no snapshot.
-    pub async fn base_snapshot(&self) -> Result<Option<PathBuf>, String> {
+    pub(crate) async fn base_snapshot(&self) -> Result<Option<PathBuf>, String> {
         self.verify_snapshot().await?;
         if self.inner.feed.base() == 0 {
             return Ok(self.inner.snapshots.newest().map(|snapshot| snapshot.path.clone()));
@@ -70,8 +114,8 @@ impl Space {
         tokio::task::spawn_blocking(write).await.map_err(|_| PastError::Closed)?
     }
 
-    /// The folders with the states that engines read: those of [`Space::base_snapshot`] and of [`Space::write_state_at`].
-    pub fn state_folders(&self) -> [String; 2] {
+    /// The folders with the states that engines read: those of [`Space::base`] and of [`Space::write_state_at`].
+    pub fn state_folders(&self) -> [String; 3] {
         let root = self.inner.shared.disk().root();
         folders().map(|folder| root.join(folder).to_string_lossy().into_owned())
     }

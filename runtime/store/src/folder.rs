@@ -9,7 +9,7 @@
 //! DATA/access.json    who may connect: the file of the network's key, and the allowed peers
 //! DATA/default-space.json   the space of requests that name none
 //! DATA/control.sock   the control API
-//! DATA/spaces/NAME/   genesis.json, member.json (or observer.json and heard.json), log/, snapshots/, as-of/
+//! DATA/spaces/NAME/   genesis.json, member.json (or observer.json and heard.json), log/, snapshots/, tables/, as-of/
 //! DATA/opened/NAME    an empty file for each space that the node has opened and not left
 //! DATA/left/          spaces that the node has left, or whose logs were damaged: the newest 16, at most 8 GiB
 //! DATA/joining/       folders of spaces in preparation, for joining a space or replacing a damaged one

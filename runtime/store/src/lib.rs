@@ -3,6 +3,7 @@
 pub mod files;
 pub mod folder;
 pub mod fs_disk;
+pub mod images;
 pub mod json;
 pub mod past;
 pub mod process;

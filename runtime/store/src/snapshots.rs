@@ -2,6 +2,7 @@
 //! when the space is opened, when an engine starts, and for queries about the past.
 
 mod damage;
+mod newest;
 mod pause;
 mod requested;
 mod superfluous;
@@ -9,8 +10,10 @@ mod superfluous;
 mod tests;
 
 use super::FsDisk;
+use crate::images::{self, Images};
 use bytes::Bytes;
 use damage::Damage;
+pub use newest::Loaded;
 use pause::Pause;
 use std::path::{Path, PathBuf};
 use std::sync::mpsc::{self, SyncSender, TrySendError};
@@ -68,6 +71,9 @@ pub enum SnapshotError {
     /// The thread that writes the snapshot has failed, and has logged the reason.
     #[error("the snapshot could not be written")]
     GivenUp,
+    /// A table with some of its facts is damaged.
+    #[error("{} is damaged: start the node again, which rebuilds it", .0.display())]
+    Table(PathBuf),
     /// The last snapshot has found the disk full, as this says, and there is no more room now.
     #[error("{0}")]
     Paused(String),
@@ -81,6 +87,7 @@ pub struct Snapshots {
     newest: Arc<watch::Sender<Option<Arc<Saved>>>>,
     /// Why the last snapshot could not be written; empty if it was.
     failed: Arc<watch::Sender<String>>,
+    images: Arc<Images>,
     pause: Arc<Pause>,
     damage: Arc<Mutex<Damage>>,
     /// The thread that writes a snapshot, or has written the last one.
@@ -106,45 +113,35 @@ fn past() -> &'static Path {
 }
 
 /// The folders with snapshots that engines read.
-pub fn folders() -> [&'static Path; 2] {
-    [folder(), past()]
+pub fn folders() -> [&'static Path; 3] {
+    [folder(), past(), Path::new(images::FOLDER)]
 }
 
 impl Snapshots {
-    /// Opens the snapshots of a space, and reads the newest valid one.
-    pub fn open(disk: FsDisk, space: [u8; 32]) -> Result<(Self, Option<Loaded>), SnapshotError> {
+    /// Opens the snapshots of a space for a node that runs it.
+    pub fn open(disk: FsDisk, space: [u8; 32]) -> Result<Self, SnapshotError> {
         // An engine's sandbox only allows folders that exist when it is set up.
         folders().into_iter().try_for_each(|folder| disk.create_dir(folder))?;
         let snapshots = Self::read_only(disk, space);
         // If a process was killed between the rename and the sync, the file name could still be lost.
         snapshots.disk.sync_dir(folder())?;
-        let mut found = None;
-        for (index, path) in snapshot::list(&snapshots.disk, folder())? {
-            match snapshots.load(&path) {
-                Ok((state, at, members)) => {
-                    let path = snapshots.disk.root().join(&path);
-                    snapshots
-                        .newest
-                        .send_replace(Some(Arc::new(Saved { index, path: path.clone() })));
-                    found = Some(Loaded { state, at, members, path });
-                    break;
-                }
-                Err(e @ SnapshotError::Restore { why: RestoreError::TooNew(_), .. }) => {
-                    return Err(e);
-                }
-                Err(
-                    e @ (SnapshotError::File(FileError::Damaged { .. })
-                    | SnapshotError::Restore { .. }),
-                ) => tracing::warn!("a damaged snapshot is skipped, and an older one used: {e}"),
-                Err(e) => return Err(e),
-            }
-        }
-        Ok((snapshots, found))
+        Ok(snapshots)
     }
 
     /// The space's folder.
     pub(crate) fn root(&self) -> &Path {
         self.disk.root()
+    }
+
+    /// The tables and images beside them.
+    pub fn images(&self) -> &Arc<Images> {
+        &self.images
+    }
+
+    /// The header of a file with a state.
+    pub fn meta(&self, state: &State, at: order::Position, members: &Members) -> Meta {
+        let (at, members) = (Position { term: at.term, index: at.index }, encode_members(members));
+        Meta { space: self.space, index: state.index(), chain: state.chain(), at, members }
     }
 
     /// The newest snapshot.
@@ -250,6 +247,7 @@ impl Snapshots {
     pub fn read_only(disk: FsDisk, space: [u8; 32]) -> Self {
         let newest = Arc::new(watch::Sender::new(None));
         Self {
+            images: Arc::new(Images::new(disk.root())),
             disk,
             space,
             newest,
@@ -266,6 +264,13 @@ impl Snapshots {
         &self,
         is_wanted: impl Fn(&Chain) -> bool,
     ) -> Result<Option<(State, order::Position)>, SnapshotError> {
+        if let Some(image) = self.images.newest(&is_wanted)
+            && self.find(&is_wanted)?.is_none_or(|(_, place, _)| place.index <= image.meta.index)
+            && let Ok((state, _)) = self.images.load(&image)
+        {
+            let Position { index, term } = image.meta.at;
+            return Ok(Some((state, order::Position { index, term })));
+        }
         while let Some((path, ..)) = self.find(&is_wanted)? {
             match self.load(&path) {
                 // It was removed meanwhile, and is not found again.
@@ -377,7 +382,7 @@ impl Snapshots {
         let (all, disk) = (self.clone(), self.disk.clone());
         let writer = std::thread::Builder::new()
             .name("snapshot".to_owned())
-            .spawn(move || match write(writer, &queue, &disk) {
+            .spawn(move || match write(writer, &queue, &disk, &all.images) {
                 Ok(Some(path)) => {
                     let path = disk.root().join(path);
                     // Receivers wait for failures only.
@@ -488,18 +493,6 @@ impl Snapshots {
     }
 }
 
-/// The newest state on disk.
-pub struct Loaded {
-    /// The state.
-    pub state: State,
-    /// Its position in the log.
-    pub at: order::Position,
-    /// Raft's configuration at that position; `None` in a snapshot of an import, whose only member is the founder.
-    pub members: Option<Members>,
-    /// The path of its snapshot.
-    pub path: PathBuf,
-}
-
 fn encode_members(members: &Members) -> Bytes {
     let mut w = cbor::Writer::new();
     members.encode_into(&mut w);
@@ -548,9 +541,15 @@ fn write(
     mut writer: Writer<FsDisk>,
     items: &mpsc::Receiver<Bytes>,
     disk: &FsDisk,
+    images: &Images,
 ) -> Result<Option<PathBuf>, SnapshotError> {
     while let Ok(item) = items.recv() {
         if item.is_empty() {
+            // Retention would trust it, and remove the last right copy of these facts.
+            if let Some(table) = images.damaged() {
+                writer.abandon()?;
+                return Err(SnapshotError::Table(table));
+            }
             let path = writer.finish()?;
             if let Err(e) = remove_superfluous(disk) {
                 tracing::warn!("old snapshots were not removed: {e}");

@@ -22,6 +22,13 @@ const EXAMPLES: [(&str, &[(&str, &str)]); 10] = [
         ],
     ),
     (
+        "devices",
+        &[
+            ("devices.pl", include_str!("../../../examples/devices.pl")),
+            ("devices_test.pl", include_str!("../../../examples/devices_test.pl")),
+        ],
+    ),
+    (
         "permissions",
         &[
             ("permissions.pl", include_str!("../../../examples/permissions.pl")),

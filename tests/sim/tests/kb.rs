@@ -107,8 +107,7 @@ impl Pair {
         for &argument in &base.indexed {
             // More scans than it takes until the knowledge base makes an index.
             for _ in 0..20 {
-                pair.kb
-                    .record_scan(&indicator(&call("q", 3, 0)), &encoded(&call("q", 3, argument)));
+                pair.kb.prepare(&indicator(&call("q", 3, 0)), &encoded(&call("q", 3, argument)));
             }
         }
         pair

@@ -298,9 +298,8 @@ impl Host {
 
     /// Breaks in a copy of the engine, with its reply.
     fn fetch_batch(&mut self) -> ControlFlow<Reply> {
-        if let Some(why) =
-            self.renewal.reason(self.watchdog.excess_memory(), self.batch.descriptors.left())
-        {
+        let memory = self.watchdog.excess_memory(&mut self.renewal.fresh_memory);
+        if let Some(why) = self.renewal.reason(memory, self.batch.descriptors.left()) {
             self.link.send(&FromEngine::Renew { why });
         }
         self.watchdog.stop_timer();

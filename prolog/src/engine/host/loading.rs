@@ -10,7 +10,7 @@ use crate::engine::{exit, sandbox};
 use crate::frame::{
     Ask, Declaration, Export, FromEngine, MAX_FRAME, Mode, Problem, Role, Severity, SourceFile,
 };
-use crate::terms::arguments::{arity_of, chars, items};
+use crate::terms::arguments::{arity_of, chars, keys_of};
 use crate::terms::errors::Ball;
 use std::collections::BTreeMap;
 use std::io::Write;
@@ -177,7 +177,7 @@ impl Host {
 
     /// Declares a replicated predicate.
     pub(super) fn declare(&mut self, predicate: Indicator, keys: &Term) -> Result<(), Ball> {
-        let keys = items(keys).iter().map(arity_of).collect::<Result<_, _>>()?;
+        let keys = keys_of(keys)?;
         let is_new = self.facts.replica.declare(predicate, keys);
         // The check pass has not seen it: it comes from a term expansion, or from a module of the space.
         if is_new {

@@ -22,6 +22,8 @@ impl Host {
 
             ("find", [goal]) => self.facts.find(take(goal), false).map(Reply::Facts),
             ("handles", [goal]) => self.facts.find(take(goal), true).map(Reply::Facts),
+            ("range" | "take_range", request) => self.range(request),
+            ("count", [goal]) => Ok(Reply::Term(Term::integer(self.facts.count(take(goal))?))),
             ("more", [of]) => self.facts.more(number(of)?).map(Reply::Facts),
             ("take", [goal]) => {
                 let goal = take(goal);

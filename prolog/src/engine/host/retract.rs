@@ -17,16 +17,15 @@ impl From<Option<ToRetract>> for Reply {
 
 impl Host {
     /// Retracts the next fact of an enumeration. Each fact is written by itself, so that it alone can conflict.
-    pub(super) fn retract_found(&mut self, number: u64) -> Result<Option<ToRetract>, Ball> {
+    pub(super) fn retract_found(&mut self, mut number: u64) -> Result<Option<ToRetract>, Ball> {
         while let Some(next) = self.facts.next_to_retract(number)? {
             let (indicator, order) = (&next.indicator, next.found.order);
             let fact = Some(&*next.found.fact);
             if self.write_facts(|facts| facts.retract_found(indicator, order, fact))? {
                 return Ok(Some(next));
             }
-            if next.more.is_none() {
-                break;
-            }
+            let Some(more) = next.more else { break };
+            number = more;
         }
         Ok(None)
     }

@@ -27,7 +27,6 @@ impl Host {
                 if is_fresh {
                     self.catch_up()?;
                 }
-                self.facts.finish_enumerations();
                 self.facts.renew_view();
                 self.run.clear();
                 self.run.phase = Phase::Transaction;
@@ -82,7 +81,6 @@ impl Host {
         if !matches!(run, Run::Group { .. })
             && let Err(ball) = self.check_invariants(Savepoint::default())
         {
-            self.facts.finish_enumerations();
             self.facts.rollback(Savepoint::default());
             self.run.end_conflicts();
             return Proposed::Refused(ball);
@@ -113,7 +111,6 @@ impl Host {
 
     /// Pulls changes until the replica has reached a version.
     pub(super) fn pull(&mut self, at_least: u64) {
-        self.facts.finish_enumerations();
         loop {
             let since = self.facts.replica.version();
             self.link.send(&FromEngine::Pull { since });

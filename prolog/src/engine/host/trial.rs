@@ -384,6 +384,10 @@ fn action(
             args.truncate(1);
             (StepKind::Write, "retractall")
         }
+        ("take_range", _) => {
+            args = vec![args[0].clone(), args[3].clone()];
+            (StepKind::Write, "retract_range")
+        }
         ("take_handle", _) => {
             args = arguments(&args[0])[..1].to_vec();
             (StepKind::Write, "retract")

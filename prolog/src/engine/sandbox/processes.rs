@@ -52,9 +52,9 @@ pub(super) fn forks(process: i32) -> Vec<i32> {
     children.flat_map(|child| [child].into_iter().chain(forks(child))).collect()
 }
 
-/// Returns the resident bytes, with the page tables. The first thread shows none if it has ended.
+/// Returns the resident bytes, with the page tables and without mapped files. The first thread shows none if it has ended.
 pub(super) fn memory(process: i32) -> u64 {
-    let mut sizes = threads(process).map(|thread| status(thread, &["VmRSS", "VmPTE"]));
+    let mut sizes = threads(process).map(|thread| status(thread, &["RssAnon", "VmPTE"]));
     sizes.find(|size| *size > 0).unwrap_or(0) << 10
 }
 

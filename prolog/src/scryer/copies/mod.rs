@@ -264,14 +264,16 @@ impl Mirror for Copies {
 
     fn drop_all(&mut self) {
         let all: Vec<Indicator> = self.predicates.keys().cloned().collect();
-        for indicator in all {
-            self.forget_keys(&indicator);
-            let Some(copy) = self.predicates.get_mut(&indicator) else { continue };
-            let whole = copy.whole.take();
-            if whole.is_some() || std::mem::take(&mut copy.is_keyed) {
-                self.facts -= whole.map_or(0, |whole| whole.facts);
-                self.updates.push(Update::Drop(indicator));
-            }
+        all.iter().for_each(|indicator| self.drop_predicate(indicator));
+    }
+
+    fn drop_predicate(&mut self, indicator: &Indicator) {
+        self.forget_keys(indicator);
+        let Some(copy) = self.predicates.get_mut(indicator) else { return };
+        let whole = copy.whole.take();
+        if whole.is_some() || std::mem::take(&mut copy.is_keyed) {
+            self.facts -= whole.map_or(0, |whole| whole.facts);
+            self.updates.push(Update::Drop(indicator.clone()));
         }
     }
 

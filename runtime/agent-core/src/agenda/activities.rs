@@ -48,7 +48,7 @@ pub fn due_activities(state: &State, agent: &str, now: u64, begun: &BTreeSet<Slo
         // Retries come first, or a backlog would keep them waiting for as long as it lasts.
         let ready = queue.range(first_retry..later).chain(queue.range(..first_retry));
         for slot in ready.filter(|slot| !begun.contains(slot)) {
-            let Some(stored) = state.planned(slot.1) else { continue };
+            let Some(stored) = &state.planned(slot.1) else { continue };
             let policy = Entry::decode(stored).and_then(|it| Policy::read(&it.rule));
             if room == 0 || policy.is_some_and(|it| running >= it.concurrency) {
                 break;

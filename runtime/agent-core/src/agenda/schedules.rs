@@ -11,7 +11,7 @@ use synod_core::subject::{Opened, Subjects};
 /// Returns the first schedules that are due, for one command: their numbers, and how they are stored.
 pub fn due_schedules(state: &State, now: u64, max: usize) -> Vec<(i64, Bytes)> {
     let due = state.agenda().queues(SCHEDULES).flat_map(|it| it.range(..=(now, i64::MAX)));
-    let stored = due.filter_map(|&(_, number)| Some((number, state.planned(number)?.clone())));
+    let stored = due.filter_map(|&(_, number)| Some((number, state.planned(number)?)));
     let mut room = MAX_TAKEN_BYTES;
     let has_room = |(_, it): &(i64, Bytes)| {
         let left = room.saturating_sub(it.len());

@@ -224,10 +224,11 @@ impl<C: Clone> Agent<C> {
             if router.has_partitions() { MAX_PARTITION_CURSOR_AGE } else { MAX_CURSOR_AGE };
         // The space keeps earlier layouts until all cursors are past them.
         let ends_layouts = from < router.of.horizon() && router.of.horizon() <= to;
+        let is_far_back = view.is_far_back(from.index) && !view.is_far_back(to.index);
         // Without a leader the commit would keep the agent from its messages.
         let is_due = match is_old {
             _ if to <= from => false,
-            _ if (ends_layouts || has_new_members()) && view.has_leader() => true,
+            _ if (ends_layouts || is_far_back || has_new_members()) && view.has_leader() => true,
             true => view.has_leader() && view.has_event_from(from),
             false => {
                 serving.cursor_due.get_or_insert(now + max_age);

@@ -89,7 +89,7 @@ pub async fn cancel(
 fn current(state: &State, stored: &[u8]) -> Option<(i64, Bytes)> {
     let owner = shape::predicate(shape::argument(stored, 1)?)?.0;
     let number = state.agenda().number_of(owner, shape::argument(stored, 2)?)?;
-    Some((number, state.planned(number)?.clone()))
+    Some((number, state.planned(number)?))
 }
 
 fn limit_of(request: &PendingRequest) -> Result<usize, ErrorBody> {
@@ -130,8 +130,7 @@ async fn find(
                 && request.kind.is_none_or(|it| it == kind)
             {
                 let slots = state.agenda().queues(&owner).flat_map(|it| it.iter().take(of_each));
-                found
-                    .extend(slots.filter_map(|it| Some((kind, *it, state.planned(it.1)?.clone()))));
+                found.extend(slots.filter_map(|it| Some((kind, *it, state.planned(it.1)?))));
                 total += summary.len;
             }
         }

@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 use synod_core::apply::MAX_CONFLICT_KEYS;
-use synod_core::command::{Draft, MAX_RESERVED_KEYS, Wanted};
+use synod_core::command::{Draft, MAX_RESERVED_KEYS, RangeRead, Wanted};
 use synod_core::kb::{Indicator, key};
 use synod_prolog::frame::{FromEngine, MAX_RESERVED_RUNS, Outcome, ToEngine};
 use synod_space::{Reserved, Space};
@@ -139,6 +139,7 @@ impl Contention {
         }
         let Some(reserved) = reserved else { return false };
         wanted.reads.extend(&draft.reads);
+        wanted.reads.extend(RangeRead::all_in(&draft.ops).map(|it| it.covering_key().0));
         wanted.writes.extend(self.space.writes_of(Arc::clone(draft)).await.writes);
         if wanted.reads.len() > MAX_RESERVED_KEYS || *runs >= MAX_NARROW_RUNS && !*has_called {
             wanted.reads.clone_from(&self.predicates);

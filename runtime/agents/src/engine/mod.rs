@@ -15,6 +15,7 @@ use outside_lock::OutsideLock;
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::os::fd::OwnedFd;
+use std::path::PathBuf;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 use synod_core::kb::Indicator;
@@ -22,6 +23,7 @@ use synod_net::Rights;
 use synod_prolog::frame::{self, Changes, Declaration, Frame, FromEngine, Start, ToEngine};
 use synod_prolog::{Death, Process, Spawned, Template};
 use synod_space::Space;
+use synod_store::images::Image;
 use synod_term::cbor::Writer;
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::net::unix::{OwnedReadHalf, OwnedWriteHalf};
@@ -64,6 +66,11 @@ pub(crate) struct Engine {
     declared: Option<BTreeSet<Indicator>>,
     /// The version of its replica.
     pub(crate) version: u64,
+    /// The last base that it was sent, and what keeps its files until the engine has answered.
+    base: Option<PathBuf>,
+    unopened: Option<Arc<Image>>,
+    /// The sealed predicates. It has copies of its own of these, and of those of a rebuild, which need every change.
+    sealed: BTreeSet<Indicator>,
     /// The fixed version of an engine that works on past facts.
     pub(crate) fixed_version: Option<u64>,
     /// The space's modules that it has loaded, each with an index at which its text was current.
@@ -130,6 +137,14 @@ impl Engine {
             unsent: Bytes::new(),
             declared: None,
             version: 0,
+            base: start.base.as_ref().map(PathBuf::from),
+            unopened: None,
+            sealed: start
+                .subjects
+                .iter()
+                .flat_map(|it| &it.predicates)
+                .map(|of| Indicator::new(&of.name, of.arity))
+                .collect(),
             fixed_version: None,
             modules: BTreeMap::new(),
             subject_changes,
@@ -156,6 +171,7 @@ impl Engine {
     pub(crate) async fn receive(&mut self) -> Result<FromEngine, EngineError> {
         match self.next_frame().await {
             Some(frame) => {
+                self.unopened = None;
                 self.contention.received(&frame);
                 let is_over = match &frame {
                     FromEngine::Answers { end, .. } => *end != frame::End::Running,
@@ -242,11 +258,21 @@ impl Engine {
         let time = self.space.time();
         if let Some(to) = self.fixed_version {
             self.version = to;
-            return Ok(Changes { to, more: false, time, sequence: Vec::new() });
+            return Ok(Changes { to, more: false, time, base: None, sequence: Vec::new() });
         }
         let feed = self.space.feed();
-        let behind =
-            feed.changes_after(self.version, MAX_CHANGES_BYTES).ok_or(EngineError::Behind)?;
+        // Before the base is looked for: one that appears later is not before these changes.
+        let mut behind = feed.changes_after(self.version, MAX_CHANGES_BYTES);
+        let base = self.newer_base();
+        if let Some(base) = base.as_ref().filter(|_| !self.has_own_copies()) {
+            behind = feed.changes_after(base.meta.index, MAX_CHANGES_BYTES);
+        }
+        let behind = behind.ok_or(EngineError::Behind)?;
+        let base = base.filter(|base| base.meta.index <= behind.to).map(|base| {
+            let path = self.base.insert(base.path.clone()).to_string_lossy().into_owned();
+            self.unopened = Some(base);
+            path
+        });
         let mut w = Writer::new();
         for change in &behind.changes {
             change.write_for(&mut w, |predicate| {
@@ -254,7 +280,18 @@ impl Engine {
             });
         }
         self.version = behind.to;
-        Ok(Changes { to: behind.to, more: behind.more, time, sequence: w.into_vec() })
+        Ok(Changes { to: behind.to, more: behind.more, time, base, sequence: w.into_vec() })
+    }
+
+    /// A base with which the replica can give up the facts that it has in its own memory.
+    fn newer_base(&self) -> Option<Arc<Image>> {
+        let base = self.space.feed().image_from(self.version)?;
+        let is_new = base.meta.index > self.version || self.base.as_ref() != Some(&base.path);
+        (is_new && !self.has_old_subjects()).then_some(base)
+    }
+
+    fn has_own_copies(&self) -> bool {
+        self.rebuilds.is_some() || self.predicates().any(|of| self.sealed.contains(of))
     }
 
     /// Returns those of its predicates that others watch for changes by this agent.
@@ -312,6 +349,7 @@ impl Engine {
     /// Whether the feed no longer has the changes that the replica lacks, as after the exchange of a rebuild.
     pub(crate) fn is_behind(&self) -> bool {
         self.space.feed().changes_after(self.version, 0).is_none()
+            && (self.has_own_copies() || self.newer_base().is_none())
     }
 
     /// Whether the replica must be updated soon even if there are no triggers: see

@@ -105,9 +105,10 @@ fn shown_state(agent: &AgentHandle) -> RunState {
     RunState { state: State::Waiting, why: Some(why), ..run_state }
 }
 
-/// Returns a process's resident memory in bytes.
+/// Returns a process's resident memory in bytes, without the files that it shares.
 pub fn resident(pid: u32) -> Option<u64> {
     let statm = std::fs::read_to_string(format!("/proc/{pid}/statm")).ok()?;
-    let pages: u64 = statm.split_whitespace().nth(1)?.parse().ok()?;
+    let mut sizes = statm.split_whitespace().skip(1).flat_map(str::parse::<u64>);
+    let pages = sizes.next()?.saturating_sub(sizes.next()?);
     Some(pages * rustix::param::page_size() as u64)
 }

@@ -227,5 +227,6 @@ fn found(mut answer: frame::Answer) -> Found {
 }
 
 fn reading(read: &frame::Reading) -> Reading {
-    Reading { predicate: Indicator::new(&read.name, read.arity), keys: read.keys.clone() }
+    let ranges = read.ranges.iter().cloned().map(Into::into).collect();
+    Reading { predicate: Indicator::new(&read.name, read.arity), keys: read.keys.clone(), ranges }
 }

@@ -116,7 +116,7 @@ pub(crate) async fn load_as(
     loop {
         attempts += 1;
         let program = saved_hash(definition, known).await?;
-        let start = start_at_present(context, definition, space, role.clone()).await?;
+        let (start, _base) = start_at_present(context, definition, space, role.clone()).await?;
         let loaded = load_once(context, handle, start, program, None).await;
         // The engine has read the file after this node did.
         if hash_of(definition).await? != program {
@@ -146,7 +146,7 @@ pub(crate) async fn load_side(
     let mut attempts = 0;
     loop {
         attempts += 1;
-        let start = start_at_present(context, definition, space, role.clone()).await?;
+        let (start, _base) = start_at_present(context, definition, space, role.clone()).await?;
         match load_accepted(context, handle, start, None).await {
             Err(LoadFailure::Behind) if attempts < MAX_ATTEMPTS => {}
             loaded => return Ok(loaded?),
@@ -187,15 +187,15 @@ async fn load_accepted(
     load_once(context, handle, start, program, fixed_version).await
 }
 
-/// Returns the first frame for an engine that begins with the facts as they are.
+/// Returns the first frame for an engine that begins with the facts as they are, and what keeps their files.
 async fn start_at_present(
     context: &Context,
     definition: &Definition,
     space: &Space,
     role: Role,
-) -> Result<Start, LoadError> {
-    let base = space.base_snapshot().await.map_err(LoadError::NoBase)?;
-    Ok(definition.start(role, context, space, base.as_deref(), space.feed().applied()))
+) -> Result<(Start, synod_space::Base), LoadError> {
+    let base = space.base().await.map_err(LoadError::NoBase)?;
+    Ok((definition.start(role, context, space, base.path.as_deref(), space.feed().applied()), base))
 }
 
 async fn load_once(

@@ -241,11 +241,11 @@ fn facts_until(state: &State, of: &Indicator, last: u64, max: usize) -> Vec<(i64
     // Later ones are at either end; those at the front have a negative order.
     let facts = facts.skip_while(|(order, fact)| *order < 0 && fact.id.index > last);
     let mut bytes = 0;
-    let fits = |(_, fact): &(i64, &Fact)| {
+    let fits = |(_, fact): &(i64, Fact)| {
         bytes += fact.bytes.len();
         fact.id.index <= last && (bytes <= MAX_SEALED_BYTES || bytes == fact.bytes.len())
     };
-    facts.take_while(fits).take(max).map(|(order, fact)| (order, fact.bytes.clone())).collect()
+    facts.take_while(fits).take(max).map(|(order, fact)| (order, fact.bytes)).collect()
 }
 
 /// Returns what an engine has to know of the sealed facts in a base.

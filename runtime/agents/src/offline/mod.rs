@@ -81,5 +81,11 @@ pub(crate) fn encoded(term: &Term) -> Vec<u8> {
 }
 
 fn no_changes(to: u64) -> Changes {
-    Changes { to, more: false, time: synod_api::clock::unix_micros(), sequence: Vec::new() }
+    Changes {
+        to,
+        more: false,
+        time: synod_api::clock::unix_micros(),
+        base: None,
+        sequence: Vec::new(),
+    }
 }

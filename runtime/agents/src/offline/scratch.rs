@@ -14,7 +14,7 @@ use std::{fs, io};
 use synod_api::hex::hex;
 use synod_api::{Code, EngineKind, ErrorBody, GoalEvent, error};
 use synod_core::apply::State;
-use synod_core::kb::Indicator;
+use synod_core::kb::{Indicator, ORDERED};
 use synod_core::log::Position;
 use synod_core::snapshot::{Meta, SnapshotError, Writer};
 use synod_core::subject::{Declared, KeyId, Subjects};
@@ -296,7 +296,8 @@ fn program_of(state: &State, kind: EngineKind) -> String {
     for (known, predicate) in state.kb().predicates() {
         let keys = predicate.declared().iter();
         let declared = keys.fold(indicator(&known.name, known.arity), |of, key| {
-            let key = Term::structure("key", [Term::integer(u64::from(*key))]);
+            let kind = if *key > ORDERED { "ordered" } else { "key" };
+            let key = Term::structure(kind, [Term::integer(key % ORDERED)]);
             Term::structure("+", [of, key])
         });
         directive(Term::structure("replicated", [declared]));

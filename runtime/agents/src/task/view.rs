@@ -62,6 +62,10 @@ impl View for Task {
         self.engine.as_ref().map_or(0, |engine| engine.version)
     }
 
+    fn is_far_back(&self, index: u64) -> bool {
+        self.handle.space.feed().is_ageing(index)
+    }
+
     fn is_engine_ageing(&self) -> bool {
         self.engine.as_ref().is_some_and(Engine::is_ageing)
     }

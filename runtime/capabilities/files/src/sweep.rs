@@ -3,7 +3,6 @@
 use crate::files::Files;
 use crate::store::Unnamed;
 use crate::types::{Audience, Hash, Kind, Offer};
-use bytes::Bytes;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 use std::sync::{Arc, Weak};
@@ -120,17 +119,12 @@ async fn survey(space: Space, blobs: &[Offer], since: u64) -> Option<(Standing, 
 
 /// Returns the index of a space on this node, and which of these hashes its facts have there.
 pub(crate) async fn named(space: Space, blobs: BTreeSet<Hash>) -> Option<(u64, BTreeSet<Hash>)> {
-    // In one step, or a hash that moves between facts could be missed. Only references are taken here, and only to
-    // facts that are long enough.
-    let long_facts = |state: &State| {
-        let facts = state.kb().predicates().flat_map(|(_, predicate)| predicate.facts_after(None));
-        let long = facts.map(|(_, fact)| &fact.bytes).filter(|bytes| bytes.len() > DIGITS);
-        (state.index(), long.cloned().collect::<Vec<Bytes>>())
-    };
-    let (index, facts) = space.read_state(long_facts).await?;
+    // In one step, or a hash that moves between facts could be missed.
+    let (index, kb) = space.read_state(|state: &State| (state.index(), state.kb().clone())).await?;
     let named = blocking(move || {
         let (mut named, is_sealed) = (BTreeSet::new(), space.subjects().is_used());
-        for fact in facts {
+        let facts = kb.predicates().flat_map(|(_, predicate)| predicate.facts_after(None));
+        for fact in facts.map(|(_, fact)| fact.bytes).filter(|bytes| bytes.len() > DIGITS) {
             let fact = match is_sealed.then(|| space.subjects().open_term(&fact)) {
                 Some(Opened::As(opened)) => opened,
                 _ => fact,

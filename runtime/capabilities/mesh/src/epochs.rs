@@ -61,7 +61,7 @@ pub(crate) fn epochs_of(state: &State, network: &str) -> Vec<Epoch> {
     let facts = state.kb().predicate(&predicate());
     let facts = facts.into_iter().flat_map(|facts| facts.facts_after(None));
     let removal = state.membership().last_removal();
-    let read = |(order, fact): (i64, &Fact)| {
+    let read = |(order, fact): (i64, Fact)| {
         let epoch = Epoch::read(&fact.bytes, network, order)?;
         Some(Epoch { is_exposed: fact.id.index < removal, ..epoch })
     };

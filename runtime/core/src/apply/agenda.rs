@@ -14,8 +14,8 @@ impl State {
     }
 
     /// Returns the entry of the agenda with a number, as it is stored.
-    pub fn planned(&self, number: i64) -> Option<&Bytes> {
-        Some(&self.kb.predicate(&predicate())?.fact(number)?.bytes)
+    pub fn planned(&self, number: i64) -> Option<Bytes> {
+        Some(self.kb.predicate(&predicate())?.fact(number)?.bytes)
     }
 
     pub(super) fn index_agenda(&mut self) {
@@ -45,7 +45,7 @@ impl State {
             Some(Instruction::Cancel(owner, key)) => self.unplan(self.agenda.number_of(owner, key)),
             Some(Instruction::Plan(head)) => {
                 let old = self.agenda.number_of(head.owner, head.key);
-                if old.and_then(|it| self.planned(it)).is_some_and(|it| head.repeats(it)) {
+                if old.and_then(|it| self.planned(it)).is_some_and(|it| head.repeats(&it)) {
                     return;
                 }
                 self.unplan(old);

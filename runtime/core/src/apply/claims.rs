@@ -65,6 +65,11 @@ impl State {
         Outcome::Committed(self.index)
     }
 
+    /// The number of declared keys, which only grows.
+    pub fn declared_keys(&self) -> usize {
+        self.declared_since.len()
+    }
+
     /// Whether versions of all these keys are kept. A transaction that reads by another key is refused.
     pub fn keeps_versions_of(&self, declared: &[Declaration]) -> bool {
         declared.iter().all(|Declaration { predicate, keys }| {
@@ -80,7 +85,7 @@ impl State {
         for Declaration { predicate, keys } in declared {
             let known = self.kb.predicate(predicate).map(|known| known.declared());
             let all = all.entry(predicate).or_default();
-            let valid = keys.iter().filter(|key| (2..=predicate.arity).contains(key));
+            let valid = keys.iter().filter(|key| predicate.may_declare(**key));
             all.extend(known.unwrap_or_default().iter().chain(valid));
         }
         all.values().all(|keys| keys.len() <= MAX_KEYS)

@@ -34,6 +34,9 @@ pub(super) mod kind {
     pub(crate) const END: u64 = 10;
     pub(crate) const RESERVATIONS: u64 = 14;
     pub(crate) const ANSWERS: u64 = 15;
+    /// Only in images.
+    pub(crate) const TABLE: u64 = 100;
+    pub(crate) const FACTS_DIGEST: u64 = 101;
 
     /// Sorts kinds in the order of their items. Those that were added after `END` come before the key versions.
     pub(crate) fn place(kind: u64) -> (bool, u64) {
@@ -80,8 +83,8 @@ impl Drop for ItemWriter<'_> {
     }
 }
 
-/// Encodes everything except for facts and key versions.
-pub(super) fn encode(state: &State) -> Vec<Bytes> {
+/// Encodes the head and the predicates.
+pub(super) fn encode_first(state: &State) -> Vec<Bytes> {
     let mut w = Writer::new();
     // A state of the first level has the bytes, and so the digest, that it has in releases without levels.
     if state.level() == Level::FIRST {
@@ -106,6 +109,12 @@ pub(super) fn encode(state: &State) -> Vec<Bytes> {
         }
     }
     drop(items);
+    all
+}
+
+/// Encodes everything except for facts and key versions.
+pub(super) fn encode(state: &State) -> Vec<Bytes> {
+    let mut all = encode_first(state);
     let mut items = ItemWriter::new(kind::SESSIONS, &mut all);
     for (&id, session) in state.sessions.iter() {
         write_session(items.entry(), id, session);

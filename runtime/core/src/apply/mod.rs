@@ -18,6 +18,7 @@ mod claims;
 mod corrections;
 mod guards;
 mod history;
+mod image;
 mod items;
 mod key_versions;
 mod levels;
@@ -37,7 +38,7 @@ use crate::agenda::Agenda;
 pub use crate::change::{Change, Effect};
 pub use crate::command::MAX_ADMITTED;
 pub use crate::command::MAX_LETTERS;
-use crate::command::{ClientNumber, Command, Op, Origin, Transaction, whole_name};
+use crate::command::{ClientNumber, Command, Op, Origin, RangeRead, Transaction, whole_name};
 use crate::invariant;
 use crate::kb::{Fact, Indicator, Kb, MAX_PREDICATES, Position};
 use crate::subject::FORGOTTEN;
@@ -53,7 +54,7 @@ use outcome::bound;
 pub use outcome::{Outcome, Refusal};
 pub use read::{Facts, Goal, MAX_SCANNED_FACTS, ReadError, Selection};
 pub use reservations::{MAX_RESERVATIONS, Queued};
-pub use restore::{Restore, RestoreError};
+pub use restore::{Restore, RestoreError, Tables};
 use sessions::Admission;
 pub use sessions::{MAX_IDLE_COMMANDS, MAX_IN_FLIGHT, MAX_SESSIONS, Session};
 pub use snapshot::SnapshotJob;
@@ -396,7 +397,7 @@ impl State {
             is_by_agent,
             effects,
         };
-        (Outcome::Committed(self.index), (!transaction.ops.is_empty()).then_some(change))
+        (Outcome::Committed(self.index), (!change.effects.is_empty()).then_some(change))
     }
 
     /// Whether there is room for those of these predicates that are new. `max_len` is an upper bound of their number.
@@ -414,6 +415,7 @@ impl State {
         let index = self.index;
         match op {
             Op::Emit { event } => Some(Effect::Emitted { event: Bytes::copy_from_slice(event) }),
+            Op::Note { note } if RangeRead::is_one(note) => None,
             Op::Note { note } => {
                 let note = Bytes::copy_from_slice(note);
                 self.follow_note(Position { index, n }, &note);
@@ -437,7 +439,7 @@ impl State {
             }
             Op::Retract { predicate, order } => {
                 let raise = |key| self.key_versions.raise(key, index);
-                let fact = self.kb.retract_with_keys(predicate, *order, raise)?;
+                let fact = self.kb.retract_with_keys(predicate, *order, Some(raise))?;
                 self.guards.take_if(|_| &*predicate.name == invariant::STORED);
                 if let Some(job) = &mut self.snapshot {
                     job.keep(predicate, *order, &fact);

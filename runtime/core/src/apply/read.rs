@@ -129,7 +129,9 @@ impl Facts {
 #[derive(Debug)]
 pub struct Selection {
     goal: Goal,
-    candidates: VecDeque<Bytes>,
+    candidates: VecDeque<(i64, Bytes)>,
+    /// Where further ones are, and after which clause order.
+    rest: Option<(Predicate, Plan, i64)>,
     /// What all parts have in common.
     empty: Facts,
 }
@@ -140,7 +142,7 @@ impl Selection {
     pub fn take(&mut self, subjects: Arc<Subjects>, max_facts: usize, max_bytes: usize) -> Facts {
         self.goal.subjects = self.goal.subjects.take().and(Some(subjects));
         let (mut part, mut bytes) = (self.empty.clone(), 0);
-        while let Some(candidate) = self.candidates.front() {
+        while let Some((_, candidate)) = self.candidates.front() {
             if let Some(fact) = self.goal.matching(candidate) {
                 part.add(fact, &mut bytes, max_facts, max_bytes);
             }
@@ -148,6 +150,12 @@ impl Selection {
                 break;
             }
             self.candidates.pop_front();
+            if self.candidates.is_empty()
+                && let Some((predicate, plan, after)) = &mut self.rest
+            {
+                self.candidates = predicate.find(plan, Some(*after), MAX_SCANNED_FACTS).into();
+                *after = self.candidates.back().map_or(*after, |(order, _)| *order);
+            }
         }
         part
     }
@@ -185,8 +193,8 @@ impl State {
         let (mut after, mut checked, mut bytes) = (None, 0, 0);
         loop {
             let chunk = predicate.find(&plan, after, CHUNK);
-            for &(order, fact) in &chunk {
-                after = Some(order);
+            for (order, fact) in &chunk {
+                after = Some(*order);
                 let Some(fact) = goal.matching(fact) else { continue };
                 found.add(fact, &mut bytes, max_facts, max_bytes);
                 if found.more {
@@ -206,20 +214,17 @@ impl State {
     /// Selects all facts that may match a goal, however many they are.
     pub fn select(&mut self, goal: Goal) -> Selection {
         let (empty, lookup) = self.look_up(&goal);
-        let found = lookup.map(|(predicate, plan)| predicate.find(&plan, None, predicate.len()));
-        let candidates = found.into_iter().flatten().map(|(_, fact)| fact.clone()).collect();
-        Selection { goal, candidates, empty }
+        let found =
+            lookup.map(|(it, plan)| it.find(&plan, None, MAX_SCANNED_FACTS)).unwrap_or_default();
+        let rest = lookup.zip(found.get(MAX_SCANNED_FACTS - 1));
+        let rest = rest.map(|((predicate, plan), (order, _))| (predicate.clone(), plan, *order));
+        Selection { goal, candidates: found.into(), rest, empty }
     }
 
     /// Returns a result without facts and, if the predicate is known, how to find them.
     fn look_up(&mut self, goal: &Goal) -> (Facts, Option<(&Predicate, Plan)>) {
         self.kb.index(&goal.indicator);
-        let mut plan = self.kb.plan(&goal.indicator, &goal.encoded);
-        if plan.is_scan() {
-            // Repeated scans lead to an index.
-            self.kb.record_scan(&goal.indicator, &goal.encoded);
-            plan = self.kb.plan(&goal.indicator, &goal.encoded);
-        }
+        let plan = self.kb.prepare(&goal.indicator, &goal.encoded);
         let predicate = self.kb.predicate(&goal.indicator);
         let mut empty =
             Facts { index: self.index, is_known: predicate.is_some(), ..Facts::default() };

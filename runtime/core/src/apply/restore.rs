@@ -3,11 +3,13 @@
 use super::items::{self, kind};
 use super::key_versions::{KeyVersions, MAX_KEY_VERSIONS};
 use super::{Chain, Corrections, State};
-use crate::kb::{Fact, Indicator, Kb, Position};
+use crate::kb::table::Layer;
+use crate::kb::{BULK_FACTS, Fact, Indicator, Kb, Position, SetDigest, Table};
 use crate::level::{Level, TooNew};
 use crate::subject::{Opened, Subjects};
 use bytes::Bytes;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 use synod_term::cbor::{Error, Reader};
 use synod_term::shape;
 
@@ -31,6 +33,9 @@ pub enum RestoreError {
     Digest,
 }
 
+/// Open tables, by the numbers of their files.
+pub type Tables = BTreeMap<u64, Arc<Table>>;
+
 /// Restores a state, item by item.
 #[derive(Debug, Default)]
 pub struct Restore {
@@ -46,6 +51,9 @@ pub struct Restore {
     wanted: Option<BTreeSet<Indicator>>,
     /// Opens the facts that are sealed, for a replica.
     subjects: Option<Subjects>,
+    /// Those of an image, and the digest of all its facts.
+    tables: Option<Tables>,
+    facts_digest: Option<SetDigest>,
     digest: [u8; 32],
 }
 
@@ -57,7 +65,7 @@ impl Restore {
 
     /// Restores only the facts of these predicates, for an engine's replica.
     pub fn replica(wanted: BTreeSet<Indicator>) -> Self {
-        let state = State { kb: Kb::new(), ..State::default() };
+        let state = State { kb: Kb::replica(), ..State::default() };
         Self { state, wanted: Some(wanted), ..Self::default() }
     }
 
@@ -65,6 +73,42 @@ impl Restore {
     #[must_use]
     pub fn opened_by(self, subjects: Option<Subjects>) -> Self {
         Self { subjects, ..self }
+    }
+
+    /// Accepts an image with these tables.
+    #[must_use]
+    pub fn with_tables(self, tables: Tables) -> Self {
+        Self { tables: Some(tables), ..self }
+    }
+
+    /// Returns the number of the table's file that an item of an image names.
+    pub fn table_of(item: &[u8]) -> Option<u64> {
+        let mut r = Reader::new(item);
+        (r.array_of(4).is_ok() && r.uint() == Ok(kind::TABLE)).then(|| r.uint().ok())?
+    }
+
+    fn table(&mut self, r: &mut Reader<'_>) -> Result<(), RestoreError> {
+        let (file, place) = (r.uint()?, r.uint32()? as usize);
+        let (indicator, facts) = self.predicates.get_mut(place).ok_or(RestoreError::Predicate)?;
+        if self.wanted.as_ref().is_some_and(|wanted| !wanted.contains(indicator)) {
+            return Ok(r.item().map(drop)?);
+        }
+        let table = self.tables.as_ref().and_then(|tables| tables.get(&file));
+        let layer = Layer::read(r, Arc::clone(table.ok_or(RestoreError::Missing("table"))?))?;
+        let Some(subjects) = &self.subjects else {
+            self.state.kb.define(indicator).add_layer(layer);
+            return Ok(());
+        };
+        for (order, slot) in
+            std::iter::successors(layer.first_from(0), |it| layer.first_from(it.1 + 1))
+        {
+            let Fact { id, bytes } = layer.fact(slot);
+            facts.extend(subjects.open(&bytes).of(&bytes).map(|bytes| (order, Fact { id, bytes })));
+            if facts.len() >= BULK_FACTS {
+                self.state.kb.insert_all(indicator, std::mem::take(facts));
+            }
+        }
+        Ok(())
     }
 
     /// Reads the next item. Its facts remain slices of it.
@@ -102,6 +146,10 @@ impl Restore {
                 }
             }
             kind::FACTS => return self.facts(entries, r, item),
+            kind::TABLE if entries == 3 => self.table(&mut r)?,
+            kind::FACTS_DIGEST if entries == 1 && self.tables.is_some() => {
+                self.facts_digest = Some(SetDigest::from_bytes(r.fixed()?));
+            }
             kind::END if entries == 1 => self.digest = r.fixed()?,
             // An engine's replica does not need these.
             kind::SESSIONS..=kind::KEY_VERSIONS | kind::RESERVATIONS | kind::ANSWERS
@@ -170,6 +218,9 @@ impl Restore {
             }
             facts.push((order, Fact { id, bytes }));
         }
+        if facts.len() >= BULK_FACTS {
+            self.state.kb.insert_all(indicator, std::mem::take(facts));
+        }
         Ok(r.end()?)
     }
 
@@ -182,13 +233,14 @@ impl Restore {
         }
         let mut state = self.state;
         for (indicator, facts) in self.predicates {
-            let len = facts.len();
+            let len = facts.len() + state.kb.define(&indicator).len();
             state.kb.insert_all(&indicator, facts);
             if state.kb.predicate(&indicator).is_none_or(|predicate| predicate.len() != len) {
                 // Two facts have the same clause order.
                 return Err(RestoreError::Digest);
             }
         }
+        self.facts_digest.into_iter().for_each(|digest| state.kb.set_digest(digest));
         state.index_agenda();
         state.key_versions = KeyVersions::restore(self.floor, self.dropped, self.key_versions);
         if self.wanted.is_none() && state.digest() != self.digest {

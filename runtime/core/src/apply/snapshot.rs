@@ -57,6 +57,12 @@ impl SnapshotJob {
         }
     }
 
+    /// Returns all items of a snapshot but its facts.
+    pub(super) fn without_facts(state: &State) -> Vec<Bytes> {
+        let mut job = Self { predicates: Vec::new(), ..Self::new(state) };
+        std::iter::from_fn(|| job.step(&state.kb)).collect()
+    }
+
     /// The index of the state.
     pub fn index(&self) -> u64 {
         self.index
@@ -89,7 +95,7 @@ impl SnapshotJob {
         let after = self.after.filter(|_| place == self.at).unwrap_or(below);
         let facts = kb.predicate(predicate).into_iter().flat_map(|p| p.facts_after(Some(after)));
         let left = facts.take_while(|&(order, _)| order < above);
-        self.retracted.extend(left.map(|(order, fact)| (place, order, fact.clone())));
+        self.retracted.extend(left.map(|(order, fact)| (place, order, fact)));
     }
 
     /// Returns the next item, or `None` when the snapshot is complete.
@@ -113,7 +119,7 @@ impl SnapshotJob {
             let mut item = FactsItem::new(self.at);
             for (order, fact) in facts.take_while(|&(order, _)| order < *above) {
                 self.after = Some(order);
-                if item.add(order, fact) {
+                if item.add(order, &fact) {
                     break;
                 }
             }
@@ -135,26 +141,26 @@ impl SnapshotJob {
 }
 
 /// An item with facts of one predicate.
-struct FactsItem {
+pub(super) struct FactsItem {
     place: usize,
     len: usize,
     facts: Writer,
 }
 
 impl FactsItem {
-    fn new(place: usize) -> Self {
+    pub(super) fn new(place: usize) -> Self {
         Self { place, len: 0, facts: Writer::new() }
     }
 
     /// Adds a fact. Returns whether the item is full.
-    fn add(&mut self, order: i64, fact: &Fact) -> bool {
+    pub(super) fn add(&mut self, order: i64, fact: &Fact) -> bool {
         self.len += 1;
         let w = self.facts.array(4).int(order).uint(fact.id.index).uint(u64::from(fact.id.n));
         w.raw(&fact.bytes);
         self.len >= MAX_ITEM_ENTRIES || self.facts.len() > ITEM_BYTES
     }
 
-    fn finish(self) -> Option<Bytes> {
+    pub(super) fn finish(self) -> Option<Bytes> {
         if self.len == 0 {
             return None;
         }

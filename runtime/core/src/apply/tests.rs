@@ -7,6 +7,7 @@ mod origins;
 mod partitions;
 mod read;
 mod snapshots;
+mod tables;
 
 use super::*;
 use crate::command::Draft;

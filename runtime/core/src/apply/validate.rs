@@ -2,7 +2,7 @@
 
 use super::outcome::bound;
 use super::{MAX_CONFLICT_KEYS, Refusal, State};
-use crate::command::{Draft, Op, Transaction};
+use crate::command::{Draft, Op, RangeRead, Transaction};
 use crate::kb::key::{self, Key, Keyer};
 use crate::kb::{Indicator, argument_of};
 use std::collections::BTreeSet;
@@ -35,6 +35,12 @@ impl State {
             return Some(refusal);
         }
         let keys = self.stale_keys(*version, reads, ops);
+        if let Some(range) =
+            RangeRead::all_in(ops).map(|it| it.key()).find(|it| keys.contains(&it.0))
+        {
+            // The range may become what it was, and a late copy of this command must not commit then.
+            self.key_versions.raise(range, self.index);
+        }
         let keys: Vec<u64> = keys.into_iter().take(MAX_CONFLICT_KEYS).collect();
         (!keys.is_empty()).then_some(Refusal::Conflict(keys))
     }
@@ -47,9 +53,19 @@ impl State {
         for op in ops {
             if let Op::Retract { predicate, order } = op {
                 let facts = self.kb.predicate(predicate);
-                if facts.is_none_or(|facts| facts.fact(*order).is_none()) {
+                if facts.is_none_or(|facts| !facts.contains(*order)) {
                     keys.insert(key::whole(predicate).0);
                 }
+            }
+        }
+        for read in RangeRead::all_in(ops) {
+            if self.key_versions.is_newer(key::whole(&read.predicate).0, version)
+                && let Some(facts) = self.kb.predicate_mut(&read.predicate)
+            {
+                facts.prepare_order(read.range.sorting);
+                keys.extend(
+                    facts.has_changed(&read.range, version, read.count).then(|| read.key().0),
+                );
             }
         }
         keys
@@ -60,13 +76,15 @@ impl State {
         let (mut keys, mut lacks_fact) = (BTreeSet::new(), false);
         for op in &draft.ops {
             let fact = match op {
-                Op::Assert { fact, .. } => Some(fact),
+                Op::Assert { fact, .. } => Some(fact.clone()),
                 Op::Retract { predicate, order } => {
-                    self.kb.predicate(predicate).and_then(|of| Some(&of.fact(*order)?.bytes))
+                    self.kb.predicate(predicate).and_then(|of| Some(of.fact(*order)?.bytes))
                 }
                 Op::Emit { .. } | Op::Note { .. } => continue,
             };
-            let Some((fact, predicate)) = fact.and_then(|it| Some((it, Indicator::of(it)?))) else {
+            let Some((fact, predicate)) =
+                fact.as_ref().and_then(|it| Some((it, Indicator::of(it)?)))
+            else {
                 lacks_fact = true;
                 continue;
             };

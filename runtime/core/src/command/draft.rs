@@ -2,6 +2,10 @@
 
 use super::Op;
 
+/// The maximum size of the writes of a transaction, in encoded bytes. A command must fit into a log record and into a
+/// frame.
+pub const MAX_TRANSACTION_BYTES: usize = 3 << 20;
+
 /// The reads and writes of a transaction, ready to be proposed.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Draft {

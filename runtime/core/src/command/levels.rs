@@ -1,8 +1,9 @@
 //! The feature levels of commands.
 
 use super::codec::{RAISE, TRANSACT};
-use super::transaction_codec::may_have_note;
+use super::transaction_codec::{is_packed, may_be_packed, may_have_note};
 use super::{Command, OnCommit, Op};
+use crate::kb::ORDERED;
 use crate::level::{Level, TooNew};
 use bytes::Bytes;
 use synod_term::cbor::Reader;
@@ -19,6 +20,11 @@ impl Command {
                 Level::SECOND
             }
             Self::Exchange(it) if it.checked.is_some() => Level::SECOND,
+            Self::Claim(it)
+                if it.declared.iter().any(|of| of.keys.iter().any(|key| *key > ORDERED)) =>
+            {
+                Level::SECOND
+            }
             Self::Letter(it) if it.time.is_some() => Level::SECOND,
             Self::Claim(it) if it.layout.count > 0 => Level::SECOND,
             Self::OpenSession { .. }
@@ -45,12 +51,14 @@ impl Command {
     pub fn level_of(command: &Bytes) -> Level {
         if command.starts_with(&[0x86, TRANSACT as u8])
             && !may_have_note(command)
+            && !may_be_packed(command)
             && !is_spelled(command)
         {
             return Level::FIRST;
         }
         Self::decode(command).map_or(Level::FIRST, |it| {
-            if it.has_spelling() { it.level().max(Level::SECOND) } else { it.level() }
+            let is_packed = matches!(&it, Self::Transact(it) if is_packed(&it.ops));
+            if is_packed || it.has_spelling() { it.level().max(Level::SECOND) } else { it.level() }
         })
     }
 

@@ -12,6 +12,8 @@ mod layout;
 mod levels;
 mod membership;
 mod on_commit;
+pub(crate) mod orders;
+mod range_read;
 mod reservation;
 mod transaction_codec;
 /// The maximum number of letters of an agent. A further one replaces the oldest, whose event remains in the log.
@@ -26,13 +28,14 @@ pub use batch::{Batch, MAX_TAGS, Tag};
 use bytes::Bytes;
 pub use checkpoint::{Checkpoint, MAX_SIGNATURE_BYTES, Mark, Signature};
 pub use codec::MAX_COMMAND_BYTES;
-pub use draft::Draft;
+pub use draft::{Draft, MAX_TRANSACTION_BYTES};
 pub use history::{Exchange, Rewind};
 pub use layout::{Layout, MAX_PARTITIONS, MAX_RULE_BYTES, partition_name, split_name, whole_name};
 pub use membership::{
     Admit, Configure, IssueTicket, MAX_ADMITTED, MAX_PEER_BYTES, MAX_REVOKED, Recover,
 };
 pub use on_commit::{KeptAnswer, MAX_ANSWER_BYTES, OnCommit};
+pub use range_read::RangeRead;
 pub use reservation::{MAX_RESERVED_KEYS, Reservation, Wanted};
 
 /// The maximum length of the name of an agent, a node, a session or a module, in bytes.

@@ -2,7 +2,8 @@
 
 use super::codec::{TRANSACT, array_up_to, write_indicator, write_position};
 use super::codec::{read_indicator, read_name, read_position, read_term};
-use super::draft::Draft;
+use super::draft::{Draft, MAX_TRANSACTION_BYTES};
+use super::orders;
 use super::{ClientNumber, MAX_RECORD_TERMS, MAX_TOGETHER, Op, Origin, Record, Transaction};
 use crate::kb::{End, Indicator, MAX_PREDICATES};
 use bytes::Bytes;
@@ -14,6 +15,31 @@ const ASSERTA: u64 = 1;
 const RETRACT: u64 = 2;
 const EMIT: u64 = 3;
 const NOTE: u64 = 4;
+const RETRACT_MANY: u64 = 5;
+/// So many retractions fit into the room that a command has beside its writes.
+const FEW_RETRACTIONS: usize = 1024;
+
+/// Whether retractions that follow each other are written as one item. That needs the second level, so it is only done where
+/// they would not fit otherwise.
+pub(super) fn is_packed(ops: &[Op]) -> bool {
+    let size = |op: &Op| match op {
+        Op::Retract { .. } => 14,
+        Op::Assert { fact: term, .. } | Op::Emit { event: term } | Op::Note { note: term } => {
+            2 + term.len()
+        }
+    };
+    ops.iter().filter_map(retraction).nth(FEW_RETRACTIONS).is_some()
+        && ops.iter().map(size).sum::<usize>() > MAX_TRANSACTION_BYTES
+}
+
+/// Whether an encoded transaction may be packed: a cheap test.
+pub(super) fn may_be_packed(command: &[u8]) -> bool {
+    command.len() > MAX_TRANSACTION_BYTES / 14
+}
+
+fn retraction(op: &Op) -> Option<(&Indicator, i64)> {
+    if let Op::Retract { predicate, order } = op { Some((predicate, *order)) } else { None }
+}
 
 /// Whether an encoded transaction may have a note: a cheap test for its first bytes, up to the tag of its term.
 pub(super) fn may_have_note(command: &[u8]) -> bool {
@@ -108,14 +134,23 @@ fn write_effects(w: &mut Writer, version: u64, reads: &[u64], ops: &[Op]) {
     for predicate in table {
         write_indicator(w, predicate);
     }
-    w.array(ops.len());
-    for op in ops {
-        match op {
+    let is_packed = is_packed(ops);
+    let is_run = |a: &Op, b: &Op| {
+        is_packed && retraction(a).zip(retraction(b)).is_some_and(|(a, b)| a.0 == b.0)
+    };
+    w.array(ops.chunk_by(is_run).count());
+    for run in ops.chunk_by(is_run) {
+        match &run[0] {
             Op::Assert { end: End::Last, fact } => w.array(2).uint(ASSERTZ).raw(fact),
             Op::Assert { end: End::First, fact } => w.array(2).uint(ASSERTA).raw(fact),
             Op::Retract { predicate, order } => {
                 let place = places.get(predicate).copied().unwrap_or_default();
-                w.array(3).uint(RETRACT).uint(place).int(*order)
+                if run.len() == 1 {
+                    w.array(3).uint(RETRACT).uint(place).int(*order)
+                } else {
+                    let all = orders::pack(run.iter().filter_map(retraction).map(|it| it.1));
+                    w.array(3).uint(RETRACT_MANY).uint(place).bytes(&all)
+                }
             }
             Op::Emit { event } => w.array(2).uint(EMIT).raw(event),
             Op::Note { note } => w.array(2).uint(NOTE).raw(note),
@@ -160,15 +195,15 @@ fn read_effects(r: &mut Reader<'_>, bytes: &Bytes) -> Result<Draft, Error> {
     }
     let len = array_up_to(r, MAX_PREDICATES, "predicates")?;
     let table = (0..len).map(|_| read_indicator(r)).collect::<Result<Vec<_>, _>>()?;
-    let mut used = 0;
+    let (mut used, mut has_runs) = (0, false);
     let len = r.array()?;
     let mut ops = Vec::with_capacity(len);
     for _ in 0..len {
         let items = r.array()?;
-        ops.push(match (r.uint()?, items) {
+        let op = match (r.uint()?, items) {
             (ASSERTZ, 2) => Op::Assert { end: End::Last, fact: read_fact(r, bytes)? },
             (ASSERTA, 2) => Op::Assert { end: End::First, fact: read_fact(r, bytes)? },
-            (RETRACT, 3) => {
+            (kind @ (RETRACT | RETRACT_MANY), 3) => {
                 let place = usize::try_from(r.uint()?).unwrap_or(usize::MAX);
                 let Some(predicate) = table.get(place) else {
                     return Err(r.invalid("a predicate that is not in the table"));
@@ -178,12 +213,22 @@ fn read_effects(r: &mut Reader<'_>, bytes: &Bytes) -> Result<Draft, Error> {
                     return Err(r.invalid("a table of predicates out of order"));
                 }
                 used = used.max(place + 1);
-                Op::Retract { predicate: predicate.clone(), order: r.int()? }
+                let retract = |order| Op::Retract { predicate: predicate.clone(), order };
+                if kind == RETRACT_MANY {
+                    ops.extend(orders::read(r)?.into_iter().map(retract));
+                    has_runs = true;
+                    continue;
+                }
+                retract(r.int()?)
             }
             (EMIT, 2) => Op::Emit { event: read_term(r, bytes)? },
             (NOTE, 2) => Op::Note { note: read_fact(r, bytes)? },
             _ => return Err(r.invalid("an unknown operation")),
-        });
+        };
+        ops.push(op);
+    }
+    if has_runs && !is_packed(&ops) {
+        return Err(r.invalid("few retractions as one item"));
     }
     if used != table.len() || table.iter().collect::<BTreeSet<_>>().len() != used {
         return Err(r.invalid("a table of predicates with too many"));

@@ -28,6 +28,11 @@ impl SetDigest {
         }
     }
 
+    /// The inverse of [`Self::to_bytes`].
+    pub(crate) fn from_bytes(bytes: [u8; 32]) -> Self {
+        Self(limbs(bytes.into()))
+    }
+
     /// The digest, least significant byte first.
     pub fn to_bytes(self) -> [u8; 32] {
         let mut bytes = [0; 32];

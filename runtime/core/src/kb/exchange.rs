@@ -1,6 +1,6 @@
 //! Exchanging the facts of two predicates.
 
-use super::{Fact, Indicator, Kb, Predicate};
+use super::{BULK_FACTS, Fact, Indicator, Kb, Predicate};
 use bytes::Bytes;
 use synod_term::shape;
 
@@ -12,31 +12,34 @@ impl Kb {
         let ends = (ends[0].0.min(ends[1].0), ends[0].1.max(ends[1].1));
         let (of_one, of_other) = (self.take_all(one), self.take_all(other));
         for (to, facts) in [(one, of_other), (other, of_one)] {
-            let renamed = facts.into_iter().map(|(order, fact)| {
+            let renamed = facts.facts_after(None).map(|(order, fact)| {
                 let bytes = shape::renamed(&fact.bytes, &to.name).map_or(fact.bytes, Bytes::from);
                 (order, Fact { id: fact.id, bytes })
             });
-            self.insert_all(to, renamed.collect());
+            let mut renamed = renamed.peekable();
+            while renamed.peek().is_some() {
+                self.insert_all(to, renamed.by_ref().take(BULK_FACTS).collect());
+            }
             // No clause order is used again, whichever of the two had it.
             self.set_ends(to, ends);
         }
     }
 
     /// Removes all facts of a predicate, which keeps its declared keys.
-    fn take_all(&mut self, indicator: &Indicator) -> Vec<(i64, Fact)> {
+    fn take_all(&mut self, indicator: &Indicator) -> Predicate {
         let is_unindexed = self.is_unindexed;
         let predicate = self.define(indicator);
         let mut empty = Predicate::new(indicator, is_unindexed);
         for &argument in predicate.declared() {
-            empty.declare(indicator, argument);
+            empty.declare(argument);
         }
         let old = std::mem::replace(predicate, empty);
         if !self.is_undigested {
-            for (order, fact) in &old.facts {
-                self.digest.remove(super::fact_hash(old.whole, *order, fact));
+            for (order, fact) in old.facts_after(None) {
+                self.digest.remove(super::fact_hash(old.whole, order, &fact));
             }
         }
-        old.facts.into_iter().collect()
+        old
     }
 }
 
@@ -55,7 +58,7 @@ mod tests {
 
     fn facts(kb: &Kb, name: &str, arity: u32) -> Vec<String> {
         let predicate = kb.predicate(&Indicator::new(name, arity)).unwrap();
-        let text = |(_, fact): (i64, &Fact)| Term::decode(&fact.bytes).unwrap().to_string();
+        let text = |(_, fact): (i64, Fact)| Term::decode(&fact.bytes).unwrap().to_string();
         predicate.facts_after(None).map(text).collect()
     }
 

@@ -84,6 +84,13 @@ impl ArgumentIndex {
         }
     }
 
+    /// The number of facts under a key.
+    pub(crate) fn count(&self, key: Key) -> usize {
+        self.by_key
+            .get(&key.0)
+            .map_or(0, |it| if let Orders::Many(all) = it { all.len() } else { 1 })
+    }
+
     /// The clause orders after `after` under any of the keys, ascending, at most `max`.
     pub(crate) fn orders(&self, keys: Keys, after: Option<i64>, max: usize) -> Vec<i64> {
         let mut under = keys.iter().filter_map(|key| self.by_key.get(&key.0));

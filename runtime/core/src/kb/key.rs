@@ -50,7 +50,7 @@ impl Keys {
     }
 
     /// Adds a key.
-    pub(super) fn and(mut self, key: Key) -> Self {
+    pub(crate) fn and(mut self, key: Key) -> Self {
         if let Some(slot) = self.keys.get_mut(usize::from(self.len)) {
             *slot = key.0;
             self.len += 1;
@@ -187,7 +187,7 @@ fn argument_key(predicate: &Indicator, argument: u32) -> Key {
     key_of_hash(hasher.update(predicate.name.as_bytes()).finalize())
 }
 
-fn key_of_hash(hash: blake3::Hash) -> Key {
+pub(crate) fn key_of_hash(hash: blake3::Hash) -> Key {
     let [a, b, c, d, e, f, g, h, ..] = *hash.as_bytes();
     Key(u64::from_le_bytes([a, b, c, d, e, f, g, h]) & !DECLARED)
 }

@@ -5,27 +5,35 @@
 //! again, so it identifies the fact for ever. The **id** of a fact is the position (index, n) of the write that created
 //! it.
 //!
-//! The cost of a change does not depend on earlier changes: facts are in ordered maps, retracted facts are removed at
-//! once, and there are no older versions. A replica changes only between goals; [`crate::transaction`] provides the
-//! view of a running goal.
+//! New facts are *loose*: they are in ordered maps. Many of them are packed into a [`Table`], which processes share. There are
+//! no older versions. A replica changes only between goals; [`crate::transaction`] provides the view of a running goal.
 
 mod digest;
 mod exchange;
 pub(crate) mod index;
 pub mod key;
 mod matching;
+mod packing;
 mod predicate;
+mod ranges;
+mod sort_key;
+pub(crate) mod sorting;
+pub(crate) mod table;
 mod unify;
 
 use bytes::Bytes;
 pub use digest::SetDigest;
 use key::Key;
 pub use matching::Pattern;
-pub use predicate::{Plan, Predicate, Reads};
+pub use packing::{LOOSE_BYTES, Packing};
+pub use predicate::{FACT_OVERHEAD, Plan, Predicate, Reads};
+pub use sorting::{ORDERED, Range, Sorting};
 use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::Arc;
 use synod_term::shape;
+use table::Layer;
+pub use table::Table;
 
 /// The maximum number of predicates, each of which takes memory on every replica.
 pub const MAX_PREDICATES: usize = 65_536;
@@ -34,6 +42,9 @@ pub const MAX_KEYS: usize = 8;
 /// The maximum absolute value of a clause order that is read from a snapshot or a change. It leaves room for further
 /// writes.
 pub const MAX_ORDER: i64 = 1 << 62;
+
+/// So many facts that come at once are kept as a table in memory.
+pub(crate) const BULK_FACTS: usize = 1 << 18;
 
 /// A predicate's name and arity.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -48,6 +59,11 @@ impl Indicator {
     /// `name/arity`.
     pub fn new(name: &str, arity: u32) -> Self {
         Self { name: name.into(), arity }
+    }
+
+    /// Whether it can have this among its declared keys.
+    pub(crate) fn may_declare(&self, key: u32) -> bool {
+        (2..=self.arity).contains(&key) || key > ORDERED && key - ORDERED <= self.arity
     }
 
     /// The predicate of the encoded term `fact`, if that is an atom or a compound.
@@ -137,6 +153,11 @@ impl Kb {
         Self::default()
     }
 
+    /// Creates an empty knowledge base for an engine, which needs no digest.
+    pub fn replica() -> Self {
+        Self { is_undigested: true, ..Self::default() }
+    }
+
     /// Creates an empty knowledge base without indexes, for a state that is not read from. The keys that calls read do
     /// not change, but facts are found by scans.
     pub(crate) fn unindexed() -> Self {
@@ -192,8 +213,8 @@ impl Kb {
     /// [`MAX_KEYS`] or the arity.
     pub fn declare_key(&mut self, indicator: &Indicator, argument: u32) -> bool {
         let predicate = self.define(indicator);
-        let fits = (2..=indicator.arity).contains(&argument);
-        fits && predicate.declared().len() < MAX_KEYS && predicate.declare(indicator, argument)
+        let fits = indicator.may_declare(argument);
+        fits && predicate.declared().len() < MAX_KEYS && predicate.declare(argument)
     }
 
     /// Has each call of a predicate read it whole. For a replica whose facts are not those that the space stores, so that
@@ -243,20 +264,38 @@ impl Kb {
         hash.into_iter().for_each(|hash| self.digest.add(hash));
     }
 
-    /// Adds many facts of one predicate, in any order. This is faster than one by one if the predicate is empty.
+    /// Adds many facts of one predicate, in any order. This is faster than one by one.
     pub fn insert_all(&mut self, indicator: &Indicator, mut facts: Vec<(i64, Fact)>) {
         facts.sort_unstable_by_key(|&(order, _)| order);
-        if !self.define(indicator).is_empty() {
-            facts.into_iter().for_each(|(order, fact)| self.place(indicator, order, fact));
-            return;
-        }
         if !self.is_undigested {
             let whole = key::whole(indicator);
             for (order, fact) in &facts {
                 self.digest.add(fact_hash(whole, *order, fact));
             }
         }
-        self.define(indicator).fill(facts);
+        facts.dedup_by_key(|(order, _)| *order);
+        let predicate = self.define(indicator);
+        if let (Some((first, _)), Some((last, _))) = (facts.first(), facts.last()) {
+            predicate.reach(*first, *last);
+        }
+        if facts.len() >= BULK_FACTS {
+            facts.chunks(table::MAX_FACTS).for_each(|some| predicate.add_layer(Layer::of(some)));
+        } else if predicate.loose.is_empty() {
+            predicate.set_loose(facts.into_iter().collect());
+        } else {
+            facts.into_iter().for_each(|(order, fact)| predicate.insert(order, fact, |_| {}));
+        }
+    }
+
+    /// Gives a [replica](Kb::replica) a predicate of another knowledge base. They share its tables.
+    pub fn share(&mut self, mut predicate: Predicate) {
+        predicate.build_indexes();
+        self.predicates.insert(predicate.indicator.clone(), predicate);
+    }
+
+    /// Sets the digest of facts that were not added one by one.
+    pub(crate) fn set_digest(&mut self, digest: SetDigest) {
+        self.digest = digest;
     }
 
     /// Sets the counters of a predicate, which may be further apart than its facts.
@@ -268,7 +307,7 @@ impl Kb {
 
     /// Removes a fact by its clause order.
     pub fn retract(&mut self, indicator: &Indicator, order: i64) -> Option<Fact> {
-        self.retract_with_keys(indicator, order, |_| {})
+        self.retract_with_keys(indicator, order, None::<fn(Key)>)
     }
 
     /// Like [`Kb::retract`], and calls `raise` with each key that is written.
@@ -276,7 +315,7 @@ impl Kb {
         &mut self,
         indicator: &Indicator,
         order: i64,
-        raise: impl FnMut(Key),
+        raise: Option<impl FnMut(Key)>,
     ) -> Option<Fact> {
         let predicate = self.predicates.get_mut(indicator)?;
         let fact = predicate.remove(order, raise)?;
@@ -286,11 +325,17 @@ impl Kb {
         Some(fact)
     }
 
-    /// Records that a call of `goal` required a scan. An argument that calls often need is then indexed.
-    pub fn record_scan(&mut self, indicator: &Indicator, goal: &[u8]) {
-        if let Some(predicate) = self.predicates.get_mut(indicator) {
-            predicate.record_scan(indicator, goal);
+    /// Like [`Kb::plan`], for a call that is made. It builds the indexes that the plan needs, and one for an argument that
+    /// often leads to scans.
+    pub fn prepare(&mut self, indicator: &Indicator, goal: &[u8]) -> Plan {
+        match self.predicates.get_mut(indicator) {
+            Some(predicate) => predicate.prepare(goal),
+            None => self.plan(indicator, goal),
         }
+    }
+
+    pub(crate) fn predicate_mut(&mut self, indicator: &Indicator) -> Option<&mut Predicate> {
+        self.predicates.get_mut(indicator)
     }
 
     /// Builds the indexes of a predicate in a knowledge base without indexes.
@@ -308,7 +353,7 @@ impl Kb {
         let mut digest = SetDigest::default();
         for predicate in self.predicates.values() {
             for (order, fact) in predicate.facts_after(None) {
-                digest.add(fact_hash(predicate.whole, order, fact));
+                digest.add(fact_hash(predicate.whole, order, &fact));
             }
         }
         digest

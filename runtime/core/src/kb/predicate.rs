@@ -2,26 +2,43 @@
 
 use super::index::ArgumentIndex;
 use super::key::{self, Binding, Key, Keyer};
+use super::sorting::{ORDERED, OrderedIndex, Sorting};
+use super::table::Layer;
 use super::{Fact, Indicator, argument_of};
 use bytes::Bytes;
-use std::collections::BTreeMap;
+use std::cmp::Reverse;
+use std::collections::binary_heap::PeekMut;
+use std::collections::{BTreeMap, BinaryHeap};
 use std::ops::Bound;
+use std::sync::Arc;
 
 /// The number of scans that an index of a bound argument would have avoided before the index is built.
 const SCANS_BEFORE_INDEX: u32 = 8;
 /// The number of facts below which a scan is faster than an index.
 const FACTS_BEFORE_INDEX: usize = 64;
 
+/// What a fact takes in memory beside its bytes.
+pub const FACT_OVERHEAD: usize = 100;
+
 /// The facts of one predicate.
 #[derive(Clone, Debug)]
 pub struct Predicate {
+    pub(super) indicator: Indicator,
     pub(super) whole: Key,
+    /// Shared by all states of it in which a clause order means the same fact.
+    pub(super) lineage: Arc<()>,
     /// The clause order of the next `asserta/1`.
     pub(super) below: i64,
     /// The clause order of the next `assertz/1`.
     pub(super) above: i64,
-    pub(super) facts: BTreeMap<i64, Fact>,
-    /// The index of the first argument, then those of declared keys, then those that scans have led to.
+    /// The facts in tables, by their first clause orders.
+    pub(crate) layers: Vec<Layer>,
+    /// The other facts, and the memory that they take.
+    pub(crate) loose: BTreeMap<i64, Fact>,
+    pub(super) loose_bytes: usize,
+    /// The ordered indexes of loose facts that were needed.
+    pub(super) ordered: Vec<OrderedIndex>,
+    /// Of loose facts: the index of the first argument, then those of declared keys, then those that scans have led to.
     indexes: Vec<ArgumentIndex>,
     declared: Vec<u32>,
     /// For each argument, the number of scans in which it was bound and not indexed.
@@ -29,7 +46,7 @@ pub struct Predicate {
     /// Whether the indexes only compute keys, and contain no facts.
     is_unindexed: bool,
     /// Whether each call reads the whole predicate.
-    is_read_whole: bool,
+    pub(crate) is_read_whole: bool,
 }
 
 impl Predicate {
@@ -42,7 +59,12 @@ impl Predicate {
             whole: key::whole(indicator),
             below: Self::ENDS.0,
             above: Self::ENDS.1,
-            facts: BTreeMap::new(),
+            indicator: indicator.clone(),
+            lineage: Arc::default(),
+            layers: Vec::new(),
+            loose: BTreeMap::new(),
+            loose_bytes: 0,
+            ordered: Vec::new(),
             indexes: first.into_iter().collect(),
             declared: Vec::new(),
             scans: Vec::new(),
@@ -58,12 +80,12 @@ impl Predicate {
 
     /// The number of facts.
     pub fn len(&self) -> usize {
-        self.facts.len()
+        self.loose.len() + self.layers.iter().map(|layer| layer.len).sum::<usize>()
     }
 
     /// Whether there are no facts.
     pub fn is_empty(&self) -> bool {
-        self.facts.is_empty()
+        self.len() == 0
     }
 
     /// The clause orders of the next `asserta/1` and the next `assertz/1`.
@@ -71,20 +93,43 @@ impl Predicate {
         (self.below, self.above)
     }
 
-    /// The declared key arguments, in the order of declaration.
+    /// The declared key arguments, in the order of declaration. Ordered ones have [`ORDERED`] added.
     pub fn declared(&self) -> &[u32] {
         &self.declared
     }
 
     /// The fact with this clause order.
-    pub fn fact(&self, order: i64) -> Option<&Fact> {
-        self.facts.get(&order)
+    pub fn fact(&self, order: i64) -> Option<Fact> {
+        let stored = || self.layers.iter().find_map(|it| Some(it.fact(it.slot(order)?)));
+        self.loose.get(&order).cloned().or_else(stored)
+    }
+
+    /// Whether there is a fact with this clause order.
+    pub fn contains(&self, order: i64) -> bool {
+        self.loose.contains_key(&order) || self.layers.iter().any(|it| it.slot(order).is_some())
     }
 
     /// The facts after `after`, in clause order.
-    pub fn facts_after(&self, after: Option<i64>) -> impl Iterator<Item = (i64, &Fact)> {
+    pub fn facts_after(&self, after: Option<i64>) -> impl Iterator<Item = (i64, Fact)> {
         let from = after.map_or(Bound::Unbounded, Bound::Excluded);
-        self.facts.range((from, Bound::Unbounded)).map(|(&order, fact)| (order, fact))
+        let mut loose = self.loose.range((from, Bound::Unbounded)).peekable();
+        let head = |n: usize, slot| Some(Reverse((self.layers[n].first_from(slot)?, n)));
+        let layers = self.layers.iter().enumerate();
+        let mut heads: BinaryHeap<_> =
+            layers.filter_map(|(n, it)| head(n, it.slot_after(after))).collect();
+        std::iter::from_fn(move || {
+            let stored = heads.peek().map_or(i64::MAX, |Reverse(((order, _), _))| *order);
+            if let Some((order, fact)) = loose.next_if(|(order, _)| **order < stored) {
+                return Some((*order, fact.clone()));
+            }
+            let mut first = heads.peek_mut()?;
+            let Reverse(((order, slot), n)) = *first;
+            match head(n, slot + 1) {
+                Some(next) => *first = next,
+                None => drop(PeekMut::pop(first)),
+            }
+            Some((order, self.layers[n].fact(slot)))
+        })
     }
 
     /// Returns how to find the facts that may match `goal`, and which keys that reads.
@@ -119,22 +164,69 @@ impl Predicate {
         Plan { lookup, reads }
     }
 
-    /// The clause orders after `after` that a plan finds, ascending, at most `max`.
-    pub fn orders(&self, plan: &Plan, after: Option<i64>, max: usize) -> Vec<i64> {
-        match self.index(plan) {
-            Some((index, keys)) => index.orders(keys, after, max),
-            None => self.facts_after(after).take(max).map(|(order, _)| order).collect(),
+    /// Like [`Predicate::plan`], for a call that is made: it builds the indexes that the plan needs.
+    pub(super) fn prepare(&mut self, goal: &[u8]) -> Plan {
+        let mut plan = self.plan(goal);
+        if plan.is_scan() {
+            self.record_scan(goal);
+            plan = self.plan(goal);
+        }
+        plan.lookup.into_iter().for_each(|(argument, _)| self.prepare_key(argument));
+        plan
+    }
+
+    /// Builds the index of an argument for tables that lack it.
+    pub(crate) fn prepare_key(&mut self, argument: u32) {
+        for layer in &mut self.layers {
+            Sorting::of(argument).for_each(|sorting| layer.prepare(&self.indicator, sorting));
         }
     }
 
-    /// Like [`Predicate::orders`], with the facts.
-    pub(crate) fn find(&self, plan: &Plan, after: Option<i64>, max: usize) -> Vec<(i64, &Bytes)> {
+    /// The clause orders after `after` that a prepared plan finds, ascending, at most `max`.
+    pub fn orders(&self, plan: &Plan, after: Option<i64>, max: usize) -> Vec<i64> {
         let Some((index, keys)) = self.index(plan) else {
-            let behind = self.facts_after(after).take(max);
-            return behind.map(|(order, fact)| (order, &fact.bytes)).collect();
+            return self.facts_after(after).take(max).map(|(order, _)| order).collect();
         };
-        let orders = index.orders(keys, after, max).into_iter();
-        orders.filter_map(|order| Some((order, &self.facts.get(&order)?.bytes))).collect()
+        let mut orders = index.orders(keys, after, max);
+        for layer in self.layers.iter().filter(|layer| Some(layer.ends.1) > after) {
+            if orders.len() >= max && orders.last() < Some(&layer.ends.0) {
+                break;
+            }
+            keys.iter()
+                .for_each(|key| layer.find((index.argument(), key), after, max, &mut orders));
+            orders.sort();
+            orders.dedup();
+            orders.truncate(max);
+        }
+        orders
+    }
+
+    /// Like [`Predicate::orders`], with the facts.
+    pub(crate) fn find(&self, plan: &Plan, after: Option<i64>, max: usize) -> Vec<(i64, Bytes)> {
+        if plan.is_scan() {
+            return self
+                .facts_after(after)
+                .take(max)
+                .map(|(order, it)| (order, it.bytes))
+                .collect();
+        }
+        let orders = self.orders(plan, after, max).into_iter();
+        orders.filter_map(|order| Some((order, self.fact(order)?.bytes))).collect()
+    }
+
+    /// The number of facts under a key of a prepared argument.
+    pub(crate) fn count(&self, argument: u32, key: Key) -> usize {
+        let loose = self.indexes.iter().filter(|index| index.argument() == argument);
+        let stored = self.layers.iter().map(|layer| layer.count(argument, key));
+        loose.map(|index| index.count(key)).chain(stored).sum()
+    }
+
+    /// Takes over the indexes that calls of an older state have led to.
+    pub fn inherit(&mut self, older: &Self) {
+        older.indexes.iter().for_each(|index| self.add_index(index.argument()));
+        for layer in &mut self.layers {
+            older.layers.iter().for_each(|older| layer.inherit(older));
+        }
     }
 
     fn index(&self, plan: &Plan) -> Option<(&ArgumentIndex, key::Keys)> {
@@ -143,11 +235,11 @@ impl Predicate {
     }
 
     /// Records that a call of `goal` required a scan. An argument that calls often need is then indexed.
-    pub(super) fn record_scan(&mut self, indicator: &Indicator, goal: &[u8]) {
+    fn record_scan(&mut self, goal: &[u8]) {
         if self.is_unindexed || self.len() < FACTS_BEFORE_INDEX {
             return;
         }
-        self.scans.resize(indicator.arity as usize, 0);
+        self.scans.resize(self.indicator.arity as usize, 0);
         let mut wanted = None;
         for (argument, count) in (1u32..).zip(&mut self.scans) {
             if argument_of(goal, argument).map(Binding::of) == Some(Binding::Ground) {
@@ -160,17 +252,19 @@ impl Predicate {
             }
         }
         if let Some(argument) = wanted {
-            self.add_index(indicator, argument);
+            self.add_index(argument);
         }
     }
 
     /// Declares a key argument. Returns `false` if it is already declared.
-    pub(super) fn declare(&mut self, indicator: &Indicator, argument: u32) -> bool {
+    pub(super) fn declare(&mut self, argument: u32) -> bool {
         if self.declared.contains(&argument) {
             return false;
         }
         let place = self.validated_indexes();
-        self.add_index(indicator, argument);
+        if argument < ORDERED {
+            self.add_index(argument);
+        }
         if let Some(at) = self.indexes.iter().position(|index| index.argument() == argument) {
             self.indexes[place..=at].rotate_right(1);
         }
@@ -181,26 +275,45 @@ impl Predicate {
     /// Adds a fact, and calls `raise` with each key that it writes.
     pub(super) fn insert(&mut self, order: i64, fact: Fact, raise: impl FnMut(Key)) {
         self.write::<true>(order, &fact, raise);
-        self.facts.insert(order, fact);
+        self.ordered.iter_mut().for_each(|index| index.insert(&fact.bytes, order));
+        self.loose_bytes += FACT_OVERHEAD + fact.bytes.len();
+        self.loose.insert(order, fact);
     }
 
-    /// Adds facts, in ascending order, to an empty predicate.
-    pub(super) fn fill(&mut self, facts: Vec<(i64, Fact)>) {
-        if let (Some((first, _)), Some((last, _))) = (facts.first(), facts.last()) {
-            self.reach(*first, *last);
-        }
-        let indexes = self.indexes.iter_mut().filter(|_| !self.is_unindexed);
-        for index in indexes {
+    /// Replaces the facts that are outside of tables.
+    pub(super) fn set_loose(&mut self, facts: BTreeMap<i64, Fact>) {
+        self.loose_bytes = facts.values().map(|fact| FACT_OVERHEAD + fact.bytes.len()).sum();
+        for index in self.indexes.iter_mut().filter(|_| !self.is_unindexed) {
+            *index = ArgumentIndex::new(*index.keyer(), index.argument());
             index.fill(facts.iter().map(|(order, fact)| (*order, &fact.bytes)));
         }
-        // Building a map from ascending entries is faster than inserting them.
-        self.facts = facts.into_iter().collect();
+        (self.loose, self.ordered) = (facts, Vec::new());
+    }
+
+    pub(crate) fn add_layer(&mut self, layer: Layer) {
+        if layer.len > 0 {
+            self.layers.insert(self.layers.partition_point(|it| it.ends < layer.ends), layer);
+        }
     }
 
     /// Removes a fact, and calls `raise` with each key that it had written.
-    pub(super) fn remove(&mut self, order: i64, raise: impl FnMut(Key)) -> Option<Fact> {
-        let fact = self.facts.remove(&order)?;
-        self.write::<false>(order, &fact, raise);
+    pub(super) fn remove(&mut self, order: i64, raise: Option<impl FnMut(Key)>) -> Option<Fact> {
+        let Some(fact) = self.loose.remove(&order) else {
+            let (slot, layer) =
+                self.layers.iter_mut().find_map(|it| Some((it.slot(order)?, it)))?;
+            layer.remove(slot);
+            let fact = layer.fact(slot);
+            if let Some(mut raise) = raise {
+                raise(self.whole);
+                let validated = &self.indexes[..self.validated_indexes()];
+                validated.iter().for_each(|index| index.written(&fact.bytes, &mut raise));
+            }
+            return Some(fact);
+        };
+        let mut raise = raise;
+        self.write::<false>(order, &fact, |key| raise.iter_mut().for_each(|raise| raise(key)));
+        self.ordered.iter_mut().for_each(|index| index.remove(&fact.bytes, order));
+        self.loose_bytes -= FACT_OVERHEAD + fact.bytes.len();
         Some(fact)
     }
 
@@ -230,25 +343,25 @@ impl Predicate {
 
     /// The number of indexes whose keys take part in validation.
     fn validated_indexes(&self) -> usize {
-        self.indexes.len().min(1 + self.declared.len())
+        self.indexes.len().min(1 + self.declared.iter().filter(|key| **key < ORDERED).count())
     }
 
     /// Builds the indexes if there are none.
     pub(super) fn build_indexes(&mut self) {
         if std::mem::take(&mut self.is_unindexed) {
             for index in &mut self.indexes {
-                index.fill(self.facts.iter().map(|(&order, fact)| (order, &fact.bytes)));
+                index.fill(self.loose.iter().map(|(&order, fact)| (order, &fact.bytes)));
             }
         }
     }
 
-    fn add_index(&mut self, indicator: &Indicator, argument: u32) {
+    fn add_index(&mut self, argument: u32) {
         if self.indexes.iter().any(|index| index.argument() == argument) {
             return;
         }
-        let mut index = ArgumentIndex::new(Keyer::new(indicator, argument), argument);
+        let mut index = ArgumentIndex::new(Keyer::new(&self.indicator, argument), argument);
         if !self.is_unindexed {
-            index.fill(self.facts.iter().map(|(&order, fact)| (order, &fact.bytes)));
+            index.fill(self.loose.iter().map(|(&order, fact)| (order, &fact.bytes)));
         }
         self.indexes.push(index);
     }

@@ -107,11 +107,11 @@ fn an_argument_that_calls_keep_asking_for_is_indexed_and_read_as_before() {
     let before = read(&kb.plan(&p2, &goal));
     assert_eq!(before, (whole(&p2), None));
     for _ in 0..20 {
-        kb.record_scan(&p2, &partly);
+        kb.prepare(&p2, &partly);
     }
     assert!(kb.plan(&p2, &goal).is_scan(), "no scan was for want of a key");
     let needed = (1..20).find(|_| {
-        kb.record_scan(&p2, &goal);
+        kb.prepare(&p2, &goal);
         !kb.plan(&p2, &goal).is_scan()
     });
     assert_eq!(needed, Some(8));
@@ -137,13 +137,13 @@ fn an_index_of_a_replicas_own_coarsens_no_read() {
     let before = read(&kb.plan(&p3, &partly));
     assert!(before.1.is_some());
     for _ in 0..8 {
-        kb.record_scan(&p3, &p(&[Term::Var(0), 5.into(), Term::Var(1)]));
+        kb.prepare(&p3, &p(&[Term::Var(0), 5.into(), Term::Var(1)]));
     }
     assert_eq!(orders(&kb, &partly, 3), [5], "found by the second argument");
     assert_eq!(read(&kb.plan(&p3, &partly)), before, "read by the first");
     // Declared keys come before indexes that were built earlier.
     for _ in 0..8 {
-        kb.record_scan(&p3, &p(&[Term::Var(0), Term::Var(1), 5.into()]));
+        kb.prepare(&p3, &p(&[Term::Var(0), Term::Var(1), 5.into()]));
     }
     assert!(kb.declare_key(&p3, 3));
     let by_third = read(&kb.plan(&p3, &p(&[Term::Var(0), Term::Var(1), 5.into()])));
@@ -238,7 +238,7 @@ proptest! {
         // A retraction raises the same keys as the assertion.
         for (order, keys) in (0..).zip(&raised) {
             let mut again = Vec::new();
-            kb.retract_with_keys(&p2, order, |key| again.push(key));
+            kb.retract_with_keys(&p2, order, Some(|key| again.push(key)));
             prop_assert_eq!(&again, keys);
         }
         prop_assert_eq!(kb.digest(), SetDigest::default());

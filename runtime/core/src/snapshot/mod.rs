@@ -14,7 +14,7 @@ mod read;
 mod write;
 
 pub use self::read::{Chunk, Newest, Reader, Snapshot, adopt, list, newest, remove, sweep};
-pub use self::write::Writer;
+pub use self::write::{Writer, encode};
 
 use crate::log::disk::DiskError;
 use crate::log::{Flaw, Position, SpaceId};

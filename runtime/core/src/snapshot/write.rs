@@ -80,6 +80,18 @@ impl<D: Disk> Writer<D> {
     }
 }
 
+/// Returns the bytes of a whole file with chunks of these sections.
+pub fn encode<'a>(meta: &Meta, chunks: impl Iterator<Item = (u64, &'a [u8])>) -> Vec<u8> {
+    let (mut bytes, mut count) = (format::header(meta), 0);
+    for (section, items) in chunks {
+        format::chunk(&mut bytes, meta.index, 0, section, items);
+        count += 1;
+    }
+    let digest = blake3::hash(&bytes);
+    format::footer(&mut bytes, meta.index, 0, count, digest.as_bytes());
+    bytes
+}
+
 fn check_length(of: &'static str, len: usize, bound: usize) -> Result<(), SnapshotError> {
     if len > bound { Err(SnapshotError::TooLong { of, len, bound }) } else { Ok(()) }
 }

@@ -1,21 +1,18 @@
 //! The facts that a call may match, in clause order and in chunks.
 
 use super::View;
-use crate::kb::key::Binding;
-use crate::kb::{Indicator, Kb, Plan, argument_of};
+use super::filter::Filter;
+use crate::kb::{Indicator, Kb, Plan};
 use bytes::Bytes;
 use std::collections::{BTreeMap, VecDeque};
-use std::ops::{Bound, Range};
-use synod_term::{shape, spelling};
+use std::ops::Bound;
 
 /// The position of a call in its facts.
 #[derive(Clone, Debug)]
 pub struct Cursor {
     indicator: Indicator,
     plan: Plan,
-    goal: Bytes,
-    /// The conditions on a fact's arguments.
-    tests: Vec<Test>,
+    filter: Filter,
     /// The view's clock when the call was made.
     opened_at: u64,
     /// The predicate's ends in the view when the call was made; later facts are outside them.
@@ -27,7 +24,7 @@ pub struct Cursor {
     skipped: Option<i64>,
     /// Facts that were found and not yet returned.
     ready: VecDeque<Found>,
-    /// The view's own facts that were retracted after the call was made, and that it still sees.
+    /// The view's own facts, or those of a replica that has changed, that were retracted after the call was made, and that it still sees.
     retracted: BTreeMap<i64, Bytes>,
     /// The time of the last retraction that was examined, by the view's clock.
     last_retraction: u64,
@@ -53,40 +50,19 @@ pub struct Chunk {
     pub is_last: bool,
 }
 
-/// A condition on an argument of a fact, as far as encoded terms can be compared.
-#[derive(Clone, Debug)]
-struct Test {
-    argument: u32,
-    /// The position of the call's argument in the goal. If it is ground, the fact's argument must be equal or contain
-    /// variables; otherwise it must be a compound of the same name and arity, or a variable.
-    wanted: Range<usize>,
-    is_ground: bool,
-}
-
 impl Cursor {
     pub(super) fn new(
         indicator: Indicator,
-        mut goal: Bytes,
+        goal: Bytes,
         plan: Plan,
         opened_at: u64,
         ends: (i64, i64),
         skipped: Option<i64>,
     ) -> Self {
-        spelling::normalize(&mut goal);
-        let mut tests = Vec::new();
-        for (argument, value) in (1..).zip(shape::arguments(&goal)) {
-            let binding = Binding::of(value);
-            if binding != Binding::Unbound {
-                let start = value.as_ptr() as usize - goal.as_ptr() as usize;
-                let wanted = start..start + value.len();
-                tests.push(Test { argument, wanted, is_ground: binding == Binding::Ground });
-            }
-        }
         Self {
             indicator,
             plan,
-            goal,
-            tests,
+            filter: Filter::new(goal),
             opened_at,
             ends,
             reached: None,
@@ -101,6 +77,13 @@ impl Cursor {
     /// The predicate that is called.
     pub fn predicate(&self) -> &Indicator {
         &self.indicator
+    }
+
+    /// Has it still find a fact that the replica has lost since the call was made. Newer facts it passes over by itself.
+    pub fn keep(&mut self, lost: &Found) {
+        if Some(lost.order) > self.reached && self.filter.may_match(&lost.fact) {
+            self.retracted.insert(lost.order, lost.fact.clone());
+        }
     }
 
     pub(super) fn next(
@@ -145,56 +128,33 @@ impl Cursor {
         let mut found = predicate.map(|p| p.find(&self.plan, after, max)).unwrap_or_default();
         // Beyond the last fact of one kind, facts of the other kinds may be missing.
         let mut end = last_if_full(&found, max);
-        if let Some(writes) = writes {
-            found.retain(|&(order, _)| writes.is_visible(order, self.opened_at));
-            let (below, above) = self.ends;
+        let (below, above) = self.ends;
+        if writes.is_some() || !self.retracted.is_empty() {
+            found
+                .retain(|(order, _)| writes.is_none_or(|it| it.is_visible(*order, self.opened_at)));
             let after = self.reached.map_or(below, |reached| reached.max(below));
-            let mut own = writes.find(&self.plan, after, max);
-            own.retain(|&(order, _)| order < above);
+            let own = writes.map(|it| it.find(&self.plan, after, max)).unwrap_or_default();
             let retracted = self.retracted.range((Bound::Excluded(after), Bound::Unbounded));
-            let retracted = retracted.take_while(|&(&order, _)| order < above).take(max);
-            let retracted: Vec<_> = retracted.map(|(&order, fact)| (order, fact)).collect();
+            let retracted: Vec<_> =
+                retracted.take(max).map(|(&order, fact)| (order, fact)).collect();
             for kind in [&own, &retracted] {
                 end = [end, last_if_full(kind, max)].into_iter().flatten().min();
             }
-            found.extend(own.into_iter().chain(retracted));
+            found.extend(own.into_iter().chain(retracted).map(|(order, it)| (order, it.clone())));
             found.sort_unstable_by_key(|&(order, _)| order);
             found.dedup_by_key(|&mut (order, _)| order);
         }
+        found.retain(|&(order, _)| below < order && order < above);
+        end.take_if(|end| *end >= above);
         let found = found.into_iter().take_while(|&(order, _)| end.is_none_or(|end| order <= end));
-        let found = found.filter(|(_, fact)| self.may_match(fact));
-        let found: Vec<_> =
-            found.map(|(order, fact)| Found { order, fact: fact.clone() }).collect();
-        self.ready.extend(found);
+        let found = found.filter(|(_, fact)| self.filter.may_match(fact));
+        self.ready.extend(found.map(|(order, fact)| Found { order, fact }));
         self.is_at_end = end.is_none();
         self.reached = end;
-    }
-
-    fn may_match(&self, fact: &[u8]) -> bool {
-        self.tests.iter().all(|Test { argument, wanted, is_ground }| {
-            let wanted = &self.goal[wanted.clone()];
-            let Some(value) = argument_of(fact, *argument) else { return false };
-            if *is_ground {
-                return value == wanted
-                    || match shape::is_ground(value) {
-                        true => value.len() >= wanted.len() && *spelling::normal(value) == *wanted,
-                        false => has_same_functor(value, wanted),
-                    };
-            }
-            has_same_functor(value, wanted)
-        })
     }
 }
 
 /// The clause order of the last fact if there are as many as requested, so that there may be more.
-fn last_if_full(found: &[(i64, &Bytes)], max: usize) -> Option<i64> {
+fn last_if_full<T>(found: &[(i64, T)], max: usize) -> Option<i64> {
     found.last().filter(|_| found.len() >= max).map(|&(order, _)| order)
-}
-
-/// Whether a fact's argument is a variable, or a compound with the functor of the call's argument.
-fn has_same_functor(value: &[u8], wanted: &[u8]) -> bool {
-    match shape::functor(value) {
-        Some(functor) => shape::functor(wanted) == Some(functor),
-        None => shape::is_variable(value),
-    }
 }

@@ -13,28 +13,31 @@
 //! Backtracking does not undo writes, as in ISO; only [`View::rollback`] does. Reads are recorded even then, because
 //! they may have influenced the goal.
 
+mod count;
 mod cursor;
+mod filter;
+mod range_cursor;
 mod reads;
 #[cfg(test)]
 mod tests;
 mod writes;
 
-pub use crate::command::Draft;
-use crate::command::Op;
+pub use crate::command::{Draft, MAX_TRANSACTION_BYTES};
+use crate::command::{Op, orders};
+use crate::kb::index::ArgumentIndex;
 use crate::kb::{End, Indicator, Kb, Predicate, Reads};
 use bytes::Bytes;
 pub use cursor::{Chunk, Cursor, Found};
+pub use range_cursor::RangeCursor;
 use reads::ReadSet;
 pub use reads::{MAX_KEYS_READ, MAX_KEYS_READ_IN_ALL, Reading};
 use std::collections::{BTreeMap, BTreeSet};
 use writes::PredicateWrites;
 
-/// The maximum size of the writes of a transaction, in encoded bytes. A command must fit into a log record and into a
-/// frame.
-pub const MAX_TRANSACTION_BYTES: usize = 3 << 20;
 /// The size of a write in addition to its fact or event: more than it takes in a command.
 const OP_BYTES: usize = 8;
-/// The size of a retraction, with its clause order and its predicate's number in a table.
+/// The size of a retraction, with its clause order and its predicate's number in a table. One that follows another
+/// of its predicate takes less.
 const RETRACTION_BYTES: usize = 16;
 /// The size of a predicate in that table, in addition to its name.
 const PREDICATE_BYTES: usize = 16;
@@ -60,6 +63,8 @@ pub struct View {
     /// The writes in order, for the draft and for rollbacks.
     steps: Vec<Step>,
     reads: ReadSet,
+    /// For counts by an argument: the replica's facts that so many steps have retracted.
+    removed: BTreeMap<(Indicator, u32), (usize, ArgumentIndex)>,
     bytes: usize,
 }
 
@@ -108,10 +113,7 @@ impl View {
     /// [`View::next`] over the facts that it may match.
     pub fn open(&mut self, kb: &mut Kb, goal: &[u8]) -> Result<Cursor, WriteError> {
         let indicator = Indicator::of(goal).ok_or(WriteError::NotCallable)?;
-        let plan = kb.plan(&indicator, goal);
-        if plan.is_scan() {
-            kb.record_scan(&indicator, goal);
-        }
+        let plan = kb.prepare(&indicator, goal);
         let goal = Bytes::copy_from_slice(goal);
         self.reads.note(&indicator, plan.reads, &goal);
         let predicate = kb.predicate(&indicator);
@@ -191,13 +193,20 @@ impl View {
         let retracted_at = self.clock + 1;
         let known = self.writes.get(indicator);
         if known.is_none_or(|writes| writes.own(order).is_none()) {
-            let is_there = kb.predicate(indicator).is_some_and(|p| p.fact(order).is_some());
+            let is_there = kb.predicate(indicator).is_some_and(|p| p.contains(order));
             if !is_there || known.is_some_and(|writes| writes.is_removed(order)) {
                 return Ok(false);
             }
             let is_first = known.is_none_or(PredicateWrites::removed_none);
             let table = if is_first { PREDICATE_BYTES + indicator.name.len() } else { 0 };
-            self.charge(RETRACTION_BYTES + table)?;
+            self.charge(match (self.steps.last(), known) {
+                (Some(Step::Removed(of, last)), Some(known))
+                    if of == indicator && known.is_removed(*last) =>
+                {
+                    orders::step_bytes(*last, order)
+                }
+                _ => RETRACTION_BYTES + table,
+            })?;
         }
         let writes = writes_to(&mut self.writes, kb, indicator);
         if !writes.retract_own(order, retracted_at) {
@@ -248,16 +257,17 @@ impl View {
             let (writes, is_added) =
                 (self.writes.get(of.get(predicate)?)?, matches!(step, Step::Added(..)));
             let fact = if is_added {
-                writes.own(*order)?
+                writes.own(*order)?.clone()
             } else if writes.is_removed(*order) {
-                &kb.predicate(predicate)?.fact(*order)?.bytes
+                kb.predicate(predicate)?.fact(*order)?.bytes
             } else {
-                &own.entry(predicate)
+                own.entry(predicate)
                     .or_insert_with(|| writes.retracted_since(0).iter())
                     .next_back()?
                     .fact
+                    .clone()
             };
-            Some(Written { predicate: predicate.clone(), fact: fact.clone(), is_added })
+            Some(Written { predicate: predicate.clone(), fact, is_added })
         });
         let mut written: Vec<_> = written.collect();
         written.reverse();
@@ -283,6 +293,7 @@ impl View {
                 Some(Step::Emitted(_) | Step::Noted(_)) | None => {}
             }
         }
+        self.removed.retain(|_, (steps, _)| *steps <= to.steps);
         self.bytes = to.bytes;
     }
 
@@ -293,8 +304,15 @@ impl View {
 
     /// Returns the reads and writes. Facts that were both added and retracted are left out.
     pub fn finish(&self) -> Draft {
-        let ops = self.steps.iter().filter_map(|step| self.op(step)).collect();
-        Draft { version: self.version, reads: self.reads.keys(), ops }
+        let mut ops: Vec<_> = self.steps.iter().filter_map(|step| self.op(step)).collect();
+        let mut reads = self.reads.keys();
+        for (range, _) in self.reads.ranges() {
+            reads.push(range.key().0);
+            ops.push(range.note());
+        }
+        reads.sort_unstable();
+        reads.dedup();
+        Draft { version: self.version, reads, ops }
     }
 
     /// What was read of each predicate.

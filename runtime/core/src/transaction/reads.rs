@@ -1,7 +1,8 @@
 //! The set of keys that a transaction has read, within limits.
 
-use crate::kb::key::Key;
-use crate::kb::{Indicator, Reads};
+use crate::command::RangeRead;
+use crate::kb::key::{self, Key};
+use crate::kb::{Indicator, Range, Reads};
 use bytes::Bytes;
 use std::collections::BTreeMap;
 
@@ -11,19 +12,27 @@ pub const MAX_KEYS_READ: usize = 1024;
 /// must fit into a command with the writes.
 pub const MAX_KEYS_READ_IN_ALL: usize = 1 << 16;
 
+/// The maximum size of the ranges, in bytes of a command. Beyond it, the whole predicate counts as read.
+const MAX_RANGE_BYTES: usize = 128 << 10;
+
 /// What was read of a predicate.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Reading {
     /// The predicate.
     pub predicate: Indicator,
-    /// The keys; none if all facts were read.
+    /// The keys.
     pub keys: Vec<u64>,
+    /// The ranges. If there are neither, all facts were read.
+    pub ranges: Vec<Range>,
 }
 
 /// The keys that were read, each with a call that read it.
 #[derive(Clone, Debug, Default)]
 pub(super) struct ReadSet {
     predicates: BTreeMap<Indicator, PredicateReads>,
+    /// For each predicate and start of a range, how far it was read, and by which call.
+    ranges: BTreeMap<(Indicator, Range, bool), (RangeRead, Bytes)>,
+    range_bytes: usize,
     /// The number of keys.
     len: usize,
     /// Whether there were too many keys, so that every predicate counts as read whole.
@@ -62,6 +71,51 @@ impl ReadSet {
         }
     }
 
+    /// Records how far a range was read. `count` tells how many facts the replica has there.
+    pub(super) fn note_range(
+        &mut self,
+        mut read: RangeRead,
+        descends: bool,
+        goal: &Bytes,
+        count: impl FnOnce(&Range) -> usize,
+    ) {
+        let mut start = read.range.clone();
+        if descends {
+            start.low.clear()
+        } else {
+            start.high.clear()
+        }
+        let start = (read.predicate.clone(), start, descends);
+        let known = self.ranges.get(&start).map(|(known, _)| known);
+        let covers =
+            |it: &RangeRead| it.range.low <= read.range.low && read.range.high <= it.range.high;
+        if self.is_whole(&read.predicate) || known.is_some_and(covers) {
+            return;
+        }
+        let bytes = self.range_bytes + read.bytes() - known.map_or(0, RangeRead::bytes);
+        if bytes > MAX_RANGE_BYTES {
+            return self.note_whole(&read.predicate, key::whole(&read.predicate), goal);
+        }
+        if !self.predicates.contains_key(&read.predicate) {
+            self.note(
+                &read.predicate,
+                Reads::Keys(key::whole(&read.predicate), key::Keys::NONE),
+                goal,
+            );
+        }
+        (read.count, self.range_bytes) = (count(&read.range), bytes);
+        self.ranges.insert(start, (read, goal.clone()));
+    }
+
+    fn is_whole(&self, indicator: &Indicator) -> bool {
+        matches!(self.predicates.get(indicator), Some(PredicateReads::Whole { .. }))
+    }
+
+    /// The ranges, each with a call that read it.
+    pub(super) fn ranges(&self) -> impl Iterator<Item = &(RangeRead, Bytes)> {
+        self.ranges.values().filter(|(read, _)| !self.is_whole(&read.predicate))
+    }
+
     fn note_whole(&mut self, indicator: &Indicator, whole: Key, goal: &Bytes) {
         let all = PredicateReads::Whole { whole, call: goal.clone() };
         let before = self.predicates.insert(indicator.clone(), all);
@@ -81,7 +135,7 @@ impl ReadSet {
         self.len = self.predicates.len();
     }
 
-    /// All keys, ascending.
+    /// All keys but those of ranges.
     pub(super) fn keys(&self) -> Vec<u64> {
         let mut all = Vec::with_capacity(self.len);
         for predicate in self.predicates.values() {
@@ -90,8 +144,6 @@ impl ReadSet {
                 PredicateReads::Whole { whole, .. } => all.push(whole.0),
             }
         }
-        all.sort_unstable();
-        all.dedup();
         all
     }
 
@@ -99,6 +151,11 @@ impl ReadSet {
     pub(super) fn by_predicate(&self) -> Vec<Reading> {
         let reading = |(predicate, reads): (&Indicator, &PredicateReads)| Reading {
             predicate: predicate.clone(),
+            ranges: self
+                .ranges()
+                .filter(|it| it.0.predicate == *predicate)
+                .map(|it| it.0.range.clone())
+                .collect(),
             keys: match reads {
                 PredicateReads::Keys { keys, .. } => keys.keys().copied().collect(),
                 PredicateReads::Whole { .. } => Vec::new(),
@@ -113,6 +170,9 @@ impl ReadSet {
     }
 
     fn call_reading(&self, key: u64) -> Option<Bytes> {
+        if let Some((_, call)) = self.ranges().find(|(read, _)| read.key().0 == key) {
+            return Some(call.clone());
+        }
         self.predicates.values().find_map(|predicate| match predicate {
             PredicateReads::Keys { keys, .. } => keys.get(&key).cloned(),
             PredicateReads::Whole { whole, call } => (whole.0 == key).then(|| call.clone()),

@@ -180,9 +180,9 @@ impl View {
 fn whatever_a_goal_may_write_and_read_fits_into_a_command() {
     let long = "p".repeat(300);
     let mut kb = replica(0);
-    for n in 0..200_000u32 {
+    for n in 0..500_000u32 {
         let fact = Fact { id: Position { index: 1, n }, bytes: fact("r", &[]).into() };
-        kb.place(&Indicator::new("r", 0), (1 << 50) + i64::from(n), fact);
+        kb.place(&Indicator::new("r", 0), i64::from(n) << 42, fact);
     }
     for n in 0..10_000u32 {
         let fact = Fact { id: Position { index: 1, n }, bytes: fact("r", &[]).into() };
@@ -198,7 +198,7 @@ fn whatever_a_goal_may_write_and_read_fits_into_a_command() {
         let written = fill(&mut view, |view, n| match kind {
             0 => view.emit(&[0]),
             1 => view.assert(&kb, End::Last, &fact("x", &[])),
-            2 => retract(view, "r", (1 << 50) + n),
+            2 => retract(view, "r", n << 42),
             3 => retract(view, &format!("{long}{n}"), -1),
             _ => view.emit(&large),
         });

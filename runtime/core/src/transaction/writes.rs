@@ -2,7 +2,8 @@
 
 use super::View;
 use crate::kb::index::ArgumentIndex;
-use crate::kb::key::{Keyer, Keys};
+use crate::kb::key::{Key, Keyer, Keys};
+use crate::kb::sorting::{OrderedIndex, Place, Sorter, Sorting, Span};
 use crate::kb::{Indicator, Plan, Predicate};
 use bytes::Bytes;
 use std::collections::BTreeMap;
@@ -21,6 +22,7 @@ pub(super) struct PredicateWrites {
     own: BTreeMap<i64, Bytes>,
     /// Indexes of the own facts, by arguments that calls have looked up since there are many.
     indexes: Vec<ArgumentIndex>,
+    ordered: Vec<OrderedIndex>,
     /// Own facts that were retracted, in that order. Earlier calls still see them.
     retracted: Vec<Retracted>,
     /// The clause orders of the replica's facts that were retracted, and the times.
@@ -28,6 +30,8 @@ pub(super) struct PredicateWrites {
     /// For each plan, a clause order up to which all facts that it finds in the replica are retracted. Otherwise,
     /// repeatedly taking the first fact of a long queue would examine all facts taken before.
     skipped: BTreeMap<Option<(u32, Keys)>, i64>,
+    /// The same for the spans that begin at a place.
+    skipped_spans: BTreeMap<(Sorting, bool, Place), Place>,
 }
 
 /// An own fact that was retracted.
@@ -74,6 +78,7 @@ impl PredicateWrites {
         for index in &mut self.indexes {
             index.insert(&fact, order, |_| {});
         }
+        self.ordered.iter_mut().for_each(|index| index.insert(&fact, order));
         self.own.insert(order, fact);
     }
 
@@ -98,6 +103,7 @@ impl PredicateWrites {
     pub(super) fn undo_retract(&mut self, order: i64) {
         if self.removed.remove(&order).is_some() {
             self.skipped.clear();
+            self.skipped_spans.clear();
         } else if let Some(retracted) = self.retracted.pop() {
             self.add(retracted.order, retracted.fact);
         }
@@ -124,9 +130,54 @@ impl PredicateWrites {
 
     /// Indexes the own facts by the argument that a plan looks up, if there are many.
     pub(super) fn build_index(&mut self, indicator: &Indicator, plan: &Plan) {
-        let Some((argument, _)) = plan.lookup() else { return };
-        let is_there = self.indexes.iter().any(|index| index.argument() == argument);
-        if is_there || self.own.len() < OWN_BEFORE_INDEX {
+        if let Some((argument, _)) = plan.lookup().filter(|_| self.own.len() >= OWN_BEFORE_INDEX) {
+            self.index_by(indicator, argument);
+        }
+    }
+
+    /// How many facts it has added and how many of the replica's it has retracted.
+    pub(super) fn counts(&self) -> (usize, usize) {
+        (self.own.len(), self.removed.len())
+    }
+
+    /// The number of own facts under a key of an argument.
+    pub(super) fn count_own(&mut self, indicator: &Indicator, argument: u32, key: Key) -> usize {
+        self.index_by(indicator, argument);
+        self.indexes.iter().filter(|it| it.argument() == argument).map(|it| it.count(key)).sum()
+    }
+
+    /// The first `max` own facts of a span.
+    pub(super) fn within(
+        &mut self,
+        sorter: &Sorter,
+        span: &Span,
+        max: usize,
+    ) -> Vec<(Place, Bytes)> {
+        if self.ordered.iter().all(|index| index.sorter.sorting != span.sorting) {
+            let facts = self.own.iter().map(|(order, fact)| (*order, &**fact));
+            self.ordered.push(OrderedIndex::new(*sorter, facts));
+        }
+        let places = self.ordered.iter().flat_map(|index| index.within(span)).take(max);
+        places.filter_map(|place| Some((place.clone(), self.own(place.1)?.clone()))).collect()
+    }
+
+    /// Returns a span without those facts of the replica at its start that were retracted.
+    pub(super) fn skip_removed_in(&mut self, predicate: &Predicate, mut span: Span) -> Span {
+        let key = (span.sorting, span.descends, span.start().clone());
+        self.skipped_spans.get(&key).into_iter().for_each(|it| span.start().clone_from(it));
+        while let Some((place, _)) =
+            predicate.within(&span, 1).pop().filter(|it| self.is_removed(it.0.1))
+        {
+            *span.start() = place;
+        }
+        if *span.start() != key.2 {
+            self.skipped_spans.insert(key, span.start().clone());
+        }
+        span
+    }
+
+    fn index_by(&mut self, indicator: &Indicator, argument: u32) {
+        if self.indexes.iter().any(|index| index.argument() == argument) {
             return;
         }
         let mut index = ArgumentIndex::new(Keyer::new(indicator, argument), argument);
@@ -140,8 +191,8 @@ impl PredicateWrites {
         let lookup = plan.lookup();
         let before = self.skipped.get(&lookup).copied();
         let mut skipped = before;
-        loop {
-            let orders = predicate.orders(plan, skipped, View::LOOKAHEAD);
+        for max in [2].into_iter().chain(std::iter::repeat(View::LOOKAHEAD)) {
+            let orders = predicate.orders(plan, skipped, max);
             let kept = orders.iter().position(|&order| !self.is_removed(order));
             let gone = orders.get(..kept.unwrap_or(orders.len())).unwrap_or_default();
             skipped = gone.last().copied().or(skipped);
@@ -160,6 +211,7 @@ impl PredicateWrites {
         for index in &mut self.indexes {
             index.remove(&fact, order, |_| {});
         }
+        self.ordered.iter_mut().for_each(|index| index.remove(&fact, order));
         Some(fact)
     }
 }

@@ -5,12 +5,14 @@ use crate::fatal::fatal;
 use crate::feed::Feed;
 use crate::proposal::Ended;
 use crate::shared::Shared;
+use crate::sharing::{PackOrder, Sharing};
 use crate::subjects::SpaceSubjects;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Instant;
 use synod_core::apply::{Applied, Membership, Outcome, State};
 use synod_core::command::{Batch, Checkpoint};
+use synod_core::kb::{FACT_OVERHEAD, LOOSE_BYTES};
 use synod_core::log::Reader;
 use synod_core::member::{ApplierDriver, ApplierEvent};
 use synod_core::order::{Members, Position, SnapshotMeta};
@@ -40,9 +42,25 @@ pub(crate) struct ApplyDriver {
     pub(crate) snapshot_time: Option<u64>,
     /// Why the state is being rebuilt, and since when.
     pub(crate) rebuilding: Option<(String, Instant)>,
+    /// The least size that the facts have had since the last snapshot, as far as was seen.
+    pub(crate) snapshot_size: usize,
+    pub(crate) sharing: Arc<Sharing>,
+    /// The bytes of commands since the last image, and the memory of the writes since the packer was woken.
+    pub(crate) since_image: usize,
+    pub(crate) since_packing: usize,
+    pub(crate) declared_keys: usize,
 }
 
 impl ApplyDriver {
+    fn wake_packer(&mut self, state: &State) {
+        (self.since_packing, self.declared_keys) = (0, state.declared_keys());
+        self.snapshot_size = self.snapshot_size.min(state.kb().snapshot_bytes());
+        if !state.kb().is_shared() {
+            self.sharing.is_pending.send_replace(true);
+        }
+        drop(self.sharing.orders.send(PackOrder::Look));
+    }
+
     /// Whether there is a snapshot of this index or later, or it is being written.
     pub(super) fn has_snapshot(&self, at_least: u64) -> bool {
         self.writing.as_ref().is_some_and(|writing| writing.index() >= at_least)
@@ -80,6 +98,7 @@ impl ApplyDriver {
     }
 
     fn rebuild_began(&mut self, checkpoint: &Checkpoint) {
+        self.snapshots.images().forget();
         let (index, voters) = (checkpoint.mark.index, checkpoint.signatures.len());
         let why =
             format!("at index {index}, the state of this node was not that of {voters} voters");
@@ -103,7 +122,18 @@ impl ApplierDriver for ApplyDriver {
         clock::now()
     }
 
-    fn batch_applied(&mut self, _: &Batch, applied: &mut [Applied], state: &State) {
+    fn batch_applied(&mut self, batch: &Batch, applied: &mut [Applied], state: &State) {
+        let bytes: usize = batch.commands.iter().map(|command| command.len()).sum();
+        let effects: usize =
+            applied.iter().flat_map(|it| &it.change).map(|it| it.effects.len()).sum();
+        self.since_image += bytes;
+        self.since_packing += bytes + effects * FACT_OVERHEAD;
+        if self.since_packing >= LOOSE_BYTES / 4
+            || self.declared_keys != state.declared_keys()
+            || applied.iter().any(|it| it.is_break)
+        {
+            self.wake_packer(state);
+        }
         self.shared.clock.set_log_time(state.time());
         self.shared.spellings.follow(state);
         self.feed.push_applied(state.index(), applied, |change| self.subjects.publish(change));
@@ -140,6 +170,9 @@ impl ApplierDriver for ApplyDriver {
     }
 
     fn replaced(&mut self, state: &State, agreed: u64) {
+        self.snapshots.images().forget();
+        self.snapshot_size = usize::MAX;
+        self.wake_packer(state);
         self.snapshot_time = Some(state.time());
         self.shared.clock.set_log_time(state.time());
         self.shared.spellings.follow(state);
@@ -180,6 +213,9 @@ impl ApplierDriver for ApplyDriver {
     fn begin_snapshot(&mut self, state: &mut State, at: Position, members: &Members) {
         self.writing = None;
         self.snapshot_time = Some(state.time());
+        self.snapshot_size = state.kb().snapshot_bytes();
+        // An image is of use only if no snapshot is newer.
+        self.write_image(state, at, members, &[]);
         let index = state.begin_snapshot();
         let to_order = Arc::clone(&self.to_order);
         let meta = SnapshotMeta { position: at, members: members.clone() };

@@ -5,7 +5,7 @@ use super::*;
 #[test]
 fn a_snapshot_that_finds_the_disk_full_leaves_nothing_and_pauses_the_next() {
     let dir = tempfile::tempdir().unwrap();
-    let (snapshots, _) = Snapshots::open(FsDisk::new(dir.path()), [7; 32]).unwrap();
+    let snapshots = Snapshots::open(FsDisk::new(dir.path()), [7; 32]).unwrap();
     let (at, members) = (Position::default(), Bytes::new());
     let meta = Meta { space: [7; 32], index: 1, chain: [0; 32], at, members };
     drop(Writer::create(&snapshots.disk, folder(), &meta).unwrap());

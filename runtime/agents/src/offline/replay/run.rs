@@ -6,6 +6,7 @@ use synod_api::json::text_of;
 use synod_core::agenda::time_in;
 use synod_core::apply::Effect;
 use synod_core::command::Op;
+use synod_core::command::RangeRead;
 use synod_core::invariant::checked_in;
 use synod_core::kb::{End, Kb, Position};
 use synod_core::replies::{Ending, Report};
@@ -102,7 +103,8 @@ impl Line {
                 Ending::Failed | Ending::Handled | Ending::Skipped => None,
             };
         }
-        time_in(note).or(checked_in(note)).is_none().then(|| Self(text_of(note)))
+        (time_in(note).or(checked_in(note)).is_none() && !RangeRead::is_one(note))
+            .then(|| Self(text_of(note)))
     }
 
     /// Returns a line for an operation of a draft. `kb` has the facts that it retracts.

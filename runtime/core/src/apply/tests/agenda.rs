@@ -70,7 +70,7 @@ fn only_notes_write_entries_and_only_at_the_second_level() {
     let mut space = raised();
     space.write(vec![plan(1, 10, ONCE)]);
     let order = queue(&space)[0].1;
-    let stored = space.state.planned(order).unwrap().clone();
+    let stored = space.state.planned(order).unwrap();
     assert!(is_malformed(space.write(vec![assert(stored)])));
     assert!(is_malformed(space.write(vec![Op::Retract { predicate: predicate(), order }])));
 }

@@ -213,7 +213,7 @@ fn the_digest_is_of_everything() {
     // Indexes and snapshots in progress may differ between replicas.
     let mut indexed = state.clone();
     let goal = encoded(&Term::structure("p", [Term::Var(0), 1.into()]));
-    (0..40).for_each(|_| indexed.kb.record_scan(&p2(), &goal));
+    (0..40).for_each(|_| _ = indexed.kb.prepare(&p2(), &goal));
     indexed.begin_snapshot();
     assert_eq!(indexed.digest(), state.digest());
 }

@@ -251,6 +251,16 @@ impl Applier {
         self.through
     }
 
+    /// Raft's members at that entry.
+    pub fn members(&self) -> &Members {
+        &self.members
+    }
+
+    /// Counts commands that were applied after the last snapshot and before this applier was created.
+    pub fn add_since_snapshot(&mut self, bytes: usize) {
+        self.since_snapshot += bytes;
+    }
+
     /// The log position of the state.
     pub fn place(&self) -> Place {
         let Position { index, term } = self.through;

@@ -1,0 +1,62 @@
+//! What others know of the thread that packs facts into tables.
+
+use crate::fatal::fatal;
+use crate::mailbox::{Receiver, Sender, mailbox};
+use std::path::PathBuf;
+use std::sync::{Arc, Mutex, PoisonError};
+use synod_store::images::{Image, Images};
+use tokio::sync::{oneshot, watch};
+
+pub(crate) enum PackOrder {
+    /// Write the tables that are due.
+    Look,
+    /// The same, and then a base. None if there are no tables.
+    Base(oneshot::Sender<Option<Arc<Image>>>),
+    Stop,
+}
+
+pub(crate) struct Sharing {
+    pub(crate) orders: Sender<PackOrder>,
+    /// Whether the newest base lacks tables or indexes that are being written. An engine would build its own.
+    pub(crate) is_pending: watch::Sender<bool>,
+    /// Why the last file could not be written.
+    failure: Mutex<Option<String>>,
+}
+
+impl Sharing {
+    pub(crate) fn new() -> (Arc<Self>, Receiver<PackOrder>) {
+        let (orders, received) = mailbox();
+        (
+            Arc::new(Self {
+                orders,
+                is_pending: watch::Sender::new(false),
+                failure: Mutex::default(),
+            }),
+            received,
+        )
+    }
+
+    pub(crate) fn failure(&self) -> Option<String> {
+        self.failure.lock().unwrap_or_else(PoisonError::into_inner).clone()
+    }
+
+    pub(crate) fn set_failure(&self, why: Option<String>) {
+        let why = why.map(|why| format!("new facts stay in the memory of the node and of each engine, since no table was written: {why}"));
+        let mut failure = self.failure.lock().unwrap_or_else(PoisonError::into_inner);
+        if let (None, Some(why)) = (&*failure, &why) {
+            tracing::warn!("{why}");
+        }
+        *failure = why;
+    }
+}
+
+/// Ends the process if a table is damaged, because the state is wrong then.
+pub(crate) fn refuse_damage(images: &Images, damaged: Option<PathBuf>) {
+    if let Some(file) = damaged {
+        images.forget();
+        fatal(&format!(
+            "{} is damaged: check this disk, and start the node again, which rebuilds the file",
+            file.display()
+        ));
+    }
+}
