@@ -29,6 +29,7 @@ mod dead_disk;
 mod deaths;
 mod default_space;
 mod disk;
+mod distant;
 mod engines;
 #[cfg(feature = "erasure")]
 mod erasure;

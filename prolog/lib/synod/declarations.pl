@@ -28,7 +28,8 @@
 %   default. When the program was mended, its letters are handled first, in their order.
 % - `events([registered/3+subject(1)])`: the first argument of such events names a subject, as for replicated/1.
 % - `batch(1)`: each event is handled in a transaction of its own, so that the log tells exactly what it changed.
-%   Otherwise up to 256 events that wait are one transaction, which is many times as fast. A handler that calls another
+%   Otherwise up to 256 events that wait are one transaction, which is many times as fast; 4,096 where commits are slow.
+%   A handler that calls another
 %   agent is one by itself, unless the program says `batch(N)`: then the conflict of a neighbour repeats its calls.
 % - `autoload(false)`: the program states all its imports. Otherwise what it calls and does not define is imported from
 %   the library that has it.

@@ -154,6 +154,10 @@ pub trait View {
     fn engine_version(&self) -> u64;
     /// Whether the node may soon drop changes that the engine's replica lacks.
     fn is_engine_ageing(&self) -> bool;
+    /// How long a commit takes, if that is slow.
+    fn slow_commit(&self) -> Option<std::time::Duration> {
+        None
+    }
     /// Whether so much was written after an index that a start would have to read the log for it.
     fn is_far_back(&self, _index: u64) -> bool {
         false

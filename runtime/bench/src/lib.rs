@@ -10,6 +10,8 @@ mod clients;
 mod cluster;
 mod compute;
 mod contended;
+pub mod delay;
+mod distant;
 mod etcd;
 mod export;
 mod facts;
@@ -66,6 +68,7 @@ pub const BENCH: Verb = Verb {
         ("bench transact", &["synod bench transact"]),
         ("bench compute", &["synod bench compute"]),
         ("bench facts", &["synod bench facts --facts 300k"]),
+        ("bench distant", &["sudo synod bench distant"]),
         ("bench update", &["synod bench update"]),
         ("bench lookup", &["synod bench lookup"]),
         ("bench reach", &["synod bench reach"]),
@@ -109,6 +112,7 @@ enum Bench {
     Transact(transact::Transact),
     Compute(compute::Compute),
     Facts(facts::Facts),
+    Distant(distant::Distant),
     Update(update::Update),
     Lookup(lookup::Lookup),
     Reach(reach::Reach),
@@ -144,6 +148,7 @@ impl Bench {
             Self::Transact(transact) => transact.run(folder, report).await,
             Self::Compute(compute) => compute.run(folder, report).await,
             Self::Facts(facts) => facts.run(folder, report).await,
+            Self::Distant(distant) => distant.run(folder, report).await,
             Self::Update(update) => update.run(folder, report).await,
             Self::Lookup(lookup) => lookup.run(folder, report).await,
             Self::Reach(reach) => reach.run(folder, report).await,

@@ -4,6 +4,9 @@ use std::fmt;
 use std::ops::Add;
 use std::time::Duration;
 
+/// From this time for a commit on, it pays to avoid waiting for one.
+pub const SLOW_COMMIT: Duration = Duration::from_millis(5);
+
 /// A point in time, in microseconds since an origin that the caller has chosen. Points with different origins must not
 /// be compared.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]

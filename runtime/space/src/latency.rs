@@ -1,13 +1,18 @@
 //! How long writes take, as a histogram.
 
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::time::Duration;
+use std::sync::{Mutex, PoisonError};
+use std::time::{Duration, Instant};
 use synod_api::WriteTimes;
+use synod_core::time::SLOW_COMMIT;
 
 /// The upper bounds of the histogram's classes, in microseconds. Further writes are in none.
 const BOUNDS: [u64; 12] = [
     500, 1000, 2500, 5000, 10_000, 25_000, 50_000, 100_000, 250_000, 500_000, 1_000_000, 10_000_000,
 ];
+
+/// For how long a write shows that there is a quorum.
+const RECENT: Duration = Duration::from_millis(500);
 
 /// The times of the writes that this node has proposed.
 #[derive(Debug, Default)]
@@ -15,6 +20,8 @@ pub(super) struct Latency {
     counts: [AtomicU64; BOUNDS.len()],
     all: AtomicU64,
     micros: AtomicU64,
+    /// The least time of the recent writes, and when the last has ended.
+    least: Mutex<Option<(Duration, Instant)>>,
 }
 
 impl Latency {
@@ -27,6 +34,16 @@ impl Latency {
         }
         self.micros.fetch_add(micros, Ordering::Relaxed);
         self.all.fetch_add(1, Ordering::Relaxed);
+        let mut least = self.least.lock().unwrap_or_else(PoisonError::into_inner);
+        // It rises slowly, since a few large writes or a busy moment say nothing of the distance.
+        let before = least.map_or(Duration::ZERO, |(least, _)| least).max(SLOW_COMMIT / 10);
+        *least = Some((time.min(before + before / 8), Instant::now()));
+    }
+
+    /// How long a commit takes, if that is slow and one has just succeeded.
+    pub(super) fn slow(&self) -> Option<Duration> {
+        let (least, at) = (*self.least.lock().unwrap_or_else(PoisonError::into_inner))?;
+        (least >= SLOW_COMMIT && at.elapsed() < RECENT).then_some(least)
     }
 
     /// Returns the number of writes up to each bound.

@@ -60,6 +60,11 @@ impl Space {
         self.commit_with_index(command).await.map(|(_, ended)| ended)
     }
 
+    /// How long a commit takes, if that is slow and one has just succeeded.
+    pub fn slow_commit(&self) -> Option<std::time::Duration> {
+        self.inner.latency.slow()
+    }
+
     /// As [`Space::commit_encoded`], with the command's own index. That of its outcome is an earlier one if another
     /// command has used its number.
     pub async fn commit_with_index(&self, command: Bytes) -> Option<(Option<u64>, Ended)> {

@@ -7,7 +7,7 @@ use std::path::Path;
 use synod_cli::{Failure, Global, Table, Verdict};
 
 /// The examples: their files, each with its text.
-const EXAMPLES: [(&str, &[(&str, &str)]); 10] = [
+const EXAMPLES: [(&str, &[(&str, &str)]); 11] = [
     ("hello", &[("hello.pl", include_str!("../../../examples/hello.pl"))]),
     ("counter", &[("counter.pl", include_str!("../../../examples/counter.pl"))]),
     ("bank", &[("bank.pl", include_str!("../../../examples/bank.pl"))]),

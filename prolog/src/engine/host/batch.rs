@@ -18,11 +18,13 @@ use crate::frame::{Effect, Failed, FromEngine, Place, Run, ToEngine, Trigger};
 use crate::terms::errors::{self, Ball};
 use std::ops::{ControlFlow, Range};
 use std::time::{Duration, Instant};
+use synod_core::time::SLOW_COMMIT;
 use synod_term::Term;
 
-/// The most handlers that are committed together.
-const MAX_LIST: usize = 256;
+/// The most handlers that are committed together. The node decides how many it sends.
+const MAX_LIST: usize = 4096;
 /// The most of them that a machine runs whose host calls are text. They take several times as long, and a conflict repeats them.
+/// It does not hold where commits are slow, nor in a replay, whose later lists would lack the writes of the first.
 const MAX_MACHINES: usize = 64;
 /// How long a list of several handlers should take while others wait for it.
 const RESERVED_TIME: Duration = Duration::from_millis(100);
@@ -64,6 +66,7 @@ pub(super) struct Batch {
     max_len: Option<usize>,
     /// The thread's processor time when the list began.
     started_at: Option<Duration>,
+    was_commit_slow: bool,
     /// When the list began.
     since: Option<Instant>,
     /// Whether the running handler has passed a limit.
@@ -114,7 +117,7 @@ impl Host {
             // The machine also has to follow the writes with its copies. An empty list has it ask again.
             if self.batch.ended < self.batch.len || self.facts.copies.has_updates() {
                 let batch = &mut self.batch;
-                if self.start.swi.is_none() {
+                if self.start.swi.is_none() && !batch.is_fixed && !batch.was_commit_slow {
                     batch.len = batch.len.min(batch.ended + MAX_MACHINES);
                 }
                 return Ok(Reply::Triggers(batch.first + batch.ended..batch.first + batch.len));
@@ -451,7 +454,10 @@ impl Host {
         let taken = self.batch.since.map_or(Duration::ZERO, |since| since.elapsed());
         // The time until the outcome arrives is not the program's.
         self.watchdog.stop_timer();
+        let sent = Instant::now();
         let proposed = self.run.propose(&mut self.facts, &mut self.link, &self.watchdog, run);
+        self.batch.was_commit_slow =
+            matches!(proposed, Proposed::Committed) && sent.elapsed() >= SLOW_COMMIT;
         self.watchdog.start_timer();
         match proposed {
             Proposed::Committed => self.advance(),

@@ -156,6 +156,7 @@ impl<C: Clone> Agent<C> {
             Some(after) => return Some(Next::Unread(after)),
             None => scan.take(last),
         };
+        scan.window.begin(self.now, items.len());
         let handled = first.saturating_sub(1);
         self.note(Note::Reached(handled));
         self.queue_timers(view, handled);

@@ -41,6 +41,9 @@ impl<C: Clone> Agent<C> {
         self.hear_engine();
         match frame {
             FromEngine::Next => {
+                // The record of a larger batch might have no room for all that it sends.
+                let commit = view.slow_commit().filter(|_| !self.program.records);
+                self.queue.scan.window.end(self.now, commit);
                 self.end_retry(Err("its handler was not run".to_owned()));
                 self.queue.put_back(&mut view.mailbox());
                 self.with_engine(|it| it.is_idle = true);

@@ -3,8 +3,8 @@
 use synod_core::kb::Position;
 use synod_prolog::frame::Trigger;
 
-/// Triggers of one batch, at most.
-pub(super) const MAX_BATCH: usize = 256;
+/// Triggers of one batch, at most, unless commits are slow.
+pub(super) const USUAL_BATCH: usize = 256;
 /// The most bytes of a batch, unless its first trigger alone has more.
 const MAX_BATCH_BYTES: usize = 16 << 20;
 /// Bytes that a trigger counts besides its content.
@@ -44,11 +44,11 @@ pub(super) fn size(trigger: &Trigger) -> usize {
 }
 
 /// Returns how many of these triggers fit into a batch.
-pub(super) fn batch_len<'a>(triggers: impl Iterator<Item = &'a Trigger>) -> usize {
+pub(super) fn batch_len<'a>(triggers: impl Iterator<Item = &'a Trigger>, max: usize) -> usize {
     let mut bytes = 0;
     let fits = |(n, trigger): &(usize, &Trigger)| {
         bytes += size(trigger);
         *n == 0 || bytes <= MAX_BATCH_BYTES
     };
-    triggers.take(MAX_BATCH).enumerate().take_while(fits).count()
+    triggers.take(max).enumerate().take_while(fits).count()
 }

@@ -1,7 +1,7 @@
 //! An agent's queue of triggers without a position in the log: messages, datagrams, due timers.
 //! They are handled at most once: what does not fit is dropped and counted, and the queue ends with the node.
 
-use super::item::{batch_len, size};
+use super::item::{USUAL_BATCH, batch_len, size};
 use std::collections::{HashMap, VecDeque};
 use synod_prolog::frame::{Effect, Source, Trigger};
 
@@ -117,7 +117,7 @@ impl Mailbox {
 
     /// Removes and returns the oldest triggers, as many as fit into a batch.
     pub fn take(&mut self) -> Vec<Trigger> {
-        self.take_first(batch_len(self.triggers.iter()))
+        self.take_first(batch_len(self.triggers.iter(), USUAL_BATCH))
     }
 
     fn take_first(&mut self, len: usize) -> Vec<Trigger> {

@@ -6,6 +6,7 @@ mod queue;
 mod scan;
 mod selection;
 mod timers;
+mod window;
 
 pub(crate) use item::Item;
 pub use mailbox::{MAILBOX_BYTES, Mailbox};

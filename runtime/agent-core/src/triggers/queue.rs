@@ -1,6 +1,6 @@
 //! The triggers that were taken and are not handled yet, in their order: the engine's batch, suspects, and what is read ahead.
 
-use super::item::Item;
+use super::item::{Item, USUAL_BATCH};
 use super::mailbox::Mailbox;
 use super::scan::Scan;
 use std::collections::{BTreeSet, VecDeque};
@@ -88,7 +88,13 @@ impl Queue {
         if was_alone {
             return left.next();
         }
-        left.rev().for_each(|item| self.suspects.push_front(item));
+        // So many would take too long one by one.
+        if left.len() > USUAL_BATCH {
+            self.scan.window.narrow();
+            left.rev().for_each(|item| self.scan.ready.push_front(item));
+        } else {
+            left.rev().for_each(|item| self.suspects.push_front(item));
+        }
         None
     }
 }

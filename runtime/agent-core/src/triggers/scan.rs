@@ -1,7 +1,8 @@
 //! Reads ahead in the log for one agent.
 
-use super::item::{Item, MAX_BATCH, batch_len};
+use super::item::{Item, batch_len};
 use super::selection::{Watches, trigger_of};
+use super::window::Window;
 use crate::partitions::Router;
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -28,6 +29,7 @@ pub(crate) struct Scan {
     pub(crate) routed_in: u64,
     /// Watched changes before this have been dealt with, though a new layout has taken the cursor back.
     pub(crate) watches_from: Position,
+    pub(crate) window: Window,
     pub(crate) watches: Watches,
     /// Whether the program may have a clause for ordered datagrams.
     pub(crate) datagrams: bool,
@@ -57,7 +59,7 @@ impl Scan {
     pub(crate) fn wanted(&mut self, until: u64) -> Option<u64> {
         let (first, after) = (self.next().index, self.next.index.saturating_sub(1));
         self.reads.retain(|(_, to)| *to >= first);
-        let has_room = self.ready.len() < MAX_BATCH && self.reads.len() < MAX_READS;
+        let has_room = self.ready.len() < self.window.len() && self.reads.len() < MAX_READS;
         (has_room && after < until).then_some(after)
     }
 
@@ -82,7 +84,10 @@ impl Scan {
     pub(crate) fn take(&mut self, until: u64) -> Vec<Item> {
         let until = until.min(self.last.unwrap_or(u64::MAX));
         let is_wanted = |item: &&Item| item.position.is_none_or(|(at, _)| at.index <= until);
-        let len = batch_len(self.ready.iter().take_while(is_wanted).map(|item| &item.trigger));
+        let len = batch_len(
+            self.ready.iter().take_while(is_wanted).map(|item| &item.trigger),
+            self.window.len(),
+        );
         self.ready.drain(..len).collect()
     }
 

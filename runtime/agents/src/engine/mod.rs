@@ -307,6 +307,10 @@ impl Engine {
         self.modules.insert(name, known);
     }
 
+    pub(crate) fn has_modules(&self) -> bool {
+        !self.modules.is_empty()
+    }
+
     /// Lets the engine go on with its modules until one of them is published again.
     pub(crate) fn keep_modules(&mut self) {
         let applied = self.space.feed().applied();

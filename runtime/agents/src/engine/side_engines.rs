@@ -3,6 +3,7 @@
 
 use super::Engine;
 use crate::goal::group_member::Groups;
+use crate::goal::pipeline::Pipeline;
 use crate::goal::together::Together;
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -43,6 +44,7 @@ pub(crate) struct SideEngines {
     pub(crate) live_goals: LiveGoals,
     /// Transactions of clients that wait for others.
     pub(crate) groups: Groups,
+    pub(crate) pipeline: Pipeline,
 }
 
 impl Default for SideEngines {
@@ -61,6 +63,7 @@ impl Default for SideEngines {
             live_solved: AtomicU64::new(0),
             live_goals: LiveGoals::default(),
             groups: Groups::default(),
+            pipeline: Pipeline::default(),
         }
     }
 }

@@ -3,6 +3,7 @@
 pub(crate) mod frames;
 pub(crate) mod group_member;
 pub(crate) mod open_call;
+pub(crate) mod pipeline;
 pub(crate) mod rebuild_calls;
 pub(crate) mod step;
 pub(crate) mod together;

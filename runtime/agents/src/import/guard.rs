@@ -117,10 +117,16 @@ impl Guard {
         space.subjects().check_readable(&self.predicates).map_err(|why| why.body())?;
         let space = space.clone();
         blocking(move || {
-            for (facts, of) in facts {
+            for (mut facts, of) in facts {
+                if let Some(facts) =
+                    facts.take_if(|_| space.subjects().declared().arguments(&of).is_none())
+                {
+                    self.kb.share(facts);
+                    continue;
+                }
                 let all = facts.iter().flat_map(|it| it.facts_after(None));
                 let open = all.filter_map(|(order, Fact { bytes, .. })| {
-                    let bytes = space.subjects().open_term(bytes).of(bytes)?;
+                    let bytes = space.subjects().open_term(&bytes).of(&bytes)?;
                     Some((order, Fact { id: Position::default(), bytes }))
                 });
                 self.kb.insert_all(&of, open.collect());

@@ -47,7 +47,8 @@ pub(crate) async fn load(
         // It has the files that the main engine has read, which has declared all that is in them.
         let name = partition_name(&handle.definition.name, n);
         let role = Role::Agent { name, epoch, first: false };
-        let start = start_at_present(context, &handle.definition, &handle.space, role).await?;
+        let (start, _base) =
+            start_at_present(context, &handle.definition, &handle.space, role).await?;
         let (files, program) = handle.side_engines.accepted_program().unwrap_or_default();
         let start = Start { files: files.to_vec(), ..start };
         let (engine, loaded) = load_once(context, handle, start, program, None).await?;

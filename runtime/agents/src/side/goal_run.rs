@@ -1,5 +1,6 @@
 //! Runs one goal in a side engine.
 
+use super::held::Held;
 use super::outcome::{committed_before, confirmed};
 use super::{kept, unavailable};
 use crate::context::{AgentHandle, Context};
@@ -35,6 +36,8 @@ pub(super) struct GoalRun<'a> {
     events: &'a mpsc::Sender<SideEvent>,
     /// Receives whether it is within a goal of `once_outside/2`.
     pub(super) calls_outside: Option<&'a watch::Sender<bool>>,
+    /// What it has proposed and wants done, if that is left to the caller.
+    pub(super) held: Option<Held>,
     /// How many subjects were forgotten before its run.
     destroyed: u64,
     /// Whether another engine may solve the goal from the start: it has neither answered nor written.
@@ -91,6 +94,7 @@ impl<'a> GoalRun<'a> {
             goal,
             events,
             calls_outside: None,
+            held: None,
             destroyed: agent.space.subjects().destroyed(),
             is_repeatable,
             committed: None,
@@ -197,7 +201,14 @@ impl<'a> GoalRun<'a> {
         let is_call = matches!(self.goal.kind, GoalKind::Call);
         let mut is_reusable = true;
         loop {
-            let frame = engine.receive().await?;
+            let mut frame = engine.receive().await?;
+            if let Some(held) = &mut self.held {
+                frame = match held.filter(engine, frame).await? {
+                    Some(frame) => frame,
+                    None if held.is_unfit => return Ok(false),
+                    None => continue,
+                };
+            }
             if self.goal.is_read_only && reaches_outside(&frame) {
                 let text = match self.refuse_rebuild() {
                     Some(_) => rebuild_calls::WHY,

@@ -26,7 +26,7 @@ use tokio::time::sleep;
 const GATHER_TIME: Duration = Duration::from_millis(1);
 
 /// Whether a goal can be committed together with others.
-fn can_join(goal: &Goal) -> bool {
+pub(super) fn can_join(goal: &Goal) -> bool {
     matches!(goal.kind, GoalKind::Transact)
         && goal.step.is_none()
         && goal.limit != Some(0)

@@ -4,8 +4,10 @@
 mod catch_up;
 mod goal_run;
 mod group;
+mod held;
 mod kept;
 mod outcome;
+mod pipelined;
 pub(crate) mod turn;
 mod unavailable;
 
@@ -117,6 +119,9 @@ async fn solve_in_side_engine(
     }
     let (agent, is_behind) = &catch_up::wait(agent, context, goal.at_least).await;
     goal.agent_behind.store(*is_behind, Ordering::Relaxed);
+    if pipelined::transact(agent, context, goal, events).await? {
+        return Ok(());
+    }
     if let Some(told) = group::transact(agent, context, goal, label).await {
         for event in told {
             drop(events.send(event).await);

@@ -62,6 +62,10 @@ impl View for Task {
         self.engine.as_ref().map_or(0, |engine| engine.version)
     }
 
+    fn slow_commit(&self) -> Option<std::time::Duration> {
+        self.handle.space.slow_commit()
+    }
+
     fn is_far_back(&self, index: u64) -> bool {
         self.handle.space.feed().is_ageing(index)
     }

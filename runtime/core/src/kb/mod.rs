@@ -287,8 +287,9 @@ impl Kb {
         }
     }
 
-    /// Gives a [replica](Kb::replica) a predicate of another knowledge base. They share its tables.
+    /// Adds a predicate of another knowledge base. They share its tables.
     pub fn share(&mut self, mut predicate: Predicate) {
+        self.is_undigested = true;
         predicate.build_indexes();
         self.predicates.insert(predicate.indicator.clone(), predicate);
     }

@@ -7,7 +7,7 @@ use bytes::Bytes;
 use std::collections::BTreeMap;
 
 /// The maximum number of keys of one predicate. Beyond it, the key of the whole predicate replaces them.
-pub const MAX_KEYS_READ: usize = 1024;
+pub const MAX_KEYS_READ: usize = 8192;
 /// The maximum number of keys of all predicates. Beyond it, the key of each whole predicate replaces them. The reads
 /// must fit into a command with the writes.
 pub const MAX_KEYS_READ_IN_ALL: usize = 1 << 16;
