@@ -137,6 +137,7 @@ impl<C: Clone> Agent<C> {
         if is_edited {
             // Events that killed the old program may be harmless for the new one.
             self.queue.suspects.iter_mut().for_each(|suspect| suspect.deaths = 0);
+            self.queue.scan.suspect = None;
         }
         if is_edited && self.program.letters && !self.tenure.is_partition() {
             self.set_letters_first(LettersFirst::Due);

@@ -40,6 +40,8 @@ impl Queue {
 
     /// Drops what waits of the log, and has it read from a position.
     pub(crate) fn go_to(&mut self, from: Position) {
+        let first = self.suspects.iter().find_map(|item| Some((item.position?.0, item.deaths)));
+        self.scan.suspect = first.or(self.scan.suspect);
         self.drop_taken(|item| item.position.is_some());
         self.scan.go_to(from);
     }

@@ -39,6 +39,8 @@ pub(crate) struct Scan {
     pub(crate) last: Option<u64>,
     /// The first position that was not read yet.
     next: Position,
+    /// The first suspect among what is read again, and the engines that have died on it.
+    pub(crate) suspect: Option<(Position, u32)>,
     pub(super) ready: VecDeque<Item>,
     /// What the waiting triggers and the last batch were selected from, each with its last index.
     reads: VecDeque<(Vec<Arc<Change>>, u64)>,
@@ -88,6 +90,13 @@ impl Scan {
             self.ready.iter().take_while(is_wanted).map(|item| &item.trigger),
             self.window.len(),
         );
+        if let Some(first) = self.ready.front_mut().filter(|_| len > 0)
+            && let Some((_, deaths)) =
+                self.suspect.take_if(|(at, _)| first.position.is_some_and(|it| it.0 == *at))
+        {
+            first.deaths = deaths;
+            return self.ready.drain(..1).collect();
+        }
         self.ready.drain(..len).collect()
     }
 
