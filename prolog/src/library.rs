@@ -18,7 +18,7 @@ macro_rules! module {
 macro_rules! synod {
     ($($own:tt)+) => {
         text!(
-            "synod": "module" "declarations" "exports" "transactions" "ranges" "invariants" "outside" "events" "replies"
+            "synod": "module" "declarations" "exports" "transactions" "ranges" "invariants" "migrations" "outside" "events" "replies"
                 "remote" "udp" "timers" "schedules" "dates" "activities" "http" "json" "places" "networks" "groups" "blobs";
             $($own)+
         )

@@ -69,6 +69,7 @@ mod members;
 mod mesh;
 #[cfg(all(feature = "mesh", feature = "tunnels"))]
 mod mesh_hazards;
+mod migrations;
 mod min_index;
 #[cfg(feature = "tunnels")]
 mod mirrored;

@@ -35,13 +35,13 @@ is_dynamic(Name, Arity) :-
     directive(_, _, _, dynamic(PIs)),
     pi_of(PIs, Name/Arity).
 
-% For a program with an invariant/2 of its own, that directive is a goal.
-declares_invariants :-
+% For a program with such a predicate of its own, the directive is a goal.
+is_declaration(PI) :-
     uses_synod,
-    \+ seen(_, invariant/2),
+    \+ seen(_, PI),
     \+ (   member(Directive, [dynamic(PIs), replicated(PIs), use_module(remote(_), PIs)]),
            directive(_, _, _, Directive),
-           pi_of(PIs, invariant/2)
+           pi_of(PIs, PI)
        ).
 
 pi_of(PIs, PI) :-

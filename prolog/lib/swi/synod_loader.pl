@@ -96,6 +96,9 @@ declaration(exported(PIs, Options), Module, []) :-
 declaration(invariant(Name, Goal), Module, []) :-
     \+ current_predicate(Module:invariant/2),
     note(Module, invariant(Name, Goal)).
+declaration(migration(Name, From, To), Module, []) :-
+    \+ current_predicate(Module:migration/3),
+    synod:declare_migration(Module, Name, From, To).
 declaration(use_module(What, PIs), Module, Clauses) :-
     nonvar(What),
     What = remote(Agent),

@@ -19,6 +19,8 @@ wire_enum! {
             partitions: u32,
             /// The clauses for the keys of events, as an encoded list.
             key_rule: Vec<u8>,
+            /// Its migrations, as encoded terms.
+            migrations: Vec<Vec<u8>>,
             /// Whether one node or each node runs an instance.
             mode: Mode,
             /// Whether the log records all that the agent handles and sends.

@@ -133,6 +133,7 @@ fn samples() -> (Vec<ToEngine>, Vec<FromEngine>) {
             invariants: Vec::new(),
             partitions: 2,
             key_rule: vec![0x80],
+            migrations: Vec::new(),
             mode: Mode::Each,
             records: true,
             letters: false,

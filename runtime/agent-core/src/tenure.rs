@@ -6,6 +6,7 @@ use synod_core::command::{
     Claim, Command, Declaration, Layout, Letter, Mode, Origin, Record, Transaction, split_name,
 };
 use synod_core::kb::Position;
+use synod_core::migration::Migration;
 use synod_prolog::frame::SourceFile;
 
 /// What decisions depend on of a program.
@@ -23,6 +24,8 @@ pub struct Program {
     pub declared: Vec<Declaration>,
     /// Its invariants, which the driver declares with a claim.
     pub invariants: Arc<[Vec<u8>]>,
+    /// Its migrations, which the driver applies before a claim.
+    pub migrations: Vec<Migration>,
     /// Whether the log is to record all that it handles and sends.
     pub records: bool,
     /// Whether an event becomes a letter if its handler throws or fails.
@@ -39,6 +42,7 @@ impl Program {
         (self.hash, self.mode, &self.declared) == (claimed.hash, claimed.mode, &claimed.declared)
             && self.invariants == claimed.invariants
             && self.layout == claimed.layout
+            && self.migrations == claimed.migrations
     }
 }
 

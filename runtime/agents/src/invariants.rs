@@ -6,7 +6,7 @@ use bytes::Bytes;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 use synod_api::{Code, ErrorBody, InvariantInfo, error};
-use synod_core::command::{Draft, MAX_RESERVED_KEYS, Op, Wanted};
+use synod_core::command::{Draft, Exchange, MAX_RESERVED_KEYS, Op, Wanted};
 use synod_core::invariant::{Definition, declares, is_of, owner, predicate, stored};
 use synod_core::kb::{End, Fact, Indicator, Kb, Predicate, key};
 use synod_core::level::Level;
@@ -131,6 +131,20 @@ pub(crate) async fn catch_up(space: &Space) -> Result<(), ErrorBody> {
     Ok(())
 }
 
+/// Waits until this node has the newest state, and the space the level that a feature needs.
+pub(crate) async fn second_level(space: &Space, feature: &str) -> Result<(), ErrorBody> {
+    catch_up(space).await?;
+    let raised = timeout(LEVEL_TIMEOUT, async {
+        while space.level() < Level::SECOND {
+            sleep(LEVEL_INTERVAL).await;
+        }
+    });
+    let text = format!(
+        "{feature} need feature level 2: upgrade all members of the space, see `synod space members`"
+    );
+    raised.await.map_err(|_| error(Code::Refused, text))
+}
+
 fn asserts(facts: &[Bytes]) -> Vec<Op> {
     facts.iter().map(|fact| Op::Assert { end: End::Last, fact: fact.clone() }).collect()
 }
@@ -159,26 +173,31 @@ pub(crate) fn busy() -> ErrorBody {
 pub(crate) struct Check<'a> {
     space: &'a Space,
     reserved: Option<Reserved>,
+    reserves: bool,
 }
 
 impl<'a> Check<'a> {
     pub(crate) fn new(space: &'a Space) -> Self {
-        Self { space, reserved: None }
+        Self { space, reserved: None, reserves: true }
+    }
+
+    /// For a caller with a reservation. A second one would wait for the writers that wait for the first.
+    pub(crate) fn within_reservation(space: &'a Space) -> Self {
+        Self { reserves: false, ..Self::new(space) }
     }
 
     /// Checks the facts as they are after an exchange, which gives the agent these invariants. `None` if none is concerned.
     pub(crate) async fn of_exchange(
         &mut self,
-        agent: &str,
+        exchange: &Exchange,
         own: &[Bytes],
-        pairs: &[(Indicator, Indicator)],
     ) -> Result<Option<Draft>, ErrorBody> {
-        let places: BTreeMap<_, _> = pairs.iter().cloned().collect();
+        let places: BTreeMap<_, _> = exchange.predicates.iter().cloned().collect();
         let is_concerned = |it: Definition| it.predicates.iter().any(|of| places.contains_key(of));
         for _ in 0..MAX_ATTEMPTS {
             let (known, _) = all(self.space).await?;
             let (old, mut new): (Vec<_>, Vec<_>) =
-                known.values().cloned().partition(|it| owner(it) == agent);
+                known.values().cloned().partition(|it| exchange.replaces(owner(it)));
             new.retain(|it| Definition::of(it).is_some_and(is_concerned));
             new.extend_from_slice(own);
             if old.is_empty() && new.is_empty() {
@@ -233,15 +252,10 @@ impl<'a> Check<'a> {
             let reads = reads.iter().copied().take(MAX_RESERVED_KEYS).collect();
             reserved.wait_for_turn(&Wanted { reads, ..Wanted::default() }).await;
         }
-        catch_up(space).await?;
-        let raised = timeout(LEVEL_TIMEOUT, async {
-            while space.level() < Level::SECOND {
-                sleep(LEVEL_INTERVAL).await;
-            }
-        });
-        let text = "invariants need feature level 2: upgrade all members of the space, see `synod space members`";
-        raised.await.map_err(|_| error(Code::Refused, text))?;
-        self.reserved = self.reserved.take().or_else(|| space.reservation());
+        second_level(space, "invariants").await?;
+        if self.reserves {
+            self.reserved = self.reserved.take().or_else(|| space.reservation());
+        }
         Ok(())
     }
 }

@@ -22,6 +22,7 @@ mod lifecycle;
 mod live;
 mod load;
 mod log;
+mod migrate;
 mod offline;
 mod peers;
 mod program;

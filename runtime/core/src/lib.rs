@@ -13,6 +13,7 @@ pub mod kb;
 pub mod level;
 pub mod log;
 pub mod member;
+pub mod migration;
 pub mod module_text;
 pub mod order;
 pub mod plain_text;

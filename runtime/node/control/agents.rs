@@ -52,7 +52,15 @@ async fn run(
         let why = "options: rebuild is for the node to set: POST /v1/agents/{name}/rebuild";
         return Err(ApiError::new(Code::BadRequest, why));
     }
-    Ok(Json(run_agent(&node.spaces, &node.agents, request).await?))
+    to_its_end(async move { run_agent(&node.spaces, &node.agents, request).await }).await
+}
+
+/// Goes on with a start whose client does not wait, as for a long migration. The agent would stay half started.
+async fn to_its_end<T: Send + 'static>(
+    start: impl Future<Output = Result<T, synod_api::ErrorBody>> + Send + 'static,
+) -> Reply<T> {
+    let ended = tokio::spawn(start).await;
+    Ok(Json(ended.map_err(|e| ApiError::new(Code::Internal, e.to_string()))??))
 }
 
 async fn agents(State(node): State<Node>, by: By) -> Json<Vec<AgentInfo>> {
@@ -65,7 +73,7 @@ async fn stop_agent(State(node): State<Node>, AgentName(name): AgentName) -> Rep
 }
 
 async fn restart_agent(State(node): State<Node>, AgentName(name): AgentName) -> Reply<Reloaded> {
-    Ok(Json(node.agents.restart(&name).await?))
+    to_its_end(async move { node.agents.restart(&name).await }).await
 }
 
 async fn reload_agent(State(node): State<Node>, AgentName(name): AgentName) -> Reply<Reloaded> {

@@ -95,8 +95,9 @@ declaration(exported, 1).
 declaration(exported, 2).
 declaration(dynamic, 1).
 declaration(initialization, 1).
-declaration(invariant, 2) :- synod_program:declares_invariants.
+declaration(invariant, 2) :- synod_program:is_declaration(invariant/2).
 declaration(meta_predicate, 1).
+declaration(migration, 3) :- synod_program:is_declaration(migration/3).
 declaration(module, 2).
 declaration(multifile, 1).
 declaration(non_counted_backtracking, 1).

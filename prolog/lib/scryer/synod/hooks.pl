@@ -16,9 +16,14 @@ user:term_expansion((:- exported(PIs)), Terms) :-
 user:term_expansion((:- exported(PIs, Options)), Terms) :-
     synod:declaration(synod:declare_exported(PIs, Options), Terms).
 user:term_expansion((:- invariant(Name, Goal)), Terms) :-
-    synod_program:declares_invariants,
+    synod_program:is_declaration(invariant/2),
     \+ ( synod_calls:expanded(term, Own), synod_terms:subsumes((:- invariant(_, _)), Own) ),
     synod:declaration(synod_clauses:send_invariant(Name, Goal), Terms).
+user:term_expansion((:- migration(Name, From, To)), Terms) :-
+    synod_program:is_declaration(migration/3),
+    \+ ( synod_calls:expanded(term, Own), synod_terms:subsumes((:- migration(_, _, _)), Own) ),
+    loader:load_context(Module),
+    synod:declaration(synod:declare_migration(Module, Name, From, To), Terms).
 user:term_expansion((:- agent(Mode)), Terms) :-
     synod:declaration(synod:declare_agent(Mode), Terms),
     (   ground(Mode), synod:has_partitions(Mode) -> synod_clauses:send_key_rule

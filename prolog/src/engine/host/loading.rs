@@ -10,12 +10,13 @@ use crate::engine::{exit, sandbox};
 use crate::frame::{
     Ask, Declaration, Export, FromEngine, MAX_FRAME, Mode, Problem, Role, Severity, SourceFile,
 };
-use crate::terms::arguments::{arity_of, chars, keys_of};
-use crate::terms::errors::Ball;
+use crate::terms::arguments::{arity_of, chars, encoded, keys_of};
+use crate::terms::errors::{self, Ball};
 use std::collections::BTreeMap;
 use std::io::Write;
 use std::path::Path;
 use synod_core::kb::Indicator;
+use synod_core::migration::{MAX_MIGRATIONS, Migration};
 use synod_term::Term;
 
 /// The most problems that are reported.
@@ -49,6 +50,7 @@ pub(super) struct Loading {
     pub(super) impure: Vec<String>,
     /// The facts and events whose arguments name subjects.
     subjects: Vec<Declaration>,
+    migrations: Vec<(Migration, Vec<u8>)>,
     problems: Vec<Problem>,
     /// The files that have been read, for the agent's engines for goals.
     pub(super) files: Vec<SourceFile>,
@@ -203,6 +205,23 @@ impl Host {
         Ok(())
     }
 
+    /// Declares a migration. A loader may meet the same directive twice.
+    pub(super) fn declare_migration(&mut self, term: &Term) -> Result<(), Ball> {
+        let (encoded, all) = (encoded(term)?.to_vec(), &mut self.loading.migrations);
+        let is_own = |it: &Migration| !it.predicates().any(|of| of.name.starts_with('$'));
+        let new = Migration::of(&encoded).filter(is_own);
+        let new = new.ok_or_else(|| errors::domain("migration", term.clone()))?;
+        match all.iter().find(|(it, _)| it.is(&new)) {
+            Some((known, _)) if *known == new => {}
+            Some(_) => {
+                return Err(errors::permission("redefine", "migration", Term::atom(new.name)));
+            }
+            None if all.len() >= MAX_MIGRATIONS => return Err(errors::resource("migrations")),
+            None => all.push((new, encoded)),
+        }
+        Ok(())
+    }
+
     /// Fills the replica anew, for all predicates that are declared so far.
     pub(crate) fn fetch_facts(&mut self) -> Result<(), Ball> {
         let predicates = self.facts.replica.wanted();
@@ -262,6 +281,7 @@ impl Host {
             invariants: self.facts.invariants.own.iter().map(|it| it.to_vec()).collect(),
             partitions,
             key_rule,
+            migrations: self.loading.migrations.drain(..).map(|(_, encoded)| encoded).collect(),
             mode: if self.loading.is_each { Mode::Each } else { Mode::One },
             records: self.loading.records,
             letters: self.loading.letters,

@@ -167,6 +167,7 @@ impl Host {
             }
 
             ("declare", [name, arity, keys]) => self.declare(predicate(name, arity)?, keys)?,
+            ("migration", [it]) => self.declare_migration(it)?,
             ("wants", [name, arity]) => {
                 self.facts.replica.declare(predicate(name, arity)?, Vec::new());
             }

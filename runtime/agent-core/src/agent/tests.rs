@@ -74,6 +74,7 @@ impl Driver {
     fn at_event() -> Self {
         let program = Program {
             invariants: [].into(),
+            migrations: Vec::new(),
             hash: [0; 32],
             files: Arc::default(),
             mode: Mode::One,

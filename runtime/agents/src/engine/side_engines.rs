@@ -5,7 +5,7 @@ use super::Engine;
 use crate::goal::group_member::Groups;
 use crate::goal::pipeline::Pipeline;
 use crate::goal::together::Together;
-use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize};
+use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use synod_net::Rights;
@@ -24,6 +24,8 @@ pub(crate) struct SideEngines {
     pub(crate) replacements: AtomicU64,
     /// The program that the agent runs, or stands by with.
     accepted: Mutex<Option<Accepted>>,
+    /// Whether the facts are being migrated for the next one.
+    pub(crate) is_migrating: AtomicBool,
     /// Whether a task ends those that wait for too long.
     pub(crate) is_watched: AtomicBool,
     /// Engines that solve a goal.
@@ -53,6 +55,7 @@ impl Default for SideEngines {
             warm: Mutex::default(),
             replacements: AtomicU64::new(0),
             accepted: Mutex::default(),
+            is_migrating: AtomicBool::new(false),
             is_watched: AtomicBool::new(false),
             working: AtomicUsize::new(0),
             starting: AtomicUsize::new(0),
@@ -80,6 +83,7 @@ impl SideEngines {
     pub(crate) fn set_accepted(&self, files: &Arc<[SourceFile]>, hash: [u8; 32]) {
         *self.accepted.lock().unwrap_or_else(PoisonError::into_inner) =
             Some((Arc::clone(files), hash));
+        self.is_migrating.store(false, Ordering::Relaxed);
     }
 
     pub(crate) fn note_progress(&self) {

@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use synod_api::REBUILD_SUFFIX;
 use synod_core::kb::Position;
+use synod_core::migration::Migration;
 use synod_term::Term;
 
 /// Why a call is refused.
@@ -20,6 +21,8 @@ pub(crate) struct Doubts {
     pub(crate) impure: Vec<String>,
     /// The invariants of its program, which its facts have to keep at the exchange.
     pub(crate) invariants: Vec<Vec<u8>>,
+    /// The migrations of its program, which its facts do not need.
+    pub(crate) migrations: Vec<Migration>,
     /// The agents to which calls were refused.
     pub(crate) refused: BTreeSet<String>,
     /// The shared predicates to which writes were held back.

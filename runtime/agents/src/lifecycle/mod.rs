@@ -178,6 +178,9 @@ impl Agents {
                 reloaded.warnings.extend(self.warn_of_standbys(name, &file, &agent.space));
             }
             return result.map_err(|e| {
+                if matches!(e.code, Code::Unknown | Code::Stopped) {
+                    return e;
+                }
                 let message = format!("{}; the program from before goes on", e.message);
                 ErrorBody { message, ..e }
             });

@@ -1,6 +1,7 @@
 //! Starts an engine and waits until it has loaded its program.
 
 pub(crate) mod beginning;
+mod fit;
 pub(crate) mod subjects;
 
 use crate::ask;
@@ -11,7 +12,8 @@ use crate::goal::frames::problems;
 use crate::program::alias::alias;
 use crate::program::choice::{engine_in, identity, installation_for, overruled};
 use crate::program::definition::{COPY_AFTER, Definition};
-use crate::program::{LoadError, Loaded, program_text, with_printed};
+use crate::program::shapes::{self, Shapes};
+use crate::program::{LoadError, Loaded, program_text, warning, with_printed};
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
@@ -19,6 +21,7 @@ use subjects::{sealed_of, subjects_of};
 use synod_api::Letters;
 use synod_core::command::{Declaration, Layout, Mode, partition_name};
 use synod_core::kb::Indicator;
+use synod_core::migration::Migration;
 use synod_prolog::frame::{self, FromEngine, Limits, Outcome, Role, Sandbox, SourceFile, Start};
 use synod_space::Space;
 use tokio::time::{sleep, timeout};
@@ -52,6 +55,7 @@ pub(crate) async fn load(
         let (files, program) = handle.side_engines.accepted_program().unwrap_or_default();
         let start = Start { files: files.to_vec(), ..start };
         let (engine, loaded) = load_once(context, handle, start, program, None).await?;
+        check_shapes(handle, &loaded).await?;
         return Ok((engine, Loaded { files, ..loaded }));
     }
     loop {
@@ -61,10 +65,22 @@ pub(crate) async fn load(
                 "agent/1 declares another mode now: stop the agent, and run it again".to_owned(),
             ));
         }
+        // A standby is checked when it claims the agent.
+        if epoch > 0 {
+            check_shapes(handle, &loaded).await?;
+        }
         if !declare_subjects_of(context, handle, &loaded).await? {
             return Ok((engine, loaded));
         }
     }
+}
+
+/// Refuses a program that its migrations cannot make fit the facts.
+pub(crate) async fn check_shapes(handle: &AgentHandle, loaded: &Loaded) -> Result<(), LoadError> {
+    if handle.definition.has_shapes() {
+        shapes::due(&handle.space, loaded).await.map_err(|why| LoadError::Migration(why.into()))?;
+    }
+    Ok(())
 }
 
 /// Declares the subjects of a program. That is for good, so whatever may refuse the program comes first. Returns whether
@@ -93,6 +109,14 @@ pub(crate) async fn load_agent(
             // An agent that starts with the node runs as soon as the disk has room.
             Err(LoadError::NoBase(_)) if has_autostart && !context.is_stopping() => {
                 sleep(BASE_RETRY_INTERVAL).await;
+            }
+            Ok((engine, mut loaded)) if handle.definition.has_shapes() => {
+                let (shapes, name) = (Shapes::of(&loaded), handle.definition.name.clone());
+                let orphans =
+                    handle.space.read_state(move |state| shapes.orphans(state, &name)).await;
+                let file = handle.definition.program.display().to_string();
+                loaded.warnings.extend(orphans.into_iter().flatten().map(|it| warning(&file, it)));
+                return Ok((engine, loaded));
             }
             loaded => return loaded,
         }
@@ -134,8 +158,41 @@ pub(crate) async fn load_as(
     }
 }
 
+/// Starts another engine with a program that was loaded before, whatever its files contain by now.
+pub(crate) async fn load_again(
+    context: &Arc<Context>,
+    handle: &AgentHandle,
+    role: Role,
+    loaded: &Loaded,
+) -> Result<Engine, LoadError> {
+    let mut attempts = 0;
+    loop {
+        attempts += 1;
+        let (start, _base) =
+            start_at_present(context, &handle.definition, &handle.space, role.clone()).await?;
+        let start = Start { files: loaded.files.to_vec(), ..start };
+        match load_once(context, handle, start, loaded.program, None).await {
+            Err(LoadFailure::Behind) if attempts < MAX_ATTEMPTS => {}
+            again => return Ok(again?.0),
+        }
+    }
+}
+
 /// Starts an engine for goals.
 pub(crate) async fn load_side(
+    context: &Arc<Context>,
+    handle: &AgentHandle,
+) -> Result<(Engine, Loaded), LoadError> {
+    loop {
+        let accepted = handle.side_engines.accepted();
+        let (engine, loaded) = load_any_side(context, handle).await?;
+        if fit::for_goals(handle, &loaded, accepted).await? {
+            return Ok((engine, loaded));
+        }
+    }
+}
+
+async fn load_any_side(
     context: &Arc<Context>,
     handle: &AgentHandle,
 ) -> Result<(Engine, Loaded), LoadError> {
@@ -229,6 +286,7 @@ async fn load_once(
                     invariants,
                     partitions,
                     key_rule,
+                    migrations,
                     mode,
                     records,
                     letters,
@@ -257,6 +315,7 @@ async fn load_once(
                         layout,
                         declared,
                         invariants: invariants.into(),
+                        migrations: migrations.iter().filter_map(|it| Migration::of(it)).collect(),
                         mode,
                         records,
                         letters,

@@ -44,3 +44,10 @@ pub(crate) fn too_long(name: &str) -> String {
         name.len()
     )
 }
+
+impl Definition {
+    /// Whether its program migrates facts, and has to fit them. A toplevel takes them as they are, and a rebuild makes its own.
+    pub(crate) fn has_shapes(&self) -> bool {
+        !self.options.toplevel && self.options.rebuild.is_none()
+    }
+}

@@ -6,6 +6,7 @@ pub(crate) mod definition;
 pub(crate) mod modules;
 pub(crate) mod rebuilder;
 pub(crate) mod rebuilt;
+pub(crate) mod shapes;
 pub mod sources;
 pub mod versions;
 
@@ -16,6 +17,7 @@ use std::time::Duration;
 use synod_agent_core::Program;
 use synod_api::{Code, ErrorBody, Problem, error};
 use synod_core::command::{Declaration, Layout, Mode};
+use synod_core::migration::Migration;
 use synod_prolog::{NoSwi, decoded_source, frame};
 use synod_space::NotProposed;
 
@@ -28,6 +30,7 @@ pub(crate) struct Loaded {
     pub(crate) declared: Vec<Declaration>,
     /// As encoded facts without an owner.
     pub(crate) invariants: Arc<[Vec<u8>]>,
+    pub(crate) migrations: Vec<Migration>,
     pub(crate) mode: Mode,
     /// Its partitions, without the hash of its files.
     pub(crate) layout: Layout,
@@ -74,6 +77,7 @@ impl Loaded {
             layout,
             declared,
             invariants,
+            migrations: self.migrations.clone(),
             records,
             letters,
             events,
@@ -149,6 +153,9 @@ pub(crate) enum LoadError {
     /// Its invariants cannot be declared.
     #[error("{}", .0.message)]
     Invariants(Box<ErrorBody>),
+    /// It does not fit the facts, and they cannot be migrated.
+    #[error("{}", .0.message)]
+    Migration(Box<ErrorBody>),
     /// There is no quorum that could accept the claim.
     #[error("the agent cannot be claimed: {}", NotProposed::NoQuorum)]
     NoQuorum,
@@ -171,7 +178,7 @@ impl LoadError {
             | Self::Died(_)
             | Self::TooSlow(_) => (Code::Engine, Vec::new()),
             Self::Changing(_) => (Code::Program, Vec::new()),
-            Self::Invariants(why) => return (**why).clone(),
+            Self::Invariants(why) | Self::Migration(why) => return (**why).clone(),
             Self::Name(_) => (Code::Name, Vec::new()),
             Self::NotClaimed(_) => (Code::NotClaimed, Vec::new()),
             Self::NoQuorum => (Code::NoQuorum, Vec::new()),

@@ -12,6 +12,7 @@ use synod_api::json::text_of;
 use synod_api::{ErrorBody, FactsDifference, REBUILD_SUFFIX};
 use synod_core::apply::State;
 use synod_core::kb::Indicator;
+use synod_core::migration::MARKS;
 use synod_core::subject::{FORGOTTEN, KeyRing, Opened};
 use synod_space::Space;
 use synod_term::shape;
@@ -51,7 +52,8 @@ pub(super) async fn of(
     let (space, agent) = (&handle.space, &*handle.definition.name);
     let has_forgotten = space.read_state(last_forgotten).await.ok_or_else(stopping)?.is_some();
     let pairs = pairs(space, agent, shared).await?.into_iter();
-    let pairs = pairs.filter(|(known, _)| *known != rebuilt::predicate(agent));
+    let pairs = pairs
+        .filter(|(known, _)| *known != rebuilt::predicate(agent) && !known.name.starts_with(MARKS));
     let pairs: Vec<[Indicator; 2]> = pairs.map(Into::into).collect();
     let names = [agent.to_owned(), format!("{agent}{REBUILD_SUFFIX}")];
     let (moment, space) = (moment::read(space, names, pairs.clone()).await?, space.clone());

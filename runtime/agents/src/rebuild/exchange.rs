@@ -77,11 +77,16 @@ impl Exchanges {
         self.seal_alike(agent, rebuild).await?;
         let (space, node) = (&agent.space, self.context.node.clone());
         let names = [agent, rebuild].map(|handle| handle.definition.name.clone());
+        let (shared, mut migrations) =
+            (shared_by(&rebuild.definition), rebuild.status.doubts().migrations.clone());
+        migrations.retain(|it| !shared.contains(&it.from.to_string()));
+        let pairs = pairs(space, &names[0], shared).await?;
         let look = space.read_state(move |state| {
             let [old, new] = names.each_ref().map(|name| state.agents().get(name));
             let (old, new) = (old?, new?);
             let rebuilt = Rebuilt { program: hex(&new.program), node, epoch: new.epoch };
-            let ops = rebuilt.write(state, &names[0])?;
+            let mut ops = rebuilt.write(state, &names[0])?;
+            ops.extend(super::marks::write(state.kb(), &names[0], &pairs, &migrations));
             Some((old.epoch, new.epoch, Draft { version: state.index(), reads: Vec::new(), ops }))
         });
         let (old, new, draft) = look.await.flatten().ok_or_else(stopping)?;
@@ -157,7 +162,9 @@ impl Exchanges {
             }
             let (name, epoch) = (agent.0.clone(), with.1);
             let predicates = pairs(space, &name, shared_by(&begun.rebuild.0)).await?;
-            let checked = match check.of_exchange(&name, &own, &predicates).await {
+            let mut exchange =
+                Exchange { agent: agent.clone(), with: with.clone(), predicates, checked: None };
+            exchange.checked = match check.of_exchange(&exchange, &own).await {
                 Ok(checked) => checked,
                 Err(why) if matches!(why.code, Code::Refused | Code::Busy) => {
                     return refused(space, name, epoch, why).await;
@@ -169,8 +176,6 @@ impl Exchanges {
                     continue;
                 }
             };
-            let exchange =
-                Exchange { agent: agent.clone(), with: with.clone(), predicates, checked };
             match space.commit(&Command::Exchange(exchange)).await {
                 Some(Ended::Applied(Outcome::Committed(_))) => return Ok(Ok(())),
                 Some(Ended::Applied(Outcome::Refused(_, why))) => {

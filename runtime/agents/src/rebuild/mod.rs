@@ -13,6 +13,7 @@ mod exchange;
 mod history;
 mod letters;
 mod loaded_files;
+mod marks;
 mod moment;
 mod nodes;
 mod predicates;

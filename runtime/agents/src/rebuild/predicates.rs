@@ -8,6 +8,7 @@ use std::collections::BTreeSet;
 use synod_api::{ErrorBody, REBUILD_SUFFIX};
 use synod_core::apply::State;
 use synod_core::kb::Indicator;
+use synod_core::migration;
 use synod_core::spellings::MARK;
 use synod_space::Space;
 
@@ -69,7 +70,10 @@ pub(super) async fn pairs(
         });
         let of_agent = declared(state, &agent).into_iter();
         let of_agent = of_agent.filter(|known| !shared.contains(&known.to_string()));
-        let all: BTreeSet<Indicator> = of_rebuild.chain(of_agent.cloned()).collect();
+        let mut all: BTreeSet<Indicator> = of_rebuild.chain(of_agent.cloned()).collect();
+        let marks =
+            all.iter().map(migration::marks).filter(|of| state.kb().predicate(of).is_some());
+        all.extend(marks.collect::<Vec<_>>());
         let pair = |known: Indicator| {
             let stored = Indicator::new(&format!("{prefix}{}", known.name), known.arity);
             (known, stored)

@@ -84,10 +84,7 @@ impl<'a> GoalRun<'a> {
         goal: &'a Goal,
         events: &'a mpsc::Sender<SideEvent>,
     ) -> Self {
-        let is_repeatable = matches!(
-            goal.kind,
-            GoalKind::Call | GoalKind::Query | GoalKind::Live | GoalKind::Why { .. }
-        );
+        let is_repeatable = !matches!(goal.kind, GoalKind::Trace { .. });
         Self {
             agent,
             context,

@@ -105,7 +105,6 @@ impl AgentHandle {
             // An engine may have ended while it waited.
             let is_fresh = |since: &Instant| is_toplevel || since.elapsed() < WARM_TIMEOUT;
             warm.retain(|(engine, since)| {
-                // A transaction would fail in one that is behind: it is not solved again.
                 let is_current = !engine.has_old_subjects() && !engine.is_behind();
                 is_fresh(since) && !engine.has_ended() && is_current
             });

@@ -7,6 +7,7 @@ mod notes;
 mod partitions;
 mod questions;
 mod start;
+mod unmigrated;
 mod view;
 
 pub(crate) use notes::HALTED;
@@ -50,6 +51,7 @@ struct Task {
     warnings: Vec<Problem>,
     loading: Option<oneshot::Receiver<Result<(Engine, Loaded), LoadError>>>,
     fresh: Option<(Engine, Loaded)>,
+    unmigrated: Option<unmigrated::Unmigrated>,
     log_end: Option<oneshot::Receiver<(Time, u64)>>,
     reader: questions::Reader,
     watches: effects::Watches,
@@ -120,10 +122,17 @@ impl Task {
                 let (context, handle) = (Arc::clone(&self.context), self.handle.clone());
                 let (mode, known) =
                     (self.loaded.mode, (!is_requested).then_some(self.loaded.program));
+                let refused = self.unmigrated.as_ref().filter(|_| !is_requested);
+                let refused = refused.map(|it| (it.program, self.loaded.clone()));
                 let (reply, loading) = oneshot::channel();
                 // If there is no receiver, the engine is dropped, which ends its process.
                 tokio::spawn(async move {
-                    drop(reply.send(load(&context, &handle, epoch, mode, known).await));
+                    drop(reply.send(
+                        match unmigrated::renew(&context, &handle, epoch, refused).await {
+                            Some(renewed) => Ok(renewed),
+                            None => load(&context, &handle, epoch, mode, known).await,
+                        },
+                    ));
                 });
                 (self.loading, self.fresh) = (Some(loading), None);
             }
@@ -198,6 +207,7 @@ impl Task {
         self.handle.status.set_events(self.loaded.events.clone());
         self.handle.status.doubts().impure.clone_from(&self.loaded.impure);
         self.handle.status.doubts().invariants = self.loaded.invariants.to_vec();
+        self.handle.status.doubts().migrations.clone_from(&self.loaded.migrations);
         self.handle
             .status
             .has_spellings

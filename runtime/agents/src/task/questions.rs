@@ -1,23 +1,25 @@
 //! Answers an agent's questions from its space.
 
 use super::Task;
+use super::unmigrated::Unmigrated;
 use crate::agent::request::Client;
-use crate::context::AgentHandle;
-use crate::invariants;
-use crate::load::hash_of;
-use crate::program::LoadError;
+use crate::context::{AgentHandle, Context};
+use crate::load::{check_shapes, hash_of};
 use crate::program::rebuilt::is_outdated;
+use crate::program::{LoadError, Loaded};
+use crate::{invariants, migrate};
 use bytes::Bytes;
 use std::sync::Arc;
 use std::time::Duration;
 use synod_agent_core::{Agent, Answer, Input, Question, Standing, Unread, Verdict, letters_of};
+use synod_api::{Code, ErrorBody, error};
 use synod_core::apply::{Change, Outcome};
 use synod_core::command::{Claim, Command, Draft};
 use synod_core::kb::Position;
 use synod_prolog::frame;
 use synod_space::{Ended, History, NotProposed, Space, Unavailable};
 use synod_store::past::PastError;
-use tokio::time::{sleep, timeout};
+use tokio::time::{Instant, sleep, timeout};
 
 /// How long a commit may take when the agent or the node ends.
 const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(2);
@@ -25,6 +27,8 @@ const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(2);
 const REQUEST_INTERVAL: Duration = Duration::from_millis(100);
 /// Changes read from the log's files at a time.
 const MAX_HISTORY_CHANGES: usize = 4096;
+/// No further one is read after so many writes and events. Those of a migration would fill the memory.
+const MAX_HISTORY_EFFECTS: usize = 1 << 16;
 /// Bytes of changes taken from the feed at a time.
 const MAX_FEED_BYTES: usize = 4 << 20;
 
@@ -58,10 +62,43 @@ impl Task {
                 Answer::Claim(claim(space, it).await.map_err(|e| (e.body(), false)))
             }
             Question::Claim(it) => {
-                let fresh = self.fresh.as_ref().map(|(_, loaded)| loaded);
-                let loaded = fresh.filter(|of| of.program == it.program).unwrap_or(&self.loaded);
-                let claimed = claim_with(&self.handle, it, &loaded.invariants).await;
-                Answer::Claim(claimed.map_err(|e| (e.body(), space.why_disk_is_low().is_some())))
+                let claimed = self.claim(agent, it).await;
+                Answer::Claim(
+                    claimed.map_err(|why| (why, self.handle.space.why_disk_is_low().is_some())),
+                )
+            }
+        }
+    }
+
+    async fn claim(
+        &mut self,
+        agent: &mut Agent<Client>,
+        it: Claim,
+    ) -> Result<(u64, Position), ErrorBody> {
+        let (program, began) = (it.program, Instant::now());
+        let fresh = self.fresh.as_ref().map(|(_, of)| of).filter(|of| of.program == program);
+        if fresh.is_none()
+            && let Some(why) = self.unmigrated.as_ref().and_then(|it| it.holds_back(program))
+        {
+            return Err(why);
+        }
+        let loaded = fresh.unwrap_or(&self.loaded).clone();
+        let (context, handle) = (Arc::clone(&self.context), self.handle.clone());
+        let claimed = claim_with(&context, &handle, it, &loaded, self.ending(agent)).await;
+        self.unmigrated.take_if(|it| it.program == program);
+        if let Err(LoadError::Migration(why)) = &claimed {
+            self.unmigrated = Some(Unmigrated::new(program, (**why).clone(), began));
+        }
+        claimed.map_err(|e| e.body())
+    }
+
+    /// Takes requests in, until one has come that waits for nothing.
+    async fn ending(&mut self, agent: &mut Agent<Client>) {
+        sleep(REQUEST_INTERVAL).await;
+        while !agent.is_ending(self) {
+            sleep(REQUEST_INTERVAL).await;
+            while let Ok((request, client)) = self.requests.try_recv() {
+                agent.handle(self.now(), self, Input::Request(request, client));
             }
         }
     }
@@ -73,15 +110,6 @@ impl Task {
         conflict: Option<Vec<u64>>,
     ) -> Result<Option<u64>, frame::Outcome> {
         let Some(mut engine) = self.engine.take() else { return Ok(None) };
-        let ending = async {
-            sleep(REQUEST_INTERVAL).await;
-            while !agent.is_ending(self) {
-                sleep(REQUEST_INTERVAL).await;
-                while let Ok((request, client)) = self.requests.try_recv() {
-                    agent.handle(self.now(), self, Input::Request(request, client));
-                }
-            }
-        };
         let contention = &mut engine.contention;
         let turn = async {
             match conflict {
@@ -95,7 +123,7 @@ impl Task {
         let instead = tokio::select! {
             biased;
             instead = turn => instead,
-            () = ending => None,
+            () = self.ending(agent) => None,
         };
         instead.map_or(Ok(self.engine.insert(engine).contention.reservation()), Err)
     }
@@ -162,18 +190,49 @@ pub(super) async fn standing(
     standing
 }
 
+/// Claims an agent for a program, once the facts fit it. `ending` gives up their migration.
+pub(super) async fn claim_with(
+    context: &Arc<Context>,
+    handle: &AgentHandle,
+    it: Claim,
+    loaded: &Loaded,
+    ending: impl Future<Output = ()>,
+) -> Result<(u64, Position), LoadError> {
+    // Their invariants bind only themselves.
+    if !handle.definition.has_shapes() {
+        return claim(&handle.space, it).await;
+    }
+    let prepared = tokio::select! {
+        prepared = migrate::prepare(context, handle, &it, loaded) => prepared,
+        () = ending, if !loaded.migrations.is_empty() => Err(error(Code::Stopped, "the agent was stopped or restarted during its migration")),
+    };
+    let (is_migrated, agent) =
+        (prepared.map_err(|why| LoadError::Migration(why.into()))?, it.agent.clone());
+    let (epoch, cursor) = match claim_guarded(handle, it, &loaded.invariants).await {
+        Err(why) if is_migrated => {
+            let text = format!(
+                "the facts are migrated, so that only the new program can go on, but {why}"
+            );
+            return Err(LoadError::Migration(error(Code::Unknown, text).into()));
+        }
+        claimed => claimed?,
+    };
+    // Another node may have migrated the facts just before the claim.
+    if let Err(why) = check_shapes(handle, loaded).await {
+        drop(timeout(SHUTDOWN_TIMEOUT, handle.space.release_agent(agent, epoch)).await);
+        return Err(why);
+    }
+    Ok((epoch, cursor))
+}
+
 /// Claims an agent for a program with these invariants. They bind before its first handler runs, and those of the program
 /// before until it has lost its place.
-pub(super) async fn claim_with(
+async fn claim_guarded(
     handle: &AgentHandle,
     it: Claim,
     reported: &[Vec<u8>],
 ) -> Result<(u64, Position), LoadError> {
-    let (space, options) = (&handle.space, &handle.definition.options);
-    // Theirs bind only themselves.
-    if options.toplevel || options.rebuild.is_some() {
-        return claim(space, it).await;
-    }
+    let space = &handle.space;
     let (agent, node, program) = (it.agent.clone(), it.node.clone(), it.program);
     let after = it.after;
     let own = invariants::owned_by(&agent, reported);
@@ -257,9 +316,12 @@ async fn read_history(
         None => space.history(after).await?,
     };
     let read = tokio::task::spawn_blocking(move || {
-        let next = std::iter::from_fn(|| history.next_change().transpose());
-        let changes = next.take(MAX_HISTORY_CHANGES).collect::<Result<Vec<_>, _>>()?;
-        let has_more = changes.len() == MAX_HISTORY_CHANGES;
+        let (mut changes, mut effects, mut has_more) = (Vec::new(), 0, false);
+        while !has_more && let Some(change) = history.next_change()? {
+            effects += change.effects.len();
+            changes.push(change);
+            has_more = changes.len() == MAX_HISTORY_CHANGES || effects >= MAX_HISTORY_EFFECTS;
+        }
         Ok(((changes, history.index()), has_more.then_some(history)))
     });
     read.await.map_err(|_| PastError::Closed)?

@@ -6,11 +6,12 @@ use crate::StartReason;
 use crate::agent::request::TaskRequest;
 use crate::context::{AgentHandle, Context};
 use crate::engine::Engine;
-use crate::load::{beginning, declare_subjects_of, load_agent};
+use crate::load::{beginning, check_shapes, declare_subjects_of, load_agent};
 use crate::program::alias::prefix;
 use crate::program::choice::engine_in;
 use crate::program::definition::too_long;
 use crate::program::{LoadError, Loaded};
+use std::future::pending;
 use std::sync::Arc;
 use synod_agent_core::{Agent, Holder, LettersFirst, Note, Program, Settings, Standing, Tenure};
 use synod_api::{Code, Problem};
@@ -60,7 +61,7 @@ pub(crate) async fn start(
     drop(permit);
     let (program, mut warnings) = (loaded.for_core(), loaded.warnings.clone());
     warnings.extend(beginning::warning_of_twin(space, definition, &loaded).await);
-    let before = start.claim(&mut tenure, &program, engine.pid).await?;
+    let before = start.claim(&mut tenure, &loaded, engine.pid).await?;
     let is_held = tenure.epoch > 0;
     status.doubts().is_resumed = !is_requested;
     let mut task = Task::new(context, handle, &tenure, requests, (engine, loaded));
@@ -119,6 +120,9 @@ impl Start<'_> {
             if self.is_new && !matches!(holder, Holder::Node(_)) {
                 beginning::check_own_facts(&self.handle.space, name, &loaded).await?;
             }
+            if self.is_requested {
+                check_shapes(self.handle, &loaded).await?;
+            }
             if !declare_subjects_of(self.context, self.handle, &loaded).await? {
                 return Ok((engine, loaded, Tenure { agent, node, ..Tenure::default() }));
             }
@@ -129,10 +133,11 @@ impl Start<'_> {
     async fn claim(
         &self,
         tenure: &mut Tenure,
-        program: &Program,
+        loaded: &Loaded,
         pid: u32,
     ) -> Result<Option<[u8; 32]>, LoadError> {
         let is_autostart = self.context.folders.has_autostart(&self.handle.definition.name);
+        let program = &loaded.for_core();
         let (mut refused, mut before) = (None, None);
         loop {
             let (holder, standing) = self.holder(&tenure.agent, program).await?;
@@ -151,9 +156,9 @@ impl Start<'_> {
                 (_, Some((_, why))) => return Err(why),
                 (_, None) => {
                     let claim = tenure.claim(program, standing.epoch);
-                    match claim_with(self.handle, claim, &program.invariants).await {
+                    match claim_with(self.context, self.handle, claim, loaded, pending()).await {
                         Ok(claimed) => (tenure.epoch, tenure.cursor) = claimed,
-                        Err(LoadError::Invariants(why))
+                        Err(LoadError::Invariants(why) | LoadError::Migration(why))
                             if self.is_requested && why.code == Code::Refused =>
                         {
                             return Err(LoadError::Invariants(why));
@@ -220,6 +225,7 @@ impl Task {
             warnings: Vec::new(),
             loading: None,
             fresh: None,
+            unmigrated: None,
             log_end: None,
             reader: Default::default(),
             watches: Default::default(),

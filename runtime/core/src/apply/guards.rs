@@ -5,6 +5,7 @@ use crate::command::{Exchange, Op, Transaction};
 use crate::invariant::{DECLARES, Definition, STORED, checked_in, owner, predicate, stored};
 use crate::kb::{End, Indicator, Kb, key};
 use crate::level::Level;
+use crate::migration::MARKS;
 use std::collections::BTreeMap;
 use synod_term::shape;
 
@@ -68,13 +69,15 @@ impl State {
         stale.first().map(|key| Refusal::Conflict(vec![*key]))
     }
 
-    /// Gives an agent the invariants of the program that takes its place.
+    /// Gives an agent the invariants of the program that takes its place, and writes the marks of migrations.
     pub(super) fn exchange_invariants(&mut self, exchange: &Exchange) {
         let Some(checked) = &exchange.checked else { return };
-        let old = stored(&self.kb).filter(|(_, fact)| owner(&fact.bytes) == exchange.agent.0);
+        let old = stored(&self.kb).filter(|(_, fact)| exchange.replaces(owner(&fact.bytes)));
         let old = old.map(|(order, _)| Op::Retract { predicate: predicate(), order });
+        let is_mark =
+            |fact| shape::predicate(fact).is_some_and(|(name, _)| name.starts_with(MARKS));
         let new = checked.ops.iter().filter(
-            |op| matches!(op, Op::Assert { end: End::Last, fact } if Definition::of(fact).is_some()),
+            |op| matches!(op, Op::Assert { end: End::Last, fact } if is_mark(fact) || Definition::of(fact).is_some()),
         );
         for (n, op) in (0..).zip(old.chain(new.cloned()).collect::<Vec<_>>()) {
             self.write(n, &op);

@@ -2,7 +2,10 @@
 
 use super::outcome::{Outcome, Refusal};
 use super::{Agent, State};
-use crate::command::{Exchange, Rewind, partition_name};
+use crate::command::{Exchange, Op, Rewind, Transaction, partition_name};
+use crate::kb::Indicator;
+use crate::level::Level;
+use crate::migration::applied;
 use std::collections::BTreeSet;
 
 impl State {
@@ -28,7 +31,12 @@ impl State {
     }
 
     pub(super) fn exchange(&mut self, exchange: &Exchange) -> Outcome {
-        let Exchange { agent, with, predicates, .. } = exchange;
+        if exchange.is_migration() && exchange.checked.is_some() {
+            let migrated = self.migrate(exchange);
+            return migrated
+                .map_or_else(|why| self.refused(why), |()| Outcome::Committed(self.index));
+        }
+        let Exchange { agent, with, .. } = exchange;
         let of = |(name, _): &(String, u64)| self.agents.get(name).cloned();
         let (Some(one), Some(other)) = (of(agent), of(with)) else {
             return self.refused(Refusal::StaleEpoch);
@@ -41,30 +49,12 @@ impl State {
         if (one.epoch, other.epoch) != (agent.1, with.1) || agent.0 == with.0 {
             return self.refused(Refusal::StaleEpoch);
         }
-        let all = predicates.iter().flat_map(|(one, other)| [one, other]);
-        let is_valid = predicates.iter().all(|(one, other)| one.arity == other.arity)
-            && all.clone().all(|it| &*it.name != crate::agenda::PLANNED)
-            && all.clone().collect::<BTreeSet<_>>().len() == 2 * predicates.len();
-        if !is_valid || self.is_partitioned(&agent.0) || self.is_partitioned(&with.0) {
+        if self.is_partitioned(&agent.0) || self.is_partitioned(&with.0) {
             return self.refused(Refusal::Malformed);
         }
-        let invariants = exchange.checked.as_ref().map(|_| crate::invariant::predicate());
-        if !self.has_room_for(2 * predicates.len() + 1, all.cloned().chain(invariants)) {
-            return self.refused(Refusal::Full(super::bound::PREDICATES));
-        }
-        if let Some(why) = self.check_exchange(exchange) {
+        if let Err(why) = self.exchange_facts(exchange) {
             return self.refused(why);
         }
-        self.exchange_invariants(exchange);
-        for (one, other) in predicates {
-            if let Some(job) = &mut self.snapshot {
-                job.complete(&self.kb, one);
-                job.complete(&self.kb, other);
-            }
-            self.kb.exchange(one, other);
-        }
-        // What was read of these predicates is another's now.
-        self.key_versions.raise_all(self.index);
         for ((name, epoch), own, new) in [(agent, &one, &other), (with, &other, &one)] {
             let taken = Agent {
                 // Otherwise a standby would take over with the program from before.
@@ -83,5 +73,59 @@ impl State {
             self.agents.insert(name.clone(), taken);
         }
         Outcome::Committed(self.index)
+    }
+
+    /// A second copy has read too long ago.
+    fn migrate(&mut self, exchange: &Exchange) -> Result<(), Refusal> {
+        let (name, epoch) = &exchange.agent;
+        if self.agents.get(name).map_or(0, |it| it.epoch) != *epoch {
+            return Err(Refusal::StaleEpoch);
+        }
+        self.exchange_facts(exchange)
+    }
+
+    /// Refuses a transaction that has run before a migration of what it writes, even if it has read nothing.
+    pub(super) fn check_migrated(&self, transaction: &Transaction) -> Option<Refusal> {
+        let version = transaction.version;
+        if self.level() < Level::SECOND || !(1..self.key_versions.floor()).contains(&version) {
+            return None;
+        }
+        let written: BTreeSet<_> = transaction.ops.iter().filter_map(Op::written).collect();
+        let mut marks = written
+            .into_iter()
+            .flat_map(|(name, arity)| applied(&self.kb, &Indicator::new(name, arity)));
+        marks.any(|(_, index)| version < index).then_some(Refusal::TooOld)
+    }
+
+    fn exchange_facts(&mut self, exchange: &Exchange) -> Result<(), Refusal> {
+        let predicates = &exchange.predicates;
+        let all = predicates.iter().flat_map(|(one, other)| [one, other]);
+        let is_valid = predicates.iter().all(|(one, other)| one.arity == other.arity)
+            && all.clone().all(|it| &*it.name != crate::agenda::PLANNED)
+            && all.clone().collect::<BTreeSet<_>>().len() == 2 * predicates.len();
+        if !is_valid {
+            return Err(Refusal::Malformed);
+        }
+        let invariants = exchange.checked.as_ref().map(|_| crate::invariant::predicate());
+        let written = exchange.checked.iter().flat_map(|it| &it.ops).filter_map(Op::written);
+        let written = written.map(|(name, arity)| Indicator::new(name, arity));
+        let all: Vec<_> = all.cloned().chain(invariants).chain(written).collect();
+        if !self.has_room_for(all.len(), all.into_iter()) {
+            return Err(Refusal::Full(super::bound::PREDICATES));
+        }
+        if let Some(why) = self.check_exchange(exchange) {
+            return Err(why);
+        }
+        self.exchange_invariants(exchange);
+        for (one, other) in predicates {
+            if let Some(job) = &mut self.snapshot {
+                job.complete(&self.kb, one);
+                job.complete(&self.kb, other);
+            }
+            self.kb.exchange(one, other);
+        }
+        // What was read of these predicates is another's now.
+        self.key_versions.raise_all(self.index);
+        Ok(())
     }
 }

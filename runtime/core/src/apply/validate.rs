@@ -31,7 +31,9 @@ impl State {
         if let Some(refusal) = ops.iter().find_map(|op| self.check_agenda(op)) {
             return Some(refusal);
         }
-        if let Some(refusal) = self.check_guards(transaction) {
+        if let Some(refusal) =
+            self.check_migrated(transaction).or_else(|| self.check_guards(transaction))
+        {
             return Some(refusal);
         }
         let keys = self.stale_keys(*version, reads, ops);

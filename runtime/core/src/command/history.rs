@@ -23,6 +23,9 @@ pub struct Rewind {
 
 /// Exchanges two agents: their programs, their places in the log, their letters, and the facts of the given predicates.
 /// This ends their epochs, so their holders have to claim them again.
+///
+/// With the same agent on both sides it ends a [migration](crate::migration): only facts are exchanged, and `checked` also
+/// asserts the marks.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Exchange {
     /// The one agent, and its epoch.
@@ -49,6 +52,17 @@ impl Rewind {
 }
 
 impl Exchange {
+    /// Whether it ends a migration.
+    pub fn is_migration(&self) -> bool {
+        self.agent == self.with
+    }
+
+    /// Whether it replaces the invariants of an owner. After a migration, those of other instances are about facts that are gone.
+    pub fn replaces(&self, owner: &str) -> bool {
+        owner == self.agent.0
+            || self.is_migration() && crate::migration::is_same_agent(owner, &self.agent.0)
+    }
+
     pub(super) fn write(&self, w: &mut Writer) {
         for (name, epoch) in [&self.agent, &self.with] {
             w.text(name).uint(*epoch);

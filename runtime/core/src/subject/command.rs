@@ -3,6 +3,8 @@
 use super::ring::KeyId;
 use super::seal::{SealError, Subjects, find_keys};
 use crate::command::{Command, MAX_REASON_BYTES, Op, Origin, Transaction};
+use crate::kb::Indicator;
+use crate::migration::staged;
 use bytes::Bytes;
 use std::collections::BTreeSet;
 
@@ -91,7 +93,15 @@ impl Subjects {
         if used.is_empty() {
             return;
         }
-        if transaction.reads.is_empty() {
+        // Its version tells whether it has run before a migration of what it writes.
+        let was_staged = |(name, arity)| {
+            self.declared.arguments(&staged(&Indicator::new(name, arity))).is_some()
+        };
+        let needs_version = || {
+            transaction.version > 0
+                && transaction.ops.iter().filter_map(Op::written).any(was_staged)
+        };
+        if transaction.reads.is_empty() && !needs_version() {
             transaction.version = applied;
         }
         transaction.reads.extend(used.iter().filter_map(|id| self.reads_of(*id)));

@@ -233,8 +233,12 @@ pub(super) fn describe_command(
             "exchange".clone_into(&mut entry.kind);
             let predicates = exchange.predicates.iter().map(|(predicate, _)| written(predicate));
             let predicates: Vec<_> = predicates.collect();
-            let with = exchange.with.0;
-            entry.what = Some(format!("takes the place of {with}, with {}", predicates.join(" ")));
+            let (with, predicates) = (&exchange.with.0, predicates.join(" "));
+            entry.what = Some(match exchange.is_migration() {
+                true if predicates.is_empty() => "migrates no facts".to_owned(),
+                true => format!("migrates {predicates}"),
+                false => format!("takes the place of {with}, with {predicates}"),
+            });
             of_agent(entry, exchange.agent.0);
         }
         Command::Raise { level, .. } => {

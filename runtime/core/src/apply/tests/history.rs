@@ -2,6 +2,8 @@
 
 use super::*;
 use crate::command::{Exchange, Rewind};
+use crate::level::Level;
+use crate::migration::{Migration, applied};
 
 const AGENTS: [&str; 2] = ["a", "b"];
 
@@ -145,4 +147,35 @@ fn a_snapshot_that_was_begun_before_is_of_its_index() {
         let restored = restore.finish().unwrap();
         assert_eq!(restored.digest(), before, "after {steps} items");
     }
+}
+
+#[test]
+fn a_migration_happens_once_and_refuses_what_has_run_before_it() {
+    let mut space = with_facts();
+    space.expect(&Command::Raise { level: Level::SECOND, last_id: 0 });
+    let it = Migration { module: "user".into(), name: "m".into(), from: p2(), to: vec![p2()] };
+    let migrate = |epoch, version| {
+        let (agent, reads) = (("a".to_owned(), epoch), vec![key::whole(&p2()).0]);
+        let checked = Some(Draft { version, reads, ops: vec![assert(it.mark(""))] });
+        Command::Exchange(Exchange {
+            agent: agent.clone(),
+            with: agent,
+            predicates: vec![(p2(), q2())],
+            checked,
+        })
+    };
+    let (epoch, version) = (space.state.agents()["a"].epoch, space.state.index());
+    space.refuses(&migrate(epoch + 1, version), Refusal::StaleEpoch);
+    assert!(matches!(space.apply(&migrate(epoch, 1)), Outcome::Refused(_, Refusal::Conflict(_))));
+    space.expect(&migrate(epoch, version));
+    let (index, mut space) = (space.state.index(), space.restored());
+    space.refuses(&migrate(epoch, version), Refusal::TooOld);
+    assert_eq!(applied(space.state.kb(), &p2()), [(it, index)]);
+    assert_eq!(keys(&space.state, &p2()).len(), 30);
+
+    let mut blind =
+        |version, fact| space.propose(Draft { version, reads: vec![], ops: vec![assert(fact)] });
+    assert!(matches!(blind(version, p(1, 1)), Outcome::Refused(_, Refusal::TooOld)));
+    assert!(matches!(blind(version, q(1, 1)), Outcome::Committed(_)));
+    assert!(matches!(blind(index, p(1, 1)), Outcome::Committed(_)));
 }

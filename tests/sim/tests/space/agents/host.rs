@@ -78,6 +78,7 @@ pub(super) fn program(world: &World) -> Program {
     let (records, letters) = (version % 3 == 2, version.is_multiple_of(2));
     Program {
         invariants: [].into(),
+        migrations: Vec::new(),
         hash,
         files: Arc::default(),
         mode,

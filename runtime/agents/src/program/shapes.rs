@@ -1,0 +1,136 @@
+//! Whether a program fits the shape of a space's facts: which of its migrations are due, which it has missed, and which
+//! facts it leaves behind.
+
+use super::Loaded;
+use std::collections::BTreeSet;
+use synod_api::{Code, ErrorBody, error};
+use synod_core::apply::State;
+use synod_core::kb::{Indicator, Kb};
+use synod_core::migration::{Migration, applied, is_same_agent};
+use synod_space::Space;
+use synod_store::past::is_bookkeeping;
+use synod_term::Term;
+
+/// What a program says of its facts.
+pub(crate) struct Shapes {
+    declared: BTreeSet<Indicator>,
+    migrations: Vec<Migration>,
+}
+
+/// Returns the migrations that a space still has to apply for a program. The error is why it cannot run there.
+pub(crate) async fn due(space: &Space, loaded: &Loaded) -> Result<Vec<Migration>, ErrorBody> {
+    let shapes = Shapes::of(loaded);
+    let look = space.read_state(move |state| shapes.due(state.kb()));
+    look.await.ok_or_else(crate::stopping)?.map_err(|why| error(Code::Refused, why))
+}
+
+impl Shapes {
+    pub(crate) fn of(loaded: &Loaded) -> Self {
+        let declared = loaded.declared.iter().map(|it| it.predicate.clone()).collect();
+        Self { declared, migrations: loaded.migrations.clone() }
+    }
+
+    fn due(&self, kb: &Kb) -> Result<Vec<Migration>, String> {
+        let mut due = Vec::<Migration>::new();
+        for it in &self.migrations {
+            if !is_applied(kb, it) {
+                due.push(it.clone());
+            } else if let Some(new) =
+                due.iter().find(|new| new.predicates().any(|of| *of == it.from))
+            {
+                return Err(format!(
+                    "the migration {} stands before {}, which this space has applied without it: put it after that one, \
+                     or remove it",
+                    new.name, it.name
+                ));
+            }
+        }
+        // Nothing else tells a program for the facts as they are from one for the facts as they were.
+        for of in self.declared.iter().chain(due.iter().map(|it| &it.from)) {
+            if let Some((last, index)) = applied(kb, of).pop()
+                && !self.migrations.iter().any(|it| it.is(&last))
+            {
+                return Err(format!(
+                    "{of} was migrated at index {index}, and this program is from before that: load the new one here, or, \
+                     if this one fits the facts as they are, add `{last}`"
+                ));
+            }
+        }
+        for (n, it) in due.iter().enumerate() {
+            let is_used =
+                |of| self.declared.contains(of) || due[n + 1..].iter().any(|it| it.from == *of);
+            if let Some(of) = it.to.iter().find(|of| !is_used(*of)) {
+                return Err(format!(
+                    "the migration {} makes facts of {of}, which nothing would read: add `:- replicated({of}).`, or a \
+                     migration from {of} after it",
+                    it.name
+                ));
+            }
+        }
+        Ok(due)
+    }
+
+    /// Returns a warning for each predicate with facts that the agent has had, or has with another arity, and that nobody
+    /// would read.
+    pub(crate) fn orphans(&self, state: &State, agent: &str) -> Vec<String> {
+        let (mut before, mut of_others) = (BTreeSet::new(), BTreeSet::new());
+        for (name, known) in state.agents() {
+            let declared = known.declared.iter().map(|it| &it.predicate);
+            if is_same_agent(name, agent) {
+                before.extend(declared);
+            } else if known.holder.is_some() {
+                of_others.extend(declared);
+            }
+        }
+        let kb = state.kb();
+        let left = kb.predicates().filter(|(of, facts)| {
+            !facts.is_empty() && !is_bookkeeping(of) && !self.declared.contains(of)
+        });
+        let warnings = left.filter_map(|(of, facts)| {
+            let own: Vec<_> = self.migrations.iter().filter(|it| it.from == *of).collect();
+            let namesake = self.declared.iter().find(|it| it.name == of.name);
+            let is_left = match before.contains(of) {
+                true => namesake.is_some() || !of_others.contains(of),
+                false => (namesake.is_some() || !own.is_empty()) && !of_others.contains(of),
+            };
+            if !is_left || own.iter().any(|it| !is_applied(kb, it)) {
+                return None;
+            }
+            let new = || self.declared.iter().filter(|it| !before.contains(it));
+            let to = namesake.or_else(|| own.last()?.to.first());
+            let to = to.or_else(|| new().min_by_key(|it| it.arity.abs_diff(of.arity)));
+            let count = if facts.len() == 1 {
+                "1 fact".to_owned()
+            } else {
+                format!("{} facts", facts.len())
+            };
+            let advice = advice(of, to, applied(kb, of).len() + 1);
+            Some(format!("{of} has {count}, which this program does not see. {advice}"))
+        });
+        warnings.collect()
+    }
+}
+
+fn is_applied(kb: &Kb, migration: &Migration) -> bool {
+    applied(kb, &migration.from).iter().any(|(it, _)| it.is(migration))
+}
+
+/// Says how to write the `nth` migration from a predicate.
+fn advice(from: &Indicator, to: Option<&Indicator>, nth: usize) -> String {
+    let suffix = if nth > 1 { format!("_{nth}") } else { String::new() };
+    let name = format!("from_{}_{}{suffix}", from.name, from.arity);
+    let kept = to.map_or(0, |to| to.arity.min(from.arity));
+    let head = |of: &Indicator, other: &str| {
+        let args =
+            (1..=of.arity).map(|n| if n <= kept { format!("A{n}") } else { other.to_owned() });
+        let (name, args) = (Term::atom(&*of.name), args.collect::<Vec<_>>().join(", "));
+        if args.is_empty() { name.to_string() } else { format!("{name}({args})") }
+    };
+    let (verb, new) = to.map_or(("drop", "[]".to_owned()), |to| ("convert", head(to, "default")));
+    let rule = format!("{}({}, {new}).", Term::atom(&*name), head(from, "_"));
+    let to = to.into_iter().cloned().collect();
+    let directive = Migration { module: String::new(), name, from: from.clone(), to };
+    format!(
+        "To {verb} them, add `{directive}` and a rule such as `{rule}` To keep them as they are, declare {from} as replicated"
+    )
+}

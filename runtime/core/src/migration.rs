@@ -1,0 +1,105 @@
+//! Migrations: rules of programs that give the facts of a predicate another shape.
+//!
+//! The new facts are written under [other names](staged), and an exchange puts them in place. It also adds a *mark* for each
+//! migration: a fact `'$migrated:account/2'(Migration)`. Each predicate has marks of its own, so that they can go with its
+//! facts when a rebuild is exchanged.
+
+use crate::kb::{Indicator, Kb};
+use bytes::Bytes;
+use std::fmt;
+use synod_term::{Term, shape};
+
+/// The most migrations of a program.
+pub const MAX_MIGRATIONS: usize = 1024;
+/// What the names of staged predicates begin with. They pass for a rebuild's, of an agent that cannot exist.
+pub const STAGED: &str = "rebuild:$migration:";
+/// What the names of marks begin with.
+pub const MARKS: &str = "$migrated:";
+
+/// A migration as a program declares it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Migration {
+    /// The module of its rule.
+    pub module: String,
+    /// The name of its rule.
+    pub name: String,
+    /// The predicate whose facts it replaces.
+    pub from: Indicator,
+    /// The predicates of the new facts.
+    pub to: Vec<Indicator>,
+}
+
+impl Migration {
+    /// Reads an encoded `migration(Module, Name, From, To)`.
+    pub fn of(encoded: &[u8]) -> Option<Self> {
+        let Term::Compound(_, args) = Term::decode(encoded).ok()? else { return None };
+        let [Term::Atom(module), Term::Atom(name), from, to] = &args[..] else { return None };
+        let indicator = |of: &Term| match *of.parts().collect::<Vec<_>>() {
+            [Term::Atom(name), Term::Integer(n)] => {
+                Some(Indicator::new(name, (*n).try_into().ok()?))
+            }
+            _ => None,
+        };
+        let (from, to) = (indicator(from)?, to.parts().map(indicator).collect::<Option<_>>()?);
+        Some(Self { module: module.to_string(), name: name.to_string(), from, to })
+    }
+
+    /// Whether a space takes both for the same migration.
+    pub fn is(&self, other: &Self) -> bool {
+        (&self.name, &self.from) == (&other.name, &other.from)
+    }
+
+    /// The predicates that it changes.
+    pub fn predicates(&self) -> impl Iterator<Item = &Indicator> {
+        [&self.from].into_iter().chain(&self.to)
+    }
+
+    /// Returns its mark, among the facts whose names have a prefix.
+    pub fn mark(&self, prefix: &str) -> Bytes {
+        let to = Term::list(self.to.iter().map(term).collect());
+        let args = [Term::atom(&*self.module), Term::atom(&*self.name), term(&self.from), to];
+        let name = format!("{prefix}{}", marks(&self.from).name);
+        Term::structure(name, [Term::structure("migration", args)])
+            .encode()
+            .unwrap_or_default()
+            .into()
+    }
+}
+
+/// Writes its directive.
+impl fmt::Display for Migration {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let to = match &self.to[..] {
+            [one] => term(one),
+            all => Term::list(all.iter().map(term).collect()),
+        };
+        write!(f, ":- migration({}, {}, {to}).", Term::atom(&*self.name), term(&self.from))
+    }
+}
+
+fn term(of: &Indicator) -> Term {
+    Term::structure("/", [Term::atom(&*of.name), Term::integer(of.arity)])
+}
+
+/// Returns where the next facts of a predicate are written.
+pub fn staged(of: &Indicator) -> Indicator {
+    Indicator::new(&format!("{STAGED}{}", of.name), of.arity)
+}
+
+/// Returns the predicate of a predicate's marks.
+pub fn marks(of: &Indicator) -> Indicator {
+    Indicator::new(&format!("{MARKS}{of}"), 1)
+}
+
+/// Returns the migrations from a predicate that were applied, in their order, each with its index.
+pub fn applied(kb: &Kb, from: &Indicator) -> Vec<(Migration, u64)> {
+    let facts = kb.predicate(&marks(from)).into_iter().flat_map(|it| it.facts_after(None));
+    facts
+        .filter_map(|(_, it)| Some((Migration::of(shape::argument(&it.bytes, 1)?)?, it.id.index)))
+        .collect()
+}
+
+/// Whether two names in a space are those of one agent, or of its instances.
+pub fn is_same_agent(one: &str, other: &str) -> bool {
+    one.split(['@', '#']).next() == other.split(['@', '#']).next()
+}
