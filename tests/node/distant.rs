@@ -18,12 +18,12 @@ on(event(_, _, add(Key))) :- add(Key, _).
 fn pipelined_transactions_see_all_that_was_acknowledged_and_count_once() {
     let Ok(hosts) = Hosts::create(3) else { return cannot_run("distant", "it needs root") };
     for (from, to) in [(0, 1), (0, 2), (1, 0), (1, 2), (2, 0), (2, 1)] {
-        delay::between(&hosts, from, to, 4001, Duration::from_millis(15)).unwrap();
+        delay::between(&hosts, from, to, Duration::from_millis(15)).unwrap();
     }
     let worlds = [(); 3].map(|()| World::new());
     let nodes = [0, 1, 2].map(|n| {
         let mut up = hosts.command(n, env!("CARGO_BIN_EXE_synod").as_ref());
-        up.args(["up", "--no-mdns", "--listen", &format!("/ip4/{}/tcp/4001", Hosts::address(n))]);
+        up.args(["up", "--no-mdns", "--listen", &delay::address(n)]);
         up.arg("--data").arg(&worlds[n].data);
         Node::start(up, &worlds[n].data)
     });

@@ -10,15 +10,18 @@ use std::thread;
 use std::time::{Duration, Instant};
 use synod_cli::Failure;
 
-/// Delays the connections from one host to a port of another, until this process ends.
-pub fn between(
-    hosts: &Hosts,
-    from: usize,
-    to: usize,
-    port: u16,
-    one_way: Duration,
-) -> Result<(), Failure> {
-    let address = (Hosts::address(to), port);
+/// Where the node of a host is to listen. It dials from its own port, so no other host's may be the same.
+pub fn address(n: usize) -> String {
+    format!("/ip4/{}/tcp/{}", Hosts::address(n), port(n))
+}
+
+fn port(n: usize) -> u16 {
+    4001 + n as u16
+}
+
+/// Delays the connections from one host to the node of another, until this process ends.
+pub fn between(hosts: &Hosts, from: usize, to: usize, one_way: Duration) -> Result<(), Failure> {
+    let address = (Hosts::address(to), port(to));
     hosts.change(from, &format!("route add local {} dev lo", address.0))?;
     let listener = hosts.on(from, || TcpListener::bind(address))?;
     let far_host = hosts.on(to, || File::open("/proc/thread-self/ns/net"))?;

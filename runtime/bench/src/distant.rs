@@ -39,10 +39,13 @@ impl Distant {
     pub(crate) async fn run(self, folder: &Folder, report: &mut Report) -> Result<(), Failure> {
         let (hosts, round_trip) = (Hosts::create(NODES)?, Duration::from_millis(self.round_trip));
         for (from, to) in (0..NODES).flat_map(|a| (1..NODES).map(move |b| (a, (a + b) % NODES))) {
-            delay::between(&hosts, from, to, 4001, round_trip / 2)?;
+            delay::between(&hosts, from, to, round_trip / 2)?;
         }
         let cluster = LocalCluster::start_by(NODES, |n| {
-            let mut node = hosts.node(folder, n)?;
+            let command =
+                hosts.command(n, std::env::current_exe().map_err(Failure::of)?.as_os_str());
+            let mut node =
+                BenchNode::start_by(command, folder, n, &["--listen", &delay::address(n)])?;
             node.engine = self.engine.asked.unwrap_or_default();
             Ok(node)
         });
