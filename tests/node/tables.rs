@@ -158,3 +158,23 @@ fn tables_are_reused_at_a_start_rebuilt_if_damaged_and_never_hold_a_secret() {
         );
     }
 }
+
+#[test]
+fn retention_removes_retracted_facts_from_all_files_of_the_folder() {
+    let world = World::new();
+    let node = world.up_with("a", PROGRAM);
+    let has_it = || {
+        let all = std::fs::read_dir(world.data.join("spaces/local/tables")).unwrap();
+        all.flat_map(|it| std::fs::read(it?.path()))
+            .any(|it| String::from_utf8_lossy(&it).contains("regretted"))
+    };
+    world.run_ok(["transact", "assertz(mixed(1, regretted))"]);
+    fill(&world, 0..3);
+    wait_for("a base", has_it);
+    world.run_ok(["transact", "retract(mixed(1, _))"]);
+    node.post("/v1/spaces/local/retain", &json!({ "retain": "1MiB" }));
+    wait_for("it to be gone", || {
+        node.broadcast(&format!("noise(\"{}\")", "x".repeat(500_000)));
+        !has_it()
+    });
+}

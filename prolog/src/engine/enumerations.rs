@@ -87,6 +87,13 @@ impl Enumerations {
         }
     }
 
+    /// Has those of the running transaction end with its view.
+    pub(super) fn end_transaction(&mut self) {
+        self.open
+            .range_mut(self.last_detached + 1..)
+            .for_each(|(_, it)| it.is_inner = it.era.is_none());
+    }
+
     /// To be called before the replica loses a fact.
     pub(super) fn loses(&mut self, kb: &Kb, predicate: &Indicator, fact: Found) {
         match self.eras.get_mut(&self.era).and_then(|era| era.lost.get_mut(predicate)) {

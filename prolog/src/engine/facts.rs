@@ -41,7 +41,7 @@ pub(crate) struct Facts {
     pub(super) watched: Watched,
     pub(super) invariants: Invariants,
     view: View,
-    enumerations: Enumerations,
+    pub(super) enumerations: Enumerations,
     /// Whether the node has further changes that did not fit into its last frame.
     pub(super) is_behind: bool,
     /// The time of the running goal, once it has asked.
@@ -411,6 +411,11 @@ impl Facts {
     /// Fails if the writes since a point break one of the known invariants.
     pub(super) fn check(&mut self, since: Savepoint) -> Result<(), Ball> {
         self.invariants.check(&mut self.replica.kb, &mut self.view, since)
+    }
+
+    /// Has the view track the keys of so many handlers.
+    pub(super) fn expect_handlers(&mut self, count: usize) {
+        self.view.track_keys(4 * count);
     }
 
     pub(super) fn view(&self) -> &View {

@@ -337,6 +337,7 @@ impl Host {
         batch.failed.clear();
         batch.has_called = false;
         self.facts.begin();
+        self.facts.expect_handlers(batch.len);
         self.run.clear();
         self.run.phase = match batch.items.get(batch.first) {
             Some(Trigger::Engine) => Phase::Engine,
@@ -428,6 +429,7 @@ impl Host {
 
     fn commit_list(&mut self) {
         self.note_time();
+        self.facts.enumerations.clear();
         let batch = &mut self.batch;
         let ended = u32::try_from(batch.len).unwrap_or(u32::MAX);
         if let Some(started_at) = batch.started_at.take() {

@@ -37,6 +37,7 @@ impl Host {
 
     /// Commits the transaction. Replies false if its goal has to run again.
     pub(super) fn commit(&mut self, run: Run) -> Result<Reply, Ball> {
+        self.facts.enumerations.end_transaction();
         self.check_unrefused().inspect_err(|_| self.end_transaction())?;
         if self.facts.is_read_only() && !self.goals.must_commit {
             let effects = std::mem::take(&mut self.run.effects);

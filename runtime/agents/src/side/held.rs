@@ -4,7 +4,7 @@ use crate::engine::{Engine, EngineError};
 use crate::goal::frames::reply;
 use synod_core::command::Draft;
 use synod_prolog::frame::{Answer, Ask, Effect, FromEngine, Outcome};
-use synod_term::Term;
+use synod_term::{Term, shape};
 
 #[derive(Default)]
 pub(super) struct Held {
@@ -35,6 +35,11 @@ impl Held {
             }
             Effects { effects, .. } => self.effects.extend(effects),
             Answers { .. } | Halted { .. } | Pull { .. } | Renew { .. } | Wants { .. } => {
+                return Ok(Some(frame));
+            }
+            FromEngine::Ask { ask: Ask::About { ref what } }
+                if shape::predicate(what) == Some(("time", 0)) =>
+            {
                 return Ok(Some(frame));
             }
             _ => self.is_unfit = true,

@@ -16,6 +16,8 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 use synod_api::ErrorBody;
 use synod_core::command::OnCommit;
+use synod_core::kb::{Indicator, key};
+use synod_core::subject::DECLARED;
 use synod_prolog::frame::GoalText;
 use synod_space::unknown_outcome;
 use tokio::sync::{Semaphore, mpsc};
@@ -66,7 +68,7 @@ pub(super) async fn transact(
         let fresh = space.read_index().await.ok_or_else(|| unavailable::unread(context, space))?;
         is_fresh = space.wait_for_index(fresh).await;
     };
-    if let Some((draft, mut answers)) = held.proposal {
+    if let Some((mut draft, mut answers)) = held.proposal {
         let Some(SideEvent::End { index, succeeded: true, .. }) = told.last_mut() else {
             return Ok(false);
         };
@@ -74,6 +76,11 @@ pub(super) async fn transact(
             && space.has_to_wait(None, &space.writes_of(Arc::new(draft.clone())).await);
         if is_reserved || events.is_closed() {
             return Ok(events.is_closed());
+        }
+        // This node seals by the subjects that it knows.
+        let subjects = key::whole(&Indicator::new(DECLARED, 3)).0;
+        if let Err(at) = draft.reads.binary_search(&subjects) {
+            draft.reads.insert(at, subjects);
         }
         let number = goal.transaction_number();
         answers.truncate(number.iter().len());

@@ -104,6 +104,11 @@ impl View {
         Self { version, ..Self::default() }
     }
 
+    /// Has it track so many keys of a predicate, if that is more than [`MAX_KEYS_READ`].
+    pub fn track_keys(&mut self, count: usize) {
+        self.reads.tracked = count;
+    }
+
     /// The index of the state that the view reads.
     pub fn version(&self) -> u64 {
         self.version

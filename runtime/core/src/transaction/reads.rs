@@ -7,7 +7,7 @@ use bytes::Bytes;
 use std::collections::BTreeMap;
 
 /// The maximum number of keys of one predicate. Beyond it, the key of the whole predicate replaces them.
-pub const MAX_KEYS_READ: usize = 8192;
+pub const MAX_KEYS_READ: usize = 1024;
 /// The maximum number of keys of all predicates. Beyond it, the key of each whole predicate replaces them. The reads
 /// must fit into a command with the writes.
 pub const MAX_KEYS_READ_IN_ALL: usize = 1 << 16;
@@ -33,6 +33,8 @@ pub(super) struct ReadSet {
     /// For each predicate and start of a range, how far it was read, and by which call.
     ranges: BTreeMap<(Indicator, Range, bool), (RangeRead, Bytes)>,
     range_bytes: usize,
+    /// Takes the place of [`MAX_KEYS_READ`] if it is more.
+    pub(super) tracked: usize,
     /// The number of keys.
     len: usize,
     /// Whether there were too many keys, so that every predicate counts as read whole.
@@ -64,7 +66,7 @@ impl ReadSet {
             keys.entry(key.0).or_insert_with(|| goal.clone());
         }
         self.len += keys.len() - before;
-        if keys.len() > MAX_KEYS_READ {
+        if keys.len() > self.tracked.max(MAX_KEYS_READ) {
             self.note_whole(indicator, whole, goal);
         } else if self.len > MAX_KEYS_READ_IN_ALL {
             self.coarsen();

@@ -52,7 +52,11 @@ impl Packer {
                 }
             }
             if !waiting.is_empty() || failed.is_none_or(|at| at.elapsed() >= INTERVAL) {
-                let packed = self.pack();
+                let kept_from = self.shared.first_index();
+                let packed = self.pack(kept_from);
+                if !matches!(packed, Ok(false)) {
+                    self.purge(kept_from);
+                }
                 // If there is no room for a table, there may be for a base.
                 let base = self.publish(!waiting.is_empty(), packed.is_err());
                 if self.shared.is_closing() {
@@ -71,9 +75,8 @@ impl Packer {
         }
     }
 
-    /// Writes tables until none is due, or new facts never let that happen.
-    fn pack(&mut self) -> io::Result<()> {
-        let kept_from = self.shared.first_index();
+    /// Writes tables until none is due. Returns false if new facts do not let that happen.
+    fn pack(&mut self, kept_from: u64) -> io::Result<bool> {
         for round in 0.. {
             let (due, is_shared) = self.with(move |replica| {
                 let state = replica.applier.state();
@@ -83,21 +86,25 @@ impl Packer {
                 break;
             } else if is_shared && round >= MAX_ROUNDS {
                 drop(self.sharing.orders.send(PackOrder::Look));
-                return Ok(());
+                return Ok(false);
             }
             due.into_iter().try_for_each(|packing| self.write(packing))?;
             self.images.sweep();
         }
-        // Images would keep what retention has removed.
+        Ok(true)
+    }
+
+    /// Replaces the images and the base, which may have facts that retention has removed.
+    fn purge(&mut self, kept_from: u64) {
         if std::mem::replace(&mut self.kept_from, kept_from).max(1) < kept_from
-            && self.images.newest(|_| true).is_some()
+            && self.images.sweep()
         {
-            self.with(|replica| {
+            self.owes_base = true;
+            drop(self.with(|replica| {
                 replica.driver.snapshots.images().forget();
                 replica.write_image(&[]);
-            })?;
+            }));
         }
-        Ok(())
     }
 
     fn write(&mut self, packing: Packing) -> io::Result<()> {
