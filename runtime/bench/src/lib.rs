@@ -68,7 +68,7 @@ pub const BENCH: Verb = Verb {
         ("bench transact", &["synod bench transact"]),
         ("bench compute", &["synod bench compute"]),
         ("bench facts", &["synod bench facts --facts 300k"]),
-        ("bench distant", &["sudo synod bench distant"]),
+        ("bench distant", &["synod bench distant"]),
         ("bench update", &["synod bench update"]),
         ("bench lookup", &["synod bench lookup"]),
         ("bench reach", &["synod bench reach"]),

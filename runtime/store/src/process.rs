@@ -8,6 +8,15 @@ pub fn this_program() -> &'static Path {
     Path::new("/proc/self/exe")
 }
 
+/// Gives freed memory back to the system. glibc keeps what lies between blocks that are in use.
+pub fn release_memory() {
+    #[cfg(target_env = "gnu")]
+    // SAFETY: takes a number, and locks what it changes.
+    unsafe {
+        libc::malloc_trim(0)
+    };
+}
+
 /// The bit of SIGKILL in the signal sets of `/proc/PID/status`.
 const KILLED: u64 = 1 << (libc::SIGKILL - 1);
 /// The flag `PF_EXITING` (the kernel's `sched.h`) in `/proc/PID/stat`: the process is being removed.

@@ -7,7 +7,7 @@ use std::path::Path;
 use synod_cli::{Failure, Global, Table, Verdict};
 
 /// The examples: their files, each with its text.
-const EXAMPLES: [(&str, &[(&str, &str)]); 11] = [
+const EXAMPLES: [(&str, &[(&str, &str)]); 12] = [
     ("hello", &[("hello.pl", include_str!("../../../examples/hello.pl"))]),
     ("counter", &[("counter.pl", include_str!("../../../examples/counter.pl"))]),
     ("bank", &[("bank.pl", include_str!("../../../examples/bank.pl"))]),
@@ -26,6 +26,13 @@ const EXAMPLES: [(&str, &[(&str, &str)]); 11] = [
         &[
             ("devices.pl", include_str!("../../../examples/devices.pl")),
             ("devices_test.pl", include_str!("../../../examples/devices_test.pl")),
+        ],
+    ),
+    (
+        "accounts",
+        &[
+            ("after.pl", include_str!("../../../examples/accounts/after.pl")),
+            ("before.pl", include_str!("../../../examples/accounts/before.pl")),
         ],
     ),
     (

@@ -25,6 +25,8 @@ pub(super) struct Packer {
     kept_from: u64,
     /// Whether the tables have changed since the last base.
     owes_base: bool,
+    /// Whether they have since memory was last released.
+    has_freed: bool,
 }
 
 impl Packer {
@@ -37,6 +39,7 @@ impl Packer {
             sharing: Arc::clone(&driver.sharing),
             kept_from: 0,
             owes_base: false,
+            has_freed: false,
         }
     }
 
@@ -72,6 +75,9 @@ impl Packer {
                 true => orders.recv_timeout(INTERVAL).ok(),
                 false => Some(orders.recv().unwrap_or(PackOrder::Stop)),
             };
+            if next.is_none() && std::mem::take(&mut self.has_freed) {
+                synod_store::process::release_memory();
+            }
         }
     }
 
@@ -114,7 +120,7 @@ impl Packer {
         }
         let table = self.images.write_table(&packing)?;
         refuse_damage(&self.images, self.images.damaged_among(packing.sources()));
-        self.owes_base = true;
+        (self.owes_base, self.has_freed) = (true, true);
         // It comes back, so that this thread frees it.
         let adopt = move |replica: &mut Replica| {
             replica.applier.state_mut().adopt(&packing, table);

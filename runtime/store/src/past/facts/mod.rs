@@ -22,8 +22,9 @@ use index::{Indexing, is_waited_for};
 use std::path::Path;
 
 /// The maximum size of a space's newest snapshot, and of its index, up to which it is indexed without being asked, since
-/// both are in memory for that time.
-const MAX_UNASKED_BYTES: u64 = 256 << 20;
+/// both are in memory for that time. The facts then take several times their size.
+const MAX_UNASKED_SNAPSHOT_BYTES: u64 = 32 << 20;
+const MAX_UNASKED_INDEX_BYTES: u64 = 256 << 20;
 
 impl Past {
     /// The index of the newest snapshot, if there is one.
@@ -37,7 +38,9 @@ impl Past {
     pub fn index_facts(&self) -> Result<Option<Unfinished>, PastError> {
         let Some(newest) = self.snapshots.newest() else { return Ok(None) };
         let size = |path: &Path| std::fs::metadata(path).map_or(0, |file| file.len());
-        if size(&newest.path).max(size(&index::path(self))) > MAX_UNASKED_BYTES {
+        if size(&newest.path) > MAX_UNASKED_SNAPSHOT_BYTES
+            || size(&index::path(self)) > MAX_UNASKED_INDEX_BYTES
+        {
             return Ok(None);
         }
         // Without it, the thread only takes more of the time of others.
