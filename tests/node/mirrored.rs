@@ -310,6 +310,10 @@ fn a_path_that_drops_large_packets_is_named_until_it_carries_them() {
         is_named()
     });
     assert!(is_silent(&member));
+    // The next connection may stall before it has carried the peer's record.
+    hosts.sites.filter(2, &rules.replace("1300", "200"));
+    wait_for("the peer to be given up", || hosts.tunnel(0)["peers"] == json!([]));
+    assert!(is_named());
     hosts.sites.filter(2, "flush ruleset");
     wait_for("the remark to go", || !is_named());
 }

@@ -34,8 +34,9 @@ const WRITE_BYTES: usize = 64 << 10;
 const MIN_RETRY_DELAY: Duration = Duration::from_millis(5);
 const MAX_RETRY_DELAY: Duration = Duration::from_millis(250);
 const STABLE_TIME: Duration = Duration::from_secs(1);
-/// How often a peer that is sent datagrams is asked for an answer, and how long it may take.
-const WATCH_INTERVAL: Duration = Duration::from_secs(10);
+/// How often a peer that is sent datagrams is asked for an answer, and how long it may take. The verdict has to come
+/// before the bridge gives up a silent connection, after about 15 s: the next one may never carry a stream.
+const WATCH_INTERVAL: Duration = Duration::from_secs(3);
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The sender to a peer. It ends when this is dropped.

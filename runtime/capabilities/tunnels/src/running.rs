@@ -68,8 +68,17 @@ struct State {
     provisional: ProvisionalPeers,
     /// Why a peer that has the tunnel does not take part.
     refused: BTreeMap<PeerId, String>,
-    /// The peers that took part until their records expired: their nodes, and since when.
-    lost: BTreeMap<PeerId, (String, Instant)>,
+    /// The peers that took part until their records expired.
+    lost: BTreeMap<PeerId, Lost>,
+}
+
+/// A peer that is heard of no longer.
+#[derive(Debug)]
+struct Lost {
+    node: String,
+    since: Instant,
+    /// A path that drops large packets also keeps the peer's record away, so this outlasts the link.
+    was_stalled: bool,
 }
 
 /// The socket of a stand-in, and the task that receives what applications send to it.
@@ -207,7 +216,9 @@ impl Shared {
         let excluding = links.values().filter(|link| link.is_excluded());
         let excluding = excluding.map(|link| remarks::excluded_by(&link.place.node));
         let stalled = links.values().filter(|link| link.is_stalled());
-        let stalled = stalled.map(|link| remarks::stalled(&link.place.node));
+        let stalled = stalled
+            .map(|link| &link.place.node)
+            .chain(lost.values().filter(|it| it.was_stalled).map(|it| &it.node));
         Status {
             counters: tunnel.counters().clone(),
             address: tunnel.address(),
@@ -218,8 +229,8 @@ impl Shared {
                 .values()
                 .cloned()
                 .chain(excluding)
-                .chain(stalled)
-                .chain(lost.values().map(|(node, since)| remarks::lost(node, since.elapsed())))
+                .chain(stalled.map(|node| remarks::stalled(node)))
+                .chain(lost.values().map(|it| remarks::lost(&it.node, it.since.elapsed())))
                 .chain(held)
                 .chain(crowded)
                 .chain(segment.is_deaf().then(|| remarks::deaf(tunnel.groups())))

@@ -142,14 +142,16 @@ impl Shared {
             tunnel.remove_peer(&link.place.peer.to_bytes());
             tunnel.count_drops(Reason::Queue, link.take_dropped());
             // The record of one that was never heard may have outlasted its tunnel.
-            if inbound.contains(&link.place.peer) {
-                lost.insert(link.place.peer, (link.place.node.clone(), Instant::now()));
+            if inbound.contains(&link.place.peer) || link.is_stalled() {
+                let (node, was_stalled) = (link.place.node.clone(), link.is_stalled());
+                lost.insert(
+                    link.place.peer,
+                    super::Lost { node, since: Instant::now(), was_stalled },
+                );
             }
         }
         // A record says that the peer is back, or has given the tunnel up.
-        lost.retain(|peer, (_, since)| {
-            net.record_of(*peer).is_none() && since.elapsed() < LOST_TIME
-        });
+        lost.retain(|peer, it| net.record_of(*peer).is_none() && it.since.elapsed() < LOST_TIME);
         refused.retain(|peer, _| is_named(peer));
         for place in named {
             match tunnel.add_peer(now, &place.peer.to_bytes()) {
