@@ -77,6 +77,20 @@ fn a_corrected_file_goes_on_only_if_the_imported_part_is_the_same() {
 }
 
 #[test]
+fn a_file_that_has_grown_adds_only_its_new_facts() {
+    let world = World::new();
+    let _node = world.up(&[]);
+    let text = |count| (0..count).map(|n| format!("n({n}).\n")).collect::<String>();
+    for (count, added) in [(2, 2), (3, 1), (500, 497), (600, 100), (3, 0), (500, 0)] {
+        assert_eq!(import(&world, &[&world.program("n.pl", &text(count))]), (added, count - added));
+    }
+    let changed = world.program("n.pl", &text(700).replace("(300)", "(a)"));
+    refused(&world, &["import", &changed], &["its 600 facts", "twice", "--again"]);
+    assert!(facts(&world, "n/1") == text(600));
+    assert_eq!(import(&world, &[&changed, "--again"]), (700, 0));
+}
+
+#[test]
 fn imports_of_one_file_on_three_nodes_at_once_add_it_once() {
     let (group, text) = (Group::of_three(), items(0..1500));
     let start = |world: &World| {
@@ -151,7 +165,7 @@ fn facts_and_answers_come_back_from_csv_as_they_were() {
             &world,
             &[&world.program("b.csv", &german), "--again", "--term", goal, "--decimal-comma"],
         );
-        import(&world, &[&world.program("c", &world.run_ok(["facts", "--json", goal]))]);
+        import(&world, &[&world.program("c", &world.run_ok(["facts", "--json", goal])), "--again"]);
         assert_eq!(facts(&world, "p/6"), stored.repeat(6));
         let none = world.run(["query", "--csv", "p(3, A, _, _, _, _)"]);
         assert_eq!((none.code, &*none.stdout), (1, "A\r\n"));

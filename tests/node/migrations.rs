@@ -92,6 +92,9 @@ fn the_example_migrates_once_and_is_replayed() {
             node.query("a", "account(A, eur, N)"),
             ["A = alice, N = 1200", "A = bob, N = 300"]
         );
+        let old = world.program("old.pl", "account(cid, eur, 1).\naccount(dan, 1).\n");
+        let refusal = said(&world, &["import", &old], false);
+        assert!(refusal.contains("line 2: account/2 was migrated"), "{refusal}");
         assert_eq!(facts(&world, "account(_, _)"), [""; 0]);
         world.run_ok(["replay", "--agent", world.path().join("a.pl").to_str().unwrap()]);
         refused(&world, &[BEFORE, engine], "account/2 was migrated at index");

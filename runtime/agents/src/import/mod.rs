@@ -19,13 +19,13 @@ use synod_api::{Code, ErrorBody, ImportQuery, ImportedFacts, error};
 use synod_core::command::{Draft, MAX_RESERVED_KEYS, Op, Wanted};
 use synod_core::kb::End;
 use synod_core::similar::similar;
-use synod_core::{invariant, spellings};
+use synod_core::{invariant, migration, spellings};
 use synod_space::{NotProposed, Space, proposal_error};
 use synod_term::spelling::is_spelled;
 
 /// The size of a transaction. Other writers get their turn in between, and agents stay within the feed.
 const BATCH_BYTES: usize = 256 << 10;
-/// The size of the facts by which a corrected file is recognised.
+/// The size of the facts by which a corrected or grown file is recognised.
 const START_BYTES: usize = 1 << 10;
 /// How often a transaction is tried, and the pause if the space has no room for it.
 const MAX_ATTEMPTS: usize = 100;
@@ -52,6 +52,7 @@ pub async fn import(
     let mut import = Import {
         space,
         start: rows.hash_with(first),
+        starts: (1..=first).map(|len| rows.hash_with(len)).collect(),
         query,
         rows,
         guard: Guard::default(),
@@ -71,6 +72,8 @@ struct Import<'a> {
     space: &'a Space,
     query: ImportQuery,
     start: String,
+    /// Its start, and those that the file had if it was shorter than that.
+    starts: BTreeSet<String>,
     rows: Rows,
     guard: Guard,
     /// The clause order that its record last had. A newer one has a higher order.
@@ -86,7 +89,7 @@ impl Import<'_> {
     async fn run(&mut self) -> Result<(), ErrorBody> {
         let mut inherited = None;
         if let (Some((order, record)), _) = self.record().await? {
-            let (is_own, is_done) = (record.id == self.query.id, record.done >= record.count);
+            let (is_own, is_done) = (record.id == self.query.id, record.is_done());
             if is_own && record.count != self.query.count {
                 return Err(other_facts(&record));
             }
@@ -112,9 +115,9 @@ impl Import<'_> {
 
     /// Returns its record, and the one that a new one would displace.
     async fn record(&mut self) -> Result<(Option<(i64, Record)>, Option<i64>), ErrorBody> {
-        let (id, start, from) = (self.query.id.clone(), self.start.clone(), self.seen);
+        let (id, starts, from) = (self.query.id.clone(), self.starts.clone(), self.seen);
         let look = self.space.read_state(move |state| {
-            (Record::find(state.kb(), &id, &start, from), record::surplus(state.kb()))
+            (Record::find(state.kb(), &id, &starts, from), record::surplus(state.kb()))
         });
         let (found, surplus) = look.await.ok_or_else(stopping)?;
         self.seen = found.as_ref().map_or(from, |(order, _)| *order);
@@ -133,6 +136,7 @@ impl Import<'_> {
 
     /// Returns how many of the next rows make a transaction that keeps the invariants.
     async fn admit(&mut self) -> Result<usize, ErrorBody> {
+        self.refuse_migrated().await?;
         let left = self.query.count - self.rows.position;
         let rows = self.rows.peek(self.batch_bytes).await?;
         let admitted =
@@ -140,6 +144,23 @@ impl Import<'_> {
         let (guard, len) = admitted.await?;
         self.guard = guard;
         Ok(len)
+    }
+
+    /// No program would see facts of a shape that a migration has replaced.
+    async fn refuse_migrated(&mut self) -> Result<(), ErrorBody> {
+        let rows =
+            self.rows.peek(self.batch_bytes).await?.chunk_by(|a, b| a.predicate == b.predicate);
+        let firsts: Vec<_> = rows.map(|it| (it[0].line, it[0].predicate.clone())).collect();
+        let look = self.space.read_state(move |state| {
+            firsts.iter().find_map(|(line, of)| {
+                let (last, index) = migration::applied(state.kb(), of).pop()?;
+                let mut declared = state.agents().values().flat_map(|agent| &agent.declared);
+                (!last.to.contains(of) && declared.all(|it| it.predicate != *of)).then(|| {
+                    format!("line {line}: {of} was migrated at index {index}, by `{last}`: give the facts their new shape")
+                })
+            })
+        });
+        look.await.ok_or_else(stopping)?.map_or(Ok(()), |why| Err(error(Code::BadRequest, why)))
     }
 
     fn advance(&mut self, len: usize) {
@@ -169,6 +190,10 @@ impl Import<'_> {
             let (found, surplus) = self.record().await?;
             let (position, id) = (self.rows.position, &self.query.id);
             let (replaced, reads) = match found {
+                // The file from before remains known.
+                Some((order, it)) if Some(order) == inherited && it.is_done() && it.id != *id => {
+                    (surplus, record::successor_keys())
+                }
                 Some((order, _)) if Some(order) == inherited => (Some(order), record::keys(id)),
                 Some((order, it)) if it.id == *id && it.done == position => {
                     (Some(order), Vec::new())
@@ -270,10 +295,16 @@ impl Import<'_> {
     }
 }
 
-fn other_facts(Record { done, count, .. }: &Record) -> ErrorBody {
-    let why = format!(
-        "an import that began like this one has added {done} of its {count} facts, and those differ from these: \
-         finish it with its own file, or retract them and say --again"
-    );
+fn other_facts(record @ Record { done, count, .. }: &Record) -> ErrorBody {
+    let why = match record.is_done() {
+        true => format!(
+            "a file that began like this one was imported, and its {count} facts are not the first of these, so some would \
+             be there twice: retract them and say --again, or import only the new facts"
+        ),
+        false => format!(
+            "an import that began like this one has added {done} of its {count} facts, and those differ from these: \
+             finish it with its own file, or retract them and say --again"
+        ),
+    };
     error(Code::Exists, why)
 }

@@ -3,8 +3,9 @@
 //! Each transaction of an import retracts it and asserts the next. So no part is added twice, whoever sends it and when, and
 //! a restored space knows exactly what it has.
 
+use std::collections::BTreeSet;
 use synod_core::command::Op;
-use synod_core::kb::key::Keyer;
+use synod_core::kb::key::{self, Keyer};
 use synod_core::kb::{End, Indicator, Kb};
 use synod_store::past::IMPORTS;
 use synod_term::{Term, shape};
@@ -15,7 +16,7 @@ const MAX_RECORDS: usize = 100_000;
 #[derive(Clone, Debug)]
 pub(super) struct Record {
     pub(super) id: String,
-    /// The hash of the first few facts, by which a file is recognised after a correction.
+    /// The hash of the first few facts, by which a file is recognised after it has changed.
     pub(super) start: String,
     /// The hash of the facts that are done.
     pub(super) hash: String,
@@ -28,16 +29,27 @@ fn predicate() -> Indicator {
 }
 
 impl Record {
-    /// Returns the record with an id, or else an unfinished one with the same start, and its clause order.
-    pub(super) fn find(kb: &Kb, id: &str, start: &str, from: i64) -> Option<(i64, Self)> {
-        let all = kb.predicate(&predicate())?;
-        let with = |n, text| {
-            all.facts_after(Some(from - 1)).filter_map(move |(order, fact)| {
-                let is_meant = shape::predicate(shape::argument(&fact.bytes, n)?)? == (text, 0);
-                Some((order, is_meant.then(|| Self::of(&fact.bytes))??))
-            })
-        };
-        with(1, id).next().or_else(|| with(2, start).find(|(_, it)| it.done < it.count))
+    /// Returns the record with an id, or else the newest with one of some starts, and its clause order.
+    pub(super) fn find(
+        kb: &Kb,
+        id: &str,
+        starts: &BTreeSet<String>,
+        from: i64,
+    ) -> Option<(i64, Self)> {
+        let mut found = None;
+        for (order, fact) in kb.predicate(&predicate())?.facts_after(Some(from - 1)) {
+            let text = |n| Some(shape::predicate(shape::argument(&fact.bytes, n)?)?.0);
+            if text(1) == Some(id) {
+                return Some((order, Self::of(&fact.bytes)?));
+            } else if text(2).is_some_and(|start| starts.contains(start)) {
+                found = Self::of(&fact.bytes).map(|it| (order, it));
+            }
+        }
+        found
+    }
+
+    pub(super) fn is_done(&self) -> bool {
+        self.done >= self.count
     }
 
     fn of(fact: &[u8]) -> Option<Self> {
@@ -76,4 +88,9 @@ pub(super) fn surplus(kb: &Kb) -> Option<i64> {
 pub(super) fn keys(id: &str) -> Vec<u64> {
     let id = Term::atom(id).encode().unwrap_or_default();
     Keyer::new(&predicate(), 1).read(&id).iter().map(|key| key.0).collect()
+}
+
+/// The same for finding that no other file continues an import.
+pub(super) fn successor_keys() -> Vec<u64> {
+    vec![key::whole(&predicate()).0]
 }

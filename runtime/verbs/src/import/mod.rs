@@ -64,15 +64,24 @@ impl Import {
         let invariants: Vec<InvariantInfo> =
             client.get(&format!("/v1/invariants{in_space}")).await?;
         let is_guarded = |of: String| invariants.iter().any(|it| it.guards.contains(&of));
-        if summary.predicates.iter().map(ToString::to_string).any(is_guarded) {
-            let sent =
-                send(&client, &format!("{path}&check=true"), &mut spool, "checking invariants")
-                    .await;
+        // Of several predicates, a later one may have been migrated.
+        if summary.predicates.len() > 1
+            || summary.predicates.iter().map(ToString::to_string).any(is_guarded)
+        {
+            let sent = send(
+                &client,
+                &format!("{path}&check=true"),
+                &mut spool,
+                "checking against the space",
+            )
+            .await;
             sent?.map_err(|error| told(error, &name, "nothing was imported"))?;
         }
         let sent = send(&client, &path, &mut spool, "importing").await?;
         let imported = sent.map_err(|error| match error {
-            CallError::ErrorReply(error) if error.code == Code::Exists => {
+            CallError::ErrorReply(error)
+                if matches!(error.code, Code::Exists | Code::BadRequest) =>
+            {
                 Failure::from(error).at(&name)
             }
             // The last transaction may have been committed.
@@ -97,7 +106,9 @@ impl Import {
                 ": the {skipped} of {name} were imported before; --again adds them once more"
             ),
             (_, 0) => format!(", up to index {index}"),
-            _ => format!(", up to index {index}; the other {skipped} were imported before"),
+            _ => format!(
+                ", up to index {index}; the other {skipped} were imported before, and --again adds all"
+            ),
         };
         global.answer(&imported, format_args!("{added} {facts} imported{rest}"))
     }
