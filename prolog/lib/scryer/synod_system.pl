@@ -9,7 +9,7 @@ declarations of a program, and that turn assertz/1 and its relatives into reques
     host_do/1,              % +Request: the same without an answer
     fact/1,                 % +Head: the facts of the space, on backtracking
     is_replicated/2,        % +Name, +Arity: the program has declared it
-    is_matched_by_host/1,   % @Head: it has no constraints, which the host does not know
+    is_matched_by_host/1,   % @Head: the host finds exactly its facts, as it has no constraints
     take_once/1,            % +Head: retracts the first fact that unifies with it
     take_range/2,           % +Head, +Request: has the host retract facts; fails if it cannot tell which unify
     is_built_in/1,          % +Head: no program can define it

@@ -3,7 +3,9 @@
 The host finds candidates by their normal form, in which "ab" is [a,b]. Unification here decides.
 */
 
-:- module(synod_facts, [add/2, fact/1, is_fact/2, is_replicated/2, replicate/3, take/1, take_all/1, take_range/2]).
+:- module(synod_facts, [
+    add/2, fact/1, is_fact/2, is_replicated/2, replicate/3, take/1, take_all/1, take_range/2, is_matched_by_host/1
+]).
 
 :- use_module(library(synod_host)).
 :- use_module(library(synod_program), []).
@@ -101,7 +103,7 @@ take(Head) :-
     ).
 
 take_all(Head) :-
-    (   is_plain(Head) -> host(take_all(Head), _)
+    (   is_matched_by_host(Head) -> host(take_all(Head), _)
     ;   repeat,
         host(handles(Head), Page),
         findall(Order-Is, ( candidate(Page, h(Order, Fact)), ( matches(Head, Fact) -> Is = true ; Is = false ) ), Verdicts),
@@ -111,19 +113,29 @@ take_all(Head) :-
     changed.
 
 take_range(Head, Request) :-
-    is_plain(Head),
+    is_matched_by_host(Head),
     host(Request, _),
     changed.
 
-% Each candidate matches it.
-is_plain(Head) :-
+% Each candidate matches it, although the host compares normal forms and so cannot tell "ab" from [a,b].
+is_matched_by_host(Head) :-
     \+ (   compound(Head),
            arg(N, Head, Argument),
            \+ (   var(Argument) -> \+ attvar(Argument), \+ ( arg(M, Head, Same), M > N, Same == Argument )
-              ;   integer(Argument) -> true
-              ;   atom(Argument), Argument \== '[]'
+              ;   acyclic_term(Argument), has_one_spelling(Argument)
               )
        ).
+
+has_one_spelling(Term) :-
+    (   integer(Term) -> true
+    ;   atom(Term) -> Term \== '[]', Term \== []
+    ;   float(Term) -> Term =\= 0
+    ;   compound(Term),
+        Term \= [_|_],
+        Term \= rdiv(_, _),
+        \+ is_dict(Term),
+        forall(arg(_, Term, Argument), has_one_spelling(Argument))
+    ).
 
 % No table can follow the host's facts.
 changed :-

@@ -51,7 +51,7 @@ retract_each(Key, Fact, Options) :-
 %% count_facts(+Fact, -Count) is det.
 %
 % The number of facts that match. It needs no scan if the arguments are distinct variables, but for at most one ground key.
-% Keys are compared as conflicts do, so on SWI-Prolog "ab" and [a,b] count as one.
+% SWI-Prolog goes through the facts of a key that has a string or a list in it.
 %
 % ```
 % ?- count_facts(account(alice, _), N).
