@@ -80,6 +80,12 @@ fn ranges_give_numbers_by_value_and_name_what_is_wrong() {
             let found = node.query("a", &format!("findall(V, ({goal}), Vs)")).concat();
             assert!(found.ends_with(&format!("Vs = {wanted}")), "{goal}: {found}");
         }
+        world.run_ok([
+            "transact",
+            r#"forall(member(K, ["ab", [a,b], "", [], 0.0, -0.0]), assertz(mixed(K, "ab")))"#,
+        ]);
+        let miscounted = r#"member(K-V, ["ab"-_, [_|_]-_, []-_, 0.0-_, X-X]), findall(x, mixed(K, V), L), length(L, N), \+ count_facts(mixed(K, V), N)"#;
+        assert_eq!(node.query("a", miscounted), [""; 0]);
         let mut live = Process::start(
             world.command(["query", "--live", "descending(V, mixed(2, V), [limit(1)])"]),
             true,
@@ -176,5 +182,21 @@ fn retention_removes_retracted_facts_from_all_files_of_the_folder() {
     wait_for("it to be gone", || {
         node.broadcast(&format!("noise(\"{}\")", "x".repeat(500_000)));
         !has_it()
+    });
+}
+
+#[test]
+fn the_past_is_read_from_tables_too() {
+    on_both("tables::past", |world, node| {
+        fill(world, 0..4);
+        let index = node.broadcast("count");
+        world.run_ok(["transact", "retractall(doc(_, _, _))"]);
+        for _ in 0..2 {
+            let goal = format!("as_of({index}, last(0, Ns)), last(0, Now)");
+            assert_eq!(node.query("a", &goal), ["Ns = [399,396], Now = []"]);
+        }
+        let count = ["query", "--as-of", &index.to_string(), "count_facts(doc(_, _, _), N)"];
+        assert_eq!(world.run_ok(count), "N = 400.\n");
+        assert_eq!(std::fs::read_dir(world.data.join("spaces/local/as-of")).unwrap().count(), 0);
     });
 }

@@ -111,7 +111,7 @@ impl Replica {
         new: BTreeSet<Indicator>,
         keys: KeysOf<'_>,
     ) -> Result<(), Ball> {
-        let (mut kb, _) = self.load(&Base::open(base, None)?, new.clone(), keys)?;
+        let (mut kb, _) = self.load(&Base::open(base, self.base.as_ref())?, new.clone(), keys)?;
         for of in &new {
             *self.kb.define(of) = kb.define(of).clone();
         }
@@ -202,7 +202,11 @@ impl Replica {
 
     /// Returns the facts of an older version from its base file.
     pub(super) fn load_past(&self, base: &Path, keys: KeysOf<'_>) -> Result<(Kb, u64), Ball> {
-        self.load(&Base::open(base, None)?, self.predicates().cloned().collect(), keys)
+        self.load(
+            &Base::open(base, self.base.as_ref())?,
+            self.predicates().cloned().collect(),
+            keys,
+        )
     }
 
     fn load(

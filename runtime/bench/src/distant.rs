@@ -52,6 +52,8 @@ impl Distant {
         let (cluster, mut sum) = (cluster.await?, 0);
         let node = cluster.leader().await?;
         node.run_named(AGENT, PROGRAM, Some(SPACE), true).await?;
+        // The first one also opens a session.
+        node.took("nothing", Some(SPACE)).await?;
         let began = Instant::now();
         node.broadcast("nothing", Some(SPACE)).await?;
         report.figure("floor: one event", began.elapsed().as_secs_f64() * 1e3, "ms")?;

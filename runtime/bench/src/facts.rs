@@ -77,6 +77,7 @@ impl Facts {
     fn start(&self, folder: &Folder, n: usize) -> Result<BenchNode, Failure> {
         let mut node = BenchNode::start_with(folder, n, &[])?;
         node.engine = self.engine.asked.unwrap_or_default();
+        node.max_memory = synod_api::AgentOptions::default().max_memory;
         Ok(node)
     }
 

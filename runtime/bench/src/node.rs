@@ -73,6 +73,7 @@ pub struct BenchNode {
     pub(crate) data: PathBuf,
     /// The engine of the programs that it is given.
     pub(crate) engine: EngineKind,
+    pub(crate) max_memory: u64,
     /// The client of its control socket.
     pub client: Client,
 }
@@ -115,7 +116,13 @@ impl BenchNode {
             .stderr(log.map_err(failed)?);
         let mut process = Process::start(&mut command).map_err(failed)?;
         let line = process.first_line().map_err(failed)?;
-        let node = Self { process, client: Client::new(&data), data, engine: EngineKind::Scryer };
+        let node = Self {
+            process,
+            client: Client::new(&data),
+            data,
+            engine: EngineKind::Scryer,
+            max_memory: MAX_MEMORY,
+        };
         if line.is_empty() {
             let log = std::fs::read_to_string(folder.path().join("node.log")).unwrap_or_default();
             let why = log.lines().last().unwrap_or("its log is empty");
@@ -183,7 +190,7 @@ impl BenchNode {
             options: AgentOptions {
                 engine: Some(self.engine),
                 max_time_ms: u64::try_from(MAX_TIME.as_millis()).unwrap_or(u64::MAX),
-                max_memory: MAX_MEMORY,
+                max_memory: self.max_memory,
                 copies,
                 ..AgentOptions::default()
             },

@@ -1,12 +1,12 @@
 //! Earlier states and changes of a space, for engines and readers that begin before the feed.
 
 use super::apply_thread::ApplyInput;
-use super::sharing::PackOrder;
+use super::sharing::{PackOrder, PastTables};
 use super::{History, Inner, Space};
 use std::path::PathBuf;
 use std::sync::Arc;
 use synod_store::images::Image;
-use synod_store::past::{At, Past, PastError};
+use synod_store::past::{Past, PastError};
 use synod_store::snapshots::folders;
 use tokio::sync::oneshot;
 
@@ -88,7 +88,12 @@ impl Space {
         }
         let Inner { name, id, snapshots, .. } = &*self.inner;
         let corrections = self.inner.shared.membership().corrections().clone();
-        Ok(Past::of_space(name, *id, Arc::clone(snapshots), reader, applied, corrections))
+        let tables = Arc::new(PastTables {
+            images: Arc::clone(snapshots.images()),
+            sharing: Arc::clone(&self.inner.sharing),
+            min_free: self.inner.shared.min_free(),
+        });
+        Ok(Past::of_space(name, *id, Arc::clone(snapshots), reader, applied, corrections, tables))
     }
 
     /// Returns the changes after an index, for readers that need older ones than the feed has.
@@ -107,11 +112,10 @@ impl Space {
         if index > last {
             return Err(PastError::Ahead { asked: index, last });
         }
-        let (past, snapshots) = (self.past().await?, Arc::clone(&self.inner.snapshots));
-        let write = move || -> Result<PathBuf, PastError> {
-            Ok(snapshots.write_past(past.state_at(At::Index(index))?)?)
-        };
-        tokio::task::spawn_blocking(write).await.map_err(|_| PastError::Closed)?
+        let past = self.past().await?;
+        tokio::task::spawn_blocking(move || past.write_base(index))
+            .await
+            .map_err(|_| PastError::Closed)?
     }
 
     /// The folders with the states that engines read: those of [`Space::base`] and of [`Space::write_state_at`].

@@ -2,8 +2,11 @@
 
 use crate::fatal::fatal;
 use crate::mailbox::{Receiver, Sender, mailbox};
+use std::fmt;
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex, PoisonError};
+use synod_core::apply::TableStore;
+use synod_core::kb::{Packing, Table};
 use synod_store::images::{Image, Images};
 use tokio::sync::{oneshot, watch};
 
@@ -47,6 +50,29 @@ impl Sharing {
             tracing::warn!("{why}");
         }
         *failure = why;
+    }
+}
+
+/// The tables of those who read the past.
+pub(crate) struct PastTables {
+    pub(crate) images: Arc<Images>,
+    pub(crate) sharing: Arc<Sharing>,
+    pub(crate) min_free: u64,
+}
+
+impl TableStore for PastTables {
+    fn write(&self, packing: &Packing) -> Option<Arc<Table>> {
+        let table = self.images.write_table(packing, self.min_free);
+        refuse_damage(&self.images, self.images.damaged_among(packing.sources()));
+        // The packer removes unused files, and sleeps while it knows of none.
+        drop(self.sharing.orders.send(PackOrder::Look));
+        table.inspect_err(|e| tracing::warn!("facts of the past stay in memory: {e}")).ok()
+    }
+}
+
+impl fmt::Debug for PastTables {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("PastTables").finish_non_exhaustive()
     }
 }
 

@@ -3,6 +3,7 @@
 //! Nothing here is synced, since snapshots and the log have it all. Files have checksums, and one that is wrong or missing
 //! makes its image unusable. A file is removed when nothing in this process refers to it.
 
+use crate::FsDisk;
 use bytes::Bytes;
 use memmap2::Mmap;
 use std::collections::BTreeMap;
@@ -11,8 +12,10 @@ use std::hash::{BuildHasher, RandomState};
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
+use std::time::{Duration, Instant};
 use synod_core::apply::{Chain, Restore, State, Tables};
 use synod_core::kb::{Packing, Table};
+use synod_core::log::disk::Disk;
 use synod_core::snapshot::{self, Meta, Snapshot};
 
 pub(crate) const FOLDER: &str = "tables";
@@ -21,14 +24,20 @@ const STATE: u64 = 0;
 const CHANGES: u64 = 1;
 /// The older one serves readers that are a little behind.
 const KEPT_IMAGES: usize = 2;
+/// How many bases of the past are kept, and for how long after they were asked for.
+const MAX_PAST: usize = 16;
+const PAST_TIME: Duration = Duration::from_secs(60);
 
-/// The files of one space. The thread that writes tables is the one that sweeps.
+/// The files of one space.
 #[derive(Debug)]
 pub struct Images {
+    disk: FsDisk,
     folder: PathBuf,
     files: Mutex<BTreeMap<PathBuf, Use>>,
     /// The images of whole states, the newest first.
     kept: Mutex<Vec<Arc<Image>>>,
+    /// Bases of the past, and when each was last asked for, the latest first.
+    past: Mutex<Vec<(Arc<Image>, Instant)>>,
 }
 
 /// What needs a file: images that have a clone of `pin`, and states that have it open.
@@ -51,8 +60,9 @@ pub struct Image {
 
 impl Images {
     /// Touches no file.
-    pub(crate) fn new(space_folder: &Path) -> Self {
-        Self { folder: space_folder.join(FOLDER), files: Mutex::default(), kept: Mutex::default() }
+    pub(crate) fn new(disk: FsDisk) -> Self {
+        let (files, kept, past) = Default::default();
+        Self { folder: disk.root().join(FOLDER), disk, files, kept, past }
     }
 
     /// Finds the images that an earlier process has left.
@@ -86,11 +96,35 @@ impl Images {
         Ok((state.map_err(io::Error::other)?, file.section(CHANGES).cloned().collect()))
     }
 
-    /// Writes a table, and opens it.
-    pub fn write_table(&self, packing: &Packing) -> io::Result<Arc<Table>> {
+    /// Writes a table if that leaves so many bytes of the disk free, and opens it.
+    pub fn write_table(&self, packing: &Packing, min_free: u64) -> io::Result<Arc<Table>> {
+        let free = self.disk.free_space().map_err(io::Error::other)?;
+        if free.saturating_sub(min_free) < packing.bytes() as u64 {
+            return Err(io::Error::other("the disk is too full"));
+        }
         let number = random();
-        packing.write(&mut File::create_new(self.table_path(number))?)?;
+        let path = self.table_path(number);
+        let _pin = Arc::clone(&lock(&self.files).entry(path.clone()).or_default().pin);
+        packing.write(&mut File::create_new(path)?)?;
         self.table(number)
+    }
+
+    /// Keeps a base of the past for a while, and returns its file.
+    pub(crate) fn keep_past(&self, base: Arc<Image>) -> PathBuf {
+        let (mut past, path) = (lock(&self.past), base.path.clone());
+        past.retain(|(other, _)| other.path != path);
+        past.insert(0, (base, Instant::now()));
+        past.truncate(MAX_PAST);
+        path
+    }
+
+    /// Returns the base of an index, if one is kept.
+    pub(crate) fn past(&self, index: u64) -> Option<Arc<Image>> {
+        lock(&self.past).iter().map(|(base, _)| base).find(|it| it.meta.index == index).cloned()
+    }
+
+    pub(crate) fn forget_past_before(&self, index: u64) {
+        lock(&self.past).retain(|(base, _)| base.meta.index >= index);
     }
 
     /// Writes an image for engines.
@@ -119,6 +153,7 @@ impl Images {
 
     /// Removes the files that nothing refers to. Returns whether any are left.
     pub fn sweep(&self) -> bool {
+        lock(&self.past).retain(|(_, asked)| asked.elapsed() < PAST_TIME);
         let mut files = lock(&self.files);
         files.retain(|_, it| Arc::strong_count(&it.pin) > 1 || it.table.strong_count() > 0);
         let unused: Vec<_> = self.paths().filter(|path| !files.contains_key(path)).collect();

@@ -233,6 +233,7 @@ impl Snapshots {
 
     /// Removes requested states of the past before an index, because they contain what retention removes.
     pub fn remove_past_before(&self, index: u64) {
+        self.images.forget_past_before(index);
         let removed = snapshot::list(&self.disk, past()).and_then(|found| {
             let old: Vec<_> = found.into_iter().filter(|(of, _)| *of < index).collect();
             old.iter().try_for_each(|(_, path)| snapshot::remove(&self.disk, path))?;
@@ -247,7 +248,7 @@ impl Snapshots {
     pub fn read_only(disk: FsDisk, space: [u8; 32]) -> Self {
         let newest = Arc::new(watch::Sender::new(None));
         Self {
-            images: Arc::new(Images::new(disk.root())),
+            images: Arc::new(Images::new(disk.clone())),
             disk,
             space,
             newest,

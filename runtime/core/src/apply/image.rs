@@ -8,17 +8,10 @@
 use super::State;
 use super::items::{self, kind};
 use super::snapshot::{FactsItem, SnapshotJob};
-use crate::kb::{Packing, Table};
 use bytes::Bytes;
-use std::sync::Arc;
 use synod_term::cbor::{Reader, Writer};
 
 impl State {
-    /// See [`Kb::adopt`](crate::kb::Kb::adopt).
-    pub fn adopt(&mut self, packing: &Packing, table: Arc<Table>) {
-        self.kb.adopt(packing, table);
-    }
-
     /// Returns the items of an image: of the whole state, or of what engines need. `None` if a table has no file.
     pub fn image(&self, is_whole: bool) -> Option<Vec<Bytes>> {
         self.kb.tables().try_for_each(|table| table.file().map(drop))?;

@@ -24,6 +24,7 @@ mod key_versions;
 mod levels;
 mod membership;
 mod outcome;
+mod packing;
 mod partitions;
 mod read;
 mod reservations;
@@ -40,7 +41,7 @@ pub use crate::command::MAX_ADMITTED;
 pub use crate::command::MAX_LETTERS;
 use crate::command::{ClientNumber, Command, Op, Origin, RangeRead, Transaction, whole_name};
 use crate::invariant;
-use crate::kb::{Fact, Indicator, Kb, MAX_PREDICATES, Position};
+use crate::kb::{FACT_OVERHEAD, Fact, Indicator, Kb, MAX_PREDICATES, Position};
 use crate::subject::FORGOTTEN;
 pub use agents::{Agent, DeadLetter, MAX_AGENTS, MAX_LETTER_BYTES, Partitioning};
 pub use answers::MAX_TOTAL_ANSWER_BYTES;
@@ -52,6 +53,7 @@ pub use key_versions::MAX_KEY_VERSIONS;
 pub use membership::{MAX_TICKETS, Member, MemberRole, Membership, Recovery, Ticket};
 use outcome::bound;
 pub use outcome::{Outcome, Refusal};
+pub use packing::TableStore;
 pub use read::{Facts, Goal, MAX_SCANNED_FACTS, ReadError, Selection};
 pub use reservations::{MAX_RESERVATIONS, Queued};
 pub use restore::{Restore, RestoreError, Tables};
@@ -59,6 +61,7 @@ use sessions::Admission;
 pub use sessions::{MAX_IDLE_COMMANDS, MAX_IN_FLIGHT, MAX_SESSIONS, Session};
 pub use snapshot::SnapshotJob;
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 use synod_term::shape;
 
 /// The maximum number of modules in a space.
@@ -118,6 +121,9 @@ pub struct State {
     last_predicate: Option<Indicator>,
     /// Whether applied commands do not report their changes.
     skips_changes: bool,
+    /// Where it packs its facts by itself, and the memory of those that it has asserted since.
+    table_store: Option<Arc<dyn TableStore>>,
+    asserted_bytes: usize,
 }
 
 impl Default for State {
@@ -140,6 +146,8 @@ impl Default for State {
             snapshot: None,
             last_predicate: None,
             skips_changes: false,
+            table_store: None,
+            asserted_bytes: 0,
         }
     }
 }
@@ -230,6 +238,7 @@ impl State {
             _ => (self.refused(Refusal::Malformed), None),
         };
         let is_break = may_break && outcome == Outcome::Committed(self.index);
+        self.pack_if_due();
         Applied { index: self.index, time: self.time, outcome, change, is_break }
     }
 
@@ -431,6 +440,7 @@ impl State {
                 }
                 // A copy, since a slice would keep the whole log record in memory.
                 let fact = Bytes::copy_from_slice(fact);
+                self.asserted_bytes += FACT_OVERHEAD + fact.len();
                 let reported = (!self.skips_changes).then(|| fact.clone());
                 let new = Fact { id: Position { index, n }, bytes: fact };
                 let raise = |key| self.key_versions.raise(key, index);

@@ -8,7 +8,6 @@ use std::io;
 use std::sync::{Arc, mpsc};
 use std::time::{Duration, Instant};
 use synod_core::kb::{LOOSE_BYTES, Packing};
-use synod_core::log::disk::Disk;
 use synod_store::images::{Image, Images};
 
 /// How often unused files are removed, and how long a failure pauses the work.
@@ -114,11 +113,7 @@ impl Packer {
     }
 
     fn write(&mut self, packing: Packing) -> io::Result<()> {
-        let free = self.shared.disk().free_space().map_err(io::Error::other)?;
-        if free.saturating_sub(self.shared.min_free()) < packing.bytes() as u64 {
-            return Err(io::Error::other("the disk is too full"));
-        }
-        let table = self.images.write_table(&packing)?;
+        let table = self.images.write_table(&packing, self.shared.min_free())?;
         refuse_damage(&self.images, self.images.damaged_among(packing.sources()));
         (self.owes_base, self.has_freed) = (true, true);
         // It comes back, so that this thread frees it.

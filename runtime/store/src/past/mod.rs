@@ -31,11 +31,11 @@ use opener::Opener;
 pub use opener::{FORGOTTEN, subjects_of};
 use std::io;
 use std::ops::Range;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::str::FromStr;
 use std::sync::{Arc, OnceLock};
 use synod_api::{Code, ErrorBody, error, moment};
-use synod_core::apply::{Chain, Corrections, State, time_after};
+use synod_core::apply::{Chain, Corrections, State, TableStore, time_after};
 use synod_core::command::{Batch, Command};
 use synod_core::level::TooNew;
 use synod_core::log::{self, Entries, OpenError, ReadError, Reader};
@@ -142,6 +142,8 @@ pub struct Past {
     last: Option<u64>,
     /// Where the log's time was set back. For a folder, the first question by time finds that out.
     corrections: OnceLock<Corrections>,
+    /// Where its states keep their facts. Nothing is written to a folder that is not in use.
+    tables: Option<Arc<dyn TableStore>>,
 }
 
 impl Past {
@@ -153,6 +155,7 @@ impl Past {
         reader: Reader<FsDisk>,
         applied: u64,
         corrections: Corrections,
+        tables: Arc<dyn TableStore>,
     ) -> Self {
         Self {
             name: name.to_owned(),
@@ -161,6 +164,7 @@ impl Past {
             reader,
             last: Some(applied),
             corrections: corrections.into(),
+            tables: Some(tables),
         }
     }
 
@@ -174,7 +178,15 @@ impl Past {
         let disk = FsDisk::new(folder);
         let (_, _, reader) = log::inspect(&disk, Path::new("log"), Some(id))?;
         let snapshots = Arc::new(Snapshots::read_only(disk, id));
-        Ok(Self { name, id, snapshots, reader, last: None, corrections: OnceLock::new() })
+        Ok(Self {
+            name,
+            id,
+            snapshots,
+            reader,
+            last: None,
+            corrections: OnceLock::new(),
+            tables: None,
+        })
     }
 
     /// Returns a span that knows where the log's time was set back.
@@ -234,8 +246,10 @@ impl Past {
     /// Returns the newest available state that `at` includes, or the empty one, and the commands after it.
     pub fn state_before(&self, at: At) -> Result<(State, Commands), PastError> {
         let base = self.snapshots.load_before(|place| self.includes(at, place))?;
-        let (state, through) = base.unwrap_or_else(|| (State::new(self.id), Default::default()));
+        let (mut state, through) =
+            base.unwrap_or_else(|| (State::new(self.id), Default::default()));
         let commands = self.commands(through, state.index())?;
+        self.tables.iter().for_each(|tables| state.pack_into(Arc::clone(tables)));
         Ok((state, commands))
     }
 
@@ -263,6 +277,22 @@ impl Past {
                 Err(PastError::Ahead { asked, last: state.index() })
             }
             _ => Ok(state),
+        }
+    }
+
+    /// Returns a file from which an engine can read the state at an index: an image if there are tables, else a snapshot.
+    pub fn write_base(&self, index: u64) -> Result<PathBuf, PastError> {
+        let images = self.snapshots.images();
+        if let Some(base) = images.past(index) {
+            return Ok(images.keep_past(base));
+        }
+        let mut state = self.state_at(At::Index(index))?;
+        state.pack();
+        let meta = self.snapshots.meta(&state, Default::default(), &Default::default());
+        let items = state.kb().tables().next().and_then(|_| state.image(false));
+        match items.and_then(|items| images.write_base(meta, &items).ok()) {
+            Some(base) => Ok(images.keep_past(base)),
+            None => Ok(self.snapshots.write_past(state)?),
         }
     }
 

@@ -264,3 +264,25 @@ fn a_damaged_table_is_noticed_and_causes_no_panic() {
         view.next_in_range(&kb, &mut cursor, &Pattern::new(goal), 9);
     }
 }
+
+#[test]
+fn a_reader_of_the_log_packs_its_facts_if_its_store_has_room() {
+    #[derive(Debug)]
+    struct Store(bool);
+    impl TableStore for Store {
+        fn write(&self, packing: &Packing) -> Option<Arc<Table>> {
+            self.0.then(|| written(packing, &mut Tables::new()))
+        }
+    }
+    let text = Term::string("x".repeat(1 << 19));
+    let [with_room, without] = [true, false].map(|has_room| {
+        let mut space = ordered_space();
+        space.state.pack_into(Arc::new(Store(has_room)));
+        for n in 0..70 {
+            space.write(vec![assert(encoded(&Term::structure("p", [text.clone(), n.into()])))]);
+        }
+        space.write(vec![Op::Retract { predicate: p2(), order: 3 }]);
+        (space.state.kb.define(&p2()).loose.len(), space.restored().state.digest())
+    });
+    assert_eq!((with_room, without.0), ((6, without.1), 69));
+}
