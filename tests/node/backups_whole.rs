@@ -47,3 +47,17 @@ fn backups_and_imports_need_neither_flags_of_rename_nor_hard_links() {
     run_without(&fresh, "renameat2", &["log", "import", export.to_str().unwrap()]);
     assert_eq!(fresh.run_ok(["log", "show"]), world.run_ok(["log", "show"]));
 }
+
+#[test]
+fn the_first_query_of_a_restored_space_waits_for_its_events() {
+    let program = ":- use_module(library(synod)).\n:- replicated(done/0).\non(event(_, _, e)) :- sleep(2), assertz(done).\n";
+    let (world, other) = (World::new(), World::on_loopback());
+    let (node, _other) = (world.up_with("a", program), other.up(&[]));
+    world.run_ok(["agent", "stop", "a"]);
+    node.broadcast("e");
+    let backup = world.path().join("b.synod").display().to_string();
+    world.run_ok(["backup", &backup]);
+    other.run_ok(["space", "create", "s", "--from", &backup, "--space", "local"]);
+    other.run_ok(["run", "--detach", &other.program("a.pl", program)]);
+    other.run_ok(["query", "done"]);
+}

@@ -2,6 +2,7 @@
 
 use super::members::show;
 use super::space_arg::remark_on_default;
+use crate::last_index::LastIndex;
 use clap::Args;
 use serde_json::json;
 use std::path::{Path, PathBuf};
@@ -54,7 +55,10 @@ impl Create {
             Some(from) => {
                 let from = absolute(&from)?;
                 let request = json!({"name": name, "from": from, "space": space, "recent": recent});
-                client.post("/v1/spaces/restore", &request).await?
+                let members: Members = client.post("/v1/spaces/restore", &request).await?;
+                // Queries then wait for the handlers of the backup's events.
+                LastIndex::of_id(global, &members.id).update(members.index);
+                members
             }
         };
         if !others.is_empty() {

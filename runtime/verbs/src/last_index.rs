@@ -21,7 +21,11 @@ pub(crate) struct LastIndex {
 impl LastIndex {
     /// Loads the index.
     pub(crate) fn load(global: &Global, space: &SpaceInfo) -> Self {
-        let path = global.data().ok().map(|data| last_index_file(&data, &space.id));
+        Self::of_id(global, &space.id)
+    }
+
+    pub(crate) fn of_id(global: &Global, id: &str) -> Self {
+        let path = global.data().ok().map(|data| last_index_file(&data, id));
         let index = path.as_deref().map_or(0, read_last_index);
         Self { path, index }
     }
