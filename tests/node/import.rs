@@ -91,6 +91,25 @@ fn a_file_that_has_grown_adds_only_its_new_facts() {
 }
 
 #[test]
+fn an_import_does_not_go_on_in_old_units_after_a_migration() {
+    let (world, text) = (World::new(), items(0..800));
+    let program = format!("{LIBRARY}:- replicated(item/2).\n");
+    let _node = world.up_with("a", &program);
+    drop(begin(&world, &text));
+    world.program(
+        "a.pl",
+        &(program + ":- migration(m, item/2, item/2).\nm(item(N, _), item(N, new)).\n"),
+    );
+    world.run_ok(["agent", "reload", "a"]);
+    let migrated = facts(&world, "item/2");
+    let line = format!("before line {} ", migrated.lines().count() + 1);
+    refused(&world, &["import", &world.program("items.pl", &text)], &[&line, "migrated by m"]);
+    assert_eq!(facts(&world, "item/2"), migrated);
+    let rest = world.run(["import", &world.program("rest.pl", "item(799, new).")]);
+    assert!(rest.code == 0 && rest.stderr.contains("item/2 also keeps the facts"), "{rest:?}");
+}
+
+#[test]
 fn imports_of_one_file_on_three_nodes_at_once_add_it_once() {
     let (group, text) = (Group::of_three(), items(0..1500));
     let start = |world: &World| {

@@ -348,3 +348,18 @@ fn a_program_keeps_a_migration_3_of_its_own() {
         );
     });
 }
+
+#[test]
+fn a_migration_is_neither_renamed_nor_repeated_in_silence() {
+    on_both_engines(|engine| {
+        let world = World::new();
+        let _node = world.up_with("a", &[BEFORE, engine].concat());
+        transact(&world, "assertz(account(bob, 1))");
+        let program = [BEFORE, engine, CENTS, RULE].concat();
+        reload(&world, &[&program]);
+        refused(&world, &[&program.replace("cents", "pence")], "call it cents again");
+        let undo = [CENTS, RULE].concat().replace("cents", "euros").replace('*', "//");
+        refused(&world, &[&program, &undo, CENTS], "redefine");
+        assert_eq!(facts(&world, "account(_, _)"), ["account(bob,100)."]);
+    });
+}

@@ -205,14 +205,15 @@ impl Host {
         Ok(())
     }
 
-    /// Declares a migration. A loader may meet the same directive twice.
+    /// Declares a migration. A loader may meet the same directive twice, but it applies once, so it cannot follow its undoing.
     pub(super) fn declare_migration(&mut self, term: &Term) -> Result<(), Ball> {
         let (encoded, all) = (encoded(term)?.to_vec(), &mut self.loading.migrations);
         let is_own = |it: &Migration| !it.predicates().any(|of| of.name.starts_with('$'));
         let new = Migration::of(&encoded).filter(is_own);
         let new = new.ok_or_else(|| errors::domain("migration", term.clone()))?;
+        let last = all.iter().rfind(|(it, _)| it.is(&new) || it.to.contains(&new.from));
         match all.iter().find(|(it, _)| it.is(&new)) {
-            Some((known, _)) if *known == new => {}
+            Some(_) if last.is_some_and(|(last, _)| *last == new) => {}
             Some(_) => {
                 return Err(errors::permission("redefine", "migration", Term::atom(new.name)));
             }

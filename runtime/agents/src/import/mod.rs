@@ -3,6 +3,7 @@
 mod guard;
 mod record;
 mod rows;
+mod shapes;
 
 use crate::draft::{Committed, commit_draft};
 use crate::invariants::catch_up;
@@ -19,7 +20,7 @@ use synod_api::{Code, ErrorBody, ImportQuery, ImportedFacts, error};
 use synod_core::command::{Draft, MAX_RESERVED_KEYS, Op, Wanted};
 use synod_core::kb::End;
 use synod_core::similar::similar;
-use synod_core::{invariant, migration, spellings};
+use synod_core::{invariant, spellings};
 use synod_space::{NotProposed, Space, proposal_error};
 use synod_term::spelling::is_spelled;
 
@@ -57,14 +58,24 @@ pub async fn import(
         rows,
         guard: Guard::default(),
         seen: 0,
+        began: space.feed().applied(),
         batch_bytes: BATCH_BYTES,
         is_contended: false,
         has_lost_spellings: false,
         added: 0,
     };
+    let look = space.read_state(|state| {
+        state.kb().predicates().map(|(of, it)| (of.clone(), it.len())).collect::<Vec<_>>()
+    });
+    let mut before = look.await.ok_or_else(stopping)?;
     import.run().await?;
     let (added, skipped) = (import.added, import.query.count - import.added);
-    let warnings = if added > 0 { import.warnings().await? } else { Vec::new() };
+    let mut warnings = if added > 0 { import.warnings().await? } else { Vec::new() };
+    // A file whose beginning has changed passes for a new one.
+    before.retain(|(of, len)| skipped == 0 && *len > 0 && import.rows.predicates.contains(of));
+    warnings.extend(before.iter().take(MAX_NAMED).map(|(of, len)| {
+        format!("{of} also keeps the facts that it had ({len}): an import replaces none, not even equal ones")
+    }));
     Ok(ImportedFacts { added, skipped, index: space.feed().applied(), warnings })
 }
 
@@ -78,6 +89,8 @@ struct Import<'a> {
     guard: Guard,
     /// The clause order that its record last had. A newer one has a higher order.
     seen: i64,
+    /// The index at which it began, or at which the import that it continues last wrote.
+    began: u64,
     batch_bytes: usize,
     /// Whether others write what its invariants read.
     is_contended: bool,
@@ -100,6 +113,7 @@ impl Import<'_> {
             }
             if !begins_anew {
                 self.skip(&record).await?;
+                self.began = record.index;
             }
             inherited = Some(order);
         }
@@ -146,19 +160,14 @@ impl Import<'_> {
         Ok(len)
     }
 
-    /// No program would see facts of a shape that a migration has replaced.
     async fn refuse_migrated(&mut self) -> Result<(), ErrorBody> {
         let rows =
             self.rows.peek(self.batch_bytes).await?.chunk_by(|a, b| a.predicate == b.predicate);
-        let firsts: Vec<_> = rows.map(|it| (it[0].line, it[0].predicate.clone())).collect();
+        let next: Vec<_> = rows.map(|it| (it[0].line, it[0].predicate.clone())).collect();
+        let (all, began) = (self.rows.predicates.clone(), self.began);
         let look = self.space.read_state(move |state| {
-            firsts.iter().find_map(|(line, of)| {
-                let (last, index) = migration::applied(state.kb(), of).pop()?;
-                let mut declared = state.agents().values().flat_map(|agent| &agent.declared);
-                (!last.to.contains(of) && declared.all(|it| it.predicate != *of)).then(|| {
-                    format!("line {line}: {of} was migrated at index {index}, by `{last}`: give the facts their new shape")
-                })
-            })
+            shapes::overtaken(state, &all, began, next.first()?.0)
+                .or_else(|| next.iter().find_map(|(line, of)| shapes::replaced(state, of, *line)))
         });
         look.await.ok_or_else(stopping)?.map_or(Ok(()), |why| Err(error(Code::BadRequest, why)))
     }
@@ -260,6 +269,7 @@ impl Import<'_> {
             hash: self.rows.hash_with(len),
             done: self.rows.position + len as u64,
             count: self.query.count,
+            index: 0,
         };
         let version = self.guard.version;
         ops.extend(replaced.map(record::retraction));

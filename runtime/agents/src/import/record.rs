@@ -6,7 +6,7 @@
 use std::collections::BTreeSet;
 use synod_core::command::Op;
 use synod_core::kb::key::{self, Keyer};
-use synod_core::kb::{End, Indicator, Kb};
+use synod_core::kb::{End, Fact, Indicator, Kb};
 use synod_store::past::IMPORTS;
 use synod_term::{Term, shape};
 
@@ -22,6 +22,8 @@ pub(super) struct Record {
     pub(super) hash: String,
     pub(super) done: u64,
     pub(super) count: u64,
+    /// Where it was written, once it is.
+    pub(super) index: u64,
 }
 
 fn predicate() -> Indicator {
@@ -40,9 +42,9 @@ impl Record {
         for (order, fact) in kb.predicate(&predicate())?.facts_after(Some(from - 1)) {
             let text = |n| Some(shape::predicate(shape::argument(&fact.bytes, n)?)?.0);
             if text(1) == Some(id) {
-                return Some((order, Self::of(&fact.bytes)?));
+                return Some((order, Self::of(&fact)?));
             } else if text(2).is_some_and(|start| starts.contains(start)) {
-                found = Self::of(&fact.bytes).map(|it| (order, it));
+                found = Self::of(&fact).map(|it| (order, it));
             }
         }
         found
@@ -52,15 +54,16 @@ impl Record {
         self.done >= self.count
     }
 
-    fn of(fact: &[u8]) -> Option<Self> {
+    fn of(fact: &Fact) -> Option<Self> {
         use Term::{Atom, Integer};
-        match *Term::decode(fact).ok()?.parts().collect::<Vec<_>>() {
+        match *Term::decode(&fact.bytes).ok()?.parts().collect::<Vec<_>>() {
             [Atom(id), Atom(start), Atom(hash), Integer(done), Integer(count)] => Some(Self {
                 id: id.to_string(),
                 start: start.to_string(),
                 hash: hash.to_string(),
                 done: (*done).try_into().ok()?,
                 count: (*count).try_into().ok()?,
+                index: fact.id.index,
             }),
             _ => None,
         }

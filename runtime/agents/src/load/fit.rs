@@ -27,9 +27,12 @@ pub(super) async fn for_goals(
         let why = match shapes::due(&handle.space, loaded).await.map(|due| due.into_iter().next()) {
             Ok(None) => break,
             Ok(Some(due)) => {
+                let advice = match engines.is_migrating.load(Ordering::Relaxed) {
+                    true => "for its progress on this node",
+                    false => "where the agent runs, or reload it there",
+                };
                 let text = format!(
-                    "the facts do not fit this node's program until its migration {} is applied: see `synod agent logs {}` \
-                     where the agent runs, or reload it there",
+                    "the facts do not fit this node's program until its migration {} is applied: see `synod agent logs {}` {advice}",
                     due.name, handle.definition.name
                 );
                 error(Code::Busy, text)

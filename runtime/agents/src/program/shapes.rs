@@ -50,6 +50,14 @@ impl Shapes {
             if let Some((last, index)) = applied(kb, of).pop()
                 && !self.migrations.iter().any(|it| it.is(&last))
             {
+                if let Some(new) = due.iter().find(|it| it.from == *of) {
+                    return Err(format!(
+                        "{of} was migrated by {old} at index {index}. If {new} is that migration, call it {old} again, or it \
+                         would change the facts a second time. If it is a further one, put `{last}` before it",
+                        old = last.name,
+                        new = new.name
+                    ));
+                }
                 return Err(format!(
                     "{of} was migrated at index {index}, and this program is from before that: load the new one here, or, \
                      if this one fits the facts as they are, add `{last}`"
