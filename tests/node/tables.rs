@@ -14,6 +14,9 @@ fill(From) :- text('0123456789abcdef', Text), To is From+99, forall(( between(Fr
 on(event(_, _, fill(From))) :- fill(From).
 on(event(_, _, hide(N))) :- text('never-in-clear--', Text), forall(between(1, 50, _), assertz(secret(ann, N, Text))).
 on(event(_, _, count)) :- count_facts(doc(_, _, _), N), reply(N).
+on(event(_, _, note(X))) :- assertz(mixed(X, 0)).
+on(event(_, _, watch)) :- watch(doc/3).
+on(changed(assertz(doc(watched, N, _)))) :- assertz(mixed(N, 0)).
 last(K, Ns) :- findall(N, descending(N, doc(K, N, _), [limit(2)]), Ns).
 "#;
 
@@ -199,4 +202,23 @@ fn the_past_is_read_from_tables_too() {
         assert_eq!(world.run_ok(count), "N = 400.\n");
         assert_eq!(std::fs::read_dir(world.data.join("spaces/local/as-of")).unwrap().count(), 0);
     });
+}
+
+#[test]
+fn an_agent_behind_bulk_writes_gets_all_events_and_what_it_begins_to_watch() {
+    let world = World::new();
+    let node = world.up_with("a", PROGRAM);
+    world.run_ok(["agent", "stop", "a"]);
+    let import = |text: &str| world.run_ok(["import", &world.program("docs.pl", text)]);
+    import("doc(watched, too_early, 0).");
+    node.broadcast("note(1)");
+    node.broadcast("watch");
+    import("doc(watched, 2, 0).");
+    node.broadcast("note(3)");
+    // More than the feed holds.
+    import(&format!("doc(0, 0, {}).\n", "x".repeat(100_000)).repeat(180));
+    node.broadcast("note(4)");
+    world.run_ok(["agent", "restart", "a"]);
+    node.wait_query("a", "mixed(4, _)");
+    assert_eq!(node.query("a", "mixed(X, _)"), ["X = 1", "X = 2", "X = 3", "X = 4"]);
 }

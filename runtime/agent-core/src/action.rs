@@ -78,8 +78,8 @@ pub enum Question {
     Standing,
     /// What is its letter at a position, or what are all of them?
     Letters(Option<Position>),
-    /// Which changes follow an index?
-    Changes(u64),
+    /// Which changes follow an index? Their facts may be left out unless the flag asks for them.
+    Changes(u64, bool),
     /// Was one of the engine's modules published again?
     NewerModule,
     /// What is the hash of the program's file?

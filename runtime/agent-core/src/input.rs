@@ -80,8 +80,8 @@ pub enum Answer {
     Standing(Standing),
     /// See [`letters_of`](crate::letters_of).
     Letters(Letters),
-    /// Some changes, and the index of the space after them.
-    Changes(Result<(Vec<Arc<Change>>, u64), Unread>),
+    /// The next changes of the log.
+    Changes(Result<Read, Unread>),
     /// The index of its first publication.
     NewerModule(Option<u64>),
     /// None if the file cannot be read.
@@ -92,6 +92,17 @@ pub enum Answer {
     Propose(Verdict),
     /// The new epoch, and the cursor. Or why not, and whether this node has too little room to write.
     Claim(Result<(u64, Position), (ErrorBody, bool)>),
+}
+
+/// Consecutive changes of the log.
+#[derive(Debug)]
+pub struct Read {
+    /// In order.
+    pub changes: Vec<Arc<Change>>,
+    /// The index of the space after them.
+    pub to: u64,
+    /// Whether they are whole, and not only events and notes.
+    pub has_facts: bool,
 }
 
 /// Why changes were not read.

@@ -1,9 +1,11 @@
 //! The newest changes of a space, in memory, for those that follow them: engines for their replicas, agents for their
 //! events.
 
+mod events;
 mod saved;
 
 use super::watched::Watched;
+use events::EarlierEvents;
 use std::collections::VecDeque;
 use std::sync::{Arc, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
 use synod_core::apply::{Applied, Change, Effect};
@@ -38,6 +40,14 @@ struct Buffer {
     restarted: u64,
     /// The newest base for engines since then.
     image: Option<Arc<Image>>,
+    earlier: EarlierEvents,
+}
+
+impl Buffer {
+    fn new(index: u64, restarted: u64) -> Self {
+        let (changes, earlier) = (VecDeque::new(), EarlierEvents::after(index));
+        Self { base: index, changes, bytes: 0, aged: (0, 0), restarted, image: None, earlier }
+    }
 }
 
 /// A change in the feed.
@@ -77,16 +87,8 @@ pub struct Changes<T = Arc<Change>> {
 impl Feed {
     /// Creates the feed of a space at this index.
     pub fn new(index: u64) -> Self {
-        let buffer = Buffer {
-            base: index,
-            changes: VecDeque::new(),
-            bytes: 0,
-            aged: (0, 0),
-            restarted: 0,
-            image: None,
-        };
         let (applied, watched) = (watch::Sender::new(index), Arc::default());
-        Self { buffer: RwLock::new(buffer), applied, watched }
+        Self { buffer: RwLock::new(Buffer::new(index, 0)), applied, watched }
     }
 
     /// The predicates that are watched.
@@ -105,8 +107,16 @@ impl Feed {
         let mut changes = Vec::new();
         for applied in applied {
             if applied.is_break {
-                changes.clear();
-                self.restart(applied.index);
+                let mut buffer = self.write();
+                let old =
+                    std::mem::replace(&mut *buffer, Buffer::new(applied.index, applied.index));
+                buffer.earlier = old.earlier;
+                old.changes
+                    .into_iter()
+                    .chain(changes.drain(..))
+                    .for_each(|it| buffer.earlier.add(it));
+                drop(buffer);
+                self.applied.send_replace(applied.index);
             }
             changes.extend(applied.change.take().map(&read));
         }
@@ -129,6 +139,7 @@ impl Feed {
             buffer.bytes -= oldest.size();
             buffer.aged = (buffer.aged.0 - 1, buffer.aged.1 - oldest.size());
             buffer.base = oldest.change.index;
+            buffer.earlier.add(oldest);
         }
         drop(buffer);
         self.applied.send_replace(index);
@@ -136,11 +147,7 @@ impl Feed {
 
     /// Continues at another index, without the changes up to there.
     pub fn restart(&self, index: u64) {
-        let mut buffer = self.write();
-        (buffer.base, buffer.bytes) = (index, 0);
-        (buffer.aged, buffer.restarted, buffer.image) = ((0, 0), index, None);
-        buffer.changes.clear();
-        drop(buffer);
+        *self.write() = Buffer::new(index, index);
         self.applied.send_replace(index);
     }
 

@@ -1,6 +1,7 @@
 //! Earlier states and changes of a space, for engines and readers that begin before the feed.
 
 use super::apply_thread::ApplyInput;
+use super::feed::Changes;
 use super::sharing::{PackOrder, PastTables};
 use super::{History, Inner, Space};
 use std::path::PathBuf;
@@ -94,6 +95,14 @@ impl Space {
             min_free: self.inner.shared.min_free(),
         });
         Ok(Past::of_space(name, *id, Arc::clone(snapshots), reader, applied, corrections, tables))
+    }
+
+    /// Returns the changes between an index and the feed without their facts, if they are still in memory and in the log.
+    /// `begun` is as for [`SpaceSubjects::changes_after`](super::SpaceSubjects::changes_after).
+    pub fn earlier_events(&self, after: u64, begun: u64) -> Option<Changes> {
+        let Inner { feed, shared, subjects, .. } = &*self.inner;
+        let found = feed.earlier_events(after).filter(|_| after + 1 >= shared.first_index())?;
+        Some(subjects.readable(found, begun))
     }
 
     /// Returns the changes after an index, for readers that need older ones than the feed has.

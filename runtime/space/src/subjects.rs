@@ -151,7 +151,14 @@ impl SpaceSubjects {
         max_bytes: usize,
         begun: u64,
     ) -> Option<Changes> {
-        let Changes { changes, to, more } = feed.map_after(index, max_bytes, Published::clone)?;
+        Some(self.readable(feed.map_after(index, max_bytes, Published::clone)?, begun))
+    }
+
+    pub(super) fn readable(
+        &self,
+        Changes { changes, to, more }: Changes<Published>,
+        begun: u64,
+    ) -> Changes {
         let destroyed = self.destroyed();
         let readable = |Published { change, sealed }| {
             let Some((sealed, _)) = sealed.filter(|(_, then)| *then != destroyed) else {
@@ -168,7 +175,7 @@ impl SpaceSubjects {
             }
             Arc::new(again)
         };
-        Some(Changes { changes: changes.into_iter().map(readable).collect(), to, more })
+        Changes { changes: changes.into_iter().map(readable).collect(), to, more }
     }
 
     /// Opens a change for its readers.

@@ -5,12 +5,10 @@
 
 use super::{Agent, Pending, Phase, Purpose};
 use crate::action::{Action, Interest, LettersFirst, Note, Order, Question};
-use crate::input::{LoadReason, Unread, View};
+use crate::input::{LoadReason, Read, Unread, View};
 use crate::triggers::{Batch, Item};
 use std::collections::BTreeSet;
-use std::sync::Arc;
 use std::time::Duration;
-use synod_core::apply::Change;
 use synod_core::command::{Command, Record, Transaction};
 use synod_core::spellings::MARK;
 use synod_core::time::Time;
@@ -94,7 +92,10 @@ impl<C: Clone> Agent<C> {
                 self.order(*order);
             }
             Next::Letter => self.ask(Question::Letters(self.retries.next()), Pending::Retry),
-            Next::Unread(after) => self.ask(Question::Changes(after), Pending::Batch(after)),
+            Next::Unread(after) => {
+                let is_watching = !self.queue.scan.watches.is_empty();
+                self.ask(Question::Changes(after, is_watching), Pending::Batch(after));
+            }
             Next::Renewal if self.next_engine.is_none() => {
                 self.log(Level::Info, "a module was published anew: a fresh engine takes it over");
                 self.load(view, LoadReason::Renew, None);
@@ -167,21 +168,16 @@ impl<C: Clone> Agent<C> {
         self.with_engine(|it| it.modules = (checked, newer));
     }
 
-    pub(super) fn on_changes(
-        &mut self,
-        view: &impl View,
-        after: u64,
-        read: Result<(Vec<Arc<Change>>, u64), Unread>,
-    ) {
-        if !read.as_ref().is_ok_and(|(_, to)| *to > after) {
+    pub(super) fn on_changes(&mut self, view: &impl View, after: u64, read: Result<Read, Unread>) {
+        if !read.as_ref().is_ok_and(|read| read.to > after) {
             // No more is read until something has changed.
             self.with_engine(|it| it.unread = Some(0));
         }
         match read {
-            Ok((changes, to)) => {
+            Ok(read) => {
                 self.queue.scan.is_swi =
                     self.program.declared.iter().any(|it| it.predicate == *MARK);
-                let warnings = self.queue.scan.read(changes, to);
+                let warnings = self.queue.scan.read(read);
                 warnings.into_iter().for_each(|warning| self.log(Level::Warning, warning));
             }
             Err(Unread::Gone(first)) => {

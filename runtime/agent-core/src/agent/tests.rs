@@ -148,12 +148,12 @@ fn answer(question: Question) -> Answer {
             Answer::Propose(Verdict::Applied(Outcome::Refused(END, Refusal::NoLetter)))
         }
         Question::Propose(_) => Answer::Propose(Verdict::Applied(Outcome::Committed(END))),
-        Question::Changes(_) => {
+        Question::Changes(..) => {
             let effects =
                 vec![(0, Logged::Emitted { event: Term::atom("a").encode().unwrap().into() })];
             let change =
                 Change { index: EVENT, by: String::new(), is_by_agent: false, effects, time: 0 };
-            Answer::Changes(Ok((vec![Arc::new(change)], END)))
+            Answer::Changes(Ok(Read { changes: vec![Arc::new(change)], to: END, has_facts: true }))
         }
         other => panic!("{other:?}"),
     }

@@ -3,9 +3,9 @@
 use super::item::{Item, batch_len};
 use super::selection::{Watches, trigger_of};
 use super::window::Window;
+use crate::input::Read;
 use crate::partitions::Router;
 use std::collections::VecDeque;
-use std::sync::Arc;
 use synod_api::REBUILD_SUFFIX;
 use synod_core::agenda::result_in;
 use synod_core::apply::{Change, Effect};
@@ -42,8 +42,10 @@ pub(crate) struct Scan {
     /// The first suspect among what is read again, and the engines that have died on it.
     pub(crate) suspect: Option<(Position, u32)>,
     pub(super) ready: VecDeque<Item>,
-    /// What the waiting triggers and the last batch were selected from, each with its last index.
-    reads: VecDeque<(Vec<Arc<Change>>, u64)>,
+    /// What the waiting triggers and the last batch were selected from.
+    reads: VecDeque<Read>,
+    /// The last index of what was read without facts.
+    without_facts: Option<u64>,
 }
 
 impl Scan {
@@ -60,7 +62,7 @@ impl Scan {
     /// Returns the index after which changes are to be read, unless there are enough for a batch, or all up to `until`.
     pub(crate) fn wanted(&mut self, until: u64) -> Option<u64> {
         let (first, after) = (self.next().index, self.next.index.saturating_sub(1));
-        self.reads.retain(|(_, to)| *to >= first);
+        self.reads.retain(|read| read.to >= first);
         let has_room = self.ready.len() < self.window.len() && self.reads.len() < MAX_READS;
         (has_room && after < until).then_some(after)
     }
@@ -76,8 +78,11 @@ impl Scan {
     pub(super) fn select_again(&mut self, from: Position) {
         self.ready.retain(|item| !item.is_selected());
         let end = std::mem::replace(&mut self.next, from);
-        for (changes, to) in std::mem::take(&mut self.reads) {
-            self.read(changes, to);
+        if self.without_facts.take() >= Some(from.index) {
+            return self.reads.clear();
+        }
+        for read in std::mem::take(&mut self.reads) {
+            self.read(read);
         }
         self.next = end;
     }
@@ -100,10 +105,10 @@ impl Scan {
         self.ready.drain(..len).collect()
     }
 
-    /// Selects triggers from the changes up to an index. Returns warnings about datagrams and keys that cannot be read.
-    pub(crate) fn read(&mut self, changes: Vec<Arc<Change>>, to: u64) -> Vec<String> {
+    /// Selects triggers from changes. Returns warnings about datagrams and keys that cannot be read.
+    pub(crate) fn read(&mut self, read: Read) -> Vec<String> {
         let mut warnings = Vec::new();
-        for change in &changes {
+        for change in &read.changes {
             for (n, effect) in &change.effects {
                 let at = Position { index: change.index, n: *n };
                 if at >= self.next
@@ -120,9 +125,10 @@ impl Scan {
             }
             self.next = self.next.max(Position { index: change.index, n: u32::MAX });
         }
-        self.next = self.next.max(Position { index: to + 1, n: 0 });
-        if !changes.is_empty() {
-            self.reads.push_back((changes, to));
+        self.next = self.next.max(Position { index: read.to + 1, n: 0 });
+        self.without_facts = self.without_facts.max((!read.has_facts).then_some(read.to));
+        if !read.changes.is_empty() {
+            self.reads.push_back(read);
         }
         warnings
     }

@@ -6,6 +6,7 @@ pub(crate) mod kept;
 mod notes;
 mod partitions;
 mod questions;
+mod reader;
 mod start;
 mod unmigrated;
 mod view;
@@ -53,7 +54,7 @@ struct Task {
     fresh: Option<(Engine, Loaded)>,
     unmigrated: Option<unmigrated::Unmigrated>,
     log_end: Option<oneshot::Receiver<(Time, u64)>>,
-    reader: questions::Reader,
+    reader: reader::Reader,
     watches: effects::Watches,
     activities: Option<crate::agenda::activities::Running>,
     tending: partitions::Tending,

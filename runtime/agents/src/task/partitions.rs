@@ -1,7 +1,7 @@
 //! Starts the partitions of an agent that [`Placement`] gives to this node, and follows how far all of them have come.
 
 use super::Task;
-use super::questions::Reader;
+use super::reader::Reader;
 use crate::agent::partitions::Partition;
 use crate::agent::request::{TaskRequest, tell};
 use crate::context::{AgentHandle, Context};
@@ -191,8 +191,8 @@ async fn follow(context: Arc<Context>, agent: AgentHandle) {
         if std::mem::replace(&mut destroyed, space.subjects().destroyed()) != destroyed {
             progress = Progress::default();
         }
-        match reader.read(space, progress.follow(&seats)).await {
-            Ok((changes, to)) => progress.read(&definition.name, &changes, to),
+        match reader.read(space, progress.follow(&seats), false).await {
+            Ok(read) => progress.read(&definition.name, &read.changes, read.to),
             Err(Unread::Gone(first)) => {
                 progress.read(&definition.name, &[], first.saturating_sub(1))
             }

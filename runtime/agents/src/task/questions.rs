@@ -11,28 +11,19 @@ use crate::{invariants, migrate};
 use bytes::Bytes;
 use std::sync::Arc;
 use std::time::Duration;
-use synod_agent_core::{Agent, Answer, Input, Question, Standing, Unread, Verdict, letters_of};
+use synod_agent_core::{Agent, Answer, Input, Question, Standing, Verdict, letters_of};
 use synod_api::{Code, ErrorBody, error};
-use synod_core::apply::{Change, Outcome};
+use synod_core::apply::Outcome;
 use synod_core::command::{Claim, Command, Draft};
 use synod_core::kb::Position;
 use synod_prolog::frame;
-use synod_space::{Ended, History, NotProposed, Space, Unavailable};
-use synod_store::past::PastError;
+use synod_space::{Ended, NotProposed, Space, Unavailable};
 use tokio::time::{Instant, sleep, timeout};
 
 /// How long a commit may take when the agent or the node ends.
 const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(2);
 /// How often an agent that waits for its turn looks for requests.
 const REQUEST_INTERVAL: Duration = Duration::from_millis(100);
-/// Changes read from the log's files at a time.
-const MAX_HISTORY_CHANGES: usize = 4096;
-/// No further one is read after so many writes and events. Those of a migration would fill the memory.
-const MAX_HISTORY_EFFECTS: usize = 1 << 16;
-/// Bytes of changes taken from the feed at a time.
-const MAX_FEED_BYTES: usize = 4 << 20;
-
-type Changes = (Vec<Arc<Change>>, u64);
 
 impl Task {
     pub(super) async fn answer(&mut self, agent: &mut Agent<Client>, question: Question) -> Answer {
@@ -47,7 +38,9 @@ impl Task {
                 let look = space.read_state(move |state| letters_of(state, &name, only));
                 Answer::Letters(look.await.unwrap_or_default())
             }
-            Question::Changes(after) => Answer::Changes(self.reader.read(space, after).await),
+            Question::Changes(after, needs_facts) => {
+                Answer::Changes(self.reader.read(space, after, needs_facts).await)
+            }
             Question::NewerModule => Answer::NewerModule(match &self.engine {
                 Some(engine) => engine.newer_module().await,
                 None => None,
@@ -274,55 +267,4 @@ async fn claim(space: &Space, claim: Claim) -> Result<(u64, Position), LoadError
         Ended::NotProposed(NotProposed::NoQuorum) => Err(LoadError::NoQuorum),
         Ended::NotProposed(why) => Err(LoadError::NotClaimed(why.to_string())),
     }
-}
-
-/// Reads changes from the feed or, if the agent is far behind, from the log's files.
-#[derive(Default)]
-pub(super) struct Reader {
-    /// The index of the space at the first read.
-    begun: Option<u64>,
-    /// Kept open between reads, since opening it reads the log from a snapshot on.
-    history: Option<History>,
-}
-
-impl Reader {
-    pub(super) async fn read(&mut self, space: &Space, after: u64) -> Result<Changes, Unread> {
-        let (subjects, feed) = (space.subjects(), space.feed());
-        let (lacked, begun) = (subjects.lacks_keys(), *self.begun.get_or_insert(feed.applied()));
-        let open = self.history.take().filter(|history| history.index() == after);
-        let (changes, history) = match subjects.changes_after(feed, after, MAX_FEED_BYTES, begun) {
-            Some(read) => ((read.changes, read.to), None),
-            None => read_history(space, open, after).await.map_err(|e| match e {
-                PastError::Gone { first } => Unread::Gone(first),
-                e => Unread::Failed(e.to_string()),
-            })?,
-        };
-        if subjects.has_unread_from(after + 1) || lacked && !subjects.lacks_keys() {
-            return Err(Unread::Sealed);
-        }
-        self.history = history;
-        Ok(changes)
-    }
-}
-
-/// Also returns the history, unless it is at its end.
-async fn read_history(
-    space: &Space,
-    open: Option<History>,
-    after: u64,
-) -> Result<(Changes, Option<History>), PastError> {
-    let mut history = match open {
-        Some(history) => history,
-        None => space.history(after).await?,
-    };
-    let read = tokio::task::spawn_blocking(move || {
-        let (mut changes, mut effects, mut has_more) = (Vec::new(), 0, false);
-        while !has_more && let Some(change) = history.next_change()? {
-            effects += change.effects.len();
-            changes.push(change);
-            has_more = changes.len() == MAX_HISTORY_CHANGES || effects >= MAX_HISTORY_EFFECTS;
-        }
-        Ok(((changes, history.index()), has_more.then_some(history)))
-    });
-    read.await.map_err(|_| PastError::Closed)?
 }

@@ -295,13 +295,18 @@ impl Shell {
                 }))
             }
             Question::Letters(only) => Answer::Letters(letters_of(view.run.state(), AGENT, only)),
-            Question::Changes(after) if after + 1 < self.first_kept => {
+            Question::Changes(after, _) if after + 1 < self.first_kept => {
                 Answer::Changes(Err(Unread::Gone(self.first_kept)))
             }
-            Question::Changes(after) => {
+            Question::Changes(after, needs_facts) => {
                 let to = applied.min(after + most);
+                let has_facts = needs_facts || after % 2 == 0;
                 let changes = oracle.changes.range(after + 1..=to).map(|(_, it)| Arc::clone(it));
-                Answer::Changes(Ok((changes.collect(), to)))
+                let mut changes: Vec<_> = changes.collect();
+                for change in changes.iter_mut().filter(|_| !has_facts) {
+                    Arc::make_mut(change).effects.retain(|(_, effect)| effect.is_trigger());
+                }
+                Answer::Changes(Ok(synod_agent_core::Read { changes, to, has_facts }))
             }
             Question::NewerModule => {
                 Answer::NewerModule(oracle.module_in(self.engine.as_ref()?.module, applied))
