@@ -3,10 +3,10 @@
 use crate::letters::Letters;
 use crate::standing::Standing;
 use crate::tenure::Program;
-use crate::triggers::Mailbox;
+use crate::triggers::{Mailbox, Read};
 use std::sync::{Arc, MutexGuard};
 use synod_api::ErrorBody;
-use synod_core::apply::{Change, Outcome};
+use synod_core::apply::Outcome;
 use synod_core::kb::Position;
 use synod_core::subject::Subjects;
 use synod_core::time::Time;
@@ -92,17 +92,6 @@ pub enum Answer {
     Propose(Verdict),
     /// The new epoch, and the cursor. Or why not, and whether this node has too little room to write.
     Claim(Result<(u64, Position), (ErrorBody, bool)>),
-}
-
-/// Consecutive changes of the log.
-#[derive(Debug)]
-pub struct Read {
-    /// In order.
-    pub changes: Vec<Arc<Change>>,
-    /// The index of the space after them.
-    pub to: u64,
-    /// Whether they are whole, and not only events and notes.
-    pub has_facts: bool,
 }
 
 /// Why changes were not read.

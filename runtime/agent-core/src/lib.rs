@@ -27,8 +27,8 @@ mod triggers;
 
 pub use action::{Action, Failure, Interest, LettersFirst, Note, Order, Question};
 pub use agent::{Agent, MAX_CURSOR_LAG, Settings};
-pub use input::{Answer, Input, LoadReason, Read, Release, Request, Unread, Verdict, View};
+pub use input::{Answer, Input, LoadReason, Release, Request, Unread, Verdict, View};
 pub use letters::{UNRECORDED, letters_of, reason_and_place};
 pub use standing::{Holder, Outdated, Standing};
 pub use tenure::{Program, Tenure};
-pub use triggers::{MAILBOX_BYTES, Mailbox, Watches, swi_message, swi_term, trigger_of};
+pub use triggers::{MAILBOX_BYTES, Mailbox, Read, Watches, swi_message, swi_term, trigger_of};

@@ -5,8 +5,8 @@
 
 use super::{Agent, Pending, Phase, Purpose};
 use crate::action::{Action, Interest, LettersFirst, Note, Order, Question};
-use crate::input::{LoadReason, Read, Unread, View};
-use crate::triggers::{Batch, Item};
+use crate::input::{LoadReason, Unread, View};
+use crate::triggers::{Batch, Item, Read};
 use std::collections::BTreeSet;
 use std::time::Duration;
 use synod_core::command::{Command, Record, Transaction};

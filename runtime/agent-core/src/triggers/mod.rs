@@ -11,5 +11,6 @@ mod window;
 pub(crate) use item::Item;
 pub use mailbox::{MAILBOX_BYTES, Mailbox};
 pub(crate) use queue::{Batch, Queue};
+pub use scan::Read;
 pub use selection::{Watches, swi_message, swi_term, trigger_of};
 pub(crate) use timers::{MAX_TIMERS, Timers};

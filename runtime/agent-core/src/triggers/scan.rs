@@ -3,9 +3,9 @@
 use super::item::{Item, batch_len};
 use super::selection::{Watches, trigger_of};
 use super::window::Window;
-use crate::input::Read;
 use crate::partitions::Router;
 use std::collections::VecDeque;
+use std::sync::Arc;
 use synod_api::REBUILD_SUFFIX;
 use synod_core::agenda::result_in;
 use synod_core::apply::{Change, Effect};
@@ -18,6 +18,17 @@ use synod_core::replies::is_awaited;
 const MAX_READS: usize = 4;
 /// Warnings about the unreadable datagrams of one read, at most.
 const MAX_WARNINGS: usize = 16;
+
+/// Consecutive changes of the log.
+#[derive(Debug)]
+pub struct Read {
+    /// In order.
+    pub changes: Vec<Arc<Change>>,
+    /// The index of the space after them.
+    pub to: u64,
+    /// Whether they are whole, and not only events and notes.
+    pub has_facts: bool,
+}
 
 /// The triggers of the log that are read and not taken yet.
 #[derive(Debug, Default)]
