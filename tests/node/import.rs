@@ -84,9 +84,12 @@ fn a_file_that_has_grown_adds_only_its_new_facts() {
     for (count, added) in [(2, 2), (3, 1), (500, 497), (600, 100), (3, 0), (500, 0)] {
         assert_eq!(import(&world, &[&world.program("n.pl", &text(count))]), (added, count - added));
     }
+    // The head of a file passes for another, which must not be taken for the one that has grown.
+    assert_eq!(import(&world, &[&world.program("n.pl", &text(1))]), (1, 0));
+    assert_eq!(import(&world, &[&world.program("n.pl", &text(601))]), (1, 600));
     let changed = world.program("n.pl", &text(700).replace("(300)", "(a)"));
-    refused(&world, &["import", &changed], &["its 600 facts", "twice", "--again"]);
-    assert!(facts(&world, "n/1") == text(600));
+    refused(&world, &["import", &changed], &["its 601 facts", "twice", "--again"]);
+    assert!(facts(&world, "n/1") == text(600) + "n(0).\nn(600).\n");
     assert_eq!(import(&world, &[&changed, "--again"]), (700, 0));
 }
 

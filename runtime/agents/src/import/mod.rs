@@ -83,8 +83,8 @@ struct Import<'a> {
     space: &'a Space,
     query: ImportQuery,
     start: String,
-    /// Its start, and those that the file had if it was shorter than that.
-    starts: BTreeSet<String>,
+    /// The starts that the file had if it was shorter than its start, and then that.
+    starts: Vec<String>,
     rows: Rows,
     guard: Guard,
     /// The clause order that its record last had. A newer one has a higher order.

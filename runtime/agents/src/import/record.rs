@@ -3,7 +3,6 @@
 //! Each transaction of an import retracts it and asserts the next. So no part is added twice, whoever sends it and when, and
 //! a restored space knows exactly what it has.
 
-use std::collections::BTreeSet;
 use synod_core::command::Op;
 use synod_core::kb::key::{self, Keyer};
 use synod_core::kb::{End, Fact, Indicator, Kb};
@@ -31,19 +30,18 @@ fn predicate() -> Indicator {
 }
 
 impl Record {
-    /// Returns the record with an id, or else the newest with one of some starts, and its clause order.
-    pub(super) fn find(
-        kb: &Kb,
-        id: &str,
-        starts: &BTreeSet<String>,
-        from: i64,
-    ) -> Option<(i64, Self)> {
-        let mut found = None;
+    /// Returns the record with an id, or else the newest with the last of some starts that any has, and its clause order.
+    pub(super) fn find(kb: &Kb, id: &str, starts: &[String], from: i64) -> Option<(i64, Self)> {
+        let (mut found, mut best) = (None, 0);
         for (order, fact) in kb.predicate(&predicate())?.facts_after(Some(from - 1)) {
             let text = |n| Some(shape::predicate(shape::argument(&fact.bytes, n)?)?.0);
             if text(1) == Some(id) {
                 return Some((order, Self::of(&fact)?));
-            } else if text(2).is_some_and(|start| starts.contains(start)) {
+            }
+            if let Some(later) =
+                text(2).and_then(|start| starts[best..].iter().position(|it| it == start))
+            {
+                best += later;
                 found = Self::of(&fact).map(|it| (order, it));
             }
         }
