@@ -92,6 +92,15 @@ pub enum ConnectError {
     Ended,
 }
 
+impl ConnectError {
+    pub(crate) const OWN_ADDRESS: &str = "this node itself is there";
+
+    /// Whether the address leads to this node.
+    pub fn is_own_address(&self) -> bool {
+        matches!(self, Self::Failed { why, .. } if why == Self::OWN_ADDRESS)
+    }
+}
+
 /// Why a gossip message was not accepted.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]

@@ -8,11 +8,7 @@
 # Open that link in two tabs. The first tab of a browser takes the identity in `.identity.json`; in a second
 # browser open /files/?new#TOKEN, as two peers of one identity do not see each other.
 #
-# If alpha loses its volume, it does not create the space again. Remove the member that it was, and give it a ticket:
-#
-#   docker compose -f examples/cluster/compose.yaml exec beta synod space remove alpha
-#   docker compose -f examples/cluster/compose.yaml exec -T beta synod space ticket bank |
-#     docker compose -f examples/cluster/compose.yaml exec -T alpha sh -c 'cat > /data/ticket'
+# The three run the same command, in any order. One that loses its volume takes its own place again (docs/cluster.md).
 #
 # The image is built from this checkout, unless SYNOD_IMAGE names another one with `synod` on its path.
 # `--wait` returns when all are healthy, which means that each node knows a leader of every space that it
@@ -37,73 +33,51 @@ x-environment: &environment
   SYNOD_NO_MDNS: "true"
   SYNOD_LISTEN: /ip4/0.0.0.0/tcp/4001
 
-# Joins the space of the ticket that alpha has left, once; as a member it needs none.
-x-join: &join
-  - sh
-  - -ec
-  - |
-    if [ -d /data/spaces/bank ]; then exec synod run /programs/bank.pl --space bank; fi
-    until [ -s /tickets/bank ]; do sleep 0.5; done
-    exec synod run /programs/bank.pl --space bank --join "$$(cat /tickets/bank)"
+x-replica: &replica
+  <<: *node
+  command:
+    - synod
+    - run
+    - /programs/bank.pl
+    - --cluster=bank
+    - --cluster-peer=172.30.7.2:4001,172.30.7.3:4001,172.30.7.4:4001
+    - --cluster-secret=/secrets/cluster
+    # Plain HTTP will do, as only this host and these containers reach it.
+    - --web=0.0.0.0:7600
+    - --web-plain
+    - --web-files=/site
 
 services:
-  # New volumes are root's, and nodes do not run as root.
+  # Makes the secret, once. New volumes are root's, and nodes do not run as root.
   folders:
     image: docker.io/library/node:22-slim
     network_mode: none
-    volumes: [tickets:/tickets, site:/site]
-    command: [chmod, "1777", /tickets, /site]
-
-  alpha:
-    <<: *node
-    environment:
-      <<: *environment
-      SYNOD_NODE: alpha
-      SYNOD_PEER: /ip4/172.30.7.3/tcp/4001,/ip4/172.30.7.4/tcp/4001
-      # Plain HTTP will do, as only this host and these containers reach it.
-      SYNOD_WEB: 0.0.0.0:7600
-      SYNOD_WEB_PLAIN: "true"
-      SYNOD_WEB_FILES: /site
-    ports: ["127.0.0.1:7600:7600"]
-    networks: { cluster: { ipv4_address: 172.30.7.2 } }
-    volumes: [alpha:/data, tickets:/tickets, site:/site:ro, ../bank.pl:/programs/bank.pl:ro]
-    # The ticket is made when the space is there; the node stays the container's first process.
+    volumes: [secrets:/secrets, site:/site]
     command:
       - sh
       - -ec
       - |
-        rm -f /tickets/bank
-        ( until synod space ticket bank > /tickets/new 2>/dev/null; do sleep 0.5; done
-          touch /tickets/founded
-          mv /tickets/new /tickets/bank ) &
-        if [ -d /data/spaces/bank ]; then exec synod run /programs/bank.pl --space bank; fi
-        if [ -e /tickets/founded ]; then
-          echo "alpha has lost its data, and waits to be joined: see the top of compose.yaml" >&2
-          until [ -s /data/ticket ]; do sleep 0.5; done
-          ticket=$$(cat /data/ticket); rm /data/ticket
-          exec synod run /programs/bank.pl --space bank --join "$$ticket"
-        fi
-        exec synod run /programs/bank.pl --space bank --create
+        chmod 1777 /site
+        [ -s /secrets/cluster ] || head -c 32 /dev/urandom | base64 > /secrets/cluster
+
+  alpha:
+    <<: *replica
+    environment: { <<: *environment, SYNOD_NODE: alpha }
+    ports: ["127.0.0.1:7600:7600"]
+    networks: { cluster: { ipv4_address: 172.30.7.2 } }
+    volumes: [alpha:/data, secrets:/secrets:ro, site:/site:ro, ../bank.pl:/programs/bank.pl:ro]
 
   beta:
-    <<: *node
-    environment:
-      <<: *environment
-      SYNOD_NODE: beta
-      SYNOD_PEER: /ip4/172.30.7.2/tcp/4001,/ip4/172.30.7.4/tcp/4001
+    <<: *replica
+    environment: { <<: *environment, SYNOD_NODE: beta }
     networks: { cluster: { ipv4_address: 172.30.7.3 } }
-    volumes: [beta:/data, tickets:/tickets:ro, ../bank.pl:/programs/bank.pl:ro]
-    command: *join
+    volumes: [beta:/data, secrets:/secrets:ro, site:/site:ro, ../bank.pl:/programs/bank.pl:ro]
 
   gamma:
-    <<: *node
-    environment:
-      <<: *environment
-      SYNOD_NODE: gamma
-      SYNOD_PEER: /ip4/172.30.7.2/tcp/4001,/ip4/172.30.7.3/tcp/4001
+    <<: *replica
+    environment: { <<: *environment, SYNOD_NODE: gamma }
     networks: { cluster: { ipv4_address: 172.30.7.4 } }
-    volumes: [gamma:/data, tickets:/tickets:ro, ../bank.pl:/programs/bank.pl:ro]
-    command: *join
+    volumes: [gamma:/data, secrets:/secrets:ro, site:/site:ro, ../bank.pl:/programs/bank.pl:ro]
 
   # Builds the page that alpha serves, and ends.
   page:
@@ -155,6 +129,6 @@ volumes:
   alpha:
   beta:
   gamma:
+  secrets:
   signaller:
   site:
-  tickets:

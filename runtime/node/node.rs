@@ -1,5 +1,6 @@
 //! A running node. It puts together the types that do its jobs, starts them, and shuts them down.
 
+mod cluster;
 mod joining;
 pub(crate) mod log;
 pub(crate) mod members;
@@ -15,6 +16,7 @@ mod stop;
 #[cfg(test)]
 mod tests;
 
+pub use cluster::{Cluster, ClusterConfig};
 pub use joining::Memberships;
 use joining::reopening::open_memberships;
 use log::Logs;
@@ -35,17 +37,18 @@ use spaces::losses::note_lost_ends;
 use spaces::opening::check_spaces_differ;
 pub use start::{Copied, NodeConfig, StartError};
 use std::path::PathBuf;
-use std::sync::{Arc, Weak};
+use std::sync::atomic::AtomicBool;
+use std::sync::{Arc, Mutex, Weak};
 use std::time::{Duration, Instant};
 pub use stop::Stop;
 use synod_agents::Agents;
 use synod_agents::autostart;
 use synod_bridge::IDENTITY_FILE;
-use synod_capability::Part;
+use synod_capability::{Part, lock};
 use synod_space::{Space, rates};
 use synod_store::folder::{Folder, FolderError, name_reminder};
 use synod_udp_shim::network::monitor::Monitor;
-use tokio::task::spawn_blocking;
+use tokio::task::{JoinSet, spawn_blocking};
 
 /// How long a node that ends may take to verify and replace its snapshots.
 const SECURE_TIMEOUT: Duration = Duration::from_secs(5);
@@ -64,6 +67,12 @@ pub struct Jobs {
     pub agents: Agents,
     /// Whether it is to stop.
     pub stop: Arc<Stop>,
+    /// The cluster of which it is a replica.
+    pub cluster: Option<Arc<Cluster>>,
+    /// Whether the agent for which it was started has yet to run.
+    pub awaits_agent: AtomicBool,
+    /// What has to end before the spaces are closed.
+    tasks: Mutex<JoinSet<()>>,
     pub(crate) network: Arc<Network>,
     pub(crate) logs: Logs,
     pub(crate) facts: FactReaders,
@@ -98,6 +107,10 @@ impl Node {
         open_memberships(&node.memberships).await?;
         note_lost_ends(spaces).await;
         close_gone_spaces(spaces, agents);
+        if let Some((cluster, net)) = node.cluster.clone().zip(network.joined().cloned()) {
+            cluster.become_default(spaces, agents).map_err(StartError::Setting)?;
+            lock(&node.tasks).spawn(cluster.run(net, Arc::clone(&node.memberships)));
+        }
         let (open, weak) = (spaces.all(), || Arc::downgrade(spaces));
         tokio::spawn(sample(weak(), agents.clone()));
         tokio::spawn(failover::release_agents(weak(), Arc::downgrade(network)));
@@ -146,15 +159,32 @@ impl Node {
             let configured = part.configure(&config.settings);
             configured.map_err(|why| StartError::Setting(why.message))?;
         }
-        let spaces = Arc::new(Spaces::new(folder, config.min_free, config.busy_poll));
+        let spaces = Arc::new(Spaces::new(
+            folder,
+            config.min_free,
+            config.busy_poll,
+            config.election_timeout,
+        ));
+        let cluster = config.cluster.map(|it| Cluster::new(it, &spaces));
+        let cluster = cluster.transpose().map_err(StartError::Setting)?;
         open_local(&spaces)?;
-        let network = Network::new(config.net, copy, &spaces, &agents, &parts);
+        let network = Network::new(
+            config.net,
+            copy,
+            &spaces,
+            &agents,
+            &parts,
+            cluster.clone().map(|it| it as _),
+        );
         let stop = Arc::default();
         Ok(Self(Arc::new(Jobs {
             memberships: Memberships::new(&spaces, &network, &agents, &stop),
             spaces,
             agents,
             stop,
+            cluster,
+            awaits_agent: config.awaits_agent.into(),
+            tasks: Mutex::default(),
             network,
             logs: Logs::default(),
             facts: FactReaders::new(),
@@ -167,6 +197,8 @@ impl Node {
     /// Stops the agents, then closes the spaces and the network.
     pub async fn shutdown(&self) {
         self.stop.begin();
+        let mut tasks = std::mem::take(&mut *lock(&self.tasks));
+        tasks.shutdown().await;
         for part in &self.parts {
             part.shut_down().await;
         }

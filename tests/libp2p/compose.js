@@ -31,7 +31,7 @@ export async function composeUp(t, file) {
   const placed = (name, command) => {
     const { environment = {}, ports = [], networks } = services[name];
     const place = (/** @type {string} */ text) => text
-      .replace(/(?<![\w.])\/(data|tickets|site|programs|source|build)\b/g, `${root}/${name}/$1`)
+      .replace(/(?<![\w.])\/(data|secrets|site|programs|source|build)\b/g, `${root}/${name}/$1`)
       .replace(/0\.0\.0\.0(?=(?::|\/tcp\/)(\d+))/g, (_, port) =>
         ports.includes(`127.0.0.1:${port}:${port}`) ? '127.0.0.1' : String(networks?.cluster.ipv4_address))
       .replaceAll('172.30.7.', '127.30.7.').replaceAll('$$', '$');

@@ -99,6 +99,9 @@ mod rebuild_swap;
 mod rebuild_unsent;
 mod recover;
 mod rejoin;
+#[cfg(feature = "web")]
+mod replicas;
+mod settings;
 // Releases have every capability.
 #[cfg(feature = "tunnels")]
 mod released;

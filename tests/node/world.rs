@@ -289,6 +289,12 @@ impl Node {
         Self { process, data: data.to_owned() }
     }
 
+    /// Does not wait for it.
+    #[cfg(feature = "web")]
+    pub(crate) fn starting(command: Command, data: &Path) -> Self {
+        Self { process: Process::start(command, false), data: data.to_owned() }
+    }
+
     /// Starts a node by a command that also runs a program, and prints what its agent does.
     pub(crate) fn run_with(command: Command, data: &Path) -> Self {
         let mut process = Process::start(command, true);

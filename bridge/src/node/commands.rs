@@ -90,7 +90,7 @@ impl Node {
         if let Some(peer) = split_peer_id(&address).1 {
             self.policy.reset(&Target::Peer(peer));
             if peer == self.id {
-                let why = "this is the node itself".to_owned();
+                let why = ConnectError::OWN_ADDRESS.to_owned();
                 let _ = reply.send(Err(ConnectError::Failed { address, why }));
                 return;
             }

@@ -157,7 +157,7 @@ impl Node {
                     self.book.remove_address(own);
                     self.has_unsaved_book = true;
                 }
-                self.fail_dial(dial, "this is the node itself");
+                self.fail_dial(dial, ConnectError::OWN_ADDRESS);
             }
             // The dial or connection that this one waits for always ends in an event.
             Err(DialError::DialPeerConditionFalse(_)) if let Some(peer) = peer => {
@@ -242,7 +242,7 @@ impl Node {
                 wrong = Some(address);
             }
             DialError::LocalPeerId { address } => {
-                why = "this node itself is there".to_owned();
+                why = ConnectError::OWN_ADDRESS.to_owned();
                 wrong = Some(split_peer_id(&address).0);
                 self.record_self_dial(Instant::now(), End::Outbound, address);
             }

@@ -242,3 +242,8 @@ pub fn no_default(name: &str) -> String {
     };
     format!("{why}: say --space, or choose one by `synod space default NAME`")
 }
+
+/// Says why a replica does not have the space of its cluster.
+pub fn lacks_space(name: &str, why: &str) -> String {
+    format!("this replica lacks the space {name}: {why}")
+}

@@ -140,6 +140,9 @@ pub trait Host: Send + Sync {
     /// Returns the network. The first call makes the node join it.
     fn net(&self) -> BoxFuture<'static, Result<Arc<Net>, ErrorBody>>;
 
+    /// Whether the node is ready for requests, as `synod status --ready` asks.
+    fn is_ready(&self) -> BoxFuture<'static, bool>;
+
     /// Returns a space by its name, or why it is not available.
     fn space(&self, name: &str) -> Result<Space, ErrorBody>;
 

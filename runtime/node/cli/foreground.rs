@@ -1,9 +1,9 @@
 //! A node in this process, for `up` and `run`.
 
+use super::cluster_args::{ClusterArgs, address};
 use super::settings::CapabilityFlags;
 use clap::Args;
 use std::ffi::OsString;
-use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
@@ -19,9 +19,6 @@ use synod_udp_shim::network::monitor::Monitor;
 use tokio::signal::unix::SignalKind;
 use tokio::task::JoinHandle;
 use tracing::level_filters::LevelFilter;
-use tracing_subscriber::filter::Targets;
-use tracing_subscriber::layer::SubscriberExt;
-use tracing_subscriber::util::SubscriberInitExt;
 
 /// Signals within this time count as one, since a process and its process group often both get one.
 const SIGNAL_DEBOUNCE: Duration = Duration::from_millis(500);
@@ -29,10 +26,16 @@ const SIGNAL_DEBOUNCE: Duration = Duration::from_millis(500);
 /// The options of a node.
 #[derive(Clone, Debug, Args)]
 pub(crate) struct NodeArgs {
+    /// Take flags from this TOML file, unless they are given here or by variables
+    #[arg(long, env = super::config_file::VARIABLE, value_name = "FILE", hide_env = true)]
+    config: Option<PathBuf>,
+    /// Write the node's log as JSON, one object a line
+    #[arg(long, env = "SYNOD_LOG_JSON", hide_env = true, value_parser = units::switch())]
+    pub(super) log_json: bool,
     /// As root: run as this user, who has to own the data folder (--data DIR)
     #[arg(long, env = "SYNOD_USER", value_name = "NAME", hide_env = true)]
     user: Option<String>,
-    /// The node's name [default: the host's, with four digits]
+    /// The node's name [default: the host's; with four digits, unless in a --cluster]
     #[arg(long, env = "SYNOD_NODE", value_name = "NAME", hide_env = true)]
     node: Option<String>,
     /// Refuse writes while the disk has less free than this
@@ -44,12 +47,22 @@ pub(crate) struct NodeArgs {
     #[arg(long, env = "SYNOD_BUSY_POLL", value_name = "TIME", default_value = "1ms",
           value_parser = units::busy_poll, hide_env = true)]
     busy_poll: Duration,
-    /// Listen for other nodes here: /ip4/0.0.0.0/tcp/4001, or for browsers: /ip4/0.0.0.0/tcp/4002/ws; may be
+    /// Elect another leader after once to twice this time without a message; 400ms to 5s
+    #[arg(long, env = "SYNOD_ELECTION_TIMEOUT", value_name = "TIME", default_value = "600ms",
+          value_parser = election_timeout, hide_env = true)]
+    election_timeout: Duration,
+    #[command(flatten)]
+    pub(super) cluster: ClusterArgs,
+    /// Set by `synod run`.
+    #[arg(skip)]
+    pub(super) awaits_agent: bool,
+    /// Listen for other nodes here: 0.0.0.0:4001, /ip4/0.0.0.0/tcp/4001, or for browsers: /ip4/0.0.0.0/tcp/4002/ws; may be
     /// repeated; remembered for when the node needs the network [default: any free port, and the same again]
     #[arg(
         long,
         env = "SYNOD_LISTEN",
         value_name = "MULTIADDR",
+        value_parser = address,
         value_delimiter = ',',
         hide_env = true
     )]
@@ -75,11 +88,12 @@ pub(crate) struct NodeArgs {
     /// Be a relay for browsers, too, through which they find and reach each other
     #[arg(long, env = "SYNOD_RELAY", hide_env = true, value_parser = units::switch())]
     relay: bool,
-    /// Connect with the node at this address; may be repeated
+    /// Connect with the node at this address, or at HOST:PORT; may be repeated
     #[arg(
         long,
         env = "SYNOD_PEER",
         value_name = "MULTIADDR",
+        value_parser = address,
         value_delimiter = ',',
         hide_env = true
     )]
@@ -127,6 +141,11 @@ impl NodeArgs {
     /// The options of a node that is there for a moment, and for nobody else.
     pub(crate) fn for_tests() -> Self {
         Self {
+            config: None,
+            log_json: false,
+            election_timeout: synod_space::ELECTION_TIMEOUT,
+            cluster: ClusterArgs::default(),
+            awaits_agent: false,
             user: None,
             node: Some("test".to_owned()),
             min_free: 0,
@@ -177,6 +196,8 @@ impl NodeArgs {
         let mut args = vec!["--min-free".into(), self.min_free.to_string().into()];
         let busy_poll = format!("{}us", self.busy_poll.as_micros());
         args.extend(["--busy-poll".into(), busy_poll.into()]);
+        args.push(format!("--election-timeout={}ms", self.election_timeout.as_millis()).into());
+        args.extend(self.cluster.to_args());
         let lists = [("--listen", &self.listen), ("--peer", &self.peer), ("--allow", &self.allow)];
         for (flag, values) in lists {
             args.extend(values.iter().flat_map(|value| [flag.into(), value.into()]));
@@ -202,6 +223,7 @@ impl NodeArgs {
         }
         let switches = [
             ("--no-mdns", self.no_mdns),
+            ("--log-json", self.log_json),
             ("--relay", self.relay),
             ("--open", self.open),
             ("--restored", self.restored),
@@ -210,6 +232,14 @@ impl NodeArgs {
         args.extend(self.capabilities.to_args());
         args.extend(switches.into_iter().filter(|(_, is_on)| *is_on).map(|(flag, _)| flag.into()));
         args
+    }
+}
+
+/// Leaders send a heartbeat every 200 ms, and a write waits ten seconds for one to be elected.
+fn election_timeout(text: &str) -> Result<Duration, String> {
+    match units::milliseconds(text)? {
+        millis @ 400..=5000 => Ok(Duration::from_millis(millis)),
+        _ => Err("give 400ms to 5s".to_owned()),
     }
 }
 
@@ -255,7 +285,14 @@ impl Foreground {
             no_mdns,
         };
         let data = data.to_owned();
+        // A replica that has lost its data is recognised by its name.
+        let (cluster, is_new) = (args.cluster.config(), !data.join("node.json").exists());
+        let host = || rustix::system::uname().nodename().to_string_lossy().into_owned();
+        let name = name.or_else(|| (cluster.is_some() && is_new).then(host));
         let config = NodeConfig {
+            cluster,
+            election_timeout: args.election_timeout,
+            awaits_agent: args.awaits_agent,
             data: data.clone(),
             name,
             copied,
@@ -315,21 +352,10 @@ impl Foreground {
 pub(crate) fn block_on<T>(
     global: &Global,
     default_level: LevelFilter,
+    logs_json: bool,
     verb: impl Future<Output = Result<T, Failure>>,
 ) -> Result<T, Failure> {
-    let setting = std::env::var("SYNOD_LOG").unwrap_or_default();
-    let level = level(&setting, global.verbosity(), default_level)?;
-    let is_terminal = io::IsTerminal::is_terminal(&io::stderr());
-    let has_colour = is_terminal && std::env::var_os("NO_COLOR").is_none_or(|no| no.is_empty());
-    let log = tracing_subscriber::fmt().with_writer(io::stderr).with_ansi(has_colour);
-    // A line that cannot be written, as on a full disk, would be reported on stderr again, by a macro that panics then.
-    let log = log.log_internal_errors(false);
-    // Kademlia warns of an empty routing table, which is normal in a new network, and gossipsub of each guest that asks
-    // for a place in a mesh. The swarm names each host of the gateway.
-    let libp2p = if level > LevelFilter::INFO { level } else { level.min(LevelFilter::ERROR) };
-    let quiet = ["libp2p_kad", "libp2p_gossipsub", "libp2p_swarm"].map(|name| (name, libp2p));
-    let targets = Targets::new().with_default(level).with_targets(quiet);
-    log.with_max_level(level).with_target(false).finish().with(targets).init();
+    super::logging::begin(global, default_level, logs_json)?;
     let runtime =
         tokio::runtime::Builder::new_multi_thread().worker_threads(workers()).enable_all().build();
     let runtime = runtime.map_err(|error| {
@@ -348,39 +374,4 @@ pub(crate) fn block_on<T>(
 /// nothing.
 fn workers() -> usize {
     std::thread::available_parallelism().map_or(1, |processors| processors.get().div_ceil(2))
-}
-
-/// Returns the level of the node's log: that of `SYNOD_LOG`, else the verb's default, raised by `-v`.
-fn level(setting: &str, verbose: u8, default: LevelFilter) -> Result<LevelFilter, Failure> {
-    if setting.is_empty() {
-        return Ok(match (verbose, default) {
-            (0, level) => level,
-            (1, LevelFilter::WARN) => LevelFilter::INFO,
-            (1, _) | (2, LevelFilter::WARN) => LevelFilter::DEBUG,
-            (2.., _) => LevelFilter::TRACE,
-        });
-    }
-    let levels = ["off", "error", "warn", "info", "debug", "trace"];
-    let known = levels.contains(&setting.to_ascii_lowercase().as_str());
-    let level = known.then(|| setting.parse().ok()).flatten();
-    level.ok_or_else(|| {
-        Failure::error(format!("SYNOD_LOG is {setting:?}; the levels are {}", levels.join(", ")))
-    })
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn the_log_level_follows_the_variable_and_the_flags() {
-        let level = |setting, verbose, default| level(setting, verbose, default).ok();
-        assert_eq!(level("", 0, LevelFilter::WARN), Some(LevelFilter::WARN));
-        assert_eq!(level("", 1, LevelFilter::WARN), Some(LevelFilter::INFO));
-        assert_eq!(level("", 2, LevelFilter::INFO), Some(LevelFilter::TRACE));
-        assert_eq!(level("debug", 0, LevelFilter::WARN), Some(LevelFilter::DEBUG));
-        assert_eq!(level("OFF", 2, LevelFilter::WARN), Some(LevelFilter::OFF));
-        assert_eq!(level("loud", 0, LevelFilter::WARN), None);
-        assert_eq!(level("3", 0, LevelFilter::WARN), None);
-    }
 }

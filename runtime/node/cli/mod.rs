@@ -2,11 +2,14 @@
 //! verbs are in `synod_verbs`. See `synod_cli` for the rules of output and exit status.
 
 mod agent_options;
+mod cluster_args;
+mod config_file;
 mod detach;
 mod doctor;
 mod elsewhere;
 mod examples;
 mod foreground;
+mod logging;
 mod manual;
 mod monitor;
 mod replay;
@@ -119,7 +122,11 @@ pub(crate) fn main() -> ExitCode {
     if std::env::args().skip(1).eq(["help", "language"]) {
         return exit(manual::language());
     }
-    let matches = match command().try_get_matches() {
+    let args = match config_file::completed(command, std::env::args_os().collect()) {
+        Ok(args) => args,
+        Err(failure) => return failure.report(),
+    };
+    let matches = match command().try_get_matches_from(args) {
         Ok(matches) => matches,
         Err(error) => return usage_error(&error),
     };
@@ -145,6 +152,8 @@ pub(crate) fn main() -> ExitCode {
     if matches!(verb, Verb::Engine) {
         // Otherwise the process is named `exe`, after `/proc/self/exe`.
         let _ = rustix::thread::set_name(c"synod");
+        // If memory runs out, the kernel is to end an engine, which is replaced, and not the node.
+        drop(std::fs::write("/proc/self/oom_score_adj", "1000"));
         return synod_prolog::main(ENGINE_SOCKET);
     }
     let ended = match verb {

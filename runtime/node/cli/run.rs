@@ -44,10 +44,16 @@ pub(crate) struct Run {
     pub(super) space: SpaceArg,
     /// Create the space (--space NAME) first, unless it exists
     #[arg(long, env = "SYNOD_CREATE", hide_env = true, value_parser = units::switch(),
-          requires = "space", conflicts_with = "join")]
+          requires = "space", conflicts_with_all = ["join", "cluster"])]
     pub(super) create: bool,
     /// Join the space of this ticket first, unless this node has
-    #[arg(long, env = "SYNOD_JOIN", value_name = "TICKET", hide_env = true)]
+    #[arg(
+        long,
+        env = "SYNOD_JOIN",
+        value_name = "TICKET",
+        hide_env = true,
+        conflicts_with = "cluster"
+    )]
     pub(super) join: Option<String>,
     /// Refused: an agent writes, and an observer cannot
     #[arg(long, env = "SYNOD_OBSERVE", hide = true, value_parser = units::switch())]
@@ -109,7 +115,8 @@ impl Run {
             let monitor = monitor::separate_privileges(global, &data, &self.node)?;
             let (node, begun) = ((self.node.clone(), monitor), SystemTime::now());
             let run = run_as_node(global, &data, node, request, setup, self.watch);
-            let (verdict, is_interrupted) = foreground::block_on(global, LevelFilter::WARN, run)?;
+            let (verdict, is_interrupted) =
+                foreground::block_on(global, LevelFilter::WARN, self.node.log_json, run)?;
             if is_interrupted {
                 go_on_in_background(global, &data, &self.node, begun)?;
             }
@@ -131,6 +138,11 @@ impl Run {
         if is_up {
             return client::block_on(run_detached(&client, global, request, setup, false));
         }
+        if self.node.cluster.cluster.is_some() {
+            return Err(Failure::error(
+                "the space may wait for other replicas: start all by `synod up --detach --cluster …`, and then run the agent",
+            ));
+        }
         let user = monitor::prepare_user(global, &data, &self.node)?;
         detach::start(&data, &self.node, user.as_ref(), global.verbosity())?;
         client::block_on(run_detached(&client, global, request, setup, true))
@@ -140,7 +152,7 @@ impl Run {
         Ok(RunRequest {
             program: absolute(&self.file)?,
             name: self.agent.clone(),
-            space: self.space.space.clone(),
+            space: self.space.space.clone().or_else(|| self.node.cluster.cluster.clone()),
             keep: self.detach,
             from: self.from.clone(),
             options: self.options.options()?,
@@ -291,12 +303,13 @@ fn go_on_in_background(
 async fn run_as_node(
     global: &Global,
     data: &Path,
-    (args, monitor): (NodeArgs, Option<Arc<Monitor>>),
+    (mut args, monitor): (NodeArgs, Option<Arc<Monitor>>),
     mut request: RunRequest,
     setup: SpaceSetup,
     is_watched: bool,
 ) -> Result<(Verdict, bool), Failure> {
     let watch = watch(&request, is_watched)?;
+    args.awaits_agent = true;
     let mut foreground = Foreground::start(data, args, monitor).await?;
     if let Err(failure) = setup.apply_here(&foreground.node, &mut request).await {
         foreground.stop().await?;
@@ -338,6 +351,16 @@ async fn run_here(
 ) -> Result<Ended, Failure> {
     let mut begins = unix_micros();
     let node = foreground.node.clone();
+    if node.cluster.is_some() {
+        say(format_args!(
+            "[node] the agent starts when the cluster is there; `synod status` shows how far that is"
+        ));
+    }
+    while node.cluster.as_ref().is_some_and(|it| !it.can_serve()) {
+        if tokio::time::timeout(POLL_INTERVAL, foreground.stop_requested()).await.is_ok() {
+            return Ok(Ended::Agent(Ok(Verdict::Yes)));
+        }
+    }
     let mut is_reported = false;
     let AgentInfo { name, space, state, .. } = loop {
         match run_agent(&node, &request).await {
@@ -363,6 +386,7 @@ async fn run_here(
             ran => break ran?,
         }
     };
+    node.awaits_agent.store(false, std::sync::atomic::Ordering::Relaxed);
     if state != "stopped" {
         let socket = data.join(SOCKET_NAME);
         say(format_args!(

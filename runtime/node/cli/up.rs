@@ -37,7 +37,7 @@ impl Up {
             detach::leave_terminal()?;
         }
         let monitor = monitor::separate_privileges(global, &data, &self.node)?;
-        foreground::block_on(global, LevelFilter::INFO, async {
+        foreground::block_on(global, LevelFilter::INFO, self.node.log_json, async {
             let mut foreground = Foreground::start(&data, self.node, monitor).await?;
             // The process that waits for this line may be gone.
             drop(print_ready(&mut global.out(), &data));

@@ -165,5 +165,5 @@ async fn call(
 }
 
 async fn ready(State(node): State<Node>) -> Json<Ready> {
-    Json(status::ready(&node.spaces, &node.agents).await)
+    Json(status::ready(&node).await)
 }

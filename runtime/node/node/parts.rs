@@ -78,6 +78,14 @@ impl Host for Handle {
         Box::pin(async move { node?.network.join().await })
     }
 
+    fn is_ready(&self) -> BoxFuture<'static, bool> {
+        let node = self.node();
+        Box::pin(async move {
+            let Ok(node) = node else { return false };
+            super::status::ready(&node).await.ready
+        })
+    }
+
     fn space(&self, name: &str) -> Result<Space, ErrorBody> {
         self.node()?.spaces.get(Some(name))
     }

@@ -1,5 +1,6 @@
 //! The configuration of a node, and the errors of its start.
 
+use super::cluster::ClusterConfig;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
@@ -24,6 +25,12 @@ pub struct NodeConfig {
     /// see
     /// [`BUSY_POLL`](synod_space::BUSY_POLL). Zero disables it.
     pub busy_poll: Duration,
+    /// See [`OpenSpace::election_timeout`](synod_space::OpenSpace::election_timeout).
+    pub election_timeout: Duration,
+    /// The cluster of which it is a replica.
+    pub cluster: Option<ClusterConfig>,
+    /// Whether it is started for an agent, and is not ready until that runs.
+    pub awaits_agent: bool,
     /// Whether members of a space may start agents of it here.
     pub accepts_programs: bool,
     /// The executable whose hidden verb `engine` runs an engine: this program.
@@ -61,7 +68,7 @@ pub enum StartError {
         /// Why.
         why: OpenSpaceError,
     },
-    /// A capability cannot do what its flags say.
+    /// It cannot do what its flags say.
     #[error("{0}")]
     Setting(String),
     /// The network cannot be joined.

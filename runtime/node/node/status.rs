@@ -4,12 +4,10 @@ use super::Node;
 use super::members::histories::two_histories;
 use super::members::silence::{absent_members, is_reachable};
 use super::network::Network;
-use super::spaces::Spaces;
 use super::spaces::losses::{loss_warnings, lost_end};
 use futures_util::future::join_all;
 use std::collections::BTreeMap;
 use std::sync::atomic::Ordering;
-use synod_agents::Agents;
 use synod_agents::autostart;
 use synod_api::{MonitorInfo, Ready, SpaceInfo, Status};
 use synod_core::apply::{Member, MemberRole};
@@ -28,6 +26,7 @@ pub(crate) async fn status(node: &Node) -> Status {
     let mut warnings = once_each(&spaces, |space| space.read_only.as_slice());
     let mut losses = loss_warnings(&node.spaces);
     warnings.extend(losses.clone());
+    warnings.extend(node.cluster.as_ref().and_then(|it| it.why_unformed()));
     warnings.extend(node.parts.iter().flat_map(|part| part.warnings()));
     let near = |name: &str, near: &[String]| -> Vec<String> {
         near.iter().map(|near| format!("{name}: {near}")).collect()
@@ -127,7 +126,14 @@ fn with_members(network: &Network, space: &Space, info: SpaceInfo) -> SpaceInfo 
 
 /// Whether this node is ready: each space has a leader, this node has applied all writes that were acknowledged
 /// before the call, and each agent that it keeps runs or stands by.
-pub(crate) async fn ready(spaces: &Spaces, agents: &Agents) -> Ready {
+pub(crate) async fn ready(node: &Node) -> Ready {
+    let (spaces, agents) = (&node.spaces, &node.agents);
+    // First, or a space that comes meanwhile would be looked at by neither.
+    let unformed = || node.cluster.as_ref().and_then(|it| it.why_unformed());
+    let is_early = node.awaits_agent.load(Ordering::Relaxed);
+    let early = unformed()
+        .or_else(|| spaces.default.why_coming())
+        .or_else(|| is_early.then(|| "its agent has not started yet".to_owned()));
     let open = spaces.all();
     let reasons = open.values().map(async |space: &Space| {
         let name = space.name();
@@ -150,7 +156,8 @@ pub(crate) async fn ready(spaces: &Spaces, agents: &Agents) -> Ready {
     let closed = spaces.closed_infos().into_iter();
     let closed =
         closed.filter_map(|space| Some(format!("the space {}: {}", space.name, space.read_only?)));
-    let why = why.chain(spaces.default.why_coming());
+    // Again, since only a node that has caught up knows the members.
+    let why = why.chain(early.or_else(unformed));
     let why: Vec<String> = why.chain(closed).chain(autostart::failures(agents)).collect();
     Ready { ready: why.is_empty(), why }
 }

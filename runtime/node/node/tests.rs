@@ -23,6 +23,9 @@ async fn node(folder: &std::path::Path) -> Node {
         copied: None,
         min_free: 0,
         busy_poll: synod_space::BUSY_POLL,
+        election_timeout: synod_space::ELECTION_TIMEOUT,
+        cluster: None,
+        awaits_agent: false,
         accepts_programs: false,
         executable: "/nonexistent/engine".into(),
         net: NetConfig::default(),
@@ -141,7 +144,7 @@ async fn every_request_says_why_the_space_does_not_serve() {
         }
         let read_only = space.info().await.unwrap().read_only;
         // The agent that cannot run is always among the reasons.
-        let ready = status::ready(&node.spaces, &node.agents).await;
+        let ready = status::ready(&node).await;
         let ready = !ready.why.iter().any(|why| why.starts_with("the space "));
         let (writes, reads) = (stopped.contains(&"propose"), stopped.contains(&"facts"));
         if (read_only.is_some(), ready) != (writes, !reads) {

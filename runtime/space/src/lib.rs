@@ -69,7 +69,7 @@ pub use links::{Done, Lane, Links, NoLinks, Offer};
 use mailbox::Sender;
 use observing::ObserverShared;
 pub use observing::ServedEntries;
-pub use open::{FOUNDER, LocalMember, OpenSpace, OpenSpaceError};
+pub use open::{ELECTION_TIMEOUT, FOUNDER, LocalMember, OpenSpace, OpenSpaceError};
 use order_thread::OrderInput;
 pub use order_thread::closed_index;
 pub use past::Base;

@@ -45,8 +45,10 @@ use synod_store::snapshots::Snapshots;
 
 /// The Raft id of the founder of a space, which is the first one.
 pub const FOUNDER: u64 = 1;
-/// The minimum number of ticks of 100 ms without a message of the leader after which a voter starts an election.
-const ELECTION_TICKS: u32 = 6;
+/// The default of [`OpenSpace::election_timeout`].
+pub const ELECTION_TIMEOUT: Duration = Duration::from_millis(600);
+/// The length of Raft's ticks.
+const TICK_MILLIS: u32 = 100;
 /// The number of ticks between a leader's heartbeats. Two in a row can be lost without an election.
 const HEARTBEAT_TICKS: u32 = 2;
 /// How long a leader waits for entries with which to announce a commit to the followers.
@@ -65,6 +67,8 @@ pub struct OpenSpace {
     pub min_free: u64,
     /// How long a thread polls for the next step of a small write before it sleeps; never, if zero.
     pub busy_poll: Duration,
+    /// A voter starts an election after once to twice this time without a message of the leader.
+    pub election_timeout: Duration,
     /// The node's name.
     pub node: String,
     /// Random bytes that are unique to this process.
@@ -167,7 +171,7 @@ impl OpenSpace {
         let generation = self.me.generation.max(opened.state.membership().generation());
         let config = Config {
             generation,
-            election_ticks: ELECTION_TICKS,
+            election_ticks: (self.election_timeout.as_millis() as u32).div_ceil(TICK_MILLIS),
             heartbeat_ticks: HEARTBEAT_TICKS,
             commit_broadcast_delay: NOTICE_DELAY,
             is_copy: !self.folder.join(RESTORED).exists() && is_copied(&self.folder),

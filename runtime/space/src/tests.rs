@@ -15,6 +15,7 @@ fn open(folder: &Path) -> Space {
         folder: folder.to_path_buf(),
         min_free: 0,
         busy_poll: BUSY_POLL,
+        election_timeout: ELECTION_TIMEOUT,
         node: "test".to_owned(),
         seed: [3; 16],
         me: LocalMember::alone(),

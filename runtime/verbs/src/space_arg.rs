@@ -91,6 +91,10 @@ impl SpaceArg {
         let wanted = self.space.as_deref().unwrap_or(default_of(&status)).to_owned();
         let known = status.spaces.iter().map(|space| &*space.name).collect::<Vec<_>>().join(", ");
         status.spaces.into_iter().find(|space| space.name == wanted).ok_or_else(|| {
+            let lacks = synod_api::lacks_space(&wanted, "");
+            if let Some(why) = status.warnings.iter().find(|it| it.starts_with(&lacks)) {
+                return Failure::error(why);
+            }
             if self.space.is_none() {
                 return Failure::error(no_default(&wanted));
             }

@@ -13,6 +13,7 @@ mod guard;
 mod listener;
 mod part;
 mod permissions;
+mod probes;
 mod routes;
 mod settings;
 mod socket;

@@ -6,7 +6,7 @@ use super::permissions::SOCKET;
 use super::settings::Opened;
 use super::socket;
 use super::tokens::Tokens;
-use super::{console, files};
+use super::{console, files, probes};
 use axum::Router;
 use axum::middleware::from_fn_with_state;
 use axum::routing::get;
@@ -34,6 +34,7 @@ pub(crate) async fn serve(
     };
     let (table, api) = (Arc::new(api.access()), api.into_router());
     let socket = get(socket::open).with_state(api.clone()).post_service(api.clone());
+    let probes = tokens.host().map(probes::router).unwrap_or_default();
     let router = console::router(tabs)
         .merge(files::router(folder))
         .route(SOCKET, socket)
@@ -41,7 +42,8 @@ pub(crate) async fn serve(
         .layer(from_fn_with_state(
             Arc::new(Gate { door, tokens, table, last_refusal: Default::default() }),
             guard,
-        ));
+        ))
+        .merge(probes);
     let tls = tls.map(Certificate::follow);
     let newest = || tls.as_ref().map(|tls| tls.borrow().clone());
     let answer = |stream| answer(stream, newest(), router.clone(), stopping.clone());

@@ -106,6 +106,10 @@ impl Tokens {
         drop(self.host.set(host));
     }
 
+    pub(crate) fn host(&self) -> Option<Arc<dyn Host>> {
+        self.host.get().cloned()
+    }
+
     fn id_of(&self, space: Option<&str>) -> Option<String> {
         Some(hex(&self.host.get()?.space(space?).ok()?.id()))
     }

@@ -4,6 +4,7 @@
 mod census;
 mod checkpoints;
 mod coordinator;
+pub mod forming;
 mod frame;
 mod head;
 mod head_schedule;

@@ -53,10 +53,12 @@ impl Network {
         spaces: &Arc<Spaces>,
         agents: &Agents,
         parts: &[Arc<dyn Part>],
+        cluster: Option<Arc<dyn Service>>,
     ) -> Arc<Self> {
         let mut services: Vec<Arc<dyn Service>> = vec![Arc::new(agents.clone())];
         services.push(Arc::new(namesakes::Answering(Arc::downgrade(spaces))));
         services.extend(parts.iter().map(|part| Arc::clone(part) as Arc<dyn Service>));
+        services.extend(cluster);
         let duplicate = duplicate.map(OnceLock::from).unwrap_or_default();
         let (spaces, agents) = (Arc::clone(spaces), agents.clone());
         Arc::new(Self { config, net: OnceCell::new(), duplicate, services, spaces, agents })

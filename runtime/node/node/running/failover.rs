@@ -19,8 +19,8 @@ use synod_space::{MemberProgress, Space};
 const CHECK_INTERVAL: Duration = Duration::from_millis(200);
 /// While all members are reachable and unchanged, so many checks are skipped between two that read the space's state.
 const MAX_SKIPPED_CHECKS: u32 = 10;
-/// A connected node is gone after this time without a message.
-const SILENCE_TIMEOUT: Duration = Duration::from_millis(1_500);
+/// A connected node is gone after this time without a message, beyond the longest election timeout.
+const SILENCE_MARGIN: Duration = Duration::from_millis(300);
 /// A node without a connection is gone after this time.
 const DISCONNECTED_TIMEOUT: Duration = Duration::from_millis(300);
 /// The interval at which a node checks whether it still holds its agents.
@@ -51,12 +51,13 @@ pub(crate) async fn release_agents(spaces: Weak<Spaces>, network: Weak<Network>)
         ticks.tick().await;
         let Some((spaces, network)) = spaces.upgrade().zip(network.upgrade()) else { return };
         let Some(net) = network.joined() else { continue };
+        let silence = 2 * spaces.opener.election_timeout + SILENCE_MARGIN;
         let spaces = spaces.all();
         idle_spaces.retain(|id, _| spaces.values().any(|space| space.id() == *id));
         for space in spaces.into_values() {
             if space.leader().role == "leader" && space.membership().members().len() > 1 {
                 let idle = idle_spaces.entry(space.id()).or_default();
-                release(net, &space, idle).await;
+                release(net, &space, idle, silence).await;
             }
         }
     }
@@ -72,9 +73,9 @@ struct Idle {
 }
 
 /// Releases the agents of nodes that are gone or no longer members.
-async fn release(net: &Net, space: &Space, idle: &mut Idle) {
+async fn release(net: &Net, space: &Space, idle: &mut Idle, silence: Duration) {
     let membership = space.membership();
-    let reachable = reachable_nodes(net, space, &membership);
+    let reachable = reachable_nodes(net, space, &membership, silence);
     let is_complete = reachable.len() == membership.members().len();
     if is_complete
         && idle.since == Some(membership.changed_at())
@@ -99,7 +100,7 @@ async fn release(net: &Net, space: &Space, idle: &mut Idle) {
     if held.is_empty() || space.read_index().await.is_none() || space.leader().role != "leader" {
         return;
     }
-    let reachable = reachable_nodes(net, space, &space.membership());
+    let reachable = reachable_nodes(net, space, &space.membership(), silence);
     for (agent, (epoch, holder)) in held {
         if reachable.contains(&holder) {
             continue;
@@ -110,16 +111,21 @@ async fn release(net: &Net, space: &Space, idle: &mut Idle) {
 }
 
 /// Returns the nodes of the members that are not gone.
-fn reachable_nodes(net: &Net, space: &Space, membership: &Membership) -> BTreeSet<String> {
+fn reachable_nodes(
+    net: &Net,
+    space: &Space,
+    membership: &Membership,
+    silence: Duration,
+) -> BTreeSet<String> {
     let reached = space.member_progress();
     let is_reachable = |id: &u64, peer: &[u8]| {
-        reached.get(id).is_none_or(|reached| !is_gone(reached, net.is_connected(peer)))
+        reached.get(id).is_none_or(|reached| !is_gone(reached, net.is_connected(peer), silence))
     };
     let members = membership.members().iter();
     let reachable = members.filter(|(id, member)| is_reachable(id, &member.peer));
     reachable.map(|(_, member)| member.node.clone()).collect()
 }
 
-fn is_gone(reached: &MemberProgress, is_connected: bool) -> bool {
-    reached.silent >= if is_connected { SILENCE_TIMEOUT } else { DISCONNECTED_TIMEOUT }
+fn is_gone(reached: &MemberProgress, is_connected: bool, silence: Duration) -> bool {
+    reached.silent >= if is_connected { silence } else { DISCONNECTED_TIMEOUT }
 }

@@ -14,7 +14,7 @@ use default::{Adding, DefaultSpace};
 use opening::Opener;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
-use std::sync::{Arc, Mutex, PoisonError, RwLock};
+use std::sync::{Arc, Mutex, OnceLock, PoisonError, RwLock};
 use std::time::Duration;
 use synod_agents::Agents;
 use synod_agents::autostart;
@@ -33,6 +33,8 @@ pub struct Spaces {
     open: RwLock<BTreeMap<String, Space>>,
     pub(super) closed: ClosedSpaces,
     pub(super) default: DefaultSpace,
+    /// The space of the node's cluster.
+    expected: OnceLock<String>,
     /// Held while `member.json` or `observer.json` of a space is written.
     pub(super) member_files: Mutex<()>,
     /// Held while a space is created, joined, imported or removed.
@@ -40,13 +42,19 @@ pub struct Spaces {
 }
 
 impl Spaces {
-    pub(crate) fn new(folder: Folder, min_free: u64, busy_poll: Duration) -> Self {
+    pub(crate) fn new(
+        folder: Folder,
+        min_free: u64,
+        busy_poll: Duration,
+        election_timeout: Duration,
+    ) -> Self {
         let folder = Arc::new(folder);
         Self {
-            opener: Opener { folder: Arc::clone(&folder), min_free, busy_poll },
+            opener: Opener { folder: Arc::clone(&folder), min_free, busy_poll, election_timeout },
             open: RwLock::default(),
             closed: ClosedSpaces::default(),
             default: DefaultSpace::of(&folder),
+            expected: OnceLock::new(),
             member_files: Mutex::default(),
             changes: Default::default(),
             folder,
@@ -67,6 +75,12 @@ impl Spaces {
         }
         let known = self.all().into_keys().collect::<Vec<_>>().join(", ");
         Err(match name {
+            _ if self.expected.get().is_some_and(|it| it == wanted) => error(
+                Code::Busy,
+                format!(
+                    "this replica has not joined the space {wanted} yet: `synod status` says why"
+                ),
+            ),
             Some(name) => {
                 error(Code::NotFound, format!("this node has no space {name}; it has {known}"))
             }
@@ -202,6 +216,13 @@ impl Spaces {
             self.default.keep(&self.folder, || self.implied_name())?;
         }
         Ok(self.default.announce(name))
+    }
+
+    /// Called for a space that will be added at some time. It is the default from now on, if it would be then.
+    pub(super) fn expect(&self, name: &str, agents: &Agents) -> Result<(), ErrorBody> {
+        drop(self.begin_adding(name, agents)?);
+        self.expected.get_or_init(|| name.to_owned());
+        self.default.keep(&self.folder, || name.to_owned())
     }
 
     /// Called before a space is left.

@@ -27,6 +27,7 @@ pub(crate) struct Opener {
     pub(super) folder: Arc<Folder>,
     pub(super) min_free: u64,
     pub(super) busy_poll: Duration,
+    pub(crate) election_timeout: Duration,
 }
 
 impl Opener {
@@ -90,6 +91,7 @@ impl Opener {
             folder,
             min_free: self.min_free,
             busy_poll: self.busy_poll,
+            election_timeout: self.election_timeout,
             node: self.folder.name.clone(),
             seed: random()?,
             me,

@@ -107,6 +107,7 @@ impl Cluster {
             folder: folder.path().to_path_buf(),
             min_free: 0,
             busy_poll: BUSY_POLL,
+            election_timeout: ELECTION_TIMEOUT,
             node: name.to_owned(),
             seed: [self.boots; 16],
             me: LocalMember { member, peer: peer(name), key: KEY, generation: 0, contacts },

@@ -1,0 +1,169 @@
+//! The command of `examples/cluster/statefulset.yaml`, on hosts with names of their own.
+
+use crate::hosts::sites::Sites;
+use crate::support::cannot_run;
+use crate::world::{Node, SYNOD, World, json_lines, wait_for};
+use serde_json::Value;
+use std::io::{Read, Write};
+use std::net::TcpStream;
+
+const STATEFUL_SET: &str = include_str!("../../examples/cluster/statefulset.yaml");
+const SECRET: &str = "0123456789abcdef0123456789abcdef";
+
+struct Pods {
+    running: [Option<Node>; 4],
+    worlds: [World; 4],
+    sites: Sites,
+    /// By how many hosts all have moved on.
+    moved: usize,
+}
+
+impl Pods {
+    fn new(test: &str) -> Option<Self> {
+        let sites = Sites::new(4).inspect_err(|why| cannot_run(test, why)).ok()?;
+        let worlds = [(); 4].map(|()| World::new());
+        for (world, end) in worlds.iter().zip(["", "\n", "\r\n", ""]) {
+            world.program("bank.pl", include_str!("../../examples/bank.pl"));
+            world.program("cluster", &[SECRET, end].concat());
+        }
+        Some(Self { running: Default::default(), worlds, sites, moved: 0 })
+    }
+
+    fn host(&self, n: usize) -> usize {
+        (n + self.moved) % 4
+    }
+
+    fn start(&mut self, n: usize, more: &[&str]) {
+        let world = &self.worlds[n];
+        let names: String =
+            (0..4).map(|n| format!("{} bank-{n}.bank\n", self.sites.ip(self.host(n)))).collect();
+        let enter = format!(
+            "hostname bank-{n}; mount --bind {} /etc/hosts; exec \"$@\"",
+            world.program("hosts", &names)
+        );
+        let (_, lines) = STATEFUL_SET.split_once("- synod\n").unwrap();
+        let args = lines.lines().map_while(|line| line.trim().strip_prefix("- "));
+        let mut command = self.sites.inside(self.host(n), "unshare");
+        command.args(["--uts", "--mount", "sh", "-ec", &enter, "sh", SYNOD]);
+        command
+            .args(args.map(|it| it.replace("/programs", ".").replace("/secrets", ".")))
+            .args(more);
+        command.current_dir(world.path()).env("SYNOD_DATA", &world.data);
+        self.running[n] = Some(Node::starting(command, &world.data));
+        wait_for("a live node", || self.probe(n, "/livez") == "200");
+    }
+
+    fn kill(&mut self, n: usize) {
+        self.running[n].take().unwrap().kill();
+    }
+
+    fn wipe(&mut self, n: usize) {
+        self.kill(n);
+        std::fs::remove_dir_all(&self.worlds[n].data).unwrap();
+    }
+
+    /// Returns the status.
+    fn probe(&self, n: usize, path: &str) -> String {
+        let mut answer = String::new();
+        if let Ok(mut stream) = self.sites.on(self.host(n), || TcpStream::connect("127.0.0.1:7600"))
+        {
+            let request = format!("GET {path} HTTP/1.0\r\nHost: anything.invalid\r\n\r\n");
+            drop(
+                stream
+                    .write_all(request.as_bytes())
+                    .and_then(|()| stream.read_to_string(&mut answer)),
+            );
+        }
+        answer.split(' ').nth(1).unwrap_or_default().to_owned()
+    }
+
+    /// Waits until the first three are ready and vote, and returns the id of their one space.
+    fn formed(&self) -> Value {
+        let ids = [0, 1, 2].map(|n| {
+            wait_for("a ready node", || self.probe(n, "/readyz") == "200");
+            let members =
+                || json_lines(&self.worlds[n].run_ok(["space", "members", "--json"])).remove(0);
+            wait_for("three voters and no other member", || {
+                members()["members"]
+                    .as_array()
+                    .unwrap()
+                    .iter()
+                    .map(|it| &it["part"])
+                    .eq(["voter"; 3].iter())
+            });
+            members()["id"].take()
+        });
+        assert!(ids[0].is_string() && ids.iter().all(|id| *id == ids[0]), "{ids:?}");
+        ids[0].clone()
+    }
+
+    fn waits(&self, n: usize, why: &str) {
+        wait_for(why, || format!("{:?}", self.worlds[n].run(["status", "--ready"])).contains(why));
+        assert_eq!(self.probe(n, "/readyz"), "503");
+        assert!(!self.worlds[n].data.join("spaces/bank").exists());
+        let ran = self.worlds[n].run(["broadcast", "lost"]);
+        assert!(ran.code == 2 && ran.stderr.contains("lacks the space bank"), "{ran:?}");
+    }
+
+    fn has_account(&self, n: usize) {
+        wait_for("the account", || self.worlds[n].run(["facts", "account(ann, 0)"]).code == 0);
+    }
+}
+
+#[test]
+fn one_space_outlasts_a_partition_a_wiped_founder_and_new_addresses() {
+    let Some(mut pods) = Pods::new("replicas::one_space") else { return };
+    pods.sites.cable(1, false);
+    [2, 1, 0].into_iter().for_each(|n| pods.start(n, &[]));
+    pods.waits(0, "2 of 3");
+    pods.waits(1, "1 of 3");
+    pods.sites.cable(1, true);
+    let id = pods.formed();
+    wait_for("the account", || pods.worlds[1].run(["broadcast", "--wait", "open(ann)"]).code == 0);
+    let old = pods.worlds[0].run_ok(["peer", "id"]);
+    let knows_old = |pods: &Pods| pods.worlds[1].run_ok(["peer", "known"]).contains(old.trim());
+    assert!(knows_old(&pods));
+    pods.wipe(0);
+    pods.start(0, &[]);
+    assert_eq!(pods.formed(), id);
+    pods.has_account(0);
+    wait_for("the old identity to be forgotten", || !knows_old(&pods));
+
+    (0..3).for_each(|n| pods.kill(n));
+    pods.moved = 1;
+    (0..3).for_each(|n| pods.start(n, &[]));
+    assert_eq!(pods.formed(), id);
+    assert_ne!(pods.probe(2, "/v1/ready"), "200");
+    (0..2).for_each(|n| pods.kill(n));
+    wait_for("a node without a quorum", || pods.probe(2, "/readyz") == "503");
+}
+
+#[test]
+fn a_wiped_majority_founds_nothing_and_strangers_replace_nobody() {
+    let Some(mut pods) = Pods::new("replicas::a_wiped_majority") else { return };
+    (0..3).for_each(|n| pods.start(n, &[]));
+    let id = pods.formed();
+    wait_for("the account", || pods.worlds[2].run(["broadcast", "--wait", "open(ann)"]).code == 0);
+    pods.start(3, &["--node=bank-1"]);
+    pods.waits(3, "bank-1 is running");
+    pods.wipe(3);
+    pods.worlds[3].program("cluster", &SECRET.replace('0', "1"));
+    pods.start(3, &[]);
+    pods.waits(3, "another --cluster or --cluster-secret");
+    pods.kill(3);
+
+    (0..3).for_each(|n| if n < 2 { pods.wipe(n) } else { pods.kill(n) });
+    (0..2).for_each(|n| pods.start(n, &[]));
+    pods.waits(0, "2 of 3");
+    pods.start(2, &[]);
+    pods.waits(0, "synod space recover");
+    pods.worlds[2].run_ok([
+        "space",
+        "recover",
+        "bank",
+        "--understood",
+        "recover bank and lose what others have",
+    ]);
+    assert_eq!(pods.formed(), id);
+    pods.has_account(0);
+}
