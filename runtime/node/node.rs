@@ -1,6 +1,7 @@
 //! A running node. It puts together the types that do its jobs, starts them, and shuts them down.
 
 mod cluster;
+mod cluster_config;
 mod joining;
 pub(crate) mod log;
 pub(crate) mod members;
@@ -16,7 +17,8 @@ mod stop;
 #[cfg(test)]
 mod tests;
 
-pub use cluster::{Cluster, ClusterConfig};
+pub use cluster::Cluster;
+pub use cluster_config::ClusterConfig;
 pub use joining::Memberships;
 use joining::reopening::open_memberships;
 use log::Logs;

@@ -1,6 +1,6 @@
 //! The configuration of a node, and the errors of its start.
 
-use super::cluster::ClusterConfig;
+use super::cluster_config::ClusterConfig;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;

@@ -1,14 +1,13 @@
 //! A node as one of several replicas that are started alike. [`forming`] decides whether it founds their space or joins it.
 
 mod answering;
-mod config;
 mod contacts;
 mod wire;
 
+use super::cluster_config::ClusterConfig;
 use super::joining::Memberships;
 use super::spaces::Spaces;
 use super::spaces::opening::check_name;
-pub use config::ClusterConfig;
 use contacts::Contact;
 use futures_util::future::join_all;
 use std::collections::BTreeMap;
