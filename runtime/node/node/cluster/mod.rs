@@ -65,7 +65,7 @@ impl Cluster {
 
     /// Keeps what is meant for the cluster out of `local` until the space is there.
     pub(super) fn become_default(&self, spaces: &Spaces, agents: &Agents) -> Result<(), String> {
-        spaces.expect(&self.config.space, agents).map_err(|e| e.message)
+        spaces.anticipate(&self.config.space, agents).map_err(|e| e.message)
     }
 
     /// Says why it cannot serve yet. Once all replicas can, any one may be replaced.

@@ -219,7 +219,7 @@ impl Spaces {
     }
 
     /// Called for a space that will be added at some time. It is the default from now on, if it would be then.
-    pub(super) fn expect(&self, name: &str, agents: &Agents) -> Result<(), ErrorBody> {
+    pub(super) fn anticipate(&self, name: &str, agents: &Agents) -> Result<(), ErrorBody> {
         drop(self.begin_adding(name, agents)?);
         self.expected.get_or_init(|| name.to_owned());
         self.default.keep(&self.folder, || name.to_owned())
