@@ -31,7 +31,7 @@ const PACKAGES: &[(&str, &str, &str)] = &[
     (
         "synod-agents",
         "runtime/agents",
-        "agent-core api bridge core http net prolog space store term udp-shim",
+        "agent-core api bridge core http json net prolog space store term udp-shim",
     ),
     ("synod-api", "runtime/api", "term"),
     (
@@ -47,7 +47,7 @@ const PACKAGES: &[(&str, &str, &str)] = &[
     ("synod-bridge", "bridge", ""),
     ("synod-calendar", "runtime/calendar", "term"),
     ("synod-capability", "runtime/capability", "api cli core net space term udp-shim"),
-    ("synod-cli", "runtime/cli", "api store"),
+    ("synod-cli", "runtime/cli", "api http store"),
     ("synod-core", "runtime/core", "term"),
     (
         "synod-erasure",
@@ -83,7 +83,7 @@ const PACKAGES: &[(&str, &str, &str)] = &[
     ),
     ("synod-udp-shim", "udp-shim", ""),
     ("synod-verbs", "runtime/verbs", "api bridge cli core json net store term"),
-    ("synod-web", "runtime/capabilities/web", "api capability cli net store"),
+    ("synod-web", "runtime/capabilities/web", "api capability cli core http net space store"),
 ];
 
 /// Packages whose tests do not depend on others of this workspace either.

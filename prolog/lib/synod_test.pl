@@ -28,7 +28,7 @@ A reply and a refusal are effects: `expect(effect(reply(X)))`, `expect(effect(re
 in for the predicates of `use_module(remote(Agent), PIs)`.
 */
 
-:- module(synod_test, [effect/1, elapse/1, event/1, expect/1, given/1, pending/1, result/2, trigger/1]).
+:- module(synod_test, [called_by/1, called_by/2, effect/1, elapse/1, event/1, expect/1, given/1, pending/1, result/2, trigger/1]).
 
 :- use_module(library(lists), [nth1/3]).
 :- use_module(library(synod)).
@@ -55,6 +55,19 @@ undeclared(Fact, Name/Arity) :-
     functor(Fact, Name, Arity),
     \+ is_replicated(Name, Arity),
     \+ is_dynamic(Name, Arity).
+
+%% called_by(+Who) is det.
+%
+% Makes `caller/1` give Who for the rest of the test: `called_by(user(ada)), add("Tea", Id)`.
+called_by(Who) :-
+    called_by(Who, []).
+
+%% called_by(+Who, +Claims) is det.
+%
+% The same with a list of `Name=Json` for `caller_claim/2`.
+called_by(Who, Claims) :-
+    host_do(test_caller(Who-object(Claims))),
+    fresh_tables.
 
 %% event(+Term) is det.
 %

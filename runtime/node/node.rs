@@ -7,6 +7,7 @@ pub(crate) mod log;
 pub(crate) mod members;
 pub(crate) mod network;
 mod outcome;
+pub(crate) mod overview;
 pub(crate) mod parts;
 pub(crate) mod requests;
 pub(crate) mod running;
@@ -39,12 +40,13 @@ use spaces::losses::note_lost_ends;
 use spaces::opening::check_spaces_differ;
 pub use start::{Copied, NodeConfig, StartError};
 use std::path::PathBuf;
-use std::sync::atomic::AtomicBool;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, Weak};
 use std::time::{Duration, Instant};
 pub use stop::Stop;
-use synod_agents::Agents;
 use synod_agents::autostart;
+use synod_agents::deploy::Follower;
+use synod_agents::{Accept, Agents};
 use synod_bridge::IDENTITY_FILE;
 use synod_capability::{Part, lock};
 use synod_space::{Space, rates};
@@ -54,6 +56,7 @@ use tokio::task::{JoinSet, spawn_blocking};
 
 /// How long a node that ends may take to verify and replace its snapshots.
 const SECURE_TIMEOUT: Duration = Duration::from_secs(5);
+const DEPLOYMENT_INTERVAL: Duration = Duration::from_millis(250);
 
 /// A running node. Cheap to clone.
 #[derive(Clone)]
@@ -130,6 +133,7 @@ impl Node {
             |name| open.get(name).cloned(),
             |name| spaces.closed.has(name),
         );
+        lock(&node.tasks).spawn(follow_deployments(Arc::downgrade(&node.0)));
         Ok(node)
     }
 
@@ -154,7 +158,11 @@ impl Node {
             executable,
             folder.agents(),
             monitor.clone(),
-            config.accepts_programs,
+            match (&config.cluster, config.accepts_programs) {
+                (_, Some(true)) => Accept::All,
+                (Some(cluster), None) => Accept::Space(cluster.space.clone()),
+                _ => Accept::None,
+            },
         );
         let parts = parts::parts(folder.root(), monitor.as_ref());
         for part in &parts {
@@ -223,6 +231,20 @@ impl Node {
             net.close().await;
         }
         self.stop.request();
+    }
+}
+
+/// Starts the agents that are deployed. The one for which the node was started comes first, since it has its owner's options.
+async fn follow_deployments(node: Weak<Jobs>) {
+    let mut follower = Follower::default();
+    while let Some(node) = node.upgrade() {
+        if !node.awaits_agent.load(Ordering::Relaxed) {
+            for space in node.spaces.all().values() {
+                follower.look(&node.agents, space).await;
+            }
+        }
+        drop(node);
+        tokio::time::sleep(DEPLOYMENT_INTERVAL).await;
     }
 }
 

@@ -1,13 +1,18 @@
 //! Tests of the control API over the network: who gets in, and what each token lets its holder do.
 
 mod broken;
+mod cluster;
 mod declared;
+mod deploy;
 mod ending;
+mod jwt;
 mod marks;
 mod names;
+mod rpc;
 mod socket;
 mod socket_limits;
 mod steps;
+mod whole;
 mod why;
 mod writes;
 

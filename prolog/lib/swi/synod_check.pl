@@ -115,7 +115,8 @@ report_triggers(Module) :-
 check(module, _, _).
 check(chars, Module, _) :-
     ( ( program_module(Module) ; synod_facts:declared(_, Module) ) -> host_do(use_chars) ; true ).
-check(exported(PI), Module, Place) :-
+check(exported(Given), Module, Place) :-
+    ( synod:signature_pi(Given, PI) -> true ; PI = Given ),
     (   PI = Name/Arity, atom(Name), functor(Head, Name, Arity), \+ home(Module, Head, _) ->
         problem(warning, Place, '~q is exported, and has no clause'-[PI])
     ;   true

@@ -32,12 +32,31 @@ solve(goal(IsOutside, Kind, Text), Role, Inferences0) :-
     ;   ( Kind == terms -> Form = terms(Names) ; Kind == call -> Form = goal(Read) ; Form = text(Names) ),
         answers(limited(Inferences, Module:Goal), Form)
     ).
-solve(call(Kind, Asked, _, Most), Role, Inferences0) :-
+solve(typed(_, Kind, Asked, Values), Role, Inferences0) :-
     program_module(Module),
-    ( Kind == exported -> Goal = Asked ; expand_goal(Asked, Goal) ),
+    synod:permitted(Asked, Goal, Inferences0, Inferences),
+    solved_here(Role, Module, Goal),
+    outputs(Values, Form),
+    (   Kind == transact -> answers(synod:transaction(synod_goals:with_answer(Module:Goal, Form, Inferences), [fresh]), held(Form))
+    ;   answers(limited(Inferences, Module:Goal), Form)
+    ).
+solve(call(Kind, Asked, Values, Most), Role, Inferences0) :-
+    program_module(Module),
+    ( Kind == call -> expand_goal(Asked, Goal) ; Goal = Asked ),
+    ( Kind == asked -> outputs(Values, Form) ; Form = goal(Asked) ),
     solved_here(Role, Module, Goal),
     synod:least(Most, Inferences0, Inferences),
-    answers(limited(Inferences, Module:Goal), goal(Asked)).
+    answers(limited(Inferences, Module:Goal), Form).
+
+% The host knows the names of the outputs of a typed call.
+outputs(Values, terms(Equations)) :-
+    host(goal_names, names(_, Names)),
+    Values =.. [_|Outputs],
+    named(Names, Outputs, Equations).
+
+named([], [], []).
+named([Name|Names], [Value|Values], [Name=Value|Equations]) :-
+    named(Names, Values, Equations).
 
 % Only in a copy of the engine, which ends with it.
 explain(Given) :-

@@ -9,6 +9,9 @@
 % declaration every member of the space can call every predicate; `exported([])` leaves them only `true/0`.
 % The node's own clients may call all predicates. `synod agent exports` lists the predicates on the agent's node, with the
 % comments before their first clauses.
+%
+% A signature in place of an indicator, such as `add(+title:string, -id:integer)`, also makes the predicate a
+% [route of the HTTP API](rpc.md).
 
 %% :- exported(+PIs, +Options).
 %
@@ -17,6 +20,7 @@
 % - `to(members)`, the default: all nodes that share the space, and their agents;
 % - `to(agent(Name))`: the agent Name, and its instances;
 % - `to(role(Role))`: nodes that are a `voter`, `learner` or `observer` of the space;
+% - `to(users)`: the holders of a [JWT](rpc.md#users), who reach nothing else;
 % - `to(anyone)`: every node of the network.
 %
 % Several of them add up. A call that passes one of these limits ends with an error, except that `answers(N)` ends it
@@ -59,17 +63,43 @@ export_options([Option|Options], To, Limits) :-
 
 is_caller(Who) :-
     nonvar(Who),
-    (   member(Who, [members, anyone]) -> true
+    (   member(Who, [members, users, anyone]) -> true
     ;   Who = agent(Name) -> atom(Name)
     ;   Who = role(Role), atom(Role), member(Role, [voter, learner, observer])
     ).
 
 exported_pi(PI, To, Limits) :-
     (   PI = Name//Arity0, integer(Arity0) -> Arity is Arity0+2, exported_pi(Name/Arity, To, Limits)
+    ;   signature_pi(PI, Name/Arity) -> host_do(export(Name, Arity, To, Limits, PI))
     ;   PI \= _/_, PI \= _:_ -> type_error(predicate_indicator, PI, exported/1)
     ;   must_be_pi(PI, Name, Arity),
-        host_do(export(Name, Arity, To, Limits))
+        host_do(export(Name, Arity, To, Limits, []))
     ).
+
+signature_pi(Head, Name/Arity) :-
+    compound(Head),
+    functor(Head, Name, Arity),
+    \+ member(Name, [(/), (//), (:)]).
+
+%% caller(?Who) is semidet.
+%
+% Who has asked the running goal. Fails in a handler, so pass it along in an event.
+%
+% | Who | asks |
+% |---|---|
+% | `user(Name)` | with a verified [JWT](rpc.md#users); Name is its `sub`, as an atom |
+% | `token(Id)` | with a token that `synod web list` shows as Id |
+% | `agent(Name)`, `node(Name)` | an agent of the space; the administrator of another member |
+% | `local` | this node's administrator, or the agent's own activity or watch |
+% | `stranger` | a node outside of the space |
+caller(Who) :- host(caller, found(Who)).
+
+%% caller_claim(+Path, ?Value) is semidet.
+%
+% Value is a claim of the caller's JWT, as by `json_get/3`: `caller_claim(role, "admin")`. Fails for other callers.
+caller_claim(Path, Value) :-
+    host(caller_claims, found(Claims)),
+    json_get(Claims, Path, Value).
 
 % permitted(+Goal0, -Goal, +Inferences0, -Inferences): for a typed goal from elsewhere. Goal throws if others may not call
 % Goal0.

@@ -225,6 +225,8 @@ Files are read as UTF-8, or as UTF-16 if that is what they are. One in ISO 8859-
     watch/2,                % +PI, +Options
     unwatch/1,              % +PI, or live(Goal)
     self/1,                 % -Agent
+    caller/1,               % ?Who
+    caller_claim/2,         % +Path, ?Value
     this_node/1,            % -Node
     space_members/1,        % -Members
     net_address/2,          % ?Node, -Ip

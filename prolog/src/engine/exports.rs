@@ -4,6 +4,8 @@ use super::visitors::Own;
 use crate::frame::Caller;
 use crate::terms::arguments::{chars, items};
 use crate::terms::errors::{self, Ball};
+use std::sync::Arc;
+use synod_json::Signature;
 use synod_term::Term;
 
 /// The predicates that can be called from elsewhere. Without any, members of the space can call all.
@@ -12,6 +14,7 @@ pub(super) struct Exports {
     rules: Vec<Rule>,
     /// What visitors may call if there are none.
     pub(super) own: Own,
+    pub(super) signatures: Vec<Arc<Signature>>,
 }
 
 /// Control constructs in which callers may combine goals.
@@ -240,8 +243,12 @@ fn indicator(name: &str, arity: usize) -> Term {
     Term::structure("/", [Term::atom(name), Term::integer(arity as u64)])
 }
 
-/// Whether a caller is meant by `members`, `anyone`, `agent(Name)` or `role(Role)`.
+/// Whether a caller is meant by `members`, `users`, `anyone`, `agent(Name)` or `role(Role)`.
 fn is_one_of(to: &Term, caller: &Caller) -> bool {
+    let is_for_users = to.predicate() == Some(("users", 0));
+    if is_for_users || caller.role == Caller::USER {
+        return is_for_users && caller.role == Caller::USER;
+    }
     let is_member = caller.role != "stranger";
     match to {
         Term::Atom(who) => &**who == "anyone" || is_member,
@@ -289,6 +296,7 @@ mod tests {
     fn who_may_call_what_is_as_declared() {
         let term = |text: &str| read(text, Dialect::Scryer).unwrap();
         let caller = |agent: &str, role: &str| Caller {
+            claims: String::new(),
             agent: agent.to_owned(),
             node: "n".to_owned(),
             role: role.to_owned(),

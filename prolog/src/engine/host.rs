@@ -8,6 +8,7 @@ mod callers;
 mod calls;
 mod evaluated;
 mod explaining;
+mod exported;
 mod goals;
 mod group;
 mod http;

@@ -22,7 +22,7 @@ const PLAIN: &str = "\
     is/2 keysort/2 last/2 length/2 list_max/2 list_min/2 list_to_set/2 max_list/2 member/2 memberchk/2 min_list/2 \
     msort/2 nonvar/1 nth0/3 nth1/3 number/1 number_chars/2 number_codes/2 numlist/3 pairs_keys/2 pairs_keys_values/3 \
     pairs_values/2 repeat/0 reverse/2 select/3 sort/2 sort/4 sub_atom/5 succ/2 sum_list/2 term_variables/2 throw/1 \
-    true/0 var/1 cancel_event/1 event_time/1 schedule_event/2 \
+    true/0 var/1 cancel_event/1 event_time/1 caller/1 schedule_event/2 \
     date_add/4 date_format/4 date_parse/4 date_parts/3 json_get/3 json_text/2";
 
 /// Returns which arguments of a predicate are goals.

@@ -325,6 +325,10 @@ wire_struct! {
         pub about: String,
         /// Who may call it, as in the program's `to(…)`.
         pub to: Vec<String>,
+        /// Whether it is exported with `writes`.
+        pub writes: bool,
+        /// Its encoded signature, if it has one.
+        pub signature: Option<Vec<u8>>,
     }
 }
 

@@ -38,8 +38,8 @@ pub use from_engine::{
 };
 pub use shared::{Changes, GoalText, Level, Position, SourceFile};
 pub use to_engine::{
-    Alias, CallResult, Caller, GoalKind, GroupGoal, Limits, Outcome, Predicate, Role, Sandbox,
-    SealedFacts, SolveGoal, Start, Swi, ToEngine,
+    Alias, CallResult, Caller, GoalKind, Limits, Outcome, Predicate, Role, Sandbox, SealedFacts,
+    SolveGoal, Start, Swi, ToEngine,
 };
 pub use trigger::{Source, Trigger, What, trigger_term};
 

@@ -53,6 +53,13 @@ wire_enum! {
             /// The term's bytes.
             term: Vec<u8>,
         },
+        /// A call of a typed export. The text of each answer is a JSON object.
+        2 => Typed {
+            /// The export's name.
+            name: String,
+            /// Its inputs, as a JSON object.
+            body: String,
+        },
     }
 }
 

@@ -81,7 +81,12 @@ fn samples() -> (Vec<ToEngine>, Vec<FromEngine>) {
             kind: GoalKind::Transact,
             chunk: 10,
             at_least: 7,
-            caller: Some(Caller { agent: text(), node: "n".into(), role: "voter".into() }),
+            caller: Some(Caller {
+                agent: text(),
+                claims: text(),
+                node: "n".into(),
+                role: "voter".into(),
+            }),
         },
         ToEngine::More { id: 1, chunk: 32 },
         ToEngine::Stop { id: 1 },
@@ -108,7 +113,10 @@ fn samples() -> (Vec<ToEngine>, Vec<FromEngine>) {
             at_least: 7,
         },
         ToEngine::Group {
-            goals: vec![GroupGoal { text: "p(X)".into(), caller: None }],
+            goals: vec![SolveGoal {
+                goal: GoalText::Typed { name: text(), body: text() },
+                caller: None,
+            }],
             at_least: 7,
         },
     ];
@@ -142,6 +150,8 @@ fn samples() -> (Vec<ToEngine>, Vec<FromEngine>) {
             written: vec!["a/2".into()],
             impure: vec!["get_time/1".into()],
             exports: vec![Export {
+                writes: true,
+                signature: Some(vec![1]),
                 predicate: "book/2".into(),
                 about: "the books".into(),
                 to: vec!["members".into()],

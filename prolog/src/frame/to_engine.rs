@@ -109,7 +109,7 @@ wire_enum! {
         /// Asks a side engine to run goals one after the other, and to commit them as one transaction.
         12 => Group {
             /// The goals.
-            goals: Vec<GroupGoal>,
+            goals: Vec<SolveGoal>,
             /// The version that the replica must reach first.
             at_least: u64,
         },
@@ -124,17 +124,7 @@ wire_enum! {
 }
 
 wire_struct! {
-    /// A goal of a group.
-    pub struct GroupGoal {
-        /// The goal as Prolog text.
-        pub text: String,
-        /// As in `Goal`.
-        pub caller: Option<Caller>,
-    }
-}
-
-wire_struct! {
-    /// A goal of `Solve`.
+    /// A goal of `Group` or `Solve`.
     pub struct SolveGoal {
         /// The goal.
         pub goal: GoalText,
@@ -148,9 +138,11 @@ wire_struct! {
     pub struct Caller {
         /// The agent; empty if it is a client of another node, or not known.
         pub agent: String,
-        /// The node.
+        /// The node, the id of a token, or a user's name.
         pub node: String,
-        /// The node's role in the space: `voter`, `learner`, `observer` or `stranger`. Or [`Caller::VISITOR`].
+        /// A user's claims, as a JSON object; otherwise empty.
+        pub claims: String,
+        /// The node's role in the space: `voter`, `learner`, `observer` or `stranger`. Or [`Caller::VISITOR`], or [`Caller::USER`].
         pub role: String,
     }
 }
@@ -159,9 +151,12 @@ impl Caller {
     /// The role of a client with a token that may not do everything.
     pub const VISITOR: &str = "visitor";
 
-    /// Whether it has that role.
+    /// The role of the holder of a JWT.
+    pub const USER: &str = "user";
+
+    /// Whether it has one of these roles.
     pub fn is_visitor(&self) -> bool {
-        self.role == Self::VISITOR
+        self.role == Self::VISITOR || self.role == Self::USER
     }
 }
 

@@ -15,7 +15,9 @@ const MODULE: &str = "synod_goals";
 const MAX_INFERENCES: u64 = 500_000;
 
 /// Requests that can be made again, should the goal have to run by itself.
-const QUESTIONS: [&str; 12] = [
+const QUESTIONS: [&str; 14] = [
+    "caller",
+    "caller_claims",
     "count",
     "self",
     "node",

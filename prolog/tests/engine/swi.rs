@@ -233,7 +233,9 @@ fn a_group_commits_once_and_leaves_out_what_cannot_be_undone() {
         "add(7, _), assertz(typo(1))",
         "retract(p(X)), transaction(add(8, _))",
     ];
-    let goals = texts.map(|text| GroupGoal { text: text.into(), caller: None }).into();
+    let goals = texts
+        .map(|text| SolveGoal { goal: GoalText::Text { text: text.into() }, caller: None })
+        .into();
     node.conflicts = 1;
     node.send(&ToEngine::Group { goals, at_least: 0 });
     let FromEngine::Group { results, .. } = node.next_frame() else { panic!("{}", node.stderr()) };

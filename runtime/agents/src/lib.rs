@@ -9,6 +9,7 @@ mod ask;
 pub mod autostart;
 mod clients;
 mod context;
+pub mod deploy;
 mod draft;
 mod effects;
 mod engine;
@@ -39,14 +40,17 @@ pub use agenda::pending;
 pub use agenda::schedules::fire_schedules;
 pub use agent::missed::FILE as MISSED_FILE;
 pub use clients::goals::{Goals, SolveKind};
+pub use clients::rpc::{Answered, Rpc};
 pub use clients::term_goal::TermGoal;
 use context::Context;
 pub use context::capabilities::{Capabilities, Solving};
+pub use context::deployed::Accept;
 pub use context::folders::detached_since;
 pub use draft::{Committed, commit_draft};
 pub use effects::topics::Topics;
 pub use import::import;
 pub use letters::Letters;
+pub use lifecycle::in_space::{Presence, agents_in};
 pub use lifecycle::info::resident;
 pub use lifecycle::retention::{agents_behind, hold_retention, overtaken_warnings};
 pub use live::is_cut_off;
@@ -78,6 +82,8 @@ enum StartReason {
     Requested,
     /// It starts with the node. Holds the permit to load its program.
     Autostart(OwnedSemaphorePermit),
+    /// Its space has a program for it.
+    Deployed,
 }
 
 /// All agents of this node. It starts and stops them; [`autostart`], [`rebuild`] and [`place`] build on that.
@@ -97,8 +103,6 @@ pub struct Agents {
     load_permits: Arc<Semaphore>,
     /// Opens sockets that this process may not.
     monitor: Option<Arc<Monitor>>,
-    /// Whether members of a space may start agents of it here.
-    accepts_programs: bool,
 }
 
 impl Agents {
@@ -108,9 +112,11 @@ impl Agents {
         executable: PathBuf,
         folder: PathBuf,
         monitor: Option<Arc<Monitor>>,
-        accepts_programs: bool,
+        accept: Accept,
     ) -> Self {
-        let context = Arc::new(Context::new(node, executable, folder));
+        let mut context = Context::new(node, executable, folder);
+        context.deployed.accept = accept;
+        let context = Arc::new(context);
         Self {
             goals: Goals::new(Arc::clone(&context)),
             letters: Letters { context: Arc::clone(&context) },
@@ -120,7 +126,6 @@ impl Agents {
             load_permits: Arc::new(Semaphore::new(available_parallelism().map_or(1, usize::from))),
             context,
             monitor,
-            accepts_programs,
         }
     }
 

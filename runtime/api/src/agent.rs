@@ -159,7 +159,7 @@ pub struct AgentInfo {
     pub epoch: u64,
     /// Its cursor, `INDEX.N`.
     pub cursor: String,
-    /// The number of commands after its cursor.
+    /// The number of commands that it has yet to go through, wherever it runs.
     pub lag: u64,
     /// How far it has come, if it handles the past.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -176,6 +176,12 @@ pub struct AgentInfo {
     /// For how long it has not caught up with the space, in seconds.
     #[serde(default)]
     pub lag_seconds: f64,
+    /// For how long it has had work and finished none, in seconds.
+    #[serde(default)]
+    pub stalled_seconds: f64,
+    /// The deployed version that this node has loaded.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub version: Option<u64>,
     /// The number of engines that died.
     pub deaths: u64,
     /// How often its live goals were solved.
@@ -266,7 +272,27 @@ pub struct ExportInfo {
     /// What the program says about it.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub about: String,
-    /// Who can call it: `members`, `anyone`, `agent(NAME)` or `role(ROLE)`.
+    /// Who can call it: `members`, `users`, `anyone`, `agent(NAME)` or `role(ROLE)`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub to: Vec<String>,
+    /// Whether it is exported with `writes`.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub writes: bool,
+    /// Its arguments, if it is typed and so has a route.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub fields: Option<Vec<FieldInfo>>,
+}
+
+/// An argument of a typed export.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct FieldInfo {
+    /// Its name.
+    pub name: String,
+    /// Whether the request has it, and not the answer.
+    pub input: bool,
+    /// Its type, as it is declared.
+    #[serde(rename = "type")]
+    pub kind: String,
+    /// That as JSON Schema.
+    pub schema: serde_json::Value,
 }

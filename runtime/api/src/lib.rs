@@ -4,6 +4,7 @@ mod agent;
 mod binding;
 pub mod clock;
 mod code;
+mod deploy;
 mod doctor;
 mod engine;
 mod error;
@@ -19,6 +20,7 @@ pub mod moment;
 mod monitor;
 mod mutex;
 pub mod near;
+mod overview;
 mod peers;
 mod pending;
 pub mod quorum;
@@ -36,6 +38,7 @@ mod why;
 pub use agent::*;
 pub use binding::Binding;
 pub use code::Code;
+pub use deploy::*;
 pub use doctor::*;
 pub use engine::EngineKind;
 pub use error::*;
@@ -46,6 +49,7 @@ pub use invariants::*;
 pub use log::*;
 pub use monitor::MonitorInfo;
 pub use mutex::lock;
+pub use overview::*;
 pub use peers::*;
 pub use pending::*;
 pub use rebuild::*;
@@ -308,6 +312,9 @@ pub struct Status {
     /// The process that has the node's privileges, if it was started with any.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub monitor: Option<MonitorInfo>,
+    /// On request: its spaces as all their members report them.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub whole: Vec<Overview>,
 }
 
 /// What the warnings about lost or damaged data begin with. The nodes and verbs of 0.2.0 tell them apart by nothing else.
@@ -400,6 +407,9 @@ pub struct SpaceInfo {
     /// How long the writes took that this node proposed.
     #[serde(default)]
     pub writes: WriteTimes,
+    /// The median time of the last writes to the disk, in milliseconds.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub sync_ms: Option<f64>,
 }
 
 /// How long writes took, since the node was started.

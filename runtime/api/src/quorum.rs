@@ -19,7 +19,8 @@ pub fn needed(members: &[MemberInfo]) -> Option<String> {
 pub fn successors(members: &[MemberInfo], removed: u64) -> Vec<u64> {
     let others = members.iter().filter(|member| member.id != removed);
     let lacking = lacking(others.clone());
-    let learners = others.filter(|member| member.part == "learner" && member.is_connected);
+    let learners = others
+        .filter(|member| member.part == "learner" && member.is_connected && !member.restricted);
     let learners: Vec<u64> = learners.map(|learner| learner.id).take(lacking).collect();
     if learners.len() == lacking { learners } else { Vec::new() }
 }
@@ -38,6 +39,7 @@ mod tests {
     /// Members with ids from 0: `v` is a voter and `l` a learner, in upper case if it is connected.
     fn members(letters: &str) -> Vec<MemberInfo> {
         let member = |(id, letter): (u64, char)| MemberInfo {
+            restricted: false,
             id,
             node: format!("n{id}"),
             peer: String::new(),

@@ -32,6 +32,8 @@ macro_rules! names_space {
 names_space!(
     AbortRequest,
     BroadcastRequest,
+    crate::DeployRequest,
+    crate::RollbackRequest,
     crate::DropInvariants,
     FactsRequest,
     PendingRequest,

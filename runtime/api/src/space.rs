@@ -77,6 +77,9 @@ pub struct MemberInfo {
     pub peer: String,
     /// `voter`, `learner` or `admitted`.
     pub part: String,
+    /// Whether it has joined with a restricted ticket.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub restricted: bool,
     /// Whether it is the leader, as far as this node knows.
     pub is_leader: bool,
     /// Whether it is the node that answers.
@@ -140,6 +143,9 @@ pub struct JoinSpace {
 #[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct TicketRequest {
+    /// Whether the nodes that it admits never vote, and may not change the membership.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub restricted: bool,
     /// The number of nodes that it admits; 100 by default.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub uses: Option<u32>,

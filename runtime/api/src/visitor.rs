@@ -1,10 +1,14 @@
 //! Clients that may not do everything.
 
+use serde::{Deserialize, Serialize};
+
 /// A client that may not do everything, such as one with a token. It may call what a program exports.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Visitor {
     /// Its name.
     pub name: String,
+    /// What vouches for that name.
+    pub credential: Credential,
     /// Whether its goals may change something.
     pub may_write: bool,
     /// What it is kept to, if anything.
@@ -37,4 +41,16 @@ impl Scope {
     pub fn has_agent(&self, name: &str) -> bool {
         self.agent.as_deref().is_none_or(|own| own == name || name.split('@').next() == Some(own))
     }
+}
+
+/// What a visitor has shown.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Credential {
+    /// A token of Synod's.
+    Token,
+    /// A JWT with these claims, as JSON.
+    User(String),
+    /// That it is a member of the space, with this role.
+    Member(String),
 }

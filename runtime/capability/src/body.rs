@@ -5,6 +5,7 @@ use aide::OperationInput;
 use aide::generate::GenContext;
 use aide::openapi::Operation;
 use axum::Json;
+use axum::body::{Body, Bytes};
 use axum::extract::{FromRequest, Request};
 use http_body_util::{BodyExt, LengthLimitError, Limited};
 use schemars::JsonSchema;
@@ -27,7 +28,36 @@ impl<S: Sync, T: DeserializeOwned> FromRequest<S> for JsonBody<T> {
     type Rejection = ApiError;
 
     async fn from_request(request: Request, _: &S) -> Result<Self, ApiError> {
-        let body = Limited::new(request.into_body(), MAX_BODY_BYTES);
+        let RawBody(bytes) = RawBody::read(request.into_body()).await?;
+        // serde would take the items of a list for the fields, in their order.
+        if bytes.trim_ascii_start().starts_with(b"[") {
+            return Err(ApiError::new(Code::BadRequest, "the body is a list: send an object"));
+        }
+        match Json::from_bytes(&bytes) {
+            Ok(Json(value)) => Ok(Self(value)),
+            Err(rejection) => {
+                Err(ApiError::new(Code::BadRequest, format!("the body: {}", innermost(&rejection))))
+            }
+        }
+    }
+}
+
+impl<T: JsonSchema> OperationInput for JsonBody<T> {
+    fn operation_input(context: &mut GenContext, operation: &mut Operation) {
+        Json::<T>::operation_input(context, operation);
+    }
+}
+
+/// Extracts the bytes of a body, within the same limits.
+pub struct RawBody(
+    /// The bytes.
+    pub Bytes,
+);
+
+impl RawBody {
+    /// Reads a body.
+    pub async fn read(body: Body) -> Result<Self, ApiError> {
+        let body = Limited::new(body, MAX_BODY_BYTES);
         let bytes = match tokio::time::timeout(BODY_TIMEOUT, body.collect()).await {
             Err(_) => {
                 let why = format!(
@@ -51,21 +81,20 @@ impl<S: Sync, T: DeserializeOwned> FromRequest<S> for JsonBody<T> {
             }
             Ok(Ok(body)) => body.to_bytes(),
         };
-        // serde would take the items of a list for the fields, in their order.
-        if bytes.trim_ascii_start().starts_with(b"[") {
-            return Err(ApiError::new(Code::BadRequest, "the body is a list: send an object"));
-        }
-        match Json::from_bytes(&bytes) {
-            Ok(Json(value)) => Ok(Self(value)),
-            Err(rejection) => {
-                Err(ApiError::new(Code::BadRequest, format!("the body: {}", innermost(&rejection))))
-            }
-        }
+        Ok(Self(bytes))
     }
 }
 
-impl<T: JsonSchema> OperationInput for JsonBody<T> {
+impl<S: Sync> FromRequest<S> for RawBody {
+    type Rejection = ApiError;
+
+    async fn from_request(request: Request, _: &S) -> Result<Self, ApiError> {
+        Self::read(request.into_body()).await
+    }
+}
+
+impl OperationInput for RawBody {
     fn operation_input(context: &mut GenContext, operation: &mut Operation) {
-        Json::<T>::operation_input(context, operation);
+        Json::<serde_json::Value>::operation_input(context, operation);
     }
 }

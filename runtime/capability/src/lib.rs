@@ -18,7 +18,7 @@ mod term;
 mod threads;
 
 pub use arrival::ARRIVAL_TIME;
-pub use body::{BODY_TIMEOUT, JsonBody, MAX_BODY_BYTES};
+pub use body::{BODY_TIMEOUT, JsonBody, MAX_BODY_BYTES, RawBody};
 pub use connection::{HEAD_TIMEOUT, MAX_HEAD_BYTES, serve_connection};
 pub use error::{ApiError, innermost};
 pub use flags::{Flag, Settings};

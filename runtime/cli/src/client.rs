@@ -6,6 +6,7 @@
 use crate::Failure;
 use crate::call_error::{CallError, bad_json, no_reply};
 use crate::events::Events;
+use crate::failover::{Attempts, Nodes, STATUS_TIMEOUT, is_idempotent};
 use crate::remote::Remote;
 use bytes::Bytes;
 use http_body_util::{BodyExt, Full};
@@ -34,6 +35,8 @@ const STOPPED_TIMEOUT: Duration = Duration::from_secs(3);
 /// How long it waits in all for a node that may only be busy.
 const BUSY_TIMEOUT: Duration = Duration::from_secs(30);
 
+const JSON: &str = "application/json";
+
 /// Runs a future on a runtime of one thread.
 pub fn block_on<T>(verb: impl Future<Output = Result<T, Failure>>) -> Result<T, Failure> {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
@@ -52,14 +55,16 @@ pub struct Client(Target);
 enum Target {
     /// The node that uses this data folder.
     Folder(PathBuf),
-    Remote(Arc<Remote>),
+    Remote(Arc<Nodes>),
 }
 
 /// What the head of each request says.
 #[derive(Clone, Debug)]
 struct Head {
     host: String,
+    prefix: String,
     authorization: Option<String>,
+    key: Option<String>,
 }
 
 impl From<CallError> for Failure {
@@ -80,23 +85,116 @@ impl Client {
         Self(Target::Folder(data.to_owned()))
     }
 
-    /// Returns a client of a node that is asked over the network.
+    /// Returns a client of a node that is asked over the network, or of several with commas between their URLs.
     pub fn remote(url: &str, token: Option<&str>, ca: Option<&Path>) -> Result<Self, Failure> {
-        Ok(Self(Target::Remote(Arc::new(Remote::new(url, token, ca)?))))
+        let all = url
+            .split(',')
+            .map(|url| Remote::new(url.trim(), token, ca))
+            .collect::<Result<_, _>>()?;
+        Ok(Self(Target::Remote(Arc::new(Nodes { all, current: 0.into() }))))
+    }
+
+    /// The URL of the node that it asks over the network.
+    pub fn url(&self) -> Option<&str> {
+        match &self.0 {
+            Target::Remote(nodes) => Some(&nodes.current().url),
+            Target::Folder(_) => None,
+        }
+    }
+
+    /// Whether it has several nodes.
+    pub fn fails_over(&self) -> bool {
+        self.several().is_some()
+    }
+
+    fn several(&self) -> Option<&Nodes> {
+        match &self.0 {
+            Target::Remote(nodes) if nodes.all.len() > 1 => Some(nodes),
+            _ => None,
+        }
+    }
+
+    /// Sends a request to the first node that answers it.
+    async fn send(
+        &self,
+        method: Method,
+        path: &str,
+        accept: &str,
+        body: Bytes,
+    ) -> Result<Response<Incoming>, CallError> {
+        let mut attempts = Attempts::new();
+        loop {
+            let sent = async {
+                self.open()
+                    .await
+                    .map_err(|e| self.call_error(e))?
+                    .send(method.clone(), path, accept, body.clone())
+                    .await
+            };
+            let Some(nodes) = self.several() else { return sent.await };
+            let limit = if path.starts_with("/v1/status") { STATUS_TIMEOUT } else { Duration::MAX };
+            let why = match timeout(limit, sent).await {
+                Ok(Ok(reply)) => return Ok(reply),
+                Ok(Err(why)) => why,
+                Err(_) => CallError::NoReply("no node has answered in time".to_owned()),
+            };
+            if !attempts.go_on(nodes, &why, is_idempotent(&method, path, &body)).await {
+                // The last node cannot say that an earlier one has done nothing.
+                let is_verdict = matches!(&why, CallError::ErrorReply(it) if (402..500).contains(&it.code.status()));
+                let is_unknown = attempts.is_in_doubt && method != Method::GET && !is_verdict;
+                return Err(if is_unknown {
+                    CallError::NoReply("no node has confirmed it".to_owned())
+                } else {
+                    why
+                });
+            }
+        }
+    }
+
+    async fn events<T: DeserializeOwned>(
+        &self,
+        method: Method,
+        path: &str,
+        body: Bytes,
+    ) -> Result<Events<T>, CallError> {
+        Ok(Events::new(
+            self.send(method, path, MARKED_EVENTS, body).await?,
+            matches!(self.0, Target::Remote(_)),
+        ))
+    }
+
+    /// Turns to a node that answers, for what cannot be sent again.
+    async fn choose(&self) -> Result<(), CallError> {
+        match self.fails_over() {
+            true => self.send(Method::GET, "/v1/status", JSON, Bytes::new()).await.map(drop),
+            false => Ok(()),
+        }
     }
 
     fn head(&self) -> Head {
         match &self.0 {
-            Target::Folder(_) => Head { host: "synod".to_owned(), authorization: None },
-            Target::Remote(remote) => {
+            Target::Folder(_) => Head {
+                host: "synod".to_owned(),
+                prefix: String::new(),
+                authorization: None,
+                key: None,
+            },
+            Target::Remote(nodes) => {
+                let remote = nodes.current();
                 let authorization = Some(remote.authorization.clone());
-                Head { host: remote.at.clone(), authorization }
+                Head {
+                    host: remote.at.clone(),
+                    prefix: remote.prefix.clone(),
+                    authorization,
+                    key: None,
+                }
             }
         }
     }
 
     /// Whether a node listens on the socket. A killed node leaves its socket file behind.
     pub async fn is_up(&self) -> Result<bool, Failure> {
+        self.choose().await?;
         match self.open().await {
             Ok(_) => Ok(true),
             Err(ConnectError::NoNode) => Ok(false),
@@ -106,6 +204,7 @@ impl Client {
 
     /// Opens a connection.
     pub async fn connect(&self) -> Result<Connection, CallError> {
+        self.choose().await?;
         self.open().await.map_err(|error| self.call_error(error))
     }
 
@@ -114,6 +213,7 @@ impl Client {
     where
         B: Body<Data = Bytes, Error = Infallible> + Send + 'static,
     {
+        self.choose().await?;
         let sender = self.handshake().await.map_err(|error| self.call_error(error))?;
         send(sender, &self.head(), Method::POST, path, "application/cbor-seq", body).await
     }
@@ -142,7 +242,8 @@ impl Client {
         let other = |why: String| ConnectError::Other(Failure::error(why));
         let data = match &self.0 {
             Target::Folder(data) => data,
-            Target::Remote(remote) => {
+            Target::Remote(nodes) => {
+                let remote = nodes.current();
                 let link = remote.connect().await.map_err(ConnectError::Other)?;
                 let opened = http1::handshake(TokioIo::new(link)).await;
                 let (sender, connection) =
@@ -175,7 +276,7 @@ impl Client {
 
     /// Sends a GET request and returns the JSON of the reply.
     pub async fn get<T: DeserializeOwned>(&self, path: &str) -> Result<T, CallError> {
-        self.connect().await?.call(Method::GET, path, Bytes::new()).await
+        parse_json(self.get_body(path, JSON).await?).await
     }
 
     /// As [`Client::get`], for health checks, which must end even if the node does not answer.
@@ -212,7 +313,7 @@ impl Client {
         path: &str,
         body: &impl Serialize,
     ) -> Result<T, CallError> {
-        self.connect().await?.call(Method::POST, path, json(body)?).await
+        parse_json(self.post_body(path, body, JSON).await?).await
     }
 
     /// Sends a POST request and returns the events of the reply.
@@ -221,14 +322,12 @@ impl Client {
         path: &str,
         body: &impl Serialize,
     ) -> Result<Events<T>, CallError> {
-        let mut connection = self.connect().await?;
-        connection.events(Method::POST, path, json(body)?).await
+        self.events(Method::POST, path, json(body)?).await
     }
 
     /// Sends a GET request and returns the body of the reply, to be read as it arrives.
     pub async fn get_body(&self, path: &str, accept: &str) -> Result<Incoming, CallError> {
-        let mut connection = self.connect().await?;
-        Ok(connection.send(Method::GET, path, accept, Bytes::new()).await?.into_body())
+        Ok(self.send(Method::GET, path, accept, Bytes::new()).await?.into_body())
     }
 
     /// Sends a POST request and returns the body of the reply, to be read as it arrives.
@@ -238,8 +337,7 @@ impl Client {
         body: &impl Serialize,
         accept: &str,
     ) -> Result<Incoming, CallError> {
-        let mut connection = self.connect().await?;
-        Ok(connection.send(Method::POST, path, accept, json(body)?).await?.into_body())
+        Ok(self.send(Method::POST, path, accept, json(body)?).await?.into_body())
     }
 
     /// Sends a GET request and returns the events of the reply.
@@ -247,7 +345,7 @@ impl Client {
         &self,
         path: &str,
     ) -> Result<Events<T>, CallError> {
-        self.connect().await?.events(Method::GET, path, Bytes::new()).await
+        self.events(Method::GET, path, Bytes::new()).await
     }
 }
 
@@ -280,14 +378,9 @@ impl Connection {
         parse_json(reply.into_body()).await
     }
 
-    async fn events<T: DeserializeOwned>(
-        &mut self,
-        method: Method,
-        path: &str,
-        body: Bytes,
-    ) -> Result<Events<T>, CallError> {
-        let reply = self.send(method, path, MARKED_EVENTS, body).await?;
-        Ok(Events::new(reply, self.head.authorization.is_some()))
+    /// Sets the idempotency key of the next requests.
+    pub fn set_key(&mut self, key: String) {
+        self.head.key = Some(key);
     }
 
     async fn send(
@@ -312,7 +405,13 @@ async fn send<B>(
 where
     B: Body + 'static,
 {
-    let mut request = Request::builder().method(method).uri(path).header(HOST, &head.host);
+    let mut request = Request::builder()
+        .method(method)
+        .uri([&head.prefix, path].concat())
+        .header(HOST, &head.host);
+    if let Some(key) = &head.key {
+        request = request.header("idempotency-key", key);
+    }
     if let Some(authorization) = &head.authorization {
         request = request.header(AUTHORIZATION, authorization);
     }

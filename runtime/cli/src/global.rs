@@ -20,7 +20,7 @@ pub struct Global {
     #[arg(short, long, global = true, env = "SYNOD_VERBOSE", hide_env = true,
           action = clap::ArgAction::Count)]
     verbose: u8,
-    /// Ask the node at this address over the network, where it runs with --web
+    /// Ask the node at this address over the network, where it runs with --web; or the first of several that answers: URL,URL
     #[arg(long = "node", id = "url", env = "SYNOD_URL", value_name = "URL", hide_env = true)]
     url: Option<String>,
     /// The token for --node; the environment variable is seen by nobody else
@@ -69,6 +69,11 @@ impl Global {
     /// Whether the node is asked over the network.
     pub fn is_remote(&self) -> bool {
         self.url().is_some()
+    }
+
+    /// Whether any of several nodes may answer.
+    pub fn has_several_nodes(&self) -> bool {
+        self.url().is_some_and(|it| it.contains(','))
     }
 
     /// A variable that is empty names no node.

@@ -8,6 +8,7 @@ mod call_error;
 pub mod client;
 mod engine_arg;
 mod events;
+mod failover;
 mod failure;
 mod global;
 pub mod lock;

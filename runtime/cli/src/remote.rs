@@ -9,15 +9,17 @@ use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpStream;
 use tokio::time::timeout;
 use tokio_rustls::TlsConnector;
-use tokio_rustls::rustls::crypto::ring;
 use tokio_rustls::rustls::pki_types::pem::PemObject;
 use tokio_rustls::rustls::pki_types::{CertificateDer, ServerName};
-use tokio_rustls::rustls::{self, ClientConfig, InvalidMessage, RootCertStore};
+use tokio_rustls::rustls::{self, CertificateError, InvalidMessage};
 
 /// How long connecting may take.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 /// The error if the other side speaks something else.
 const NO_TLS: rustls::Error = rustls::Error::InvalidMessage(InvalidMessage::InvalidContentType);
+
+const NAME_HINT: &str = "make one that names the host: openssl req -x509 -newkey rsa:2048 -nodes -keyout key.pem -out cert.pem -subj /CN=HOST \
+    -addext subjectAltName=DNS:HOST (or IP:ADDRESS)";
 
 /// A connection to it.
 pub(crate) trait Link: AsyncRead + AsyncWrite + Send + Unpin {}
@@ -27,9 +29,11 @@ impl<T: AsyncRead + AsyncWrite + Send + Unpin> Link for T {}
 /// A node elsewhere.
 #[derive(Clone)]
 pub(crate) struct Remote {
-    url: String,
+    pub(crate) url: String,
     /// Its host and port.
     pub(crate) at: String,
+    /// What a proxy has before the paths of the API.
+    pub(crate) prefix: String,
     /// The value of the header `Authorization`.
     pub(crate) authorization: String,
     tls: Option<(TlsConnector, ServerName<'static>)>,
@@ -56,8 +60,10 @@ impl Remote {
                 ));
             }
         };
-        if authority.is_empty() || authority.contains(['/', '?', '#', '@', ' ']) {
-            return Err(failed(&"behind the host and the port there is nothing in it"));
+        let (authority, prefix) =
+            authority.split_at(authority.find('/').unwrap_or(authority.len()));
+        if authority.is_empty() || url.contains(['?', '#', '@', ' ']) {
+            return Err(failed(&"it has a host, a port and a path, and nothing else"));
         }
         let has_port =
             authority.rsplit_once(':').is_some_and(|(_, port)| port.parse::<u16>().is_ok());
@@ -74,7 +80,13 @@ impl Remote {
             }
             false => None,
         };
-        Ok(Self { url: url.to_owned(), at, authorization: format!("Bearer {token}"), tls })
+        Ok(Self {
+            url: url.to_owned(),
+            at,
+            prefix: prefix.to_owned(),
+            authorization: format!("Bearer {token}"),
+            tls,
+        })
     }
 
     /// Opens a connection.
@@ -100,7 +112,15 @@ impl Remote {
                 {
                     failed(&"the node does not encrypt: its address begins with http://")
                 }
-                _ => failed(&e),
+                _ => match e.get_ref().and_then(|it| it.downcast_ref()) {
+                    Some(rustls::Error::InvalidCertificate(
+                        CertificateError::NotValidForNameContext { .. },
+                    )) => failed(&format!("{e}; {NAME_HINT}")),
+                    Some(rustls::Error::InvalidCertificate(CertificateError::UnknownIssuer)) => {
+                        failed(&format!("{e}; name it or its issuer with --ca FILE"))
+                    }
+                    _ => failed(&e),
+                },
             }),
             Err(_) => Err(failed(&"it does not answer")),
         }
@@ -108,26 +128,15 @@ impl Remote {
 }
 
 fn connector(ca: Option<&Path>) -> Result<TlsConnector, String> {
-    let mut roots = RootCertStore::empty();
-    match ca {
-        Some(file) => {
-            let broken = |e: &dyn std::fmt::Display| format!("{}: {e}", file.display());
-            for cert in CertificateDer::pem_file_iter(file).map_err(|e| broken(&e))? {
-                roots.add(cert.map_err(|e| broken(&e))?).map_err(|e| broken(&e))?;
-            }
-        }
-        None => {
-            let found = rustls_native_certs::load_native_certs();
-            roots.add_parsable_certificates(found.certs);
-        }
-    }
-    if roots.is_empty() {
-        return Err("this host trusts no certificates: name those of the node with --ca".to_owned());
-    }
-    let config = ClientConfig::builder_with_provider(Arc::new(ring::default_provider()))
-        .with_safe_default_protocol_versions()
-        .map_err(|e| e.to_string())?;
-    let config = config.with_root_certificates(roots).with_no_client_auth();
+    let read = |file: &Path| {
+        let all: Result<Vec<_>, _> =
+            CertificateDer::pem_file_iter(file).and_then(Iterator::collect);
+        let all = all.map_err(|e| format!("{}: {e}", file.display()))?;
+        Some(all)
+            .filter(|it| !it.is_empty())
+            .ok_or_else(|| format!("{}: it has no certificate as PEM", file.display()))
+    };
+    let config = synod_http::tls(ca.map(read).transpose()?).map_err(|e| e.to_string())?;
     Ok(TlsConnector::from(Arc::new(config)))
 }
 

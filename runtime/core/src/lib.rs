@@ -18,6 +18,8 @@ pub mod module_text;
 pub mod order;
 pub mod plain_text;
 pub mod readers;
+pub mod receipt;
+pub mod registry;
 pub mod replies;
 pub mod retention;
 #[cfg(test)]

@@ -39,7 +39,7 @@ pub fn split(text: &str) -> (&str, Vec<(&str, String)>) {
             file.push('\n');
         } else {
             match line.strip_prefix(FILE) {
-                Some(name) if is_file_name(name) => files.push((name, String::new())),
+                Some(name) if is_path(name) => files.push((name, String::new())),
                 _ => return (text, Vec::new()),
             }
         }
@@ -55,6 +55,11 @@ pub fn split(text: &str) -> (&str, Vec<(&str, String)>) {
 pub fn is_file_name(name: &str) -> bool {
     let is_plain = |c: char| c.is_alphanumeric() || matches!(c, '_' | '-' | '.');
     !name.is_empty() && !name.starts_with('.') && name.chars().all(is_plain)
+}
+
+/// Whether a path leads to such a file, in that folder or below.
+pub fn is_path(path: &str) -> bool {
+    path.split('/').all(is_file_name)
 }
 
 #[cfg(test)]

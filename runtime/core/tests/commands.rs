@@ -147,6 +147,7 @@ fn commands() -> Vec<(&'static str, Command)> {
                 hash: [4; 32],
                 until: 1_700_000_000_000_000,
                 uses: 5,
+                is_restricted: false,
             }),
         ),
         ("revoke-tickets", Command::RevokeTickets { hashes: vec![[4; 32], [5; 32]], after: 9 }),
@@ -156,6 +157,7 @@ fn commands() -> Vec<(&'static str, Command)> {
                 voters: [1, 3].into(),
                 learners: [4].into(),
                 removed: [2].into(),
+                by: None,
             }),
         ),
         (

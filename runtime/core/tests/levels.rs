@@ -26,7 +26,12 @@ fn refusal(state: &mut State, time: u64, command: &Command) -> Option<Refusal> {
 
 fn of_three() -> State {
     let mut state = State::new(SPACE);
-    let ticket = Command::IssueTicket(IssueTicket { hash: [5; 32], until: 100, uses: 9 });
+    let ticket = Command::IssueTicket(IssueTicket {
+        hash: [5; 32],
+        until: 100,
+        uses: 9,
+        is_restricted: false,
+    });
     for command in [admit(1, 0), ticket, admit(2, 0), admit(3, 0)] {
         assert_eq!(refusal(&mut state, 0, &command), None);
     }

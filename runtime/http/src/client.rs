@@ -54,6 +54,33 @@ impl Client {
         Ok(Self { pool, turns: Semaphore::new(max_requests), issuer_hint })
     }
 
+    /// Gets a document that the node's owner has named, such as a set of keys.
+    pub async fn get(
+        &self,
+        url: &str,
+        limit: Duration,
+        max_bytes: usize,
+    ) -> Result<Vec<u8>, String> {
+        let failed = |e: reqwest::Error| {
+            std::iter::successors(Some(&e as &dyn Error), |&it| it.source())
+                .last()
+                .map(ToString::to_string)
+                .unwrap_or_default()
+        };
+        let (mut response, mut body) =
+            (self.pool.get(url).timeout(limit).send().await.map_err(failed)?, Vec::new());
+        if !response.status().is_success() {
+            return Err(format!("it answers {}", response.status()));
+        }
+        while let Some(chunk) = response.chunk().await.map_err(failed)? {
+            body.extend(chunk);
+            if body.len() > max_bytes {
+                return Err(format!("it has more than {max_bytes} bytes"));
+            }
+        }
+        Ok(body)
+    }
+
     /// Sends a request once. Dropping the future cancels it.
     pub async fn send(&self, request: &Request, grants: Grants<'_>) -> Result<Answer, Failure> {
         let mut secrets = Secrets::default();

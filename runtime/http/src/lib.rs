@@ -19,3 +19,4 @@ pub use failure::Failure;
 pub use grants::{Grants, check_host};
 pub use request::Request;
 pub use secrets::check_secret;
+pub use trust::tls;

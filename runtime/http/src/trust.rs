@@ -25,17 +25,26 @@ pub(crate) fn settings() -> Result<(ClientConfig, String), Error> {
     }
     let mut hint = "to trust its issuer, start the node with SSL_CERT_FILE=FILE".to_owned();
     hint.extend(found.errors.first().map(|error| format!(" ({error})")));
+    Ok((trusting(found.certs)?, hint))
+}
+
+/// Returns the settings of TLS for a client that trusts these certificates, or without any those of this host. Blocks.
+pub fn tls(certificates: Option<Vec<CertificateDer<'static>>>) -> Result<ClientConfig, Error> {
+    certificates.map_or_else(|| Ok(settings()?.0), trusting)
+}
+
+fn trusting(certificates: Vec<CertificateDer<'static>>) -> Result<ClientConfig, Error> {
     let mut roots = RootCertStore::empty();
-    roots.add_parsable_certificates(found.certs.iter().cloned());
+    roots.add_parsable_certificates(certificates.iter().cloned());
     let provider = ring::default_provider();
     let algorithms = provider.signature_verification_algorithms;
-    let trust = Trust { roots, certificates: found.certs, algorithms };
+    let trust = Trust { roots, certificates, algorithms };
     let config = ClientConfig::builder_with_provider(Arc::new(provider))
         .with_safe_default_protocol_versions()?
         .dangerous()
         .with_custom_certificate_verifier(Arc::new(trust))
         .with_no_client_auth();
-    Ok((config, hint))
+    Ok(config)
 }
 
 /// The checks of rustls, except that a server may present a trusted certificate itself. `openssl req -x509` marks its

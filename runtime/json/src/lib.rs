@@ -13,10 +13,14 @@ mod error;
 mod path;
 mod read;
 mod shape;
+mod signature;
+mod types;
 mod write;
 
 pub use dicts::from_dicts;
 pub use error::{Error, MAX_BYTES, MAX_DEPTH};
 pub use path::get;
 pub use read::from_text;
+pub use signature::{Field, Signature};
+pub use types::Type;
 pub use write::to_text;

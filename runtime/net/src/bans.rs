@@ -14,7 +14,12 @@ fn hash_of(member: u64) -> [u8; 32] {
 /// The command that precedes the removal of a member. `None` if there is no ticket to bar it from.
 pub fn ban(membership: &Membership, member: u64) -> Option<Command> {
     let until = membership.tickets().values().map(|ticket| ticket.until).max()?;
-    Some(Command::IssueTicket(IssueTicket { hash: hash_of(member), until, uses: 0 }))
+    Some(Command::IssueTicket(IssueTicket {
+        hash: hash_of(member),
+        until,
+        uses: 0,
+        is_restricted: false,
+    }))
 }
 
 /// Whether a node was removed by a person, or dropped by a recovery, after a ticket was issued.
@@ -40,7 +45,15 @@ mod tests {
     }
 
     fn issue(state: &mut State, n: u8) {
-        apply(state, &Command::IssueTicket(IssueTicket { hash: [n; 32], until: 9, uses: 99 }));
+        apply(
+            state,
+            &Command::IssueTicket(IssueTicket {
+                hash: [n; 32],
+                until: 9,
+                uses: 99,
+                is_restricted: false,
+            }),
+        );
     }
 
     #[test]

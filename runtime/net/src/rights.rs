@@ -35,6 +35,14 @@ impl Rights {
         }
     }
 
+    /// Whether they are those of this node, or a part of these.
+    pub fn are_own(&self) -> bool {
+        match self {
+            Self::Within(within) => within.0.are_own(),
+            _ => matches!(self, Self::Own),
+        }
+    }
+
     /// What they are kept to.
     pub fn scope(&self) -> Option<&Scope> {
         match self {

@@ -6,6 +6,10 @@ use synod_cli::Examples;
 
 const EXAMPLES: Examples = &[
     ("run", &["synod run examples/bank.pl", "synod run --detach --max-time 30s bank.pl"]),
+    ("deploy", &["synod deploy todo.pl", "synod deploy shop.pl --with prices.csv"]),
+    ("deploy history", &["synod deploy history todo"]),
+    ("deploy rollback", &["synod deploy rollback todo", "synod deploy rollback todo 3"]),
+    ("deploy remove", &["synod deploy remove todo"]),
     ("up", &["synod up --detach --node alpha"]),
     (
         "replay",

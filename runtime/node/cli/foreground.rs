@@ -113,11 +113,11 @@ pub(crate) struct NodeArgs {
     /// Forget the --private and --allow of earlier starts: unless they are given anew, anybody may connect
     #[arg(long, env = "SYNOD_OPEN", hide_env = true, value_parser = units::switch())]
     open: bool,
-    /// Whose programs this node starts as agents when they ask for it (synod run --on): members of their
-    /// space, or none
-    #[arg(long, env = "SYNOD_ACCEPT", value_name = "WHO", default_value = "none", hide_env = true,
+    /// Whose programs this node starts as agents when they ask for it (synod deploy, synod run --on): members of
+    /// their space, or none [default: those of its --cluster]
+    #[arg(long, env = "SYNOD_ACCEPT", value_name = "WHO", hide_env = true,
           value_parser = ["members", "none"])]
-    accept: String,
+    accept: Option<String>,
     /// The data folder is a copy of another node's: give this one an identity of its own
     #[arg(long, env = "SYNOD_RESTORED", hide_env = true, value_parser = units::switch(),
           conflicts_with = "original")]
@@ -158,7 +158,7 @@ impl NodeArgs {
             private: None,
             allow: Vec::new(),
             open: false,
-            accept: "none".to_owned(),
+            accept: None,
             restored: false,
             original: false,
             no_mdns: true,
@@ -202,7 +202,7 @@ impl NodeArgs {
         for (flag, values) in lists {
             args.extend(values.iter().flat_map(|value| [flag.into(), value.into()]));
         }
-        args.extend(["--accept".into(), self.accept.clone().into()]);
+        args.extend(self.accept.iter().flat_map(|it| ["--accept".into(), it.into()]));
         if let Some(user) = &self.user {
             args.extend(["--user".into(), user.into()]);
         }
@@ -298,7 +298,7 @@ impl Foreground {
             copied,
             min_free,
             busy_poll,
-            accepts_programs: accept == "members",
+            accepts_programs: accept.map(|it| it == "members"),
             executable: this_program().to_owned(),
             net,
             wants_net,

@@ -4,6 +4,7 @@
 mod agent_options;
 mod cluster_args;
 mod config_file;
+mod deploy;
 mod detach;
 mod doctor;
 mod elsewhere;
@@ -33,7 +34,7 @@ use synod_cli::{Failure, Global, Verb as Registered, Verdict};
 /// The text of `synod help`, which fits on a screen.
 const HELP: &str = "\
 Usage: synod VERB ...   Prolog programs as distributed agents that agree
-Run     run FILE, up, down run a program as an agent; start or stop the node
+Run     run, deploy, up, down run a program here, on all members; start; stop
         new, example, repl write a first program with its test; read some; ask
         status, agent, why show it; list, stop, logs, letters; why a goal holds
 Ask     query, call, facts answers of a goal, here or elsewhere; facts alone
@@ -71,6 +72,7 @@ struct Cli {
 enum Verb {
     Run(Box<run::Run>),
     Up(up::Up),
+    Deploy(deploy::Deploy),
     Replay(replay::Replay),
     Test(test::Test),
     Doctor(doctor::Doctor),
@@ -158,6 +160,7 @@ pub(crate) fn main() -> ExitCode {
     }
     let ended = match verb {
         Verb::Run(run) => run.run(&global),
+        Verb::Deploy(deploy) => block_on(deploy.run(&global)),
         Verb::Up(up) => up.run(&global),
         Verb::Replay(replay) => block_on(replay.run(&global)),
         Verb::Test(test) => test.run(&global),

@@ -15,6 +15,7 @@ use crate::node::{Node, run_agent};
 use axum::Json;
 use axum::extract::{Query, State};
 use axum::http::HeaderMap;
+use axum::middleware::from_fn_with_state;
 use axum::response::Response;
 use schemars::JsonSchema;
 use serde::Deserialize;
@@ -26,15 +27,8 @@ use synod_api::{
 use synod_capability::Role::{Admin, Read, Write};
 use synod_capability::{ApiError, JsonBody, JsonInSpace, Routes};
 
-pub(super) fn router() -> Routes<Node> {
+pub(super) fn router(node: &Node) -> Routes<Node> {
     Routes::new()
-        .post("/v1/run", Admin, run)
-        .get("/v1/agents", Read.in_agent(), agents)
-        .post("/v1/agents/place", Admin, place)
-        .post("/v1/agents/{name}/move", Admin, move_agent)
-        .post("/v1/agents/{name}/stop", Admin, stop_agent)
-        .post("/v1/agents/{name}/restart", Admin, restart_agent)
-        .post("/v1/agents/{name}/reload", Admin, reload_agent)
         .get("/v1/agents/{name}/letters", Read.in_space(), letters)
         .post("/v1/agents/{name}/letters/retry", Write.in_space(), retry_letters)
         .post("/v1/agents/{name}/letters/drop", Write.in_space(), drop_letters)
@@ -42,6 +36,16 @@ pub(super) fn router() -> Routes<Node> {
         .streams::<LogLine>()
         .answers::<Vec<LogLine>>()
         .get("/v1/agents/{name}/predicates", Read.in_space(), predicates)
+        .wrap(|router| {
+            router.route_layer(from_fn_with_state(node.clone(), super::forward::by_path))
+        })
+        .post("/v1/run", Admin, run)
+        .get("/v1/agents", Read.in_agent(), agents)
+        .post("/v1/agents/place", Admin, place)
+        .post("/v1/agents/{name}/move", Admin, move_agent)
+        .post("/v1/agents/{name}/stop", Admin, stop_agent)
+        .post("/v1/agents/{name}/restart", Admin, restart_agent)
+        .post("/v1/agents/{name}/reload", Admin, reload_agent)
 }
 
 async fn run(
@@ -56,7 +60,7 @@ async fn run(
 }
 
 /// Goes on with a start whose client does not wait, as for a long migration. The agent would stay half started.
-async fn to_its_end<T: Send + 'static>(
+pub(super) async fn to_its_end<T: Send + 'static>(
     start: impl Future<Output = Result<T, synod_api::ErrorBody>> + Send + 'static,
 ) -> Reply<T> {
     let ended = tokio::spawn(start).await;

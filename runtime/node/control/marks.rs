@@ -1,6 +1,7 @@
 //! Puts [`Mark`]s into the streams of all routes: heartbeats, warnings, and how a stream has ended.
 
 use crate::node::Node;
+use crate::node::network::member_api::Forwarded;
 use crate::node::requests::followed::Followed;
 use axum::body::{Body, BodyDataStream};
 use axum::extract::{Request, State};
@@ -76,6 +77,9 @@ pub(super) async fn add(State(node): State<Node>, request: Request, next: Next) 
     let are_asked = request.headers().get_all(ACCEPT).iter().any(|it| has_marks(it.as_bytes()));
     let is_old = is_of_old_command(request.headers());
     let mut response = next.run(request).await;
+    if response.extensions().get::<Forwarded>().is_some() {
+        return response;
+    }
     let is_endless = response.extensions().get::<Listening>().is_some();
     let kind = response.headers().get(CONTENT_TYPE).and_then(|it| it.to_str().ok()).unwrap_or("");
     let form = match (kind, are_asked, is_endless) {

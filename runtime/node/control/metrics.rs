@@ -6,7 +6,7 @@
 use axum::http::header;
 use axum::response::{IntoResponse, Response};
 use std::sync::Arc;
-use synod_api::{AgentInfo, NetInfo, SpaceInfo, Status};
+use synod_api::{AgentInfo, AgentOverview, MemberOverview, NetInfo, Overview, SpaceInfo, Status};
 use synod_capability::{Kind, Metric, Metrics, Part};
 
 /// The format's media type.
@@ -131,6 +131,57 @@ const AGENTS: &[Metric<AgentInfo>] = &[
     }),
 ];
 
+const MEMBERS: &[Metric<(String, MemberOverview)>] = &[
+    ("up", Kind::Gauge, "Whether this node hears from the member.", |(_, m)| Some(f64::from(m.up))),
+    ("commands_total", Kind::Counter, "Commands that it has applied.", |(_, m)| {
+        m.index.map(|it| it as f64)
+    }),
+    ("sync_seconds", Kind::Gauge, "Median time of its last writes to the disk.", |(_, m)| {
+        m.sync_ms.map(|it| it / 1e3)
+    }),
+];
+
+const ALL_AGENTS: &[Metric<(String, AgentOverview)>] = &[
+    ("up", Kind::Gauge, "Whether any member runs it; absent if it was stopped.", |(_, a)| {
+        (a.state != "stopped").then(|| f64::from(matches!(&*a.state, "running" | "unknown")))
+    }),
+    ("standbys", Kind::Gauge, "Members that could take over.", |(_, a)| {
+        Some(a.standby.len() as f64)
+    }),
+    ("lag_commands", Kind::Gauge, "Commands not yet processed.", |(_, a)| Some(a.lag as f64)),
+    ("stalled_seconds", Kind::Gauge, "Time with work and no progress.", |(_, a)| {
+        Some(a.stalled_seconds)
+    }),
+    ("version", Kind::Gauge, "Its deployed version.", |(_, a)| a.version.map(|it| it as f64)),
+];
+
+/// Adds the members and agents of whole spaces, which all members report alike.
+fn whole(out: &mut Metrics, spaces: &[Overview]) {
+    let members: Vec<_> = spaces
+        .iter()
+        .flat_map(|of| of.members.iter().map(|it| (of.space.clone(), it.clone())))
+        .collect();
+    out.family("space_member", MEMBERS, &members, |(space, it)| {
+        vec![("space", space), ("member", &it.node)]
+    });
+    let agents: Vec<_> = spaces
+        .iter()
+        .flat_map(|of| of.agents.iter().map(|it| (of.space.clone(), it.clone())))
+        .collect();
+    out.family("space_agent", ALL_AGENTS, &agents, |(space, it)| {
+        vec![("space", space), ("agent", &it.name)]
+    });
+    let holder: Metric<(String, AgentOverview)> =
+        ("holder", Kind::Gauge, "The member that runs it.", |(_, a)| a.node.as_ref().map(|_| 1.0));
+    out.family("space_agent", &[holder], &agents, |(space, it)| {
+        vec![
+            ("space", space),
+            ("agent", &it.name),
+            ("member", it.node.as_deref().unwrap_or_default()),
+        ]
+    });
+}
+
 pub(super) fn response(status: &Status, parts: &[Arc<dyn Part>]) -> Response {
     ([(header::CONTENT_TYPE, TEXT)], text(status, parts)).into_response()
 }
@@ -159,6 +210,7 @@ fn text(status: &Status, parts: &[Arc<dyn Part>]) -> String {
     out.family("agent", AGENTS, &status.agents, |agent| {
         vec![("space", &agent.space), ("agent", &agent.name)]
     });
+    whole(&mut out, &status.whole);
     parts.iter().for_each(|part| part.write_metrics(&mut out));
     out.into_text()
 }

@@ -12,7 +12,9 @@ mod agents;
 mod bindings;
 mod broadcast;
 mod cbor;
+mod deploy;
 mod facts;
+mod forward;
 mod handler;
 mod import;
 mod invariants;
@@ -29,6 +31,8 @@ pub mod propose;
 mod publishing;
 mod rebuild;
 mod routes;
+mod rpc;
+mod rpc_document;
 mod socket;
 mod spaces;
 mod streaming;
@@ -72,6 +76,7 @@ impl Control {
         for part in &node.parts {
             Arc::clone(part).serve_api(elsewhere.clone(), tabs.clone());
         }
+        node.network.member_api.set(Some(elsewhere));
         let (stop, stopping) = watch::channel(false);
         let slots = Arc::new(Semaphore::new(MAX_CONNECTIONS));
         let mut connections = JoinSet::new();
@@ -99,6 +104,7 @@ impl Control {
         }
         // Pending requests end with the node. Endless streams are closed after the timeout.
         stop.send_replace(true);
+        node.network.member_api.set(None);
         node.shutdown().await;
         let drained = async { while connections.join_next().await.is_some() {} };
         if tokio::time::timeout(DRAIN_TIMEOUT, drained).await.is_err() {

@@ -3,7 +3,7 @@
 use super::handler::By;
 use synod_api::{AgentInfo, Scope, Status};
 
-fn scope_of(by: &By) -> Option<&Scope> {
+pub(super) fn scope_of(by: &By) -> Option<&Scope> {
     by.as_ref()?.scope.as_ref()
 }
 

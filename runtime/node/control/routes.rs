@@ -2,7 +2,8 @@
 
 use super::bindings::with_bindings;
 use super::broadcast::broadcast;
-use super::handler::{By, InPath, InSpace, Reply, require_proof, stopping};
+use super::forward::{Head, unless_coming};
+use super::handler::{By, InPath, InQuery, InSpace, Reply, require_proof, stopping};
 use super::limits::{Slots, admit};
 use super::lingering::linger;
 use super::marks::{self, following};
@@ -10,7 +11,7 @@ use super::streaming::{events_response, goal_response};
 use super::{agents, cbor, facts, live, log, metrics, narrowing, peers, propose, rebuild, spaces};
 use crate::node::requests::followed::Followed;
 use crate::node::requests::{modules, sessions};
-use crate::node::{Node, network, parts, running, status};
+use crate::node::{Node, network, overview, parts, running, status};
 use axum::Json;
 use axum::extract::{Path, Request, State};
 use axum::http::{HeaderMap, Method, Uri};
@@ -20,7 +21,7 @@ use schemars::JsonSchema;
 use serde::Deserialize;
 use serde_json::{Value, json};
 use std::sync::Arc;
-use synod_agents::SolveKind;
+use synod_agents::{Presence, SolveKind};
 use synod_api::{
     AbortRequest, Answers, ChangeEvent, Code, GoalEvent, GoalRequest, ModuleInfo, ModuleText,
     ModuleVersionInfo, Outcome, Proof, PublishRequest, Published, SessionOpened, SessionRequest,
@@ -57,7 +58,9 @@ pub(super) fn router(node: Node, slots: Slots) -> Routes {
         .post("/v1/propose", Admin, propose::propose)
         .takes(MEDIA_TYPE)
         .gives(MEDIA_TYPE)
-        .merge(agents::router())
+        .merge(agents::router(&node))
+        .merge(super::deploy::router())
+        .merge(super::rpc::router())
         .merge(log::router())
         .merge(facts::router())
         .merge(super::import::router())
@@ -104,12 +107,34 @@ async fn keep_ports_closed(request: Request, next: Next) -> Response {
     }
 }
 
-async fn status(State(node): State<Node>, by: By) -> Json<Status> {
-    Json(narrowing::status(&by, status::status(&node).await))
+#[derive(Debug, Default, Deserialize, JsonSchema)]
+#[serde(default)]
+struct StatusQuery {
+    /// Whether the other members are asked, too.
+    whole: bool,
+    /// Whether the node first catches up with its default space, or with that of the token.
+    fresh: bool,
+}
+
+async fn status(State(node): State<Node>, by: By, query: InQuery<StatusQuery>) -> Reply<Status> {
+    let (StatusQuery { whole, fresh }, scope) = (query?.0, narrowing::scope_of(&by));
+    if fresh {
+        sessions::catch_up(
+            &node.spaces.get(scope.map(|it| &*it.space))?,
+            "how far the space is: ask another member",
+        )
+        .await?;
+    }
+    let own = narrowing::status(&by, status::status(&node).await);
+    Ok(Json(if whole && scope.is_none_or(|it| it.agent.is_none()) {
+        overview::complete(&node, own).await
+    } else {
+        own
+    }))
 }
 
 async fn prometheus(State(node): State<Node>) -> Response {
-    metrics::response(&status::status(&node).await, &node.parts)
+    metrics::response(&overview::complete(&node, status::status(&node).await).await, &node.parts)
 }
 
 async fn shutdown(State(node): State<Node>) -> Json<Value> {
@@ -128,16 +153,16 @@ async fn open_session(
 async fn query(
     State(node): State<Node>,
     headers: HeaderMap,
+    head: Head,
     JsonInSpace(goal): JsonInSpace<GoalRequest>,
 ) -> Result<Response, ApiError> {
-    let goal = with_bindings(goal)?;
-    let events = running::solve(&node.spaces, &node.agents, SolveKind::Query, goal).await?;
-    goal_response(&headers, None, events).await
+    solve(&node, SolveKind::Query, &headers, &head, goal).await
 }
 
 async fn transact(
     State(node): State<Node>,
     headers: HeaderMap,
+    head: Head,
     JsonInSpace(goal): JsonInSpace<GoalRequest>,
 ) -> Result<Response, ApiError> {
     require_proof(goal.visitor.is_some(), goal.once)?;
@@ -145,9 +170,34 @@ async fn transact(
         let why = "a transaction reads the newest facts and has one answer: leave out `as_of` and `limit`";
         return Err(ApiError::new(Code::BadRequest, why));
     }
-    let (once, goal) = (goal.once, with_bindings(goal)?);
-    let events = running::solve(&node.spaces, &node.agents, SolveKind::Transact, goal).await?;
-    goal_response(&headers, once, events).await
+    solve(&node, SolveKind::Transact, &headers, &head, goal).await
+}
+
+async fn solve(
+    node: &Node,
+    kind: SolveKind,
+    headers: &HeaderMap,
+    head: &Head,
+    mut goal: GoalRequest,
+) -> Result<Response, ApiError> {
+    if let Some(to) =
+        head.elsewhere(node, goal.agent.as_deref(), goal.space.as_deref(), Presence::Idle).await
+    {
+        goal.agent = Some(to.agent.clone());
+        // Other goals go as calls between agents do, which all releases have.
+        if goal.step.is_none()
+            && (goal.visitor.is_some() || goal.read_only)
+            && let body = json!(GoalRequest { space: None, ..goal.clone() })
+            && let Some(response) = head.send(node, &to, body.to_string().into()).await
+        {
+            return Ok(response);
+        }
+    }
+    let (once, agent) = (goal.once.filter(|_| kind == SolveKind::Transact), goal.agent.clone());
+    match running::solve(&node.spaces, &node.agents, kind, with_bindings(goal)?).await {
+        Ok(events) => goal_response(headers, once, events).await,
+        Err(why) => Err(unless_coming(node, agent.as_deref(), why).await),
+    }
 }
 
 async fn more(State(node): State<Node>, by: By, name: InPath) -> Reply<Value> {

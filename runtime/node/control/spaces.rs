@@ -64,7 +64,7 @@ async fn ticket(
     JsonBody(request): JsonBody<TicketRequest>,
 ) -> Reply<TicketInfo> {
     let roster = node.memberships.roster(space.as_deref()).await?;
-    Ok(Json(tickets::issue(&roster, request.uses, request.seconds).await?))
+    Ok(Json(tickets::issue(&roster, request).await?))
 }
 
 async fn revoke(

@@ -29,7 +29,8 @@ impl ClusterConfig {
             )
         };
         let bytes = std::fs::read(&self.secret).map_err(|e| wrong(e.to_string()))?;
-        let secret = bytes.strip_prefix("\u{feff}".as_bytes()).unwrap_or(&bytes).trim_ascii();
+        let text = synod_core::plain_text::decode(&bytes);
+        let secret = text.as_deref().map_or(&bytes[..], str::as_bytes).trim_ascii();
         if secret.len() < MIN_SECRET_BYTES {
             return Err(wrong(format!("a secret has at least {MIN_SECRET_BYTES} bytes")));
         }

@@ -8,7 +8,7 @@ use super::spaces::losses::{loss_warnings, lost_end};
 use futures_util::future::join_all;
 use std::collections::BTreeMap;
 use std::sync::atomic::Ordering;
-use synod_agents::autostart;
+use synod_agents::{autostart, deploy};
 use synod_api::{MonitorInfo, Ready, SpaceInfo, Status};
 use synod_core::apply::{Member, MemberRole};
 use synod_space::{Reading, Space};
@@ -77,6 +77,7 @@ pub(crate) async fn status(node: &Node) -> Status {
         agents,
         warnings,
         losses: Some(losses),
+        whole: Vec::new(),
         net: node.network.joined().map(|net| net.info()),
         monitor: node.monitor.as_ref().map(|it| MonitorInfo { pid: it.pid(), ended: it.ended() }),
     }
@@ -158,6 +159,13 @@ pub(crate) async fn ready(node: &Node) -> Ready {
         closed.filter_map(|space| Some(format!("the space {}: {}", space.name, space.read_only?)));
     // Again, since only a node that has caught up knows the members.
     let why = why.chain(early.or_else(unformed));
-    let why: Vec<String> = why.chain(closed).chain(autostart::failures(agents)).collect();
+    let mut why: Vec<String> = why.chain(closed).chain(autostart::failures(agents)).collect();
+    for missing in
+        join_all(open.values().map(|space| deploy::missing(agents, space))).await.concat()
+    {
+        if !why.contains(&missing) {
+            why.push(missing);
+        }
+    }
     Ready { ready: why.is_empty(), why }
 }

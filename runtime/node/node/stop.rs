@@ -16,6 +16,10 @@ impl Stop {
         self.is_stopping.store(true, Ordering::Relaxed);
     }
 
+    pub(crate) fn has_begun(&self) -> bool {
+        self.is_stopping.load(Ordering::Relaxed)
+    }
+
     /// Makes [`Stop::requested`] resolve, so that the node is shut down.
     pub(crate) fn request(&self) {
         self.begin();

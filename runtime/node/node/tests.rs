@@ -26,7 +26,7 @@ async fn node(folder: &std::path::Path) -> Node {
         election_timeout: synod_space::ELECTION_TIMEOUT,
         cluster: None,
         awaits_agent: false,
-        accepts_programs: false,
+        accepts_programs: None,
         executable: "/nonexistent/engine".into(),
         net: NetConfig::default(),
         wants_net: false,

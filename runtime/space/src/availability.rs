@@ -55,6 +55,14 @@ pub enum Unavailable {
     /// The command needs a feature level that not all members support.
     #[error("{0}")]
     Level(String),
+    /// This member may not change the membership.
+    #[error("{}", synod_core::command::RESTRICTED)]
+    Restricted,
+    /// A write would be on too few disks.
+    #[error(
+        "the cluster is still forming, and takes writes once most of its {0} replicas vote: try again"
+    )]
+    Forming(usize),
 }
 
 impl Unavailable {
@@ -67,7 +75,8 @@ impl Unavailable {
             Self::Shortened(_) => Code::Damaged,
             Self::Rebuilding(_) => Code::Rebuilding,
             Self::DiskFull(_) => Code::Full,
-            Self::Level(_) => Code::Refused,
+            Self::Level(_) | Self::Restricted => Code::Refused,
+            Self::Forming(_) => Code::Busy,
             // They come from another member.
             Self::NoKeys(_) => Code::NoQuorum,
         }

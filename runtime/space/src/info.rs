@@ -9,6 +9,7 @@ use synod_api::hex::hex;
 use synod_api::{ObservedInfo, SpaceInfo, near};
 use synod_core::apply::{MAX_AGENTS, MAX_MODULES, State};
 use synod_core::kb::MAX_PREDICATES;
+use synod_core::registry::Registry;
 
 /// How long a write may take before it is warned of.
 const SLOW_WRITE: Duration = Duration::from_secs(5);
@@ -27,7 +28,9 @@ impl Space {
                 [state.kb().predicates().len(), state.agents().len(), state.modules().len()];
             let imports = synod_core::kb::Indicator::new(synod_store::past::IMPORTS, 5);
             let len = |of| state.kb().predicate(&of).map_or(0, |it| it.len());
-            let own = len(synod_core::agenda::predicate()) + len(imports);
+            let own = [synod_core::agenda::predicate(), synod_core::receipt::predicate(), imports];
+            let own: usize =
+                own.into_iter().chain(Registry::ALL.map(Registry::predicate)).map(len).sum();
             (
                 state.index(),
                 state.time(),
@@ -124,6 +127,11 @@ impl Space {
             }),
             followers: BTreeMap::new(),
             writes: self.inner.latency.times(),
+            sync_ms: shared
+                .syncs
+                .median()
+                .max(shared.writing_for().filter(|it| *it >= SLOW_WRITE))
+                .map(|it| it.as_secs_f64() * 1e3),
         })
     }
 }

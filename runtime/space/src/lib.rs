@@ -37,6 +37,7 @@ mod proposing;
 mod queue;
 pub mod rates;
 mod received_snapshot;
+mod registry;
 mod replace_file;
 mod reserving;
 mod retention;
@@ -47,6 +48,7 @@ mod shared;
 mod sharing;
 mod spellings;
 mod subjects;
+mod syncs;
 #[cfg(test)]
 mod tests;
 mod time;
@@ -142,6 +144,8 @@ struct Inner {
     threads: Mutex<Vec<JoinHandle<()>>>,
     meter: Meter,
     latency: Latency,
+    /// The voters that its cluster is to have.
+    expected_voters: std::sync::OnceLock<usize>,
     was_sole_voter: bool,
     /// Whether the space is this node's alone, whatever members its log names.
     is_alone: bool,

@@ -17,6 +17,7 @@ impl Space {
     /// Proposes a command, with what it says of subjects sealed. The result is sent to `reply`, unless this returns an error.
     pub fn propose(&self, command: Bytes, reply: Reply) -> Result<(), NotProposed> {
         self.check_writes()?;
+        self.check_proposer(&command)?;
         let command = self.sealed(command)?;
         self.provide_level(&command)?;
         self.enqueue(command, reply)

@@ -52,6 +52,7 @@ pub(super) struct Shared {
     is_blocked: AtomicBool,
     /// When the write began that is under way, if one is.
     writing_since: Mutex<Option<Instant>>,
+    pub(super) syncs: super::syncs::Syncs,
     is_closing: AtomicBool,
     pub(super) queue: super::queue::Queue,
     pub(super) agenda: super::agenda::Published,
@@ -72,7 +73,7 @@ pub(super) struct Shared {
     /// The new voters of a joint configuration.
     incoming: Mutex<BTreeSet<u64>>,
     /// This node's Raft id.
-    me: u64,
+    pub(super) me: u64,
     generation: AtomicU64,
     /// The highest generation that a peer has reported, or 0.
     reported_generation: AtomicU64,
@@ -120,6 +121,7 @@ impl Shared {
             is_full: AtomicBool::new(false),
             is_blocked: AtomicBool::new(false),
             writing_since: Mutex::default(),
+            syncs: Default::default(),
             is_closing: AtomicBool::new(false),
             queue: Default::default(),
             agenda: Default::default(),
@@ -200,7 +202,7 @@ impl Shared {
 
     /// Called after a write.
     pub(super) fn unblock(&self) {
-        *lock(&self.writing_since) = None;
+        lock(&self.writing_since).take().into_iter().for_each(|since| self.syncs.add(since));
         if self.is_blocked.swap(false, Ordering::Relaxed) {
             self.check_disk();
         }

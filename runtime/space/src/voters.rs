@@ -1,7 +1,9 @@
 //! How many voters a space gets while this node leads: a setting in a text file in the space's folder.
 
-use super::{OpenSpaceError, Space, setting};
+use super::{OpenSpaceError, Space, Unavailable, setting};
+use synod_core::command::Command;
 use synod_core::group::TARGET_VOTERS;
+use synod_core::group::forming::is_forming;
 use synod_core::log::disk::DiskError;
 use synod_core::order::MAX_VOTERS;
 use synod_store::FsDisk;
@@ -22,6 +24,24 @@ pub(super) fn read(disk: &FsDisk) -> Result<usize, OpenSpaceError> {
 }
 
 impl Space {
+    /// Has clients' writes wait until most of so many members vote.
+    pub fn expect_voters(&self, voters: usize) {
+        self.inner.expected_voters.get_or_init(|| voters);
+    }
+
+    /// Refuses what this member may not propose. Every write of a client needs a session first.
+    pub(super) fn check_proposer(&self, command: &[u8]) -> Result<(), Unavailable> {
+        if Command::may_change_members(command)
+            && self.membership().is_restricted(self.inner.shared.me)
+        {
+            return Err(Unavailable::Restricted);
+        }
+        let expected = self.inner.expected_voters.get().filter(|_| Command::opens_session(command));
+        expected
+            .filter(|it| is_forming(&self.membership(), **it))
+            .map_or(Ok(()), |it| Err(Unavailable::Forming(*it)))
+    }
+
     /// The number of voters up to which this node promotes learners while it leads.
     pub fn target_voters(&self) -> usize {
         self.inner.shared.target_voters()

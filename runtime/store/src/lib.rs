@@ -1,5 +1,6 @@
 //! Persistence: a node's data folder, the disk that logs and snapshots are on, and access to a space's history.
 
+pub mod cgroup;
 pub mod files;
 pub mod folder;
 pub mod fs_disk;

@@ -186,8 +186,16 @@ async fn exports(client: &Client, name: &str, global: &Global) -> Result<Verdict
         ));
     } else {
         let mut table = Table::new(["PREDICATE", "TO", "ABOUT"]);
-        for ExportInfo { predicate, about, to } in agent.exports {
-            table.row([predicate, to.join(", "), about]);
+        for ExportInfo { predicate, about, to, fields, .. } in agent.exports {
+            let typed = fields
+                .iter()
+                .flatten()
+                .map(|it| format!("{}{}:{}", if it.input { '+' } else { '-' }, it.name, it.kind));
+            let shown = match (typed.collect::<Vec<_>>().join(", "), predicate.split_once('/')) {
+                (typed, Some((name, _))) if !typed.is_empty() => format!("{name}({typed})"),
+                _ => predicate,
+            };
+            table.row([shown, to.join(", "), about]);
         }
         table.print(&mut out)?;
     }

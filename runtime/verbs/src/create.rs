@@ -73,7 +73,7 @@ impl Create {
 async fn share(client: &Client, space: &str, others: &[PathBuf]) -> Result<Members, Failure> {
     let query = format!("?space={}", synod_cli::encode(space));
     let uses = u32::try_from(others.len()).ok();
-    let request = TicketRequest { uses, seconds: Some(TICKET_SECONDS) };
+    let request = TicketRequest { uses, seconds: Some(TICKET_SECONDS), restricted: false };
     let path = format!("/v1/spaces/tickets{query}");
     let TicketInfo { ticket, .. } = client.post(&path, &request).await?;
     for data in others {

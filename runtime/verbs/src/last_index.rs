@@ -13,7 +13,7 @@ use synod_store::folder::{last_index_file, read_last_index};
 /// The last seen index of a space.
 #[derive(Debug)]
 pub(crate) struct LastIndex {
-    /// None for a node elsewhere, which is always the same one.
+    /// None for a node elsewhere.
     path: Option<PathBuf>,
     index: u64,
 }
@@ -21,7 +21,10 @@ pub(crate) struct LastIndex {
 impl LastIndex {
     /// Loads the index.
     pub(crate) fn load(global: &Global, space: &SpaceInfo) -> Self {
-        Self::of_id(global, &space.id)
+        match global.has_several_nodes() {
+            true => Self { path: None, index: space.index },
+            false => Self::of_id(global, &space.id),
+        }
     }
 
     pub(crate) fn of_id(global: &Global, id: &str) -> Self {

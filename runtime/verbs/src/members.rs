@@ -61,7 +61,7 @@ pub(super) fn show(members: &Members, global: &Global) -> Result<Verdict, Failur
         let row = [
             member.id.to_string(),
             member.node.clone(),
-            member.part.clone(),
+            format!("{}{}", member.part, if member.restricted { ", restricted" } else { "" }),
             state.to_owned(),
             lag,
             member.peer.clone(),

@@ -16,7 +16,7 @@ pub struct SpaceArg {
 impl SpaceArg {
     /// Finds the space on the node.
     pub async fn find(&self, client: &Client) -> Result<SpaceInfo, Failure> {
-        let status: Status = client.get("/v1/status").await?;
+        let status = status_of(client).await?;
         self.select(status)
     }
 
@@ -26,13 +26,15 @@ impl SpaceArg {
         client: &Client,
         agent: Option<&str>,
     ) -> Result<(Self, SpaceInfo), Failure> {
-        let status: Status = client.get("/v1/status").await?;
+        let status = status_of(client).await?;
         if self.space.is_some() {
             return self.select(status).map(|space| (self, space));
         }
         let mut of_agent = agent_here(&status, agent).map(str::to_owned);
         if let (None, Some(agent)) = (&of_agent, agent) {
-            let nodes: Vec<NodeRecord> = client.get("/v1/peers/directory").await?;
+            // A token for one space may not ask, and need not.
+            let nodes: Vec<NodeRecord> =
+                client.get("/v1/peers/directory").await.unwrap_or_default();
             of_agent = agent_elsewhere(&status, &nodes, agent).map(str::to_owned);
         }
         // The default space stays implicit.
@@ -171,4 +173,9 @@ fn agent_elsewhere<'a>(status: &'a Status, nodes: &[NodeRecord], agent: &str) ->
         let space = status.spaces.iter().find(|space| Some(&space.id) == known.space.as_ref());
         space.map(|space| &*space.name)
     })
+}
+
+/// One of several nodes catches up first, since the last command may have asked another.
+async fn status_of(client: &Client) -> Result<Status, Failure> {
+    Ok(client.get(if client.fails_over() { "/v1/status?fresh=true" } else { "/v1/status" }).await?)
 }

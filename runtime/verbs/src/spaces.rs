@@ -70,9 +70,12 @@ pub(crate) struct Ticket {
     #[arg(long, env = "SYNOD_VALID", value_name = "TIME", value_parser = units::milliseconds_with_unit,
           hide_env = true)]
     valid: Option<u64>,
+    /// The nodes that it admits read and write, but never vote, and may not change the membership
+    #[arg(long, env = "SYNOD_RESTRICTED", hide_env = true, value_parser = units::switch())]
+    restricted: bool,
     /// Revoke all valid tickets, and print none
     #[arg(long, env = "SYNOD_REVOKE", hide_env = true, value_parser = units::switch(),
-          conflicts_with_all = ["uses", "valid"])]
+          conflicts_with_all = ["uses", "valid", "restricted"])]
     revoke: bool,
 }
 
@@ -192,7 +195,7 @@ impl Ticket {
         }
         let path = format!("/v1/spaces/tickets{query}");
         let seconds = self.valid.map(|millis| millis.div_ceil(1_000));
-        let request = TicketRequest { uses: self.uses, seconds };
+        let request = TicketRequest { uses: self.uses, seconds, restricted: self.restricted };
         let ticket: TicketInfo = client.post(&path, &request).await?;
         let mut out = global.out();
         if out.is_json() {

@@ -2,7 +2,7 @@
 
 use clap::Args;
 use std::time::Duration;
-use synod_api::{AgentInfo, MonitorInfo, Ready, SpaceInfo};
+use synod_api::{AgentInfo, MonitorInfo, Overview, Ready, SpaceInfo};
 use synod_cli::{
     Client, Failure, Global, Out, Table, Verdict, bar, say,
     table::{bytes, seconds},
@@ -80,7 +80,7 @@ fn passed_over(agent: &AgentInfo) -> Option<String> {
 }
 
 async fn show(client: &Client, out: &mut Out, clear: &str) -> Result<(), Failure> {
-    let status: synod_api::Status = client.check("/v1/status").await?;
+    let status: synod_api::Status = client.check("/v1/status?whole=true").await?;
     if out.is_json() {
         return out.json(&status);
     }
@@ -116,7 +116,54 @@ fn print(out: &mut Out, status: &synod_api::Status) -> Result<(), Failure> {
     if !status.agents.is_empty() {
         out.line("")?;
     }
-    agents(&status.agents).print(out)
+    agents(&status.agents).print(out)?;
+    status.whole.iter().filter(|it| it.members.len() > 1).try_for_each(|it| whole(out, it))
+}
+
+fn whole(out: &mut Out, of: &Overview) -> Result<(), Failure> {
+    fn known(value: Option<impl ToString>) -> String {
+        value.map_or_else(|| "-".to_owned(), |it| it.to_string())
+    }
+    out.line(format_args!("\nin all of {}:", of.space))?;
+    let mut table = Table::new(["MEMBER", "ROLE", "STATE", "INDEX", "DISK", "SYNOD"]);
+    for it in &of.members {
+        let (state, disk) =
+            (if it.up { "up" } else { "missing" }, it.sync_ms.map(|it| format!("{it:.1} ms")));
+        table.highlighted_row(
+            !it.up,
+            [
+                it.node.clone(),
+                it.role.clone(),
+                state.to_owned(),
+                known(it.index),
+                known(disk),
+                known(it.version.as_ref()),
+            ],
+        );
+    }
+    table.print(out)?;
+    let mut table =
+        Table::new(["AGENT", "STATE", "ON", "STANDBY", "VERSION", "LAG", "EVENTS/S", "LETTERS"]);
+    for it in &of.agents {
+        let standby = Some(it.standby.join(",")).filter(|it| !it.is_empty());
+        table.highlighted_row(
+            !matches!(&*it.state, "running" | "stopped"),
+            [
+                it.name.clone(),
+                it.state.clone(),
+                known(it.node.as_ref()),
+                known(standby),
+                known(it.version),
+                it.lag.to_string(),
+                it.handled_per_s.to_string(),
+                it.letters.to_string(),
+            ],
+        );
+    }
+    if !of.agents.is_empty() {
+        out.line("")?;
+    }
+    table.print(out)
 }
 
 fn spaces(spaces: &[SpaceInfo], warnings: &[String]) -> Table {

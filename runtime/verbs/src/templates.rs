@@ -1,10 +1,13 @@
 //! `synod example [NAME]` and `synod new NAME`: programs to start from.
 
 use clap::Args;
-use std::fs::OpenOptions;
+use std::fs::{OpenOptions, create_dir};
 use std::io::{ErrorKind, Write};
+use std::os::unix::fs::OpenOptionsExt;
 use std::path::Path;
-use synod_cli::{Failure, Global, Table, Verdict};
+use synod_api::hex::hex;
+use synod_cli::{Failure, Global, Table, Verdict, units};
+use synod_store::folder::random_key;
 
 /// The examples: their files, each with its text.
 const EXAMPLES: [(&str, &[(&str, &str)]); 12] = [
@@ -69,6 +72,17 @@ const EXAMPLES: [(&str, &[(&str, &str)]); 12] = [
 const PROGRAM: &str = include_str!("new.pl");
 const TESTS: &str = include_str!("new_test.pl");
 
+/// What `--web` writes, in a folder of that name.
+const WEB: [(&str, &str); 7] = [
+    ("@NAME@.pl", include_str!("new_web/app.pl")),
+    ("@NAME@_test.pl", include_str!("new_web/app_test.pl")),
+    ("synod.toml", include_str!("new_web/synod.toml")),
+    (".gitignore", "*.secret\n"),
+    ("web/index.html", include_str!("new_web/index.html")),
+    ("web/app.js", include_str!("new_web/app.js")),
+    ("web/app.css", include_str!("new_web/app.css")),
+];
+
 /// List the examples, or write one to this folder
 #[derive(Debug, Args)]
 pub(crate) struct Example {
@@ -81,6 +95,9 @@ pub(crate) struct Example {
 pub(crate) struct New {
     /// The program's name; also its agent's
     name: String,
+    /// Write a web application into a new folder: a list of which each user sees only their own, live
+    #[arg(long, env = "SYNOD_NEW_WEB", hide_env = true, value_parser = units::switch())]
+    web: bool,
 }
 
 impl Example {
@@ -114,6 +131,9 @@ impl New {
                 "{name} is no name for a program: use small letters, digits and _, as in chat_room"
             )));
         }
+        if self.web {
+            return write_web(name, global);
+        }
         let (program, tests) = (format!("{name}.pl"), format!("{name}_test.pl"));
         write_new(&program, &PROGRAM.replace("@NAME@", name))?;
         write_new(&tests, &TESTS.replace("@NAME@", name))?;
@@ -123,6 +143,31 @@ impl New {
         ))?;
         Ok(Verdict::Yes)
     }
+}
+
+fn write_web(name: &str, global: &Global) -> Result<Verdict, Failure> {
+    let failed = |e: std::io::Error| {
+        Failure::error(format!("{name}: {e}; choose another name, or go to another folder"))
+    };
+    create_dir(name).and_then(|()| create_dir(format!("{name}/web"))).map_err(failed)?;
+    for (file, text) in WEB {
+        write_new(
+            &format!("{name}/{}", file.replace("@NAME@", name)),
+            &text.replace("@NAME@", name),
+        )?;
+    }
+    let secret = hex(&random_key().map_err(Failure::of)?);
+    let file = OpenOptions::new()
+        .write(true)
+        .create_new(true)
+        .mode(0o600)
+        .open(format!("{name}/jwt.secret"));
+    file.and_then(|mut file| writeln!(file, "{secret}")).map_err(failed)?;
+    global.out().line(format_args!(
+"{name}/\n\n  cd {name}\n  synod test {name}.pl\n  synod up --config synod.toml --detach\n  synod deploy {name}.pl\n\n\
+             and open the link of a user:\n\n  echo \"$(synod web url)/files/#$(synod web jwt ada)\""
+))?;
+    Ok(Verdict::Yes)
 }
 
 /// Returns the first line of an example's comment, behind its name.

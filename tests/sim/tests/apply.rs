@@ -270,14 +270,14 @@ impl World {
         let agreed = membership.checkpoint().map_or(0, |checkpoint| checkpoint.mark.index);
         assert_eq!(agreed, model.agreed);
         let members = membership.members().iter().map(|(&id, member)| {
-            let Member { peer, node, nonce, part, since } = member.clone();
+            let Member { peer, node, nonce, part, since, .. } = member.clone();
             (id, Joining { peer, node, nonce, part: Some(part), since })
         });
         let known = model.present().map(|(id, joining)| (id, joining.clone()));
         assert_eq!(members.collect::<Vec<_>>(), known.collect::<Vec<_>>());
         let time = state.time();
         let tickets = membership.tickets().iter().map(|(&hash, ticket)| {
-            let &Ticket { until, uses: left, since } = ticket;
+            let &Ticket { until, uses: left, since, .. } = ticket;
             (hash, Issued { hash, until, left, since })
         });
         // Replicas may keep tickets that are not valid any more.

@@ -142,6 +142,8 @@ impl Host {
     pub(super) fn send_held_answer(&mut self) -> Result<Reply, Ball> {
         self.goals.holds_answer = false;
         let answer = self.goals.held_answer.take();
+        // It is converted already.
+        self.goals.signature.take_if(|_| answer.is_some());
         self.answered_if(false, answer)
     }
 
@@ -150,6 +152,12 @@ impl Host {
         is_open: bool,
         answer: frame::Answer,
     ) -> Result<Reply, Ball> {
+        let answer = self.typed_answer(answer).inspect_err(|ball| {
+            // A client that is told of an error must not have written.
+            if self.goals.holds_answer {
+                self.run.refusal.get_or_insert(Err(ball.clone()));
+            }
+        })?;
         if self.goals.holds_answer {
             self.run.add_answer(&answer);
             self.goals.held_answer = Some(answer);

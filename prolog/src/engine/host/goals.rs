@@ -13,6 +13,8 @@ use crate::terms::arguments::indicators;
 use crate::terms::errors::{self, Ball};
 use std::fs::File;
 use std::io::Read;
+use std::sync::Arc;
+use synod_json::Signature;
 use synod_term::{Term, text};
 
 /// The current goal.
@@ -45,6 +47,10 @@ pub(super) struct Goals {
     pub(super) problems: Vec<Problem>,
     /// Who calls, if the goal is from elsewhere.
     pub(super) caller: Option<Caller>,
+    /// `Who-Claims`, while a test pretends that somebody calls.
+    pub(super) tested_caller: Option<Term>,
+    /// That of a typed call.
+    pub(super) signature: Option<Arc<Signature>>,
     /// What the values of the goal's variables stand for, if the machine tells only them.
     pub(super) variables: Option<Variables>,
     /// How the goal has ended, if not by a lack of (further) answers.
@@ -145,20 +151,21 @@ impl Host {
             self.reach(at_least);
             self.facts.begin();
             let term = match goal {
-                GoalText::Text { text } => match typed(self, &text, &kind)? {
-                    Some(term) => term,
-                    None => continue,
-                },
-                GoalText::Term { term } => match self.called(&term) {
-                    Ok(Some(term)) => term,
-                    Ok(None) => continue,
-                    Err(ball) => {
-                        let term = ball.encode().ok();
-                        self.goals.end = Some(End::Error { text: ball.to_string(), term });
-                        self.end_goal();
-                        continue;
-                    }
-                },
+                GoalText::Text { text } => Ok(typed(self, &text, &kind)?),
+                GoalText::Term { term } => self.called(&term),
+                GoalText::Typed { name, body } => self
+                    .typed_goal(&name, &body)
+                    .map(|(goal, values)| self.single_call(goal, values, &kind)),
+            };
+            let term = match term {
+                Ok(Some(term)) => term,
+                Ok(None) => continue,
+                Err(ball) => {
+                    self.goals.end =
+                        Some(End::Error { text: ball.to_string(), term: ball.encode().ok() });
+                    self.end_goal();
+                    continue;
+                }
             };
             self.goals.descriptors.begin();
             self.goals.is_in_machine = true;
@@ -266,6 +273,10 @@ impl Host {
     /// Returns what the machine is to solve for a typed goal that is a single call. `None` if it was answered here.
     pub(crate) fn simple_goal(&mut self, read: text::Read, kind: &GoalKind) -> Option<Term> {
         let (goal, values) = self.name_variables(read, matches!(kind, GoalKind::Terms));
+        self.single_call(goal, values, kind)
+    }
+
+    fn single_call(&mut self, goal: Term, values: Term, kind: &GoalKind) -> Option<Term> {
         let permitted = self.permitted(&goal, kind);
         if permitted.is_some_and(|(limits, _)| self.evaluate_within(limits, &goal, &values)) {
             return None;

@@ -3,15 +3,14 @@
 use super::{Host, Reply};
 use crate::engine::evaluator::Evaluator;
 use crate::engine::exports::CallLimits;
-use crate::engine::values::of_variables;
-use crate::frame::{FromEngine, GroupGoal, GroupResult, Run};
+use crate::frame::{FromEngine, GroupResult, Run, SolveGoal};
 use crate::terms::arguments::arguments;
 use crate::terms::errors::Ball;
 use synod_term::Term;
 
 impl Host {
     /// Runs goals as one transaction, and sends what came of each. Those that need the machine or call an agent are left out.
-    pub(super) fn solve_group(&mut self, goals: &[GroupGoal], at_least: u64) {
+    pub(super) fn solve_group(&mut self, goals: &[SolveGoal], at_least: u64) {
         self.reach(at_least);
         self.facts.begin();
         self.run.clear();
@@ -33,7 +32,7 @@ impl Host {
     fn transact_group(
         &mut self,
         evaluator: &mut dyn Evaluator,
-        goals: &[GroupGoal],
+        goals: &[SolveGoal],
     ) -> Vec<GroupResult> {
         let threw = |ball: &Ball| GroupResult::Threw {
             text: ball.to_string(),
@@ -70,23 +69,23 @@ impl Host {
     }
 
     /// Runs a goal, and takes back what it has done if it fails or needs the machine.
-    fn transact_one(&mut self, evaluator: &mut dyn Evaluator, goal: &GroupGoal) -> GroupResult {
-        let GroupGoal { text, caller } = goal;
+    fn transact_one(&mut self, evaluator: &mut dyn Evaluator, goal: &SolveGoal) -> GroupResult {
+        let SolveGoal { goal, caller } = goal;
         self.goals.caller.clone_from(caller);
-        let Some(read) = self.notation.read(text) else { return GroupResult::Alone };
-        let permitted = self.permitted_in_transaction(&read.term);
-        let writes = self.loading.access.writer_in(&read.term).is_some();
+        let Some((goal, values)) = self.goal_and_values(goal) else { return GroupResult::Alone };
+        let permitted = self.permitted_in_transaction(&goal);
+        let writes = self.loading.access.writer_in(&goal).is_some();
         let is_guarded = writes || self.loading.access.keeps_whole_for(caller.as_ref());
         let is_plain =
             |(limits, is_exported)| limits == CallLimits::default() && (is_exported || !is_guarded);
         if !permitted.is_some_and(is_plain) || !self.run.has_room_for_answer() {
             return GroupResult::Alone;
         }
-        let values = of_variables(read.variables.iter().map(|(_, n)| *n));
+
         self.watchdog.start_timer();
         self.asked.begin(true);
         let mark = self.run.mark(&self.facts);
-        let found = evaluator.call(&read.term, &values, self);
+        let found = evaluator.call(&goal, &values, self);
         let answer = found.and_then(|found| found.then(|| evaluator.answer()).transpose());
         if answer.is_ok() {
             evaluator.end(self);
@@ -96,8 +95,8 @@ impl Host {
         let result = match answer {
             Ok(Some(_)) if self.check_invariants(mark.savepoint).is_err() => GroupResult::Alone,
             Ok(Some(values)) => {
-                let names = read.variables.into_iter().map(|(name, _)| name);
-                let answer = self.plain_answer(names.zip(arguments(&values)));
+                let answer = self.answer_of_values(arguments(&values)).ok().flatten();
+                let answer = answer.and_then(|it| self.typed_answer(it).ok());
                 answer.map_or(GroupResult::Alone, |answer| GroupResult::Answered { answer, output })
             }
             Ok(None) => GroupResult::Failed { output },

@@ -3,10 +3,10 @@
 use super::{Host, Reply};
 use crate::engine::run::Phase;
 use crate::engine::{cbor, conversions, descriptors, exit};
-use crate::frame::{Ask, Effect, Export, Run, Trigger};
+use crate::frame::{Ask, Effect, Run, Trigger};
 use crate::terms::arguments::{
-    arguments, arity_of, chars, encoded, index, indicator, indicators, is_true, items, number,
-    predicate, take,
+    arguments, arity_of, chars, encoded, index, indicator, indicators, is_true, number, predicate,
+    take,
 };
 use crate::terms::errors::Ball;
 use std::time::UNIX_EPOCH;
@@ -76,6 +76,8 @@ impl Host {
             ("exports_of", [of]) => self.ask(Ask::Exports { agent: chars(of) }).map(Reply::Term),
             ("fate", [id]) => self.ask(Ask::Fate { id: chars(id) }).map(Reply::Term),
 
+            ("caller", []) => Ok(Reply::Term(self.caller(false))),
+            ("caller_claims", []) => Ok(Reply::Term(self.caller(true))),
             ("self", []) => Ok(Reply::Term(Term::atom(self.agent()))),
             ("node", []) => Ok(Reply::Term(Term::atom(self.start.node.as_str()))),
             ("event_time", []) => Ok(Reply::Term(Term::Float(self.cause()?[0] as f64 / 1e6))),
@@ -163,6 +165,7 @@ impl Host {
             ("test", []) => {
                 self.run.recorded = Some(Vec::new());
                 self.run.test_answers.clear();
+                self.goals.tested_caller = None;
                 self.run.test_agenda = Default::default();
             }
 
@@ -174,12 +177,10 @@ impl Host {
             ("subjects", [kind, name, arity, arguments]) => {
                 self.declare_subjects(kind, predicate(name, arity)?, arguments)?;
             }
-            ("export", [name, arity, to, limits]) => {
-                self.loading.access.add(chars(name), arity_of(arity)?, to, limits);
-                let predicate = format!("{}/{}", chars(name), arity_of(arity)?);
-                let to = items(to).iter().map(Term::to_string).collect();
-                self.loading.exports.push(Export { predicate, about: String::new(), to });
+            ("export", [name, arity, to, limits, head]) => {
+                self.export(chars(name), arity_of(arity)?, to, limits, head)?
             }
+            ("test_caller", [who]) => self.goals.tested_caller = Some(take(who)),
             ("mode", [mode]) => self.loading.is_each = chars(mode) == "each",
             ("engine", [name]) if (chars(name) == "swi") != self.start.swi.is_some() => {
                 let why = "another engine runs the program: the first agent(engine(Name)) of its main file decides";

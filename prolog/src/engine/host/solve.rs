@@ -66,8 +66,10 @@ impl Host {
     }
 
     /// Returns a goal and `v(…)` with its variables, and notes what these stand for.
-    fn goal_and_values(&mut self, goal: &GoalText) -> Option<(Term, Term)> {
+    pub(super) fn goal_and_values(&mut self, goal: &GoalText) -> Option<(Term, Term)> {
+        self.goals.signature = None;
         match goal {
+            GoalText::Typed { name, body } => self.typed_goal(name, body).ok(),
             GoalText::Text { text } => Some(self.name_variables(self.notation.read(text)?, false)),
             GoalText::Term { term } => {
                 let goal = self.native(Term::decode_spelled(term).ok()?);
@@ -90,6 +92,7 @@ impl Host {
         let mut is_found = evaluator.call(goal, values, self).ok()?;
         while is_found {
             let answer = self.answer_of_values(arguments(&evaluator.answer().ok()?)).ok()??;
+            let answer = self.typed_answer(answer).ok()?;
             let size = answer.text.len() + answer.term.as_ref().map_or(0, Vec::len);
             *left = left.checked_sub(size)?;
             answers.push(answer);

@@ -91,3 +91,7 @@ date_add(Time, Amount, Zone, Sum) :-
     host(date_add(Time, Amount, Zone), Sum).
 date_parts(Time, Zone, Parts) :-
     host(date_parts(Time, Zone, Parts), Time-Parts).
+caller(Who) :- host(caller, found(Who)).
+caller_claim(Path, Value) :-
+    host(caller_claims, found(Claims)),
+    json_get(Claims, Path, Value).

@@ -1,10 +1,11 @@
 //! An agent's status: its state and counters. Its task updates them.
 
+use super::exports::Exports;
 use crate::goal::rebuild_calls::Doubts;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 use std::time::Instant;
-use synod_api::{CatchingUp, ExportInfo, Problem};
+use synod_api::{CatchingUp, ExportInfo, Problem, lock};
 use synod_prolog::frame::Export;
 use synod_space::rates::Meter;
 use tokio::sync::watch;
@@ -22,6 +23,8 @@ pub(crate) struct Status {
     skipped: AtomicU64,
     /// Since when it has not caught up with the space.
     behind_since: Mutex<Option<Instant>>,
+    /// The index that it has stayed at while it was behind, and since when.
+    stalled: Mutex<Option<(u64, Instant)>>,
     deaths: AtomicU64,
     /// Commands that the log no longer had when the agent should have handled them, and whose `on(gap(..))` failed.
     missed: AtomicU64,
@@ -34,7 +37,7 @@ pub(crate) struct Status {
     warnings: Mutex<Vec<Problem>>,
     /// The events that the program has clauses for, if these are all.
     events: Mutex<Option<Vec<String>>>,
-    exports: Mutex<Vec<ExportInfo>>,
+    exports: Mutex<Arc<Exports>>,
     /// Whether its engine tells spellings apart.
     pub(crate) has_spellings: AtomicBool,
     /// The agent's name in the space, and the epoch in which this node holds it.
@@ -204,6 +207,15 @@ impl Status {
         now.duration_since(*since.get_or_insert(now)).as_secs_f64()
     }
 
+    /// Returns for how long the agent has come no nearer to `last`, as far as this was asked for.
+    pub(crate) fn stalled_seconds(&self, last: u64, now: Instant) -> f64 {
+        let (at, is_due) = (self.handled_index(), self.held_even_if_paused().is_some());
+        let mut stalled = lock(&self.stalled);
+        *stalled =
+            (is_due && at < last).then(|| stalled.filter(|it| it.0 == at).unwrap_or((at, now)));
+        stalled.map_or(0.0, |(_, since)| now.duration_since(since).as_secs_f64())
+    }
+
     pub(crate) fn add_missed(&self, commands: u64) {
         self.missed.fetch_add(commands, Ordering::Relaxed);
     }
@@ -221,22 +233,20 @@ impl Status {
     }
 
     pub(crate) fn set_exports(&self, exports: Vec<Export>) {
-        let exports = exports.into_iter().map(|Export { predicate, about, to }| ExportInfo {
-            predicate,
-            about,
-            to,
-        });
-        *self.exports.lock().unwrap_or_else(PoisonError::into_inner) = exports.collect();
+        *lock(&self.exports) = Arc::new(Exports::of(exports));
     }
 
     /// Whether nodes that share no space with this one may call some predicates.
     pub(crate) fn is_open_to_anyone(&self) -> bool {
-        let exports = self.exports.lock().unwrap_or_else(PoisonError::into_inner);
-        exports.iter().any(|export| export.to.iter().any(|to| to == "anyone"))
+        lock(&self.exports).infos.iter().any(|export| export.to.iter().any(|to| to == "anyone"))
     }
 
     pub(crate) fn exports(&self) -> Vec<ExportInfo> {
-        self.exports.lock().unwrap_or_else(PoisonError::into_inner).clone()
+        lock(&self.exports).infos.clone()
+    }
+
+    pub(crate) fn routes(&self) -> Arc<Exports> {
+        Arc::clone(&lock(&self.exports))
     }
 
     pub(crate) fn set_warnings(&self, warnings: Vec<Problem>) {
@@ -261,7 +271,7 @@ impl Status {
     }
 
     pub(crate) fn watches(&self) -> MutexGuard<'_, synod_agent_core::Watches> {
-        synod_api::lock(&self.watches)
+        lock(&self.watches)
     }
 
     pub(crate) fn set_begins_with_letters(&self, is_so: bool) {

@@ -53,7 +53,12 @@ pub(crate) async fn open_call(
     };
     // Another node finds out for itself which role this one has.
     let caller = |role: &str| {
-        Some(Caller { agent: agent.to_owned(), node: context.node.clone(), role: role.to_owned() })
+        Some(Caller {
+            agent: agent.to_owned(),
+            node: context.node.clone(),
+            role: role.to_owned(),
+            claims: String::new(),
+        })
     };
     let (rights, is_read_only) = (engine.rights.clone(), engine.is_read_only || rebuild.is_some());
     let goal =

@@ -5,6 +5,7 @@ use crate::goal::frames::answer_of;
 use crate::goal::step::{Step, Steps};
 use crate::goal::{Goal, SideEvent, caller_of, scope_of};
 use crate::remote::{self, RemoteGoal, locate};
+use crate::subscriptions::goal::Asked;
 use crate::{MAX_QUEUED_EVENTS, live};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -72,7 +73,9 @@ impl Goals {
         let scope = scope_of(request.visitor.as_ref());
         let agent =
             self.agent_for_goal(request.agent.as_deref(), request.space.as_deref(), scope)?;
-        live::follow(&self.context, &agent, request).await
+        let chosen = request.agent.is_none().then(|| agent.definition.name.clone());
+        live::follow(&self.context, &agent, Asked::Text(request.goal), request.visitor, chosen)
+            .await
     }
 
     async fn solve_remotely(
@@ -131,7 +134,7 @@ impl Goals {
             is_read_only: request.read_only
                 || request.visitor.as_ref().is_some_and(|visitor| !visitor.may_write),
             rights: Rights::Own.within(scope_of(request.visitor.as_ref()).cloned()),
-            caller: request.visitor.map(|visitor| caller_of(visitor.name)),
+            caller: request.visitor.map(caller_of),
             step: step.map(Arc::new),
             ..Goal::call(Vec::new(), chunk, 0)
         })

@@ -2,5 +2,6 @@
 
 pub(crate) mod goals;
 pub(crate) mod predicates;
+pub(crate) mod rpc;
 pub(crate) mod term_goal;
 pub(crate) mod udp;

@@ -30,6 +30,11 @@ impl Folders {
         self.0.join(agent)
     }
 
+    /// Returns the folder that has one for each deployed version of an agent.
+    pub(crate) fn deployed(&self, agent: &str) -> PathBuf {
+        self.of(agent).join("deployed")
+    }
+
     /// Returns the folder from which the agents of a space read its blobs.
     pub(crate) fn blobs_of(&self, space: &Space) -> PathBuf {
         self.0.with_file_name("blobs").join(hex(&space.id()))

@@ -1,6 +1,7 @@
 //! What the agents of a node share, and the handles by which they reach each other.
 
 pub(crate) mod capabilities;
+pub(crate) mod deployed;
 pub(crate) mod folders;
 pub(crate) mod listeners;
 
@@ -48,6 +49,7 @@ pub(crate) struct Context {
     /// What engines are copied from.
     pub(crate) template: Arc<Template>,
     pub(crate) folders: Folders,
+    pub(crate) deployed: deployed::Deployed,
     pub(crate) outside_locks: OutsideLocks,
     /// Connections to other systems, from the first request on.
     pub(crate) http: OnceCell<synod_http::Client>,
@@ -95,6 +97,7 @@ impl Context {
             node,
             template: Arc::new(Template::new(executable)),
             folders: Folders(folder),
+            deployed: Default::default(),
             outside_locks: OutsideLocks::default(),
             http: OnceCell::new(),
             listeners: Listeners::default(),
@@ -167,6 +170,20 @@ impl Context {
             return Err(error(Code::NotFound, text));
         }
         Ok(agent)
+    }
+
+    /// Returns the main file of the program that an agent has here.
+    pub(crate) fn file_of(&self, agent: &AgentHandle) -> PathBuf {
+        let deployed = agent
+            .side_engines
+            .program()
+            .and_then(|it| self.deployed.path(&agent.definition.name, it));
+        deployed.unwrap_or_else(|| agent.definition.program.clone())
+    }
+
+    /// Whether an agent is here only because it is deployed.
+    pub(crate) fn is_of_deployment(&self, definition: &Definition) -> bool {
+        definition.program.starts_with(self.folders.deployed(&definition.name))
     }
 
     pub(crate) fn is_starting(&self, name: &str) -> bool {

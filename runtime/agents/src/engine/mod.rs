@@ -79,6 +79,8 @@ pub(crate) struct Engine {
     subject_changes: u64,
     /// The index of the first event that it handles; 0 if none waits.
     pub(crate) begins_at: u64,
+    /// The hash of its program.
+    pub(crate) program: [u8; 32],
 }
 
 /// Why an engine cannot go on.
@@ -149,6 +151,7 @@ impl Engine {
             modules: BTreeMap::new(),
             subject_changes,
             begins_at: 0,
+            program: [0; 32],
         };
         // If the engine has died already, `receive` reports it.
         drop(engine.send(&ToEngine::Start { start: Box::new(start) }).await);

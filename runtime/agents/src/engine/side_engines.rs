@@ -26,6 +26,9 @@ pub(crate) struct SideEngines {
     accepted: Mutex<Option<Accepted>>,
     /// Whether the facts are being migrated for the next one.
     pub(crate) is_migrating: AtomicBool,
+    /// Whether the space has a program for the agent, and whether this node does not accept that.
+    pub(crate) is_deployed: AtomicBool,
+    pub(crate) is_left_out: AtomicBool,
     /// Whether a task ends those that wait for too long.
     pub(crate) is_watched: AtomicBool,
     /// Engines that solve a goal.
@@ -56,6 +59,8 @@ impl Default for SideEngines {
             replacements: AtomicU64::new(0),
             accepted: Mutex::default(),
             is_migrating: AtomicBool::new(false),
+            is_deployed: AtomicBool::new(false),
+            is_left_out: AtomicBool::new(false),
             is_watched: AtomicBool::new(false),
             working: AtomicUsize::new(0),
             starting: AtomicUsize::new(0),
@@ -78,6 +83,11 @@ impl SideEngines {
 
     pub(crate) fn accepted_program(&self) -> Option<Accepted> {
         self.accepted.lock().unwrap_or_else(PoisonError::into_inner).clone()
+    }
+
+    /// The hash of that program.
+    pub(crate) fn program(&self) -> Option<[u8; 32]> {
+        self.accepted_program().map(|(_, hash)| hash)
     }
 
     pub(crate) fn set_accepted(&self, files: &Arc<[SourceFile]>, hash: [u8; 32]) {

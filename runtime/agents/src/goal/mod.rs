@@ -12,7 +12,8 @@ use rebuild_calls::CallingRebuild;
 use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, OnceLock};
 use step::Step;
-use synod_api::{ErrorBody, Once, Scope, Visitor};
+use synod_api::{Credential, ErrorBody, Once, Scope, Visitor};
+use synod_core::receipt::Receipt;
 use synod_net::Rights;
 use synod_prolog::frame::{self, Answer, Caller, GoalKind, GoalText};
 use synod_term::Term;
@@ -29,6 +30,8 @@ pub(crate) struct Goal {
     /// Solves the goal on the facts of this index.
     pub(crate) as_of: Option<u64>,
     pub(crate) once: Option<Once>,
+    /// What its commit leaves for a request with an idempotency key, still without the answer.
+    pub(crate) receipt: Option<Receipt>,
     /// How many calls between agents led to the goal.
     pub(crate) depth: u32,
     /// The other agent or node that calls, which may only call what the program exports.
@@ -67,6 +70,7 @@ impl Goal {
             at_least: 0,
             as_of: None,
             once: None,
+            receipt: None,
             depth,
             caller: None,
             is_read_only: false,
@@ -138,6 +142,11 @@ pub(crate) fn scope_of(visitor: Option<&Visitor>) -> Option<&Scope> {
 }
 
 /// Returns the caller that a visitor is for programs.
-pub(crate) fn caller_of(visitor: String) -> Caller {
-    Caller { agent: String::new(), node: visitor, role: Caller::VISITOR.to_owned() }
+pub(crate) fn caller_of(visitor: Visitor) -> Caller {
+    let (role, claims) = match visitor.credential {
+        Credential::Token => (Caller::VISITOR.to_owned(), String::new()),
+        Credential::User(claims) => (Caller::USER.to_owned(), claims),
+        Credential::Member(role) => (role, String::new()),
+    };
+    Caller { agent: String::new(), node: visitor.name, role, claims }
 }

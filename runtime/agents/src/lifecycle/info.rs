@@ -1,8 +1,10 @@
 //! Agents as `agent list` and `status` show them.
 
+use super::in_space::lag_of;
 use crate::agent::status::{RunState, State};
 use crate::context::AgentHandle;
 use crate::program::choice::engine_in;
+use crate::program::deployment::Seen;
 use std::sync::atomic::Ordering;
 use std::time::Instant;
 use synod_agent_core::MAILBOX_BYTES;
@@ -13,26 +15,30 @@ use synod_space::Unavailable;
 pub(crate) async fn info(node: &str, agent: &AgentHandle) -> AgentInfo {
     let name = agent.definition.name.clone();
     let instance = format!("{name}@{node}");
+    let program = agent.side_engines.program();
     let look = agent.space.read_state(move |state| {
         let agents = state.agents();
         let mut known = agents.get(&name).or_else(|| agents.get(&instance)).cloned();
         known.iter_mut().for_each(|it| it.cursor = state.cursor_of(&name).unwrap_or(it.cursor));
-        (known, state.index())
+        (known, state.index(), program.and_then(|it| Seen::of(state, &name).version_of(&it)))
     });
-    let (known, index) = look.await.unwrap_or_default();
+    let (known, index, version) = look.await.unwrap_or_default();
     let run_state = shown_state(agent);
     let (handled, failed, deaths) = agent.status.counts();
     let letters = known.as_ref().map_or(0, |known| known.letters.len() as u64);
     let kept = known.iter().flat_map(|known| known.letters.values());
     let letter_bytes = kept.map(|letter| letter.event.len() as u64).sum();
     let lag = known.as_ref().map_or(0, |known| {
+        if known.holder.as_ref().is_some_and(|it| it != node) {
+            return lag_of(&agent.space, known.cursor, index);
+        }
         // The cursor follows commands that are not for its agent only now and then.
         index.saturating_sub(agent.status.handled_index().max(known.cursor.index.saturating_sub(1)))
     });
     // The limit is that of each engine.
     let pids = agent.partitions.here().into_values().filter_map(|it| it.status.run_state().pid);
     let (memory, max_memory) =
-        (pids.chain(run_state.pid).filter_map(resident).max(), agent.definition.options.max_memory);
+        (pids.chain(run_state.pid).filter_map(resident).max(), agent.definition.max_memory());
     let dropped_triggers = agent.mailbox.lock().dropped();
     let queue_bytes = agent.mailbox.lock().bytes() as u64;
     let behind = (lag >= near::LAG).then(|| format!("behind: {lag} commands"));
@@ -65,6 +71,8 @@ pub(crate) async fn info(node: &str, agent: &AgentHandle) -> AgentInfo {
         skipped: agent.status.skipped(),
         lag_seconds: agent.status.lag_seconds(index, Instant::now()),
         deaths,
+        version,
+        stalled_seconds: agent.status.stalled_seconds(index, Instant::now()),
         live_solved: agent.side_engines.live_solved.load(Ordering::Relaxed),
         attempts: agent.status.attempts.load(Ordering::Relaxed),
         failed_attempts: agent.status.failed_attempts.load(Ordering::Relaxed),

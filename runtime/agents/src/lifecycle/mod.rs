@@ -1,5 +1,6 @@
 //! Starts, lists, reloads and stops agents.
 
+pub(crate) mod in_space;
 pub(crate) mod info;
 mod partitions;
 pub(crate) mod retention;
@@ -16,17 +17,21 @@ use crate::task::{self, HALTED};
 use crate::{Agents, MAX_QUEUED_EVENTS, StartReason};
 use info::info;
 use std::sync::Arc;
-use std::time::Instant;
+use std::sync::atomic::Ordering;
+use std::time::{Duration, Instant};
 use synod_agent_core::{LoadReason, Release, Request};
 use synod_api::{AgentInfo, Code, ErrorBody, LogLine, Problem, Reloaded, RunRequest, error};
+use synod_net::Place;
 use synod_space::Space;
 use synod_store::folder::LOCAL;
 use synod_udp_shim::Join;
 use tokio::sync::mpsc;
 use tokio::task::spawn_blocking;
+use tokio::time::timeout;
 
 /// Capacity of the queue of requests to an agent's task.
 const MAX_TASK_REQUESTS: usize = 16;
+const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(5);
 
 impl Agents {
     /// Starts an agent. Returns once its program is loaded and the node that holds it is known.
@@ -42,14 +47,28 @@ impl Agents {
     ) -> Result<AgentInfo, ErrorBody> {
         let definition = Arc::new(definition_of(&space, &run)?);
         let name = definition.name.clone();
-        if let Some(known) = self.context.agent(&name).filter(|agent| agent.status.is_alive()) {
-            return Err(already_runs(&name, &known));
+        let known = self.context.agent(&name).filter(|agent| agent.status.is_alive());
+        // So the node's owner gives a deployed agent its limits and permissions.
+        let gives_way = |it: &AgentHandle| {
+            matches!(reason, StartReason::Requested)
+                && it.space.is(&space)
+                && self.context.is_of_deployment(&it.definition)
+        };
+        if let Some(known) = known.as_ref().filter(|it| !gives_way(it)) {
+            return Err(already_runs(&name, known));
         }
         let exposed = match reason {
             StartReason::Requested => crate::http::check_grants(&definition)?,
             // A secret that is missing by now fails the requests that name it, and nothing else.
-            StartReason::Autostart(_) => Vec::new(),
+            StartReason::Autostart(_) | StartReason::Deployed => Vec::new(),
         };
+        if let Some(known) = known {
+            self.end(&known, Release::ToAny).await;
+        }
+        if matches!(reason, StartReason::Requested) && self.context.deployed.accepts(&space) {
+            // A node that was away may not know that another program is deployed.
+            drop(timeout(CATCH_UP_TIMEOUT, space.read_index()).await);
+        }
         let begins_at = match &run.from {
             Some(from) => {
                 beginning::check_members(&self.context, &space)?;
@@ -73,13 +92,20 @@ impl Agents {
             return Ok(info(&self.context.node, &handle).await);
         }
         match reason {
-            StartReason::Autostart(_) => handle.status.add_missed(missed::load(&folder)),
+            StartReason::Autostart(_) | StartReason::Deployed => {
+                handle.status.add_missed(missed::load(&folder))
+            }
             StartReason::Requested => missed::clear(&folder),
         }
-        let was_known = has_autostart || before.is_some();
+        let was_known =
+            has_autostart || before.is_some() || matches!(reason, StartReason::Deployed);
         match task::start(&self.context, &handle, receiver, (reason, run.keep, begins_at)).await {
             Ok(mut warnings) => {
                 warnings.extend(beginning::warning_of_cut(&run, begins_at));
+                warnings.extend(
+                    self.warn_of_deployment(&handle)
+                        .filter(|_| !self.context.is_of_deployment(&definition)),
+                );
                 warnings.extend(exposed.into_iter().map(|text| warning(&run.program, text)));
                 warn(&handle, warnings);
                 if is_open(&handle) {
@@ -177,6 +203,7 @@ impl Agents {
                 let file = agent.definition.program.display().to_string();
                 reloaded.warnings.extend(self.warn_of_standbys(name, &file, &agent.space));
             }
+            result.iter_mut().for_each(|it| it.warnings.extend(self.warn_of_deployment(&agent)));
             return result.map_err(|e| {
                 if matches!(e.code, Code::Unknown | Code::Stopped) {
                     return e;
@@ -193,7 +220,7 @@ impl Agents {
     }
 
     /// Has an agent's task load the program again. Returns `None` if the task has ended.
-    async fn load(
+    pub(crate) async fn load(
         &self,
         agent: &AgentHandle,
         reason: LoadReason,
@@ -278,7 +305,14 @@ impl Agents {
     pub fn run_requests_of(&self, space: &str) -> Vec<RunRequest> {
         let agents = self.context.agents().into_iter();
         let agents = agents.filter(|a| a.definition.space == space && a.status.is_alive());
-        agents.map(|agent| self.run_request(&agent.definition)).collect()
+        let program =
+            |agent: &AgentHandle| self.context.file_of(agent).to_string_lossy().into_owned();
+        agents
+            .map(|agent| RunRequest {
+                program: program(&agent),
+                ..self.run_request(&agent.definition)
+            })
+            .collect()
     }
 
     /// Ends the agents of a space without releasing them.
@@ -336,24 +370,38 @@ impl Agents {
         file: &str,
         space: &Space,
     ) -> Option<Problem> {
-        let others = self.context.net()?.nodes_where(|record| {
+        let others: Vec<String> =
+            self.others_with(name, space).into_iter().map(|place| place.node).collect();
+        let text = format!(
+            "{name} stands by on {}, and takes over there only with this program: change it there, too, or use `synod deploy`",
+            others.join(", ")
+        );
+        (!others.is_empty()).then(|| warning(file, text))
+    }
+
+    fn warn_of_deployment(&self, agent: &AgentHandle) -> Option<Problem> {
+        let text = "the agent is deployed, so its program comes from the space: `synod deploy FILE` changes it";
+        let is_deployed = agent.side_engines.is_deployed.load(Ordering::Relaxed);
+        is_deployed
+            .then(|| warning(&agent.definition.program.display().to_string(), text.to_owned()))
+    }
+
+    /// Returns the other nodes that say that they run an agent of a space, or stand by for it.
+    pub fn others_with(&self, name: &str, space: &Space) -> Vec<Place> {
+        let Some(net) = self.context.net() else { return Vec::new() };
+        net.nodes_where(|record| {
             let is_here = |n: usize| record.spaces.get(n).is_some_and(|of| of.id == space.id());
             let mut agents = record.agents.iter();
             record.node != self.context.node
                 && agents.any(|known| known.name == name && known.space.is_some_and(is_here))
-        });
-        let others: Vec<String> = others.into_iter().map(|place| place.node).collect();
-        let text = format!(
-            "{name} stands by on {}, and takes over there only with this program: change it there, too",
-            others.join(", ")
-        );
-        (!others.is_empty()).then(|| warning(file, text))
+        })
     }
 
     /// Samples how much each agent has handled, for its rate.
     pub fn sample(&self, now: Instant) {
         for agent in self.context.agents() {
             agent.status.sample(now);
+            agent.status.stalled_seconds(agent.space.feed().applied(), now);
             agent.status.lag_seconds(agent.space.feed().applied(), now);
         }
     }

@@ -2,8 +2,8 @@
 
 use super::together;
 use crate::context::{AgentHandle, Context};
-use crate::goal::frames::answer_of;
-use crate::goal::{Goal, Reads, SideEvent, caller_of};
+use crate::goal::frames::{answer_of, typed_error};
+use crate::goal::{Goal, Reads, SideEvent, caller_of, scope_of};
 use crate::subscriptions::answers::{Answers, Found, Subscription, difference};
 use crate::subscriptions::goal::{Asked, LiveGoal, Name};
 use crate::subscriptions::readers::SpaceGoals;
@@ -11,7 +11,7 @@ use futures_util::FutureExt;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
-use synod_api::{Code, ErrorBody, Scope, error};
+use synod_api::{Code, ErrorBody, Visitor, error};
 use synod_core::kb::Indicator;
 use synod_core::transaction::Reading;
 use synod_net::Rights;
@@ -43,10 +43,9 @@ pub(super) fn subscribe(
     context: &Arc<Context>,
     agent: &AgentHandle,
     goal: Asked,
-    is_visitor: bool,
-    scope: Option<Scope>,
+    visitor: Option<Visitor>,
 ) -> Result<Subscription, ErrorBody> {
-    let name = Name { agent: agent.definition.name.clone(), goal, is_visitor, scope };
+    let name = Name { agent: agent.definition.name.clone(), goal, visitor };
     context.live.subscribe(&agent.space, name, |goal, goals| {
         tokio::spawn(goal.keep(Arc::clone(context), goals));
     })
@@ -123,7 +122,7 @@ impl LiveGoal {
     }
 
     fn rights(&self) -> Rights {
-        Rights::Own.within(self.name.scope.clone())
+        Rights::Own.within(scope_of(self.name.visitor.as_ref()).cloned())
     }
 
     /// Returns the agent, if it runs. One of its name may have been started in another space.
@@ -136,9 +135,10 @@ impl LiveGoal {
     fn to_solve(&self) -> SolveGoal {
         let goal = match &self.name.goal {
             Asked::Text(text) => GoalText::Text { text: text.clone() },
+            Asked::Typed(name, body) => GoalText::Typed { name: name.clone(), body: body.clone() },
             Asked::Term(term) => GoalText::Term { term: term.clone() },
         };
-        SolveGoal { goal, caller: self.name.is_visitor.then(|| caller_of(String::new())) }
+        SolveGoal { goal, caller: self.name.visitor.clone().map(caller_of) }
     }
 
     /// Solves the goal with others that wait. Returns `None` if it has to be solved alone.
@@ -190,9 +190,12 @@ impl LiveGoal {
                 Some(SideEvent::Answers(found)) => (found, None),
                 Some(SideEvent::End { answers, index, .. }) => (answers, Some(index)),
                 Some(SideEvent::Output(_) | SideEvent::More) => continue,
-                Some(SideEvent::Threw { text, .. }) => {
+                Some(SideEvent::Threw { text, term }) => {
                     return Solution {
-                        answers: Err(error(Code::Threw, text)),
+                        answers: Err(match self.name.goal {
+                            Asked::Typed(..) => typed_error(text, term),
+                            _ => error(Code::Threw, text),
+                        }),
                         readings: readings(),
                         index,
                     };

@@ -2,7 +2,7 @@
 //! what has gone.
 //!
 //! Each goal notes the keys that it reads ([`Readers`](synod_core::readers::Readers)), so a change that concerns no goal
-//! costs none. Clients with the same goal share its answers.
+//! costs none. Clients with the same goal and credential share its answers.
 
 mod cut_off;
 mod goal;
@@ -10,14 +10,13 @@ mod together;
 mod watches;
 
 use crate::context::{AgentHandle, Context};
-use crate::goal::scope_of;
 use crate::subscriptions::answers::{Found, News};
 use crate::subscriptions::goal::Asked;
 pub use cut_off::is_cut_off;
 use cut_off::{CHECK_INTERVAL, Told, catch_up};
 use goal::subscribe;
 use std::sync::Arc;
-use synod_api::{ErrorBody, LiveEvent, LiveRequest};
+use synod_api::{ErrorBody, LiveEvent, Visitor};
 use tokio::sync::mpsc;
 use tokio::time::sleep;
 pub(crate) use watches::WatchedGoals;
@@ -26,14 +25,12 @@ pub(crate) use watches::WatchedGoals;
 pub(crate) async fn follow(
     context: &Arc<Context>,
     agent: &AgentHandle,
-    request: LiveRequest,
+    goal: Asked,
+    visitor: Option<Visitor>,
+    chosen: Option<String>,
 ) -> Result<mpsc::Receiver<LiveEvent>, ErrorBody> {
-    let scope = scope_of(request.visitor.as_ref());
     catch_up(&agent.space).await?;
-    let chosen = request.agent.is_none().then(|| agent.definition.name.clone());
-    let goal = Asked::Text(request.goal);
-    let is_visitor = request.visitor.is_some();
-    let mut subscription = subscribe(context, agent, goal, is_visitor, scope.cloned())?;
+    let mut subscription = subscribe(context, agent, goal, visitor)?;
     let mut next = match subscription.next().await {
         Some(News::Error(why)) => return Err(why),
         first => first.map(|news| event(news, chosen)),

@@ -42,7 +42,7 @@ impl WatchedGoals {
         if self.0.len() >= MAX_WATCHED {
             return Err(error(Code::Busy, format!("an agent watches at most {MAX_WATCHED} goals")));
         }
-        let mut answers = subscribe(context, agent, Asked::Term(goal.clone()), false, None)?;
+        let mut answers = subscribe(context, agent, Asked::Term(goal.clone()), None)?;
         // The handle would keep the agent's log open for ever.
         let (mailbox, log) = (Arc::clone(&agent.mailbox), Arc::clone(&agent.log));
         let watched = goal.clone();

@@ -12,13 +12,16 @@ use crate::goal::frames::problems;
 use crate::program::alias::alias;
 use crate::program::choice::{engine_in, identity, installation_for, overruled};
 use crate::program::definition::{COPY_AFTER, Definition};
+use crate::program::deployment::{Seen, give_up};
 use crate::program::shapes::{self, Shapes};
 use crate::program::{LoadError, Loaded, program_text, warning, with_printed};
 use std::path::Path;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 use subjects::{sealed_of, subjects_of};
-use synod_api::Letters;
+use synod_api::hex::hex;
+use synod_api::{Code, Letters, error};
 use synod_core::command::{Declaration, Layout, Mode, partition_name};
 use synod_core::kb::Indicator;
 use synod_core::migration::Migration;
@@ -61,9 +64,17 @@ pub(crate) async fn load(
     loop {
         let (engine, loaded) = load_agent(context, handle, epoch, known).await?;
         if loaded.mode != mode {
-            return Err(LoadError::NotClaimed(
-                "agent/1 declares another mode now: stop the agent, and run it again".to_owned(),
-            ));
+            let why = "agent/1 declares another mode now: stop the agent, and run it again";
+            let refusal = error(Code::Refused, format!("{why}, or `synod deploy remove` it first"));
+            give_up(
+                &handle.space,
+                &handle.definition.name,
+                &hex(&loaded.program),
+                &context.node,
+                &refusal,
+            )
+            .await;
+            return Err(LoadError::NotClaimed(why.to_owned()));
         }
         // A standby is checked when it claims the agent.
         if epoch > 0 {
@@ -137,6 +148,9 @@ pub(crate) async fn load_as(
     if !blobs.is_dir() {
         drop(std::fs::create_dir_all(blobs));
     }
+    if let Some(program) = deployed(context, handle).await? {
+        return load_known(context, handle, role, &[], program).await;
+    }
     let mut attempts = 0;
     loop {
         attempts += 1;
@@ -158,6 +172,27 @@ pub(crate) async fn load_as(
     }
 }
 
+/// Returns the hash of the deployed version that takes the place of an agent's file, once its files are written.
+async fn deployed(context: &Context, handle: &AgentHandle) -> Result<Option<[u8; 32]>, LoadError> {
+    let (Context { deployed, folders, node, .. }, space, name) =
+        (context, &handle.space, &handle.definition.name);
+    let seen = Seen::read(space, name).await.unwrap_or_default();
+    let mut versions = seen.target(node).into_iter().chain(seen.deployment.current());
+    let Some(version) = versions.find(|it| deployed.takes(folders, space, name, it)) else {
+        return Ok(None);
+    };
+    handle.side_engines.is_deployed.store(true, Ordering::Relaxed);
+    Ok(Some(deployed.provide(folders, space, name, version).await?.0))
+}
+
+/// Returns the hash of the program that an agent's next engine would load.
+pub(crate) async fn next_hash(context: &Context, handle: &AgentHandle) -> Option<[u8; 32]> {
+    match deployed(context, handle).await.ok()? {
+        Some(hash) => Some(hash),
+        None => hash_of(&handle.definition).await.ok(),
+    }
+}
+
 /// Starts another engine with a program that was loaded before, whatever its files contain by now.
 pub(crate) async fn load_again(
     context: &Arc<Context>,
@@ -165,15 +200,26 @@ pub(crate) async fn load_again(
     role: Role,
     loaded: &Loaded,
 ) -> Result<Engine, LoadError> {
+    Ok(load_known(context, handle, role, &loaded.files, loaded.program).await?.0)
+}
+
+/// Starts an engine with a program whose files are given, or never change.
+pub(crate) async fn load_known(
+    context: &Arc<Context>,
+    handle: &AgentHandle,
+    role: Role,
+    files: &[SourceFile],
+    program: [u8; 32],
+) -> Result<(Engine, Loaded), LoadError> {
     let mut attempts = 0;
     loop {
         attempts += 1;
         let (start, _base) =
             start_at_present(context, &handle.definition, &handle.space, role.clone()).await?;
-        let start = Start { files: loaded.files.to_vec(), ..start };
-        match load_once(context, handle, start, loaded.program, None).await {
+        let start = Start { files: files.to_vec(), ..start };
+        match load_once(context, handle, start, program, None).await {
             Err(LoadFailure::Behind) if attempts < MAX_ATTEMPTS => {}
-            again => return Ok(again?.0),
+            again => return Ok(again?),
         }
     }
 }
@@ -270,12 +316,16 @@ async fn load_once(
     };
     let (kind, options) = (engine_in(&program), &definition.options);
     let swi = installation_for(kind, options).await.map_err(LoadFailure::Other)?;
-    let start = Start { swi, ..start };
+    let deployed = context
+        .deployed
+        .path(&definition.name, program)
+        .map(|it| it.to_string_lossy().into_owned());
+    let start = Start { swi, program: deployed.unwrap_or(start.program), ..start };
     let has_spellings = start.swi.is_some();
     let engine = Engine::start(&context.template, space.clone(), &handle.log, start).await;
     let mut engine = engine.map_err(|e| LoadFailure::Other(LoadError::Spawn(e)))?;
     fixed_version.iter().for_each(|version| engine.fix_version(*version));
-    engine.begins_at = begins_at;
+    (engine.begins_at, engine.program) = (begins_at, program);
     let limit = Duration::from_millis(definition.options.max_time_ms) + LOAD_TIMEOUT;
     let exchange = async {
         let mut printed = Vec::new();
@@ -472,7 +522,7 @@ impl Definition {
             at,
             limits: Limits {
                 time_ms: options.max_time_ms,
-                memory_bytes: options.max_memory,
+                memory_bytes: self.max_memory(),
                 inferences: options.max_inferences,
             },
             copy_after: if options.copies { COPY_AFTER } else { 0 },

@@ -90,6 +90,8 @@ impl CallRequest {
         match &self.goal {
             GoalText::Text { text } => w.text(text),
             GoalText::Term { term } => w.bytes(term),
+            // These go to other members as requests of the API.
+            GoalText::Typed { .. } => w.null(),
         };
         w.uint(self.chunk.into());
         write_optional(&mut w, self.limit);

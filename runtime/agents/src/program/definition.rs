@@ -5,6 +5,7 @@ use std::path::PathBuf;
 use synod_api::{AgentOptions, Code, ErrorBody, RunRequest, error};
 use synod_core::command::MAX_NAME_BYTES;
 use synod_space::Space;
+use synod_store::cgroup::memory_limit;
 
 /// Look-ups of a predicate after which an engine copies it.
 pub(crate) const COPY_AFTER: u64 = 256;
@@ -23,9 +24,15 @@ pub(crate) fn definition_of(space: &Space, run: &RunRequest) -> Result<Definitio
     let program = PathBuf::from(&run.program);
     let stem = program.file_stem().map(|stem| stem.to_string_lossy().into_owned());
     let name = run.name.clone().or(stem).unwrap_or_default();
+    check_name(&name)?;
+    let space = space.name().to_owned();
+    Ok(Definition { name, space, program, options: run.options.clone() })
+}
+
+pub(crate) fn check_name(name: &str) -> Result<(), ErrorBody> {
     let is_plain = |c: char| c.is_alphanumeric() || matches!(c, '_' | '-' | '.');
     if name.len() > MAX_NAME_BYTES {
-        return Err(error(Code::Name, too_long(&name)));
+        return Err(error(Code::Name, too_long(name)));
     }
     if name.is_empty() || !name.chars().all(is_plain) || name.starts_with('.') {
         let text = format!(
@@ -33,8 +40,7 @@ pub(crate) fn definition_of(space: &Space, run: &RunRequest) -> Result<Definitio
         );
         return Err(error(Code::Name, text));
     }
-    let space = space.name().to_owned();
-    Ok(Definition { name, space, program, options: run.options.clone() })
+    Ok(())
 }
 
 /// Says that an agent's name is too long. It may be that of an instance or of a rebuild.
@@ -46,6 +52,12 @@ pub(crate) fn too_long(name: &str) -> String {
 }
 
 impl Definition {
+    /// The memory limit of each engine. In a cgroup with a limit, the kernel might otherwise end the node with its engine.
+    pub(crate) fn max_memory(&self) -> u64 {
+        let own = Some(self.options.max_memory).filter(|it| *it > 0);
+        own.map_or(0, |own| memory_limit().map_or(own, |all| own.min(all / 2)))
+    }
+
     /// Whether its program migrates facts, and has to fit them. A toplevel takes them as they are, and a rebuild makes its own.
     pub(crate) fn has_shapes(&self) -> bool {
         !self.options.toplevel && self.options.rebuild.is_none()

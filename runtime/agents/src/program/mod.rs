@@ -3,6 +3,7 @@
 pub(crate) mod alias;
 pub mod choice;
 pub(crate) mod definition;
+pub(crate) mod deployment;
 pub(crate) mod modules;
 pub(crate) mod rebuilder;
 pub(crate) mod rebuilt;

@@ -114,7 +114,9 @@ pub(crate) fn write_files(folder: &Path, name: &str, text: &str) -> io::Result<P
     };
     std::fs::create_dir_all(&folder)?;
     for (name, file) in files {
-        std::fs::write(folder.join(name), file)?;
+        let path = folder.join(name);
+        std::fs::create_dir_all(path.parent().unwrap_or(&folder))?;
+        std::fs::write(path, file)?;
     }
     let path = folder.join(format!("{name}.pl"));
     std::fs::write(&path, main)?;

@@ -1,7 +1,7 @@
 //! The files that a program loads, found in its text without running it.
 
 use super::program_text;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use synod_api::{Code, ErrorBody, error};
 use synod_core::module_text;
@@ -84,6 +84,30 @@ pub fn bundle(program: &Path) -> Result<String, ErrorBody> {
         files.push((name, read(&path)?));
     }
     Ok(module_text::join(&read(program)?, &files))
+}
+
+/// Returns the texts of a program, of the files that it loads and of further ones, by their paths from its folder.
+pub fn files(program: &Path, further: &[PathBuf]) -> Result<BTreeMap<String, String>, ErrorBody> {
+    // Links to files are not resolved: the program loads them by these names.
+    let folder = |file: &Path| std::path::absolute(file).ok()?.parent()?.canonicalize().ok();
+    let name = |file: &Path| {
+        Some(
+            folder(file)?
+                .strip_prefix(folder(program)?)
+                .ok()?
+                .join(file.file_name()?)
+                .to_str()?
+                .to_owned(),
+        )
+    };
+    let entry = |file: &PathBuf| {
+        let text = program_text(file).map_err(|e| e.body())?;
+        let outside = || {
+            format!("{}: only files in the program's folder or below go with it", file.display())
+        };
+        Ok((name(file).ok_or_else(|| error(Code::BadRequest, outside()))?, text))
+    };
+    find(program).iter().chain(further).map(entry).collect()
 }
 
 /// Returns the paths in the loading directives of a text: atoms and strings, not `library(Name)`.

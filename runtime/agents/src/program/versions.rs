@@ -4,7 +4,7 @@
 use crate::draft::{Committed, commit_draft};
 use bytes::Bytes;
 use std::collections::BTreeMap;
-use synod_api::{Code, error};
+use synod_api::{Code, ErrorBody, error, rfc3339};
 use synod_core::apply::{Change, Goal, State};
 use synod_core::command::Op;
 use synod_core::kb::{End, Indicator, Kb};
@@ -101,6 +101,29 @@ pub async fn record(space: &Space, name: &str, version: &ModuleVersion) -> Commi
     }
     let draft = Draft { version: space.feed().applied(), reads: Vec::new(), ops };
     commit_draft(space, &[], draft).await
+}
+
+/// Puts the text of an agent's program into the log. Returns the index.
+pub(crate) async fn record_program(
+    space: &Space,
+    name: &str,
+    text: &str,
+    author: &str,
+) -> Result<u64, ErrorBody> {
+    let version = ModuleVersion {
+        index: space.feed().applied(),
+        hash: hash_of(text),
+        author: author.to_owned(),
+        at: rfc3339::now(),
+        text: text.to_owned(),
+    };
+    let why = match record(space, name, &version).await {
+        Committed::At(index) => return Ok(index),
+        Committed::Refused(why) => why.message,
+        Committed::NotProposed(why) => why.to_string(),
+        Committed::Conflict(_) | Committed::Unknown(_) => "no quorum has answered".to_owned(),
+    };
+    Err(error(Code::Refused, format!("the program cannot be put into the log: {why}")))
 }
 
 fn goal(name: &str) -> Option<Goal> {

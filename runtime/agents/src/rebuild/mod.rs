@@ -58,6 +58,12 @@ pub async fn begin(
 ) -> Result<AgentInfo, ErrorBody> {
     let agent = rebuildable(&agents.context, name).await?;
     beginning::check_members(&agents.context, &agent.space)?;
+    if agent.side_engines.is_deployed.load(std::sync::atomic::Ordering::Relaxed) {
+        let text = format!(
+            "{name} is deployed: `synod deploy remove {name}`, run and rebuild it on one node, and deploy the new program"
+        );
+        return Err(error(Code::Refused, text));
+    }
     if rebuild_of(&agents.context, name).is_some() {
         let text = format!(
             "{name} is being rebuilt already: `synod rebuild accept {name}` has the new program take its place, \

@@ -80,6 +80,7 @@ async fn serve_call(
         return stream.send(&refusal(error(Code::NotFound, text))).await;
     };
     let caller = Caller {
+        claims: String::new(),
         agent: request.caller.clone(),
         node: net.node_of(peer).unwrap_or_else(|| peer.to_string()),
         role: match rights.cover(&agent.space) {

@@ -4,20 +4,19 @@
 //! told to start it; its owner decides whether it does (`synod up --accept`).
 
 use super::place_wire::{Request, decode, encode, read_reply};
+use crate::Agents;
 use crate::lifecycle::info::info;
 use crate::program::modules::write_files;
-use crate::program::versions::{self, ModuleVersion};
+use crate::program::versions;
 use crate::program::{choice, sources};
 use crate::remote::with_timeout;
-use crate::{Agents, Committed};
 use std::collections::BTreeMap;
 use std::io;
 use std::path::Path;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 use synod_agent_core::Release;
-use synod_api::{
-    AgentInfo, AgentOptions, Code, EngineKind, ErrorBody, Placed, RunRequest, error, rfc3339,
-};
+use synod_api::{AgentInfo, AgentOptions, Code, EngineKind, ErrorBody, Placed, RunRequest, error};
 use synod_bridge::{PeerId, Stream};
 use synod_core::apply::MemberRole;
 use synod_net::framing::{read_message, write_message};
@@ -120,12 +119,22 @@ pub async fn hand_over(
         return Err(error(Code::Stopped, text));
     }
     let run = agents.run_request(&agent.definition);
+    let is_deployed = agent.side_engines.is_deployed.load(Ordering::Relaxed);
+    let own = info(&agents.context.node, &agent).await;
     drop(agent);
     let others = others(agents, &space);
     let place = others.get(node).ok_or_else(|| no_member(&space, node, &others))?;
-    let program = publish_program(&space, &run, author).await?;
     // It stands by there, since it is held here.
-    let (info, stood_by) = start_at(agents, &program, place).await?;
+    let (info, stood_by) = match is_deployed {
+        true if agents.others_with(name, &space).contains(place) => (own, true),
+        true => {
+            return Err(error(
+                Code::Refused,
+                format!("{name} is deployed, and does not stand by on {node}: see `synod status`"),
+            ));
+        }
+        false => start_at(agents, &publish_program(&space, &run, author).await?, place).await?,
+    };
     agents.stop_for(name, Release::To(node.to_owned())).await?;
     let is_there = async {
         loop {
@@ -165,7 +174,8 @@ async fn publish_program(
     let owned = path.to_owned();
     let text = tokio::task::spawn_blocking(move || sources::bundle(&owned)).await;
     let text = text.map_err(|e| error(Code::Internal, e.to_string()))??;
-    let index = record(space, &agent, &text, author).await?;
+    let index =
+        versions::record_program(space, &format!("{PROGRAM}{agent}"), &text, author).await?;
     // A node of 0.2.0 refuses this option. So it is sent exactly if that node cannot run the program.
     let engine =
         Some(EngineKind::of(&text, run.options.engine)).filter(|it| *it == EngineKind::Swi);
@@ -237,7 +247,7 @@ async fn start_for_peer(
         let text = format!("node {here} shares no such space with the one that asks");
         return Err(error(Code::Refused, text));
     };
-    if !agents.accepts_programs {
+    if !agents.context.deployed.accepts(&space) {
         let text = format!(
             "node {here} accepts no programs: its owner lets members start agents there with `synod up --accept \
              members`"
@@ -321,24 +331,6 @@ async fn start_at(
         Code::Engine => error(e.code, format!("on node {}: {}", place.node, e.message)),
         _ => e,
     })
-}
-
-/// Puts a program into the log. Returns the index.
-async fn record(space: &Space, agent: &str, text: &str, author: &str) -> Result<u64, ErrorBody> {
-    let version = ModuleVersion {
-        index: space.feed().applied(),
-        hash: versions::hash_of(text),
-        author: author.to_owned(),
-        at: rfc3339::now(),
-        text: text.to_owned(),
-    };
-    let why = match versions::record(space, &format!("{PROGRAM}{agent}"), &version).await {
-        Committed::At(index) => return Ok(index),
-        Committed::Refused(why) => why.message,
-        Committed::NotProposed(why) => why.to_string(),
-        Committed::Conflict(_) | Committed::Unknown(_) => "no quorum has answered".to_owned(),
-    };
-    Err(error(Code::Refused, format!("the program of {agent} cannot be put into the log: {why}")))
 }
 
 /// Returns the other members of a space, by name.

@@ -1,8 +1,9 @@
 //! Runs one goal in a side engine.
 
 use super::held::Held;
+use super::kept::Senders;
 use super::outcome::{committed_before, confirmed};
-use super::{kept, unavailable};
+use super::{switch, unavailable};
 use crate::context::{AgentHandle, Context};
 use crate::draft::{Committed, commit_or_find};
 use crate::engine::{Engine, EngineError};
@@ -115,11 +116,14 @@ impl<'a> GoalRun<'a> {
                 format!("{death}: {seconds} s (--max-time of the agent){}", self.own_limit())
             }
             EngineError::Dead(death @ Death::Memory) => {
-                let most = options.max_memory >> 20;
+                let most = self.agent.definition.max_memory() >> 20;
                 format!("{death}: {most} MiB (--max-memory of the agent){}", self.own_limit())
             }
             EngineError::Dead(death) => death.to_string(),
-            EngineError::Behind => "could not follow the space, which changes too fast".to_owned(),
+            EngineError::Behind => {
+                "could not follow the space, which changes too fast or has another program now"
+                    .to_owned()
+            }
         };
         let text = format!("the goal's engine {why}");
         // Waiting for the outcome may have taken its time.
@@ -225,8 +229,7 @@ impl<'a> GoalRun<'a> {
                 // The client is gone, and learns nothing of it.
                 FromEngine::Propose { .. } if self.events.is_closed() => return Ok(false),
                 FromEngine::Propose { proposal, draft, effects, answers, .. } => {
-                    let numbers = self.goal.transaction_number();
-                    self.commit(engine, numbers.as_slice(), proposal, draft, effects, answers)
+                    self.commit(engine, &Senders::of(self.goal), proposal, draft, effects, answers)
                         .await?;
                 }
                 // The engine's time may run out meanwhile, which would hide the reason.
@@ -383,15 +386,15 @@ impl<'a> GoalRun<'a> {
     pub(super) async fn commit(
         &mut self,
         engine: &mut Engine,
-        numbers: &[Once],
+        senders: &Senders,
         proposal: u64,
         draft: Vec<u8>,
         effects: Vec<Effect>,
-        mut answers: Vec<Option<Answer>>,
+        answers: Vec<Option<Answer>>,
     ) -> Result<(), EngineError> {
         let space = &self.agent.space;
         let refused = |why: &str| frame::Outcome::Refused { error: resource_error(why) };
-        let draft = Draft::read(&Bytes::from(draft));
+        let mut draft = Draft::read(&Bytes::from(draft));
         let may_write = self.goal.as_of.is_none() && !self.goal.is_read_only;
         if let (true, Ok(draft)) = (may_write, &draft)
             && engine.contention.has_to_wait(draft).await
@@ -401,9 +404,11 @@ impl<'a> GoalRun<'a> {
                 return engine.send_outcome(proposal, outcome).await;
             }
         }
-        answers.truncate(numbers.len());
-        let answers = kept::stored(space, answers, self.destroyed);
-        let on_commit = OnCommit { answers, ends: engine.contention.reservation() };
+        let mut on_commit = OnCommit { ends: engine.contention.reservation(), ..OnCommit::NONE };
+        if let Ok(draft) = &mut draft {
+            on_commit.answers = senders.keep(space, draft, answers, self.destroyed);
+            draft.ops.extend(switch::fence(self.context, self.agent, &engine.program));
+        }
         let outcome = match draft {
             _ if self.goal.as_of.is_some() => {
                 frame::Outcome::Refused { error: past_error().encode().unwrap_or_default() }
@@ -416,7 +421,9 @@ impl<'a> GoalRun<'a> {
                 refused("the node that asks is no member of the space any more")
             }
             Err(_) => refused("a draft cannot be read"),
-            Ok(draft) => match commit_or_find(space, numbers, draft.clone(), on_commit).await {
+            Ok(draft) => match commit_or_find(space, &senders.numbers, draft.clone(), on_commit)
+                .await
+            {
                 // The answers and effects of this run are not those of the committed one.
                 Err(index) => {
                     let why = "it was committed before";
@@ -429,6 +436,9 @@ impl<'a> GoalRun<'a> {
                     self.committed = matches!(self.goal.kind, GoalKind::Transact).then_some(index);
                     self.perform(effects).await;
                     frame::Outcome::Committed { index }
+                }
+                Ok(Committed::Conflict(keys)) if switch::is_fenced_off(self.agent, &keys) => {
+                    return Err(EngineError::Behind);
                 }
                 Ok(Committed::Conflict(keys)) => {
                     engine.send(&ToEngine::Queued).await?;

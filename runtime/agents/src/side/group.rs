@@ -2,6 +2,7 @@
 //! committed together. So one write to the disk is enough for all of them, and they cannot conflict with each other.
 
 use super::goal_run::GoalRun;
+use super::kept::Senders;
 use super::outcome::Earlier;
 use super::turn::ready_engine;
 use super::unavailable;
@@ -15,7 +16,7 @@ use std::sync::Arc;
 use std::time::Duration;
 use synod_api::{Code, ErrorBody, Once};
 use synod_net::{CLIENTS_SINCE, Rights};
-use synod_prolog::frame::{FromEngine, GoalKind, GoalText, GroupGoal, GroupResult, Run, ToEngine};
+use synod_prolog::frame::{FromEngine, GoalKind, GoalText, GroupResult, Run, SolveGoal, ToEngine};
 use synod_space::Space;
 use tokio::sync::mpsc;
 use tokio::sync::oneshot::Sender;
@@ -31,7 +32,8 @@ pub(super) fn can_join(goal: &Goal) -> bool {
         && goal.step.is_none()
         && goal.limit != Some(0)
         && !goal.is_read_only
-        && matches!(goal.rights, Rights::Own)
+        && goal.rights.are_own()
+        && !matches!(goal.text, GoalText::Term { .. })
 }
 
 /// Runs a transaction together with others. `label` is that of its client's session, if it has a number. Returns what the
@@ -42,7 +44,6 @@ pub(super) async fn transact(
     goal: &Goal,
     label: Option<String>,
 ) -> Option<Vec<SideEvent>> {
-    let GoalText::Text { text } = &goal.text else { return None };
     if !can_join(goal) || agent.definition.options.toplevel {
         return None;
     }
@@ -53,7 +54,9 @@ pub(super) async fn transact(
         None => None,
     };
     let member = Member {
-        goal: GroupGoal { text: text.clone(), caller: goal.caller.clone() },
+        receipt: goal.receipt.clone(),
+        scope: goal.rights.scope().cloned(),
+        goal: SolveGoal { goal: goal.text.clone(), caller: goal.caller.clone() },
         at_least: goal.at_least,
         number,
     };
@@ -141,7 +144,8 @@ async fn run(agent: &AgentHandle, context: &Arc<Context>, members: &[Member]) ->
     let at_least = members.iter().map(|member| member.at_least).fold(fresh, u64::max);
     let (turn, mut engine) = ready_engine(agent, context, true).await.ok()?;
     let text = GoalText::Text { text: String::new() };
-    let goal = Goal { kind: GoalKind::Transact, text, ..Goal::call(Vec::new(), 1, 0) };
+    let rights = Rights::Own.within(members.first()?.scope.clone());
+    let goal = Goal { kind: GoalKind::Transact, text, rights, ..Goal::call(Vec::new(), 1, 0) };
     // What the group does is told with its results.
     let (events, _) = mpsc::channel(1);
     engine.serve(&goal);
@@ -206,8 +210,11 @@ async fn exchange(
                     Run::Batch { .. } | Run::Transaction => Vec::new(),
                 };
                 let done = done.iter().filter_map(|n| members.get(*n as usize));
-                let numbers: Vec<Once> = done.filter_map(Member::once).collect();
-                group.commit(engine, &numbers, proposal, draft, effects, answers).await?;
+                let senders = Senders {
+                    numbers: done.clone().filter_map(Member::once).collect(),
+                    receipts: done.map(|it| it.receipt.clone()).collect(),
+                };
+                group.commit(engine, &senders, proposal, draft, effects, answers).await?;
             }
             FromEngine::Effects { effects, .. } => group.perform(effects).await,
             FromEngine::Group { results, at } => return Ok(Some((results, at))),

@@ -1,14 +1,59 @@
 //! The answers of transactions as the space keeps them.
 
+use crate::goal::Goal;
 use bytes::Bytes;
+use data_encoding::BASE64_NOPAD;
+use synod_api::Once;
 use synod_core::command::{KeptAnswer, MAX_ANSWER_BYTES};
 use synod_core::level::Level;
+use synod_core::receipt::Receipt;
+use synod_core::transaction::Draft;
 use synod_prolog::frame::{Answer, Binding};
 use synod_space::Space;
 
+/// What makes the goals of one commit happen once. Either all of them have a number, or none.
+pub(super) struct Senders {
+    pub(super) numbers: Vec<Once>,
+    pub(super) receipts: Vec<Option<Receipt>>,
+}
+
+impl Senders {
+    pub(super) fn of(goal: &Goal) -> Self {
+        Self {
+            numbers: goal.transaction_number().into_iter().collect(),
+            receipts: vec![goal.receipt.clone()],
+        }
+    }
+
+    /// Adds the receipts to a draft, and returns the answers that are kept under the numbers.
+    pub(super) fn keep(
+        &self,
+        space: &Space,
+        draft: &mut Draft,
+        mut answers: Vec<Option<Answer>>,
+        destroyed: u64,
+    ) -> Vec<Bytes> {
+        if self.receipts.iter().all(Option::is_none) {
+            answers.truncate(self.numbers.len());
+        }
+        let mut answers = stored(space, answers, destroyed);
+        for (n, receipt) in self.receipts.iter().enumerate() {
+            let answer = || answers.get(n).map(|it| BASE64_NOPAD.encode(it)).unwrap_or_default();
+            draft.ops.extend(receipt.clone().map(|it| Receipt { answer: answer(), ..it }.note()));
+        }
+        answers.truncate(self.numbers.len());
+        answers
+    }
+}
+
+/// Returns the answer in a receipt, unless it was too large or its key is lost.
+pub(crate) fn answer_in(space: &Space, receipt: &Receipt) -> Option<Answer> {
+    answer(space, &BASE64_NOPAD.decode(receipt.answer.as_bytes()).ok()?)
+}
+
 /// Returns what a command carries of answers. `destroyed` is the number of subjects that were forgotten before the run: of
 /// a later one it may tell, and the present key would keep that readable.
-pub(super) fn stored(space: &Space, answers: Vec<Option<Answer>>, destroyed: u64) -> Vec<Bytes> {
+fn stored(space: &Space, answers: Vec<Option<Answer>>, destroyed: u64) -> Vec<Bytes> {
     let subjects = space.subjects();
     let key = subjects.is_used().then(|| subjects.answer_key());
     if space.level() < Level::SECOND || subjects.destroyed() != destroyed {

@@ -5,9 +5,10 @@ mod catch_up;
 mod goal_run;
 mod group;
 mod held;
-mod kept;
+pub(crate) mod kept;
 mod outcome;
 mod pipelined;
+pub(crate) mod switch;
 pub(crate) mod turn;
 mod unavailable;
 

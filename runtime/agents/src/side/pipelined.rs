@@ -6,8 +6,9 @@
 use super::goal_run::GoalRun;
 use super::group::can_join;
 use super::held::Held;
+use super::kept::Senders;
 use super::turn::ready_engine;
-use super::{kept, unavailable};
+use super::{switch, unavailable};
 use crate::context::{AgentHandle, Context};
 use crate::draft::{Committed, commit_or_find};
 use crate::engine::EngineError;
@@ -31,7 +32,9 @@ pub(super) async fn transact(
 ) -> Result<bool, ErrorBody> {
     let (space, options, pipeline) =
         (&agent.space, &agent.definition.options, &agent.side_engines.pipeline);
-    let GoalText::Text { text } = &goal.text else { return Ok(false) };
+    let (GoalText::Text { text } | GoalText::Typed { name: text, .. }) = &goal.text else {
+        return Ok(false);
+    };
     // What these do with old facts could not be held back.
     let acts_itself = options.toplevel
         || !options.sandbox
@@ -54,7 +57,10 @@ pub(super) async fn transact(
                 Err(EngineError::Behind) => return Ok(false),
                 solved => solved.map_err(|e| run.error(&e))?,
             };
-            let held = run.held.take().unwrap_or_default();
+            let mut held = run.held.take().unwrap_or_default();
+            if let Some((draft, _)) = &mut held.proposal {
+                draft.ops.extend(switch::fence(context, agent, &engine.program));
+            }
             turn.end(is_reusable.then_some(engine));
             if held.is_unfit {
                 pipeline.note_caller(text);
@@ -68,7 +74,7 @@ pub(super) async fn transact(
         let fresh = space.read_index().await.ok_or_else(|| unavailable::unread(context, space))?;
         is_fresh = space.wait_for_index(fresh).await;
     };
-    if let Some((mut draft, mut answers)) = held.proposal {
+    if let Some((mut draft, answers)) = held.proposal {
         let Some(SideEvent::End { index, succeeded: true, .. }) = told.last_mut() else {
             return Ok(false);
         };
@@ -82,10 +88,10 @@ pub(super) async fn transact(
         if let Err(at) = draft.reads.binary_search(&subjects) {
             draft.reads.insert(at, subjects);
         }
-        let number = goal.transaction_number();
-        answers.truncate(number.iter().len());
-        let on_commit = OnCommit { answers: kept::stored(space, answers, destroyed), ends: None };
-        *index = match commit_or_find(space, number.as_slice(), draft, on_commit).await {
+        let senders = Senders::of(goal);
+        let on_commit =
+            OnCommit { answers: senders.keep(space, &mut draft, answers, destroyed), ends: None };
+        *index = match commit_or_find(space, &senders.numbers, draft, on_commit).await {
             Ok(Committed::At(index)) => index,
             Ok(Committed::Unknown(id)) => {
                 return Err(ErrorBody { id: Some(id), ..unknown_outcome() });

@@ -10,6 +10,7 @@ use std::sync::{Arc, MutexGuard, OnceLock, Weak};
 use std::thread::available_parallelism;
 use std::time::Duration;
 use synod_api::{Code, ErrorBody, error};
+use synod_prolog::frame::Caller;
 use tokio::time::{Instant, sleep};
 
 /// Side engines of one agent at once, at most.
@@ -100,12 +101,15 @@ impl AgentHandle {
 
     async fn take_warm(&self) -> Option<Engine> {
         let is_toplevel = self.definition.options.toplevel;
+        let program = self.side_engines.program().filter(|_| !is_toplevel);
         let engine = {
             let mut warm = self.warm();
             // An engine may have ended while it waited.
             let is_fresh = |since: &Instant| is_toplevel || since.elapsed() < WARM_TIMEOUT;
             warm.retain(|(engine, since)| {
-                let is_current = !engine.has_old_subjects() && !engine.is_behind();
+                let is_current = !engine.has_old_subjects()
+                    && !engine.is_behind()
+                    && program.is_none_or(|it| it == engine.program);
                 is_fresh(since) && !engine.has_ended() && is_current
             });
             warm.pop().map(|(engine, _)| engine)
@@ -162,9 +166,12 @@ pub(super) fn busy(goals: usize) -> ErrorBody {
     error(Code::Busy, format!("{goals} goals are being solved already: try again later"))
 }
 
-/// Keeps the paths and the text of a program that does not load from a visitor, whose token is for one space or agent.
+/// Keeps the paths and the text of a program that does not load from a user, and from a visitor whose token is for one space or agent.
 pub(super) fn without_program(why: ErrorBody, goal: &Goal) -> ErrorBody {
-    match why.code == Code::Program && goal.rights.scope().is_some() {
+    match why.code == Code::Program
+        && (goal.rights.scope().is_some()
+            || goal.caller.as_ref().is_some_and(|it| it.role == Caller::USER))
+    {
         true => error(Code::Program, "the agent's program cannot be loaded at present"),
         false => why,
     }
@@ -176,6 +183,7 @@ pub(crate) async fn ready_engine(
     context: &Arc<Context>,
     may_be_warm: bool,
 ) -> Result<(EngineTurn, Engine), ErrorBody> {
+    super::switch::wait_for_program(agent).await?;
     let (mut turn, warm) = agent.engine_for_goal(may_be_warm).await?;
     let engine = match warm {
         Some(engine) => engine,

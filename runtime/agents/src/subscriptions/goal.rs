@@ -1,7 +1,7 @@
 //! A live goal, and what it is known by.
 
 use super::answers::{Solved, Subscription};
-use synod_api::Scope;
+use synod_api::Visitor;
 use tokio::sync::{Notify, watch};
 
 /// A goal as it was asked.
@@ -10,6 +10,8 @@ pub(crate) enum Asked {
     Text(String),
     /// Encoded.
     Term(Vec<u8>),
+    /// The name of a typed export, and its inputs.
+    Typed(String, String),
 }
 
 /// Which goal it is.
@@ -17,10 +19,8 @@ pub(crate) enum Asked {
 pub(crate) struct Name {
     pub(crate) agent: String,
     pub(crate) goal: Asked,
-    /// Whether clients ask who may call only what the program exports.
-    pub(crate) is_visitor: bool,
-    /// What they are kept to.
-    pub(crate) scope: Option<Scope>,
+    /// Who asks. The answers may depend on that, so different callers share none.
+    pub(crate) visitor: Option<Visitor>,
 }
 
 /// A live goal.

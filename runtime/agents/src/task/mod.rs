@@ -197,13 +197,19 @@ impl Task {
     fn adopt(&mut self) {
         let Some((engine, loaded)) = self.fresh.take() else { return };
         self.warnings = loaded.warnings_after(&self.loaded, &self.handle.definition.program);
+        let is_other = loaded.program != self.loaded.program;
         (self.engine, self.loaded) = (Some(engine), loaded);
         self.show_program();
+        if is_other {
+            self.context.live.solve_again(&self.handle.definition.name);
+        }
     }
 
     /// Makes the agent's program the one that goals are solved with, and that its status tells of.
     fn show_program(&mut self) {
         self.tend_partitions();
+        // First, since calls that wait for the program then look for its exports.
+        self.handle.status.set_exports(self.loaded.exports.clone());
         self.handle.side_engines.set_accepted(&self.loaded.files, self.loaded.program);
         self.handle.status.set_events(self.loaded.events.clone());
         self.handle.status.doubts().impure.clone_from(&self.loaded.impure);
@@ -213,7 +219,6 @@ impl Task {
             .status
             .has_spellings
             .store(self.loaded.has_spellings, std::sync::atomic::Ordering::Relaxed);
-        self.handle.status.set_exports(self.loaded.exports.clone());
     }
 
     fn log(&self, level: &str, text: &str) {

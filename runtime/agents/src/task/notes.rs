@@ -6,6 +6,7 @@ use crate::agent::missed;
 use crate::log::level_name;
 use crate::program::describe;
 use crate::program::rebuilder::overtaken;
+use std::sync::atomic::Ordering;
 use synod_agent_core::{Failure, LettersFirst, LoadReason, Note, Outdated};
 
 /// The line in the log of an agent that has ended itself.
@@ -113,7 +114,8 @@ impl Task {
             (&self.handle.definition.name, self.handle.definition.program.display());
         let why = match (&self.handle.definition.options.rebuild, outdated) {
             (Some(of), _) => overtaken(&of.agent),
-            (None, Outdated::Replaced) => format!(
+            (None, Outdated::Replaced) if self.handle.side_engines.is_deployed.load(Ordering::Relaxed) => "this node lacks the deployed version, so it does not take over here: it needs `--accept members`, and the program has to load (`synod agent logs`)".to_owned(),
+(None, Outdated::Replaced) => format!(
                 "another node has changed its program, so it does not take over here: put the same into {program}, \
                  where it is found by itself"
             ),

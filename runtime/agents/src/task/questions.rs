@@ -4,7 +4,8 @@ use super::Task;
 use super::unmigrated::Unmigrated;
 use crate::agent::request::Client;
 use crate::context::{AgentHandle, Context};
-use crate::load::{check_shapes, hash_of};
+use crate::load::{check_shapes, next_hash};
+use crate::program::deployment::{Seen, give_up};
 use crate::program::rebuilt::is_outdated;
 use crate::program::{LoadError, Loaded};
 use crate::{invariants, migrate};
@@ -12,6 +13,7 @@ use bytes::Bytes;
 use std::sync::Arc;
 use std::time::Duration;
 use synod_agent_core::{Agent, Answer, Input, Question, Standing, Verdict, letters_of};
+use synod_api::hex::hex;
 use synod_api::{Code, ErrorBody, error};
 use synod_core::apply::Outcome;
 use synod_core::command::{Claim, Command, Draft};
@@ -45,7 +47,7 @@ impl Task {
                 Some(engine) => engine.newer_module().await,
                 None => None,
             }),
-            Question::FileHash => Answer::FileHash(hash_of(&self.handle.definition).await.ok()),
+            Question::FileHash => Answer::FileHash(next_hash(&self.context, &self.handle).await),
             Question::Turn(draft, conflict) => {
                 Answer::Turn(self.turn(agent, draft, conflict).await)
             }
@@ -195,6 +197,29 @@ pub(super) async fn claim_with(
     if !handle.definition.has_shapes() {
         return claim(&handle.space, it).await;
     }
+    let (name, hash) = (&handle.definition.name, hex(&it.program));
+    let deployment = Seen::read(&handle.space, name).await.unwrap_or_default().deployment;
+    let is_pending = deployment.pending().is_some_and(|it| it.hash == hash);
+    if let Some(current) = deployment.current().filter(|it| it.hash != hash && !is_pending) {
+        return Err(LoadError::NotClaimed(format!(
+            "its version {} is deployed, and this node has another program: `synod deploy` one, or start the node with `--accept members`",
+            current.version
+        )));
+    }
+    let claimed = claim_migrated(context, handle, it, loaded, ending).await;
+    if let (Err(why), true) = (&claimed, is_pending) {
+        give_up(&handle.space, name, &hash, &context.node, &why.body()).await;
+    }
+    claimed
+}
+
+async fn claim_migrated(
+    context: &Arc<Context>,
+    handle: &AgentHandle,
+    it: Claim,
+    loaded: &Loaded,
+    ending: impl Future<Output = ()>,
+) -> Result<(u64, Position), LoadError> {
     let prepared = tokio::select! {
         prepared = migrate::prepare(context, handle, &it, loaded) => prepared,
         () = ending, if !loaded.migrations.is_empty() => Err(error(Code::Stopped, "the agent was stopped or restarted during its migration")),

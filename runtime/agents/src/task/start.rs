@@ -13,8 +13,9 @@ use crate::program::definition::too_long;
 use crate::program::{LoadError, Loaded};
 use std::future::pending;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use synod_agent_core::{Agent, Holder, LettersFirst, Note, Program, Settings, Standing, Tenure};
-use synod_api::{Code, Problem};
+use synod_api::{AgentOptions, Code, Problem};
 use synod_core::command::{MAX_NAME_BYTES, Mode, partition_name};
 use synod_core::kb::Position;
 use tokio::sync::mpsc;
@@ -40,7 +41,9 @@ pub(crate) async fn start(
     (reason, keep, begins_at): (StartReason, bool, Option<Position>),
 ) -> Result<Vec<Problem>, LoadError> {
     let AgentHandle { definition, space, status, .. } = handle;
-    let (name, options) = (definition.name.clone(), definition.options.clone());
+    let name = definition.name.clone();
+    let options =
+        AgentOptions { max_memory: definition.max_memory(), ..definition.options.clone() };
     let folder = context.folders.of(&name);
     status.set_next_index(match begins_at {
         Some(first) => first.index,
@@ -48,6 +51,7 @@ pub(crate) async fn start(
     });
     let (is_requested, permit) = match reason {
         StartReason::Requested => (true, None),
+        StartReason::Deployed => (false, None),
         StartReason::Autostart(permit) => (false, Some(permit)),
     };
     let is_new = begins_at.is_some() && options.rebuild.is_none();
@@ -185,6 +189,13 @@ impl Start<'_> {
         let engine = engine_in(&standing.program.unwrap_or(program.hash));
         Err(LoadError::NotClaimed(match standing.holder(&self.context.node, program) {
             _ if !standing.is_open => "the space is closed".to_owned(),
+            // It follows to the version that has come meanwhile.
+            holder @ Holder::Node(_)
+                if self.handle.side_engines.is_deployed.load(Ordering::Relaxed)
+                    && self.context.deployed.accepts(&self.handle.space) =>
+            {
+                return Ok((holder, standing));
+            }
             Holder::Node(node) if engine != engine_in(&program.hash) && self.is_requested => {
                 format!(
                     "{agent} runs on node {node} with the engine {0}: stand by with `--engine {0}` and the same \

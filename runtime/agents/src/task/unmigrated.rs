@@ -2,7 +2,7 @@
 
 use crate::context::{AgentHandle, Context};
 use crate::engine::Engine;
-use crate::load::{hash_of, load_again};
+use crate::load::{load_again, next_hash};
 use crate::program::{Loaded, shapes};
 use std::sync::Arc;
 use std::time::Duration;
@@ -41,7 +41,7 @@ pub(super) async fn renew(
     refused: Option<([u8; 32], Loaded)>,
 ) -> Option<(Engine, Loaded)> {
     let (refused, running) = refused?;
-    hash_of(&handle.definition).await.ok().filter(|hash| *hash == refused)?;
+    next_hash(context, handle).await.filter(|hash| *hash == refused)?;
     let role = Role::Agent { name: handle.definition.name.clone(), epoch, first: false };
     let engine = load_again(context, handle, role, &running).await.ok()?;
     shapes::due(&handle.space, &running).await.ok().map(|_| (engine, running))

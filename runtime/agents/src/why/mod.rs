@@ -76,7 +76,8 @@ impl Agents {
             Verdict::Stopped { why } => (Conclusion::Stopped, Some(why)),
         };
         let modules = self.context.folders.of(&agent.definition.name).join("modules");
-        let convert = |step| steps::convert(step, &agent.definition.program, &modules);
+        let program = self.context.file_of(&agent);
+        let convert = |step| steps::convert(step, &program, &modules);
         Ok(Explanation {
             result,
             reason,

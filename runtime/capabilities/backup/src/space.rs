@@ -341,7 +341,12 @@ impl Restoring {
         let commands = [
             Command::RevokeTickets { hashes: Vec::new(), after },
             Command::Configure(Configure { removed, ..Configure::default() }),
-            Command::IssueTicket(IssueTicket { hash: ticket, until, uses: 1 }),
+            Command::IssueTicket(IssueTicket {
+                hash: ticket,
+                until,
+                uses: 1,
+                is_restricted: false,
+            }),
             Command::Admit(Admit {
                 peer: peer.clone(),
                 node: node.clone(),

@@ -1,7 +1,7 @@
 //! Pages of the node's user: the files of a folder (`--web-files`), and what the pages import from the node. They need no
 //! token, and bring their own.
 
-use super::tokens::Holder;
+use super::holder::Holder;
 use axum::Router;
 use axum::extract::{Path, State};
 use axum::http::HeaderValue;
@@ -22,6 +22,9 @@ const POLICY: &str = "default-src 'self'; script-src 'self' 'wasm-unsafe-eval'; 
 /// What `synod peer files` writes.
 const IDENTITY: &str = ".identity.json";
 const PEERS: &str = ".peers.json";
+
+/// The folder of the pages, and their policy.
+type Folder = Arc<(PathBuf, HeaderValue)>;
 
 macro_rules! module {
     ($name:literal) => {
@@ -69,19 +72,27 @@ pub(crate) fn is_identity(path: &str) -> bool {
 }
 
 /// Returns the routes of the modules, and of the files if there is a folder.
-pub(crate) fn router(folder: Option<PathBuf>) -> Router {
+pub(crate) fn router(folder: Option<PathBuf>, origins: &[String]) -> Router {
     let modules = Router::new().route("/client/{*name}", get(module));
     match folder {
-        Some(folder) => modules.merge(pages(folder.into())),
+        Some(folder) => {
+            // Its pages fail over to the other members.
+            let policy = POLICY.replace(
+                "wss:;",
+                &format!("wss:{};", origins.iter().flat_map(|it| [" ", it]).collect::<String>()),
+            );
+            let policy = policy.try_into().unwrap_or(HeaderValue::from_static(POLICY));
+            modules.merge(pages(Arc::new((folder, policy))))
+        }
         None => modules.route("/files", get(none)).route("/files/{*path}", get(none)),
     }
 }
 
-fn pages(folder: Arc<PathBuf>) -> Router {
+fn pages(folder: Folder) -> Router {
     let named =
         async |State(folder), Path(name): Path<String>, parts| file(folder, &name, parts).await;
     Router::new()
-        .route("/files", get(async || Redirect::permanent("/files/")))
+        .route("/files", get(async || Redirect::permanent("./files/")))
         .route("/files/", get(async |State(folder), parts| file(folder, "", parts).await))
         .route("/files/{*path}", get(named))
         .with_state(folder)
@@ -99,13 +110,13 @@ async fn module(Path(name): Path<String>) -> Result<Response, ApiError> {
         .into_response())
 }
 
-async fn file(folder: Arc<PathBuf>, name: &str, parts: Parts) -> Result<Response, ApiError> {
+async fn file(folder: Folder, name: &str, parts: Parts) -> Result<Response, ApiError> {
     // The guard has checked the role of a token, and lets requests without one pass.
     let has_token = parts.extensions.get::<Holder>().is_some();
     let hidden: &[&str] = if has_token { &[PEERS, IDENTITY] } else { &[PEERS] };
-    let files = Files { folders: std::slice::from_ref(&folder), hidden };
+    let files = Files { folders: std::slice::from_ref(&folder.0), hidden };
     let mut response = files.get(name, &parts).await?;
-    response.headers_mut().insert(CONTENT_SECURITY_POLICY, HeaderValue::from_static(POLICY));
+    response.headers_mut().insert(CONTENT_SECURITY_POLICY, folder.1.clone());
     if has_token {
         response.headers_mut().remove(CACHE_CONTROL);
     }

@@ -1,14 +1,16 @@
 //! Lets requests through to the control API, or refuses them.
 
-use super::ending::{self, invalid_token};
+use super::ending;
+use super::holder::{Holder, Shown};
+use super::jwt::Issuer;
 use super::permissions::{access, permit};
-use super::tokens::{Holder, Tokens};
+use super::tokens::Tokens;
 use axum::body::Body;
 use axum::extract::{Request, State};
 use axum::http::header::{
     ACCESS_CONTROL_ALLOW_HEADERS, ACCESS_CONTROL_ALLOW_METHODS, ACCESS_CONTROL_ALLOW_ORIGIN,
-    ACCESS_CONTROL_MAX_AGE, ACCESS_CONTROL_REQUEST_HEADERS, CACHE_CONTROL, ORIGIN, VARY,
-    WWW_AUTHENTICATE, X_CONTENT_TYPE_OPTIONS,
+    ACCESS_CONTROL_EXPOSE_HEADERS, ACCESS_CONTROL_MAX_AGE, ACCESS_CONTROL_REQUEST_HEADERS,
+    CACHE_CONTROL, ORIGIN, VARY, WWW_AUTHENTICATE, X_CONTENT_TYPE_OPTIONS,
 };
 use axum::http::{HeaderName, HeaderValue, Method};
 use axum::middleware::Next;
@@ -23,6 +25,7 @@ use synod_capability::{Access, AccessTable, Role};
 /// What requests are judged by.
 pub(crate) struct Gate {
     pub(crate) door: Door,
+    pub(crate) issuer: Option<Arc<Issuer>>,
     pub(crate) tokens: Arc<Tokens>,
     pub(crate) table: Arc<AccessTable>,
     /// When the log has last named a refused page.
@@ -69,7 +72,7 @@ pub(crate) async fn guard(State(gate): State<Arc<Gate>>, request: Request, next:
         return with_headers(next.run(request).await, page.as_deref());
     };
     let is_pengine = request.uri().path().starts_with("/pengine/");
-    let mut response = match admit(&gate, request, role) {
+    let mut response = match admit(&gate, request, role).await {
         Ok((request, expiry)) => ending::answer(&expiry, request, |it| next.run(it)).await,
         Err(why) => why.into_response(),
     };
@@ -81,7 +84,7 @@ pub(crate) async fn guard(State(gate): State<Arc<Gate>>, request: Request, next:
 }
 
 /// Returns a request that may pass, with the end of its token.
-fn admit(gate: &Gate, request: Request, role: Role) -> Result<(Request, Expiry), ApiError> {
+async fn admit(gate: &Gate, request: Request, role: Role) -> Result<(Request, Expiry), ApiError> {
     // The gateway's clients can carry a token in no other way.
     let (headers, takes_cookie) = (request.headers(), request.uri().path() == GATEWAY);
     let cookie = takes_cookie.then(|| secret_of_cookie(headers)).flatten();
@@ -89,12 +92,11 @@ fn admit(gate: &Gate, request: Request, role: Role) -> Result<(Request, Expiry),
         let role = role.name();
         error(why.code, format!("{}: `synod web token --role {role}` makes one", why.message))
     })?;
-    let token = Arc::new(gate.tokens.find(&secret).ok_or_else(invalid_token)?);
-    let holder = Holder { token, tokens: Arc::clone(&gate.tokens), table: Arc::clone(&gate.table) };
+    let shown = Shown::of(&secret, &gate.tokens, gate.issuer.as_deref()).await?;
+    let holder = Holder { shown, tokens: Arc::clone(&gate.tokens), table: Arc::clone(&gate.table) };
     let mut request = permit(request, &holder)?;
     request.extensions_mut().insert(holder.clone());
-    let expiry =
-        Expiry::new(move || Box::pin(holder.tokens.wait_for_end(Arc::clone(&holder.token))));
+    let expiry = Expiry::new(move || Box::pin(holder.clone().wait_for_end()));
     request.extensions_mut().insert(expiry.clone());
     Ok((request, expiry))
 }
@@ -110,6 +112,7 @@ fn with_headers(mut response: Response, page: Option<&str>) -> Response {
     if let Some(page) = page.and_then(|page| HeaderValue::from_str(page).ok()) {
         set(ACCESS_CONTROL_ALLOW_HEADERS, "accept, authorization, content-type");
         set(ACCESS_CONTROL_ALLOW_METHODS, "GET, POST");
+        set(ACCESS_CONTROL_EXPOSE_HEADERS, "synod-index, idempotent-replayed");
         set(ACCESS_CONTROL_MAX_AGE, "600");
         headers.insert(ACCESS_CONTROL_ALLOW_ORIGIN, page);
     }

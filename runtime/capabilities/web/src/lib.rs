@@ -10,13 +10,18 @@ mod console;
 mod ending;
 mod files;
 mod guard;
+mod holder;
+mod jwt;
+mod jwt_keys;
 mod listener;
 mod part;
 mod permissions;
 mod probes;
 mod routes;
 mod settings;
+mod shared_tokens;
 mod socket;
+mod token;
 mod tokens;
 mod verbs;
 

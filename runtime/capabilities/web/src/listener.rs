@@ -27,7 +27,7 @@ pub(crate) async fn serve(
     stopping: watch::Receiver<bool>,
 ) {
     tracing::info!("the API is served at {}", opened.url());
-    let Opened { listener, door, tls, folder } = opened;
+    let Opened { listener, door, issuer, tls, folder } = opened;
     let listener = match TcpListener::from_std(listener) {
         Ok(listener) => listener,
         Err(e) => return tracing::error!("the API is not served over the network: {e}"),
@@ -36,11 +36,11 @@ pub(crate) async fn serve(
     let socket = get(socket::open).with_state(api.clone()).post_service(api.clone());
     let probes = tokens.host().map(probes::router).unwrap_or_default();
     let router = console::router(tabs)
-        .merge(files::router(folder))
+        .merge(files::router(folder, door.origins()))
         .route(SOCKET, socket)
         .fallback_service(api)
         .layer(from_fn_with_state(
-            Arc::new(Gate { door, tokens, table, last_refusal: Default::default() }),
+            Arc::new(Gate { door, issuer, tokens, table, last_refusal: Default::default() }),
             guard,
         ))
         .merge(probes);

@@ -1,5 +1,6 @@
 //! The registration with the node.
 
+use super::jwt::Issuer;
 use super::settings::{FLAGS, Opened, open};
 use super::tokens::Tokens;
 use super::{listener, routes, verbs};
@@ -15,7 +16,7 @@ use tokio::sync::watch;
 pub const CAPABILITY: Capability = Capability {
     part: |folder, _| Arc::new(Web::new(folder)),
     flags: FLAGS,
-    verbs: &[verbs::WEB],
+    verbs: &[verbs::WEB, verbs::CONSOLE],
     checks: Checks::NONE,
 };
 
@@ -23,6 +24,7 @@ struct Web {
     tokens: Arc<Tokens>,
     /// Where the API is served, if it is.
     url: Arc<OnceLock<String>>,
+    issuer: OnceLock<Arc<Issuer>>,
     /// The listener, until the API is there.
     opened: Mutex<Option<Opened>>,
     is_stopping: watch::Sender<bool>,
@@ -30,8 +32,8 @@ struct Web {
 
 impl Web {
     fn new(data: &Path) -> Self {
-        let (url, opened, is_stopping) = Default::default();
-        Self { tokens: Arc::new(Tokens::of(data)), url, opened, is_stopping }
+        let (url, issuer, opened, is_stopping) = Default::default();
+        Self { tokens: Arc::new(Tokens::of(data)), url, issuer, opened, is_stopping }
     }
 }
 
@@ -43,6 +45,7 @@ impl Part for Web {
         if let Some(opened) = &opened {
             // It is set once, since a node is configured once.
             drop(self.url.set(opened.url()));
+            opened.issuer.iter().for_each(|it| drop(self.issuer.set(Arc::clone(it))));
         }
         *self.opened.lock().unwrap_or_else(PoisonError::into_inner) = opened;
         Ok(())
@@ -58,11 +61,15 @@ impl Part for Web {
 
     fn routes(self: Arc<Self>, host: Arc<dyn Host>) -> Routes {
         self.tokens.set_host(host);
-        routes::router(Arc::clone(&self.tokens), Arc::clone(&self.url))
+        routes::router(Arc::clone(&self.tokens), Arc::clone(&self.url), self.issuer.get().cloned())
     }
 
     fn warnings(&self) -> Vec<String> {
-        self.tokens.trouble().into_iter().collect()
+        self.tokens
+            .trouble()
+            .into_iter()
+            .chain(self.issuer.get().and_then(|it| it.keys.trouble()))
+            .collect()
     }
 
     fn shut_down(&self) -> BoxFuture<'_, ()> {

@@ -1,10 +1,10 @@
 //! Whether a token may use a route.
 
-use super::tokens::Holder;
+use super::holder::{Holder, Shown};
 use super::{console, files};
 use axum::extract::Request;
 use axum::http::Method;
-use synod_api::{Code, Scope, Visitor};
+use synod_api::{Code, Credential, Scope, Visitor};
 use synod_capability::{Access, AccessTable, ApiError, Reach, Role};
 
 /// The WebSocket for all requests. Each of them is judged by itself.
@@ -23,9 +23,30 @@ pub(crate) fn access(table: &AccessTable, request: &Request) -> Access {
 
 /// Checks a request by a token, and notes who asks. The route then keeps it to the token's space and agent.
 pub(crate) fn permit(mut request: Request, holder: &Holder) -> Result<Request, ApiError> {
-    let Holder { token, tokens, table } = holder;
-    tokens.check_space(token)?;
+    let Holder { shown, tokens, table } = holder;
     let (method, path) = (request.method(), request.uri().path());
+    let token = match shown {
+        Shown::Token(token, _) => token,
+        Shown::Jwt(user)
+            if path.starts_with("/v1/rpc/") || (method, path) == (&Method::GET, SOCKET) =>
+        {
+            let credential = Credential::User(user.claims.clone());
+            request.extensions_mut().insert(Visitor {
+                name: user.name.clone(),
+                credential,
+                may_write: true,
+                scope: None,
+            });
+            return Ok(request);
+        }
+        Shown::Jwt(_) => {
+            return Err(ApiError::new(
+                Code::Forbidden,
+                "a JWT reaches only /v1/rpc, and there what is exported to(users)",
+            ));
+        }
+    };
+    tokens.check_space(token)?;
     let space = token.space.clone().unwrap_or_default();
     let why = match access(table, &request) {
         Access::Token(role, _) if token.role < role => {
@@ -49,7 +70,12 @@ pub(crate) fn permit(mut request: Request, holder: &Holder) -> Result<Request, A
                 (token.reach() < Reach::Node).then(|| Scope { space, agent: token.agent.clone() });
             if token.role < Role::Admin || scope.is_some() {
                 let (name, may_write) = (token.id.clone(), token.role >= Role::Write);
-                request.extensions_mut().insert(Visitor { name, may_write, scope });
+                request.extensions_mut().insert(Visitor {
+                    name,
+                    credential: Credential::Token,
+                    may_write,
+                    scope,
+                });
             }
             return Ok(request);
         }

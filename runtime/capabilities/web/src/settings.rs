@@ -1,9 +1,11 @@
 //! The flags of the listener.
 
 use super::certificate::Certificate;
+use super::jwt::Issuer;
 use std::io::ErrorKind;
 use std::net::{SocketAddr, TcpListener, ToSocketAddrs};
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use synod_api::{Code, ErrorBody, error};
 use synod_capability::site::{Door, find_folder, reachable};
 use synod_capability::{Flag, Settings};
@@ -52,12 +54,48 @@ pub(crate) const FLAGS: &[Flag] = &[
         missing: None,
         about: "Serve the files of a folder at /files/ of --web, to everyone who reaches it: pages that use the API",
     },
+    Flag {
+        name: "jwt-issuer",
+        env: "SYNOD_JWT_ISSUER",
+        value: Some("NAME"),
+        missing: None,
+        about: "Let users call what is exported to(users), if their JWT has this iss",
+    },
+    Flag {
+        name: "jwt-audience",
+        env: "SYNOD_JWT_AUDIENCE",
+        value: Some("NAME"),
+        missing: None,
+        about: "The aud that their JWT must have; may be repeated",
+    },
+    Flag {
+        name: "jwt-url",
+        env: "SYNOD_JWT_URL",
+        value: Some("URL"),
+        missing: None,
+        about: "The issuer's keys, as a JWKS",
+    },
+    Flag {
+        name: "jwt-key",
+        env: "SYNOD_JWT_KEY",
+        value: Some("FILE"),
+        missing: None,
+        about: "Or its public key, as PEM or JWKS",
+    },
+    Flag {
+        name: "jwt-secret",
+        env: "SYNOD_JWT_SECRET",
+        value: Some("FILE"),
+        missing: None,
+        about: "Or the secret that it shares with this node (HS256)",
+    },
 ];
 
 /// A listener that is open, and what it is.
 pub(crate) struct Opened {
     pub(crate) listener: TcpListener,
     pub(crate) door: Door,
+    pub(crate) issuer: Option<Arc<Issuer>>,
     pub(crate) tls: Option<Certificate>,
     /// The folder of the user's pages.
     pub(crate) folder: Option<PathBuf>,
@@ -75,7 +113,8 @@ impl Opened {
 pub(crate) fn open(settings: &Settings) -> Result<Option<Opened>, ErrorBody> {
     let one = |name: &str| settings.get(name).and_then(|values| values.last()).map(String::as_str);
     let Some(address) = one("web") else {
-        let other = settings.keys().find(|name| name.starts_with("web-"));
+        let other =
+            settings.keys().find(|name| name.starts_with("web-") || name.starts_with("jwt-"));
         return match other {
             Some(name) => {
                 Err(error(Code::BadRequest, format!("--{name} is for --web, which is not there")))
@@ -115,7 +154,8 @@ pub(crate) fn open(settings: &Settings) -> Result<Option<Opened>, ErrorBody> {
     let origins = settings.get("web-origin").cloned().unwrap_or_default();
     let scheme = if tls.is_some() { "https" } else { "http" };
     let door = Door::new(scheme, origins, "--web-origin")?;
-    Ok(Some(Opened { listener, door, tls, folder }))
+    let issuer = Issuer::of(settings).map_err(|why| error(Code::BadRequest, why))?.map(Arc::new);
+    Ok(Some(Opened { listener, door, issuer, tls, folder }))
 }
 
 #[cfg(test)]

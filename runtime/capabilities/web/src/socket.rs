@@ -8,8 +8,8 @@
 //! -> {"id": 1, "end": true}                                ends a request
 //! ```
 
+use super::holder::Holder;
 use super::permissions::permit;
-use super::tokens::Holder;
 use axum::Router;
 use axum::body::Body;
 use axum::extract::ws::{CloseFrame, Message, WebSocket, WebSocketUpgrade, close_code};
@@ -19,6 +19,7 @@ use axum::http::{Method, Request, StatusCode};
 use axum::response::{IntoResponse, Response};
 use http_body_util::{BodyExt, LengthLimitError, Limited};
 use serde::Deserialize;
+use serde_json::value::RawValue;
 use serde_json::{Value, json};
 use std::collections::HashMap;
 use std::fmt::Write as _;
@@ -79,7 +80,10 @@ struct Asked {
     #[serde(default)]
     path: Option<String>,
     #[serde(default)]
-    body: Option<Value>,
+    body: Option<Box<RawValue>>,
+    /// Its `Idempotency-Key`.
+    #[serde(default)]
+    key: Option<String>,
     /// Whether the request with this id is to end.
     #[serde(default)]
     end: bool,
@@ -203,6 +207,7 @@ fn request_of(asked: Asked) -> Result<Request<Body>, String> {
     let path = asked.path.filter(|path| path.starts_with('/')).ok_or("`path` is missing")?;
     let body = asked.body.map_or_else(Body::empty, |body| Body::from(body.to_string()));
     let request = Request::builder().method(method).uri(path).header(HOST, "synod");
+    let request = asked.key.into_iter().fold(request, |it, key| it.header("idempotency-key", key));
     let request = request.header(ACCEPT, format!("{MARKED_EVENTS}, application/json")).body(body);
     request.map_err(|e| e.to_string())
 }

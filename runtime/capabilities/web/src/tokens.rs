@@ -1,8 +1,7 @@
-//! The tokens, in `DATA/web-tokens.json`. Only their hashes are kept.
+//! The tokens that hold at this node alone, in `DATA/web-tokens.json`.
 
-use data_encoding::BASE64URL_NOPAD;
-use schemars::JsonSchema;
-use serde::{Deserialize, Serialize};
+use super::shared_tokens::SharedTokens;
+use super::token::{MAX_TOKENS, Token, TokenRequest, hash_of, is_valid};
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 use std::time::Duration;
@@ -10,78 +9,17 @@ use synod_api::clock::unix_micros;
 use synod_api::hex::hex;
 use synod_api::{Code, ErrorBody, error};
 use synod_capability::Host;
-use synod_capability::{AccessTable, Reach, Role};
-use synod_store::folder::{random_key, write_json};
+use synod_store::folder::write_json;
 use tokio::sync::watch;
 use tokio::time::timeout;
 
-/// The maximum number of tokens.
-const MAX_TOKENS: usize = 10_000;
 /// The longest time after which a token in use is looked at again.
 const MAX_WAIT: Duration = Duration::from_secs(24 * 3600);
-/// What a token begins with, so that it is recognized where it does not belong.
-const PREFIX: &str = "synod_";
-/// Digits of the hash that name a token.
-const ID_DIGITS: usize = 8;
-
-/// What is known of a token.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Token {
-    /// The beginning of its hash.
-    pub(crate) id: String,
-    /// BLAKE3 of the token.
-    hash: String,
-    pub(crate) role: Role,
-    /// The only space that it is for.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(crate) space: Option<String>,
-    /// The id of that space, once there is one. Its name may become that of another.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    space_id: Option<String>,
-    /// The only agent that it is for.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(crate) agent: Option<String>,
-    /// When it ends, in microseconds since 1970 (UTC).
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(crate) until: Option<u64>,
-}
-
-impl Token {
-    pub(crate) fn reach(&self) -> Reach {
-        match (&self.agent, &self.space) {
-            (Some(_), _) => Reach::Agent,
-            (None, Some(_)) => Reach::Space,
-            (None, None) => Reach::Node,
-        }
-    }
-}
-
-/// Who has sent a request, for the further ones of its socket.
-#[derive(Clone)]
-pub(crate) struct Holder {
-    pub(crate) token: Arc<Token>,
-    pub(crate) tokens: Arc<Tokens>,
-    pub(crate) table: Arc<AccessTable>,
-}
-
-/// A request for a token.
-#[derive(Debug, Serialize, Deserialize, JsonSchema)]
-#[serde(deny_unknown_fields)]
-pub(crate) struct TokenRequest {
-    pub(crate) role: Role,
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(crate) space: Option<String>,
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(crate) agent: Option<String>,
-    /// How long it is valid.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(crate) valid_ms: Option<u64>,
-}
-
-synod_capability::names_space!(TokenRequest);
 
 /// The tokens of a node.
 pub(crate) struct Tokens {
+    /// Those of its spaces.
+    pub(crate) shared: SharedTokens,
     file: PathBuf,
     host: OnceLock<Arc<dyn Host>>,
     /// None until they are needed.
@@ -95,6 +33,7 @@ impl Tokens {
         Self {
             file: data.join("web-tokens.json"),
             host: OnceLock::new(),
+            shared: SharedTokens::default(),
             all: Mutex::default(),
             changed: watch::Sender::default(),
         }
@@ -145,14 +84,8 @@ impl Tokens {
 
     /// Makes a token. Returns it with what is known of it. Blocks.
     pub(crate) fn make(&self, request: TokenRequest) -> Result<(String, Token), ErrorBody> {
-        let secret = random_key().map_err(|e| error(Code::Internal, e.to_string()))?;
-        let secret = format!("{PREFIX}{}", BASE64URL_NOPAD.encode(&secret));
-        let hash = hash_of(&secret);
-        let TokenRequest { role, space, agent, valid_ms } = request;
-        let until = valid_ms.map(|valid| unix_micros().saturating_add(valid.saturating_mul(1000)));
-        let space_id = self.id_of(space.as_deref());
-        let token =
-            Token { id: hash[..ID_DIGITS].to_owned(), hash, role, space, space_id, agent, until };
+        let space_id = self.id_of(request.space.as_deref());
+        let (secret, token) = Token::new(request, space_id, &[])?;
         self.change(|all| {
             all.retain(is_valid);
             if all.len() >= MAX_TOKENS {
@@ -251,17 +184,11 @@ impl Tokens {
     }
 }
 
-fn is_valid(token: &Token) -> bool {
-    token.until.is_none_or(|until| unix_micros() < until)
-}
-
-fn hash_of(secret: &str) -> String {
-    blake3::hash(secret.as_bytes()).to_hex().to_string()
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::token::PREFIX;
+    use synod_capability::Role;
 
     #[test]
     fn a_token_is_known_until_it_ends_and_is_nowhere_written() {

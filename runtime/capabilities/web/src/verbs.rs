@@ -1,7 +1,7 @@
 //! `synod web`.
 
-use super::routes::{TokenInfo, WebInfo};
-use super::tokens::TokenRequest;
+use super::routes::{JwtRequest, TokenInfo, WebInfo};
+use super::token::TokenRequest;
 use clap::{Args, Subcommand};
 use serde_json::{Value, json};
 use synod_api::AgentInfo;
@@ -17,11 +17,20 @@ pub(crate) const WEB: Verb = Verb {
     examples: &[
         ("web token", &["synod web token --role ask", "synod web token --role write --valid 30d"]),
         ("web open", &["synod web open", "synod web open --role read"]),
+        ("web jwt", &["synod web jwt ada", "synod web jwt ada --claim role=admin --valid 10m"]),
         ("web list", &["synod web list"]),
         ("web revoke", &["synod web revoke 1f0a93c2"]),
         ("web url", &["synod web url"]),
     ],
-    summary: "web token, ...     let other programs ask over the network",
+    summary: "console, web       see it all in a browser; tokens for other programs",
+};
+
+pub(crate) const CONSOLE: Verb = Verb {
+    path: &["console"],
+    command: || Open::augment_args(clap::Command::new("console")),
+    run: |given, global| block_on(run(Web::Open(Verb::parse(given)?), global)),
+    examples: &[("console", &["synod console", "synod console --role read"])],
+    summary: "",
 };
 
 /// How long the token of a console is valid.
@@ -31,6 +40,7 @@ const ABOUT: &str = "Tokens for clients that ask over the network (synod up --we
 #[derive(Debug, Subcommand)]
 enum Web {
     Token(MakeToken),
+    Jwt(MakeJwt),
     /// List the tokens that are valid
     List,
     Revoke(Revoke),
@@ -46,7 +56,7 @@ struct MakeToken {
     /// admin: everything
     #[arg(long, env = "SYNOD_ROLE", value_enum, hide_env = true)]
     role: Role,
-    /// Only for this space
+    /// Only for this space, at all its members
     #[arg(long, env = "SYNOD_SPACE", value_name = "NAME", hide_env = true)]
     space: Option<String>,
     /// Only for goals in this agent's program
@@ -64,6 +74,25 @@ struct Open {
     /// What the token lets one do there
     #[arg(long, env = "SYNOD_ROLE", value_enum, default_value = "admin", hide_env = true)]
     role: Role,
+}
+
+/// Sign a user's JWT with the node's --jwt-secret, and print it
+#[derive(Debug, Args)]
+struct MakeJwt {
+    /// The user's name
+    user: String,
+    /// A further claim, as text; may be repeated
+    #[arg(long, env = "SYNOD_CLAIM", value_name = "NAME=TEXT", hide_env = true, value_parser = claim)]
+    claim: Vec<(String, Value)>,
+    /// How long it is valid
+    #[arg(long, env = "SYNOD_VALID", value_name = "TIME", hide_env = true, default_value = "12h", value_parser = units::milliseconds_with_unit)]
+    valid: u64,
+}
+
+fn claim(text: &str) -> Result<(String, Value), &'static str> {
+    text.split_once('=')
+        .map(|(name, value)| (name.to_owned(), value.into()))
+        .ok_or("write it as in role=admin")
 }
 
 /// End a token at once
@@ -88,6 +117,13 @@ async fn run(verb: Web, global: &Global) -> Result<Verdict, Failure> {
             if let Ok(Some(remark)) = unknown_names(&client, &request).await {
                 say(format_args!("synod: {remark}"));
             }
+            if !made.shared
+                && request.space.as_ref().is_some_and(|it| it != synod_store::folder::LOCAL)
+            {
+                say(format_args!(
+                    "synod: it holds at this node only: for all members, make it on one, once none of them runs 0.2.0"
+                ));
+            }
             if out.is_json() {
                 out.json(&made)?;
             } else {
@@ -97,6 +133,15 @@ async fn run(verb: Web, global: &Global) -> Result<Verdict, Failure> {
                     made.id
                 ));
             }
+        }
+        Web::Jwt(MakeJwt { user, claim, valid }) => {
+            let made: Value = client
+                .post(
+                    "/v1/web/jwt",
+                    &JwtRequest { user, valid_ms: valid, claims: claim.into_iter().collect() },
+                )
+                .await?;
+            out.either(&made, made["token"].as_str().unwrap_or_default())?;
         }
         Web::List => {
             let all: Vec<TokenInfo> = client.get("/v1/web/tokens").await?;
@@ -117,6 +162,7 @@ async fn run(verb: Web, global: &Global) -> Result<Verdict, Failure> {
             let request = TokenRequest { role, space: None, agent: None, valid_ms };
             let made: TokenInfo = client.post("/v1/web/tokens", &request).await?;
             // What is behind the # stays in the browser.
+            let url = client.url().map_or(url, |it| it.trim_end_matches('/').to_owned());
             let link = format!("{url}/#{}", made.token.unwrap_or_default());
             out.either(&json!({ "link": link }), &link)?;
             browse(&link);

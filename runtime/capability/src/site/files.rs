@@ -30,8 +30,9 @@ pub struct Files<'a> {
 pub fn find_folder(flag: &str, name: &str) -> Result<PathBuf, ErrorBody> {
     let wrong =
         |why: &dyn std::fmt::Display| error(Code::BadRequest, format!("{flag} {name}: {why}"));
-    let folder = Path::new(name).canonicalize().map_err(|e| wrong(&e))?;
-    if !folder.is_dir() {
+    // A link is resolved for each request, since releases are switched by replacing one.
+    let folder = std::path::absolute(name).map_err(|e| wrong(&e))?;
+    if !folder.metadata().map_err(|e| wrong(&e))?.is_dir() {
         return Err(wrong(&"it is no folder"));
     }
     Ok(folder)
@@ -45,11 +46,11 @@ impl Files<'_> {
         if path.is_dir() {
             // Relative links of its page would lead elsewhere.
             if !request.uri.path().ends_with('/') {
-                // A second slash at its beginning would name another host.
-                let folder = request.uri.path().trim_start_matches('/');
+                // Relative, since a proxy may have a path of its own before it.
+                let folder = request.uri.path().rsplit('/').next().unwrap_or_default();
                 let to = match request.uri.query() {
-                    Some(query) => format!("/{folder}/?{query}"),
-                    None => format!("/{folder}/"),
+                    Some(query) => format!("./{folder}/?{query}"),
+                    None => format!("./{folder}/"),
                 };
                 return Ok(Redirect::permanent(&to).into_response());
             }
@@ -62,7 +63,9 @@ impl Files<'_> {
         let file = File::open(&path).await.map_err(|e| unreadable(name, &e))?;
         let about = file.metadata().await.map_err(|e| unreadable(name, &e))?;
         let size = about.len();
-        let tag = format!("\"{size:x}-{:x}.{:x}\"", about.mtime(), about.mtime_nsec());
+        // The files of two releases may have the same size and time.
+        let tag =
+            format!("\"{:x}-{size:x}-{:x}.{:x}\"", about.ino(), about.mtime(), about.mtime_nsec());
         // Browsers ask each time whether the file has changed, and keep what they have made of it, such as compiled code.
         let caching = [(ETAG, tag.clone()), (CACHE_CONTROL, "no-cache".to_owned())];
         if request
@@ -91,6 +94,7 @@ impl Files<'_> {
             return None;
         }
         for folder in self.folders {
+            let Ok(folder) = tokio::fs::canonicalize(folder).await else { continue };
             let path = tokio::fs::canonicalize(folder.join(relative)).await;
             if let Some(path) = path.ok().filter(|path| path.starts_with(folder)) {
                 return Some(path);

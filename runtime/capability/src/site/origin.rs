@@ -39,6 +39,11 @@ impl Door {
         Ok(Self { scheme, names, origins, flag })
     }
 
+    /// The other pages that may ask.
+    pub fn origins(&self) -> &[String] {
+        &self.origins
+    }
+
     /// Checks where a request comes from. Returns the page, if it is one of the others that may ask.
     pub fn admit(&self, headers: &HeaderMap) -> Result<Option<String>, ErrorBody> {
         let text = |name| headers.get(name).and_then(|value| value.to_str().ok());

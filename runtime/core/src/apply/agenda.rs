@@ -57,10 +57,7 @@ impl State {
 
     fn unplan(&mut self, number: Option<i64>) {
         let (Some(number), predicate) = (number, predicate()) else { return };
-        let Some(fact) = self.kb.retract(&predicate, number) else { return };
+        let Some(fact) = self.drop_record(&predicate, number) else { return };
         self.agenda.remove(number, &fact.bytes);
-        if let Some(job) = &mut self.snapshot {
-            job.keep(&predicate, number, &fact);
-        }
     }
 }

@@ -47,6 +47,8 @@ pub struct Member {
     pub part: MemberRole,
     /// The index at which it was admitted.
     pub since: u64,
+    /// Whether it never votes, and may not change the membership.
+    pub is_restricted: bool,
 }
 
 /// An open ticket.
@@ -58,6 +60,8 @@ pub struct Ticket {
     pub uses: u32,
     /// The index at which it was issued.
     pub since: u64,
+    /// Whether the members that it admits are restricted.
+    pub is_restricted: bool,
 }
 
 /// A removed member.
@@ -125,7 +129,7 @@ impl Membership {
 
     /// All known tickets. The closed ones have no uses left.
     pub(super) fn all_tickets(&self) -> BTreeMap<[u8; 32], Ticket> {
-        let ticket = |until| Ticket { until, uses: 0, since: 0 };
+        let ticket = |until| Ticket { until, uses: 0, since: 0, is_restricted: false };
         let spent = self.spent.iter().map(|(&hash, &until)| (hash, ticket(until)));
         self.tickets.iter().map(|(&hash, &ticket)| (hash, ticket)).chain(spent).collect()
     }
@@ -234,6 +238,11 @@ impl Membership {
         self.changed
     }
 
+    /// Whether a member never votes, and may not change the membership.
+    pub fn is_restricted(&self, id: u64) -> bool {
+        self.members.get(&id).is_some_and(|it| it.is_restricted)
+    }
+
     /// The last assigned id.
     pub fn last_id(&self) -> u64 {
         self.last
@@ -324,7 +333,9 @@ impl Membership {
 
     /// Reads a member from a snapshot. Returns false if it already exists.
     pub(super) fn restore_member(&mut self, r: &mut Reader<'_>) -> Result<bool, Error> {
-        r.array_of(6)?;
+        let items @ (6 | 7) = r.array()? else {
+            return Err(r.invalid("a member of another length"));
+        };
         let id = r.uint()?;
         let (peer, node) = (codec::read_peer(r)?, codec::read_name(r)?);
         let nonce = r.fixed()?;
@@ -342,11 +353,11 @@ impl Membership {
         if id == 0 || id > self.last || len >= bound {
             return Err(r.invalid("an id that was not handed out, or one member too many"));
         }
-        let since = r.uint()?;
+        let (since, is_restricted) = (r.uint()?, codec::read_flag(r, items == 7)?);
         let is_known = self.members.contains_key(&id) || self.removed.contains_key(&id);
         match part {
             Some(part) => {
-                self.members.insert(id, Member { peer, node, nonce, part, since });
+                self.members.insert(id, Member { peer, node, nonce, part, since, is_restricted });
             }
             None => {
                 self.removed.insert(id, Removed { peer, node, nonce, at: since });
@@ -357,9 +368,16 @@ impl Membership {
 
     /// Reads a ticket from a snapshot. Returns false if it already exists.
     pub(super) fn restore_ticket(&mut self, r: &mut Reader<'_>) -> Result<bool, Error> {
-        r.array_of(4)?;
+        let items @ (4 | 5) = r.array()? else {
+            return Err(r.invalid("a ticket of another length"));
+        };
         let hash = r.fixed()?;
-        let ticket = Ticket { until: r.uint()?, uses: r.uint32()?, since: r.uint()? };
+        let ticket = Ticket {
+            until: r.uint()?,
+            uses: r.uint32()?,
+            since: r.uint()?,
+            is_restricted: codec::read_flag(r, items == 5)?,
+        };
         let is_known = self.tickets.contains_key(&hash) || self.spent.contains_key(&hash);
         let (len, bound) = match ticket.uses {
             0 => (self.spent.len(), MAX_SPENT),
@@ -377,13 +395,17 @@ impl Membership {
 }
 
 pub(super) fn write_member(w: &mut Writer, id: u64, member: &Member) {
-    w.array(6).uint(id).bytes(&member.peer).text(&member.node).bytes(&member.nonce);
+    w.array(6 + usize::from(member.is_restricted))
+        .uint(id)
+        .bytes(&member.peer)
+        .text(&member.node)
+        .bytes(&member.nonce);
     w.uint(match member.part {
         MemberRole::Admitted => 0,
         MemberRole::Learner => 1,
         MemberRole::Voter => 2,
     });
-    w.uint(member.since);
+    codec::write_flag(w.uint(member.since), member.is_restricted);
 }
 
 pub(super) fn write_removed(w: &mut Writer, id: u64, removed: &Removed) {
@@ -392,7 +414,12 @@ pub(super) fn write_removed(w: &mut Writer, id: u64, removed: &Removed) {
 }
 
 pub(super) fn write_ticket(w: &mut Writer, hash: &[u8; 32], ticket: Ticket) {
-    w.array(4).bytes(hash).uint(ticket.until).uint(u64::from(ticket.uses)).uint(ticket.since);
+    w.array(4 + usize::from(ticket.is_restricted))
+        .bytes(hash)
+        .uint(ticket.until)
+        .uint(u64::from(ticket.uses))
+        .uint(ticket.since);
+    codec::write_flag(w, ticket.is_restricted);
 }
 
 impl State {
@@ -409,6 +436,10 @@ impl State {
             return self.refused(why);
         }
         let membership = &mut self.membership;
+        let is_restricted = match &admit.ticket {
+            Some(hash) => membership.tickets.get(hash).is_some_and(|it| it.is_restricted),
+            None => membership.of_peer(&admit.peer).is_some_and(|(_, it)| it.is_restricted),
+        };
         if let Some(hash) = admit.ticket
             && let Some(ticket) = membership.tickets.get_mut(&hash)
         {
@@ -422,7 +453,7 @@ impl State {
         membership.changed = self.index;
         let part = if is_founder { MemberRole::Voter } else { MemberRole::Admitted };
         let Admit { peer, node, nonce, ticket: _, after: _ } = admit;
-        let member = Member { peer, node, nonce, part, since: self.index };
+        let member = Member { peer, node, nonce, part, since: self.index, is_restricted };
         membership.members.insert(membership.last, member);
         Outcome::Committed(self.index)
     }
@@ -444,7 +475,10 @@ impl State {
         if !is_open && membership.spent.get(&issue.hash) != Some(&issue.until) {
             membership.spent.remove(&issue.hash);
             let (until, uses, since) = (issue.until, issue.uses, self.index);
-            tickets.insert(issue.hash, Ticket { until, uses, since });
+            tickets.insert(
+                issue.hash,
+                Ticket { until, uses, since, is_restricted: issue.is_restricted },
+            );
             if issue.uses == 0 {
                 membership.spend(issue.hash);
             }
@@ -499,7 +533,8 @@ impl State {
             && let Some(removed) = self.membership.removed.remove(&recover.voter)
         {
             let Removed { peer, node, nonce, at: _ } = removed;
-            let member = Member { peer, node, nonce, part: MemberRole::Voter, since };
+            let member =
+                Member { peer, node, nonce, part: MemberRole::Voter, since, is_restricted: false };
             self.membership.members.insert(recover.voter, member);
         }
         for member in self.membership.members.values_mut() {

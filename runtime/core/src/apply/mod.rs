@@ -27,6 +27,7 @@ mod outcome;
 mod packing;
 mod partitions;
 mod read;
+mod records;
 mod reservations;
 mod restore;
 mod sessions;
@@ -428,6 +429,7 @@ impl State {
             Op::Note { note } => {
                 let note = Bytes::copy_from_slice(note);
                 self.follow_note(Position { index, n }, &note);
+                self.follow_record(Position { index, n }, &note);
                 Some(Effect::Noted { note })
             }
             Op::Assert { end, fact } => {

@@ -28,7 +28,9 @@ impl State {
         if !self.has_room_for(ops.len(), written) {
             return Some(Refusal::Full(bound::PREDICATES));
         }
-        if let Some(refusal) = ops.iter().find_map(|op| self.check_agenda(op)) {
+        if let Some(refusal) =
+            ops.iter().find_map(|op| self.check_agenda(op).or_else(|| self.check_records(op)))
+        {
             return Some(refusal);
         }
         if let Some(refusal) =

@@ -14,7 +14,7 @@ use synod_term::cbor::{Error, ErrorKind, Reader, Writer};
 /// The maximum length of an encoded command, in bytes. With the head of a batch it fits into one log entry.
 pub const MAX_COMMAND_BYTES: usize = crate::order::MAX_ENTRY_BYTES - 4096;
 
-const OPEN_SESSION: u64 = 0;
+pub(super) const OPEN_SESSION: u64 = 0;
 pub(super) const TRANSACT: u64 = 1;
 const CLAIM: u64 = 2;
 const LETTER: u64 = 3;
@@ -75,8 +75,12 @@ impl Command {
                 }
             }
             Self::IssueTicket(ticket) => {
-                w.array(4).uint(ISSUE_TICKET).bytes(&ticket.hash).uint(ticket.until);
+                w.array(4 + usize::from(ticket.is_restricted))
+                    .uint(ISSUE_TICKET)
+                    .bytes(&ticket.hash)
+                    .uint(ticket.until);
                 w.uint(u64::from(ticket.uses));
+                write_flag(&mut w, ticket.is_restricted);
             }
             Self::RevokeTickets { hashes, after } => {
                 w.array(3).uint(REVOKE_TICKETS).uint(*after).array(hashes.len());
@@ -85,12 +89,15 @@ impl Command {
                 }
             }
             Self::Configure(configure) => {
-                w.array(4).uint(CONFIGURE);
+                w.array(4 + usize::from(configure.by.is_some())).uint(CONFIGURE);
                 for ids in [&configure.voters, &configure.learners, &configure.removed] {
                     w.array(ids.len());
                     for &id in ids {
                         w.uint(id);
                     }
+                }
+                if let Some(by) = &configure.by {
+                    w.text(by);
                 }
             }
             Self::Recover(recover) => {
@@ -194,9 +201,14 @@ impl Command {
                 Self::Admit(Admit { peer, node, nonce, ticket, after })
             }
             ISSUE_TICKET => {
-                expect(4)?;
+                expect(len.clamp(4, 5))?;
                 let (hash, until, uses) = (r.fixed()?, r.uint()?, r.uint32()?);
-                Self::IssueTicket(IssueTicket { hash, until, uses })
+                Self::IssueTicket(IssueTicket {
+                    hash,
+                    until,
+                    uses,
+                    is_restricted: read_flag(&mut r, len == 5)?,
+                })
             }
             REVOKE_TICKETS => {
                 expect(3)?;
@@ -206,10 +218,15 @@ impl Command {
                 Self::RevokeTickets { hashes, after }
             }
             CONFIGURE => {
-                expect(4)?;
+                expect(len.clamp(4, 5))?;
                 let voters = read_ids(&mut r)?;
                 let (learners, removed) = (read_ids(&mut r)?, read_ids(&mut r)?);
-                Self::Configure(Configure { voters, learners, removed })
+                Self::Configure(Configure {
+                    voters,
+                    learners,
+                    removed,
+                    by: (len == 5).then(|| read_name(&mut r)).transpose()?,
+                })
             }
             RECOVER => {
                 expect(6)?;
@@ -434,5 +451,20 @@ impl Layout {
             rule: read_bytes(r, MAX_RULE_BYTES, "bytes of a rule")?,
             files: r.fixed()?,
         })
+    }
+}
+
+/// Writes a last item that is left out unless it is true.
+pub(crate) fn write_flag(w: &mut Writer, is_set: bool) {
+    if is_set {
+        w.bool(true);
+    }
+}
+
+pub(crate) fn read_flag(r: &mut Reader<'_>, is_there: bool) -> Result<bool, Error> {
+    if is_there && !r.bool()? {
+        Err(r.invalid("a flag that is to be left out"))
+    } else {
+        Ok(is_there)
     }
 }

@@ -25,6 +25,8 @@ impl Command {
             {
                 Level::SECOND
             }
+            Self::IssueTicket(it) if it.is_restricted => Level::SECOND,
+            Self::Configure(it) if it.by.is_some() => Level::SECOND,
             Self::Letter(it) if it.time.is_some() => Level::SECOND,
             Self::Claim(it) if it.layout.count > 0 => Level::SECOND,
             Self::OpenSession { .. }

@@ -34,6 +34,8 @@ pub struct IssueTicket {
     pub until: u64,
     /// The number of nodes that may be admitted.
     pub uses: u32,
+    /// Whether they never vote, and may not change the membership.
+    pub is_restricted: bool,
 }
 
 /// The voters, the learners, and the members that were removed.
@@ -45,6 +47,8 @@ pub struct Configure {
     pub learners: BTreeSet<u64>,
     /// The members that are removed.
     pub removed: BTreeSet<u64>,
+    /// The node that has asked for it, as the leader knows it by its connection.
+    pub by: Option<String>,
 }
 
 /// Recovery of the space by hand.
@@ -64,3 +68,6 @@ pub struct Recover {
 
 /// The maximum number of members, including those that are admitted but not yet learners.
 pub const MAX_ADMITTED: usize = MAX_VOTERS + MAX_LEARNERS;
+
+/// Why a request of a restricted member is refused.
+pub const RESTRICTED: &str = "this node has joined with a restricted ticket, and may not change the membership: do it on a voter";

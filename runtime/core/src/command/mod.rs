@@ -32,7 +32,7 @@ pub use draft::{Draft, MAX_TRANSACTION_BYTES};
 pub use history::{Exchange, Rewind};
 pub use layout::{Layout, MAX_PARTITIONS, MAX_RULE_BYTES, partition_name, split_name, whole_name};
 pub use membership::{
-    Admit, Configure, IssueTicket, MAX_ADMITTED, MAX_PEER_BYTES, MAX_REVOKED, Recover,
+    Admit, Configure, IssueTicket, MAX_ADMITTED, MAX_PEER_BYTES, MAX_REVOKED, RESTRICTED, Recover,
 };
 pub use on_commit::{KeptAnswer, MAX_ANSWER_BYTES, OnCommit};
 pub use range_read::RangeRead;
@@ -147,6 +147,11 @@ impl Command {
     pub fn may_change_members(command: &[u8]) -> bool {
         use codec::{ADMIT, RAISE, RECOVER};
         matches!(command, [0x82..=0x86, kind, ..] if matches!(u64::from(*kind), ADMIT..=RECOVER | RAISE))
+    }
+
+    /// Whether these bytes are a [`Command::OpenSession`].
+    pub fn opens_session(command: &[u8]) -> bool {
+        matches!(command, [0x83, kind, ..] if u64::from(*kind) == codec::OPEN_SESSION)
     }
 
     /// Whether these bytes are [`Command::CorrectTime`].

@@ -121,11 +121,13 @@ fn membership() -> impl Strategy<Value = Command> {
         hash,
         until,
         uses,
+        is_restricted: false,
     });
     let configure = (ids(), ids(), ids()).prop_map(|(voters, learners, removed)| Configure {
         voters,
         learners,
         removed,
+        by: None,
     });
     let recover = (any::<(u64, u64)>(), ".{0,9}").prop_map(|((generation, voter), words)| {
         let dropped = [(voter / 2, words.clone()), (voter / 2 + 1, String::new())].into();

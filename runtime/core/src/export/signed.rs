@@ -193,7 +193,7 @@ mod tests {
                 let (node, ticket) = (format!("n{member}"), (member > 1).then_some([1; 32]));
                 let admit = Admit { peer: peer(member), node, nonce: [0; 16], ticket, after: 0 };
                 log.push(&Command::Admit(admit));
-                let issue = IssueTicket { hash: [1; 32], until: 9, uses: 9 };
+                let issue = IssueTicket { hash: [1; 32], until: 9, uses: 9, is_restricted: false };
                 log.push(&Command::IssueTicket(issue));
             }
             let (voters, learners) = ([1, 2, 3].into(), [4].into());

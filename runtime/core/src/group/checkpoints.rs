@@ -205,7 +205,7 @@ mod tests {
     /// The state of a space with this many voters, whose ids begin with 1.
     fn state(voters: u64) -> State {
         let mut state = State::new([7; 32]);
-        let issue = IssueTicket { hash: [1; 32], until: 9, uses: 9 };
+        let issue = IssueTicket { hash: [1; 32], until: 9, uses: 9, is_restricted: false };
         for id in 1..=voters {
             let (peer, node) = (Bytes::from(format!("peer {id}")), format!("n{id}"));
             let ticket = (id > 1).then_some([1; 32]);

@@ -3,6 +3,7 @@
 //! A replica without the space asks all listed ones. It founds the space only if all of them answer, none has it, and each
 //! names it as the first by name. A majority would not do: replicas that have lost their disks do not know what they were.
 
+use crate::apply::{MemberRole, Membership};
 use std::collections::BTreeMap;
 
 /// What a replica says of itself.
@@ -59,6 +60,12 @@ pub fn next<Peer: Copy + Ord>(
     // One that is not in the list may take itself for the first, but no other does.
     let is_agreed = others.values().all(|(_, standing)| *standing == Standing::Lacks(first));
     if first == Some(me) && is_agreed { Step::Found } else { Step::Wait(first) }
+}
+
+/// Whether most of the wanted voters have yet to come. The others go on while one is replaced, and after a recovery.
+pub fn is_forming(membership: &Membership, wanted: usize) -> bool {
+    let voters = membership.members().values().filter(|it| it.part == MemberRole::Voter);
+    voters.count() <= wanted / 2 && membership.last_removal() == 0
 }
 
 #[cfg(test)]

@@ -48,6 +48,11 @@ pub(super) enum PlanError {
     OnlyVoter(u64),
     #[error("{0} does not vote")]
     NoVote(u64),
+    /// It may not vote.
+    #[error(
+        "member {0} has joined with a restricted ticket: to vote, it has to leave and join with another"
+    )]
+    Restricted(u64),
     #[error("{0} leads: transfer the leadership first")]
     Leads(u64),
     #[error("another change of the members is under way: try again in a moment")]
@@ -135,7 +140,9 @@ impl MembershipPlanner {
             // A member that has received nothing may never have started.
             progress.is_some_and(|p| p.active && p.matched > 0 && p.matched + MAX_LAG >= last)
         };
-        let keep: BTreeSet<u64> = members.learners.iter().copied().filter(keeps_up).collect();
+        let may_vote = |id: &u64| !status.membership.is_restricted(*id);
+        let keep: BTreeSet<u64> =
+            members.learners.iter().copied().filter(may_vote).filter(keeps_up).collect();
         self.steady.retain(|id, _| keep.contains(id));
         for id in keep {
             self.steady.entry(id).or_insert(now);
@@ -149,6 +156,9 @@ pub(super) fn promote(id: u64, status: GroupStatus<'_>) -> Result<Plan, PlanErro
     let GroupStatus { members, progress, last, .. } = status;
     if members.voters.contains(&id) {
         return Err(PlanError::Votes(id));
+    }
+    if status.membership.is_restricted(id) {
+        return Err(PlanError::Restricted(id));
     }
     if members.voters.len() >= MAX_VOTERS {
         return Err(PlanError::TooMany);
@@ -201,6 +211,7 @@ fn change(members: &Members, removed: &[u64], learners: &[u64], voters: &[u64]) 
         voters: members.voters.clone(),
         learners: members.learners.clone(),
         removed: removed.iter().copied().collect(),
+        by: None,
     };
     for &id in removed {
         if members.contains(id) {
@@ -237,7 +248,12 @@ mod tests {
             let ticket = (n > 0).then_some([5; 32]);
             let (peer, node) = (Bytes::copy_from_slice(node.as_bytes()), (*node).to_owned());
             apply(Command::Admit(Admit { peer, node, nonce: [*nonce; 16], ticket, after: 0 }));
-            apply(Command::IssueTicket(IssueTicket { hash: [5; 32], until: 9, uses: 99 }));
+            apply(Command::IssueTicket(IssueTicket {
+                hash: [5; 32],
+                until: 9,
+                uses: 99,
+                is_restricted: false,
+            }));
         }
         state
     }

@@ -124,7 +124,7 @@ mod tests {
             let ticket = (n > 1).then_some([5; 32]);
             let admit = Admit { peer, node, nonce: [n; 16], ticket, after: 0 };
             state.apply(0, &Command::Admit(admit).encode());
-            let issue = IssueTicket { hash: [5; 32], until: 9, uses: 99 };
+            let issue = IssueTicket { hash: [5; 32], until: 9, uses: 99, is_restricted: false };
             state.apply(0, &Command::IssueTicket(issue).encode());
         }
         state

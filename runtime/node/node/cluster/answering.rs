@@ -7,7 +7,7 @@ use crate::node::members::{Roster, tickets};
 use crate::node::spaces::Spaces;
 use std::io;
 use std::sync::Arc;
-use synod_api::{Code, ErrorBody, error};
+use synod_api::{Code, ErrorBody, TicketRequest, error};
 use synod_bridge::{PeerId, Stream};
 use synod_capability::lock;
 use synod_core::group::forming::Standing;
@@ -83,5 +83,10 @@ async fn admit(
             "{name}: {node} is back without its data, and takes the place of member {id}"
         );
     }
-    Ok(tickets::issue(&roster, Some(1), Some(TICKET_SECONDS)).await?.ticket)
+    Ok(tickets::issue(
+        &roster,
+        TicketRequest { uses: Some(1), seconds: Some(TICKET_SECONDS), restricted: false },
+    )
+    .await?
+    .ticket)
 }

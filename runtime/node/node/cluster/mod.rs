@@ -54,6 +54,7 @@ impl Cluster {
                 "{voters} replicas are to vote, and --cluster-peer names {peers}: list all, this one too"
             ));
         }
+        spaces.cluster.get_or_init(|| (config.space.clone(), config.voters));
         Ok(Arc::new(Self {
             key: Key::new(&config.read_key()?, &config.space),
             config,
@@ -81,9 +82,7 @@ impl Cluster {
         let voters = membership.members().values().filter(|it| it.part == MemberRole::Voter);
         let (count, votes) =
             (voters.clone().count(), voters.clone().any(|it| it.node == spaces.folder.name));
-        // The others go on while one is replaced, and after a recovery.
-        let is_formed =
-            count >= *wanted || votes && (count > wanted / 2 || membership.last_removal() > 0);
+        let is_formed = count >= *wanted || votes && !forming::is_forming(&membership, *wanted);
         (!is_formed).then(|| format!("the space {name} has {count} of its {wanted} voters"))
     }
 

@@ -60,6 +60,7 @@ impl Roster<'_> {
                 id,
                 node: member.node.clone(),
                 peer: peer_text(&member.peer),
+                restricted: member.is_restricted,
                 part: match member.part {
                     MemberRole::Admitted => "admitted",
                     MemberRole::Learner => "learner",

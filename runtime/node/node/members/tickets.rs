@@ -4,7 +4,7 @@ use super::Roster;
 use crate::node::outcome::committed;
 use std::time::Duration;
 use synod_api::clock::unix_micros;
-use synod_api::{ErrorBody, TicketInfo, rfc3339};
+use synod_api::{ErrorBody, TicketInfo, TicketRequest, rfc3339};
 use synod_core::command::{Command, IssueTicket};
 use synod_core::time::Time;
 use synod_net::ticket::{MAX_ADDRESSES, Ticket};
@@ -19,8 +19,7 @@ const TICKET_USES: u32 = 100;
 /// Issues a ticket for a space.
 pub(crate) async fn issue(
     Roster { space, net, .. }: &Roster<'_>,
-    uses: Option<u32>,
-    seconds: Option<u64>,
+    TicketRequest { uses, seconds, restricted }: TicketRequest,
 ) -> Result<TicketInfo, ErrorBody> {
     let secret = random()?;
     let time = seconds.map_or(TICKET_TIME, Duration::from_secs);
@@ -39,7 +38,12 @@ pub(crate) async fn issue(
         addresses,
         network: net.network.clone(),
     };
-    let issue = Command::IssueTicket(IssueTicket { hash: ticket.hash(), until, uses });
+    let issue = Command::IssueTicket(IssueTicket {
+        hash: ticket.hash(),
+        until,
+        uses,
+        is_restricted: restricted,
+    });
     committed(space.commit(&issue).await)?;
     let (ticket, until) = (ticket.to_text(), rfc3339::format(until));
     Ok(TicketInfo { ticket, space: space.name().to_owned(), uses, until })

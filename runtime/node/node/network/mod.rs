@@ -3,9 +3,11 @@
 //! Two nodes with copies of one data folder could both vote, so the one that the others saw later leaves the network until
 //! the user says which of the two it is.
 
+pub(crate) mod member_api;
 pub(super) mod namesakes;
 
 use super::spaces::Spaces;
+use member_api::MemberApi;
 use std::sync::{Arc, OnceLock, Weak};
 use std::time::Duration;
 use synod_agents::Agents;
@@ -38,6 +40,7 @@ pub(crate) async fn without_joining<T>(work: impl Future<Output = T>) -> T {
 /// The network, which a node joins when it is first needed.
 pub(crate) struct Network {
     pub(super) config: NetConfig,
+    pub(crate) member_api: Arc<MemberApi>,
     net: OnceCell<Arc<Net>>,
     /// Why this node stays out, if another one has its identity.
     duplicate: OnceLock<String>,
@@ -59,9 +62,19 @@ impl Network {
         services.push(Arc::new(namesakes::Answering(Arc::downgrade(spaces))));
         services.extend(parts.iter().map(|part| Arc::clone(part) as Arc<dyn Service>));
         services.extend(cluster);
+        let member_api = Arc::<MemberApi>::default();
+        services.push(member_api.clone());
         let duplicate = duplicate.map(OnceLock::from).unwrap_or_default();
         let (spaces, agents) = (Arc::clone(spaces), agents.clone());
-        Arc::new(Self { config, net: OnceCell::new(), duplicate, services, spaces, agents })
+        Arc::new(Self {
+            config,
+            member_api,
+            net: OnceCell::new(),
+            duplicate,
+            services,
+            spaces,
+            agents,
+        })
     }
 
     /// Returns the network. The first call joins it, unless it is for a visitor's request.

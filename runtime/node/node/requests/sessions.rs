@@ -226,7 +226,7 @@ async fn is_open(space: &Space, session: u64, proof: Proof) -> Result<bool, Erro
 
 /// Waits for all that is committed, before a client is told no: this node may be behind, and the client would write
 /// again in another session. `question` ends the message of the error.
-async fn catch_up(space: &Space, question: &str) -> Result<(), ErrorBody> {
+pub(crate) async fn catch_up(space: &Space, question: &str) -> Result<(), ErrorBody> {
     space.check_reads(Reading::Newest).map_err(|why| why.body())?;
     let no_quorum = || error(Code::NoQuorum, format!("no leader has answered in time {question}"));
     space.read_index().await.map(drop).ok_or_else(no_quorum)

@@ -35,6 +35,8 @@ pub struct Spaces {
     pub(super) default: DefaultSpace,
     /// The space of the node's cluster.
     expected: OnceLock<String>,
+    /// The same with its number of voters, from before any space is opened.
+    pub(super) cluster: OnceLock<(String, usize)>,
     /// Held while `member.json` or `observer.json` of a space is written.
     pub(super) member_files: Mutex<()>,
     /// Held while a space is created, joined, imported or removed.
@@ -55,6 +57,7 @@ impl Spaces {
             closed: ClosedSpaces::default(),
             default: DefaultSpace::of(&folder),
             expected: OnceLock::new(),
+            cluster: OnceLock::new(),
             member_files: Mutex::default(),
             changes: Default::default(),
             folder,
@@ -168,6 +171,9 @@ impl Spaces {
     pub(crate) fn insert(&self, space: Space) {
         if space.name() != LOCAL {
             self.mark_opened(space.name());
+        }
+        if let Some((_, voters)) = self.cluster.get().filter(|it| it.0 == space.name()) {
+            space.expect_voters(*voters);
         }
         tokio::spawn(synod_agents::fire_schedules(space.clone()));
         let mut spaces = self.open.write().unwrap_or_else(PoisonError::into_inner);

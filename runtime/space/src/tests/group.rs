@@ -143,7 +143,7 @@ impl Cluster {
         let admit = Admit { peer, node, nonce: [0; 16], ticket: None, after: 0 };
         committed(first.commit(&Command::Admit(admit)).await);
         first.wait_for_level().await;
-        let issue = IssueTicket { hash: TICKET, until: u64::MAX, uses: 99 };
+        let issue = IssueTicket { hash: TICKET, until: u64::MAX, uses: 99, is_restricted: false };
         committed(first.commit(&Command::IssueTicket(issue)).await);
         first
     }

@@ -186,7 +186,8 @@ pub(super) fn describe_command(
         Command::IssueTicket(ticket) => {
             "ticket".clone_into(&mut entry.kind);
             let until = rfc3339::format(ticket.until);
-            entry.what = Some(format!("admits {} until {until}", ticket.uses));
+            let how = if ticket.is_restricted { ", restricted" } else { "" };
+            entry.what = Some(format!("admits {} until {until}{how}", ticket.uses));
         }
         Command::RevokeTickets { hashes, after: _ } => {
             "revoke_tickets".clone_into(&mut entry.kind);
@@ -195,6 +196,7 @@ pub(super) fn describe_command(
         }
         Command::Configure(configure) => {
             "members".clone_into(&mut entry.kind);
+            entry.by = configure.by.clone().unwrap_or_default();
             let sets = [
                 ("voters", &configure.voters),
                 ("learners", &configure.learners),

@@ -98,7 +98,7 @@ impl Members {
 
     /// Applies the command at index `since`.
     pub fn issue(&mut self, issue: &IssueTicket, since: u64, time: u64) {
-        let &IssueTicket { hash, until, uses } = issue;
+        let &IssueTicket { hash, until, uses, .. } = issue;
         // A copy of the command does not renew a ticket that was used up or revoked.
         let last = self.issued.iter().rfind(|ticket| ticket.hash == hash);
         let may_be_copy =

@@ -263,14 +263,15 @@ fn membership() -> impl Strategy<Value = Other> {
             Command::Admit(Admit { peer, node, nonce, ticket, after })
         },
     );
-    let issue = (hash(), 1200..2500u64, 0..4u32)
-        .prop_map(|(hash, until, uses)| Command::IssueTicket(IssueTicket { hash, until, uses }));
+    let issue = (hash(), 1200..2500u64, 0..4u32).prop_map(|(hash, until, uses)| {
+        Command::IssueTicket(IssueTicket { hash, until, uses, is_restricted: false })
+    });
     let after = prop_oneof![Just(u64::MAX), 0..60u64];
     let revoke = (prop::collection::vec(hash(), 0..2), after)
         .prop_map(|(hashes, after)| Command::RevokeTickets { hashes, after });
     let removed = || prop::collection::btree_set(1..6u64, 0..2);
     let configure = (ids(), ids(), removed()).prop_map(|(voters, learners, removed)| {
-        Command::Configure(Configure { voters, learners, removed })
+        Command::Configure(Configure { voters, learners, removed, by: None })
     });
     prop_oneof![
         6 => admit.prop_map(Other::Command),

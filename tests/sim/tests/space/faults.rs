@@ -38,7 +38,7 @@ impl World {
         self.start_node(1);
         let admit =
             Admit { peer, node: "node 1".to_owned(), nonce: [0; 16], ticket: None, after: 0 };
-        let issue = IssueTicket { hash: TICKET, until: u64::MAX, uses: 1000 };
+        let issue = IssueTicket { hash: TICKET, until: u64::MAX, uses: 1000, is_restricted: false };
         for command in [Command::Admit(admit), Command::IssueTicket(issue)] {
             self.propose_as_admin(1, command.encode());
         }
@@ -350,7 +350,12 @@ impl World {
                 self.last_ticket += 1;
                 let mut hash = OTHER_TICKET;
                 hash[..8].copy_from_slice(&self.last_ticket.to_le_bytes());
-                Command::IssueTicket(IssueTicket { hash, until: u64::MAX, uses: 3 })
+                Command::IssueTicket(IssueTicket {
+                    hash,
+                    until: u64::MAX,
+                    uses: 3,
+                    is_restricted: false,
+                })
             }
         };
         self.membership_commands.push(command.encode());
@@ -362,7 +367,12 @@ impl World {
     fn issue_ticket(&mut self, m: u64) {
         self.last_ticket += 1;
         let until = u64::MAX - self.last_ticket;
-        let issue = Command::IssueTicket(IssueTicket { hash: TICKET, until, uses: 1000 });
+        let issue = Command::IssueTicket(IssueTicket {
+            hash: TICKET,
+            until,
+            uses: 1000,
+            is_restricted: false,
+        });
         self.propose_as_admin(m, issue.encode());
     }
 

@@ -45,10 +45,12 @@ pub(super) async fn run(web: &Web, folder: &Folder, report: &mut Report) -> Resu
     let account = |n| Term::structure("account", [Term::integer(n), Term::integer(BALANCE)]);
     let mut stream = Stream::open(&node.node.client).await?;
     stream.write_facts(accounts, IN_FLIGHT, account, |_| {}).await?;
-    let bank = Bank { client: node.client()?, kind: Kind::Agent };
+    let bank = Bank { client: node.client()?, kind: Kind::Rpc };
     measure.ours = measure.run("an agent", &bank, report).await?;
-    let bank = Bank { kind: Kind::Unnumbered, ..bank };
-    measure.run("an agent, no numbers", &bank, report).await?;
+    for (name, kind) in [("an agent, with keys", Kind::Keyed), ("an agent, by goals", Kind::Agent)]
+    {
+        measure.run(name, &Bank { kind, ..bank.clone() }, report).await?;
+    }
     node.node.stop().await?;
 
     let (count, balance) = (accounts.to_string(), BALANCE.to_string());

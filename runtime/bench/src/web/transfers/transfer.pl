@@ -4,7 +4,8 @@
 :- use_module(library(synod)).
 
 :- replicated(account/2).   % Number, Balance
-:- exported([transfer/3, total/1]).
+:- exported(transfer(+from:integer, +to:integer, +amount:integer), [writes]).
+:- exported(total/1).
 
 % Moves an amount from one account to another one. Fails if there is too little in the first.
 transfer(From, To, Amount) :-

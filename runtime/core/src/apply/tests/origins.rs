@@ -300,7 +300,9 @@ fn the_log_hands_out_ids_by_tickets_and_never_twice() {
         let (peer, node) = (Bytes::copy_from_slice(node.as_bytes()), node.to_owned());
         Command::Admit(Admit { peer, node, nonce: [nonce; 16], ticket, after: 0 })
     };
-    let issue = |until, uses| Command::IssueTicket(IssueTicket { hash: [9; 32], until, uses });
+    let issue = |until, uses| {
+        Command::IssueTicket(IssueTicket { hash: [9; 32], until, uses, is_restricted: false })
+    };
     let good = Some([9; 32]);
     space.expect(&admit("a", 0, None));
     space.refuses(&admit("b", 0, None), Refusal::NoTicket);
@@ -322,7 +324,8 @@ fn the_log_hands_out_ids_by_tickets_and_never_twice() {
     assert_eq!(space.state.membership().of_peer(b"b").unwrap().0, 3);
 
     let ids = |ids: &[u64]| ids.iter().copied().collect();
-    let configure = Configure { voters: ids(&[1, 3]), learners: ids(&[]), removed: ids(&[2]) };
+    let configure =
+        Configure { voters: ids(&[1, 3]), learners: ids(&[]), removed: ids(&[2]), by: None };
     space.expect(&Command::Configure(configure));
     let parts: Vec<_> =
         space.state.membership().members().iter().map(|(&i, m)| (i, m.part)).collect();
@@ -372,7 +375,9 @@ fn a_late_copy_opens_no_ticket_again() {
         let (peer, node) = (Bytes::copy_from_slice(node.as_bytes()), node.to_owned());
         Command::Admit(Admit { peer, node, nonce: [0; 16], ticket, after: 0 })
     };
-    let issue = |n, until| Command::IssueTicket(IssueTicket { hash: [n; 32], until, uses: 1 });
+    let issue = |n, until| {
+        Command::IssueTicket(IssueTicket { hash: [n; 32], until, uses: 1, is_restricted: false })
+    };
     space.expect(&admit("a", None));
     space.expect(&issue(1, 1_000));
     space.expect(&issue(2, 1_000));
@@ -394,14 +399,14 @@ fn a_checkpoint_is_what_most_voters_say_of_what_was() {
         let (peer, node) = (Bytes::copy_from_slice(node.as_bytes()), node.to_owned());
         Command::Admit(Admit { peer, node, nonce: [0; 16], ticket, after: 0 })
     };
-    let issue = IssueTicket { hash: [1; 32], until: 1_000, uses: 9 };
+    let issue = IssueTicket { hash: [1; 32], until: 1_000, uses: 9, is_restricted: false };
     space.expect(&admit("a", None));
     space.expect(&Command::IssueTicket(issue));
     for node in ["b", "c", "d"] {
         space.expect(&admit(node, Some([1; 32])));
     }
     let (voters, learners, removed) = ([1, 2, 3].into(), [4].into(), [].into());
-    space.expect(&Command::Configure(Configure { voters, learners, removed }));
+    space.expect(&Command::Configure(Configure { voters, learners, removed, by: None }));
     let checkpoint = |generation, index, by: &[(u64, &'static str)]| {
         let mark = Mark { index, chain: [2; 32], digest: [3; 32] };
         let signature = |&(member, peer): &(u64, &'static str)| Signature {
@@ -446,7 +451,12 @@ fn a_late_copy_admits_nobody_who_was_removed_since() {
     };
     space.expect(&admit("a", 0, 0, None));
     let (until, uses) = (1_000, u32::MAX);
-    space.expect(&Command::IssueTicket(IssueTicket { hash: [9; 32], until, uses }));
+    space.expect(&Command::IssueTicket(IssueTicket {
+        hash: [9; 32],
+        until,
+        uses,
+        is_restricted: false,
+    }));
     space.expect(&admit("b", 0, 2, good));
     assert_eq!(space.state.membership().removed_at(2), None);
     space.expect(&remove(2));
@@ -481,7 +491,7 @@ fn a_member_begins_anew_without_a_ticket_and_a_late_copy_of_that_does_nothing() 
         Command::Admit(Admit { peer, node, nonce: [nonce; 16], ticket, after })
     };
     space.expect(&admit("a", 0, 0, None));
-    let issue = IssueTicket { hash: [9; 32], until: 1_000, uses: 9 };
+    let issue = IssueTicket { hash: [9; 32], until: 1_000, uses: 9, is_restricted: false };
     space.expect(&Command::IssueTicket(issue));
     space.expect(&admit("b", 0, 2, Some([9; 32])));
     let since = space.state.index();
@@ -517,7 +527,14 @@ fn a_member_begins_anew_without_a_ticket_and_a_late_copy_of_that_does_nothing() 
 #[test]
 fn a_late_copy_takes_no_newer_ticket_back() {
     let mut space = Space::new();
-    let issue = |n| Command::IssueTicket(IssueTicket { hash: [n; 32], until: 1_000, uses: 1 });
+    let issue = |n| {
+        Command::IssueTicket(IssueTicket {
+            hash: [n; 32],
+            until: 1_000,
+            uses: 1,
+            is_restricted: false,
+        })
+    };
     let revoke = |hashes: &[u8], after| Command::RevokeTickets {
         hashes: hashes.iter().map(|n| [*n; 32]).collect(),
         after,

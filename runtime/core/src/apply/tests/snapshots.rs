@@ -199,7 +199,7 @@ fn the_digest_is_of_everything() {
             s.configure(&Configure { removed: [1].into(), ..Configure::default() });
         }),
         ("tickets", |s| {
-            let issue = IssueTicket { hash: [1; 32], until: 9, uses: 2 };
+            let issue = IssueTicket { hash: [1; 32], until: 9, uses: 2, is_restricted: false };
             s.issue_ticket(&issue);
         }),
     ];

@@ -16,6 +16,8 @@ const MAX_BATCH_BYTES: usize = 1 << 20;
 pub const MAX_FORWARDED_BYTES: usize = 32 << 20;
 /// The maximum number of processes per member whose numbers are remembered.
 const MAX_BOOTS: usize = 4;
+/// An empty CBOR array.
+const NO_COMMAND: &[u8] = &[0x80];
 
 /// Proposals of a member that wait for a batch.
 #[derive(Debug)]
@@ -147,11 +149,16 @@ impl<T, A> Coordinator<T, A> {
         cx: &mut Context<'_, T>,
         member: u64,
         boot: u64,
-        run: Run,
+        mut run: Run,
     ) {
         if !self.batching.seen.entry(member).or_default().is_new(boot, run.attempt) {
             // The first copy was accepted or rejected. Another answer could contradict that.
             return;
+        }
+        if cx.membership.is_restricted(member) {
+            // All replicas refuse what stands in its place, and its proposer learns that as any outcome.
+            let barred = run.commands.iter_mut().filter(|it| Command::may_change_members(it));
+            barred.for_each(|command| *command = Bytes::from_static(NO_COMMAND));
         }
         let pending = Pending { member, boot, run };
         if cx.raft.role() != Role::Leader {

@@ -3,7 +3,9 @@
 use super::super::membership_planner::{self as planner, GroupStatus, Plan};
 use super::super::{Frame, LeaderRequest};
 use super::{Action, Context, Coordinator};
+use crate::command::RESTRICTED;
 use crate::command::{Batch, Command};
+use crate::level::Level;
 use crate::order::{Input, Progress, Role};
 use crate::time::Time;
 use bytes::Bytes;
@@ -131,6 +133,15 @@ impl<T, A> Coordinator<T, A> {
                 }
             };
         }
+        let by = match &requester {
+            Requester::Local(_) => cx.membership.of_peer(&self.me.peer),
+            Requester::Member { peer, .. } => cx.membership.of_peer(peer),
+        };
+        if by.is_some_and(|(id, it)| it.is_restricted && request != LeaderRequest::Remove(id)) {
+            return self.answer(requester, Err(RESTRICTED.to_owned()));
+        }
+        let by =
+            by.filter(|_| cx.membership.level() >= Level::SECOND).map(|(_, it)| it.node.clone());
         let progress = cx.raft.progress();
         let status = status(cx, &progress);
         let plan = match request {
@@ -140,7 +151,10 @@ impl<T, A> Coordinator<T, A> {
             LeaderRequest::Transfer(to) => return self.transfer_leadership(cx, to, requester),
         };
         match plan {
-            Ok(plan) => self.propose_change(cx, &plan, Some(requester)),
+            Ok(mut plan) => {
+                plan.configure.by = by;
+                self.propose_change(cx, &plan, Some(requester));
+            }
             Err(why) => self.answer(requester, Err(why.to_string())),
         }
     }

@@ -55,7 +55,12 @@ impl Node {
             let (peer, node) = (peer(n.into()), format!("node {n}"));
             let ticket = (n > 1).then_some([5; 32]);
             apply(Command::Admit(Admit { peer, node, nonce: [n; 16], ticket, after: 0 }));
-            apply(Command::IssueTicket(IssueTicket { hash: [5; 32], until: 9, uses: 99 }));
+            apply(Command::IssueTicket(IssueTicket {
+                hash: [5; 32],
+                until: 9,
+                uses: 99,
+                is_restricted: false,
+            }));
         }
         let me = Identity {
             member: 1,

@@ -36,7 +36,7 @@ impl Space {
             let ticket = (id > 1).then_some([1; 32]);
             let admit =
                 Admit { peer: peer(id), node: format!("n{id}"), nonce: [0; 16], ticket, after: 0 };
-            let issue = IssueTicket { hash: [1; 32], until: 9, uses: 9 };
+            let issue = IssueTicket { hash: [1; 32], until: 9, uses: 9, is_restricted: false };
             space.commit(&[Command::Admit(admit), Command::IssueTicket(issue)]);
         }
         space.vote([1, 2, 3]);
@@ -47,7 +47,7 @@ impl Space {
         let voters: BTreeSet<u64> = voters.into_iter().collect();
         let learners = (1..=3).filter(|id| !voters.contains(id)).collect();
         let removed = BTreeSet::new();
-        self.commit(&[Command::Configure(Configure { voters, learners, removed })]);
+        self.commit(&[Command::Configure(Configure { voters, learners, removed, by: None })]);
     }
 
     fn commit(&mut self, commands: &[Command]) {

@@ -1,0 +1,115 @@
+//! Exports on the host's side: their declaration, typed calls, and who calls.
+
+use super::Host;
+use crate::engine::run::Phase;
+use crate::frame::{Answer, Caller, Export};
+use crate::terms::arguments::{arguments, items};
+use crate::terms::errors::{self, Ball};
+use std::sync::Arc;
+use synod_json::Signature;
+use synod_term::Term;
+use synod_term::text::Read;
+
+impl Host {
+    /// Declares an export. `head` is its signature, or `[]`.
+    pub(super) fn export(
+        &mut self,
+        name: String,
+        arity: u32,
+        to: &Term,
+        limits: &Term,
+        head: &Term,
+    ) -> Result<(), Ball> {
+        let (access, bare) = (&mut self.loading.access, Term::atom(&*name));
+        let is_typed = *head != Term::EMPTY;
+        // Without arguments there are no types to declare.
+        let head = if is_typed { head } else { &bare };
+        let signature = match is_typed {
+            true => Some(Signature::of(head)?),
+            false => Signature::of(head).ok().filter(|_| arity == 0 && name != "true"),
+        };
+        let wrong = |why: &str| {
+            Term::structure(
+                "error",
+                [
+                    Term::structure("domain_error", [Term::atom("typed_export"), bare.clone()]),
+                    Term::atom(why),
+                ],
+            )
+        };
+        match &signature {
+            Some(new) if access.signatures.iter().any(|it| it.name == name && **it != *new) => {
+                return Err(wrong(
+                    "a route has one signature: give the other predicate another name",
+                ));
+            }
+            None if items(to).contains(&Term::atom("users")) => {
+                return Err(wrong(
+                    "users call only typed exports, such as add(+title:string, -id:integer)",
+                ));
+            }
+            _ => {}
+        }
+        self.loading.exports.push(Export {
+            predicate: format!("{name}/{arity}"),
+            about: String::new(),
+            to: items(to).iter().map(Term::to_string).collect(),
+            writes: items(limits).contains(&Term::atom("writes")),
+            signature: signature.as_ref().and_then(|_| head.encode().ok()),
+        });
+        access.signatures.extend(signature.map(Arc::new));
+        access.add(name, arity, to, limits);
+        Ok(())
+    }
+
+    /// Returns the goal of a typed call and `v(…)` with its outputs. The node has checked the call, but perhaps for the
+    /// program before.
+    pub(super) fn typed_goal(&mut self, name: &str, body: &str) -> Result<(Term, Term), Ball> {
+        let signature = self.loading.access.signatures.iter().find(|it| it.name == name).cloned();
+        let signature =
+            signature.ok_or_else(|| errors::existence("typed_export", Term::atom(name)))?;
+        let goal =
+            signature.goal(body).map_err(|why| errors::domain("request", Term::atom(why)))?;
+        let variables = signature.outputs().map(|it| it.name.clone()).zip(0..).collect();
+        self.goals.signature = Some(signature);
+        Ok(self.name_variables(Read { term: self.native(goal), variables }, true))
+    }
+
+    /// Returns an answer as JSON, if it is that of a typed call.
+    pub(super) fn typed_answer(&self, answer: Answer) -> Result<Answer, Ball> {
+        let Some(signature) = &self.goals.signature else { return Ok(answer) };
+        let value_of = |name: &str| {
+            Term::decode_spelled(answer.bindings.iter().find(|it| it.name == name)?.term.as_ref()?)
+                .ok()
+        };
+        let text = signature.answer(value_of, self.has_spellings)?;
+        Ok(Answer { text, bindings: Vec::new(), residuals: Vec::new(), term: None })
+    }
+
+    /// Returns `found(Who)` or `found(Claims)`, or `none`.
+    pub(super) fn caller(&self, wants_claims: bool) -> Term {
+        let named = |kind: &str, name: &str| Some(Term::structure(kind, [Term::atom(name)]));
+        let tested = self.goals.tested_caller.as_ref().map_or(&[][..], arguments);
+        let found = match (tested, &self.goals.caller) {
+            ([who, claims], _) => Some(if wants_claims { claims } else { who }.clone()),
+            _ if !matches!(self.run.phase, Phase::Goal | Phase::Transaction)
+                || self.run.recorded.is_some() =>
+            {
+                None
+            }
+            (_, caller) if wants_claims => {
+                caller.as_ref().and_then(|it| synod_json::from_text(&it.claims).ok())
+            }
+            (_, None) => Some(Term::atom("local")),
+            (_, Some(Caller { agent, node, role, .. })) => match role.as_str() {
+                Caller::USER => named("user", node),
+                Caller::VISITOR => named("token", node),
+                // Nobody vouches for its names.
+                "stranger" => Some(Term::atom("stranger")),
+                _ if agent.is_empty() => named("node", node),
+                _ => named("agent", agent),
+            },
+        };
+        found.map_or(Term::atom("none"), |it| self.native(Term::structure("found", [it])))
+    }
+}

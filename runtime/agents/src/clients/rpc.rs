@@ -1,0 +1,242 @@
+//! Calls of typed exports.
+
+use super::goals::Goals;
+use crate::agent::exports::is_open_to;
+use crate::context::AgentHandle;
+use crate::goal::frames::typed_error;
+use crate::goal::{Goal, SideEvent, caller_of, scope_of};
+use crate::side::{kept, switch};
+use crate::subscriptions::goal::Asked;
+use crate::{live, stopping};
+use data_encoding::BASE64_NOPAD;
+use synod_api::{Code, Credential, ErrorBody, ExportInfo, LiveEvent, Reason, Visitor, error};
+use synod_core::receipt::Receipt;
+use synod_net::Rights;
+use synod_prolog::frame::{GoalKind, GoalText};
+use synod_space::{Reading, Space};
+use tokio::sync::mpsc;
+
+/// Bytes of all answers of a call, at most.
+const MAX_BYTES: usize = 16 << 20;
+/// The answers that an engine finds without being asked for more.
+const CHUNK: u32 = 1024;
+
+/// A call of a typed export.
+#[derive(Clone, Debug)]
+pub struct Rpc {
+    /// The agent.
+    pub agent: String,
+    /// The export.
+    pub name: String,
+    /// Its inputs, as a JSON object.
+    pub body: String,
+    /// Its idempotency key.
+    pub key: Option<Vec<u8>>,
+    /// Who calls, if it is not the node's own user.
+    pub visitor: Option<Visitor>,
+}
+
+/// What a call has come to.
+#[derive(Debug, Default)]
+pub struct Answered {
+    /// JSON objects.
+    pub answers: Vec<String>,
+    /// The index of the facts that were read, or of the commit.
+    pub index: u64,
+    /// Whether they are those of an earlier request with the same key.
+    pub is_replayed: bool,
+}
+
+impl Goals {
+    /// Solves a call on facts that include all acknowledged writes, so that a client may change members between two.
+    pub async fn rpc(&self, rpc: Rpc) -> Result<Answered, ErrorBody> {
+        let (agent, writes, term) = self.checked(&rpc).await?;
+        let receipt = rpc.key.as_ref().filter(|_| writes).map(|key| receipt(&rpc, key, &term));
+        if !writes {
+            catch_up(&agent.space).await?;
+        } else if let Some(earlier) = replayed(&agent.space, receipt.as_ref()).await {
+            return earlier;
+        }
+        let goal = Goal {
+            kind: if writes { GoalKind::Transact } else { GoalKind::Terms },
+            text: GoalText::Typed { name: rpc.name, body: rpc.body },
+            receipt: receipt.clone(),
+            is_read_only: !writes,
+            rights: Rights::Own.within(scope_of(rpc.visitor.as_ref()).cloned()),
+            caller: rpc.visitor.map(caller_of),
+            ..Goal::call(Vec::new(), CHUNK, 0)
+        };
+        match collect(&agent, agent.solve(&self.context, goal)?).await {
+            Ok(done) if !done.answers.is_empty() => Ok(done),
+            Err(why) if self.context.is_stopping() && why.code.status() < 500 => Err(stopping()),
+            // A copy of it may have been committed meanwhile, and be the reason.
+            other => replayed(&agent.space, receipt.as_ref()).await.unwrap_or(other),
+        }
+    }
+
+    /// Returns the answers of a call, and then how they change. The text of each is its JSON.
+    pub async fn live_rpc(&self, rpc: Rpc) -> Result<mpsc::Receiver<LiveEvent>, ErrorBody> {
+        let (agent, writes, _) = self.checked(&rpc).await?;
+        if writes {
+            return Err(error(
+                Code::BadRequest,
+                format!("{} writes: follow an export that only reads", rpc.name),
+            ));
+        }
+        live::follow(&self.context, &agent, Asked::Typed(rpc.name, rpc.body), rpc.visitor, None)
+            .await
+    }
+
+    /// Returns the typed exports that a client may call, with their names.
+    pub async fn routes(
+        &self,
+        agent: &str,
+        visitor: Option<&Visitor>,
+    ) -> Result<Vec<(String, ExportInfo)>, ErrorBody> {
+        let agent = self.loaded_agent(agent, visitor)?;
+        switch::wait_for_program(&agent).await?;
+        let exports = agent.status.routes();
+        let open = exports.routes.iter().filter(|it| is_open_to(&it.1, visitor));
+        Ok(open.map(|(signature, info)| (signature.name.clone(), info.clone())).collect())
+    }
+
+    fn loaded_agent(
+        &self,
+        name: &str,
+        visitor: Option<&Visitor>,
+    ) -> Result<AgentHandle, ErrorBody> {
+        // A user is told of no other agents.
+        let unknown = |_| {
+            error(
+                Code::NotFound,
+                format!("no agent {name} is within reach: `synod deploy FILE` starts one"),
+            )
+        };
+        let agent = self.agent_for_goal(Some(name), None, scope_of(visitor)).map_err(unknown)?;
+        match agent.side_engines.program() {
+            Some(_) => Ok(agent),
+            None => Err(error(
+                Code::Busy,
+                format!("{name} has not started: try again, or see `synod status`"),
+            )),
+        }
+    }
+
+    /// Returns the agent of a call, whether it writes, and its encoded goal.
+    async fn checked(&self, rpc: &Rpc) -> Result<(AgentHandle, bool, Vec<u8>), ErrorBody> {
+        let agent = self.loaded_agent(&rpc.agent, rpc.visitor.as_ref())?;
+        let (writes, term) = match check(&agent, rpc) {
+            Ok(checked) => checked,
+            // It may be right for the version that is being loaded.
+            Err(_) => switch::wait_for_program(&agent).await.and_then(|()| check(&agent, rpc))?,
+        };
+        Ok((agent, writes, term))
+    }
+}
+
+fn check(agent: &AgentHandle, rpc: &Rpc) -> Result<(bool, Vec<u8>), ErrorBody> {
+    let (exports, Rpc { agent: of, name, visitor, .. }) = (agent.status.routes(), rpc);
+    let Some((signature, route)) = exports.routes.iter().find(|it| it.0.name == *name) else {
+        let text =
+            format!("{of} has no typed export {name}: GET /v1/rpc/{of}/openapi.json lists them");
+        return Err(error(Code::NotFound, text));
+    };
+    if !is_open_to(route, visitor.as_ref()) {
+        let text = format!(
+            "{name} is not exported to this caller: to(users) opens it to JWTs, to(members) to tokens"
+        );
+        return Err(error(Code::Forbidden, text));
+    }
+    if route.writes && visitor.as_ref().is_some_and(|it| !it.may_write) {
+        let text = format!("{name} writes, and takes a token with the role write");
+        return Err(error(Code::Forbidden, text).because(Some(Reason::WouldWrite)));
+    }
+    let goal = signature.goal(&rpc.body).map_err(|why| error(Code::BadRequest, why))?;
+    Ok((route.writes, goal.encode().map_err(|e| error(Code::TooLarge, e.to_string()))?))
+}
+
+async fn catch_up(space: &Space) -> Result<(), ErrorBody> {
+    space.check_reads(Reading::Newest).map_err(|why| why.body())?;
+    let text = "no leader has answered in time, so this node may lack writes: ask again, or another member";
+    space.read_index().await.map(drop).ok_or_else(|| error(Code::NoQuorum, text))
+}
+
+/// Keys are those of one caller, who can so neither read the answers of others nor keep their requests out.
+fn receipt(rpc: &Rpc, key: &[u8], goal: &[u8]) -> Receipt {
+    let (kind, name) = match &rpc.visitor {
+        Some(Visitor { credential: Credential::User(_), name, .. }) => ("user", name.as_str()),
+        Some(Visitor { credential: Credential::Token, name, .. }) => ("token", name.as_str()),
+        _ => ("admin", ""),
+    };
+    let mut hasher = blake3::Hasher::new();
+    for part in [rpc.agent.as_bytes(), kind.as_bytes(), name.as_bytes(), key] {
+        hasher.update(&(part.len() as u64).to_be_bytes()).update(part);
+    }
+    let key = BASE64_NOPAD.encode(&hasher.finalize().as_bytes()[..18]);
+    let request = hasher.update(goal).finalize();
+    Receipt {
+        key,
+        request: i64::from_be_bytes(std::array::from_fn(|n| request.as_bytes()[n])),
+        answer: String::new(),
+    }
+}
+
+/// Returns what a caller is told whose key was committed before.
+async fn replayed(space: &Space, asked: Option<&Receipt>) -> Option<Result<Answered, ErrorBody>> {
+    let key = asked?.key.clone();
+    let (receipt, index) = space.read_state_mut(move |state| state.receipt(&key)).await??;
+    if receipt.request != asked?.request {
+        return Some(Err(error(
+            Code::BadRequest,
+            "this Idempotency-Key was used for another request: take a new one",
+        )));
+    }
+    let answered = kept::answer_in(space, &receipt).map(|it| Answered {
+        answers: vec![it.text],
+        index,
+        is_replayed: true,
+    });
+    let lost = || {
+        format!(
+            "it was committed before, at index {index}; its answer was too large to keep, or a subject was forgotten since"
+        )
+    };
+    Some(answered.ok_or_else(|| error(Code::Exists, lost())))
+}
+
+async fn collect(
+    agent: &AgentHandle,
+    mut events: mpsc::Receiver<SideEvent>,
+) -> Result<Answered, ErrorBody> {
+    let (mut all, mut bytes) = (Answered::default(), 0);
+    loop {
+        let (answers, end) = match events.recv().await.ok_or_else(stopping)? {
+            SideEvent::Answers(answers) => (answers, None),
+            SideEvent::End { answers, index, .. } => (answers, Some(index)),
+            SideEvent::Output(text) => {
+                // Nobody could tell whose key would have to seal it.
+                if !agent.space.subjects().is_used() {
+                    agent.log.output(&text);
+                }
+                continue;
+            }
+            SideEvent::More => continue,
+            SideEvent::Threw { text, term } => return Err(typed_error(text, term)),
+            SideEvent::Failed(why) => return Err(why),
+        };
+        bytes += answers.iter().map(|it| it.text.len() + 1).sum::<usize>();
+        if bytes > MAX_BYTES {
+            return Err(error(
+                Code::TooLarge,
+                format!(
+                    "the answers have more than {} MiB: ask for a page of them",
+                    MAX_BYTES >> 20
+                ),
+            ));
+        }
+        all.answers.extend(answers.into_iter().map(|it| it.text));
+        if let Some(index) = end {
+            return Ok(Answered { index, ..all });
+        }
+    }
+}

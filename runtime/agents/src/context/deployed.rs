@@ -1,0 +1,128 @@
+//! The files of deployed programs on this node, and from which spaces it takes them.
+
+use super::folders::Folders;
+use crate::program::choice::{engine_in, identity};
+use crate::program::deployment::text_name;
+use crate::program::{LoadError, versions};
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+use std::sync::Mutex;
+use std::{fs, io};
+use synod_api::hex::fixed;
+use synod_api::{Version, lock};
+use synod_core::module_text;
+use synod_space::Space;
+use tokio::task::spawn_blocking;
+
+/// The spaces whose members may start programs on this node.
+#[derive(Clone, Debug, Default)]
+pub enum Accept {
+    /// None.
+    #[default]
+    None,
+    /// That of the node's cluster.
+    Space(String),
+    /// All that it shares.
+    All,
+}
+
+#[derive(Default)]
+pub(crate) struct Deployed {
+    pub(crate) accept: Accept,
+    /// The main files that this process has written, by agent and hash.
+    pub(crate) paths: Mutex<BTreeMap<(String, [u8; 32]), PathBuf>>,
+}
+
+impl Deployed {
+    pub(crate) fn accepts(&self, space: &Space) -> bool {
+        match &self.accept {
+            Accept::None => false,
+            Accept::Space(name) => name == space.name(),
+            Accept::All => !space.is_alone(),
+        }
+    }
+
+    /// Whether this node runs a version. It has the folder of those that its own administrator has deployed.
+    pub(crate) fn takes(
+        &self,
+        folders: &Folders,
+        space: &Space,
+        agent: &str,
+        version: &Version,
+    ) -> bool {
+        self.accepts(space)
+            || fixed::<32>(&version.hash).is_some()
+                && folders.deployed(agent).join(&version.hash).is_dir()
+    }
+
+    pub(crate) fn path(&self, agent: &str, program: [u8; 32]) -> Option<PathBuf> {
+        lock(&self.paths).get(&(agent.to_owned(), program)).cloned()
+    }
+
+    /// Writes the files of a version, and returns its hash and its main file.
+    pub(crate) async fn provide(
+        &self,
+        folders: &Folders,
+        space: &Space,
+        agent: &str,
+        version: &Version,
+    ) -> Result<([u8; 32], PathBuf), LoadError> {
+        let hash = fixed(&version.hash).unwrap_or_default();
+        if let Some(path) = self.path(agent, hash) {
+            return Ok((hash, path));
+        }
+        let path = write(folders, agent, version, text_of(space, version).await?).await?;
+        lock(&self.paths).insert((agent.to_owned(), hash), path.clone());
+        Ok((hash, path))
+    }
+}
+
+/// Returns the text of a version. Whoever may write facts can add others under its name.
+pub(crate) async fn text_of(space: &Space, version: &Version) -> Result<String, LoadError> {
+    let is_it = |text: &String| {
+        fixed(&version.hash).is_some_and(|hash| identity(text, Some(engine_in(&hash))) == hash)
+    };
+    let stored = versions::versions(space, &text_name(&version.hash)).await.unwrap_or_default();
+    let found = stored
+        .into_iter()
+        .map(|it| it.text)
+        .find(is_it)
+        .filter(|_| module_text::is_file_name(&version.main));
+    found.ok_or_else(|| LoadError::File {
+        path: version.main.clone().into(),
+        why: io::Error::other("the space lacks its text: deploy it again"),
+    })
+}
+
+/// Writes a version into a folder of its own. The main file keeps the others as comments, so that its hash covers them.
+pub(crate) async fn write(
+    folders: &Folders,
+    agent: &str,
+    version: &Version,
+    text: String,
+) -> Result<PathBuf, LoadError> {
+    static WRITING: Mutex<()> = Mutex::new(());
+    let folder = folders.deployed(agent).join(&version.hash);
+    let path = folder.join(&version.main);
+    let written = spawn_blocking(move || {
+        let _writing = lock(&WRITING);
+        let others = module_text::split(&text)
+            .1
+            .iter()
+            .try_for_each(|(name, text)| write_file(&folder.join(name), text));
+        match others.and_then(|()| write_file(&path, &text)) {
+            Ok(()) => Ok(path),
+            Err(why) => Err(LoadError::File { path, why }),
+        }
+    });
+    written.await.map_err(|_| LoadError::given_up())?
+}
+
+/// Leaves a file alone that is right, since an engine may be reading it.
+fn write_file(path: &Path, text: &str) -> io::Result<()> {
+    if fs::read(path).is_ok_and(|it| it == text.as_bytes()) {
+        return Ok(());
+    }
+    path.parent().map_or(Ok(()), fs::create_dir_all)?;
+    fs::write(path, text)
+}

@@ -1,0 +1,234 @@
+//! `synod deploy`: puts a program into its space, from where all members take it.
+
+mod follow;
+
+use crate::context::{AgentHandle, deployed};
+use crate::load::{check_shapes, load_known};
+use crate::log::AgentLog;
+use crate::program::choice::{engine_in, identity};
+use crate::program::definition::{Definition, check_name};
+use crate::program::deployment::{Seen, text_name, update};
+use crate::program::versions;
+use crate::{Agents, stopping};
+pub use follow::{Follower, missing};
+use std::time::Duration;
+use synod_api::hex::{fixed, hex};
+use synod_api::{
+    Code, DeployRequest, Deployed, Deployment, ErrorBody, Problem, REBUILD_SUFFIX, Version, error,
+    rfc3339,
+};
+use synod_core::module_text::{self, is_file_name, is_path};
+use synod_prolog::frame::Role;
+use synod_space::{NotProposed, Space, proposal_error};
+use tokio::time::{Instant, sleep};
+
+/// How long a request waits for the switch, which may include a migration.
+const SWITCH_TIMEOUT: Duration = Duration::from_secs(600);
+const INTERVAL: Duration = Duration::from_millis(20);
+
+/// Deploys a program, and waits until the agent has switched to it.
+pub async fn deploy(
+    agents: &Agents,
+    space: &Space,
+    name: &str,
+    request: DeployRequest,
+    author: String,
+) -> Result<Deployed, ErrorBody> {
+    let DeployRequest { main, mut files, engine, .. } = request;
+    if let Some(path) = files.keys().find(|it| !is_path(it)) {
+        let text = format!(
+            "{path}: a file is in the program's folder or below, and has letters, digits and _ - . in its name"
+        );
+        return Err(error(Code::BadRequest, text));
+    }
+    let text = files.remove(&main).filter(|_| is_file_name(&main));
+    let text = text.ok_or_else(|| {
+        error(Code::BadRequest, "`main` names one of the `files`, without a folder")
+    })?;
+    let text = module_text::join(&text, &files.into_iter().collect::<Vec<_>>());
+    catch_up(space).await?;
+    let agent = name.to_owned();
+    let before = space.read_state(move |state| {
+        let claims =
+            state.agents().iter().filter(|(known, _)| known.split('@').next() == Some(&agent));
+        claims.max_by_key(|(_, it)| it.epoch).map(|(_, it)| engine_in(&it.program))
+    });
+    let hash = hex(&identity(&text, engine.or(before.await.flatten())));
+    switch(agents, space, name, Version { hash, main, author, ..Version::default() }, text).await
+}
+
+/// Deploys an earlier version again.
+pub async fn roll_back(
+    agents: &Agents,
+    space: &Space,
+    name: &str,
+    to: Option<u64>,
+    author: String,
+) -> Result<Deployed, ErrorBody> {
+    catch_up(space).await?;
+    let all = history(space, name).await?;
+    let old = match to {
+        Some(to) => all.versions.iter().find(|it| it.version == to),
+        None if all.pending().is_some() => all.current(),
+        None => all.previous(),
+    };
+    let old = old.ok_or_else(|| {
+        error(
+            Code::NotFound,
+            format!("there is no such earlier version: see `synod deploy history {name}`"),
+        )
+    })?;
+    let text = deployed::text_of(space, old).await.map_err(|e| e.body())?;
+    let new = Version {
+        author,
+        repeats: old.repeats.or(Some(old.version)),
+        index: None,
+        failed: None,
+        ..old.clone()
+    };
+    switch(agents, space, name, new, text).await
+}
+
+/// Returns the versions of a deployed agent.
+pub async fn history(space: &Space, name: &str) -> Result<Deployment, ErrorBody> {
+    let found =
+        Some(Seen::read(space, name).await?.deployment).filter(|it| !it.versions.is_empty());
+    found.ok_or_else(|| {
+        error(
+            Code::NotFound,
+            format!(
+                "{name} is not deployed in the space {}: `synod deploy FILE` does that",
+                space.name()
+            ),
+        )
+    })
+}
+
+/// Removes a deployment with its history. The agent ends on the nodes that have it only from there.
+pub async fn remove(space: &Space, name: &str) -> Result<(), ErrorBody> {
+    catch_up(space).await?;
+    history(space, name).await?;
+    update(space, name, |it| it.versions.clear()).await
+}
+
+async fn catch_up(space: &Space) -> Result<(), ErrorBody> {
+    space.check_writes().map_err(|why| why.body())?;
+    space.read_index().await.map(drop).ok_or_else(|| proposal_error(&NotProposed::NoQuorum))
+}
+
+async fn switch(
+    agents: &Agents,
+    space: &Space,
+    name: &str,
+    new: Version,
+    text: String,
+) -> Result<Deployed, ErrorBody> {
+    check_name(name)?;
+    let warnings = check(agents, space, name, &new, &text).await?;
+    if deployed::text_of(space, &new).await.is_err() {
+        versions::record_program(space, &text_name(&new.hash), &text, &new.author).await?;
+    }
+    let new = Version { at: rfc3339::now(), ..new };
+    let (before, version) =
+        update(space, name, |it| (it.current().map(|it| it.version), it.add(new.clone()))).await?;
+    if let Some(stopped) = agents.context.agent(name).filter(|it| !it.status.is_alive()) {
+        // As one that has failed, it is tried again.
+        stopped.status.set_failed("it starts with the deployed program");
+    }
+    let end = Instant::now() + SWITCH_TIMEOUT;
+    while Instant::now() < end && !agents.context.is_stopping() {
+        match history(space, name).await?.versions.into_iter().find(|it| it.version == version) {
+            Some(Version { index: Some(_), .. }) => {
+                return Ok(Deployed {
+                    space: space.name().to_owned(),
+                    version,
+                    is_new: before != Some(version),
+                    warnings,
+                });
+            }
+            Some(Version { failed: Some(why), .. }) => {
+                // An agent that has never switched is not deployed.
+                drop(
+                    update(space, name, |it| {
+                        if it.target(true).is_none() {
+                            it.versions.clear()
+                        }
+                    })
+                    .await,
+                );
+                return Err(error(
+                    Code::Refused,
+                    format!("{name} has not switched to version {version}: {why}"),
+                ));
+            }
+            _ => sleep(INTERVAL).await,
+        }
+    }
+    let text = format!(
+        "version {version} is stored, and {name} has not switched to it yet: see `synod deploy history {name}`"
+    );
+    Err(error(Code::Unknown, text))
+}
+
+/// Loads a version without running it, with the permissions that the agent has here. Returns its warnings.
+async fn check(
+    agents: &Agents,
+    space: &Space,
+    name: &str,
+    version: &Version,
+    text: &str,
+) -> Result<Vec<Problem>, ErrorBody> {
+    let (context, known) = (&agents.context, agents.context.agent(name));
+    if let Some(other) =
+        known.as_ref().filter(|it| it.definition.space != space.name() && it.status.is_alive())
+    {
+        let text = format!(
+            "this node has an agent {name} in the space {}: name that with --space, or choose another --agent",
+            other.definition.space
+        );
+        return Err(error(Code::Exists, text));
+    }
+    if context.agent(&format!("{name}{REBUILD_SUFFIX}")).is_some_and(|it| it.status.is_alive()) {
+        return Err(error(
+            Code::Exists,
+            format!("{name} is being rebuilt: accept or drop that first"),
+        ));
+    }
+    let (folder, own) =
+        (context.folders.make(name)?, context.folders.deployed(name).join(&version.hash));
+    let is_new = !own.exists();
+    let program = deployed::write(&context.folders, name, version, text.to_owned())
+        .await
+        .map_err(|e| e.body())?;
+    let options = known.map(|it| it.definition.options.clone()).unwrap_or_default();
+    let definition =
+        Definition { name: name.to_owned(), space: space.name().to_owned(), program, options };
+    let handle = AgentHandle::idle(
+        context,
+        definition,
+        space.clone(),
+        AgentLog::open_in(&folder.join("deployed"), space),
+    );
+    let (role, hash) = (
+        Role::Side { agent: name.to_owned(), lasting: false },
+        fixed(&version.hash).ok_or_else(stopping)?,
+    );
+    let checked = match load_known(context, &handle, role, &[], hash).await {
+        Ok((_, loaded)) => check_shapes(&handle, &loaded).await.map(|()| loaded.warnings),
+        Err(why) => Err(why),
+    };
+    handle.log.close();
+    if is_new && checked.is_err() {
+        drop(tokio::fs::remove_dir_all(&own).await);
+    }
+    // The sender knows its files by these names.
+    let short = |text: &str| text.replace(&format!("{}/", own.display()), "");
+    let all = |problems: Vec<Problem>| {
+        problems.into_iter().map(|it| Problem { file: short(&it.file), ..it }).collect()
+    };
+    checked.map(all).map_err(|e| e.body()).map_err(|e| ErrorBody {
+        message: short(&e.message),
+        problems: all(e.problems),
+        ..e
+    })
+}

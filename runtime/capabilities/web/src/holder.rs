@@ -1,0 +1,58 @@
+//! Who has sent a request.
+
+use super::ending::invalid_token;
+use super::jwt::{Issuer, User};
+use super::shared_tokens::mark_of;
+use super::token::{PREFIX, Token};
+use super::tokens::Tokens;
+use std::sync::Arc;
+use synod_api::ErrorBody;
+use synod_capability::AccessTable;
+use synod_space::Space;
+
+/// What a client has shown, for the further requests of its socket.
+#[derive(Clone)]
+pub(crate) struct Holder {
+    pub(crate) shown: Shown,
+    pub(crate) tokens: Arc<Tokens>,
+    pub(crate) table: Arc<AccessTable>,
+}
+
+#[derive(Clone)]
+pub(crate) enum Shown {
+    /// A token, and the space that keeps it unless this node does.
+    Token(Arc<Token>, Option<Space>),
+    Jwt(Arc<User>),
+}
+
+impl Shown {
+    pub(crate) async fn of(
+        secret: &str,
+        tokens: &Tokens,
+        issuer: Option<&Issuer>,
+    ) -> Result<Self, ErrorBody> {
+        if let Some(issuer) = issuer.filter(|_| !secret.starts_with(PREFIX)) {
+            return Ok(Self::Jwt(Arc::new(Box::pin(issuer.verify(secret)).await?)));
+        }
+        match mark_of(secret).zip(tokens.host()) {
+            Some((mark, host)) => tokens
+                .shared
+                .find(&*host, &mark, secret)
+                .await
+                .map(|(token, space)| Self::Token(token, Some(space))),
+            None => Ok(Self::Token(Arc::new(tokens.find(secret).ok_or_else(invalid_token)?), None)),
+        }
+    }
+}
+
+impl Holder {
+    pub(crate) async fn wait_for_end(self) {
+        match self.shown {
+            Shown::Token(token, None) => self.tokens.wait_for_end(token).await,
+            Shown::Token(token, Some(space)) => {
+                self.tokens.shared.wait_for_end(&space, &token).await
+            }
+            Shown::Jwt(user) => tokio::time::sleep(user.time_left()).await,
+        }
+    }
+}

@@ -1,0 +1,103 @@
+//! How notes change the registries and the receipts of a state.
+
+use super::{Refusal, State};
+use crate::command::Op;
+use crate::kb::{End, FACT_OVERHEAD, Fact, Indicator, Position};
+use crate::level::Level;
+use crate::receipt::{self, KEPT_MICROS, MAX_RECEIPTS, RECEIPT, Receipt};
+use crate::registry::{Entry, Registry, fence_in, short};
+use bytes::Bytes;
+use synod_term::{Term, shape};
+
+/// Old receipts that a new one removes. With more than one, their number falls again after a busy day.
+const MAX_EXPIRED: usize = 8;
+
+impl State {
+    /// Returns the receipt with a key, and the index of its commit.
+    pub fn receipt(&mut self, key: &str) -> Option<(Receipt, u64)> {
+        let goal =
+            Term::structure(RECEIPT, [Term::atom(key), Term::Var(0), Term::Var(1), Term::Var(2)]);
+        let predicate = receipt::predicate();
+        self.kb.index(&predicate);
+        let plan = self.kb.prepare(&predicate, &goal.encode().ok()?);
+        let all = self.kb.predicate(&predicate)?;
+        all.find(&plan, None, usize::MAX).into_iter().find_map(|(order, fact)| {
+            Some((Receipt::of(&fact).filter(|it| it.key == key)?, all.fact(order)?.id.index))
+        })
+    }
+
+    pub(super) fn check_records(&mut self, op: &Op) -> Option<Refusal> {
+        let Op::Note { note } = op else {
+            let is_record = |of| of == (RECEIPT, 4) || Registry::of(of).is_some();
+            let (name, arity) = op.written()?;
+            return (is_record((name, arity as usize)) && self.level() >= Level::SECOND)
+                .then_some(Refusal::Malformed);
+        };
+        let predicate = shape::predicate(note)?;
+        if predicate == (RECEIPT, 3) {
+            return self.receipt(&Receipt::of(note)?.key).map(|_| Refusal::OutOfWindow);
+        }
+        let (registry, is_stale) = match Registry::of(predicate) {
+            Some(registry) => {
+                let change = Entry::of(note)?;
+                (
+                    registry,
+                    registry.place_of(&self.kb, &change.key).map_or(0, |it| it.1) != change.index,
+                )
+            }
+            None => {
+                let (registry, (agent, program)) = (Registry::Deployments, fence_in(note)?);
+                let is_other = short(&self.agents.get(agent)?.program) != program;
+                (registry, is_other && registry.place_of(&self.kb, agent).is_some())
+            }
+        };
+        is_stale.then(|| Refusal::Conflict(vec![registry.conflict()]))
+    }
+
+    pub(super) fn follow_record(&mut self, id: Position, note: &Bytes) -> Option<()> {
+        let predicate = shape::predicate(note)?;
+        if predicate == (RECEIPT, 3) {
+            return self.add_receipt(id, note);
+        }
+        let (registry, change) = (Registry::of(predicate)?, Entry::of(note)?);
+        if let Some((order, _)) = registry.place_of(&self.kb, &change.key) {
+            self.drop_record(&registry.predicate(), order);
+        }
+        if !change.text.is_empty() {
+            self.kb.assert(&registry.predicate(), End::Last, Fact { id, bytes: note.clone() });
+        }
+        Some(())
+    }
+
+    fn add_receipt(&mut self, id: Position, note: &[u8]) -> Option<()> {
+        let Term::Compound(name, mut args) = Term::decode(note).ok()? else { return None };
+        args.push(Term::integer(self.time));
+        let (predicate, bytes) =
+            (receipt::predicate(), Bytes::from(Term::Compound(name, args).encode().ok()?));
+        self.asserted_bytes += FACT_OVERHEAD + bytes.len();
+        self.kb.assert(&predicate, End::Last, Fact { id, bytes });
+        for _ in 0..MAX_EXPIRED {
+            let all = self.kb.predicate(&predicate)?;
+            let (order, oldest) = all.facts_after(None).next()?;
+            let Term::Integer(time) = Term::decode(shape::argument(&oldest.bytes, 4)?).ok()? else {
+                break;
+            };
+            if all.len() <= MAX_RECEIPTS
+                && self.time.saturating_sub(time.unsigned_abs()) <= KEPT_MICROS
+            {
+                break;
+            }
+            self.drop_record(&predicate, order);
+        }
+        Some(())
+    }
+
+    /// Retracts a fact that a note has written.
+    pub(super) fn drop_record(&mut self, predicate: &Indicator, order: i64) -> Option<Fact> {
+        let fact = self.kb.retract(predicate, order)?;
+        if let Some(job) = &mut self.snapshot {
+            job.keep(predicate, order, &fact);
+        }
+        Some(fact)
+    }
+}

@@ -1,0 +1,201 @@
+//! `synod deploy`.
+
+use clap::{Args, Subcommand};
+use serde_json::{Value, json};
+use std::ffi::OsStr;
+use std::path::PathBuf;
+use std::time::Duration;
+use synod::api::{DeployRequest, Deployed, Deployment, Overview, RollbackRequest, Status};
+use synod_agents::sources;
+use synod_capability::MAX_BODY_BYTES;
+use synod_cli::{CallError, Client, EngineArg, Failure, Global, Table, Verdict, encode, say};
+use synod_verbs::{SpaceArg, lines};
+use tokio::time::{Instant, sleep};
+
+/// How long the other members get to load a version before those that lack it are named.
+const FOLLOW_TIMEOUT: Duration = Duration::from_secs(5);
+const INTERVAL: Duration = Duration::from_millis(100);
+
+/// Check a program, store it in the space, and switch its agent and all standbys to it
+#[derive(Debug, Args)]
+#[command(
+    args_conflicts_with_subcommands = true,
+    subcommand_negates_reqs = true,
+    after_help = "It runs on this node, on the replicas of a --cluster, and on members that were started with --accept members. \
+Limits and permissions are for each node's owner to give, by `synod run` there."
+)]
+pub(super) struct Deploy {
+    /// The program. The files that it loads from its folder go with it
+    #[arg(required = true)]
+    file: Option<PathBuf>,
+    /// The agent's name [default: that of the file]
+    #[arg(long, env = "SYNOD_AGENT", value_name = "NAME", hide_env = true)]
+    agent: Option<String>,
+    /// A further text file of its folder that it reads; may be repeated
+    #[arg(long, env = "SYNOD_WITH", value_name = "FILE", hide_env = true)]
+    with: Vec<PathBuf>,
+    #[command(flatten)]
+    engine: EngineArg,
+    #[command(flatten)]
+    space: SpaceArg,
+    #[command(subcommand)]
+    other: Option<Other>,
+}
+
+#[derive(Debug, Subcommand)]
+enum Other {
+    /// List the versions of a deployed agent
+    History(Named),
+    /// Deploy an earlier version again. The facts stay as they are
+    Rollback {
+        #[command(flatten)]
+        of: Named,
+        /// Its number [default: the one before]
+        #[arg(id = "number", value_name = "VERSION")]
+        version: Option<u64>,
+    },
+    /// Stop a deployed agent, except where `synod run` has started it, and forget its versions. The facts stay
+    Remove(Named),
+}
+
+#[derive(Debug, Args)]
+struct Named {
+    /// The agent
+    name: String,
+    #[command(flatten)]
+    space: SpaceArg,
+}
+
+impl Deploy {
+    pub(super) async fn run(self, global: &Global) -> Result<Verdict, Failure> {
+        let (client, author) =
+            (global.client()?, std::env::var("USER").ok().filter(|it| !it.is_empty()));
+        let path = |name: &str, rest: &str| format!("/v1/deployments/{}{rest}", encode(name));
+        match self.other {
+            None => {
+                let (file, text) = (self.file.unwrap_or_default(), |it: Option<&OsStr>| {
+                    it.unwrap_or_default().to_string_lossy().into_owned()
+                });
+                let (name, files) = (
+                    self.agent.unwrap_or_else(|| text(file.file_stem())),
+                    sources::files(&file, &self.with)?,
+                );
+                let request = DeployRequest {
+                    main: text(file.file_name()),
+                    files,
+                    engine: self.engine.asked,
+                    space: self.space.space,
+                    author,
+                };
+                if json!(request).to_string().len() > MAX_BODY_BYTES {
+                    return Err(Failure::in_file(
+                        &file,
+                        "a deployed program has at most 1 MiB with its files: `synod import` its data, or `synod module publish` its parts",
+                    ));
+                }
+                tell(&client, global, &name, client.post(&path(&name, ""), &request).await?).await
+            }
+            Some(Other::Rollback { of: Named { name, space }, version }) => {
+                let request = RollbackRequest { version, space: space.space, author };
+                tell(
+                    &client,
+                    global,
+                    &name,
+                    client.post(&path(&name, "/rollback"), &request).await?,
+                )
+                .await
+            }
+            Some(Other::History(Named { name, space })) => {
+                let query =
+                    space.space.map(|it| format!("?space={}", encode(&it))).unwrap_or_default();
+                history(global, &client.get(&path(&name, &query)).await.map_err(CallError::or_no)?)
+            }
+            Some(Other::Remove(Named { name, space })) => {
+                let done: Value = client
+                    .post(&path(&name, "/remove"), &json!({"space": space.space}))
+                    .await
+                    .map_err(CallError::or_no)?;
+                global.answer(&done, format_args!("{name} is no longer deployed"))
+            }
+        }
+    }
+}
+
+/// Says where a version runs, and where it does not.
+async fn tell(
+    client: &Client,
+    global: &Global,
+    name: &str,
+    done: Deployed,
+) -> Result<Verdict, Failure> {
+    lines::print_warnings(&done.warnings);
+    let Deployed { space, version, is_new, .. } = &done;
+    let (mut line, end) = (
+        format!("version {version} of {name} is deployed in {space}"),
+        Instant::now() + FOLLOW_TIMEOUT,
+    );
+    line.extend((!is_new).then_some(" already"));
+    // It is deployed, whatever becomes of these requests.
+    while let Ok(Status { whole, .. }) = client.get("/v1/status?whole=true").await
+        && let Some(Overview { members, agents, .. }) = whole.iter().find(|it| it.space == *space)
+    {
+        let own = agents
+            .iter()
+            .filter(|it| it.name.split('@').next() == Some(name) && it.version == Some(*version));
+        let runs: Vec<String> = own
+            .clone()
+            .filter(|it| it.state == "running")
+            .filter_map(|it| it.node.clone())
+            .collect();
+        let standby: Vec<String> = own.flat_map(|it| it.standby.clone()).collect();
+        let lacking =
+            members.iter().filter(|it| !runs.contains(&it.node) && !standby.contains(&it.node));
+        if lacking.clone().any(|it| it.up) && Instant::now() < end {
+            sleep(INTERVAL).await;
+            continue;
+        }
+        for member in lacking {
+            let why = if member.up {
+                "it needs `--accept members`, or `synod status` says why"
+            } else {
+                "it is missing"
+            };
+            say(format_args!("synod: {} does not have it ready: {why}", member.node));
+        }
+        line.extend((!runs.is_empty()).then(|| format!("; it runs on {}", runs.join(", "))));
+        line.extend(
+            (!standby.is_empty()).then(|| format!("; it stands by on {}", standby.join(", "))),
+        );
+        break;
+    }
+    global.answer(&done, line)
+}
+
+fn history(global: &Global, all: &Deployment) -> Result<Verdict, Failure> {
+    let (mut out, mut table) =
+        (global.out(), Table::new(["VERSION", "INDEX", "HASH", "AT", "BY", ""]));
+    if out.is_json() {
+        return all.versions.iter().try_for_each(|it| out.json(it)).map(|()| Verdict::Yes);
+    }
+    for it in &all.versions {
+        let remarks = [
+            (all.current() == Some(it)).then(|| "current".to_owned()),
+            (all.pending() == Some(it)).then(|| "pending".to_owned()),
+            it.repeats.map(|old| format!("rollback to {old}")),
+            it.failed.as_ref().map(|why| format!("failed: {why}")),
+        ];
+        let (index, remarks) = (
+            it.index.map_or("-".to_owned(), |it| it.to_string()),
+            remarks.into_iter().flatten().collect::<Vec<_>>(),
+        );
+        table.row([
+            it.version.to_string(),
+            index,
+            format!("{:.8}", it.hash),
+            it.at.clone(),
+            it.author.clone(),
+            remarks.join(", "),
+        ]);
+    }
+    table.print(&mut out).map(|()| Verdict::Yes)
+}

@@ -1,0 +1,62 @@
+//! Routes for deployed programs.
+
+use super::agents::to_its_end;
+use super::handler::{InPath, InSpace, Reply};
+use crate::node::Node;
+use crate::node::requests::author;
+use axum::Json;
+use axum::extract::State;
+use serde_json::{Value, json};
+use synod_agents::deploy;
+use synod_api::{DeployRequest, Deployed, Deployment, RollbackRequest};
+use synod_capability::Role::{Admin, Read};
+use synod_capability::{JsonInSpace, QueryInSpace, Routes};
+
+pub(super) fn router() -> Routes<Node> {
+    Routes::new()
+        .post("/v1/deployments/{name}", Admin, deploy)
+        .get("/v1/deployments/{name}", Read.in_space(), history)
+        .post("/v1/deployments/{name}/rollback", Admin, roll_back)
+        .post("/v1/deployments/{name}/remove", Admin, remove)
+}
+
+async fn deploy(
+    State(node): State<Node>,
+    name: InPath,
+    JsonInSpace(request): JsonInSpace<DeployRequest>,
+) -> Reply<Deployed> {
+    let (name, space) = (name?.0, node.spaces.get(request.space.as_deref())?);
+    let author = author(&node.spaces, request.author.clone());
+    to_its_end(async move { deploy::deploy(&node.agents, &space, &name, request, author).await })
+        .await
+}
+
+async fn roll_back(
+    State(node): State<Node>,
+    name: InPath,
+    JsonInSpace(request): JsonInSpace<RollbackRequest>,
+) -> Reply<Deployed> {
+    let (name, space) = (name?.0, node.spaces.get(request.space.as_deref())?);
+    let author = author(&node.spaces, request.author);
+    to_its_end(async move {
+        deploy::roll_back(&node.agents, &space, &name, request.version, author).await
+    })
+    .await
+}
+
+async fn history(
+    State(node): State<Node>,
+    name: InPath,
+    query: QueryInSpace<InSpace>,
+) -> Reply<Deployment> {
+    Ok(Json(deploy::history(&node.spaces.get(query.0.space.as_deref())?, &name?.0).await?))
+}
+
+async fn remove(
+    State(node): State<Node>,
+    name: InPath,
+    JsonInSpace(request): JsonInSpace<InSpace>,
+) -> Reply<Value> {
+    deploy::remove(&node.spaces.get(request.space.as_deref())?, &name?.0).await?;
+    Ok(Json(json!({})))
+}

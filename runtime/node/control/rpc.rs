@@ -1,0 +1,148 @@
+//! The routes of typed exports. Their JSON is passed on as text, so that large integers and the order of keys stay.
+
+use super::forward::{Head, unless_coming};
+use super::handler::{InPath, stopping};
+use super::marks::following;
+use super::rpc_document::document;
+use super::streaming::{sse, until_stopped};
+use crate::node::Node;
+use axum::Json;
+use axum::extract::rejection::PathRejection;
+use axum::extract::{Path, State};
+use axum::http::HeaderValue;
+use axum::http::header::CONTENT_TYPE;
+use axum::response::{IntoResponse, Response};
+use bytes::Bytes;
+use futures_util::TryStreamExt;
+use serde::Serialize;
+use serde_json::Value;
+use serde_json::value::RawValue;
+use synod_agents::{Answered, Presence, Rpc};
+use synod_api::{Answer, Code, ErrorBody, LiveEvent, error};
+use synod_capability::Role::{Ask, Read};
+use synod_capability::{ApiError, RawBody, Routes, mark_listening};
+
+const MAX_KEY_BYTES: usize = 255;
+
+type Names = Result<Path<(String, String)>, PathRejection>;
+
+/// A [`LiveEvent`] with typed answers.
+#[derive(Serialize)]
+#[serde(tag = "event", rename_all = "snake_case")]
+enum Event {
+    Change { index: u64, added: Vec<Box<RawValue>>, removed: Vec<Box<RawValue>> },
+    Error(ErrorBody),
+}
+
+pub(super) fn router() -> Routes<Node> {
+    Routes::new()
+        .get("/v1/rpc/{agent}/openapi.json", Read.in_agent(), describe)
+        .answers::<Value>()
+        .post("/v1/rpc/{agent}/{name}", Ask.in_agent(), call)
+        .answers::<Value>()
+        .post("/v1/rpc/{agent}/{name}/live", Ask.in_agent(), live)
+        .streams::<Value>()
+}
+
+async fn call(
+    State(node): State<Node>,
+    names: Names,
+    head: Head,
+    RawBody(body): RawBody,
+) -> Result<Response, ApiError> {
+    let Path((agent, name)) = names?;
+    let here = async {
+        let Answered { answers, index, is_replayed } =
+            node.agents.goals.rpc(rpc(&agent, name, &head, &body)?).await?;
+        let mut response = format!("{{\"answers\":[{}]}}", answers.join(",")).into_response();
+        let headers = response.headers_mut();
+        headers.insert(CONTENT_TYPE, HeaderValue::from_static("application/json"));
+        headers.insert("synod-index", index.into());
+        if is_replayed {
+            headers.insert("idempotent-replayed", HeaderValue::from_static("true"));
+        }
+        Ok(response)
+    };
+    wherever(&node, &agent, &head, &body, here).await
+}
+
+async fn live(
+    State(node): State<Node>,
+    names: Names,
+    head: Head,
+    RawBody(body): RawBody,
+) -> Result<Response, ApiError> {
+    let Path((agent, name)) = names?;
+    let here = async {
+        let changes = node.agents.goals.live_rpc(rpc(&agent, name, &head, &body)?).await?;
+        Ok(following(
+            None,
+            mark_listening(sse(until_stopped(stopping(&node), changes).map_ok(typed))),
+        ))
+    };
+    wherever(&node, &agent, &head, &body, here).await
+}
+
+async fn describe(
+    State(node): State<Node>,
+    agent: InPath,
+    head: Head,
+) -> Result<Response, ApiError> {
+    let Path(agent) = agent?;
+    let here = async {
+        Ok(Json(document(&agent, &node.agents.goals.routes(&agent, head.visitor.as_ref()).await?))
+            .into_response())
+    };
+    wherever(&node, &agent, &head, &Bytes::new(), here).await
+}
+
+/// Answers here, or has a member answer that has the agent.
+async fn wherever(
+    node: &Node,
+    agent: &str,
+    head: &Head,
+    body: &Bytes,
+    here: impl Future<Output = Result<Response, ErrorBody>>,
+) -> Result<Response, ApiError> {
+    // Boxed, since every request would otherwise be moved with room for these.
+    if let Some(to) = Box::pin(head.elsewhere(node, Some(agent), None, Presence::Alive)).await {
+        match Box::pin(head.send(node, &to, body.clone())).await {
+            Some(response) => return Ok(response),
+            None if node.agents.presence(Some(agent), None) == Presence::Absent => {
+                return Err(ApiError::new(
+                    Code::Busy,
+                    format!("no member within reach has {agent}: try again, or see `synod status`"),
+                ));
+            }
+            None => {}
+        }
+    }
+    match here.await {
+        Ok(response) => Ok(response),
+        Err(why) => Err(Box::pin(unless_coming(node, Some(agent), why)).await),
+    }
+}
+
+fn rpc(agent: &str, name: String, head: &Head, body: &[u8]) -> Result<Rpc, ErrorBody> {
+    let key = head.key.as_ref().map(|it| it.as_bytes().to_vec());
+    if key.as_ref().is_some_and(|it| !(1..=MAX_KEY_BYTES).contains(&it.len())) {
+        return Err(error(
+            Code::BadRequest,
+            format!("an Idempotency-Key has 1 to {MAX_KEY_BYTES} bytes, such as a UUID"),
+        ));
+    }
+    let body = String::from_utf8(body.to_vec())
+        .map_err(|_| error(Code::BadRequest, "the body is not UTF-8: send JSON"))?;
+    Ok(Rpc { agent: agent.to_owned(), name, body, key, visitor: head.visitor.clone() })
+}
+
+fn typed(event: LiveEvent) -> Event {
+    let objects =
+        |all: Vec<Answer>| all.into_iter().flat_map(|it| RawValue::from_string(it.text)).collect();
+    match event {
+        LiveEvent::Change { index, added, removed, .. } => {
+            Event::Change { index, added: objects(added), removed: objects(removed) }
+        }
+        LiveEvent::Error(why) => Event::Error(why),
+    }
+}

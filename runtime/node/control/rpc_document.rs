@@ -1,0 +1,82 @@
+//! The OpenAPI document of an agent's typed exports. It is of version 3.0, which more generators take than 3.1.
+
+use serde_json::{Map, Value, json};
+use synod_api::ExportInfo;
+
+/// Each is listed, since some generators pass over ranges and defaults.
+const ERRORS: [(&str, &str); 8] = [
+    ("400", "An input is missing or has another type."),
+    ("401", "The token is not valid."),
+    ("403", "The export is not open to this caller."),
+    ("404", "There is no such export."),
+    ("409", "The program has refused."),
+    ("422", "The program has thrown an error."),
+    ("503", "Try again, or another member."),
+    ("504", "The outcome is unknown: send it again with the same Idempotency-Key."),
+];
+
+pub(super) fn document(agent: &str, routes: &[(String, ExportInfo)]) -> Value {
+    let (text, mut paths) = (json!({"type": "string"}), json!({}));
+    let mut schemas = json!({"Error": object([("code", text.clone()), ("message", text.clone())])});
+    for (name, route) in routes {
+        let of = |input: bool| {
+            object(
+                route
+                    .fields
+                    .iter()
+                    .flatten()
+                    .filter(|it| it.input == input)
+                    .map(|it| (&*it.name, it.schema.clone())),
+            )
+        };
+        let [request, answer, response] =
+            ["request", "answer", "response"].map(|it| format!("{name}_{it}"));
+        (schemas[&request], schemas[&answer]) = (of(true), of(false));
+        schemas[&response] =
+            object([("answers", json!({"type": "array", "items": named(&answer)}))]);
+        let mut operation = json!({
+            "operationId": name,
+            "tags": [agent],
+            "description": route.about,
+            "requestBody": {"required": true, "content": content(&request)},
+            "responses": {"200": {"description": "The answers; none if the goal has failed.", "content": content(&response)}},
+        });
+        for (status, about) in ERRORS {
+            operation["responses"][status] =
+                json!({"description": about, "content": content("Error")});
+        }
+        if route.writes {
+            operation["parameters"] =
+                json!([{"name": "Idempotency-Key", "in": "header", "schema": text}]);
+        }
+        paths[format!("/v1/rpc/{agent}/{name}")]["post"] = operation;
+    }
+    json!({
+        "openapi": "3.0.3",
+        "info": {"title": agent, "version": "1"},
+        // Relative to the document, so that it holds behind a proxy with a sub-path.
+        "servers": [{"url": "../../.."}],
+        "security": [{"token": []}],
+        "paths": paths,
+        "components": {"schemas": schemas, "securitySchemes": {"token": {"type": "http", "scheme": "bearer"}}},
+    })
+}
+
+fn object<'a>(fields: impl IntoIterator<Item = (&'a str, Value)>) -> Value {
+    let fields: Map<_, _> =
+        fields.into_iter().map(|(name, schema)| (name.to_owned(), schema)).collect();
+    match fields.is_empty() {
+        true => json!({"type": "object"}),
+        false => {
+            json!({"type": "object", "required": fields.keys().collect::<Vec<_>>(), "properties": fields})
+        }
+    }
+}
+
+fn named(schema: &str) -> Value {
+    json!({"$ref": format!("#/components/schemas/{schema}")})
+}
+
+fn content(schema: &str) -> Value {
+    json!({"application/json": {"schema": named(schema)}})
+}

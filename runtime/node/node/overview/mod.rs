@@ -1,0 +1,89 @@
+//! Asks the members of this node's spaces how they are.
+
+mod report;
+
+use super::Node;
+use axum::body::{Body, to_bytes};
+use axum::http::Request;
+use futures_util::future::join_all;
+use report::{Report, overview};
+use std::time::Duration;
+use synod_agents::agents_in;
+use synod_api::{MemberOverview, Status};
+use synod_bridge::PeerId;
+use synod_core::apply::{Member, MemberRole};
+use synod_net::{Net, Place};
+use synod_space::Space;
+use tokio::time::timeout;
+
+const ANSWER_TIMEOUT: Duration = Duration::from_secs(1);
+const MAX_STATUS_BYTES: usize = 16 << 20;
+
+/// Adds to a node's own status what the other members of its spaces report.
+pub(crate) async fn complete(node: &Node, mut status: Status) -> Status {
+    let spaces = status.spaces.iter().filter_map(|it| node.spaces.get(Some(&it.name)).ok());
+    let whole = join_all(spaces.filter(|it| !it.is_observed() && !it.is_left_behind()).map(
+        async |space| {
+            let membership = space.membership();
+            let mut reports =
+                join_all(membership.members().values().map(|it| report(node, &space, it, &status)))
+                    .await;
+            if reports.is_empty() {
+                let alone = MemberOverview {
+                    node: status.node.clone(),
+                    role: "voter".to_owned(),
+                    ..Default::default()
+                };
+                reports.push(Report::of(alone, &status, space.name()));
+            }
+            overview(space.name(), &status.node, reports, agents_in(&space).await)
+        },
+    ))
+    .await;
+    for it in &whole {
+        status
+            .warnings
+            .extend(it.warnings.iter().map(|warning| format!("{}: {warning}", it.space)));
+        for own in
+            status.agents.iter_mut().filter(|own| own.space == it.space && own.state == "standby")
+        {
+            own.lag = it
+                .agents
+                .iter()
+                .find(|agent| agent.name == own.name)
+                .map_or(own.lag, |agent| agent.lag);
+        }
+    }
+    Status { whole, ..status }
+}
+
+async fn report(node: &Node, space: &Space, member: &Member, own: &Status) -> Report {
+    let role = match member.part {
+        MemberRole::Voter => "voter",
+        MemberRole::Learner => "learner",
+        MemberRole::Admitted => "admitted",
+    };
+    let known =
+        MemberOverview { node: member.node.clone(), role: role.to_owned(), ..Default::default() };
+    if member.node == own.node {
+        return Report::of(known, own, space.name());
+    }
+    let Some(net) = node.network.joined().filter(|net| net.reaches(&member.peer, &space.id()))
+    else {
+        return Report::silent(known);
+    };
+    match timeout(ANSWER_TIMEOUT, ask(node, net, space, member)).await {
+        Ok(Some(status)) => {
+            Report::of(known, &status, status.default_space.as_deref().unwrap_or_default())
+        }
+        // It may be busy, or have a release that does not tell.
+        _ => Report::silent(MemberOverview { up: net.is_heard(&member.peer), ..known }),
+    }
+}
+
+async fn ask(node: &Node, net: &Net, space: &Space, member: &Member) -> Option<Status> {
+    let place = Place { peer: PeerId::from_bytes(&member.peer).ok()?, node: member.node.clone() };
+    let request = Request::get("/v1/status").body(Body::empty()).ok()?;
+    let response = node.network.member_api.ask(net, space, &place, None, request).await?.ok()?;
+    serde_json::from_slice(&to_bytes(response.into_body(), MAX_STATUS_BYTES).await.ok()?).ok()
+}

@@ -1,0 +1,167 @@
+//! What the reports of a space's members add up to.
+
+use synod_api::{AgentInfo, AgentOverview, MemberOverview, Overview, Status};
+
+/// A disk is slow if most writes take longer than this. A spinning one takes a fifth of it.
+const SLOW_DISK_MS: f64 = 100.0;
+/// An agent makes no progress after this time, which is more than a handler has by default.
+const STALLED_SECONDS: f64 = 15.0;
+const NOWHERE: &str = "nowhere";
+
+/// What is known of a member.
+pub(super) struct Report {
+    member: MemberOverview,
+    agents: Vec<AgentInfo>,
+    /// What it warns of in the space.
+    troubles: Vec<String>,
+}
+
+impl Report {
+    pub(super) fn silent(member: MemberOverview) -> Self {
+        Self { member, agents: Vec::new(), troubles: Vec::new() }
+    }
+
+    /// `space` is the name that the member has for it.
+    pub(super) fn of(member: MemberOverview, status: &Status, space: &str) -> Self {
+        let info = status.spaces.iter().find(|it| it.name == space);
+        let (index, sync_ms) = (info.map(|it| it.index), info.and_then(|it| it.sync_ms));
+        Self {
+            member: MemberOverview {
+                up: true,
+                version: Some(status.version.clone()),
+                index,
+                sync_ms,
+                ..member
+            },
+            agents: status.agents.iter().filter(|it| it.space == space).cloned().collect(),
+            troubles: info
+                .iter()
+                .flat_map(|it| it.read_only.iter().chain(&it.near))
+                .cloned()
+                .collect(),
+        }
+    }
+
+    fn agent(&self, name: &str) -> Option<&AgentInfo> {
+        let (name, node) = name.split_once('@').unwrap_or((name, &self.member.node));
+        self.agents.iter().find(|it| it.name == name && node == self.member.node)
+    }
+}
+
+/// `logged` are the agents that the log has. The warnings leave out what the node `me` says of itself.
+pub(super) fn overview(
+    space: &str,
+    me: &str,
+    reports: Vec<Report>,
+    logged: Vec<AgentOverview>,
+) -> Overview {
+    let mut warnings = Vec::new();
+    for Report { member: MemberOverview { node, up, sync_ms, .. }, agents, troubles } in &reports {
+        warnings.extend((!up).then(|| {
+            format!("the member {node} is missing: start it, or `synod space remove {node}`")
+        }));
+        warnings.extend(
+            sync_ms
+                .filter(|it| *it >= SLOW_DISK_MS)
+                .map(|it| format!("the disk of {node} is slow: a write takes {it:.0} ms")),
+        );
+        if node != me {
+            let stuck =
+                agents.iter().filter(|it| matches!(&*it.state, "failed" | "waiting" | "paused"));
+            let stuck = stuck.filter_map(|it| Some(format!("{}: {}", it.name, it.why.as_ref()?)));
+            warnings
+                .extend(troubles.iter().cloned().chain(stuck).map(|it| format!("on {node}: {it}")));
+        }
+    }
+    let agents: Vec<_> = logged.into_iter().filter_map(|it| placed(it, &reports)).collect();
+    for AgentOverview { name, state, node, stalled_seconds, letters, .. } in &agents {
+        // A node by itself has said why.
+        if state == NOWHERE && reports.len() > 1 {
+            warnings.push(format!(
+                "the agent {name} runs nowhere: start its node, or `synod deploy` it"
+            ));
+        }
+        if let Some(node) = node.as_ref().filter(|_| *stalled_seconds >= STALLED_SECONDS) {
+            warnings.push(format!("the agent {name} has made no progress for {stalled_seconds:.0} s on {node}: see `synod agent logs`"));
+        }
+        if *letters > 0
+            && !reports.iter().any(|it| it.member.node == me && it.agent(name).is_some())
+        {
+            warnings.push(format!("the agent {name} has dead letters: {letters}"));
+        }
+    }
+    Overview {
+        space: space.to_owned(),
+        members: reports.into_iter().map(|it| it.member).collect(),
+        agents,
+        warnings,
+    }
+}
+
+/// Adds where an agent runs. `None` if it is only history: the log keeps every agent for good.
+fn placed(mut agent: AgentOverview, reports: &[Report]) -> Option<AgentOverview> {
+    let copies: Vec<_> =
+        reports.iter().filter_map(|it| Some((&it.member.node, it.agent(&agent.name)?))).collect();
+    let holder =
+        reports.iter().find(|it| it.member.up && agent.node.as_ref() == Some(&it.member.node));
+    let is_ready = |it: &AgentInfo| {
+        matches!(&*it.state, "standby" | "running")
+            && it.version == agent.version
+            && !it.why.as_ref().is_some_and(|why| why.ends_with("another program"))
+    };
+    agent.standby = copies
+        .iter()
+        .filter(|(node, it)| agent.node.as_ref() != Some(node) && is_ready(it))
+        .map(|it| it.0.clone())
+        .collect();
+    match holder.map(|it| (it.agent(&agent.name), &it.member.version)) {
+        Some((Some(info), _)) => agent.take(info),
+        Some((None, None)) => agent.state = "unknown".to_owned(),
+        _ => {
+            let own = agent.name.split_once('@').map(|it| it.1);
+            let may_return = reports
+                .iter()
+                .any(|it| !it.member.up && own.is_none_or(|own| own == it.member.node));
+            let is_deployed = agent.version.is_some() && own.is_none();
+            if copies.is_empty() && !may_return && !is_deployed {
+                return None;
+            }
+            let is_stopped = !copies.is_empty()
+                && !may_return
+                && copies.iter().all(|it| it.1.state == "stopped");
+            (agent.node, agent.state) =
+                (None, if is_stopped { "stopped" } else { NOWHERE }.to_owned());
+        }
+    }
+    Some(agent)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_slow_disk_is_named_and_a_retired_agent_is_not() {
+        let member = |node: &str, ms| {
+            Report::silent(MemberOverview {
+                node: node.into(),
+                up: true,
+                sync_ms: Some(ms),
+                ..Default::default()
+            })
+        };
+        let agent = |name: &str, version| AgentOverview {
+            name: name.into(),
+            version,
+            ..Default::default()
+        };
+        let all = overview(
+            "s",
+            "a",
+            vec![member("a", 20.0), member("b", 250.0)],
+            vec![agent("old", None), agent("app", Some(1))],
+        );
+        let said: Vec<_> = all.warnings.iter().filter_map(|it| it.split(':').next()).collect();
+        assert_eq!(said, ["the disk of b is slow", "the agent app runs nowhere"]);
+    }
+}

@@ -1,0 +1,167 @@
+//! Tests of `synod deploy`.
+
+use super::Door;
+use super::cluster::{replica, with_replicas};
+use super::rpc::answers;
+use crate::world::{World, ask, json_lines, wait_for};
+use serde_json::{Value, json};
+use std::sync::atomic::{AtomicBool, Ordering};
+
+const PROGRAM: &str = "
+:- use_module(library(synod)).
+:- include('lib/edition.pl').
+:- replicated(seen/1).
+:- exported(edition(-n:integer)).
+:- exported(note/0, [writes]).
+note :- edition(N), assertz(seen(N)).
+on(event(_, _, tick)) :- note.
+";
+
+/// Only the included file changes.
+fn edition(world: &World, text: &str) -> String {
+    std::fs::create_dir_all(world.path().join("lib")).unwrap();
+    world.program("lib/edition.pl", text);
+    world.program("app.pl", PROGRAM)
+}
+
+fn has_edition(door: &Door, n: u64) {
+    assert_eq!(door.node.post("/v1/rpc/app/edition", &json!({})), json!({"answers": [{"n": n}]}));
+}
+
+#[test]
+fn handlers_and_goals_of_all_members_switch_at_one_index() {
+    with_replicas(
+        "web::deploy::handlers_and_goals_of_all_members_switch_at_one_index",
+        &[],
+        |doors| {
+            let world = &doors[1].world;
+            world.run_ok(["deploy", &edition(world, "edition(1).")]);
+            doors.iter().for_each(Door::wait_ready);
+            let is_over = &AtomicBool::new(false);
+            let ran = std::thread::scope(|scope| {
+                for data in doors.iter().map(|it| &it.world.data) {
+                    for (path, body) in [
+                        ("/v1/rpc/app/note", json!({})),
+                        ("/v1/broadcast", json!({"term": "tick"})),
+                    ] {
+                        scope.spawn(move || {
+                            while !is_over.load(Ordering::Relaxed) {
+                                let said = ask(data, "POST", path, &body).unwrap();
+                                assert_eq!(said.0, 200, "{said:?}");
+                            }
+                        });
+                    }
+                }
+                let ran = [2, 3, 4]
+                    .map(|n| world.run(["deploy", &edition(world, &format!("edition({n})."))]));
+                is_over.store(true, Ordering::Relaxed);
+                ran
+            });
+            assert!(ran.iter().all(|it| it.code == 0), "{ran:?}");
+            doors.iter().for_each(|it| has_edition(it, 4));
+            let versions = json_lines(&world.run_ok(["deploy", "history", "app", "--json"]));
+            let mut writes = 0;
+            for entry in json_lines(&world.run_ok(["log", "show", "--json", "--from", "1"])) {
+                let due = versions
+                    .iter()
+                    .filter(|it| it["index"].as_u64() < entry["index"].as_u64())
+                    .count();
+                for written in entry["effects"]
+                    .as_array()
+                    .into_iter()
+                    .flatten()
+                    .filter(|it| it["functor"] == "seen/1").map(Value::to_string)
+                {
+                    assert!(written.contains(&format!("seen({due})")), "{entry} {versions:?}");
+                    writes += 1;
+                }
+            }
+            assert!(writes > 10, "{writes}");
+        },
+    );
+}
+
+#[test]
+fn a_deployment_outlasts_bad_versions_its_holder_and_a_wiped_volume() {
+    with_replicas(
+        "web::deploy::a_deployment_outlasts_bad_versions_its_holder_and_a_wiped_volume",
+        &[],
+        |[a, b, c]| {
+            // The owner's file and limits come first.
+            a.world.run_ok([
+                "run",
+                "--detach",
+                "--max-memory",
+                "900M",
+                &edition(&a.world, "edition(0)."),
+            ]);
+            let (limit, token) = (
+                a.node.agent("app")["max_memory"].take(),
+                a.token(&["--role", "write", "--space", "s"]),
+            );
+            let (laptop, admin, url) =
+                (World::new(), b.token(&["--role", "admin"]), format!("http://{}", b.at));
+            let deploy = |text| {
+                laptop.run(["--node", &url, "--token", &admin, "deploy", &edition(&laptop, text)])
+            };
+            assert_eq!([deploy("edition(1).").code, deploy("edition(2).").code], [0, 0]);
+            assert_eq!(a.node.agent("app")["max_memory"], limit);
+            assert_eq!(a.rpc(&token, "app/note", "first", ""), answers("{}"));
+            for (text, why) in [
+                ("edition(.", "lib/edition.pl:1"),
+                (":- invariant(none, seen(_)).\nedition(3).", "has not switched to version 3"),
+            ] {
+                let ran = deploy(text);
+                assert!(ran.code == 2 && ran.stderr.contains(why), "{ran:?}");
+                [&a, &b, &c].into_iter().for_each(|it| has_edition(it, 2));
+            }
+            a.node.kill();
+            wait_for("a standby", || b.world.run(["broadcast", "--wait", "tick"]).code == 0);
+            c.world.run_ok(["deploy", "rollback", "app"]);
+            let a = replica(World::new(), 0, &[]);
+            a.wait_ready();
+            assert_eq!(a.node.agent("app")["version"], 4);
+            [&a, &b, &c].into_iter().for_each(|it| has_edition(it, 1));
+            assert_eq!(a.rpc(&token, "app/note", "first", ""), answers("{}"));
+            assert_eq!(a.world.run(["facts", "seen(1)"]).code, 1);
+            a.world.run_ok(["deploy", "remove", "app"]);
+            wait_for("its end", || {
+                [&a, &b, &c].iter().all(|it| it.node.agent_if_any("app").is_null())
+            });
+        },
+    );
+}
+
+#[test]
+fn a_node_that_accepts_nothing_runs_nothing_of_others() {
+    with_replicas(
+        "web::deploy::a_node_that_accepts_nothing_runs_nothing_of_others",
+        &["--accept", "none"],
+        |[a, _b, c]| {
+            c.world.run_ok(["run", "--detach", &edition(&c.world, "edition(0).")]);
+            let ran = a.world.run(["deploy", &edition(&a.world, "edition(1).")]);
+            assert!(ran.code == 2 && ran.stderr.contains("--accept members"), "{ran:?}");
+            has_edition(&a, 0);
+            c.world.run_ok(["agent", "stop", "app"]);
+            let ran = a.world.run(["deploy", &edition(&a.world, "edition(1).")]);
+            assert!(ran.code == 0 && ran.stderr.contains("n2 does not have it"), "{ran:?}");
+            has_edition(&c, 1);
+            assert!(!c.world.data.join("agents/app/deployed").exists());
+        },
+    );
+}
+
+#[test]
+fn a_node_by_itself_starts_what_was_deployed_to_it() {
+    let Door { world, node, at } = Door::open();
+    for text in ["edition(1).", "edition(2)."] {
+        world.run_ok(["deploy", &edition(&world, text)]);
+    }
+    node.kill();
+    let door = Door { node: world.up(&[]), world, at };
+    door.wait_ready();
+    has_edition(&door, 2);
+    door.world.run_ok(["agent", "stop", "app"]);
+    door.world.run_ok(["deploy", "rollback", "app"]);
+    has_edition(&door, 1);
+}
