@@ -59,6 +59,7 @@ fn check_values(text: &str) {
     check_value::<tunnel::GroupRange>(text);
     check_value::<tunnel::Ports>(text);
     let _ = (PrivateKey::parse(text), Identity::from_json(text), command::parse(text));
+    check_typed(text);
     let _ = (units::bytes(text), units::count(text), units::busy_poll(text));
     if let Ok(time) = units::milliseconds_with_unit(text) {
         assert_eq!(units::milliseconds(&format!("{time}ms")), Ok(time));
@@ -94,4 +95,17 @@ fn check_pengines(text: &str) {
     let goal = format!("({text}\n)");
     let asked = pengines::Asked { goal, template: None, chunk: Some(2) };
     assert_eq!(pengines::Sent::read(&event), Ok(pengines::Sent::Ask(asked)));
+}
+
+/// The first line is a signature, and the rest a request. Whatever goes in can come out, also without its spellings.
+fn check_typed(text: &str) {
+    let (head, body) = text.split_once('\n').unwrap_or(("p(+a:json)", text));
+    let Ok(head) = synod_term::text::read(head, synod_term::text::Dialect::Scryer) else { return };
+    let Ok(mut signature) = synod_json::Signature::of(&head) else { return };
+    signature.fields.retain(|it| it.is_input);
+    let Ok(goal) = signature.goal(body) else { return };
+    signature.fields.iter_mut().for_each(|it| it.is_input = false);
+    let place = |name: &str| signature.fields.iter().position(|it| it.name == name);
+    let value = |name: &str| Some(goal.parts().nth(place(name)?)?.clone().normalized());
+    assert!(signature.answer(value, false).is_ok());
 }

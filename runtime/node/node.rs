@@ -46,7 +46,7 @@ use std::time::{Duration, Instant};
 pub use stop::Stop;
 use synod_agents::autostart;
 use synod_agents::deploy::Follower;
-use synod_agents::{Accept, Agents};
+use synod_agents::{Accept, Agents, Trust};
 use synod_bridge::IDENTITY_FILE;
 use synod_capability::{Part, lock};
 use synod_space::{Space, rates};
@@ -158,10 +158,13 @@ impl Node {
             executable,
             folder.agents(),
             monitor.clone(),
-            match (&config.cluster, config.accepts_programs) {
-                (_, Some(true)) => Accept::All,
-                (Some(cluster), None) => Accept::Space(cluster.space.clone()),
-                _ => Accept::None,
+            Accept {
+                members: config.accepts_programs.unwrap_or_default(),
+                cluster: config
+                    .cluster
+                    .as_ref()
+                    .filter(|_| config.accepts_programs != Some(Trust::None))
+                    .map(|it| it.space.clone()),
             },
         );
         let parts = parts::parts(folder.root(), monitor.as_ref());

@@ -83,7 +83,8 @@ signature_pi(Head, Name/Arity) :-
 
 %% caller(?Who) is semidet.
 %
-% Who has asked the running goal. Fails in a handler, so pass it along in an event.
+% Who has asked the running goal. Fails in a handler, so pass it along in an event. It also fails for a token
+% whose goal reaches another node by `/v1/call`, pengines or the toplevel.
 %
 % | Who | asks |
 % |---|---|

@@ -17,6 +17,8 @@ pub struct Standing {
     pub members: Vec<String>,
     /// Whether this node's program is from before a rebuild on another node.
     pub is_rebuilt: bool,
+    /// Whether it is the one that a deployment waits for, as after a rollback.
+    pub is_wanted: bool,
     /// That of the whole agent.
     pub(crate) partitioning: Box<Partitioning>,
     pub(crate) holder: Option<String>,
@@ -80,6 +82,9 @@ impl Standing {
     /// Returns why a program may not take the agent over. `shared` is the last one on its node that was the agent's. The log has
     /// only the newest, so that tells a program that the agent has left behind from one that it has not got yet.
     pub fn outdated(&self, program: &Program, shared: Option<[u8; 32]>) -> Option<Outdated> {
+        if self.is_wanted {
+            return None;
+        }
         let was_shared = self.has_standbys(program) && shared == Some(program.hash);
         let replaced = self.program.filter(|it| was_shared && *it != program.hash);
         self.is_rebuilt.then_some(Outdated::Rebuilt).or(replaced.and(Some(Outdated::Replaced)))

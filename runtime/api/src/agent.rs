@@ -72,6 +72,23 @@ impl Letters {
     }
 }
 
+impl AgentOptions {
+    /// Whether they permit anything that only the owner of a node can.
+    pub fn has_grants(&self) -> bool {
+        let lists = [
+            &self.allow_read,
+            &self.allow_write,
+            &self.allow_http,
+            &self.allow_pack,
+            &self.multicast,
+        ];
+        !self.sandbox
+            || self.allow_net
+            || !self.secrets.is_empty()
+            || lists.iter().any(|it| !it.is_empty())
+    }
+}
+
 impl Default for AgentOptions {
     fn default() -> Self {
         Self {

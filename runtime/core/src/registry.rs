@@ -2,7 +2,7 @@
 //!
 //! An entry is a fact `Name(Key, Before, Text)` that only the equal note writes, so no program or client can forge one.
 
-use crate::command::Op;
+use crate::command::{Op, REGISTRIES};
 use crate::kb::{Indicator, Kb, key};
 use synod_term::{Term, shape};
 
@@ -47,10 +47,7 @@ impl Registry {
     pub const ALL: [Self; 2] = [Self::Tokens, Self::Deployments];
 
     fn name(self) -> &'static str {
-        match self {
-            Self::Tokens => "$synod_token",
-            Self::Deployments => "$synod_deployed",
-        }
+        REGISTRIES[self as usize]
     }
 
     pub(crate) fn of(predicate: (&str, usize)) -> Option<Self> {

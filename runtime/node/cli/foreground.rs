@@ -11,6 +11,7 @@ use synod::control::Control;
 use synod::net::NetConfig;
 use synod::node::{Copied, Node, NodeConfig};
 use synod::process::this_program;
+use synod_agents::Trust;
 use synod_api::socket_path;
 use synod_cli::{Failure, Global, Signals, units};
 use synod_store::folder::Access;
@@ -114,9 +115,9 @@ pub(crate) struct NodeArgs {
     #[arg(long, env = "SYNOD_OPEN", hide_env = true, value_parser = units::switch())]
     open: bool,
     /// Whose programs this node starts as agents when they ask for it (synod deploy, synod run --on): members of
-    /// their space, or none [default: those of its --cluster]
+    /// their space, or none. With deploys, theirs may also replace one that has permissions [default: that for its --cluster]
     #[arg(long, env = "SYNOD_ACCEPT", value_name = "WHO", hide_env = true,
-          value_parser = ["members", "none"])]
+          value_parser = ["members", "deploys", "none"])]
     accept: Option<String>,
     /// The data folder is a copy of another node's: give this one an identity of its own
     #[arg(long, env = "SYNOD_RESTORED", hide_env = true, value_parser = units::switch(),
@@ -298,7 +299,11 @@ impl Foreground {
             copied,
             min_free,
             busy_poll,
-            accepts_programs: accept.map(|it| it == "members"),
+            accepts_programs: accept.map(|it| match &*it {
+                "members" => Trust::Members,
+                "deploys" => Trust::Deploys,
+                _ => Trust::None,
+            }),
             executable: this_program().to_owned(),
             net,
             wants_net,

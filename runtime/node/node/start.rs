@@ -32,7 +32,7 @@ pub struct NodeConfig {
     /// Whether it is started for an agent, and is not ready until that runs.
     pub awaits_agent: bool,
     /// Whether members of a space may start agents of it here. By default only those of its cluster may.
-    pub accepts_programs: Option<bool>,
+    pub accepts_programs: Option<synod_agents::Trust>,
     /// The executable whose hidden verb `engine` runs an engine: this program.
     pub executable: PathBuf,
     /// The configuration of the network, which the node joins when a space has other members or a client needs it.

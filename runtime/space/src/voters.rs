@@ -30,9 +30,10 @@ impl Space {
     }
 
     /// Refuses what this member may not propose. Every write of a client needs a session first.
-    pub(super) fn check_proposer(&self, command: &[u8]) -> Result<(), Unavailable> {
-        if Command::may_change_members(command)
+    pub(super) fn check_proposer(&self, command: &bytes::Bytes) -> Result<(), Unavailable> {
+        if !self.is_alone()
             && self.membership().is_restricted(self.inner.shared.me)
+            && Command::is_administrative(command)
         {
             return Err(Unavailable::Restricted);
         }

@@ -8,7 +8,10 @@ fn operations(door: &Door) -> Vec<(String, Value)> {
     let mut all = Vec::new();
     for (path, methods) in document["paths"].as_object().unwrap() {
         for (method, operation) in methods.as_object().unwrap() {
-            let path = path.replace("{name}", "foreign").replace(['{', '}'], "");
+            let path = path
+                .replace("{name}", "foreign")
+                .replace("{agent}", "foreign")
+                .replace(['{', '}'], "");
             all.push((format!("{} {path}", method.to_uppercase()), operation.clone()));
         }
     }
@@ -73,7 +76,8 @@ fn no_route_lets_a_token_for_one_space_into_another() {
         let query: String =
             needed.map(|it| format!("&{}=1", it["name"].as_str().unwrap())).collect();
         let schema = &operation["requestBody"]["content"]["application/json"]["schema"];
-        let mut body = if schema.is_null() { json!({}) } else { least(&document, schema) };
+        let mut body =
+            if schema.is_null() || *schema == true { json!({}) } else { least(&document, schema) };
         body["space"] = json!("foreign");
         let (status, answer) = door.ask(&token, &format!("{route}?space=foreign{query}"), &body);
         let is_kept_out = match status {
@@ -81,7 +85,10 @@ fn no_route_lets_a_token_for_one_space_into_another() {
             404 => {
                 route.ends_with("/more") || answer.to_string().contains("which the token is for")
             }
-            200 => parameters.is_empty() && !answer.to_string().contains("foreign"),
+            200 => {
+                parameters.iter().all(|it| it["schema"]["type"] == "boolean")
+                    && !answer.to_string().contains("foreign")
+            }
             _ => false,
         };
         assert!(is_kept_out, "{route}: {status} {answer}");

@@ -70,7 +70,8 @@ fn handlers_and_goals_of_all_members_switch_at_one_index() {
                     .as_array()
                     .into_iter()
                     .flatten()
-                    .filter(|it| it["functor"] == "seen/1").map(Value::to_string)
+                    .filter(|it| it["functor"] == "seen/1")
+                    .map(Value::to_string)
                 {
                     assert!(written.contains(&format!("seen({due})")), "{entry} {versions:?}");
                     writes += 1;
@@ -164,4 +165,52 @@ fn a_node_by_itself_starts_what_was_deployed_to_it() {
     door.world.run_ok(["agent", "stop", "app"]);
     door.world.run_ok(["deploy", "rollback", "app"]);
     has_edition(&door, 1);
+    #[cfg(feature = "backup")]
+    {
+        let (file, world) =
+            (door.world.path().join("backup").display().to_string(), World::on_loopback());
+        door.world.run_ok(["backup", &file]);
+        world.run_ok(["restore", &file]);
+        let restored = Door { node: world.up(&[]), world, at: String::new() };
+        restored.wait_ready();
+        has_edition(&restored, 1);
+    }
+    door.world.run_ok(["deploy", "remove", "app"]);
+    assert_eq!(door.world.run(["facts", "'$synod_module'/7"]).code, 1);
+    wait_for("its end", || door.node.agent_if_any("app").is_null());
+    door.world.run_ok(["deploy", &edition(&door.world, ":- agent(each).\nedition(5).")]);
+    door.wait_ready();
+    has_edition(&door, 5);
+}
+
+#[test]
+fn permissions_pass_to_the_program_of_another_member_only_with_consent() {
+    let [owner, other] = [(); 2].map(|()| World::on_loopback());
+    let (node, _other) =
+        (owner.up(&["--node", "a", "--accept", "members"]), other.up(&["--node", "b"]));
+    owner.run_ok(["space", "create", "s"]);
+    other.run_ok(["space", "join", owner.run_ok(["space", "ticket"]).trim()]);
+    owner.run_ok(["run", "--detach", "--allow-net", &edition(&owner, "edition(0).")]);
+    let ran = other.run(["deploy", &edition(&other, "edition(1).")]);
+    assert!(ran.code == 2 && ran.stderr.contains("`deploys`"), "{ran:?}");
+    assert_eq!(node.query("app", "edition(N)"), ["N = 0"]);
+}
+
+#[test]
+fn a_write_is_recognized_by_a_version_that_takes_other_inputs() {
+    let door = Door::open();
+    let token = door.token(&["--role", "write"]);
+    for (n, inputs) in ["+a:integer", "+b:integer", "+c:integer"].into_iter().enumerate() {
+        door.world.run_ok([
+            "deploy",
+            &edition(
+                &door.world,
+                &format!(
+                    ":- exported(p({inputs}, -n:integer), [writes]).\np(_, {n}).\nedition(1)."
+                ),
+            ),
+        ]);
+        door.wait_ready();
+        assert_eq!(door.rpc(&token, "app/p", "k", r#"{"a":1,"b":2}"#), answers(r#"{"n":0}"#));
+    }
 }

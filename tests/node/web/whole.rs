@@ -139,6 +139,8 @@ fn a_restricted_member_writes_but_changes_no_membership() {
         let ran = world.run(["space"].into_iter().chain(line.split(' ')));
         assert!(ran.code == 2 && ran.stderr.contains("restricted ticket"), "{line}: {ran:?}");
     }
+    let ran = guest.run(["deploy", &guest.program("app.pl", PROGRAM)]);
+    assert!(ran.code == 2 && ran.stderr.contains("restricted ticket"), "{ran:?}");
     guest.run_ok(["space", "leave", "s"]);
     let log = json_lines(&owner.run_ok(["log", "show", "--json"]));
     assert_eq!(log.iter().rfind(|it| it["kind"] == "members").unwrap()["by"], "guest");

@@ -103,7 +103,7 @@ impl Host {
             (_, None) => Some(Term::atom("local")),
             (_, Some(Caller { agent, node, role, .. })) => match role.as_str() {
                 Caller::USER => named("user", node),
-                Caller::VISITOR => named("token", node),
+                Caller::VISITOR => named("token", node).filter(|_| !node.is_empty()),
                 // Nobody vouches for its names.
                 "stranger" => Some(Term::atom("stranger")),
                 _ if agent.is_empty() => named("node", node),

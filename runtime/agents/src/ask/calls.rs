@@ -68,7 +68,14 @@ pub(crate) async fn open_call(
     let (name, step) = (callee.clone(), Some(Arc::default()));
     let goal = Goal { step: step.clone(), ..goal };
     wait_for_takeover(context, &callee, &goal.rights, timeout.min(TAKEOVER_TIMEOUT)).await;
-    if let Some(callee) = context.running_agent_for(&callee, &goal.rights) {
+    // A standby has the same facts, and unlike another node keeps the goal from writing.
+    let standby = || {
+        context.agent(&callee).filter(|it| {
+            let is_in_reach = goal.rights.cover(&it.space) && goal.rights.cover_agent(&callee);
+            is_read_only && rebuild.is_none() && it.status.state() == State::Standby && is_in_reach
+        })
+    };
+    if let Some(callee) = context.running_agent_for(&callee, &goal.rights).or_else(standby) {
         let role = own_role(&callee.space, &context.node);
         let goal = Goal { caller: caller(role), ..goal };
         let events = callee.solve(context, goal).map_err(|why| system_error(why.message))?;

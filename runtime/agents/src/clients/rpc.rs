@@ -50,7 +50,17 @@ pub struct Answered {
 impl Goals {
     /// Solves a call on facts that include all acknowledged writes, so that a client may change members between two.
     pub async fn rpc(&self, rpc: Rpc) -> Result<Answered, ErrorBody> {
-        let (agent, writes, term) = self.checked(&rpc).await?;
+        let (agent, writes, term) = match (self.checked(&rpc).await, &rpc.key) {
+            // It may have been right for the version that has committed it.
+            (Err(why), Some(key)) if matches!(why.code, Code::BadRequest | Code::NotFound) => {
+                let space = self.loaded_agent(&rpc.agent, rpc.visitor.as_ref())?.space;
+                return replayed(&space, Some(&receipt(&rpc, key, &[])))
+                    .await
+                    .and_then(Result::ok)
+                    .ok_or(why);
+            }
+            (checked, _) => checked?,
+        };
         let receipt = rpc.key.as_ref().filter(|_| writes).map(|key| receipt(&rpc, key, &term));
         if !writes {
             catch_up(&agent.space).await?;
@@ -106,13 +116,15 @@ impl Goals {
         visitor: Option<&Visitor>,
     ) -> Result<AgentHandle, ErrorBody> {
         // A user is told of no other agents.
-        let unknown = |_| {
+        let unknown = || {
             error(
                 Code::NotFound,
                 format!("no agent {name} is within reach: `synod deploy FILE` starts one"),
             )
         };
-        let agent = self.agent_for_goal(Some(name), None, scope_of(visitor)).map_err(unknown)?;
+        let agent = self
+            .agent_for_goal(Some(name), None, scope_of(visitor))
+            .map_err(|why| if scope_of(visitor).is_some() { why } else { unknown() })?;
         match agent.side_engines.program() {
             Some(_) => Ok(agent),
             None => Err(error(
@@ -173,10 +185,14 @@ fn receipt(rpc: &Rpc, key: &[u8], goal: &[u8]) -> Receipt {
         hasher.update(&(part.len() as u64).to_be_bytes()).update(part);
     }
     let key = BASE64_NOPAD.encode(&hasher.finalize().as_bytes()[..18]);
-    let request = hasher.update(goal).finalize();
+    // A repeat has the same inputs or, if a new version takes others, the same text.
+    let halves = [
+        hasher.clone().update(goal).finalize(),
+        hasher.update(rpc.name.as_bytes()).update(rpc.body.as_bytes()).finalize(),
+    ];
     Receipt {
         key,
-        request: i64::from_be_bytes(std::array::from_fn(|n| request.as_bytes()[n])),
+        request: i64::from_be_bytes(std::array::from_fn(|n| halves[n / 4].as_bytes()[n])),
         answer: String::new(),
     }
 }
@@ -185,7 +201,7 @@ fn receipt(rpc: &Rpc, key: &[u8], goal: &[u8]) -> Receipt {
 async fn replayed(space: &Space, asked: Option<&Receipt>) -> Option<Result<Answered, ErrorBody>> {
     let key = asked?.key.clone();
     let (receipt, index) = space.read_state_mut(move |state| state.receipt(&key)).await??;
-    if receipt.request != asked?.request {
+    if !(receipt.request ^ asked?.request).to_be_bytes().chunks(4).any(|half| half == [0; 4]) {
         return Some(Err(error(
             Code::BadRequest,
             "this Idempotency-Key was used for another request: take a new one",

@@ -14,16 +14,25 @@ use synod_core::module_text;
 use synod_space::Space;
 use tokio::task::spawn_blocking;
 
-/// The spaces whose members may start programs on this node.
+/// Whose programs this node runs.
 #[derive(Clone, Debug, Default)]
-pub enum Accept {
-    /// None.
+pub struct Accept {
+    /// What the members of any space may.
+    pub members: Trust,
+    /// The space whose members have [`Trust::Deploys`] in any case.
+    pub cluster: Option<String>,
+}
+
+/// What other members may do on this node.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Trust {
+    /// Nothing.
     #[default]
     None,
-    /// That of the node's cluster.
-    Space(String),
-    /// All that it shares.
-    All,
+    /// Start and replace agents that have no permissions.
+    Members,
+    /// Also replace the programs of those that have.
+    Deploys,
 }
 
 #[derive(Default)]
@@ -35,24 +44,15 @@ pub(crate) struct Deployed {
 
 impl Deployed {
     pub(crate) fn accepts(&self, space: &Space) -> bool {
-        match &self.accept {
-            Accept::None => false,
-            Accept::Space(name) => name == space.name(),
-            Accept::All => !space.is_alone(),
-        }
+        self.trust(space) > Trust::None
     }
 
-    /// Whether this node runs a version. It has the folder of those that its own administrator has deployed.
-    pub(crate) fn takes(
-        &self,
-        folders: &Folders,
-        space: &Space,
-        agent: &str,
-        version: &Version,
-    ) -> bool {
-        self.accepts(space)
-            || fixed::<32>(&version.hash).is_some()
-                && folders.deployed(agent).join(&version.hash).is_dir()
+    pub(super) fn trust(&self, space: &Space) -> Trust {
+        match self.accept.cluster.as_deref() == Some(space.name()) {
+            true => Trust::Deploys,
+            false if space.is_alone() => Trust::None,
+            false => self.accept.members,
+        }
     }
 
     pub(crate) fn path(&self, agent: &str, program: [u8; 32]) -> Option<PathBuf> {
@@ -68,21 +68,26 @@ impl Deployed {
         version: &Version,
     ) -> Result<([u8; 32], PathBuf), LoadError> {
         let hash = fixed(&version.hash).unwrap_or_default();
-        if let Some(path) = self.path(agent, hash) {
+        if let Some(path) = self.path(agent, hash).filter(|it| it.exists()) {
             return Ok((hash, path));
         }
-        let path = write(folders, agent, version, text_of(space, version).await?).await?;
+        let path = write(folders, agent, version, text_of(space, agent, version).await?).await?;
         lock(&self.paths).insert((agent.to_owned(), hash), path.clone());
         Ok((hash, path))
     }
 }
 
 /// Returns the text of a version. Whoever may write facts can add others under its name.
-pub(crate) async fn text_of(space: &Space, version: &Version) -> Result<String, LoadError> {
+pub(crate) async fn text_of(
+    space: &Space,
+    agent: &str,
+    version: &Version,
+) -> Result<String, LoadError> {
     let is_it = |text: &String| {
         fixed(&version.hash).is_some_and(|hash| identity(text, Some(engine_in(&hash))) == hash)
     };
-    let stored = versions::versions(space, &text_name(&version.hash)).await.unwrap_or_default();
+    let stored =
+        versions::versions(space, &text_name(agent, &version.hash)).await.unwrap_or_default();
     let found = stored
         .into_iter()
         .map(|it| it.text)

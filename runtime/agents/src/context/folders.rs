@@ -10,6 +10,8 @@ use synod_store::folder::write_json;
 
 /// The file in an agent's folder that makes the agent start with the node.
 const DEFINITION_FILE: &str = "agent.json";
+/// The folder in it that has one for each deployed version which the node has accepted.
+pub const DEPLOYED_FOLDER: &str = "deployed";
 
 /// Returns the agents of a data folder that were made to start with its node since a time.
 pub fn detached_since(data: &Path, begun: SystemTime) -> Vec<String> {
@@ -32,7 +34,7 @@ impl Folders {
 
     /// Returns the folder that has one for each deployed version of an agent.
     pub(crate) fn deployed(&self, agent: &str) -> PathBuf {
-        self.of(agent).join("deployed")
+        self.of(agent).join(DEPLOYED_FOLDER)
     }
 
     /// Returns the folder from which the agents of a space read its blobs.

@@ -20,6 +20,7 @@ use crate::program::definition::Definition;
 use crate::stopping;
 use crate::subscriptions::readers::Live;
 use capabilities::Capabilities;
+use deployed::Trust;
 use folders::Folders;
 use listeners::Listeners;
 use std::collections::{BTreeMap, BTreeSet};
@@ -27,7 +28,8 @@ use std::path::PathBuf;
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError, Weak};
 use std::time::Duration;
 use synod_agent_core::partitions::Seats;
-use synod_api::{Code, ErrorBody, REBUILD_SUFFIX, error};
+use synod_api::hex::fixed;
+use synod_api::{Code, ErrorBody, REBUILD_SUFFIX, Version, error};
 use synod_net::{Net, Rights};
 use synod_prolog::Template;
 use synod_prolog::frame::{Effect, Trigger};
@@ -179,6 +181,14 @@ impl Context {
             .program()
             .and_then(|it| self.deployed.path(&agent.definition.name, it));
         deployed.unwrap_or_else(|| agent.definition.program.clone())
+    }
+
+    /// Whether this node runs a deployed version. It has the folder of those that its own administrator has deployed.
+    pub(crate) fn takes(&self, space: &Space, agent: &str, version: &Version) -> bool {
+        let has_grants = self.agent(agent).is_some_and(|it| it.definition.options.has_grants());
+        self.deployed.trust(space) >= if has_grants { Trust::Deploys } else { Trust::Members }
+            || fixed::<32>(&version.hash).is_some()
+                && self.folders.deployed(agent).join(&version.hash).is_dir()
     }
 
     /// Whether an agent is here only because it is deployed.

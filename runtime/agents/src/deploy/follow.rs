@@ -6,18 +6,21 @@ use crate::program::definition::check_name;
 use crate::program::deployment::{Seen, give_up, update};
 use crate::{Agents, StartReason};
 use std::collections::{BTreeMap, BTreeSet};
+use std::path::Path;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 use synod_agent_core::LoadReason;
 use synod_api::hex::hex;
-use synod_api::{AgentOptions, Code, ErrorBody, RunRequest, Version, error, lock};
+use synod_api::{AgentOptions, Code, Deployment, ErrorBody, RunRequest, Version, error, lock};
 use synod_core::registry::Registry;
 use synod_space::Space;
-use tokio::task::{AbortHandle, JoinSet};
+use tokio::task::{AbortHandle, JoinSet, spawn_blocking};
 use tokio::time::{Instant, sleep};
 
 /// The pause after a version has not loaded, unless another one comes.
 const RETRY_DELAY: Duration = Duration::from_secs(3);
+/// How long the folder of a version stays that the history lacks. It may be about to get there.
+const KEPT_TIME: Duration = Duration::from_secs(600);
 const INTERVAL: Duration = Duration::from_millis(100);
 
 /// A task for each deployed agent. They end with it.
@@ -57,11 +60,7 @@ pub async fn missing(agents: &Agents, space: &Space) -> Vec<String> {
     let (context, mut all) = (&agents.context, Vec::new());
     for name in names_in(space).await {
         let seen = Seen::read(space, &name).await.unwrap_or_default();
-        if seen
-            .deployment
-            .current()
-            .is_some_and(|it| context.deployed.takes(&context.folders, space, &name, it))
-        {
+        if seen.deployment.current().is_some_and(|it| context.takes(space, &name, it)) {
             let why = context
                 .agent(&name)
                 .map_or(Some("it is being started".to_owned()), |it| it.status.why_not_running());
@@ -81,6 +80,7 @@ async fn names_in(space: &Space) -> BTreeSet<String> {
 
 async fn follow(agents: Agents, space: Space, name: String) {
     let (context, mut failed) = (&agents.context, None::<(u64, Instant)>);
+    let mut swept = None;
     while let Ok(seen) = Seen::read(&space, &name).await
         && !space.is_left_behind()
     {
@@ -88,13 +88,19 @@ async fn follow(agents: Agents, space: Space, name: String) {
         let Some(newest) = seen.deployment.target(true) else {
             return release(&agents, &name, here).await;
         };
-        if let Some(AgentHandle { side_engines: engines, .. }) = &here {
+        if let Some(AgentHandle { side_engines: engines, status, .. }) = &here {
             let lacks = |it: &Version| {
                 engines.program().is_some_and(|own| ![&it.hash, &newest.hash].contains(&&hex(&own)))
-                    && !context.deployed.takes(&context.folders, &space, &name, it)
+                    && (!status.is_alive()
+                        || failed.is_some_and(|(version, _)| version == it.version)
+                        || !context.takes(&space, &name, it))
             };
             engines.is_deployed.store(true, Relaxed);
             engines.is_left_out.store(seen.deployment.current().is_some_and(lacks), Relaxed);
+        }
+        if swept.replace(newest.version) != Some(newest.version) {
+            let (folder, kept) = (context.folders.deployed(&name), seen.deployment.clone());
+            drop(spawn_blocking(move || sweep(&folder, &kept)).await);
         }
         if seen.is_unsettled && space.leader().role == "leader" {
             drop(update(&space, &name, |_| ()).await);
@@ -106,7 +112,10 @@ async fn follow(agents: Agents, space: Space, name: String) {
             let holds = seen.holder.as_ref() == Some(&context.node);
             if let Err(why) = take(&agents, &space, &name, target, holds).await {
                 tracing::warn!("agent {name}: version {} does not run here: {why}", target.version);
-                give_up(&space, &name, &target.hash, &context.node, &why).await;
+                // What any other node cannot load may well run on the one that has checked it.
+                if holds || target.author.rsplit('@').next() == Some(&context.node) {
+                    give_up(&space, &name, &target.hash, &context.node, &why).await;
+                }
                 failed = Some((target.version, Instant::now() + RETRY_DELAY));
             }
         }
@@ -123,8 +132,8 @@ async fn take(
     holds: bool,
 ) -> Result<(), ErrorBody> {
     let context = &agents.context;
-    if !context.deployed.takes(&context.folders, space, name, version) {
-        let why = "it runs the agent, and accepts no programs: start it with `--accept members`, or deploy there";
+    if !context.takes(space, name, version) {
+        let why = "it runs the agent, and does not accept this: start it with `--accept members` (`deploys` if the agent has permissions), or deploy there";
         return if holds && version.index.is_none() {
             Err(error(Code::Refused, why))
         } else {
@@ -179,5 +188,18 @@ async fn release(agents: &Agents, name: &str, here: Option<AgentHandle>) {
     if agents.context.is_of_deployment(&agent.definition) && agents.stop(name).await.is_ok() {
         agents.context.unregister(name);
         lock(&agents.context.deployed.paths).retain(|(agent, _), _| agent != name);
+        let folder = agents.context.folders.deployed(name);
+        drop(spawn_blocking(move || sweep(&folder, &Deployment::default())).await);
+    }
+}
+
+/// Removes the folders of versions that have left the history. Blocks.
+fn sweep(folder: &Path, kept: &Deployment) {
+    for entry in std::fs::read_dir(folder).into_iter().flatten().flatten() {
+        let age =
+            entry.metadata().and_then(|it| it.modified()).ok().and_then(|it| it.elapsed().ok());
+        if age > Some(KEPT_TIME) && kept.versions.iter().all(|it| entry.file_name() != *it.hash) {
+            drop(std::fs::remove_dir_all(entry.path()));
+        }
     }
 }

@@ -78,7 +78,7 @@ pub async fn roll_back(
             format!("there is no such earlier version: see `synod deploy history {name}`"),
         )
     })?;
-    let text = deployed::text_of(space, old).await.map_err(|e| e.body())?;
+    let text = deployed::text_of(space, name, old).await.map_err(|e| e.body())?;
     let new = Version {
         author,
         repeats: old.repeats.or(Some(old.version)),
@@ -124,9 +124,19 @@ async fn switch(
     text: String,
 ) -> Result<Deployed, ErrorBody> {
     check_name(name)?;
+    let seen = Seen::read(space, name).await?;
+    let is_tried = seen.holder.is_some()
+        || agents.context.agent(name).is_some_and(|it| it.status.held().is_some());
+    if let Some(pending) = seen.deployment.pending().filter(|it| is_tried && it.hash != new.hash) {
+        let text = format!(
+            "{name} is switching to version {}: wait for that, or `synod agent stop` it where it runs",
+            pending.version
+        );
+        return Err(error(Code::Exists, text));
+    }
     let warnings = check(agents, space, name, &new, &text).await?;
-    if deployed::text_of(space, &new).await.is_err() {
-        versions::record_program(space, &text_name(&new.hash), &text, &new.author).await?;
+    if deployed::text_of(space, name, &new).await.is_err() {
+        versions::record_program(space, &text_name(name, &new.hash), &text, &new.author).await?;
     }
     let new = Version { at: rfc3339::now(), ..new };
     let (before, version) =
@@ -207,7 +217,7 @@ async fn check(
         context,
         definition,
         space.clone(),
-        AgentLog::open_in(&folder.join("deployed"), space),
+        AgentLog::open_in(&folder.join(crate::DEPLOYED_FOLDER), space),
     );
     let (role, hash) = (
         Role::Side { agent: name.to_owned(), lasting: false },

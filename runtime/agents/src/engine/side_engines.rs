@@ -26,9 +26,11 @@ pub(crate) struct SideEngines {
     accepted: Mutex<Option<Accepted>>,
     /// Whether the facts are being migrated for the next one.
     pub(crate) is_migrating: AtomicBool,
-    /// Whether the space has a program for the agent, and whether this node does not accept that.
+    /// Whether the space has a program for the agent, and whether this node will not get that.
     pub(crate) is_deployed: AtomicBool,
     pub(crate) is_left_out: AtomicBool,
+    /// Whether each node has an instance, which switches by itself.
+    pub(crate) is_instance: AtomicBool,
     /// Whether a task ends those that wait for too long.
     pub(crate) is_watched: AtomicBool,
     /// Engines that solve a goal.
@@ -61,6 +63,7 @@ impl Default for SideEngines {
             is_migrating: AtomicBool::new(false),
             is_deployed: AtomicBool::new(false),
             is_left_out: AtomicBool::new(false),
+            is_instance: AtomicBool::new(false),
             is_watched: AtomicBool::new(false),
             working: AtomicUsize::new(0),
             starting: AtomicUsize::new(0),

@@ -110,7 +110,7 @@ pub(crate) fn typed_error(text: String, thrown: Option<Vec<u8>>) -> ErrorBody {
     if let reason @ Some(_) = thrown.as_deref().and_then(reason_of) {
         return error(
             Code::Threw,
-            format!("{text}; an export that changes anything needs [writes]"),
+            format!("{text}; an export that changes anything, or calls an agent that this node lacks, needs [writes]"),
         )
         .because(reason);
     }

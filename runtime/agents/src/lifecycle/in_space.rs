@@ -3,6 +3,7 @@
 use crate::Agents;
 use crate::program::deployment::Seen;
 use std::cell::Cell;
+use std::collections::BTreeMap;
 use std::sync::atomic::Ordering;
 use synod_api::AgentOverview;
 use synod_core::apply::{Change, Effect};
@@ -46,6 +47,13 @@ impl Agents {
 pub async fn agents_in(space: &Space) -> Vec<AgentOverview> {
     let look = space.read_state(|state| {
         let whole = state.agents().iter().filter(|(name, _)| split_name(name).1 == 0);
+        // An agent may have changed its mode.
+        let base = |name: &str| name.split('@').next().map(str::to_owned);
+        let mut by_age: Vec<_> = whole.clone().collect();
+        by_age.sort_by_key(|(_, it)| it.epoch);
+        let modes: BTreeMap<_, _> =
+            by_age.into_iter().map(|(name, it)| (base(name), it.mode)).collect();
+        let whole = whole.filter(|(name, it)| modes.get(&base(name)) == Some(&it.mode));
         let each = whole.map(|(name, it)| {
             let version =
                 Seen::of(state, name.split('@').next().unwrap_or(name)).version_of(&it.program);

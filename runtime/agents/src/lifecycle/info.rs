@@ -52,6 +52,12 @@ pub(crate) async fn info(node: &str, agent: &AgentHandle) -> AgentInfo {
         near::limit("letters", letters, MAX_LETTERS as u64),
         near::limit("size of letters", letter_bytes, MAX_LETTER_BYTES as u64),
         behind,
+        (agent.side_engines.is_left_out.load(Ordering::Relaxed) && agent.status.is_alive()).then(
+            || {
+                "it lacks the deployed version here: see `synod agent logs`, and --accept"
+                    .to_owned()
+            },
+        ),
     ];
     let mut info = AgentInfo {
         name: agent.definition.name.clone(),

@@ -305,14 +305,7 @@ impl Agents {
     pub fn run_requests_of(&self, space: &str) -> Vec<RunRequest> {
         let agents = self.context.agents().into_iter();
         let agents = agents.filter(|a| a.definition.space == space && a.status.is_alive());
-        let program =
-            |agent: &AgentHandle| self.context.file_of(agent).to_string_lossy().into_owned();
-        agents
-            .map(|agent| RunRequest {
-                program: program(&agent),
-                ..self.run_request(&agent.definition)
-            })
-            .collect()
+        agents.map(|agent| self.run_request(&agent.definition)).collect()
     }
 
     /// Ends the agents of a space without releasing them.

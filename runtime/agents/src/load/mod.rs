@@ -176,9 +176,12 @@ pub(crate) async fn load_as(
 async fn deployed(context: &Context, handle: &AgentHandle) -> Result<Option<[u8; 32]>, LoadError> {
     let (Context { deployed, folders, node, .. }, space, name) =
         (context, &handle.space, &handle.definition.name);
+    if !handle.definition.has_shapes() {
+        return Ok(None);
+    }
     let seen = Seen::read(space, name).await.unwrap_or_default();
     let mut versions = seen.target(node).into_iter().chain(seen.deployment.current());
-    let Some(version) = versions.find(|it| deployed.takes(folders, space, name, it)) else {
+    let Some(version) = versions.find(|it| context.takes(space, name, it)) else {
         return Ok(None);
     };
     handle.side_engines.is_deployed.store(true, Ordering::Relaxed);

@@ -2,6 +2,7 @@
 //!
 //! A new version is pending until the agent is claimed with it. That claim is the switch; the entry only notes it afterwards.
 
+use super::versions;
 use crate::stopping;
 use synod_api::hex::hex;
 use synod_api::{Code, Deployment, ErrorBody, Version, error};
@@ -70,6 +71,8 @@ pub(crate) async fn update<T>(
 ) -> Result<T, ErrorBody> {
     loop {
         let Seen { mut deployment, entry, .. } = Seen::read(space, agent).await?;
+        let mut dropped: Vec<String> =
+            deployment.versions.iter().map(|it| it.hash.clone()).collect();
         let result = change(&mut deployment);
         let text = match deployment.versions.is_empty() {
             true => String::new(),
@@ -78,6 +81,11 @@ pub(crate) async fn update<T>(
         };
         let new = Entry { key: agent.to_owned(), index: entry.index, text };
         if new.text == entry.text || space.register(Registry::Deployments, vec![new]).await? {
+            dropped.retain(|hash| deployment.versions.iter().all(|it| it.hash != *hash));
+            if !dropped.is_empty() {
+                versions::remove(space, dropped.iter().map(|it| text_name(agent, it)).collect())
+                    .await;
+            }
             return Ok(result);
         }
     }
@@ -93,6 +101,6 @@ pub(crate) async fn give_up(space: &Space, agent: &str, hash: &str, node: &str, 
 }
 
 /// The name under which the versions of modules have a program's text. No module can have it.
-pub(crate) fn text_name(hash: &str) -> String {
-    format!("deployed:{hash}")
+pub(crate) fn text_name(agent: &str, hash: &str) -> String {
+    format!("deployed:{agent}:{hash}")
 }

@@ -10,7 +10,7 @@ use synod_core::command::Op;
 use synod_core::kb::{End, Indicator, Kb};
 use synod_core::transaction::Draft;
 use synod_space::Space;
-use synod_term::Term;
+use synod_term::{Term, shape};
 
 /// The predicate of the facts: `(Name, Index, Hash, Author, Time, Part, Text)`. Long texts have several parts.
 const PREDICATE: &str = "$synod_module";
@@ -124,6 +124,29 @@ pub(crate) async fn record_program(
         Committed::Conflict(_) | Committed::Unknown(_) => "no quorum has answered".to_owned(),
     };
     Err(error(Code::Refused, format!("the program cannot be put into the log: {why}")))
+}
+
+/// Removes the texts with these names. If that fails, they only take room.
+pub(crate) async fn remove(space: &Space, names: Vec<String>) {
+    let look = space.read_state(move |state| {
+        let predicate = Indicator::new(PREDICATE, ARITY as u32);
+        let is_named = |fact: &[u8]| {
+            shape::argument(fact, 1)
+                .and_then(shape::predicate)
+                .is_some_and(|it| names.iter().any(|name| name == it.0))
+        };
+        let named = state
+            .kb()
+            .predicate(&predicate)?
+            .facts_after(None)
+            .filter(|(_, it)| is_named(&it.bytes));
+        let ops =
+            named.map(|(order, _)| Op::Retract { predicate: predicate.clone(), order }).collect();
+        Some(Draft { version: state.index(), reads: Vec::new(), ops })
+    });
+    if let Some(Some(draft)) = look.await {
+        commit_draft(space, &[], draft).await;
+    }
 }
 
 fn goal(name: &str) -> Option<Goal> {

@@ -82,7 +82,11 @@ async fn serve_call(
     let caller = Caller {
         claims: String::new(),
         agent: request.caller.clone(),
-        node: net.node_of(peer).unwrap_or_else(|| peer.to_string()),
+        // The request does not say which token it is for.
+        node: match request.is_visitor {
+            true => String::new(),
+            false => net.node_of(peer).unwrap_or_else(|| peer.to_string()),
+        },
         role: match rights.cover(&agent.space) {
             true if request.is_visitor => Caller::VISITOR.to_owned(),
             true => role_of(&agent.space, &peer.to_bytes()).to_owned(),

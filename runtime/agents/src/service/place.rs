@@ -359,16 +359,7 @@ fn no_member(space: &Space, node: &str, others: &BTreeMap<String, Place>) -> Err
 
 /// Fails for options that only the owner of a node can grant.
 fn check_options(options: &AgentOptions) -> Result<(), ErrorBody> {
-    let AgentOptions { sandbox, allow_read, allow_write, allow_net, multicast, rebuild, .. } =
-        options;
-    let is_plain = *sandbox
-        && !allow_net
-        && options.allow_http.is_empty()
-        && options.allow_pack.is_empty()
-        && options.secrets.is_empty()
-        && rebuild.is_none()
-        && [allow_read, allow_write, multicast].iter().all(|granted| granted.is_empty());
-    if is_plain {
+    if !options.has_grants() && options.rebuild.is_none() {
         return Ok(());
     }
     let text = "an agent gets files, packs, sockets, hosts, secrets and multicast groups only from the owner of its node: \

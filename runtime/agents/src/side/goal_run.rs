@@ -43,6 +43,8 @@ pub(super) struct GoalRun<'a> {
     destroyed: u64,
     /// Whether another engine may solve the goal from the start: it has neither answered nor written.
     is_repeatable: bool,
+    /// Whether it has called or sent something, and is no transaction, which would expect to run again.
+    has_acted: bool,
     /// The index at which its transaction was committed.
     committed: Option<u64>,
     /// The index at which another run of it was committed, under the same number.
@@ -95,6 +97,7 @@ impl<'a> GoalRun<'a> {
             held: None,
             destroyed: agent.space.subjects().destroyed(),
             is_repeatable,
+            has_acted: false,
             committed: None,
             earlier: None,
             refused: None,
@@ -219,6 +222,9 @@ impl<'a> GoalRun<'a> {
                 self.send(SideEvent::Failed(why)).await;
                 return Ok(false);
             }
+            self.has_acted |= may_act(&frame)
+                && !matches!(frame, FromEngine::Propose { .. })
+                && !matches!(self.goal.kind, GoalKind::Transact);
             if is_call && may_act(&frame) {
                 if used < answered && !self.wait_until_used().await {
                     return Ok(false);
@@ -438,6 +444,7 @@ impl<'a> GoalRun<'a> {
                     frame::Outcome::Committed { index }
                 }
                 Ok(Committed::Conflict(keys)) if switch::is_fenced_off(self.agent, &keys) => {
+                    self.is_repeatable &= !self.has_acted;
                     return Err(EngineError::Behind);
                 }
                 Ok(Committed::Conflict(keys)) => {

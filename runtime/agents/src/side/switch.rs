@@ -17,7 +17,9 @@ const INTERVAL: Duration = Duration::from_millis(10);
 pub(super) fn fence(context: &Context, agent: &AgentHandle, program: &[u8; 32]) -> Option<Op> {
     let may_switch =
         agent.side_engines.is_deployed.load(Relaxed) || context.deployed.accepts(&agent.space);
-    (may_switch && agent.space.level() >= Level::SECOND)
+    (may_switch
+        && !agent.side_engines.is_instance.load(Relaxed)
+        && agent.space.level() >= Level::SECOND)
         .then(|| registry::fence(&agent.definition.name, program))
 }
 
@@ -38,7 +40,13 @@ pub(crate) async fn wait_for_program(agent: &AgentHandle) -> Result<(), ErrorBod
             .read_state(move |state| Some(state.agents().get(&name)?.program))
             .await
             .flatten();
-        if claimed.is_none() || claimed == engines.program() {
+        let is_instance = engines.is_instance.load(Relaxed);
+        let is_current = if is_instance {
+            !engines.is_left_out.load(Relaxed)
+        } else {
+            claimed.is_none() || claimed == engines.program()
+        };
+        if is_current {
             break;
         }
         if !agent.status.is_alive()

@@ -177,6 +177,8 @@ pub(super) async fn standing(
     let (agent, node, here) = (agent.to_owned(), node.to_owned(), space.clone());
     let look = space.read_state(move |state| {
         let mut standing = Standing::of(state, &agent, |index| here.has_changes_from(index));
+        standing.is_wanted =
+            Seen::of(state, &agent).deployment.pending().is_some_and(|it| it.hash == hex(&program));
         standing.is_rebuilt = is_outdated(state, &agent, &node, program);
         standing
     });
@@ -198,14 +200,25 @@ pub(super) async fn claim_with(
         return claim(&handle.space, it).await;
     }
     let (name, hash) = (&handle.definition.name, hex(&it.program));
-    let deployment = Seen::read(&handle.space, name).await.unwrap_or_default().deployment;
-    let is_pending = deployment.pending().is_some_and(|it| it.hash == hash);
-    if let Some(current) = deployment.current().filter(|it| it.hash != hash && !is_pending) {
-        return Err(LoadError::NotClaimed(format!(
-            "its version {} is deployed, and this node has another program: `synod deploy` one, or start the node with `--accept members`",
-            current.version
-        )));
+    let deployment = async || Seen::read(&handle.space, name).await.unwrap_or_default().deployment;
+    let now = deployment().await;
+    let is_pending = now.pending().is_some_and(|it| it.hash == hash);
+    let is_allowed = is_pending
+        || now
+            .current()
+            .map_or(!context.is_of_deployment(&handle.definition), |it| it.hash == hash);
+    if !is_allowed {
+        let why = "this node's program is not the deployed one: `synod deploy` it, or start the node with `--accept members`";
+        return Err(LoadError::NotClaimed(why.to_owned()));
     }
+    let given_up = async {
+        while deployment().await.target(true).is_some_and(|it| it.hash == hash) {
+            sleep(REQUEST_INTERVAL).await;
+        }
+    };
+    let ending = async {
+        tokio::select! { () = ending => {}, () = given_up, if is_pending => {} }
+    };
     let claimed = claim_migrated(context, handle, it, loaded, ending).await;
     if let (Err(why), true) = (&claimed, is_pending) {
         give_up(&handle.space, name, &hash, &context.node, &why.body()).await;

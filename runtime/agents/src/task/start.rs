@@ -61,6 +61,7 @@ pub(crate) async fn start(
         loaded = start.load() => loaded?,
         () = context.wait_for_stop() => return Err(LoadError::given_up()),
     };
+    handle.side_engines.is_instance.store(loaded.mode == Mode::Each, Ordering::Relaxed);
     // The next agent may load its program.
     drop(permit);
     let (program, mut warnings) = (loaded.for_core(), loaded.warnings.clone());

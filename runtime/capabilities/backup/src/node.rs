@@ -10,7 +10,7 @@ use std::ffi::{OsStr, OsString};
 use std::fs;
 use std::io;
 use std::path::{Component, Path, PathBuf};
-use synod_agents::MISSED_FILE;
+use synod_agents::{DEPLOYED_FOLDER, MISSED_FILE};
 use synod_api::hex::hex;
 use synod_bridge::{Identity, KeyError};
 use synod_store::folder::{self, Folder, FolderError, LOCAL, RESTORING};
@@ -146,6 +146,17 @@ impl RestoreNode<'_> {
         for agent in &index.agents {
             let starts = self.agent(agent, &aside.path)?;
             if starts { &mut agents } else { &mut idle }.push(agent.clone());
+        }
+        for path in self.archive.below("agents/") {
+            if let [_, agent, DEPLOYED_FOLDER, _] = path.split('/').collect::<Vec<_>>()[..]
+                && !matches!(self.agents, Which::None)
+                && !idle.iter().any(|it| it == agent)
+            {
+                folder::make(&aside.path.join(checked(self.archive, path)?))?;
+                if !agents.iter().any(|it| it == agent) {
+                    agents.push(agent.to_owned());
+                }
+            }
         }
         for setting in SETTINGS {
             let Some(content) = self.archive.read(setting)? else { continue };

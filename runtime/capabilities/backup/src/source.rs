@@ -6,7 +6,7 @@ use std::fs::{self, File};
 use std::io;
 use std::os::unix::fs::FileExt;
 use std::path::{Component, Path, PathBuf};
-use synod_agents::{MISSED_FILE, choice, sources};
+use synod_agents::{DEPLOYED_FOLDER, MISSED_FILE, choice, sources};
 use synod_api::hex::hex;
 use synod_api::{REBUILD_SUFFIX, RunRequest};
 use synod_core::level::Level;
@@ -207,13 +207,26 @@ impl Source {
         let mut unknown = Vec::new();
         for name in names {
             let path = folder.join(&name).join("agent.json");
-            let Some(definition) = read_if_there(&path)?.or_else(|| of_running(&name, running?))
+            // The space has the texts of deployed versions. Their names say that this node has accepted them.
+            let deployed = folder.join(&name).join(DEPLOYED_FOLDER);
+            let versions = fs::read_dir(&deployed)
+                .into_iter()
+                .flatten()
+                .flatten()
+                .filter(|it| it.path().is_dir());
+            let marks = versions
+                .map(|it| format!("agents/{name}/{DEPLOYED_FOLDER}/{}", it.file_name().display()));
+            self.files.extend(marks.map(|path| SourceFile::of_bytes(path, b"\n".to_vec())));
+            let Some(definition) =
+                read_if_there(&path)?.or_else(|| of_running(&name, &deployed, running?))
             else {
-                if running.is_none() && !name.ends_with(REBUILD_SUFFIX) {
+                if running.is_none() && !deployed.exists() && !name.ends_with(REBUILD_SUFFIX) {
                     unknown.push(name);
                 }
                 continue;
             };
+            self.known
+                .retain(|(known, _)| !deployed.exists() || known.split('@').next() != Some(&name));
             match self.add_program(&name, &definition) {
                 Some(definition) => {
                     let path = format!("agents/{name}/agent.json");
@@ -277,9 +290,10 @@ impl Source {
 }
 
 /// Returns the definition of an agent that has no file of it, as that of a `synod run` in the foreground.
-fn of_running(name: &str, running: &[RunRequest]) -> Option<Vec<u8>> {
+fn of_running(name: &str, deployed: &Path, running: &[RunRequest]) -> Option<Vec<u8>> {
     let is_it = |run: &&RunRequest| run.name.as_deref() == Some(name) && !run.options.toplevel;
-    let RunRequest { space, program, options, .. } = running.iter().find(is_it)?;
+    let RunRequest { space, program, options, .. } =
+        running.iter().find(is_it).filter(|it| !Path::new(&it.program).starts_with(deployed))?;
     let mut definition =
         json!({"name": name, "space": space, "program": program, "options": options});
     definition[FOREGROUND] = true.into();

@@ -70,4 +70,7 @@ pub struct Recover {
 pub const MAX_ADMITTED: usize = MAX_VOTERS + MAX_LEARNERS;
 
 /// Why a request of a restricted member is refused.
-pub const RESTRICTED: &str = "this node has joined with a restricted ticket, and may not change the membership: do it on a voter";
+pub const RESTRICTED: &str = "this node has joined with a restricted ticket, and may not change members, tokens or deployments: do it on a voter";
+
+/// The functors of the notes that change the registries of tokens and of deployments.
+pub const REGISTRIES: [&str; 2] = ["$synod_token", "$synod_deployed"];

@@ -32,7 +32,8 @@ pub use draft::{Draft, MAX_TRANSACTION_BYTES};
 pub use history::{Exchange, Rewind};
 pub use layout::{Layout, MAX_PARTITIONS, MAX_RULE_BYTES, partition_name, split_name, whole_name};
 pub use membership::{
-    Admit, Configure, IssueTicket, MAX_ADMITTED, MAX_PEER_BYTES, MAX_REVOKED, RESTRICTED, Recover,
+    Admit, Configure, IssueTicket, MAX_ADMITTED, MAX_PEER_BYTES, MAX_REVOKED, REGISTRIES,
+    RESTRICTED, Recover,
 };
 pub use on_commit::{KeptAnswer, MAX_ANSWER_BYTES, OnCommit};
 pub use range_read::RangeRead;
@@ -147,6 +148,13 @@ impl Command {
     pub fn may_change_members(command: &[u8]) -> bool {
         use codec::{ADMIT, RAISE, RECOVER};
         matches!(command, [0x82..=0x86, kind, ..] if matches!(u64::from(*kind), ADMIT..=RECOVER | RAISE))
+    }
+
+    /// Whether a restricted member may not propose these bytes: they change the membership or a registry.
+    pub fn is_administrative(command: &Bytes) -> bool {
+        let registers = |op: &Op| matches!(op, Op::Note { note } if synod_term::shape::predicate(note).is_some_and(|it| it.1 == 3 && REGISTRIES.contains(&it.0)));
+        Self::may_change_members(command)
+            || matches!(Self::decode(command), Ok(Self::Transact(it)) if it.ops.iter().any(registers))
     }
 
     /// Whether these bytes are a [`Command::OpenSession`].

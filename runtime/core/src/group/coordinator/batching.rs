@@ -157,7 +157,7 @@ impl<T, A> Coordinator<T, A> {
         }
         if cx.membership.is_restricted(member) {
             // All replicas refuse what stands in its place, and its proposer learns that as any outcome.
-            let barred = run.commands.iter_mut().filter(|it| Command::may_change_members(it));
+            let barred = run.commands.iter_mut().filter(|it| Command::is_administrative(it));
             barred.for_each(|command| *command = Bytes::from_static(NO_COMMAND));
         }
         let pending = Pending { member, boot, run };

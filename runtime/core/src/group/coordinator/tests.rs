@@ -556,3 +556,31 @@ fn a_survivor_ignores_its_removal_in_the_log_before_the_recovery() {
     node.state.apply(0, &Command::Configure(configure).encode());
     assert!(matches!(node.handle(Input::MembersApplied)[..], [Action::Removed(_)]));
 }
+
+#[test]
+fn a_leader_passes_on_no_ticket_of_a_restricted_member() {
+    let mut node = Node::new(Role::Leader, Some(1));
+    let issue =
+        Command::IssueTicket(IssueTicket { hash: [6; 32], until: 9, uses: 1, is_restricted: true });
+    let admit = Admit {
+        peer: peer(5),
+        node: "guest".into(),
+        nonce: [0; 16],
+        ticket: Some([6; 32]),
+        after: 99,
+    };
+    for command in [
+        Command::Raise { level: crate::level::Level::SECOND, last_id: 4 },
+        issue.clone(),
+        Command::Admit(admit),
+    ] {
+        node.state.apply(0, &command.encode());
+    }
+    for (from, is_passed_on) in [(5, false), (2, true)] {
+        let commands = vec![issue.encode()];
+        node.frame(from, Frame::Propose { boot: 5, attempt: 1, first: 1, commands });
+        let last = node.handle(Input::Flush).pop();
+        let Some(Action::Raft(ToRaft::Propose { data, .. })) = last else { panic!() };
+        assert_eq!(Batch::decode(&data).unwrap().commands == [issue.encode()], is_passed_on);
+    }
+}
