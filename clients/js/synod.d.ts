@@ -25,10 +25,14 @@ export type End = Staleness & {
     index?: number;
     has_written?: boolean;
 };
-export type LiveChange = {
+/** The URL of a node, or those of several members of a space: a list, or one string with commas. */
+export type Urls = string | URL | (string | URL)[];
+/** A function is called for each request and connection, so it can renew a JWT. */
+export type Token = string | (() => string | Promise<string>);
+export type LiveChange<T = Answer> = {
     index?: number;
-    added: Answer[];
-    removed: Answer[];
+    added: T[];
+    removed: T[];
     error?: SynodError;
 };
 export type Fact = {
@@ -168,6 +172,10 @@ export type Request = {
     method: 'GET' | 'POST';
     path: string;
     body?: object;
+    /** In place of `body`: the inputs of a typed export, as text. */
+    json?: string;
+    /** Its `Idempotency-Key`. */
+    key?: string;
 };
 /** An error of the API, or `unreachable`, `closed`, `unknown` or `other_log` from the client itself. */
 export declare class SynodError extends Error {
@@ -183,6 +191,8 @@ export declare class SynodError extends Error {
     id: string | undefined;
     /** Its number, to send it again. */
     once: Once | undefined;
+    /** The key of a call by `rpc`, to send it again. */
+    key: string | undefined;
     /** With the code `event`: what has become of the event. */
     reply: Reply | undefined;
     /** With the code `event`: where the event is committed. */
@@ -222,11 +232,11 @@ export declare function checkBindings(bindings?: Bindings): void;
 export declare class Synod {
     #private;
     /**
-     * @param {string | URL} url What `synod web url` prints.
-     * @param {string} token What `synod web token` prints.
+     * @param {Urls} url What `synod web url` prints.
+     * @param {Token} token What `synod web token` prints.
      * @param {Options} [options]
      */
-    constructor(url: string | URL, token: string, options?: Options);
+    constructor(url: Urls, token: Token, options?: Options);
     /**
      * Solves a goal. The answers come one by one, and the goal stops when the loop ends. The options are fields of
      * `POST /v1/query`, and `output` gets what the goal writes.
@@ -244,6 +254,13 @@ export declare class Synod {
      * @returns {AsyncGenerator<LiveChange, void, void>}
      */
     live(goal: string, { signal, ...rest }?: GoalOptions): AsyncGenerator<LiveChange, void, void>;
+    /**
+     * Calls a typed export, and returns its answers. A write happens once for its `key`, which is a new one by default.
+     * Integers beyond 2^53 are `BigInt`s, both ways.
+     */
+    rpc<T = any>(agent: string, name: string, inputs?: object, options?: Stoppable & { key?: string }): Promise<T[] & { readonly index: number }>;
+    /** Follows the answers of a typed export that only reads, as `live` does those of a goal. */
+    liveRpc<T = any>(agent: string, name: string, inputs?: object, options?: Stoppable): AsyncGenerator<LiveChange<T>, void, void>;
     /**
      * Reads facts, without an agent.
      *

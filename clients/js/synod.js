@@ -5,15 +5,16 @@
  */
 
 import { handled } from './synod/errors.js';
-import { followGoal, solve } from './synod/goals.js';
+import { followAnswers, followGoal, solve } from './synod/goals.js';
 import { Http } from './synod/http.js';
 import { LogReader } from './synod/log.js';
 import { get, getOutcome, post } from './synod/requests.js';
+import { call, route } from './synod/rpc.js';
 import { Streams } from './synod/streams.js';
 import { returnable } from './synod/tasks.js';
 import { withWarnings } from './synod/warnings.js';
 import { Writer } from './synod/writer.js';
-/** @import { Options, Synod as Declared } from './synod.js' */
+/** @import { Options, Synod as Declared, Token, Urls } from './synod.js' */
 /** @import { Warn } from './synod/warnings.js' */
 
 export { SynodError } from './synod/errors.js';
@@ -26,6 +27,7 @@ export { checkBindings, term } from './synod/terms.js';
  */
 export class Synod {
   #label;
+  #patience;
   /** @type {Warn} */
   #warn;
   #http;
@@ -34,15 +36,16 @@ export class Synod {
   #writer;
 
   /**
-   * @param {string | URL} url
-   * @param {string} token
+   * @param {Urls} url
+   * @param {Token} token
    * @param {Options} [options]
    */
   constructor(url, token, options = {}) {
-    this.#http = new Http(url, token, options.fetch);
+    const patience = options.patience ?? 30_000;
+    this.#patience = patience;
+    this.#http = new Http(url, token, options.fetch, patience);
     this.#label = options.label ?? 'synod.js';
     const { WebSocket = /** @type {any} */ (globalThis).WebSocket } = options;
-    const patience = options.patience ?? 30_000;
     this.#warn = options.onwarning ?? (({ message }) => console.warn(`synod: ${message}`));
     this.#streams = new Streams(this.#http, WebSocket, patience);
     this.#log = new LogReader(this.#http, this.#streams, this.#warn);
@@ -57,6 +60,17 @@ export class Synod {
   /** @type {Declared['live']} */
   live(goal, { signal, ...rest } = {}) {
     return returnable(signal, (signal) => followGoal(this.#streams, goal, rest, signal, this.#warn));
+  }
+
+  /** @type {Declared['rpc']} */
+  rpc(agent, name, inputs = {}, { signal, key } = {}) {
+    return this.#http.tasks.within(signal, (signal) => call(this.#http, route(agent, name, inputs), this.#patience, signal, key));
+  }
+
+  /** @type {Declared['liveRpc']} */
+  liveRpc(agent, name, inputs = {}, { signal } = {}) {
+    const request = route(agent, name, inputs, '/live');
+    return returnable(signal, (signal) => followAnswers(this.#streams, request, signal, this.#warn));
   }
 
   /** @type {Declared['facts']} */

@@ -6,15 +6,22 @@ use serde_json::json;
 use std::path::Path;
 use std::process::Command;
 
+/// The bank with typed exports.
+const TYPED: &str = "clients/typed.pl";
+
 /// Runs tests that find a node with the bank of the examples.
 fn test(name: &str, program: &str, args: &[&str]) {
+    test_with("clients/bank.pl", name, program, args);
+}
+
+fn test_with(bank: &str, name: &str, program: &str, args: &[&str]) {
     if !installed(program) {
         return skip(name, &format!("{program} is not installed"));
     }
     let root = Path::new(env!("CARGO_MANIFEST_DIR"));
     let world = World::on_loopback();
     let node = world.up(&["--web", "127.0.0.1:0"]);
-    let bank = root.join("clients/bank.pl");
+    let bank = root.join(bank);
     node.run_agent(
         bank.to_str().unwrap(),
         "bank",
@@ -43,6 +50,8 @@ fn the_client_for_python_does_what_it_says() {
         "python3",
         &["-m", "unittest", "discover", "-s", "clients/python/tests"],
     );
+    let typed = ["-m", "unittest", "discover", "-s", "clients/python/tests", "-p", "typed.py"];
+    test_with(TYPED, "Python's client", "python3", &typed);
 }
 
 #[test]
@@ -62,12 +71,15 @@ fn the_client_for_javascript_does_what_it_says() {
     assert!(!files.is_empty());
     let args: Vec<&str> = ["--test"].into_iter().chain(files.iter().map(String::as_str)).collect();
     test("JavaScript's client", "node", &args);
+    test_with(TYPED, "JavaScript's client", "node", &["--test", "clients/js/test/typed.js"]);
 }
 
 #[test]
 fn the_client_for_swi_prolog_does_what_it_says() {
     let file = "clients/swi/test/test_synod.pl";
     test("SWI-Prolog's client", "swipl", &["-g", "run_tests", "-t", "halt", file]);
+    let typed = ["-g", "run_tests", "-t", "halt", "clients/swi/test/typed.pl"];
+    test_with(TYPED, "SWI-Prolog's client", "swipl", &typed);
 }
 
 #[test]

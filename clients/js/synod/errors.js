@@ -17,7 +17,7 @@ const WORDS = Object.entries({
 /** An error of the API, or `unreachable`, `closed`, `unknown` or `other_log` from the client itself. */
 export class SynodError extends Error {
   /**
-   * @param {{ code: string, message: string, reason?: string, problems?: Problem[], id?: string, once?: Once, reply?: Reply, index?: number }} body
+   * @param {{ code: string, message: string, reason?: string, problems?: Problem[], id?: string, once?: Once, key?: string, reply?: Reply, index?: number }} body
    * @param {{ status?: number, cause?: unknown }} [more]
    */
   constructor(body, { status, cause } = {}) {
@@ -35,6 +35,8 @@ export class SynodError extends Error {
     this.id = body.id;
     /** Its number, to send it again. */
     this.once = body.once;
+    /** The key of a call by `rpc`, to send it again. */
+    this.key = body.key;
     /** With the code `event`: what has become of the event, and where it is committed. */
     this.reply = body.reply;
     this.index = body.index;

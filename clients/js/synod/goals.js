@@ -1,9 +1,10 @@
 /** The answers of a goal: once, or as they change. */
 
 import { FINAL, SynodError, unreachable } from './errors.js';
+import { stringify } from './json.js';
 import { post } from './requests.js';
 import { withWarnings } from './warnings.js';
-/** @import { Answer, End, GoalOptions, LiveChange, QueryOptions } from '../synod.d.ts' */
+/** @import { Answer, End, GoalOptions, LiveChange, QueryOptions, Request } from '../synod.d.ts' */
 /** @import { Http } from './http.js' */
 /** @import { Streams } from './streams.js' */
 /** @import { Warn } from './warnings.js' */
@@ -41,15 +42,33 @@ export async function* solve(http, goal, { output, ...rest }, signal, warn) {
  * @returns {AsyncGenerator<LiveChange, void, void>}
  */
 export async function* followGoal(streams, goal, rest, signal, warn) {
+  yield* followAnswers(streams, post('/v1/live', { goal, ...rest }), signal, warn);
+}
+
+/**
+ * @param {Streams} streams
+ * @param {Request} request
+ * @param {AbortSignal} signal
+ * @param {Warn} warn
+ * @returns {AsyncGenerator<LiveChange<any>, void, void>}
+ */
+export async function* followAnswers(streams, request, signal, warn) {
   const answers = new Answers();
-  let request = post('/v1/live', { goal, ...rest });
+  let seen = 0;
+  const complete = (/** @type {{ index?: number }} */ event) => {
+    const { index = seen } = event;
+    // A single node goes back only by a restore, which its readers are to see.
+    if (streams.nodes.areSeveral && index < seen) throw new SynodError({ code: 'behind', message: `the node has not reached index ${seen}` });
+    seen = index;
+    return event;
+  };
   const ask = () => {
     answers.isWhole = true;
     return request;
   };
   // An agent starts after its node, and the facts may not suit the goal just then.
   const isFinal = (/** @type {SynodError} */ error) => FINAL.has(error.status ?? 0) && !MENDABLE.has(error.code);
-  const how = { isFinal, tellsFailures: true, isPatient: true };
+  const how = { isFinal, complete, tellsFailures: true, isPatient: true };
   for await (const { event, agent, ...data } of streams.follow(ask, signal, warn, how)) {
     // After a break other agents may run, too.
     if (agent) request = post('/v1/live', { ...request.body, agent });
@@ -111,7 +130,7 @@ class Answers {
  * @param {Answer} answer
  */
 function put(answers, answer) {
-  const key = JSON.stringify(answer);
+  const key = stringify(answer);
   const same = answers.get(key);
   if (same) same.push(answer);
   else answers.set(key, [answer]);
@@ -124,7 +143,7 @@ function put(answers, answer) {
  * @param {Answer} answer
  */
 function take(answers, answer) {
-  const key = JSON.stringify(answer);
+  const key = stringify(answer);
   const same = answers.get(key);
   same?.pop();
   if (same?.length === 0) answers.delete(key);

@@ -1,42 +1,41 @@
-/** Asks a node by HTTP with a token, and notices when it falls silent. */
+/** Asks nodes by HTTP with a token, and turns to the next when one fails or falls silent. */
 
-import { SynodError, codeOf, isSilence, noAnswer, refusal, unreachable } from './errors.js';
-import { get } from './requests.js';
-import { Tasks } from './tasks.js';
+import { SynodError, codeOf, isSilence, isUnsettled, noAnswer, refusal, unreachable } from './errors.js';
+import { parse } from './json.js';
+import { Nodes } from './nodes.js';
+import { get, isRepeatable } from './requests.js';
+import { Tasks, waitFor } from './tasks.js';
 import { checkBindings } from './terms.js';
-import { SILENCE, inTime } from './time.js';
+import { SILENCE, inTime, persist } from './time.js';
 import { CONNECTED } from './warnings.js';
-/** @import { Bindings, Options, Request, Stoppable } from '../synod.d.ts' */
+/** @import { Bindings, Options, Request, Stoppable, Token, Urls } from '../synod.d.ts' */
 /** @import { Warn } from './warnings.js' */
 
 /** The parameter of a media type that asks for marks in a stream, and promises them. */
 const MARKS = 'marks=1';
+/** Any answer to it shows that a node is there, also the refusal that users get. */
+const PROBE = get('/v1/agents');
+/** Codes by which a node says that it has not begun with a request. */
+const NOT_BEGUN = new Set(['busy', 'behind']);
 
 export class Http {
-  #url;
   #token;
   #fetch;
-  /** @type {Promise<boolean> | undefined} */
-  #probe;
+  #patience;
+  /** By URL. @type {Map<string, Promise<boolean>>} */
+  #probes = new Map();
   tasks = new Tasks();
 
   /**
-   * @param {string | URL} url
-   * @param {string} token
+   * @param {Urls} urls
+   * @param {Token} token
    * @param {Options['fetch']} [fetch]
+   * @param {number} [patience] For how long several nodes are asked in turn.
    */
-  constructor(url, token, fetch) {
-    // `URL` would take the host of `localhost:7600` for a scheme.
-    if (!/^\s*https?:\/\//i.test(String(url))) {
-      throw new TypeError('the address of the node has to begin with http:// or https://: `synod web url` prints it');
-    }
-    this.#url = new URL(url).href.replace(/\/+$/, '');
-    if (typeof token !== 'string') throw new TypeError('the token is missing: `synod web token` makes one');
-    this.#token = token.trim();
-    // `WebSocket` and `fetch` would refuse it with an error that quotes it.
-    if (/[^\w!#$%&'*+.^`|~-]/.test(this.#token)) {
-      throw new TypeError('the token has characters that no token has: give only synod_…, without "Bearer" or quotes');
-    }
+  constructor(urls, token, fetch, patience = 0) {
+    this.nodes = new Nodes(urls);
+    this.#token = typeof token === 'function' ? token : checked(token);
+    this.#patience = patience;
     // Browsers refuse a `fetch` that is called as a method of something else.
     this.#fetch = fetch ?? globalThis.fetch.bind(globalThis);
   }
@@ -50,7 +49,7 @@ export class Http {
    */
   async request(method, path, body, { signal } = {}) {
     checkBindings(/** @type {{ bindings?: Bindings } | undefined} */ (body)?.bindings);
-    return this.tasks.within(signal, (signal) => this.#send({ method, path, body }, signal));
+    return this.tasks.within(signal, (signal) => this.send({ method, path, body }, signal));
   }
 
   /**
@@ -63,7 +62,7 @@ export class Http {
     try {
       return await this.request(method, path, body, { signal });
     } catch (error) {
-      if (codeOf(error) !== 'unreachable' || isSilence(error)) throw error;
+      if (codeOf(error) !== 'unreachable' || isSilence(error) || this.nodes.areSeveral) throw error;
       return this.request(method, path, body, { signal });
     }
   }
@@ -71,96 +70,175 @@ export class Http {
   /**
    * @param {Request} request
    * @param {AbortSignal} signal
+   */
+  send(request, signal) {
+    return this.#anywhere(request, signal, (url) => this.#sendTo(url, request, signal));
+  }
+
+  /**
+   * @param {Request} request
+   * @param {AbortSignal} signal
    * @param {Warn} warn
    * @param {() => void} [opened]
+   * @param {string} [url] The only node to ask.
    */
-  async *events(request, signal, warn, opened) {
+  async *events(request, signal, warn, opened, url) {
     const task = this.tasks.begin(signal);
+    let asked = '';
+    const open = (/** @type {string} */ at) => this.#respond((asked = at), request, `text/event-stream; ${MARKS}`, task.signal);
     try {
-      yield* this.#stream(request, task.signal, warn, opened);
+      const response = await (url ? open(url) : this.#anywhere(request, task.signal, open));
+      opened?.();
+      for await (const data of this.#stream(asked, response, task.signal, warn)) {
+        const event = request.json ? parse(data) : JSON.parse(data);
+        this.nodes.saw(event.index);
+        yield event;
+      }
+    } catch (error) {
+      this.nodes.failed(asked, error);
+      throw error;
     } finally {
       task.abort();
     }
   }
 
-  /** @param {typeof globalThis.WebSocket} WebSocket */
-  upgrade(WebSocket) {
-    return new WebSocket(`${this.#url.replace(/^http/, 'ws')}/v1/live`, ['synod-marks', 'synod', `synod-token.${this.#token}`]);
+  /** @param {AbortSignal} signal */
+  async token(signal) {
+    const token = this.#token;
+    return typeof token === 'string' ? token : checked(await waitFor(Promise.resolve(token()), signal));
   }
 
-  /** Whether the node answers, if only by a refusal. */
-  isThere() {
-    this.#probe ??= inTime((signal) => this.read(get('/v1/agents'), signal))
+  /**
+   * Fails with the reason why a node cannot be used.
+   *
+   * @param {string} url
+   * @param {AbortSignal} [signal]
+   */
+  async probe(url, signal) {
+    // The connection may be one that a restarted node has left behind.
+    const ask = (/** @type {AbortSignal} */ signal) => this.#sendTo(url, PROBE, signal)
+      .catch((error) => (codeOf(error) === 'unreachable' && !isSilence(error) ? this.#sendTo(url, PROBE, signal) : Promise.reject(error)));
+    await this.tasks.within(signal, (signal) => inTime(ask, signal, this.nodes.longestProbe)).catch((error) => {
+      if (codeOf(error) !== 'forbidden') throw error;
+    });
+  }
+
+  /** Whether a node answers, if only by a refusal. @param {string} [url] */
+  isThere(url = this.nodes.current) {
+    const probe = this.#probes.get(url) ?? this.probe(url)
       .then(() => true, (error) => codeOf(error) !== 'unreachable')
-      .finally(() => (this.#probe = undefined));
-    return this.#probe;
+      .finally(() => this.#probes.delete(url));
+    this.#probes.set(url, probe);
+    return probe;
+  }
+
+  /**
+   * Asks the nodes in turn, as long as that cannot make anything happen twice.
+   *
+   * @template T
+   * @param {Request} request
+   * @param {AbortSignal} signal
+   * @param {(url: string) => Promise<T>} ask
+   */
+  #anywhere(request, signal, ask) {
+    const { nodes } = this;
+    if (!nodes.areSeveral) return ask(nodes.current);
+    // Their callers send these again, since they have to know of each answer that was lost.
+    const isNumbered = Boolean(request.key ?? /** @type {{ once?: unknown } | undefined} */ (request.body)?.once);
+    let mayBeDone = false;
+    const attempt = async () => {
+      const url = nodes.current;
+      mayBeDone = false;
+      try {
+        if (!isNumbered && !isRepeatable(request)) {
+          // A failed `fetch` does not tell whether it was sent, so the only attempt is not spent on a dead node.
+          await this.probe(url, signal);
+          mayBeDone = true;
+        }
+        return await ask(url);
+      } catch (error) {
+        nodes.failed(url, error);
+        throw error;
+      }
+    };
+    const isTransient = (/** @type {unknown} */ error) => (mayBeDone ? NOT_BEGUN.has(codeOf(error)) : isUnsettled(error));
+    return isNumbered ? attempt() : persist(attempt, Date.now() + this.#patience, signal, isTransient, nodes.longestPause);
   }
 
   /**
    * Waits for a part of an answer as long as the node is there. A deadline would not do: goals and streams may be silent for long.
    *
    * @template T
+   * @param {string} url
    * @param {Promise<T>} part
    * @param {AbortSignal} signal
    * @param {boolean} [hasHeartbeat] Whether long silence means that the connection is lost, even if the node is there.
    * @returns {Promise<T>}
    */
-  #heard(part, signal, hasHeartbeat = false) {
+  #heard(url, part, signal, hasHeartbeat = false) {
     let silences = 0;
     return new Promise((resolve, reject) => {
       const timer = setInterval(async () => {
-        if ((hasHeartbeat && ++silences > 1) || !(await this.isThere())) reject(noAnswer());
-      }, SILENCE);
+        if ((hasHeartbeat && ++silences > 1) || !(await this.isThere(url))) reject(noAnswer());
+      }, hasHeartbeat && this.nodes.areSeveral ? SILENCE / 2 : this.nodes.silence);
       reached(part, signal).finally(() => clearInterval(timer)).then(resolve, reject);
     });
   }
 
   /**
+   * @param {string} url
    * @param {Request} request
    * @param {string} accept
    * @param {AbortSignal} signal
    */
-  async #respond({ method, path, body }, accept, signal) {
+  async #respond(url, request, accept, signal) {
+    const { method, path, key, json } = request;
+    const body = json ?? (request.body && JSON.stringify(this.nodes.bodyOf(request)));
     /** @type {Record<string, string>} */
-    const headers = { authorization: `Bearer ${this.#token}`, accept };
+    const headers = { authorization: `Bearer ${await this.token(signal)}`, accept };
     if (body) headers['content-type'] = 'application/json';
-    const init = { method, headers, signal, body: body && JSON.stringify(body) };
-    const response = await this.#heard(this.#fetch(this.#url + path, init), signal);
+    if (key) headers['idempotency-key'] = key;
+    signal.throwIfAborted();
+    const response = await this.#heard(url, this.#fetch(url + path, { method, headers, signal, body }), signal);
     if (response.ok) return response;
-    throw refusal(await this.#heard(response.text(), signal), response.status);
+    throw refusal(await this.#heard(url, response.text(), signal), response.status);
   }
 
   /**
+   * @param {string} url
    * @param {Request} request
    * @param {AbortSignal} signal
    * @returns {Promise<any>}
    */
-  async #send(request, signal) {
-    const response = await this.#respond(request, 'application/json', signal);
-    const text = await this.#heard(response.text(), signal);
-    const isJson = response.headers.get('content-type')?.startsWith('application/json');
-    return isJson ? JSON.parse(text) : text;
+  async #sendTo(url, request, signal) {
+    const response = await this.#respond(url, request, 'application/json', signal);
+    const text = await this.#heard(url, response.text(), signal);
+    if (!response.headers.get('content-type')?.startsWith('application/json')) {
+      if (request.json) throw refusal(text, response.status);
+      return text;
+    }
+    const answer = request.json ? { ...parse(text), index: Number(response.headers.get('synod-index')) } : JSON.parse(text);
+    this.nodes.saw(answer?.index);
+    return answer;
   }
 
   /**
    * The events of a stream that has a connection of its own, which makes the node wait for a slow reader.
    *
-   * @param {Request} request
+   * @param {string} url
+   * @param {Response} response
    * @param {AbortSignal} signal
    * @param {Warn} warn
-   * @param {() => void} [opened]
-   * @returns {AsyncGenerator<any, void, void>}
+   * @returns {AsyncGenerator<string, void, void>}
    */
-  async *#stream(request, signal, warn, opened) {
-    const response = await this.#respond(request, `text/event-stream; ${MARKS}`, signal);
+  async *#stream(url, response, signal, warn) {
     // Nodes up to 0.2.0 promise no marks.
     let awaitsEnd = response.headers.get('content-type')?.includes(MARKS);
-    opened?.();
     const reader = /** @type {ReadableStream<Uint8Array>} */ (response.body).getReader();
     const decoder = new TextDecoder();
     let rest = '';
     for (;;) {
-      const { done, value } = await this.#heard(reader.read(), signal, awaitsEnd);
+      const { done, value } = await this.#heard(url, reader.read(), signal, awaitsEnd);
       if (done && (awaitsEnd || rest.trim())) throw unreachable('the answer broke off: it lacks its end');
       if (done) return;
       const from = Math.max(0, rest.length - 1);
@@ -180,6 +258,16 @@ export class Http {
   }
 }
 
+/** @param {unknown} token */
+function checked(token) {
+  if (typeof token !== 'string') throw new TypeError('the token is missing: `synod web token` makes one');
+  // `WebSocket` and `fetch` would refuse it with an error that quotes it.
+  if (/[^\w!#$%&'*+.^`|~-]/.test(token.trim())) {
+    throw new TypeError('the token has characters that no token has: give only synod_…, without "Bearer" or quotes');
+  }
+  return token.trim();
+}
+
 /**
  * The data of a server-sent event.
  *
@@ -187,7 +275,7 @@ export class Http {
  */
 function dataOf(event) {
   const lines = event.split('\n').filter((line) => line.startsWith('data:'));
-  return lines.length > 0 ? [JSON.parse(lines.map((line) => line.slice(5)).join('\n'))] : [];
+  return lines.length > 0 ? [lines.map((line) => line.slice(5)).join('\n')] : [];
 }
 
 /**

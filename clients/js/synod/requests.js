@@ -27,6 +27,16 @@ export function post(path, body) {
 }
 
 /**
+ * Whether a request does no harm if it arrives twice.
+ *
+ * @param {Request} request
+ */
+export function isRepeatable({ method, path, body }) {
+  if (path === '/v1/query') return /** @type {{ read_only?: boolean } | undefined} */ (body)?.read_only === true;
+  return method === 'GET' || /^\/v1\/(facts|session|live|rpc\/[^/]+\/[^/]+\/live)$/.test(path);
+}
+
+/**
  * @param {string | Once} id
  * @param {string} [space]
  */

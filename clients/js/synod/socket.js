@@ -1,7 +1,7 @@
 /** Carries many requests on one WebSocket. */
 
 import { SynodError, noAnswer, unreachable } from './errors.js';
-import { SILENCE } from './time.js';
+import { parse } from './json.js';
 import { CONNECTED } from './warnings.js';
 /** @import { Request } from '../synod.d.ts' */
 /** @import { Warn } from './warnings.js' */
@@ -23,12 +23,13 @@ export class Socket {
   /**
    * @param {WebSocket} connection
    * @param {() => void} ended
+   * @param {number} silence How often it asks whether the node is there.
    */
-  constructor(connection, ended) {
+  constructor(connection, ended, silence) {
     this.#connection = connection;
     this.opened = new Promise((resolve) => connection.addEventListener('open', resolve));
     this.opened.then(() => (this.wasOpen = true));
-    const timer = setInterval(() => this.#check(), SILENCE);
+    const timer = setInterval(() => this.#check(), silence);
     this.end = (why = () => unreachable('the WebSocket was closed')) => {
       if (this.#isOver) return;
       this.#isOver = true;
@@ -37,7 +38,7 @@ export class Socket {
       for (const mailbox of this.#mailboxes.values()) mailbox.end(why());
       connection.close();
     };
-    connection.addEventListener('message', ({ data }) => this.#take(JSON.parse(data)));
+    connection.addEventListener('message', ({ data }) => this.#take(this.#read(data)));
     connection.addEventListener('error', () => this.end());
     connection.addEventListener('close', () => this.end());
   }
@@ -57,6 +58,7 @@ export class Socket {
   async *events(request, signal, warn, opened) {
     const id = ++this.#last;
     const mailbox = new Mailbox(warn);
+    mailbox.isTyped = request?.json !== undefined;
     this.#mailboxes.set(id, mailbox);
     // Its reader may never come back, so that the end of the generator is not enough.
     const stop = () => {
@@ -66,7 +68,7 @@ export class Socket {
     signal.addEventListener('abort', stop);
     this.opened.then(() => {
       if (!this.#mailboxes.has(id)) return;
-      if (request) this.#connection.send(JSON.stringify({ id, ...request }));
+      if (request) this.#connection.send(messageOf(id, request));
       opened?.();
     });
     try {
@@ -76,6 +78,12 @@ export class Socket {
       signal.removeEventListener('abort', stop);
       this.#leave(id);
     }
+  }
+
+  /** @param {string} text */
+  #read(text) {
+    const message = JSON.parse(text);
+    return this.#mailboxes.get(message.id)?.isTyped ? parse(text) : message;
   }
 
   /** @param {{ id: number, status?: number, data: any, end?: boolean, cut_off?: { code: string, message: string } | null }} message */
@@ -111,6 +119,12 @@ export class Socket {
   }
 }
 
+/** @param {number} id @param {Request} request */
+function messageOf(id, { json, ...request }) {
+  const text = JSON.stringify({ id, ...request });
+  return json ? `${text.slice(0, -1)},"body":${json}}` : text;
+}
+
 /** The events of a stream that wait for their reader. */
 class Mailbox {
   /** @type {any[]} */
@@ -121,6 +135,7 @@ class Mailbox {
   #wake = () => {};
   /** @type {any} */
   answer;
+  isTyped = false;
 
   /** @param {Warn} warn */
   constructor(warn) {

@@ -3,7 +3,7 @@
 import { FINAL, SynodError, codeOf, isSilence, isUnsettled, noAnswer } from './errors.js';
 import { Socket } from './socket.js';
 import { waitFor } from './tasks.js';
-import { SHORTEST_PAUSE, inTime, longer, sleep } from './time.js';
+import { SHORTEST_PAUSE, longer, sleep } from './time.js';
 /** @import { Options, Request } from '../synod.d.ts' */
 /** @import { Http } from './http.js' */
 /** @import { Warn } from './warnings.js' */
@@ -17,8 +17,8 @@ export class Streams {
   #http;
   #WebSocket;
   #patience;
-  /** @type {Set<Socket>} */
-  #sockets = new Set();
+  /** With the URLs of their nodes. @type {Map<Socket, string>} */
+  #sockets = new Map();
   #hadSocket = false;
 
   /**
@@ -30,6 +30,10 @@ export class Streams {
     this.#http = http;
     this.#WebSocket = WebSocket;
     this.#patience = patience;
+  }
+
+  get nodes() {
+    return this.#http.nodes;
   }
 
   /**
@@ -50,29 +54,45 @@ export class Streams {
     const task = this.#http.tasks.begin(signal);
     const mayBegin = isPatient ? patiently(this.#patience) : () => false;
     let [isOpen, isFirst, pause, told] = [false, true, SHORTEST_PAUSE, ''];
-    let wasSilent = false;
+    let [wasSilent, misses] = [false, 0];
+    const { nodes } = this.#http;
     try {
       for (;;) {
-        let hasWorked = false;
+        let [hasWorked, url] = [false, nodes.current];
+        const attempt = this.#http.tasks.begin(task.signal);
+        /** @type {Warn} */
+        const heed = (warning) => {
+          warn(warning);
+          if (nodes.areSeveral && warning.code === 'no_quorum') attempt.abort(warning);
+        };
         try {
           // A request that is lost now would pass for a slow one when the node is back.
           if (wasSilent && !(await this.#isThere(task.signal))) throw noAnswer();
           wasSilent = false;
           await prepare?.(task.signal);
           const request = ask();
+          url = nodes.current;
           const carrier = this.#WebSocket && JSON.stringify(request).length <= MAX_ASKED ? this : this.#http;
-          for await (const event of carrier.events(request, task.signal, warn, () => void (isOpen = true))) {
+          for await (const event of carrier.events(request, attempt.signal, heed, () => void (isOpen = true), url)) {
             const whole = complete ? await complete(event) : event;
-            [isFirst, hasWorked, pause, told] = [false, true, SHORTEST_PAUSE, ''];
+            [isFirst, hasWorked, pause, told, misses] = [false, true, SHORTEST_PAUSE, '', 0];
+            nodes.saw(event.index);
             yield whole;
+            if (nodes.areSeveral && event.event === 'error' && event.code === 'no_quorum') throw new SynodError(event);
           }
         } catch (error) {
           if (task.signal.aborted || !(error instanceof SynodError) || isFinal(error)) throw error;
           wasSilent = isSilence(error);
+          nodes.failed(url, error);
+          if (nodes.areSeveral && isUnsettled(error) && ++misses < nodes.count) {
+            // All may be cut off, and are then not to be asked in a tight circle.
+            await sleep(error.code === 'no_quorum' ? nodes.longestPause : SHORTEST_PAUSE, task.signal);
+            continue;
+          }
           if (isFirst && (!isOpen || error.status)) {
             if (!mayBegin(error, pause)) throw error;
             await sleep(pause, task.signal);
-            [isOpen, pause] = [false, longer(pause)];
+            [isOpen, pause] = [false, longer(pause, nodes.longestPause)];
             continue;
           }
           // The next attempt may mend a break at once, but after silence the answers are old already.
@@ -80,10 +100,12 @@ export class Streams {
             told = error.code;
             yield { event: 'failure', error };
           }
+        } finally {
+          attempt.abort();
         }
         isFirst = false;
         await sleep(pause, task.signal);
-        pause = longer(pause);
+        pause = longer(pause, nodes.longestPause);
       }
     } catch (error) {
       if (codeOf(error) !== 'closed') throw error;
@@ -99,15 +121,17 @@ export class Streams {
    * @param {AbortSignal} signal
    * @param {Warn} warn
    * @param {() => void} [opened]
+   * @param {string} [url]
    */
-  async *events(request, signal, warn, opened) {
+  async *events(request, signal, warn, opened, url = this.#http.nodes.current) {
+    const token = await this.#http.token(signal);
     // The socket would wait for a signal that has come.
     signal.throwIfAborted();
-    const socket = this.#socket();
+    const socket = this.#socket(url, token);
     try {
       return yield* socket.events(request, signal, warn, opened);
     } catch (error) {
-      if (!signal.aborted && !socket.wasOpen) await this.#checkRefusal(signal);
+      if (!signal.aborted && !socket.wasOpen) await this.#checkRefusal(url, signal);
       throw error;
     }
   }
@@ -115,21 +139,23 @@ export class Streams {
   /**
    * Fails with the reason why a WebSocket was refused, if a request finds one. The WebSocket does not tell it.
    *
+   * @param {string} url
    * @param {AbortSignal} signal
    */
-  async #checkRefusal(signal) {
-    const agents = await inTime((signal) => this.#http.request('GET', '/v1/agents', undefined, { signal }), signal).catch((error) => {
+  async #checkRefusal(url, signal) {
+    const isThere = await this.#http.probe(url, signal).then(() => true, (error) => {
       if (error.status === 401 || error.status === 421) throw error;
     });
-    if (agents && !this.#hadSocket) throw new SynodError({ code: 'unreachable', message: NO_SOCKETS, reason: 'no_sockets' });
+    if (isThere && !this.#hadSocket) throw new SynodError({ code: 'unreachable', message: NO_SOCKETS, reason: 'no_sockets' });
   }
 
-  /** Browsers open few connections, so that all streams share one. */
-  #socket() {
-    for (const socket of this.#sockets) if (socket.hasRoom) return socket;
-    const socket = new Socket(this.#http.upgrade(this.#WebSocket), () => this.#sockets.delete(socket));
+  /** Browsers open few connections, so that all streams share one. @param {string} url @param {string} token */
+  #socket(url, token) {
+    for (const [socket, at] of this.#sockets) if (at === url && socket.hasRoom) return socket;
+    const connection = new this.#WebSocket(`${url.replace(/^http/, 'ws')}/v1/live`, ['synod-marks', 'synod', `synod-token.${token}`]);
+    const socket = new Socket(connection, () => this.#sockets.delete(socket), this.#http.nodes.socketSilence);
     socket.opened.then(() => (this.#hadSocket = true));
-    this.#sockets.add(socket);
+    this.#sockets.set(socket, url);
     return socket;
   }
 

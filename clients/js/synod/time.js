@@ -4,7 +4,7 @@ import { isUnsettled, noAnswer } from './errors.js';
 import { endWith } from './tasks.js';
 
 export const SHORTEST_PAUSE = 100;
-const LONGEST_PAUSE = 10_000;
+export const LONGEST_PAUSE = 10_000;
 export const LONGEST_ATTEMPT = 15_000;
 /** A longer timer would end at once. */
 const LONGEST_TIMER = 2 ** 31 - 1;
@@ -19,9 +19,10 @@ export const SILENCE = 30_000;
  * @param {number} until
  * @param {AbortSignal} signal
  * @param {(error: unknown) => boolean} [isTransient]
+ * @param {number} [longestPause]
  */
-export async function persist(attempt, until, signal, isTransient = isUnsettled) {
-  for (let pause = SHORTEST_PAUSE; ; pause = longer(pause)) {
+export async function persist(attempt, until, signal, isTransient = isUnsettled, longestPause = LONGEST_PAUSE) {
+  for (let pause = SHORTEST_PAUSE; ; pause = longer(pause, longestPause)) {
     try {
       return await attempt();
     } catch (error) {
@@ -72,7 +73,7 @@ export function sleep(pause, signal) {
   });
 }
 
-/** @param {number} pause */
-export function longer(pause) {
-  return Math.min(pause * 2, LONGEST_PAUSE);
+/** @param {number} pause @param {number} [longest] */
+export function longer(pause, longest = LONGEST_PAUSE) {
+  return Math.min(pause * 2, longest);
 }

@@ -55,7 +55,8 @@ export class Write {
    */
   async settle(until, signal) {
     try {
-      return await persist(() => this.#attempt(until, signal), until, signal, (error) => this.#isTransient(error));
+      const { longestPause } = this.#node.nodes;
+      return await persist(() => this.#attempt(until, signal), until, signal, (error) => this.#isTransient(error), longestPause);
     } catch (error) {
       const isTurnedAway = this.#wasAway && TURNED_AWAY.has(codeOf(error));
       const isUnknown = this.#isTransient(error) || isTurnedAway || (this.#mayBeDone && isOver(error));

@@ -5,6 +5,7 @@ from .client import Client, Stream
 from .errors import Disconnected, OutcomeUnknown, Problem, SynodError
 from .results import (
     Answer,
+    Answers,
     Change,
     Committed,
     Entry,
@@ -14,12 +15,14 @@ from .results import (
     Facts,
     Message,
     Reply,
+    RpcChange,
     Transacted,
 )
 from .terms import Compound, PartialList, Term, Text, Variable, quote
 
 __all__ = [
     "Answer",
+    "Answers",
     "AsyncClient",
     "AsyncStream",
     "Change",
@@ -37,6 +40,7 @@ __all__ = [
     "PartialList",
     "Problem",
     "Reply",
+    "RpcChange",
     "Stream",
     "SynodError",
     "Term",

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import ssl
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 
 from .errors import SynodError
 from .protocol.link import Link, log_warning
@@ -15,8 +15,8 @@ class Base:
 
     def __init__(
         self,
-        url: str,
-        token: str,
+        url: str | Sequence[str],
+        token: str | Callable[[], str],
         *,
         timeout: float | None = 30.0,
         label: str = "python",
@@ -26,7 +26,10 @@ class Base:
         self._link = Link(url, token, timeout)
         self._link.warn = on_warning
         self._operations = Operations(self._link, label)
-        self._tls = tls or (ssl.create_default_context() if self._link.is_encrypted else None)
+        encrypted = [node for node in self._link.nodes.all if node.is_encrypted]
+        tls = tls or (ssl.create_default_context() if encrypted else None)
+        # Without any https, a given `tls` can only be meant for the others.
+        self._tls = dict.fromkeys(encrypted or self._link.nodes.all, tls)
 
     def close(self) -> None:
         """Closes the connections that nothing uses."""

@@ -11,7 +11,7 @@ import ssl
 from collections.abc import Awaitable
 from typing import TypeVar
 
-from .protocol.link import Link
+from .protocol.nodes import Node
 
 T = TypeVar("T")
 SIZE = 65536
@@ -58,11 +58,11 @@ class Socket:
         os.close(self._sock.detach())
 
 
-def connect(link: Link, tls: ssl.SSLContext | None, timeout: float | None) -> Socket:
-    sock = socket.create_connection((link.host, link.port), timeout)
+def connect(node: Node, tls: ssl.SSLContext | None, timeout: float | None) -> Socket:
+    sock = socket.create_connection((node.host, node.port), timeout)
     try:
         _prepare(sock)
-        return Socket(tls.wrap_socket(sock, server_hostname=link.host) if tls else sock)
+        return Socket(tls.wrap_socket(sock, server_hostname=node.host) if tls else sock)
     except BaseException:
         sock.close()
         raise
@@ -97,9 +97,9 @@ class AsyncSocket:
 
 
 async def connect_async(
-    link: Link, tls: ssl.SSLContext | None, timeout: float | None
+    node: Node, tls: ssl.SSLContext | None, timeout: float | None
 ) -> AsyncSocket:
-    opening = asyncio.open_connection(link.host, link.port, ssl=tls)
+    opening = asyncio.open_connection(node.host, node.port, ssl=tls)
     reader, writer = await _within(opening, timeout)
     _prepare(writer.get_extra_info("socket"))
     return AsyncSocket(reader, writer)

@@ -8,8 +8,20 @@ from typing import Any, TypeVar
 
 from ._base import Base
 from ._sockets import connect_async
+from .protocol import rpc
 from .protocol.effects import Connect, Course, Effect, Emit, Flow, Ready, Receive, Send, Steps, one
-from .results import Answer, Change, Committed, Entry, FactChange, Facts, Message, Transacted
+from .results import (
+    Answer,
+    Answers,
+    Change,
+    Committed,
+    Entry,
+    FactChange,
+    Facts,
+    Message,
+    RpcChange,
+    Transacted,
+)
 
 T = TypeVar("T")
 
@@ -104,6 +116,23 @@ class AsyncClient(Base):
         """Like `Client.live`."""
         flow = self._operations.live(variables, goal=goal, agent=agent, space=space)
         return AsyncStream(self, flow)
+
+    async def rpc(
+        self,
+        agent: str,
+        name: str,
+        inputs: Mapping[str, Any] | None = None,
+        *,
+        key: str | None = None,
+    ) -> Answers:
+        """Like `Client.rpc`. It does not wait for earlier calls."""
+        return await self._run(rpc.call(self._link, agent, name, inputs, key))
+
+    def live_rpc(
+        self, agent: str, name: str, inputs: Mapping[str, Any] | None = None
+    ) -> AsyncStream[RpcChange]:
+        """Like `Client.live_rpc`."""
+        return AsyncStream(self, rpc.follow(self._link, agent, name, inputs))
 
     async def facts(
         self,
@@ -220,7 +249,7 @@ class AsyncClient(Base):
 
     async def _perform(self, effect: Effect) -> Any:
         if isinstance(effect, Connect):
-            return await connect_async(self._link, self._tls, effect.timeout)
+            return await connect_async(effect.node, self._tls.get(effect.node), effect.timeout)
         if isinstance(effect, Send):
             return await effect.connection.send(effect.data, effect.timeout)
         if isinstance(effect, Receive):

@@ -8,8 +8,20 @@ from typing import Any, TypeVar
 
 from ._base import Base
 from ._sockets import connect
+from .protocol import rpc
 from .protocol.effects import Connect, Course, Effect, Emit, Flow, Ready, Receive, Send, Steps, one
-from .results import Answer, Change, Committed, Entry, FactChange, Facts, Message, Transacted
+from .results import (
+    Answer,
+    Answers,
+    Change,
+    Committed,
+    Entry,
+    FactChange,
+    Facts,
+    Message,
+    RpcChange,
+    Transacted,
+)
 
 T = TypeVar("T")
 
@@ -55,6 +67,9 @@ class Stream(Iterator[T]):
 
 class Client(Base):
     """A node of Synod, at an address such as `http://127.0.0.1:7600`. Threads may share it.
+
+    With the addresses of several members, as a list or with commas, it turns to the next when one
+    fails. A `token` that is a function is called for each request.
 
     `timeout` is how many seconds an answer may take, and for how long a write is tried. `label` is
     whom the log names for its writes. `tls` replaces the default settings for https.
@@ -110,6 +125,23 @@ class Client(Base):
         """
         flow = self._operations.live(variables, goal=goal, agent=agent, space=space)
         return Stream(self, flow)
+
+    def rpc(
+        self,
+        agent: str,
+        name: str,
+        inputs: Mapping[str, Any] | None = None,
+        *,
+        key: str | None = None,
+    ) -> Answers:
+        """Calls a typed export. A write happens once for its `key`, by default a new one."""
+        return self._run(rpc.call(self._link, agent, name, inputs, key))
+
+    def live_rpc(
+        self, agent: str, name: str, inputs: Mapping[str, Any] | None = None
+    ) -> Stream[RpcChange]:
+        """Like `live`, for a typed export that only reads."""
+        return Stream(self, rpc.follow(self._link, agent, name, inputs))
 
     def facts(
         self,
@@ -228,7 +260,7 @@ class Client(Base):
 
     def _perform(self, effect: Effect) -> Any:
         if isinstance(effect, Connect):
-            return connect(self._link, self._tls, effect.timeout)
+            return connect(effect.node, self._tls.get(effect.node), effect.timeout)
         if isinstance(effect, Send):
             return effect.connection.send(effect.data, effect.timeout)
         if isinstance(effect, Receive):

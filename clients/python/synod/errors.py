@@ -22,6 +22,8 @@ class SynodError(Exception):
     """An error of the API. `code` is for programs, `message` for people."""
 
     reason: str | None = None
+    # That of a call by `rpc`, to send it again.
+    key: str | None = None
 
     def __init__(
         self,

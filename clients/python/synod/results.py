@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
 from typing import Any
 
@@ -44,6 +44,24 @@ class Change:
 
     added: tuple[Answer, ...]
     removed: tuple[Answer, ...]
+    index: int
+    error: SynodError | None = None
+
+
+class Answers(list[dict[str, Any]]):
+    """The answers of a typed export, as of `log_index`."""
+
+    def __init__(self, answers: Iterable[dict[str, Any]], log_index: int) -> None:
+        super().__init__(answers)
+        self.log_index = log_index
+
+
+@dataclass(frozen=True)
+class RpcChange:
+    """Like `Change`, for the answers of a typed export."""
+
+    added: tuple[dict[str, Any], ...]
+    removed: tuple[dict[str, Any], ...]
     index: int
     error: SynodError | None = None
 

@@ -1,4 +1,4 @@
-:- module(canned, [canned/1, warnings/2]).
+:- module(canned, [canned/1, canned/2, warnings/2]).
 :- use_module(library(http/http_client)).
 :- use_module(library(http/http_header)).
 :- use_module(library(lists)).
@@ -15,12 +15,13 @@
 %
 %   Has the node `canned` give these answers, Type-Body, in turn. Each ends as in HTTP/1.0.
 
-canned(Answers) :-
+canned(Answers) :- canned(Answers, URL), synod_connect(URL, token, [alias(canned)]).
+
+canned(Answers, URL) :-
     tcp_socket(Socket), tcp_bind(Socket, '127.0.0.1':Port), tcp_listen(Socket, 5),
     thread_create(( forall(member(Answer, Answers), answer(Socket, Answer)), tcp_close_socket(Socket) ),
                   _, [detached(true)]),
-    format(atom(URL), "http://127.0.0.1:~w", [Port]),
-    synod_connect(URL, token, [alias(canned)]).
+    format(atom(URL), "http://127.0.0.1:~w", [Port]).
 
 answer(Socket, Type-Body) :-
     tcp_accept(Socket, Client, _), tcp_open_socket(Client, In, Out),

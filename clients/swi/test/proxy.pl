@@ -93,7 +93,8 @@ head(In, Codes, Length0, Length) :-
 
 answer(Request, NodeIn, _) :-
     string_codes(Text, Request),
-    ( sub_string(Text, 0, _, _, "POST /v1/broadcast") ; sub_string(Text, 0, _, _, "POST /v1/transact") ),
+    member(Start, ["POST /v1/broadcast", "POST /v1/transact", "POST /v1/rpc"]),
+    sub_string(Text, 0, _, _, Start),
     with_mutex(proxy, ( to_lose(N), N > 0, retractall(to_lose(_)), N1 is N - 1, assertz(to_lose(N1)) )),
     !,
     get_code(NodeIn, _),        % the node has answered, so the write has happened

@@ -5,7 +5,10 @@ from __future__ import annotations
 import contextlib
 from collections.abc import Callable, Generator
 from dataclasses import dataclass
-from typing import Any, Generic, Protocol, TypeVar, Union
+from typing import TYPE_CHECKING, Any, Generic, Protocol, TypeVar, Union
+
+if TYPE_CHECKING:
+    from .nodes import Node
 
 T = TypeVar("T")
 T_co = TypeVar("T_co", covariant=True)
@@ -27,6 +30,7 @@ class Connection(Protocol):
 class Connect:
     """Returns a new `Connection`."""
 
+    node: Node
     timeout: float | None
 
 

@@ -27,16 +27,22 @@ class Request:
     query: Mapping[str, Any] = field(default_factory=dict)
     accept: str = "application/json"
     is_repeatable: bool = True
+    # In place of `body`: the JSON for a typed export, where `null` is a value.
+    inputs: str | None = None
+    key: str | None = None
 
     def encode(self, prefix: str, host: str, token: str) -> bytes:
         query = urlencode({name: _text(v) for name, v in self.query.items() if v is not None})
         target = prefix + self.path + ("?" + query if query else "")
         lines = [f"{self.method} {target} HTTP/1.1", f"Host: {host}", f"Accept: {self.accept}"]
         lines.append(f"Authorization: Bearer {token}")
-        body = b""
+        if self.key is not None:
+            lines.append(f"Idempotency-Key: {self.key}")
+        body = (self.inputs or "").encode()
         if self.body is not None:
             given = {name: value for name, value in self.body.items() if value is not None}
             body = json.dumps(given).encode()
+        if body:
             lines.append("Content-Type: application/json")
         if self.method != "GET":
             lines.append(f"Content-Length: {len(body)}")
@@ -55,6 +61,7 @@ class Response:
         self.is_complete = False
         self.can_be_followed = True
         self.has_marks = False
+        self.index: int | None = None
         self._buffer = bytearray()
         self._body = bytearray()
         # How many bytes of the body or the chunk are still to come. None: all until the end.
@@ -105,6 +112,8 @@ class Response:
             version != "HTTP/1.0" and headers.get("connection", "").lower() != "close"
         )
         self.has_marks = MARKS in headers.get("content-type", "")
+        if headers.get("synod-index", "").isdecimal():
+            self.index = int(headers["synod-index"])
         self._is_chunked = "chunked" in headers.get("transfer-encoding", "").lower()
         if not self._is_chunked:
             length = headers.get("content-length")

@@ -1,26 +1,31 @@
-"""Exchanges requests and answers with a node, over connections that are kept for the next."""
+"""Exchanges requests and answers with a node, and turns to the next one when it fails."""
 
 from __future__ import annotations
 
 import json
 import logging
-import os
+import math
 import random
 import time
 from collections import deque
-from collections.abc import Callable, Iterator
-from typing import Any
-from urllib.parse import urlsplit
+from collections.abc import Callable, Iterator, Sequence
+from typing import Any, TypeVar
 
 from ..errors import Disconnected, OutcomeUnknown, SynodError, error_of
 from .effects import Connect, Connection, Receive, Send, Sleep, Steps
 from .http import Events, Malformed, Mark, Request, Response
+from .nodes import Node, Nodes
 
-MAX_IDLE = 64
+T = TypeVar("T")
 # For how many seconds a busy node is asked again.
 MAX_BUSY = 30.0
 # After how many seconds without a byte a node is asked whether it is still there.
 SILENCE = 30.0
+# The same if there are other nodes, and how long its answer or a connection may take then.
+SHORT_SILENCE = 3.0
+# The same for streams, whose heartbeat comes every 10 s.
+MISSED_HEARTBEAT = 12.0
+PROBE = Request("GET", "/v1/agents")
 # After how many seconds without a heartbeat a connection counts as lost.
 MAX_SILENCE = 60.0
 # What a node answers while it cannot do something that it may do later.
@@ -40,53 +45,59 @@ def is_passing(error: SynodError) -> bool:
     return isinstance(error, (Disconnected, OutcomeUnknown)) or error.code in PASSING
 
 
+def is_unbegun(error: SynodError) -> bool:
+    """Whether no node has begun with the request, so that any request can be sent again."""
+    if isinstance(error, Disconnected):
+        return not error.was_sent
+    return error.code in ("busy", "behind")
+
+
+def _checked(token: str) -> str:
+    if not token.isascii() or not token.isprintable() or not token:
+        raise ValueError("the token has characters that no token has")
+    return token
+
+
 def log_warning(warning: SynodError) -> None:
     """Without any configuration of `logging`, this prints to stderr."""
     logging.getLogger("synod").warning("synod: %s", warning)
 
 
 class Link:
-    """The way to a node."""
+    """The way to a node, or to any of several."""
 
-    def __init__(self, url: str, token: str, timeout: float | None) -> None:
-        parts = urlsplit(url)
-        if parts.scheme not in ("http", "https") or not parts.hostname:
-            raise ValueError(f"{url!r} is no address of a node, such as http://127.0.0.1:7600")
-        if not token.isascii() or not token.isprintable() or not token:
-            raise ValueError("the token has characters that no token has")
-        self.is_encrypted = parts.scheme == "https"
-        self.host = parts.hostname
-        self.port = parts.port or (443 if self.is_encrypted else 80)
+    def __init__(
+        self, urls: str | Sequence[str], token: str | Callable[[], str], timeout: float | None
+    ) -> None:
+        self.nodes = Nodes(urls)
         self.timeout = timeout
         self.warn: Callable[[SynodError], object] = log_warning
-        self._named = parts.netloc.rpartition("@")[2]
-        self._prefix = parts.path.rstrip("/")
-        self._token = token
-        self._idle: deque[Connection] = deque()
-        self._process = os.getpid()
+        self._token = token if callable(token) else _checked(token)
 
     def close(self) -> None:
         """Closes the connections that nothing uses."""
-        while self._idle:
-            self._idle.pop().close()
+        for node in self.nodes.all:
+            node.close()
 
-    def open(self, request: Request, timeout: float | None) -> Steps[Exchange]:
+    def open(self, node: Node, request: Request, timeout: float | None) -> Steps[Exchange]:
         """Sends a request and waits for the head of its answer."""
-        data = request.encode(self._prefix, self._named, self._token)
+        token = _checked(self._token()) if callable(self._token) else self._token
+        data = self.nodes.not_older(request).encode(node.prefix, node.named, token)
+        brief = min(timeout or math.inf, SHORT_SILENCE) if self.nodes.are_several else timeout
         while True:
-            connection = self._take()
+            connection = node.take()
             is_new = connection is None
             if connection is None:
                 try:
-                    connection = yield Connect(timeout)
+                    connection = yield Connect(node, brief)
                 except OSError as error:
-                    why = f"{self.host}:{self.port} cannot be reached: {_why(error)}"
+                    why = f"{node.host}:{node.port} cannot be reached: {_why(error)}"
                     raise Disconnected(why) from error
             response = Response()
             try:
                 yield Send(connection, data, timeout)
                 while not response.status:
-                    response.feed((yield Receive(connection, timeout)))
+                    response.feed((yield from self.receive(node, connection, timeout)))
             except (OSError, Malformed) as error:
                 connection.close()
                 # The node may have closed the connection while nothing used it.
@@ -96,66 +107,100 @@ class Link:
             except BaseException:
                 connection.close()
                 raise
-            return Exchange(self, connection, response)
+            return Exchange(self, node, connection, response)
 
     def fetch(self, request: Request, timeout: float | None = None) -> Steps[Any]:
         """Returns the JSON of an answer, or raises the API's error."""
         timeout = self.timeout if timeout is None else timeout
-        exchange = yield from self.begin(request, timeout)
-        try:
-            body = yield from exchange.json(timeout)
-        finally:
-            exchange.close()
-        if isinstance(body, NotJson):
-            raise error_of(body, exchange.status)
-        return body
 
-    def begin(self, request: Request, timeout: float | None) -> Steps[Exchange]:
-        """Returns an answer whose status is good, or raises the API's error.
-
-        A node that is busy has not begun with the request, so it is asked again for a while.
-        """
-        end = time.monotonic() + (MAX_BUSY if timeout is None else min(timeout, MAX_BUSY))
-        for pause in pauses():
-            exchange = yield from self.open(request, timeout)
-            if exchange.status < 400:
-                return exchange
+        def ask(node: Node) -> Steps[Any]:
+            exchange = yield from self._begin_at(node, request, timeout)
             try:
-                error = error_of((yield from exchange.json(timeout)), exchange.status)
+                body = yield from exchange.json(timeout)
             finally:
                 exchange.close()
-            if error.code != "busy" or time.monotonic() + pause > end:
-                raise error
+            if isinstance(body, NotJson):
+                raise error_of(body, exchange.status)
+            if request.key is not None and exchange.index is not None:
+                body["index"] = exchange.index
+            self.nodes.saw(body)
+            return body
+
+        return (yield from self._anywhere(request, timeout, ask))
+
+    def begin(
+        self, request: Request, timeout: float | None, is_patient: bool = True
+    ) -> Steps[Exchange]:
+        """Returns an answer whose status is good, or raises the API's error.
+
+        Unless it `is_patient`, each of several nodes is asked only once.
+        """
+        patience = timeout if is_patient or not self.nodes.are_several else 0
+        return self._anywhere(request, patience, lambda at: self._begin_at(at, request, timeout))
+
+    def _begin_at(self, node: Node, request: Request, timeout: float | None) -> Steps[Exchange]:
+        exchange = yield from self.open(node, request, timeout)
+        if exchange.status < 400:
+            return exchange
+        try:
+            raise error_of((yield from exchange.json(timeout)), exchange.status)
+        finally:
+            exchange.close()
+
+    def _anywhere(
+        self, request: Request, patience: float | None, ask: Callable[[Node], Steps[T]]
+    ) -> Steps[T]:
+        """Asks the nodes in turn for a while, as long as that cannot make anything happen twice."""
+        end = time.monotonic() + (MAX_BUSY if patience is None else min(patience, MAX_BUSY))
+        for pause in pauses():
+            for _ in self.nodes.all:
+                node = self.nodes.current
+                try:
+                    return (yield from ask(node))
+                except SynodError as error:
+                    if is_passing(error):
+                        self.nodes.leave(node)
+                    if not self._may_ask_again(request, error):
+                        raise
+                    failure = error
+            if time.monotonic() + pause > end:
+                raise failure
             # Clients that were refused together are not to come back together.
             yield Sleep(pause * random.uniform(0.5, 1.5))
         raise AssertionError("the pauses do not end")
 
-    def probe(self) -> Steps[None]:
-        """Raises `Disconnected` unless the node answers, if only by a refusal."""
-        exchange = yield from self.open(Request("GET", "/v1/agents"), SILENCE)
-        exchange.close()
+    def _may_ask_again(self, request: Request, error: SynodError) -> bool:
+        if not self.nodes.are_several:
+            return error.code == "busy"
+        return is_passing(error) if request.is_repeatable else is_unbegun(error)
 
-    def _take(self) -> Connection | None:
-        if self._process != os.getpid():
-            # After a fork the connections are the parent's.
-            while self._idle:
-                self._idle.pop().abandon()
-            self._process = os.getpid()
-        while True:
+    def receive(
+        self,
+        node: Node,
+        connection: Connection | None,
+        timeout: float | None,
+        has_heartbeat: bool = False,
+    ) -> Steps[bytes]:
+        """Returns the next bytes. One of several nodes is waited for only while it is there."""
+        silence = MISSED_HEARTBEAT if has_heartbeat else SHORT_SILENCE
+        while self.nodes.are_several and (timeout is None or timeout > silence):
             try:
-                connection = self._idle.pop()
-            except IndexError:
-                return None
-            if connection.is_usable():
-                return connection
-            connection.close()
+                return bytes((yield Receive(connection, silence)))
+            except TimeoutError as error:
+                if error.errno:
+                    raise
+            yield from self.probe(node)
+            timeout = None if timeout is None else timeout - silence
+        return bytes((yield Receive(connection, timeout)))
 
-    def keep(self, connection: Connection) -> None:
-        """Keeps a connection for the next request."""
-        if len(self._idle) < MAX_IDLE:
-            self._idle.append(connection)
-        else:
-            connection.close()
+    def probe(self, node: Node) -> Steps[None]:
+        """Raises `Disconnected` unless a node that was asked answers, if only by a refusal."""
+        timeout = SHORT_SILENCE if self.nodes.are_several else SILENCE
+        try:
+            (yield from self.open(node, PROBE, timeout)).close()
+        except Disconnected as gone:
+            self.nodes.leave(node)
+            raise Disconnected(gone.message, True) from gone
 
 
 class NotJson:
@@ -165,8 +210,10 @@ class NotJson:
 class Exchange:
     """An answer whose head has come."""
 
-    def __init__(self, link: Link, connection: Connection, response: Response) -> None:
+    def __init__(self, link: Link, node: Node, connection: Connection, response: Response) -> None:
         self.status = response.status
+        self.index = response.index
+        self.node = node
         self._link = link
         self._connection: Connection | None = connection
         self._response = response
@@ -195,6 +242,7 @@ class Exchange:
             except ValueError as error:
                 raise SynodError("http", "the answer is not the API's") from error
             if self._waiting:
+                self._link.nodes.saw(self._waiting[0])
                 return self._waiting.popleft()
             if self._response.is_complete:
                 if self._awaits_end:
@@ -208,7 +256,10 @@ class Exchange:
         elif mark.name == "broken":
             raise Disconnected(f"the answer broke off: {error_of(json.loads(mark.text))}", True)
         elif mark.name == "cut_off":
-            self._link.warn(error_of(json.loads(mark.text)))
+            error = error_of(json.loads(mark.text))
+            self._link.warn(error)
+            if self._link.nodes.are_several:
+                raise error
         elif mark.name == "connected":
             self._link.warn(SynodError("connected", "the node follows a leader again"))
 
@@ -218,14 +269,15 @@ class Exchange:
         if connection is None:
             return
         if self._response.is_complete and self._response.can_be_followed:
-            self._link.keep(connection)
+            self.node.keep(connection)
         else:
             connection.close()
 
     def _receive(self, timeout: float | None) -> Steps[None]:
         try:
             wait = SILENCE if timeout is None else timeout
-            self._response.feed((yield Receive(self._connection, wait)))
+            receiving = self._link.receive(self.node, self._connection, wait, self._awaits_end)
+            self._response.feed((yield from receiving))
             self._silence = 0.0
         except (OSError, Malformed) as error:
             # A time-out with a number is the system's, which has given the connection up.
@@ -235,10 +287,7 @@ class Exchange:
             if self._awaits_end and self._silence >= MAX_SILENCE:
                 raise Disconnected("the answer broke off: no heartbeat has come", True) from error
             # Streams may be silent for long, but so is a frozen node, whose host keeps the connection.
-            try:
-                yield from self._link.probe()
-            except Disconnected as gone:
-                raise Disconnected(gone.message, True) from gone
+            yield from self._link.probe(self.node)
 
 
 def _why(error: Exception) -> str:

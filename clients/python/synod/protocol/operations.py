@@ -88,7 +88,7 @@ class Operations:
                 self._link.warn(SynodError(code, message.format(answer[field])))
 
     def live(self, variables: Values, **body: Any) -> Flow[Change]:
-        live = Live({**body, "bindings": _checked(variables)})
+        live = Live({**body, "bindings": _checked(variables)}, self._link.nodes.are_several)
         return watch(self._link, live, live.fail)
 
     def facts(self, **body: Any) -> Steps[Facts]:

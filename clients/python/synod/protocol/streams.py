@@ -59,7 +59,7 @@ def watch(
         try:
             if has_begun and resume is not None:
                 yield from resume()
-            exchange = yield from link.begin(source.request(), link.timeout)
+            exchange = yield from link.begin(source.request(), link.timeout, not has_begun)
             told = None
             try:
                 if not has_begun:
@@ -71,6 +71,8 @@ def watch(
                     for item in source.take(event):
                         alone_since, waits = None, pauses()
                         yield Emit(item)
+                    if link.nodes.are_several and event.get("code") == "no_quorum":
+                        raise error_of(event)
             finally:
                 exchange.close()
             if not source.is_endless:
@@ -78,7 +80,13 @@ def watch(
         except SynodError as error:
             if not has_begun or not (isinstance(error, Disconnected) or error.code in STARTING):
                 raise
-            if isinstance(error, Disconnected) and source.is_endless:
+            if exchange is not None:
+                link.nodes.leave(exchange.node)
+            is_cut_off = link.nodes.are_several and error.code == "no_quorum"
+            if is_cut_off:
+                # All may be, and are then not to be asked in a tight circle.
+                yield Sleep(1.0)
+            if (is_cut_off or isinstance(error, Disconnected)) and source.is_endless:
                 alone_since = None
             elif alone_since is None:
                 alone_since = time.monotonic()
@@ -103,8 +111,10 @@ class Live:
 
     is_endless = True
 
-    def __init__(self, body: Mapping[str, Any]) -> None:
+    def __init__(self, body: Mapping[str, Any], never_goes_back: bool = False) -> None:
         self._body = body
+        # A single node goes back only by a restore, which its readers are to see.
+        self._never_goes_back = never_goes_back
         self._known: Counter[str] = Counter()
         self._answers: dict[str, Answer] = {}
         self._index = 0
@@ -127,6 +137,8 @@ class Live:
         if "agent" in event:
             # After a break other agents may run, too.
             self._body = {**self._body, "agent": event["agent"]}
+        if self._never_goes_back and event["index"] < self._index:
+            raise SynodError("behind", f"the node has not reached index {self._index}")
         self._index = event["index"]
         added = [Answer.of(answer) for answer in event["added"]]
         removed = [Answer.of(answer) for answer in event["removed"]]

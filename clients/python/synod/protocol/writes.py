@@ -13,7 +13,7 @@ from typing import Any
 from ..errors import Disconnected, OutcomeUnknown, SynodError
 from .effects import Sleep, Steps
 from .http import Request
-from .link import Link, is_passing, pauses
+from .link import Link, is_passing, is_unbegun, pauses
 from .sessions import Number, Sessions
 
 # Refusals that come before the node looks at the number: those of a proxy, and of the token.
@@ -63,7 +63,7 @@ class Writer:
         timeout = self._link.timeout
         waiting = body["wait"]["timeout_ms"] / 1000 if "wait" in body else 0
         end = None if timeout is None else time.monotonic() + timeout + waiting
-        in_doubt = False
+        in_doubt, are_several = False, self._link.nodes.are_several
         for pause in pauses():
             left = None if end is None else max(end - time.monotonic(), 0.1)
             try:
@@ -76,6 +76,8 @@ class Writer:
             except SynodError as error:
                 failure = error
             in_doubt |= isinstance(failure, OutcomeUnknown) or _was_sent(failure)
+            # Another member may take it.
+            in_doubt |= are_several and is_passing(failure) and not is_unbegun(failure)
             is_over = _is_over(failure)
             stays_unknown = is_over or failure.code in TURNED_AWAY
             if not in_doubt or not (stays_unknown or is_passing(failure)):

@@ -13,6 +13,11 @@
             path_query/3,       % +Path, +Query, -PathAndQuery
             api_error/1,        % +Answer
             body/4,             % +Pairs, +Names, +Options, -Body
+            leave_node_of/1,    % +Stream
+            turn_away/1,        % +Why
+            deadline/2,         % +Connection, -End
+            pause/3,            % +End, +Seconds, -Next
+            is_unbegun/1,       % +Error
             is_passing/1        % +Error
           ]).
 :- use_module(library(debug)).
@@ -24,6 +29,7 @@
 :- use_module(library(option)).
 :- use_module(library(readutil)).
 :- use_module(library(uri)).
+:- use_module(nodes).
 
 /** <module> Requests to a node
 
@@ -31,14 +37,18 @@ What goes wrong is thrown as `error(synod(Code, Message), Details)`. Code is tha
 `disconnected` if the node cannot be reached. Details is the API's JSON, as a dict.
 */
 
-:- meta_predicate with_events(+, +, +, +, 1).
-:- dynamic node/4.              % Alias, URL, Token, Options
+:- meta_predicate synod_connect(+, :, +), with_events(+, +, +, +, 1).
+:- dynamic node/4.              % Alias, URLs, Token, Options
+:- dynamic source/3.            % Stream, Connection, URL
 :- dynamic awaits_end/1.        % Stream: its node has promised marks, which those up to 0.2.0 do not
 
 %!  synod_connect(+URL, +Token, +Options) is det.
 %
 %   Names the node that is asked from now on, by all threads. Without it this is the one of the
-%   environment variables `SYNOD_URL` and `SYNOD_TOKEN`. Nothing is sent yet. Options:
+%   environment variables `SYNOD_URL` and `SYNOD_TOKEN`. Nothing is sent yet.
+%
+%   URL may name several members, as a list or with commas: when one fails, the next is asked. Token
+%   is text, or call(:Goal), which is called with one more argument for each request. Options:
 %
 %     - alias(+Name)
 %       Another name than `default`. Predicates with options ask this node by `node(Name)`.
@@ -50,17 +60,14 @@ What goes wrong is thrown as `error(synod(Code, Message), Details)`. Code is tha
 %     - ca(+File)
 %       The certificates that have signed the node's, if the host does not trust them anyway.
 
-synod_connect(URL0, Token0, Options) :-
-    text_to_string(URL0, URL1),
-    text_to_string(Token0, Token),
-    (   string_concat(URL, "/", URL1) -> true ; URL = URL1 ),
-    (   uri_components(URL, Parts), uri_data(scheme, Parts, Scheme), memberchk(Scheme, [http, https])
-    ->  true
-    ;   domain_error(http_url, URL0)
+synod_connect(Given, Module:Token0, Options) :-
+    node_urls(Given, URLs),
+    (   nonvar(Token0), Token0 = call(Goal) -> Token = call(Module:Goal)
+    ;   text_to_string(Token0, Token)
     ),
     option(alias(Alias), Options, default),
     with_mutex(synod_connect,
-               ( retractall(node(Alias, _, _, _)), assertz(node(Alias, URL, Token, Options)) )).
+               ( retractall(node(Alias, _, _, _)), assertz(node(Alias, URLs, Token, Options)) )).
 
 %!  connection(+Options, -Connection) is det.
 %
@@ -93,10 +100,73 @@ synod_request(Method, Path, Body, Answer, Options) :-
     fetch(Connection, Method, Path, Body, Answer).
 
 fetch(Connection, Method, Path, Body, Answer) :-
+    anywhere(Connection, request(Method, Path, Body), fetch_at(Answer0)),
+    saw(Connection, Answer0),
+    Answer = Answer0.
+
+fetch_at(Answer, Connection, Request, URL) :-
     setup_call_cleanup(
-        open_request(Connection, Method, Path, Body, 'application/json', In),
-        catch(json_read_dict(In, Answer), Error, broken(Error)),
-        close_events(In)).
+        open_at('application/json', In, Index, Connection, Request, URL),
+        catch(json_read_dict(In, Read), Error, broken(Error)),
+        close_events(In)),
+    (   is_keyed(Connection), atom_number(Index, Number) -> put_dict(index, Read, Number, Answer)
+    ;   Answer = Read
+    ).
+
+% Asks the nodes in turn, as long as that cannot make anything happen twice.
+anywhere(Connection, Request, Ask) :-
+    deadline(Connection, End),
+    anywhere(Connection, Request, Ask, End, 0.02).
+
+anywhere(Connection, Request, Ask, End, Pause) :-
+    Connection = connection(URLs, _, _),
+    current_url(URLs, URL),
+    catch(call(Ask, Connection, Request, URL), Error, true),
+    (   var(Error)
+    ->  true
+    ;   has_several(Connection), is_passing(Error),
+        leave(URLs, URL),
+        once(( is_repeatable(Request) ; is_unbegun(Error) )),
+        pause(End, Pause, Next)
+    ->  anywhere(Connection, Request, Ask, End, Next)
+    ;   throw(Error)
+    ).
+
+is_repeatable(request(get, _, _)).
+is_repeatable(request(post, Path, _)) :- memberchk(Path, ['/v1/facts', '/v1/session', '/v1/live']).
+is_repeatable(request(post, Path, _)) :- split_string(Path, "/", "", ["", "v1", "rpc", _, _, "live"]).
+
+is_keyed(connection(_, _, Options)) :- option(key(_), Options).
+
+% What can be sent again leaves time for the other nodes, in case this one hangs.
+attempt_time(Connection, Request, Seconds) :-
+    Connection = connection(URLs, _, Options),
+    option(timeout(Timeout), Options, 60),
+    (   has_several(Connection), Timeout \== infinite,
+        (   is_repeatable(Request) ; is_keyed(Connection)
+        ;   Request = request(_, _, Body), is_dict(Body), get_dict(once, Body, _), \+ get_dict(wait, Body, _)
+        )
+    ->  length(URLs, Count), Seconds is Timeout / Count
+    ;   Seconds = Timeout
+    ).
+
+%!  deadline(+Connection, -End) is det.
+%!  pause(+End, +Seconds, -Next) is semidet.
+%
+%   Waits before another attempt. Fails if there is no time for one.
+
+deadline(connection(_, _, Options), End) :-
+    option(timeout(Timeout), Options, 60),
+    ( Timeout == infinite -> End is inf ; get_time(Now), End is Now + Timeout ).
+
+pause(End, Seconds, Next) :-
+    get_time(Now), Now + Seconds < End,
+    sleep(Seconds),
+    Next is min(1, Seconds * 2).
+
+%!  leave_node_of(+Stream) is det.
+
+leave_node_of(In) :- forall(source(In, connection(URLs, _, _), URL), leave(URLs, URL)).
 
 %!  with_events(+Connection, +Method, +Path, +Body, :Goal) is nondet.
 %
@@ -112,7 +182,7 @@ with_events(Connection, Method, Path, Body, Goal) :-
 open_events(Connection, Method, Path, Body, In) :-
     open_request(Connection, Method, Path, Body, 'text/event-stream; marks=1', In).
 
-close_events(In) :- retractall(awaits_end(In)), close(In, [force(true)]).
+close_events(In) :- retractall(awaits_end(In)), retractall(source(In, _, _)), close(In, [force(true)]).
 
 %!  wait_for_events(+Stream) is det.
 %
@@ -131,18 +201,28 @@ next_event(In, Event) :-
     (   Line == end_of_file
     ->  ( awaits_end(In) -> broke_off("it lacks its end") ; Event = end_of_file )
     ;   string_concat("data: ", Json, Line)
-    ->  catch(json_dict(Json, Event), Error, broken(Error))
+    ->  catch(json_dict(Json, Event), Error, broken(Error)),
+        forall(source(In, Connection, _), saw(Connection, Event))
     ;   catch(mark(Line, In), Error, broken(Error)),
         next_event(In, Event)
     ).
 
 mark(": end", In) :- !, retractall(awaits_end(In)).
 mark(": connected", _) :- !, warn(connected, "the node follows a leader again", _{}).
-mark(Line, _) :- marked(": cut_off ", Line, Why), !, warn(no_quorum, Why.message, Why).
+mark(Line, In) :-
+    marked(": cut_off ", Line, Why), !,
+    warn(no_quorum, Why.message, Why),
+    ( source(In, Connection, _), has_several(Connection) -> turn_away(Why.message) ; true ).
 mark(Line, _) :- marked(": broken ", Line, Why), !, broke_off(Why.message).
 mark(_, _).
 
 marked(Mark, Line, Why) :- string_concat(Mark, Json, Line), json_dict(Json, Why).
+
+%!  turn_away(+Why)
+%
+%   Ends a stream whose node is cut off or behind. All may be, so the next is asked after a pause.
+
+turn_away(Why) :- sleep(1), broke_off(Why).
 
 broke_off(Why) :-
     format(string(Message), "the answer broke off: ~w", [Why]),
@@ -166,26 +246,39 @@ warn(Code, Message, Details) :- print_message(warning, error(synod(Code, Message
 json_dict(Text, Dict) :-
     setup_call_cleanup(open_string(Text, In), json_read_dict(In, Dict), close(In)).
 
-open_request(connection(URL, Token, Options), Method, Path, Body, Accept, In) :-
+open_request(Connection, Method, Path, Body, Accept, In) :-
+    anywhere(Connection, request(Method, Path, Body), open_at(Accept, In, _)).
+
+open_at(Accept, In, Index, Connection, Request, URL) :-
+    Connection = connection(_, Given, Options),
+    Request = request(Method, Path, Body0),
+    not_older(Connection, Path, Body0, Body),
     string_concat(URL, Path, Address),
-    option(timeout(Timeout), Options, 60),
+    attempt_time(Connection, Request, Timeout),
+    token(Given, Token),
+    (   option(key(Key), Options) -> Keyed = [request_header('Idempotency-Key'=Key)] ; Keyed = [] ),
     (   option(ca(File), Options) -> Trust = [cacert_file(File)] ; Trust = [] ),
     (   Body == null
     ->  Content = []
     ;   with_output_to(string(Json), json_write_dict(current_output, Body, [width(0)])),
         Content = [post(string('application/json', Json))]
     ),
-    append([Trust, Content,
+    append([Trust, Keyed, Content,
             [ method(Method), status_code(Status), authorization(bearer(Token)), redirect(false),
-              request_header('Accept'=Accept), header(content_type, Type), timeout(Timeout) ]],
+              request_header('Accept'=Accept), header(content_type, Type), header(synod_index, Index),
+              timeout(Timeout) ]],
            HttpOptions),
     debug(synod, "~w ~w ~p", [Method, Address, Body]),
     catch(http_open(Address, In, HttpOptions), Error, broken(Error)),
     set_stream(In, encoding(utf8)),
     (   Status == 200
-    ->  ( sub_atom(Type, _, _, _, 'marks=1') -> assertz(awaits_end(In)) ; true )
+    ->  assertz(source(In, Connection, URL)),
+        ( sub_atom(Type, _, _, _, 'marks=1') -> assertz(awaits_end(In)) ; true )
     ;   call_cleanup(refused(In, Status), close_events(In))
     ).
+
+token(call(Goal), Token) :- !, ( call(Goal, Token) -> true ; existence_error(synod_token, Goal) ).
+token(Token, Token).
 
 refused(In, Status) :-
     (   catch(json_read_dict(In, Answer), error(_, _), fail), is_dict(Answer), get_dict(code, Answer, _)
@@ -226,6 +319,13 @@ was_sent(socket_error(Code, _)) :-
                          no_data, try_again ]).
 was_sent(ssl_error(_, _, _, _)) :- !, fail.
 was_sent(_).
+
+%!  is_unbegun(+Error) is semidet.
+%
+%   Whether no node has begun with the request, so that any request can be sent again.
+
+is_unbegun(error(synod(Code, _), Details)) :-
+    ( Code == disconnected -> get_dict(sent, Details, false) ; memberchk(Code, [busy, behind]) ).
 
 %!  is_passing(+Error) is semidet.
 %

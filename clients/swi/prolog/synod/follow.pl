@@ -48,6 +48,10 @@ again(Error) :- throw(Error).
 %   Calls Take for the events of one connection.
 
 events(In, State, Take) :-
+    Error = error(synod(disconnected, _), _),
+    catch(each_event(In, State, Take), Error, ( leave_node_of(In), throw(Error) )).
+
+each_event(In, State, Take) :-
     wait_for_events(In),
     First = first(true),
     repeat,

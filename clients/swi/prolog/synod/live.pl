@@ -1,6 +1,8 @@
 :- module(synod_live,
           [ synod_live/2,       % +Goal, :OnChange
             synod_live/3,       % +Goal, :OnChange, +Options
+            synod_live_rpc/4,   % +Agent, +Name, +Inputs, :OnChange
+            synod_live_rpc/5,   % +Agent, +Name, +Inputs, :OnChange, +Options
             synod_publish/2,    % +Topic, +Term
             synod_publish/3,    % +Topic, +Term, +Options
             synod_subscribe/2,  % +Topic, :OnMessage
@@ -8,10 +10,13 @@
             synod_stop/1        % +Thread
           ]).
 :- use_module(library(error)).
+:- use_module(library(http/json)).
 :- use_module(library(lists)).
 :- use_module(library(option)).
 :- use_module(client).
 :- use_module(follow).
+:- use_module(nodes).
+:- use_module(rpc).
 :- use_module(terms).
 
 /** <module> Threads that tell what happens on a node
@@ -19,6 +24,7 @@
 
 :- meta_predicate
     synod_live(+, 1), synod_live(+, 1, +),
+    synod_live_rpc(+, +, +, 1), synod_live_rpc(+, +, +, 1, +),
     synod_subscribe(+, 1), synod_subscribe(+, 1, +).
 
 %!  synod_live(+Goal, :OnChange) is det.
@@ -43,8 +49,22 @@ synod_live(Goal, OnChange, Options) :-
     term_text(Goal, Text, Names),
     body([goal-Text], [agent, space], Options, Asked),
     put_dict(Asked, _{agent:null}, Body),
-    Tell = tell(known([]), Body, Goal-Names, OnChange),
+    Tell = tell(Connection, known([], 0), Body, Goal-Names, OnChange),
     background(Connection, post, '/v1/live', Body, Tell, Options).
+
+%!  synod_live_rpc(+Agent, +Name, +Inputs:dict, :OnChange) is det.
+%!  synod_live_rpc(+Agent, +Name, +Inputs:dict, :OnChange, +Options) is det.
+%
+%   Like synod_live/3, for a typed export that only reads. Its answers are dicts, as for synod_rpc/4.
+
+synod_live_rpc(Agent, Name, Inputs, OnChange) :- synod_live_rpc(Agent, Name, Inputs, OnChange, []).
+synod_live_rpc(Agent, Name, Inputs, OnChange, Options) :-
+    must_be(dict, Inputs),
+    connection(Options, Connection),
+    rpc_path(Agent, Name, Route),
+    atom_concat(Route, '/live', Path),
+    Tell = tell(Connection, known([], 0), Inputs, typed, OnChange),
+    background(Connection, post, Path, Inputs, Tell, Options).
 
 % The first connection is made here, so that what is wrong with the request is thrown here.
 background(Connection, Method, Path, Body, Take, Options) :-
@@ -64,15 +84,21 @@ synod_stop(Thread) :-
 ended(synod_stop) :- !.
 ended(Error) :- print_message(error, Error).
 
-tell(State, Body, Template, OnChange, IsFirst, Event) :-
+tell(Connection, State, Body, Template, OnChange, IsFirst, Event) :-
     % After a break other agents may run, too.
     ( get_dict(agent, Event, Agent) -> nb_set_dict(agent, Body, Agent) ; true ),
     (   Event.event == "error"
     ->  atom_string(Code, Event.code),
-        print_message(warning, error(synod(Code, Event.message), Event))
-    ;   arg(1, State, Known),
-        keyed(Event.added, Added0),
-        keyed(Event.removed, Removed0),
+        print_message(warning, error(synod(Code, Event.message), Event)),
+        ( Code == no_quorum, has_several(Connection) -> turn_away(Event.message) ; true )
+    ;   % A single node goes back only by a restore, which its readers are to see.
+        has_several(Connection), arg(2, State, Seen), Event.index < Seen
+    ->  print_message(warning, error(synod(behind, "the node has older answers than were told"), _{})),
+        turn_away("the node is behind")
+    ;   nb_setarg(2, State, Event.index),
+        arg(1, State, Known),
+        keyed(Template, Event.added, Added0),
+        keyed(Template, Event.removed, Removed0),
         (   IsFirst == true     % the event has all answers
         ->  difference(Added0, Known, Added),
             difference(Known, Added0, Removed),
@@ -88,9 +114,12 @@ tell(State, Body, Template, OnChange, IsFirst, Event) :-
         forall(member(_-Answer, Added), report(added, Answer, Template, OnChange))
     ).
 
-keyed(Answers, Sorted) :-
-    findall(Text-Answer, ( member(Answer, Answers), Text = Answer.text ), Pairs),
+keyed(Template, Answers, Sorted) :-
+    findall(Text-Answer, ( member(Answer, Answers), text(Template, Answer, Text) ), Pairs),
     keysort(Pairs, Sorted).
+
+text(typed, Answer, Text) :- atom_json_dict(Text, Answer, [as(string), width(0)]).
+text(_-_, Answer, Text) :- get_dict(text, Answer, Text).
 
 % The first answers without the second, each as often as it is there. Both are sorted.
 difference([], _, []) :- !.
@@ -102,6 +131,9 @@ difference([A-X|As], [B-Y|Bs], Left) :-
     ;   difference([A-X|As], Bs, Left)
     ).
 
+report(Kind, Answer, typed, OnChange) :-
+    Change =.. [Kind, Answer],
+    notify(OnChange, Change).
 report(Kind, Answer, Goal-Names, OnChange) :-
     bind_answer(Answer, Names),
     Change =.. [Kind, Goal],

@@ -11,6 +11,7 @@
 :- use_module(library(lists)).
 :- use_module(library(option)).
 :- use_module(client).
+:- use_module(nodes).
 :- use_module(terms).
 
 /** <module> Writes that happen once, however often they are sent
@@ -20,7 +21,7 @@ same number, and the node answers with the outcome if it has been committed befo
 numbers one write at a time, so threads that write at once have one each.
 */
 
-:- dynamic free/4.              % URL, Space, Session, Last: a session that no write uses
+:- dynamic free/4.              % URLs, Space, Session, Last: a session that no write uses
 
 %!  synod_broadcast(+Term) is det.
 %!  synod_broadcast(+Term, +Options) is det.
@@ -206,7 +207,11 @@ send(Doubt0, Connection, Path, Body, Once, End, Pause, Answer) :-
     (   var(Error)
     ->  Answer = Answer0
     ;   Error = error(synod(Code, Message), Details)
-    ->  ( maybe_sent(Code, Details) -> Doubt = in_doubt ; Doubt = Doubt0 ),
+    ->  (   maybe_sent(Code, Details) -> Doubt = in_doubt
+        ;   has_several(Connection), is_passing(Error), \+ is_unbegun(Error)
+        ->  Doubt = in_doubt            % another member may take it
+        ;   Doubt = Doubt0
+        ),
         get_time(Now),
         (   Doubt \== in_doubt
         ->  throw(Error)

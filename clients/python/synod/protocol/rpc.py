@@ -1,0 +1,88 @@
+"""Calls of typed exports, whose keys keep writes from being done twice, and their live answers."""
+
+from __future__ import annotations
+
+import json
+import time
+import uuid
+from collections.abc import Iterable, Mapping
+from dataclasses import replace
+from typing import Any
+from urllib.parse import quote
+
+from ..errors import OutcomeUnknown, SynodError
+from ..results import Answers, RpcChange
+from .effects import Flow, Sleep, Steps
+from .http import Request
+from .link import Link, is_passing, is_unbegun, pauses
+from .streams import STREAM, Live, watch
+
+Inputs = Mapping[str, Any] | None
+# Codes that settle a call, whatever has become of earlier attempts.
+VERDICTS = frozenset({"refused", "threw", "exists", "bad_request"})
+
+
+def _route(agent: str, name: str, inputs: Inputs, suffix: str = "") -> Request:
+    path = f"/v1/rpc/{quote(agent, safe='')}/{quote(name, safe='')}{suffix}"
+    return Request("POST", path, inputs=json.dumps(dict(inputs or {}), allow_nan=False))
+
+
+def call(link: Link, agent: str, name: str, inputs: Inputs, key: str | None) -> Steps[Answers]:
+    """Sends a call until its outcome is known or the time is up."""
+    key = str(uuid.uuid4()) if key is None else key
+    if not (key and key.isascii() and key.isprintable()):
+        raise ValueError("a key is to be printable ASCII, such as a UUID")
+    # An answer that got lost has to be noticed here, so the link may not repeat the request.
+    request = replace(_route(agent, name, inputs), key=key, is_repeatable=False)
+    end = None if link.timeout is None else time.monotonic() + link.timeout
+    in_doubt = False
+    for pause in pauses(1.0):
+        try:
+            left = None if end is None else max(end - time.monotonic(), 0.1)
+            answer = yield from link.fetch(request, left)
+            return Answers(answer["answers"], answer.get("index", 0))
+        except SynodError as error:
+            in_doubt |= is_passing(error) and not is_unbegun(error)
+            if not is_passing(error) or (end is not None and time.monotonic() + pause > end):
+                error.key = key
+                if not in_doubt or error.code in VERDICTS:
+                    raise
+                unknown = OutcomeUnknown(f"the outcome for the key {key} is unknown: {error}")
+                unknown.key = key
+                raise unknown from error
+        yield Sleep(pause)
+    raise AssertionError("the pauses do not end")
+
+
+def follow(link: Link, agent: str, name: str, inputs: Inputs) -> Flow[RpcChange]:
+    request = replace(_route(agent, name, inputs, "/live"), accept=STREAM)
+    source = TypedLive(request, link.nodes.are_several)
+    return watch(link, source, source.fail)
+
+
+class TypedLive:
+    """A live goal whose answers are known by their JSON, since Python takes 1 for 1.0 and True."""
+
+    is_endless = True
+
+    def __init__(self, request: Request, never_goes_back: bool) -> None:
+        self._request = request
+        self._live = Live({}, never_goes_back)
+
+    def request(self) -> Request:
+        # This tells it that the next event has all answers.
+        self._live.request()
+        return self._request
+
+    def fail(self, error: SynodError) -> RpcChange:
+        return RpcChange((), (), self._live.fail(error).index, error)
+
+    def take(self, event: Mapping[str, Any]) -> Iterable[RpcChange]:
+        texts = {
+            side: [{"text": json.dumps(answer), "bindings": {}} for answer in event.get(side, ())]
+            for side in ("added", "removed")
+        }
+        for change in self._live.take({**event, **texts}):
+            added = tuple(json.loads(answer.text) for answer in change.added)
+            removed = tuple(json.loads(answer.text) for answer in change.removed)
+            yield RpcChange(added, removed, change.index, change.error)

@@ -1,0 +1,77 @@
+:- module(synod_nodes,
+          [ node_urls/2,        % +Given, -URLs
+            has_several/1,      % +Connection
+            current_url/2,      % +URLs, -URL
+            leave/2,            % +URLs, +URL
+            saw/2,              % +Connection, +Answer
+            not_older/4         % +Connection, +Path, +Body0, -Body
+          ]).
+:- use_module(library(apply)).
+:- use_module(library(error)).
+:- use_module(library(lists)).
+:- use_module(library(uri)).
+
+/** <module> The members that may be asked, whose turn it is, and how far their log was seen
+*/
+
+:- dynamic turn/2.              % URLs, URL
+:- dynamic seen/3.              % URLs, Token, Index: a token that holds at several nodes is for one space
+
+%!  node_urls(+Given, -URLs:list(string)) is det.
+%
+%   Given is a list of URLs, or one text with commas.
+
+node_urls(Given, URLs) :-
+    (   catch(text_to_string(Given, Text), error(_, _), fail)
+    ->  split_string(Text, ",", " ", List)
+    ;   must_be(list, Given), List = Given
+    ),
+    maplist(node_url, List, URLs0),
+    list_to_set(URLs0, URLs).
+
+node_url(Given, URL) :-
+    text_to_string(Given, Text),
+    (   string_concat(URL, "/", Text) -> true ; URL = Text ),
+    (   uri_components(URL, Parts), uri_data(scheme, Parts, Scheme), atom(Scheme),
+        memberchk(Scheme, [http, https])
+    ->  true
+    ;   domain_error(http_url, Given)
+    ).
+
+has_several(connection([_, _|_], _, _)).
+
+current_url(URLs, URL) :-
+    with_mutex(synod_nodes, ( turn(URLs, Now) -> URL = Now ; URLs = [URL|_] )).
+
+%!  leave(+URLs, +URL) is det.
+%
+%   Turns to the next node. Requests that fail together turn only once.
+
+leave(URLs, URL) :-
+    ( nextto(URL, Next, URLs) -> true ; URLs = [Next|_] ),
+    with_mutex(synod_nodes,
+               ( current_url(URLs, URL) -> retractall(turn(URLs, _)), assertz(turn(URLs, Next)) ; true )).
+
+%!  saw(+Connection, +Answer) is det.
+%
+%   Notes the index of an answer, if it has one.
+
+saw(connection(URLs, Token, _), Answer) :-
+    URLs = [_, _|_], is_dict(Answer), get_dict(index, Answer, Index), integer(Index), !,
+    with_mutex(synod_nodes,
+               (   seen(URLs, Token, Old), Old >= Index -> true
+               ;   retractall(seen(URLs, Token, _)), assertz(seen(URLs, Token, Index))
+               )).
+saw(_, _).
+
+%!  not_older(+Connection, +Path, +Body0, -Body) is det.
+%
+%   Has a request ask for no older state than was seen.
+
+not_older(connection(URLs, Token, _), Path, Body0, Body) :-
+    memberchk(Path, ['/v1/query', '/v1/facts', '/v1/transact']),
+    is_dict(Body0), \+ get_dict(as_of, Body0, _),
+    with_mutex(synod_nodes, seen(URLs, Token, Index)),
+    \+ ( get_dict(min_index, Body0, Own), Own >= Index ), !,
+    put_dict(min_index, Body0, Index, Body).
+not_older(_, _, Body, Body).

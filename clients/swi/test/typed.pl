@@ -1,0 +1,62 @@
+:- use_module(library(debug)).
+:- use_module(library(plunit)).
+:- use_module(library(uuid)).
+:- use_module('../prolog/synod').
+:- use_module(canned).
+:- use_module(proxy).
+
+/** <module> Typed exports and several nodes, against a node that runs clients/typed.pl
+*/
+
+:- begin_tests(several).
+
+% The node `several` is these, and then the real one.
+before_node(URLs) :-
+    getenv('SYNOD_URL', URL), append(URLs, [URL], All),
+    synod_connect(All, call(getenv('SYNOD_TOKEN')), [alias(several)]).
+
+proxy_first :- getenv('SYNOD_URL', URL), proxy(URL, Proxy), before_node([Proxy]).
+
+bound(Socket, URL) :-
+    tcp_socket(Socket), tcp_bind(Socket, '127.0.0.1':Port), format(atom(URL), "http://127.0.0.1:~w", [Port]).
+
+test(values_come_back, Answers = [_{same:Value}]) :-
+    Value = ["", [], ["a", "b"], null, true, "true", 1.0, 123456789012345678901234567890, "\x1F600\", _{a:_{}}],
+    synod_rpc(bank, same, _{value:Value}, Answers, [index(Index)]),
+    assertion(integer(Index)).
+test(wrong_input, throws(error(synod(bad_request, _), _))) :- synod_rpc(bank, notes, _{topic:1}, _).
+test(lost_answer, Answers-Lost = [_{count:1}]-1) :-
+    uuid(Topic), proxy_first, lose_answers(1),
+    synod_rpc(bank, add_note, _{topic:Topic, value:1}, Answers, [node(several)]),
+    lost_answers(Lost).
+test(unknown_has_the_key, [Answers = [_{count:1}], cleanup(lose_answers(0))]) :-
+    uuid(Topic), getenv('SYNOD_URL', URL), proxy(URL, Proxy),
+    synod_connect(Proxy, call(getenv('SYNOD_TOKEN')), [alias(proxy)]), lose_answers(1000),
+    Inputs = _{topic:Topic, value:1},
+    catch(synod_rpc(bank, add_note, Inputs, _, [node(proxy), timeout(1)]), error(synod(unknown, _), Details), true),
+    get_dict(key, Details, Key),
+    synod_rpc(bank, add_note, Inputs, Answers, [key(Key)]).
+test(refused, all(X == [1])) :- bound(_, Dead), before_node([Dead]), synod_query(X = 1, [node(several)]).
+test(hung, Answers = [_]) :-
+    bound(Socket, Hung), tcp_listen(Socket, 5), before_node([Hung]),
+    synod_rpc(bank, same, _{value:1}, Answers, [node(several), timeout(4)]).
+test(a_query_is_not_sent_twice, throws(error(synod(disconnected, _), _))) :-
+    proxy_first, refuse([502]), synod_query(true, [node(several)]).
+test(reads_ask_for_what_was_seen, Body = _{min_index:Index}) :-
+    proxy_first, synod_broadcast(nothing, [node(several), index(Index)]),
+    synod_client:connection([node(several)], Connection),
+    synod_nodes:not_older(Connection, '/v1/query', _{}, Body).
+test(live_leaves_nodes_that_are_cut_off_or_behind, Seen = [added(_{value:1}), added(_{value:2})]) :-
+    uuid(Topic),
+    forall(member(Value, [1, 2]), synod_rpc(bank, add_note, _{topic:Topic, value:Value}, _)),
+    canned(['text/event-stream'-'data: {"event":"change","index":2,"added":[{"value":1}],"removed":[]}\n\n\c
+             data: {"event":"error","code":"no_quorum","message":"as the test wants"}\n\n\c
+             data: {"event":"change","index":2,"added":[{"value":0}],"removed":[]}\n\n'], CutOff),
+    canned(['text/event-stream'-'data: {"event":"change","index":1,"added":[],"removed":[]}\n\n'], Behind),
+    before_node([CutOff, Behind]),
+    message_queue_create(Queue),
+    synod_live_rpc(bank, notes, _{topic:Topic}, thread_send_message(Queue), [node(several), thread(Thread)]),
+    findall(Change, ( between(1, 2, _), thread_get_message(Queue, Change, [timeout(20)]) ), Seen),
+    synod_stop(Thread).
+
+:- end_tests(several).

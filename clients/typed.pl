@@ -1,0 +1,20 @@
+% The bank with typed exports. It is a program of its own, since exports close all other predicates to tokens.
+%
+%     synod run clients/typed.pl --agent bank --allow-read examples --max-time 60s --web
+
+:- include('../examples/bank.pl').
+
+:- replicated(note/2).
+
+:- exported(same(+value:json, -same:json)).
+:- exported(notes(+topic:string, -value:json)).
+:- exported(add_note(+topic:string, +value:json, -count:integer), [writes]).
+
+same(Value, Value).
+
+notes(Topic, Value) :- note(Topic, Value).
+
+add_note(Topic, Value, Count) :-
+    assertz(note(Topic, Value)),
+    findall(x, note(Topic, _), All),
+    length(All, Count).
