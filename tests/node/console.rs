@@ -1,4 +1,4 @@
-//! Pages in a browser, by the tests in JavaScript of tests/console, tests/browser, tests/libp2p and tests/gateway.
+//! Pages in a browser, by the tests in JavaScript of tests/console, tests/browser, tests/libp2p, tests/gateway and tests/service.
 
 use crate::support::{in_namespace, installed, skip};
 use crate::world::SYNOD;
@@ -29,6 +29,17 @@ fn stock_libp2p_peers_gossip_with_agents_and_find_each_other() {
 fn pages_speak_libp2p_through_the_gateway() {
     let test = "console::pages_speak_libp2p_through_the_gateway";
     run(test, "tests/gateway/main.js", &["playwright-core", "esbuild", "ws"]);
+}
+
+#[test]
+fn an_application_on_a_cluster_is_one_service() {
+    let test = "console::an_application_on_a_cluster_is_one_service";
+    let programs = ["nginx", "openssl", "python3", "swipl"];
+    if let Some(program) = programs.into_iter().find(|program| !installed(program)) {
+        return skip(test, &format!("{program} is not installed"));
+    }
+    let packages = ["playwright-core", "openapi-fetch", "openapi-typescript/package.json", "ws"];
+    run(test, "tests/service/main.js", &packages);
 }
 
 /// WebRTC needs an interface besides `lo`, and a default route.
