@@ -87,6 +87,39 @@ groups:
           summary: "{{ $value }} voters of {{ $labels.space }} can be reached, and that is not all"
           description: "When half of them are missing, the space accepts no writes."
 
+      # Every member reports the whole space, so these four fire once for all. The space "local" is another one on each node.
+      - alert: SynodMemberMissing
+        expr: min by (space, member) (synod_space_member_up) == 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.member }} is not heard by all members of {{ $labels.space }}"
+          description: "Start it, check its network, or: synod space remove {{ $labels.member }}"
+
+      - alert: SynodSlowDisk
+        expr: max by (space, member) (synod_space_member_sync_seconds) >= 0.1
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "A write to the disk of {{ $labels.member }} takes {{ $value | humanizeDuration }}"
+          description: "Give the data folder a faster disk, or one of its own."
+
+      - alert: SynodAgentNowhere
+        expr: max by (space, agent) (synod_space_agent_up{space!="local"}) == 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "No member of {{ $labels.space }} runs {{ $labels.agent }}"
+          description: "synod status says why. With synod deploy, other members stand by for it."
+
+      - alert: SynodAgentStalled
+        expr: max by (space, agent) (synod_space_agent_stalled_seconds) >= 15
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.agent }} has work, and has finished none for {{ $value | humanizeDuration }}"
+          description: "See synod agent logs {{ $labels.agent }}."
+
       - alert: SynodTwoVoters
         expr: synod_space_voters == 2
         for: 1h

@@ -16,6 +16,7 @@ on(event(_, _, good)).
 ";
 /// How many minutes a series has its first value, and when the alerts are looked at.
 const MINUTES: (usize, usize) = (14, 21);
+const SYNC: &str = "synod_space_member_sync_seconds{";
 
 /// Returns the samples of a node's metrics.
 fn metrics(world: &World) -> BTreeMap<String, String> {
@@ -24,7 +25,11 @@ fn metrics(world: &World) -> BTreeMap<String, String> {
     curl.args(["-s", "--unix-socket"]).arg(socket).arg("http://synod/metrics");
     let text = String::from_utf8(curl.output().unwrap().stdout).unwrap();
     let samples = text.lines().filter(|line| !line.starts_with('#'));
-    samples.filter_map(|line| line.rsplit_once(' ')).map(|(k, v)| (k.into(), v.into())).collect()
+    // A busy machine has a slow disk, which is not the trouble that a test has caused.
+    let steady = |(name, value): (&str, &str)| {
+        (name.into(), if name.starts_with(SYNC) { "0.001" } else { value }.into())
+    };
+    samples.filter_map(|line| line.rsplit_once(' ')).map(steady).collect()
 }
 
 /// Checks which alerts fire if a node's metrics go from one state to another.
@@ -132,6 +137,42 @@ fn a_standby_is_no_trouble_and_lost_writes_are() {
 }
 
 #[test]
+fn the_trouble_of_another_member_is_told() {
+    if lacks_tools("the_trouble_of_another_member_is_told") {
+        return;
+    }
+    let mut group = Group::of_three();
+    let [first, second, ..] = &mut group.places[..] else { unreachable!() };
+    let path = second.world.program("a.pl", PROGRAM);
+    second.node().post("/v1/run", &json!({"program": path, "space": "shared"}));
+    let world = &first.world;
+    let has = |series: &str, value: &str| {
+        metrics(world).iter().any(|(name, it)| name.starts_with(series) && it == value)
+    };
+    wait_for("the agent, and a measure of the disk", || {
+        first.try_broadcast("good");
+        has("synod_space_agent_up{", "1") && has(SYNC, "0.001")
+    });
+    // The series are real. Such values would take a bad disk, and a long wait.
+    for (series, value, alert) in [
+        (SYNC, "0.25", "SynodSlowDisk"),
+        ("synod_space_agent_stalled_seconds{", "20", "SynodAgentStalled"),
+    ] {
+        let mut all = metrics(world);
+        *all.iter_mut().find(|(name, _)| name.starts_with(series)).unwrap().1 = value.into();
+        expect(world, &all, &all, &[alert]);
+    }
+    second.kill();
+    wait_for("the loss of the agent", || {
+        has("synod_space_agent_up{", "0")
+            && has("synod_space_voters_reachable{", "2")
+            && first.try_broadcast("good").0 == 200
+    });
+    let all = metrics(world);
+    expect(world, &all, &all, &["SynodAgentNowhere", "SynodMemberMissing", "SynodVoterMissing"]);
+}
+
+#[test]
 fn missing_voters_are_told() {
     if lacks_tools("missing_voters_are_told") {
         return;
@@ -161,10 +202,10 @@ fn missing_voters_are_told() {
     group.places[others[0]].kill();
     wait_for("the loss of one", || value(&group, "voters_reachable") == Some(2.0));
     let all = metrics(&group.places[leader].world);
-    expect(&group.places[leader].world, &all, &all, &["SynodVoterMissing"]);
+    expect(&group.places[leader].world, &all, &all, &["SynodVoterMissing", "SynodMemberMissing"]);
     group.places[others[1]].kill();
     wait_for("the loss of the leader", || value(&group, "leader_known") == Some(0.0));
     let all = metrics(&group.places[leader].world);
-    let wanted = ["SynodNoLeader", "SynodVoterMissing"];
+    let wanted = ["SynodNoLeader", "SynodVoterMissing", "SynodMemberMissing"];
     expect(&group.places[leader].world, &all, &all, &wanted);
 }
