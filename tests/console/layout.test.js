@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { answered, node, openPage, openTab } from './shared.js';
 
-const TABS = ['Overview', 'Agents', 'Pending', 'Log', 'Ask', 'Gossip'];
+const TABS = ['Overview', 'Agents', 'Pending', 'Log', 'Facts', 'Ask', 'Forms', 'Gossip'];
 const long = 'long_'.repeat(40);
 
 await node.agent('the-agent-whose-name-says-at-length-what-it-is-for', ':- use_module(library(synod)).\n');
@@ -31,6 +31,14 @@ async function eachTab(page, look) {
       await panel.locator('.timeline li').first().waitFor();
       await panel.locator('.facts li').first().waitFor();
     }
+    if (tab === 'Facts') {
+      await panel.getByLabel('Predicate').selectOption('account/2');
+      await panel.getByRole('cell').first().waitFor();
+    }
+    if (tab === 'Forms') {
+      await panel.getByLabel('Agent').selectOption('bank');
+      await panel.getByLabel('Argument 1', { exact: true }).fill(long);
+    }
     if (tab === 'Ask') {
       await panel.getByLabel('Agent').selectOption('bank');
       await panel.getByLabel('Goal', { exact: true }).fill(`account(FirstVariable, Second), Third = ${long}, Fourth = Third`);
@@ -52,7 +60,8 @@ test('at a width of 400 pixels nothing is cut off or scrolls sideways', async (t
   const page = await openTab(t, 'Overview', { viewport: { width: 400, height: 800 } });
   await eachTab(page, async (tab) => {
     const tooWide = await page.evaluate(() => {
-      const all = [...document.querySelectorAll('html, body, body *:not(input, textarea, select, option, svg *, .hidden)')];
+      // A table of many columns scrolls within its frame.
+      const all = [...document.querySelectorAll('html, body, body *:not(input, textarea, select, option, svg *, .hidden, .wide, .wide *)')];
       return all.filter((element) => element.clientWidth > 0 && (element.scrollWidth > element.clientWidth + 1
         || element.getBoundingClientRect().right > innerWidth + 1)).map((element) => `${element.tagName} ${element.className}`);
     });

@@ -96,10 +96,16 @@ export class TestNode {
     return JSON.parse(text);
   }
 
+  /** Writes a file beside its data folder, and returns the path. @param {string} name @param {string} text */
+  file(name, text) {
+    const path = join(this.#folder, name);
+    writeFileSync(path, text);
+    return path;
+  }
+
   /** Runs an agent, also when the node starts again. @param {string} name @param {string} program */
   async agent(name, program) {
-    const path = join(this.#folder, `${encodeURIComponent(name)}.pl`);
-    writeFileSync(path, program);
+    const path = this.file(`${encodeURIComponent(name)}.pl`, program);
     // The time limit includes loading, and the machine may be busy.
     await this.ask('/v1/run', { program: path, name, keep: true, options: { max_time_ms: 60_000 } });
   }

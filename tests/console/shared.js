@@ -44,6 +44,20 @@ export async function openTab(t, tab, options) {
   return page;
 }
 
+/** Starts a node that ends with the test. @param {import('node:test').TestContext} t @param {string[]} args */
+export function ownNode(t, ...args) {
+  const own = new TestNode(...args);
+  t.after(() => own.remove());
+  return own.start();
+}
+
+/** Like `openTab`, for such a node. @param {import('node:test').TestContext} t @param {TestNode} own @param {string} tab */
+export async function openAt(t, own, tab, url = own.url) {
+  const page = await open(t, browser, `${url}/#${own.run('web', 'token', '--role', 'admin')}`);
+  await page.getByRole('tab', { name: tab }).click();
+  return page;
+}
+
 /** Waits until the agent has done what was asked of it. @param {string} goal */
 export async function answered(goal) {
   for (;;) {

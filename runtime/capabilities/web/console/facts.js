@@ -5,6 +5,7 @@ import { SynodError } from '/client/synod/errors.js';
 import { h, sync } from './dom.js';
 import { number } from './format.js';
 import { notice } from './parts.js';
+import { patternOf } from './syntax.js';
 
 const PAGE = 200;
 const AGAIN = 1000;
@@ -142,10 +143,7 @@ export function facts(api) {
      * @param {string[]} functors `name/arity`
      */
     offer(functors) {
-      const patterns = functors.map((functor) => {
-        const [, name, arity] = /** @type {RegExpExecArray} */ (/^(.*)\/(\d+)$/s.exec(functor));
-        return name + (Number(arity) ? `(${Array(Number(arity)).fill('_').join(', ')})` : '');
-      });
+      const patterns = functors.map(patternOf);
       // What somebody has typed stays, and nothing comes between while they type.
       const isOwn = document.activeElement === pattern || (pattern.value && !offered.includes(pattern.value));
       if (!isOwn && !patterns.includes(pattern.value)) pattern.value = patterns[0] ?? '';

@@ -5,8 +5,8 @@
 const isLocal = ['127.0.0.1', 'localhost', '[::1]'].includes(location.hostname);
 const asked = isLocal ? new URLSearchParams(location.search).get('api') : null;
 
-/** The origin of the API. */
-export const base = asked ? new URL(asked).origin : location.origin;
+/** The address of the API, with the path under which a proxy serves it. */
+export const base = asked ? new URL(asked).origin : new URL('.', location.origin + location.pathname).href.slice(0, -1);
 
 const key = `synod-token ${base}`;
 

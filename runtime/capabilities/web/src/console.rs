@@ -13,8 +13,9 @@ use synod_api::Code;
 use synod_capability::site::content_type;
 use synod_capability::{ApiError, Tab};
 
-/// What the page may load, and who may show it in a frame.
+/// What the page may load, and who may show it in a frame. The hash is that of its import map, which cannot be a file.
 const POLICY: &str = "default-src 'self'; img-src 'self' data:; base-uri 'none'; form-action 'none'; \
+                      script-src 'self' 'sha256-UvzbxLaxabYck5zNEtCmOBjPdjk6S6fw/G4ji7pHjXY='; \
                       frame-ancestors 'none'";
 
 /// What browsers ask for by themselves, and would show as refused.
@@ -31,12 +32,17 @@ const INDEX: &str = include_str!("../console/index.html");
 const FILES: &[(&str, &str)] = &[
     file!("answers.js"),
     file!("bar.js"),
+    file!("cells.js"),
     file!("chart.js"),
     file!("cluster.js"),
     file!("complete.js"),
     file!("console.css"),
+    file!("deployments.js"),
     file!("dom.js"),
+    file!("event-form.js"),
+    file!("export-form.js"),
     file!("facts.js"),
+    file!("form.js"),
     file!("format.js"),
     file!("letters.js"),
     file!("lines.js"),
@@ -45,16 +51,23 @@ const FILES: &[(&str, &str)] = &[
     file!("parts.js"),
     file!("past.js"),
     file!("proof.js"),
+    file!("roster.js"),
     file!("session.js"),
+    file!("sheet.js"),
+    file!("syntax.js"),
     file!("table.js"),
     file!("tabs/agents.js"),
-    file!("tabs/pending.js"),
     file!("tabs/ask.js"),
+    file!("tabs/facts.js"),
+    file!("tabs/forms.js"),
     file!("tabs/gossip.js"),
     file!("tabs/list.js"),
     file!("tabs/log.js"),
     file!("tabs/overview.js"),
+    file!("tabs/pending.js"),
     file!("timeline.js"),
+    file!("whole.js"),
+    file!("write.js"),
 ];
 
 /// Whether a path is that of one of the files.
@@ -133,7 +146,7 @@ mod tests {
         let added = Tab { id: "more", title: "\"More\"", module: "" };
         let text = index(&[added]);
         assert!(text.contains("&quot;title&quot;:&quot;\\&quot;More\\&quot;&quot;"), "{text}");
-        for link in INDEX.split("\"/console/").skip(1) {
+        for link in INDEX.split("=\"./console/").skip(1) {
             assert!(is_served(link.split('"').next().unwrap()), "{link}");
         }
     }

@@ -1,25 +1,37 @@
 // @ts-check
-/** The agents of the node, and of one of them the log and the letters. */
+/** The agents of all members, and of one of them the log, the letters and the deployments. */
 
+import { deployments } from '../deployments.js';
 import { fill, h, sync } from '../dom.js';
 import { bytes, compact, counted } from '../format.js';
 import { lines } from '../lines.js';
 import { letters } from '../letters.js';
 import { notice, repeated, words } from '../parts.js';
+import { STATUS, agentsIn } from '../whole.js';
+
+/** @typedef {import('../whole.js').Agent} Agent */
+
+/** @param {Agent} agent */
+const keyOf = (agent) => `${agent.space} ${agent.name}`;
 
 /** @type {import('./list.js').TabModule['create']} */
 export function create(panel, api) {
   const error = notice();
   const list = h('div', { class: 'agents', role: 'group', 'aria-label': 'Agents' });
-  const empty = h('p', { class: 'empty', hidden: true }, 'No agent runs here. Start one on the node: ', h('code', {}, 'synod run FILE'));
+  const empty = h('p', { class: 'empty', hidden: true }, 'No agent runs. Start one on the node: ', h('code', {}, 'synod run FILE'));
   const title = h('h2', {});
   const about = h('p', { class: 'muted program' });
   const log = lines('Log');
   const box = letters(api);
-  const detail = h('div', { class: 'detail', hidden: true }, title, about, log.element, box.element);
+  const history = deployments(api);
+  const remark = h('p', { class: 'muted' });
+  const detail = h('div', { class: 'detail', hidden: true }, title, about, remark, log.element, box.element, history.element);
   fill(panel, error.element, empty, h('div', { class: 'split' }, list, detail));
 
+  /** @type {Agent[]} */
+  let agents = [];
   let chosen = '';
+  let followed = '';
   let stop = () => {};
 
   /** Says why there is no log where the log would be. @param {Error | null} why */
@@ -27,35 +39,50 @@ export function create(panel, api) {
     if (why) log.add({ time: Date.now() * 1000, level: 'error', text: words(why) });
   }
 
-  /** @param {any} agent */
-  function choose(agent) {
-    if (agent.name === chosen) return;
-    chosen = agent.name;
+  /** @param {Agent} agent */
+  function open(agent) {
+    chosen = keyOf(agent);
+    title.textContent = agent.name;
+    about.textContent = describe(agent);
+    history.choose(agent);
+    // Requests name neither a node nor a space, so a namesake could answer in its place.
+    const isReached = !!agent.here || (!!agent.node && !agents.some((it) => it !== agent && it.route === agent.route));
+    log.element.hidden = box.element.hidden = !isReached;
+    remark.hidden = isReached && (agent.here?.state !== 'standby' || !agent.node);
+    if (isReached) remark.textContent = `This is the log of the standby on this node. The console of ${agent.node} has that of the running agent.`;
+    else remark.textContent = agent.node ? `Its log and letters are in the console of ${agent.node}.` : 'No member within reach runs it.';
+
+    const source = `${chosen} ${isReached} ${agent.here ? '' : agent.node}`;
+    if (source === followed) return;
+    followed = source;
     stop();
     log.clear();
-    box.choose(agent.name);
-    const path = `/v1/agents/${encodeURIComponent(agent.name)}/logs?tail=200&follow=true`;
-    stop = api.follow({ path }, { event: log.add, again: log.clear, end: refused });
-    void poll.now();
+    box.choose(isReached ? agent.route : '');
+    const path = `/v1/agents/${encodeURIComponent(agent.route)}/logs?tail=200&follow=true`;
+    if (isReached) stop = api.follow({ path }, { event: log.add, again: log.clear, end: refused });
+  }
+
+  function draw() {
+    empty.hidden = agents.length > 0;
+    detail.hidden = agents.length === 0;
+    const current = agents.find((agent) => keyOf(agent) === chosen) ?? agents[0];
+    if (current) open(current);
+    sync(list, agents, keyOf, (agent) => row(agent, () => {
+      chosen = keyOf(agent);
+      draw();
+      void poll.now();
+    }), (element, agent) => {
+      element.setAttribute('aria-pressed', String(agent === current));
+      update(element, agent);
+    });
   }
 
   const poll = repeated(1000, async () => {
     try {
-      const agents = await api.ask('/v1/agents');
-      empty.hidden = agents.length > 0;
-      detail.hidden = agents.length === 0;
-      const current = agents.find((/** @type {any} */ agent) => agent.name === chosen) ?? agents[0];
-      if (current) {
-        choose(current);
-        title.textContent = current.name;
-        about.textContent = describe(current);
-      }
-      sync(list, agents, (agent) => agent.name, (agent) => row(agent, () => choose(agent)), (element, agent) => {
-        element.setAttribute('aria-pressed', String(agent.name === chosen));
-        update(element, agent);
-      });
+      agents = agentsIn(await api.ask(STATUS));
+      draw();
+      if (agents.length > 0) await Promise.all([box.load(), history.load()]);
       error.clear();
-      await box.load();
     } catch (why) {
       error.fail(why);
     }
@@ -64,7 +91,7 @@ export function create(panel, api) {
 }
 
 /**
- * @param {any} agent
+ * @param {Agent} agent
  * @param {() => void} chosen
  */
 function row(agent, chosen) {
@@ -72,23 +99,26 @@ function row(agent, chosen) {
     h('b', {}, agent.name), h('span', { class: 'state' }), h('span', { class: 'muted numbers' }));
 }
 
-/** @param {HTMLElement} element @param {any} agent */
+/** @param {HTMLElement} element @param {Agent} agent */
 function update(element, agent) {
   const [, state, numbers] = element.children;
   state.className = `state ${agent.state}`;
   state.textContent = agent.state;
   const texts = [`lag ${compact(agent.lag ?? 0)}`, `${compact(agent.handled_per_s ?? 0)}/s`];
+  if (agent.node) texts.unshift(`on ${agent.node}`);
   if (agent.letters) texts.push(counted(agent.letters, 'letter'));
   numbers.textContent = texts.join(' · ');
 }
 
-/** @param {any} agent */
-function describe(agent) {
-  const texts = [agent.program, agent.engine && `engine ${agent.engine}`, `space ${agent.space}`, `held by ${agent.holder ?? 'nobody'}`,
-    `${compact(agent.handled ?? 0)} handled`, `${compact(agent.failed ?? 0)} failed`];
-  if (agent.memory) texts.push(bytes(agent.memory));
-  if (agent.deaths) texts.push(counted(agent.deaths, 'death'));
-  if (agent.catching_up) texts.push(`catching up, ${Math.round((agent.catching_up.done ?? 0) * 100)} %`);
-  if (agent.why) texts.push(agent.why);
+/** @param {Agent} agent */
+function describe({ space, node, standby, version, why, here }) {
+  const texts = [`space ${space}`, `held by ${node ?? 'nobody'}`, standby.length > 0 && `stands by on ${standby.join(', ')}`,
+    version ? `version ${version}` : here?.program, why];
+  if (here) {
+    texts.push(`on this node: ${here.state}`, here.engine && `engine ${here.engine}`,
+      `${compact(here.handled ?? 0)} handled`, `${compact(here.failed ?? 0)} failed`,
+      here.memory && bytes(here.memory), here.deaths && counted(here.deaths, 'death'),
+      here.catching_up && `catching up, ${Math.round((here.catching_up.done ?? 0) * 100)} %`, here.why !== why && here.why);
+  }
   return texts.filter(Boolean).join(' · ');
 }

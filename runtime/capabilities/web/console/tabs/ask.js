@@ -1,7 +1,7 @@
 // @ts-check
 /** Asks goals, once or live. Asking only reads: a goal writes by a button of its own, as one transaction. */
 
-import { Synod, SynodError } from '/client/synod.js';
+import { SynodError } from '/client/synod.js';
 import { answers } from '../answers.js';
 import { completion } from '../complete.js';
 import { fill, h } from '../dom.js';
@@ -9,10 +9,10 @@ import { counted, number } from '../format.js';
 import { carefulButton, choice, notice } from '../parts.js';
 import { past } from '../past.js';
 import { proof } from '../proof.js';
+import { STATUS, agentsIn, callable } from '../whole.js';
+import { writeOnce } from '../write.js';
 
 const PAGE = 100;
-const ALIVE = ['running', 'starting', 'standby', 'waiting'];
-const NOT_TAKEN = 'The node has not taken the transaction. Nothing was written.';
 
 /** @type {import('./list.js').TabModule['create']} */
 export function create(panel, api) {
@@ -41,8 +41,7 @@ export function create(panel, api) {
     h('span', { class: 'muted hint' }, 'Enter asks, Shift+Enter begins a line, ↑ earlier goals, Tab completes')));
   fill(panel, form, error.element, state, output, found.element, tree.element, more);
 
-  /** The spaces of agents. @type {Map<string, string>} */
-  let spaces = new Map();
+  let agents = callable([]);
   let asked = '';
   let limit = PAGE;
   /** @type {(() => void) | null} */
@@ -139,6 +138,11 @@ export function create(panel, api) {
   /** @param {string} goal */
   async function explain(goal) {
     begin();
+    const chosen = agents.get(agent.select.value);
+    if (chosen && !chosen.here) {
+      fail(new Error(`Only a node that has ${chosen.route} can show a proof${chosen.node ? `: open the console of ${chosen.node}` : ''}.`));
+      return;
+    }
     let isWanted = true;
     stop = () => {
       isWanted = false;
@@ -178,18 +182,16 @@ export function create(panel, api) {
     // Stopping would not take it back, and the next goal would hide its outcome.
     stopButton.disabled = start.disabled = commit.disabled = true;
     state.textContent = 'Running …';
-    const space = spaces.get(agent.select.value);
+    const space = agents.get(agent.select.value)?.space;
     try {
-      if (api.state === 'away') throw new Error(NOT_TAKEN);
-      // A new client opens a session first, so a node that cannot write fails before the outcome is in doubt.
-      const result = await new Synod(api.base, api.token, { label: 'console' }).transact(goal, { ...target(), space });
+      const result = await writeOnce(api, 'transaction', space, (client) => client.transact(goal, { ...target(), space }));
       for (const answer of result.answers) found.add(answer, false);
       if (result.output) display({ event: 'output', text: result.output });
       display(result);
       const { succeeded, index = 0 } = result;
       finish(succeeded ? `Committed · at index ${number(index)}` : 'false · nothing was written');
     } catch (why) {
-      fail(explained(why, space));
+      fail(why);
     } finally {
       start.disabled = commit.disabled = false;
     }
@@ -233,12 +235,8 @@ export function create(panel, api) {
   async function show() {
     field.focus();
     try {
-      /** @type {{name: string, space: string, state: string}[]} */
-      const agents = await api.ask('/v1/agents');
-      spaces = new Map(agents.map(({ name, space }) => [name, space]));
-      // The first one is chosen, and one that has ended solves nothing.
-      const runs = agents.filter(({ state }) => ALIVE.includes(state));
-      agent.offer((runs.length > 0 ? runs : agents).map(({ name }) => name));
+      agents = callable(agentsIn(await api.ask(STATUS)));
+      agent.offer([...agents.keys()]);
     } catch {
       // A token for one agent may not list them, and needs no choice.
     }
@@ -246,12 +244,4 @@ export function create(panel, api) {
     await learn();
   }
   return { show };
-}
-
-/** Says whether a transaction that has failed may be repeated. @param {any} why @param {string} [space] */
-function explained(why, space) {
-  if (!['unknown', 'stopping', 'unreachable'].includes(why.code)) return why;
-  if (!why.once) return new Error(NOT_TAKEN);
-  const command = `synod outcome ${why.id}${space ? ` --space ${space}` : ''}`;
-  return new Error(`It is not known whether the transaction was committed. Before you repeat it, ask: ${command}`);
 }

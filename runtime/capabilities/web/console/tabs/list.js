@@ -16,7 +16,9 @@ export const TABS = [
   { id: 'agents', title: 'Agents', load: () => import('./agents.js') },
   { id: 'pending', title: 'Pending', load: () => import('./pending.js') },
   { id: 'log', title: 'Log', load: () => import('./log.js') },
+  { id: 'facts', title: 'Facts', load: () => import('./facts.js') },
   { id: 'ask', title: 'Ask', load: () => import('./ask.js') },
+  { id: 'forms', title: 'Forms', load: () => import('./forms.js') },
   { id: 'gossip', title: 'Gossip', load: () => import('./gossip.js') },
   ...added.map(({ id, title }) => ({ id, title, load: () => import(`./${id}.js`) })),
 ];

@@ -6,6 +6,7 @@ import { facts } from '../facts.js';
 import { time } from '../format.js';
 import { choice, notice, repeated } from '../parts.js';
 import { timeline } from '../timeline.js';
+import { predicates } from '../whole.js';
 
 /** How long the slider rests until the facts are read. */
 const REST = 200;
@@ -127,18 +128,9 @@ export function create(panel, api) {
   function offer() {
     known.clear();
     offered = new Promise((resolve) => (isOffered = resolve));
-    // A pattern can be typed all the same.
-    void askAgents().catch(() => {}).then(isOffered);
-  }
-
-  async function askAgents() {
     const asked = space;
-    const agents = (await api.ask('/v1/agents')).filter((/** @type {any} */ agent) => agent.space === asked);
-    await Promise.all(agents.slice(0, MOST_AGENTS).map(async (/** @type {any} */ agent) => {
-      const all = await api.ask(`/v1/agents/${encodeURIComponent(agent.name)}/predicates`);
-      const replicated = all.filter((/** @type {any} */ it) => it.replicated);
-      if (asked === space) learn(replicated.map((/** @type {any} */ it) => `${atom(it.name)}/${it.arity}`));
-    }));
+    // A pattern can be typed all the same.
+    void predicates(api, space, (functors) => asked === space && learn(functors), MOST_AGENTS).catch(() => {}).then(isOffered);
   }
 
   async function refresh() {
@@ -171,9 +163,6 @@ export function create(panel, api) {
     },
   };
 }
-
-/** An atom as Prolog writes it. @param {string} name */
-const atom = (name) => (/^[a-z]\w*$/.test(name) ? name : `'${name.replace(/[\\']/g, '\\$&')}'`);
 
 /**
  * A time of day means today, in the time zone of the page.

@@ -1,11 +1,13 @@
 // @ts-check
-/** The spaces with their nodes, charts, and the node's warnings. */
+/** The spaces with their members and agents, charts, and the warnings of all of them. */
 
 import { chart } from '../chart.js';
 import { cluster } from '../cluster.js';
 import { fill, h, sync } from '../dom.js';
 import { bytes, compact, counted, duration, number } from '../format.js';
 import { notice, repeated } from '../parts.js';
+import { roster } from '../roster.js';
+import { STATUS, agentsIn } from '../whole.js';
 
 /** How many spaces are drawn. */
 const MOST_SPACES = 12;
@@ -21,7 +23,8 @@ export function create(panel, api) {
   const lag = chart('Lag of agents', compact);
   const memory = chart('Memory', bytes);
   const charts = h('div', { class: 'grid', hidden: true }, events.element, lag.element, memory.element);
-  fill(panel, error.element, warnings, spaces, others, charts, node);
+  const all = roster();
+  fill(panel, error.element, warnings, spaces, others, all.element, charts, node);
 
   /** @param {any} status */
   function draw(status) {
@@ -34,19 +37,20 @@ export function create(panel, api) {
     /** @param {any[]} items @param {(item: any) => number} value */
     const byName = (items, value) => Object.fromEntries(items.map((item) => [item.name, value(item)]));
     events.add(byName(status.spaces, (space) => space.commands_per_s ?? 0));
-    lag.element.hidden = status.agents.length === 0;
-    lag.add(byName(status.agents, (agent) => agent.lag ?? 0));
+    const agents = agentsIn(status);
+    all.show(status.whole ?? [], agents);
+    lag.element.hidden = agents.length === 0;
+    lag.add(byName(agents, (agent) => agent.lag));
     memory.add({ node: status.memory, ...byName(status.agents.filter((/** @type {any} */ it) => it.memory), (agent) => agent.memory) });
-    fill(node, `Node ${status.node}, version ${status.version}, up for ${duration(status.uptime_s)}, `
-      + `${status.warnings.length ? counted(status.warnings.length, 'warning') : 'no warnings'}`);
   }
 
   const poll = repeated(1000, async () => {
     try {
-      const status = await api.ask('/v1/status');
+      const status = await api.ask(STATUS);
       draw(status);
       const shown = status.spaces.slice(0, MOST_SPACES);
       const members = await Promise.all(shown.map((/** @type {any} */ space) => membersOf(api, space, status.node)));
+      fill(node, `Node ${status.node}, version ${status.version}, up for ${duration(status.uptime_s)}, ${verdict(status, members.flat())}`);
       const rest = status.spaces.length - shown.length;
       const cards = shown.map((/** @type {any} */ space, /** @type {number} */ i) => ({ space, members: members[i] }));
       // What has not changed stays, with the text that somebody has selected in it.
@@ -55,10 +59,24 @@ export function create(panel, api) {
       others.textContent = `and ${counted(rest, 'more space')}`;
       error.clear();
     } catch (why) {
+      fill(node, 'The present state is not known.');
       error.fail(why);
     }
   });
   return poll;
+}
+
+/**
+ * @param {{warnings: string[], whole?: {members: import('../roster.js').Member[]}[]}} status
+ * @param {import('../cluster.js').Member[]} members
+ */
+function verdict({ warnings, whole }, members) {
+  if (warnings.length > 0) return counted(warnings.length, 'warning');
+  // The leader misses a member some seconds before the status warns of it.
+  const away = members.filter((it) => !it.isConnected && it.part !== 'observer');
+  if (away.length > 0) return `no connection to ${counted(away.length, 'member')}`;
+  const haveAllTold = whole?.every((space) => space.members.every((it) => it.version));
+  return haveAllTold ? 'no warnings' : 'not all members have reported';
 }
 
 /**

@@ -1,0 +1,55 @@
+// @ts-check
+/** The cells of a table: how facts and JSON become them, their order, and CSV. */
+
+import { argumentsOf, atom, compound } from './syntax.js';
+
+/** Text, or a number with its exact spelling. @typedef {string | {text: string, value: number | bigint}} Cell */
+
+/** What spreadsheets take for a formula, in both widths. It is the rule of `synod facts --csv`. */
+const FORMULA = /^'*[=+\-@\t\r\n\uff1d\uff0b\uff0d\uff20]/;
+const alphabet = new Intl.Collator('en');
+
+/** @param {Cell} cell */
+export const textOf = (cell) => (typeof cell === 'string' ? cell : cell.text);
+
+/** @param {string} text Prolog or JSON @returns {Cell} */
+function literal(text) {
+  if (!/^-?\d+(\.\d+)?(e[+-]?\d+)?$/i.test(text)) return text;
+  return { text, value: /^-?\d{16,}$/.test(text) ? BigInt(text) : Number(text) };
+}
+
+/** @param {string} text @returns {Cell} */
+export const cellOfJson = (text) => (text.startsWith('"') ? JSON.parse(text) : literal(text));
+
+/** @param {{text: string, args: unknown[]}} fact @returns {Cell[]} */
+export function cellsOfFact({ text, args }) {
+  if (args.length === 0) return [text];
+  const texts = argumentsOf(text);
+  return args.map((arg, i) => (typeof arg === 'string' ? arg : literal(texts?.[i] ?? written(arg))));
+}
+
+/** For the arguments of an operator, which the text of its fact does not set apart. @param {any} value @returns {string} */
+function written(value) {
+  if (typeof value === 'string') return atom(value);
+  if (typeof value !== 'object') return String(value);
+  if (Array.isArray(value)) return `[${value.map(written).join(', ')}]`;
+  if (value?.args) return compound(atom(value.functor), value.args.map(written));
+  return value?.number ?? value?.variable ?? JSON.stringify(value);
+}
+
+/** Numbers by value, and then text by the alphabet. @param {Cell} a @param {Cell} b */
+export function compare(a, b) {
+  if (typeof a === 'string') return typeof b === 'string' ? alphabet.compare(a, b) : 1;
+  return typeof b === 'string' || a.value < b.value ? -1 : Number(a.value > b.value);
+}
+
+/** A line of CSV by RFC 4180. @param {Cell[]} row */
+export function csvLine(row) {
+  const cells = row.map((cell) => {
+    if (typeof cell !== 'string') return cell.text;
+    const text = FORMULA.test(cell) ? `'${cell}` : cell;
+    // Spreadsheets split at any of these, some keep a number in quotes as text, and readers skip an empty line.
+    return /[,;\t|"\r\n]|^[\s\d]|\s$|^$/.test(text) ? `"${text.replaceAll('"', '""')}"` : text;
+  });
+  return `${cells.join(',')}\r\n`;
+}
