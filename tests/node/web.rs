@@ -121,7 +121,7 @@ fn nobody_gets_in_by_another_name_from_another_page_or_without_a_token() {
 fn the_console_is_there_for_whoever_has_a_token() {
     let door = Door::open();
     let (code, head, page) = door.send("GET /", &[], "");
-    assert!(code == 200 && page.contains("/console/main.js"), "{page}");
+    assert!(code == 200 && page.contains("\"./console/main.js"), "{page}");
     assert!(head.contains("content-security-policy: default-src 'self'"), "{head}");
     let (code, head, _) = door.send("GET /console/main.js", &[], "");
     assert!(code == 200 && head.contains("text/javascript"), "{head}");
