@@ -164,7 +164,7 @@ fn a_folder_is_served_with_what_pages_import_and_nothing_beside_it() {
     assert!(status == 200 && body == "<p>Hello", "{head}{body}");
     assert!(head.contains("text/html") && head.contains("'wasm-unsafe-eval'"), "{head}");
     let (status, head, _) = get("/files/more");
-    assert!(status == 308 && head.contains("location: /files/more/"), "{head}");
+    assert!(status == 308 && head.contains("location: ./more/"), "{head}");
     assert_eq!(get("/files/more/").2, "<p>More");
     assert_eq!(get("/files/in.html").2, "<p>More");
     let (status, head, _) = get("/files/Gr%C3%BC%C3%9Fe%20a.js");
