@@ -111,6 +111,9 @@ struct LogsQuery {
     tail: usize,
     #[serde(default)]
     follow: bool,
+    /// Whether a standby passes the request on to the node that runs the agent.
+    #[serde(default, rename = "holder")]
+    _holder: bool,
 }
 
 async fn logs(
@@ -119,7 +122,7 @@ async fn logs(
     AgentName(name): AgentName,
     lines: InQuery<LogsQuery>,
 ) -> Result<Response, ApiError> {
-    let Query(LogsQuery { tail, follow }) = lines?;
+    let Query(LogsQuery { tail, follow, .. }) = lines?;
     // An answer that ends may be held in memory.
     let lines = node.agents.logs(&name, if follow { tail } else { tail.min(MAX_TAIL) }, follow)?;
     let followed = Followed::agent(&node.agents, &name)?;

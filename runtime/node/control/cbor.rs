@@ -4,7 +4,6 @@ use super::limits::MAX_COLLECTED_BYTES;
 use axum::body::{Body, to_bytes};
 use axum::extract::Request;
 use axum::http::{HeaderMap, HeaderValue, header};
-use axum::middleware::Next;
 use axum::response::Response;
 use serde_json::Value;
 use synod_api::Code;
@@ -23,9 +22,12 @@ pub(super) fn accepts(headers: &HeaderMap, media_type: &str) -> bool {
 }
 
 /// Converts a JSON response to CBOR if the request accepts that.
-pub(super) async fn negotiate(request: Request, next: Next) -> Result<Response, ApiError> {
+pub(super) async fn negotiate<F: Future<Output = Response>>(
+    request: Request,
+    run: impl FnOnce(Request) -> F,
+) -> Result<Response, ApiError> {
     let wants_cbor = accepts(request.headers(), CBOR);
-    let response = next.run(request).await;
+    let response = run(request).await;
     let is_json = response
         .headers()
         .get(header::CONTENT_TYPE)

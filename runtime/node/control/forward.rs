@@ -160,7 +160,7 @@ impl Head {
 
 /// Tells a client to try again or elsewhere, if what was not found may be on its way.
 pub(super) async fn unless_coming(node: &Node, agent: Option<&str>, why: ErrorBody) -> ApiError {
-    if why.code != Code::NotFound || node.agents.presence(agent, None) == Presence::Alive {
+    if why.code != Code::NotFound || node.agents.presence(agent, None) >= Presence::Alive {
         return why.into();
     }
     let mut is_coming = node.stop.has_begun()
@@ -177,7 +177,7 @@ pub(super) async fn unless_coming(node: &Node, agent: Option<&str>, why: ErrorBo
     })
 }
 
-/// Passes on a request whose path names an agent that this node lacks.
+/// Passes on a request whose path names an agent that this node lacks, or with `?holder=true` does not run.
 pub(super) async fn by_path(
     State(node): State<Node>,
     name: InPath,
@@ -186,7 +186,10 @@ pub(super) async fn by_path(
     next: Next,
 ) -> Result<Response, ApiError> {
     let Path(name) = name?;
-    let Some(to) = head.elsewhere(&node, Some(&name), None, Presence::Idle).await else {
+    let wants_holder =
+        head.uri.query().is_some_and(|it| it.split('&').any(|it| it == "holder=true"));
+    let enough = if wants_holder { Presence::Holder } else { Presence::Idle };
+    let Some(to) = head.elsewhere(&node, Some(&name), None, enough).await else {
         return Ok(next.run(request).await);
     };
     let (parts, body) = request.into_parts();

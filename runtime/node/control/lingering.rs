@@ -3,8 +3,6 @@
 
 use axum::body::{Body, HttpBody};
 use axum::extract::Request;
-use axum::middleware::Next;
-use axum::response::Response;
 use bytes::Bytes;
 use http_body_util::BodyExt;
 use hyper::body::{Frame, SizeHint};
@@ -18,13 +16,12 @@ const PROPOSE: &str = "/v1/propose";
 pub(super) const LINGER_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Reads and discards what the handler leaves of a request's body, except for the endless one of `/v1/propose`.
-pub(super) async fn linger(request: Request, next: Next) -> Response {
+pub(super) fn linger(request: Request) -> Request {
     let has_no_rest = request.body().is_end_stream() || request.uri().path() == PROPOSE;
-    let request = match has_no_rest {
+    match has_no_rest {
         true => request,
         false => request.map(|body| Body::new(Lingering(body))),
-    };
-    next.run(request).await
+    }
 }
 
 /// A body whose rest is read and discarded after it is dropped.
@@ -38,7 +35,12 @@ impl HttpBody for Lingering {
         mut self: Pin<&mut Self>,
         cx: &mut Context<'_>,
     ) -> Poll<Option<Result<Frame<Bytes>, axum::Error>>> {
-        Pin::new(&mut self.0).poll_frame(cx)
+        let frame = Pin::new(&mut self.0).poll_frame(cx);
+        if let Poll::Ready(None) = frame {
+            // A stream never says that it has ended, and would cost a task.
+            self.0 = Body::empty();
+        }
+        frame
     }
 
     fn is_end_stream(&self) -> bool {

@@ -93,10 +93,13 @@ pub(super) fn router(node: Node, slots: Slots) -> Routes {
             router
                 .fallback(no_such_path)
                 .method_not_allowed_fallback(no_such_method)
-                .layer(from_fn(keep_ports_closed))
-                .layer(from_fn(cbor::negotiate))
-                .layer(from_fn(linger))
+                .layer(from_fn(around))
         })
+}
+
+/// What holds for all routes. It is one layer, since each costs a request several allocations.
+async fn around(request: Request, next: Next) -> Result<Response, ApiError> {
+    cbor::negotiate(linger(request), |request| keep_ports_closed(request, next)).await
 }
 
 /// Lets no request of a visitor make the node join the network, which would open ports.

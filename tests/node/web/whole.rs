@@ -104,6 +104,14 @@ fn any_member_tells_where_agents_run_and_what_is_wrong() {
                 let app = c.node.get("/v1/status?whole=true")["whole"][1]["agents"][0].take();
                 (&app["node"], &app["standby"]) == (&json!("n0"), &json!(["n1"]))
             });
+            let stands_by = |query| {
+                b.node
+                    .get(&format!("/v1/agents/app/logs?tail=9{query}"))
+                    .to_string()
+                    .contains("stands by")
+            };
+            wait_for("the standby's line", || stands_by(""));
+            assert!(!stands_by("&holder=true"));
             b.node.broadcast("hang");
             assert_ne!(b.node.agent("app")["lag"], 0);
             says("app has made no progress");

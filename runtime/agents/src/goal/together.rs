@@ -32,6 +32,10 @@ impl<G, R> Together<G, R> {
         (result, !std::mem::replace(&mut waiting.is_served, true))
     }
 
+    pub(crate) fn waiting(&self) -> usize {
+        self.lock().goals.len()
+    }
+
     /// Returns the next goals, in their order: the first one, and those that may be solved together with the goals before
     /// them. If there are none, the task has to end.
     pub(crate) fn next(&self, may_join: impl Fn(&[G], &G) -> bool) -> (Vec<G>, Vec<Sender<R>>) {

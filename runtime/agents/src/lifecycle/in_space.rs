@@ -19,8 +19,10 @@ pub enum Presence {
     Absent,
     /// The agent is starting or stopped here.
     Idle,
-    /// It runs or stands by here.
+    /// It stands by here.
     Alive,
+    /// It runs here.
+    Holder,
 }
 
 impl Agents {
@@ -33,7 +35,9 @@ impl Agents {
                 && !it.side_engines.is_left_out.load(Ordering::Relaxed)
         });
         let each = meant.map(|it| {
-            if it.status.is_alive() && !it.status.is_starting() {
+            if it.status.held_even_if_paused().is_some() {
+                Presence::Holder
+            } else if it.status.is_alive() && !it.status.is_starting() {
                 Presence::Alive
             } else {
                 Presence::Idle

@@ -25,6 +25,8 @@ use tokio::time::sleep;
 
 /// How long a group waits for the clients of the last one while nodes take turns. They would otherwise miss a whole round.
 const GATHER_TIME: Duration = Duration::from_millis(1);
+/// Fewer transactions than these do not pay for a commit of their own.
+const MIN_SPLIT: usize = 24;
 
 /// Whether a goal can be committed together with others.
 pub(super) fn can_join(goal: &Goal) -> bool {
@@ -69,13 +71,20 @@ pub(super) async fn transact(
 
 /// Runs what waits, until nothing does.
 async fn run_all(agent: AgentHandle, context: Arc<Context>) {
+    let mut last = 0;
     loop {
         // Requests that have come with this one join it.
         yield_now().await;
-        if agent.space.is_contended() {
+        let most = if agent.space.is_contended() {
             sleep(GATHER_TIME).await;
-        }
-        let (members, replies) = agent.side_engines.groups.next(may_join);
+            usize::MAX
+        } else {
+            // Clients that write in turn fall into two groups. If these are equal, the node serves one while the other commits.
+            (agent.side_engines.groups.waiting() + last).div_ceil(2).max(MIN_SPLIT)
+        };
+        let (members, replies) =
+            agent.side_engines.groups.next(|all, next| all.len() < most && may_join(all, next));
+        last = members.len();
         if members.is_empty() {
             return;
         }

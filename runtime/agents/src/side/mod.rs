@@ -106,12 +106,9 @@ async fn solve_in_side_engine(
         );
         return Err(error(Code::Behind, text));
     }
+    // The rare ways are boxed, since the task of every goal would have room for them.
     if let Some(index) = goal.as_of {
-        let mut run = GoalRun::new(agent, context, goal, events);
-        let base = space.write_state_at(index).await.map_err(|e| e.body())?;
-        let mut engine = load_past(context, agent, &base, index).await.map_err(|e| e.body())?;
-        let solved = run.solve(&mut engine).await;
-        return solved.map(drop).map_err(|e| run.error(&e));
+        return Box::pin(solve_in_past(agent, context, goal, events, index)).await;
     }
     let (label, outcome) = earlier_outcome(space, goal).await;
     if let Some(outcome) = outcome {
@@ -120,7 +117,9 @@ async fn solve_in_side_engine(
     }
     let (agent, is_behind) = &catch_up::wait(agent, context, goal.at_least).await;
     goal.agent_behind.store(*is_behind, Ordering::Relaxed);
-    if pipelined::transact(agent, context, goal, events).await? {
+    if space.slow_commit().is_some()
+        && Box::pin(pipelined::transact(agent, context, goal, events)).await?
+    {
         return Ok(());
     }
     if let Some(told) = group::transact(agent, context, goal, label).await {
@@ -129,6 +128,30 @@ async fn solve_in_side_engine(
         }
         return Ok(());
     }
+    Box::pin(solve_alone(agent, context, goal, events, calls_outside)).await
+}
+
+async fn solve_in_past(
+    agent: &AgentHandle,
+    context: &Arc<Context>,
+    goal: &Goal,
+    events: &mpsc::Sender<SideEvent>,
+    index: u64,
+) -> Result<(), ErrorBody> {
+    let mut run = GoalRun::new(agent, context, goal, events);
+    let base = agent.space.write_state_at(index).await.map_err(|e| e.body())?;
+    let mut engine = load_past(context, agent, &base, index).await.map_err(|e| e.body())?;
+    let solved = run.solve(&mut engine).await;
+    solved.map(drop).map_err(|e| run.error(&e))
+}
+
+async fn solve_alone(
+    agent: &AgentHandle,
+    context: &Arc<Context>,
+    goal: &Goal,
+    events: &mpsc::Sender<SideEvent>,
+    calls_outside: &watch::Sender<bool>,
+) -> Result<(), ErrorBody> {
     let mut run = GoalRun::new(agent, context, goal, events);
     run.calls_outside = Some(calls_outside);
     let mut attempts = 0;

@@ -40,7 +40,7 @@ pub(super) async fn transact(
         || !options.sandbox
         || options.allow_net
         || !options.allow_write.is_empty();
-    if !can_join(goal) || acts_itself || space.slow_commit().is_none() || !pipeline.admits(text) {
+    if !can_join(goal) || acts_itself || !pipeline.admits(text) {
         return Ok(false);
     }
     let (destroyed, mut is_fresh) = (space.subjects().destroyed(), false);

@@ -187,7 +187,7 @@ pub(crate) async fn ready_engine(
     let (mut turn, warm) = agent.engine_for_goal(may_be_warm).await?;
     let engine = match warm {
         Some(engine) => engine,
-        None => start_engine(agent, context).await?,
+        None => Box::pin(start_engine(agent, context)).await?,
     };
     turn.started();
     Ok((turn, engine))

@@ -35,9 +35,7 @@ impl Shown {
             return Ok(Self::Jwt(Arc::new(Box::pin(issuer.verify(secret)).await?)));
         }
         match mark_of(secret).zip(tokens.host()) {
-            Some((mark, host)) => tokens
-                .shared
-                .find(&*host, &mark, secret)
+            Some((mark, host)) => Box::pin(tokens.shared.find(&*host, &mark, secret))
                 .await
                 .map(|(token, space)| Self::Token(token, Some(space))),
             None => Ok(Self::Token(Arc::new(tokens.find(secret).ok_or_else(invalid_token)?), None)),
@@ -50,7 +48,7 @@ impl Holder {
         match self.shown {
             Shown::Token(token, None) => self.tokens.wait_for_end(token).await,
             Shown::Token(token, Some(space)) => {
-                self.tokens.shared.wait_for_end(&space, &token).await
+                Box::pin(self.tokens.shared.wait_for_end(&space, &token)).await
             }
             Shown::Jwt(user) => tokio::time::sleep(user.time_left()).await,
         }

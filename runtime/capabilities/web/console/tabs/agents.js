@@ -48,9 +48,8 @@ export function create(panel, api) {
     // Requests name neither a node nor a space, so a namesake could answer in its place.
     const isReached = !!agent.here || (!!agent.node && !agents.some((it) => it !== agent && it.route === agent.route));
     log.element.hidden = box.element.hidden = !isReached;
-    remark.hidden = isReached && (agent.here?.state !== 'standby' || !agent.node);
-    if (isReached) remark.textContent = `This is the log of the standby on this node. The console of ${agent.node} has that of the running agent.`;
-    else remark.textContent = agent.node ? `Its log and letters are in the console of ${agent.node}.` : 'No member within reach runs it.';
+    remark.hidden = isReached;
+    remark.textContent = agent.node ? `Its log and letters are in the console of ${agent.node}.` : 'No member within reach runs it.';
 
     const source = `${chosen} ${isReached} ${agent.here ? '' : agent.node}`;
     if (source === followed) return;
@@ -58,7 +57,7 @@ export function create(panel, api) {
     stop();
     log.clear();
     box.choose(isReached ? agent.route : '');
-    const path = `/v1/agents/${encodeURIComponent(agent.route)}/logs?tail=200&follow=true`;
+    const path = `/v1/agents/${encodeURIComponent(agent.route)}/logs?tail=200&follow=true&holder=true`;
     if (isReached) stop = api.follow({ path }, { event: log.add, again: log.clear, end: refused });
   }
 
