@@ -57,9 +57,9 @@ pub fn is_file_name(name: &str) -> bool {
     !name.is_empty() && !name.starts_with('.') && name.chars().all(is_plain)
 }
 
-/// Whether a path leads to such a file, in that folder or below.
+/// Whether a path leads to such a file, in that folder or below. It may have spaces.
 pub fn is_path(path: &str) -> bool {
-    path.split('/').all(is_file_name)
+    path.split('/').all(|name| is_file_name(&name.replace(' ', "_")))
 }
 
 #[cfg(test)]

@@ -31,7 +31,7 @@ pub(super) struct Deploy {
     /// The agent's name [default: that of the file]
     #[arg(long, env = "SYNOD_AGENT", value_name = "NAME", hide_env = true)]
     agent: Option<String>,
-    /// A further text file of its folder that it reads; may be repeated
+    /// A further text file that it reads, which lies in the program's folder or below; may be repeated
     #[arg(long, env = "SYNOD_WITH", value_name = "FILE", hide_env = true)]
     with: Vec<PathBuf>,
     #[command(flatten)]

@@ -57,6 +57,6 @@ async fn remove(
     name: InPath,
     JsonInSpace(request): JsonInSpace<InSpace>,
 ) -> Reply<Value> {
-    deploy::remove(&node.spaces.get(request.space.as_deref())?, &name?.0).await?;
+    deploy::remove(&node.agents, &node.spaces.get(request.space.as_deref())?, &name?.0).await?;
     Ok(Json(json!({})))
 }

@@ -214,3 +214,25 @@ fn a_write_is_recognized_by_a_version_that_takes_other_inputs() {
         assert_eq!(door.rpc(&token, "app/p", "k", r#"{"a":1,"b":2}"#), answers(r#"{"n":0}"#));
     }
 }
+
+#[test]
+fn usual_mistakes_are_named_and_a_removed_agent_is_not_waited_for() {
+    let Door { world, node, .. } = Door::open();
+    let (data, file) =
+        (world.program("my list.csv", "a\n"), edition(&world, "edition(1).\nfile('my list.csv')."));
+    world.run_ok(["deploy", &file, "--with", &data]);
+    node.post("/v1/rpc/app/note", &json!({}));
+    let says = |args: &[&str], code, text| {
+        let ran = world.run(["deploy"].iter().chain(args));
+        assert!(ran.code == code && ran.stderr.contains(text), "{ran:?}");
+    };
+    says(&[&file], 2, "--with my list.csv");
+    says(&[&file, "--with", &data, "--agent", "copy"], 0, "app has the same program");
+    world.run_ok(["deploy", "remove", "copy"]);
+    world.run_ok(["broadcast", "--wait", "tick"]);
+    says(
+        &[&world.program("app.pl", ":- use_module(library(synod)).\n:- replicated(seen/2).\n")],
+        0,
+        "seen/1",
+    );
+}

@@ -92,7 +92,7 @@ pub(crate) async fn text_of(
         .into_iter()
         .map(|it| it.text)
         .find(is_it)
-        .filter(|_| module_text::is_file_name(&version.main));
+        .filter(|_| module_text::is_path(&version.main));
     found.ok_or_else(|| LoadError::File {
         path: version.main.clone().into(),
         why: io::Error::other("the space lacks its text: deploy it again"),

@@ -3,12 +3,13 @@
 mod follow;
 
 use crate::context::{AgentHandle, deployed};
-use crate::load::{check_shapes, load_known};
+use crate::load::beginning::warning_of_twin;
+use crate::load::{check_shapes, load_known, warn_of_orphans};
 use crate::log::AgentLog;
 use crate::program::choice::{engine_in, identity};
 use crate::program::definition::{Definition, check_name};
-use crate::program::deployment::{Seen, text_name, update};
-use crate::program::versions;
+use crate::program::deployment::{Seen, retire, text_name, update};
+use crate::program::{NO_EXPORTS, versions, warning};
 use crate::{Agents, stopping};
 pub use follow::{Follower, missing};
 use std::time::Duration;
@@ -17,13 +18,14 @@ use synod_api::{
     Code, DeployRequest, Deployed, Deployment, ErrorBody, Problem, REBUILD_SUFFIX, Version, error,
     rfc3339,
 };
-use synod_core::module_text::{self, is_file_name, is_path};
+use synod_core::module_text::{self, is_path};
 use synod_prolog::frame::Role;
 use synod_space::{NotProposed, Space, proposal_error};
 use tokio::time::{Instant, sleep};
 
 /// How long a request waits for the switch, which may include a migration.
 const SWITCH_TIMEOUT: Duration = Duration::from_secs(600);
+const REMOVE_TIMEOUT: Duration = Duration::from_secs(5);
 const INTERVAL: Duration = Duration::from_millis(20);
 
 /// Deploys a program, and waits until the agent has switched to it.
@@ -37,16 +39,17 @@ pub async fn deploy(
     let DeployRequest { main, mut files, engine, .. } = request;
     if let Some(path) = files.keys().find(|it| !is_path(it)) {
         let text = format!(
-            "{path}: a file is in the program's folder or below, and has letters, digits and _ - . in its name"
+            "{path}: rename it: names have letters, digits, spaces and _ - . and begin with no dot"
         );
         return Err(error(Code::BadRequest, text));
     }
-    let text = files.remove(&main).filter(|_| is_file_name(&main));
+    let text = files.remove(&main).filter(|_| !main.contains('/'));
     let text = text.ok_or_else(|| {
         error(Code::BadRequest, "`main` names one of the `files`, without a folder")
     })?;
     let text = module_text::join(&text, &files.into_iter().collect::<Vec<_>>());
     catch_up(space).await?;
+    check_files(space, name, &text).await?;
     let agent = name.to_owned();
     let before = space.read_state(move |state| {
         let claims =
@@ -55,6 +58,32 @@ pub async fn deploy(
     });
     let hash = hex(&identity(&text, engine.or(before.await.flatten())));
     switch(agents, space, name, Version { hash, main, author, ..Version::default() }, text).await
+}
+
+/// Refuses a version that names a data file which only the current one has: nothing would fail before it is read.
+async fn check_files(space: &Space, name: &str, text: &str) -> Result<(), ErrorBody> {
+    let deployment = Seen::read(space, name).await?.deployment;
+    let Some(current) = deployment.current() else { return Ok(()) };
+    let (before, now) = (
+        deployed::text_of(space, name, current).await.unwrap_or_default(),
+        module_text::split(text).1,
+    );
+    let is_named = |file: &str| {
+        ['\'', '"'].iter().any(|quote| text.contains(&format!("{quote}{file}{quote}")))
+    };
+    let lost = module_text::split(&before)
+        .1
+        .into_iter()
+        .find(|(file, _)| is_named(file) && now.iter().all(|it| it.0 != *file));
+    lost.map_or(Ok(()), |(file, _)| {
+        Err(error(
+            Code::BadRequest,
+            format!(
+                "the program names {file}, which version {} came with: add `--with {file}`",
+                current.version
+            ),
+        ))
+    })
 }
 
 /// Deploys an earlier version again.
@@ -105,10 +134,21 @@ pub async fn history(space: &Space, name: &str) -> Result<Deployment, ErrorBody>
 }
 
 /// Removes a deployment with its history. The agent ends on the nodes that have it only from there.
-pub async fn remove(space: &Space, name: &str) -> Result<(), ErrorBody> {
+pub async fn remove(agents: &Agents, space: &Space, name: &str) -> Result<(), ErrorBody> {
     catch_up(space).await?;
     history(space, name).await?;
-    update(space, name, |it| it.versions.clear()).await
+    update(space, name, |it| it.versions.clear()).await?;
+    let end = Instant::now() + REMOVE_TIMEOUT;
+    while agents
+        .context
+        .agent(name)
+        .is_some_and(|it| agents.context.is_of_deployment(&it.definition))
+        && Instant::now() < end
+    {
+        sleep(INTERVAL).await;
+    }
+    // Last, since a standby may have claimed it meanwhile.
+    retire(space, name).await
 }
 
 async fn catch_up(space: &Space) -> Result<(), ErrorBody> {
@@ -210,6 +250,7 @@ async fn check(
     let program = deployed::write(&context.folders, name, version, text.to_owned())
         .await
         .map_err(|e| e.body())?;
+    let had_exports = known.as_ref().is_some_and(|it| !it.status.exports().is_empty());
     let options = known.map(|it| it.definition.options.clone()).unwrap_or_default();
     let definition =
         Definition { name: name.to_owned(), space: space.name().to_owned(), program, options };
@@ -224,7 +265,14 @@ async fn check(
         fixed(&version.hash).ok_or_else(stopping)?,
     );
     let checked = match load_known(context, &handle, role, &[], hash).await {
-        Ok((_, loaded)) => check_shapes(&handle, &loaded).await.map(|()| loaded.warnings),
+        Ok((_, mut loaded)) => {
+            warn_of_orphans(&handle, &mut loaded).await;
+            let twin = warning_of_twin(space, &handle.definition, &loaded).await;
+            let opened = (had_exports && loaded.exports.is_empty())
+                .then(|| warning(&version.main, NO_EXPORTS.to_owned()));
+            loaded.warnings.extend(twin.into_iter().chain(opened));
+            check_shapes(&handle, &loaded).await.map(|()| loaded.warnings)
+        }
         Err(why) => Err(why),
     };
     handle.log.close();

@@ -1,7 +1,7 @@
 //! The agents of a space as its log has them, wherever they run, and what this node has of them.
 
 use crate::Agents;
-use crate::program::deployment::Seen;
+use crate::program::deployment::{Seen, is_retired};
 use std::cell::Cell;
 use std::collections::BTreeMap;
 use std::sync::atomic::Ordering;
@@ -57,7 +57,9 @@ pub async fn agents_in(space: &Space) -> Vec<AgentOverview> {
         by_age.sort_by_key(|(_, it)| it.epoch);
         let modes: BTreeMap<_, _> =
             by_age.into_iter().map(|(name, it)| (base(name), it.mode)).collect();
-        let whole = whole.filter(|(name, it)| modes.get(&base(name)) == Some(&it.mode));
+        let whole = whole.filter(|(name, it)| {
+            modes.get(&base(name)) == Some(&it.mode) && !is_retired(state, name, it)
+        });
         let each = whole.map(|(name, it)| {
             let version =
                 Seen::of(state, name.split('@').next().unwrap_or(name)).version_of(&it.program);

@@ -122,16 +122,20 @@ pub(crate) async fn load_agent(
                 sleep(BASE_RETRY_INTERVAL).await;
             }
             Ok((engine, mut loaded)) if handle.definition.has_shapes() => {
-                let (shapes, name) = (Shapes::of(&loaded), handle.definition.name.clone());
-                let orphans =
-                    handle.space.read_state(move |state| shapes.orphans(state, &name)).await;
-                let file = handle.definition.program.display().to_string();
-                loaded.warnings.extend(orphans.into_iter().flatten().map(|it| warning(&file, it)));
+                warn_of_orphans(handle, &mut loaded).await;
                 return Ok((engine, loaded));
             }
             loaded => return loaded,
         }
     }
+}
+
+/// Adds warnings of facts that a program would leave behind.
+pub(crate) async fn warn_of_orphans(handle: &AgentHandle, loaded: &mut Loaded) {
+    let (shapes, name) = (Shapes::of(loaded), handle.definition.name.clone());
+    let orphans = handle.space.read_state(move |state| shapes.orphans(state, &name)).await;
+    let file = handle.definition.program.display().to_string();
+    loaded.warnings.extend(orphans.into_iter().flatten().map(|it| warning(&file, it)));
 }
 
 /// Starts an engine in a role, and waits until it has loaded the program.

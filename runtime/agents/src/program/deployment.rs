@@ -6,7 +6,7 @@ use super::versions;
 use crate::stopping;
 use synod_api::hex::hex;
 use synod_api::{Code, Deployment, ErrorBody, Version, error};
-use synod_core::apply::State;
+use synod_core::apply::{Agent, State};
 use synod_core::registry::{Entry, Registry};
 use synod_space::Space;
 
@@ -103,4 +103,28 @@ pub(crate) async fn give_up(space: &Space, agent: &str, hash: &str, node: &str, 
 /// The name under which the versions of modules have a program's text. No module can have it.
 pub(crate) fn text_name(agent: &str, hash: &str) -> String {
     format!("deployed:{agent}:{hash}")
+}
+
+/// Notes that an agent is meant to run nowhere. The log keeps it for good, and would otherwise have others wait for it.
+pub(crate) async fn retire(space: &Space, agent: &str) -> Result<(), ErrorBody> {
+    let key = retired_key(agent);
+    let look = space.read_state(move |state| {
+        Registry::Deployments.entry(state.kb(), &key).unwrap_or(Entry {
+            key,
+            index: 0,
+            text: "retired".to_owned(),
+        })
+    });
+    space.register(Registry::Deployments, vec![look.await.ok_or_else(stopping)?]).await.map(drop)
+}
+
+/// Whether an agent or instance has no holder, and was not claimed since its deployment was removed.
+pub(crate) fn is_retired(state: &State, name: &str, agent: &Agent) -> bool {
+    let entry = || Registry::Deployments.entry(state.kb(), &retired_key(name.split('@').next()?));
+    agent.holder.is_none() && entry().is_some_and(|it| it.index > agent.epoch)
+}
+
+/// No agent has such a name.
+fn retired_key(agent: &str) -> String {
+    format!("{agent}/retired")
 }

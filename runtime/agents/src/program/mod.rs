@@ -25,6 +25,8 @@ use synod_space::NotProposed;
 /// Bytes of a program's file, at most.
 const MAX_PROGRAM_BYTES: u64 = 16 << 20;
 
+pub(crate) const NO_EXPORTS: &str = "it no longer has exported/1: members and the holders of tokens may call all of its predicates now";
+
 /// What a program declares.
 #[derive(Clone, Debug)]
 pub(crate) struct Loaded {
@@ -97,8 +99,7 @@ impl Loaded {
         let mut warnings = self.warnings.clone();
         let mut warn = |text: String| warnings.push(warning(&file.display().to_string(), text));
         if self.exports.is_empty() && !before.exports.is_empty() {
-            let text = "it no longer has exported/1: members and the holders of tokens may call all of its predicates now";
-            warn(text.to_owned());
+            warn(NO_EXPORTS.to_owned());
         }
         let mut lost = before.events.clone().unwrap_or_default();
         lost.retain(|event| self.events.as_ref().is_some_and(|now| !now.contains(event)));

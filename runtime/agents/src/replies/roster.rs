@@ -3,6 +3,7 @@
 use super::verdict::{Handler, agent_of};
 use crate::agent::status::State;
 use crate::context::Context;
+use crate::program::deployment::is_retired;
 use synod_agent_core::partitions::Router;
 use synod_api::{REBUILD_SUFFIX, TOPLEVEL_AGENT};
 use synod_core::apply::Partitioning;
@@ -19,6 +20,7 @@ pub(super) async fn read(
     let look = space.read_state(move |state| {
         let agents =
             state.agents().iter().filter(|(name, _)| !agent_of(name).ends_with(REBUILD_SUFFIX));
+        let agents = agents.filter(|(name, it)| !is_retired(state, name, it));
         let agents = agents.filter(|(name, _)| whole_name(name) == *name).map(|(name, agent)| {
             let letters = agent.letters.range(Position { index: from, n: 0 }..);
             let handler = Handler {

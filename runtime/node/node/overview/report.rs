@@ -55,10 +55,15 @@ pub(super) fn overview(
     reports: Vec<Report>,
     logged: Vec<AgentOverview>,
 ) -> Overview {
-    let mut warnings = Vec::new();
+    let voters = reports.iter().filter(|it| it.member.role == "voter");
+    let is_cut_off = 2 * voters.clone().filter(|it| it.member.up).count() <= voters.count();
+    let mut warnings = Vec::from_iter(is_cut_off.then(|| {
+        "this node reaches no majority of the voters: they are down, or it is cut off".to_owned()
+    }));
     for Report { member: MemberOverview { node, up, sync_ms, .. }, agents, troubles } in &reports {
         warnings.extend((!up).then(|| {
-            format!("the member {node} is missing: start it, or `synod space remove {node}`")
+            let advice = format!(": start it, or `synod space remove {node}`");
+            format!("the member {node} is missing{}", if is_cut_off { "" } else { &advice })
         }));
         warnings.extend(
             sync_ms
@@ -77,9 +82,9 @@ pub(super) fn overview(
     for AgentOverview { name, state, node, stalled_seconds, letters, .. } in &agents {
         // A node by itself has said why.
         if state == NOWHERE && reports.len() > 1 {
-            warnings.push(format!(
-                "the agent {name} runs nowhere: start its node, or `synod deploy` it"
-            ));
+            let rest =
+                if is_cut_off { " within reach" } else { ": start its node, or `synod deploy` it" };
+            warnings.push(format!("the agent {name} runs nowhere{rest}"));
         }
         if let Some(node) = node.as_ref().filter(|_| *stalled_seconds >= STALLED_SECONDS) {
             warnings.push(format!("the agent {name} has made no progress for {stalled_seconds:.0} s on {node}: see `synod agent logs`"));
@@ -145,6 +150,7 @@ mod tests {
         let member = |node: &str, ms| {
             Report::silent(MemberOverview {
                 node: node.into(),
+                role: "voter".into(),
                 up: true,
                 sync_ms: Some(ms),
                 ..Default::default()

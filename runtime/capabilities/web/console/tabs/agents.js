@@ -51,7 +51,7 @@ export function create(panel, api) {
     remark.hidden = isReached;
     remark.textContent = agent.node ? `Its log and letters are in the console of ${agent.node}.` : 'No member within reach runs it.';
 
-    const source = `${chosen} ${isReached} ${agent.here ? '' : agent.node}`;
+    const source = `${chosen} ${isReached} ${agent.node}`;
     if (source === followed) return;
     followed = source;
     stop();
