@@ -57,6 +57,25 @@ fn a_file_is_found_fetched_served_on_and_removed() {
 }
 
 #[test]
+fn a_search_without_a_word_lists_all_that_is_offered() {
+    let (a, b) = (Peer::new("a"), Peer::new("b"));
+    b.connect(&a.address());
+    b.fails("search", 1, "no node offers a file\n");
+    for (peer, name) in [(&a, "one"), (&a, "two"), (&b, "own")] {
+        peer.write(name, name.as_bytes());
+        peer.ok(&format!("share {name} --open"));
+    }
+    a.write("kept", b"for a group");
+    a.ok("share kept --group others");
+    let names = || -> Vec<Value> {
+        let name = |line| serde_json::from_str::<Value>(line).unwrap()["name"].take();
+        b.file("search --json").stdout.lines().map(name).collect()
+    };
+    wait_for("the files of both", || names().len() >= 3);
+    assert_eq!(names(), ["one", "own", "two"]);
+}
+
+#[test]
 fn a_search_finds_composed_and_decomposed_accents() {
     let (a, b) = (Peer::new("a"), Peer::new("b"));
     let decomposed = a.share("Cafe\u{301}.txt", b"from a Mac", "--open");

@@ -59,9 +59,15 @@ fn every_verb_and_flag_of_a_release_is_there() {
     assert!(surface.status.success(), "{surface:?}");
     let now = String::from_utf8(surface.stdout).unwrap();
     let now: std::collections::BTreeSet<&str> = now.lines().collect();
+    let is_there = |line: &str| {
+        // An argument that has become optional is still taken.
+        let argument = line.strip_suffix('>').and_then(|line| line.rsplit_once('<'));
+        let optional = argument.map(|(verb, name)| format!("{verb}[{name}]"));
+        now.contains(line) || optional.is_some_and(|line| now.contains(line.as_str()))
+    };
     for (release, file) in of_releases(".surface") {
         let then = std::fs::read_to_string(file).unwrap();
-        let gone: Vec<&str> = then.lines().filter(|line| !now.contains(line)).collect();
+        let gone: Vec<&str> = then.lines().filter(|line| !is_there(line)).collect();
         assert!(gone.is_empty(), "{release} had: {gone:#?}");
     }
 }

@@ -24,7 +24,7 @@ pub(crate) const FILE: Verb = Verb {
     examples: &[
         ("file share", &["synod file share report.pdf", "synod file share photos --group chat"]),
         ("file list", &["synod file list"]),
-        ("file search", &["synod file search report"]),
+        ("file search", &["synod file search report", "synod file search"]),
         ("file get", &["synod file get report.pdf", "synod file get photos --out /tmp/photos"]),
         ("file rm", &["synod file rm report.pdf", "synod file rm report.pdf --open"]),
         ("file serve", &["synod file serve", "synod file serve --rate 100Mbit --disk 50GiB"]),
@@ -40,8 +40,8 @@ enum File {
     List,
     /// Find files whose names contain a word, on all nodes that offer them to this one
     Search {
-        /// Part of a name, in any case; or a hash
-        word: String,
+        /// Part of a name, in any case; or a hash [default: all files]
+        word: Option<String>,
     },
     Get(Get),
     Rm(Remove),
@@ -91,11 +91,14 @@ impl File {
                 print(&client.get::<Vec<FileInfo>>("/v1/files").await?, "HERE", &mut out)?
             }
             Self::Search { word } => {
+                let word = word.unwrap_or_default();
                 let path = format!("/v1/files/search?unasked=true&word={}", encode(&word));
                 let Searched { files, unasked } = client.get(&path).await?;
                 print(&files, "NODES", &mut out)?;
                 let who = if unasked.is_empty() { "no node" } else { "no node that answered" };
-                if files.is_empty() {
+                if files.is_empty() && word.is_empty() {
+                    say(format_args!("synod: {who} offers a file"));
+                } else if files.is_empty() {
                     say(format_args!("synod: {who} offers a file with {word:?} in its name"));
                 }
                 if let Some(text) = unasked_text(&unasked) {
