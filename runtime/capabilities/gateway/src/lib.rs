@@ -4,6 +4,7 @@
 //! (`pages`), whose listeners and streams its `session` keeps. Each stream has a task (`stream`), and all write to the page
 //! through one bounded queue (`outbox`).
 
+mod chat;
 mod options;
 mod outbox;
 mod pages;

@@ -1,5 +1,6 @@
 //! `synod gateway`: the gateway and the files of its pages, without a node.
 
+use crate::chat;
 use crate::options::Options;
 use crate::pages::{Pages, Relays};
 use crate::routes::{ENTRY, SOCKET, Upgrade, entry, open};
@@ -42,6 +43,7 @@ pub(crate) const GATEWAY: Verb = Verb {
     examples: &[(
         "gateway",
         &[
+            "synod gateway -browse chat.html",
             "synod gateway -files examples/gateway -browse index.html",
             "synod gateway -port 8080 -listen /ip4/0.0.0.0/tcp/4005",
         ],
@@ -142,7 +144,12 @@ fn router(pages: Arc<Pages>, relays: Relays, folders: Arc<[PathBuf]>) -> Router 
                       name: Option<Path<String>>,
                       request: Parts| {
         let name = name.map(|Path(name)| name).unwrap_or_default();
-        Files { folders: &folders, hidden: &[] }.get(&name, &request).await
+        let built_in = if name.is_empty() && folders.is_empty() { chat::PAGE } else { &name };
+        let found = Files { folders: &folders, hidden: &[] }.get(&name, &request).await;
+        match found {
+            Err(why) if why.0.code == Code::NotFound => chat::file(built_in).ok_or(why),
+            found => found,
+        }
     };
     Router::new()
         .route(SOCKET, socket.clone())
