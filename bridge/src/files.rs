@@ -1,9 +1,9 @@
 //! The files `peers.json` and `address-book.json` in a data folder.
 
-use crate::Error;
 use crate::book::Book;
+use crate::{Error, parse_address};
 use libp2p::Multiaddr;
-use serde::Deserialize;
+use serde::{Deserialize, Deserializer, de};
 use std::fs;
 use std::io::{self, Write as _};
 use std::path::Path;
@@ -22,9 +22,16 @@ pub(crate) struct Seeds {
     #[serde(default, rename = "version")]
     _version: u64,
     /// Nodes to connect with.
+    #[serde(deserialize_with = "addresses")]
     pub(crate) peers: Vec<Multiaddr>,
     /// Relays through which peers reach this node if they cannot dial it.
+    #[serde(deserialize_with = "addresses")]
     pub(crate) signallers: Vec<Multiaddr>,
+}
+
+fn addresses<'de, D: Deserializer<'de>>(from: D) -> Result<Vec<Multiaddr>, D::Error> {
+    let texts = Vec::<String>::deserialize(from)?;
+    texts.iter().map(|text| parse_address(text).map_err(de::Error::custom)).collect()
 }
 
 /// Reads [`SEEDS_FILE`], and creates an empty one if there is none.

@@ -1,9 +1,9 @@
 // @ts-check
 import assert from 'node:assert/strict';
-import { symlinkSync } from 'node:fs';
+import { readFileSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { TestGateway, folderWith, freePort, refusal, takePort } from './gateway.js';
+import { EXAMPLE, TestGateway, folderWith, freePort, refusal, takePort } from './gateway.js';
 import { get } from './http.js';
 import { ed25519 } from './keys.js';
 import { TestPage } from './page.js';
@@ -21,6 +21,24 @@ test('the link is that of -browse', async (t) => {
     const gateway = await TestGateway.start(t, '-browse', page);
     assert.equal(gateway.link, `${gateway.url}/chat.html`);
   }
+});
+
+test('the chat is built in, behind the files of -files', async (t) => {
+  const example = (/** @type {string} */ name) => readFileSync(join(EXAMPLE, name), 'utf8');
+  const { url } = await TestGateway.start(t, '--browse', 'chat.html');
+  for (const path of ['/', '/chat.html']) assert.equal((await get(url, path)).text, example('index.html'));
+  for (const name of ['chat.css', 'chat.js', 'client.js']) assert.equal((await get(url, `/${name}`)).text, example(name));
+  assert.match((await get(url, '/chat.js')).headers['content-type'], /javascript/);
+  const own = await TestGateway.start(t, '-files', folderWith(t, { 'chat.css': 'mine' }));
+  assert.equal((await get(own.url, '/chat.css')).text, 'mine');
+  assert.equal((await get(own.url, '/chat.html')).text, example('index.html'));
+  assert.equal((await get(own.url, '/')).status, 404);
+});
+
+test('-listen and -peer take a host with a port', async (t) => {
+  const peer = `127.0.0.1:1/p2p/${ed25519().id}`;
+  const gateway = await TestGateway.startWith(t, '-port', '0', '-listen', '127.0.0.1:0', '-peer', peer, '-nopeers');
+  assert.match((await gateway.page()).identity.addresses.join(' '), /^\/ip4\/127\.0\.0\.1\/tcp\/[1-9]\d*$/);
 });
 
 test('options that cannot work are refused by name', async (t) => {

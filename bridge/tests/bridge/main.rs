@@ -9,6 +9,7 @@ mod lanes;
 mod overlays;
 mod peers;
 mod relays;
+mod spellings;
 mod streams;
 
 use std::time::Duration;

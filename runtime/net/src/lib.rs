@@ -56,7 +56,8 @@ use std::sync::{Arc, Mutex, OnceLock, PoisonError, Weak};
 use std::time::{Duration, Instant};
 use synod_api::hex::hex;
 use synod_bridge::{
-    Bridge, Config, Deliver, Event, Identity, Multiaddr, PeerId, PrivateKey, Protocol, peer_record,
+    AddressError, Bridge, Config, Deliver, Event, Identity, Multiaddr, PeerId, PrivateKey,
+    Protocol, parse_address, peer_record,
 };
 use synod_core::group::observer::Request;
 use synod_space::{Done, Lane, Links, Offer, Space};
@@ -101,8 +102,8 @@ pub struct NetConfig {
 #[derive(Debug, thiserror::Error)]
 pub enum NetError {
     /// An address is malformed.
-    #[error("{0} is not an address: {1}; an example is /ip4/192.0.2.1/tcp/4001")]
-    Address(String, String),
+    #[error(transparent)]
+    Address(#[from] AddressError),
     /// A peer's id is malformed.
     #[error("{0} is not a peer's id: {1}; `synod peer id` prints a node's own")]
     Peer(String, String),
@@ -486,8 +487,7 @@ fn addresses(texts: &[String]) -> Result<Vec<Multiaddr>, NetError> {
 
 /// Reads an address.
 pub fn address(text: &str) -> Result<Multiaddr, NetError> {
-    let parsed: Result<Multiaddr, _> = text.parse();
-    parsed.map_err(|e| NetError::Address(text.to_owned(), e.to_string()))
+    Ok(parse_address(text)?)
 }
 
 /// Reads a peer's id.

@@ -1,13 +1,13 @@
 //! Listeners that are added while the node runs, and kept in the data folder for its next start.
 
 use super::Net;
-use super::peers::{read_address, stopping};
+use super::peers::stopping;
 use serde::{Deserialize, Serialize};
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use synod_api::{Code, ErrorBody, ListenerInfo, ListenerOrigin, error};
 use synod_bridge::book::split_peer_id;
-use synod_bridge::{Bridge, Listener, Multiaddr, Origin};
+use synod_bridge::{Bridge, Listener, Multiaddr, Origin, parse_listen_address};
 use synod_store::folder::replace_file;
 
 const KEPT_FILE: &str = "listeners.json";
@@ -45,9 +45,13 @@ pub fn has_kept_listeners(root: &Path) -> bool {
     !read(&root.join(KEPT_FILE)).is_ok_and(|kept| kept.is_empty())
 }
 
-/// Refuses a text that is no address.
+/// Refuses a text that is no address to listen on.
 pub fn check_address(text: &str) -> Result<(), ErrorBody> {
     read_address(text).map(drop)
+}
+
+fn read_address(text: &str) -> Result<Multiaddr, ErrorBody> {
+    parse_listen_address(text).map_err(|e| error(Code::Address, e.to_string()))
 }
 
 fn read(file: &Path) -> std::io::Result<Vec<Kept>> {

@@ -218,7 +218,9 @@ impl Net {
     /// Removes a peer or an address from the address book.
     pub async fn forget(&self, text: &str) -> Result<Option<String>, ErrorBody> {
         let bridge = self.bridge().ok_or_else(stopping)?;
-        let (peer, was_known) = if text.starts_with('/') {
+        // The name of a node may have a colon, too.
+        let is_address = text.starts_with('/') || text.contains(':') && self.peer(text).is_err();
+        let (peer, was_known) = if is_address {
             (None, bridge.remove_address(read_address(text)?).await)
         } else {
             let peer = self.peer(text)?;
@@ -298,7 +300,7 @@ pub fn printable(text: &str) -> String {
     text.replace(is_unprintable, "\u{fffd}")
 }
 
-pub(super) fn read_address(text: &str) -> Result<Multiaddr, ErrorBody> {
+fn read_address(text: &str) -> Result<Multiaddr, ErrorBody> {
     address(text).map_err(|e| error(Code::Address, e.to_string()))
 }
 

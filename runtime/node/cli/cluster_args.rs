@@ -2,10 +2,9 @@
 
 use clap::Args;
 use std::ffi::OsString;
-use std::net::SocketAddr;
 use std::path::PathBuf;
 use synod::node::ClusterConfig;
-use synod_bridge::Multiaddr;
+use synod_bridge::{Multiaddr, parse_address};
 use synod_core::group::TARGET_VOTERS;
 use synod_core::order::MAX_VOTERS;
 
@@ -57,24 +56,11 @@ impl ClusterArgs {
     }
 }
 
-/// Turns `HOST:PORT` into a multiaddress. Other text stays, for the network to judge.
-pub(super) fn address(text: &str) -> Result<String, std::convert::Infallible> {
-    let text = text.trim();
-    Ok(match (text.parse(), text.split_once(':')) {
-        (Ok(SocketAddr::V4(at)), _) => format!("/ip4/{}/tcp/{}", at.ip(), at.port()),
-        (Ok(SocketAddr::V6(at)), _) => format!("/ip6/{}/tcp/{}", at.ip(), at.port()),
-        (_, Some((host, port)))
-            if !host.is_empty() && !host.contains('/') && port.parse::<u16>().is_ok() =>
-        {
-            format!("/dns/{host}/tcp/{port}")
-        }
-        _ => text.to_owned(),
-    })
-}
-
-fn replica(text: &str) -> Result<Multiaddr, &'static str> {
-    let Ok(text) = address(text);
-    text.parse().ok().filter(|_| !text.is_empty()).ok_or("give a host and a port, as in alpha:4001")
+fn replica(text: &str) -> Result<Multiaddr, String> {
+    if text.trim().is_empty() {
+        return Err("give a host and a port, as in alpha:4001".to_owned());
+    }
+    parse_address(text).map_err(|why| why.to_string())
 }
 
 #[cfg(test)]
@@ -82,15 +68,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_host_and_a_port_are_an_address_of_tcp() {
-        for (text, meant) in [
-            ("192.0.2.1:7", "/ip4/192.0.2.1/tcp/7"),
-            ("[::1]:7", "/ip6/::1/tcp/7"),
-            (" a-0.b:7", "/dns/a-0.b/tcp/7"),
-            ("/ip6/::1/udp/7/quic-v1", "/ip6/::1/udp/7/quic-v1"),
-        ] {
-            assert_eq!(replica(text).unwrap().to_string(), meant);
-        }
+    fn a_replica_has_a_host_and_a_port() {
+        assert_eq!(replica(" a-0.b:7").unwrap().to_string(), "/dns/a-0.b/tcp/7");
         assert!(
             ["", "alpha", ":7", "alpha:70000", "http://alpha:7"]
                 .iter()

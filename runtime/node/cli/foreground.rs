@@ -1,6 +1,7 @@
 //! A node in this process, for `up` and `run`.
 
-use super::cluster_args::{ClusterArgs, address};
+use super::address_args;
+use super::cluster_args::ClusterArgs;
 use super::settings::CapabilityFlags;
 use clap::Args;
 use std::ffi::OsString;
@@ -57,13 +58,13 @@ pub(crate) struct NodeArgs {
     /// Set by `synod run`.
     #[arg(skip)]
     pub(super) awaits_agent: bool,
-    /// Listen for other nodes here: 0.0.0.0:4001, /ip4/0.0.0.0/tcp/4001, or for browsers: /ip4/0.0.0.0/tcp/4002/ws; may be
+    /// Listen for other nodes here: 0.0.0.0:4001, /ip4/0.0.0.0/tcp/4001, or for browsers: `ws://0.0.0.0:4002`; may be
     /// repeated; remembered for when the node needs the network [default: any free port, and the same again]
     #[arg(
         long,
         env = "SYNOD_LISTEN",
         value_name = "MULTIADDR",
-        value_parser = address,
+        value_parser = address_args::listener,
         value_delimiter = ',',
         hide_env = true
     )]
@@ -89,12 +90,12 @@ pub(crate) struct NodeArgs {
     /// Be a relay for browsers, too, through which they find and reach each other
     #[arg(long, env = "SYNOD_RELAY", hide_env = true, value_parser = units::switch())]
     relay: bool,
-    /// Connect with the node at this address, or at HOST:PORT; may be repeated
+    /// Connect with the node at this address, at HOST:PORT or at `ws://HOST:PORT`; may be repeated
     #[arg(
         long,
         env = "SYNOD_PEER",
         value_name = "MULTIADDR",
-        value_parser = address,
+        value_parser = address_args::peer,
         value_delimiter = ',',
         hide_env = true
     )]

@@ -1,6 +1,7 @@
 //! The command line, with one file for each verb that contains a node or an engine, or knows the capabilities. The other
 //! verbs are in `synod_verbs`. See `synod_cli` for the rules of output and exit status.
 
+mod address_args;
 mod agent_options;
 mod cluster_args;
 mod config_file;

@@ -46,6 +46,7 @@ pub const EXAMPLES: Examples = &[
     (
         "peer listen",
         &[
+            "synod peer listen ws",
             "synod peer listen /ip4/0.0.0.0/tcp/4002/ws",
             "synod peer listen --stop /ip4/0.0.0.0/tcp/4002/ws",
         ],
@@ -55,7 +56,14 @@ pub const EXAMPLES: Examples = &[
     ("peer known", &["synod peer known"]),
     ("peer connections", &["synod peer connections"]),
     ("peer nodes", &["synod peer nodes"]),
-    ("peer connect", &["synod peer connect /ip4/192.0.2.1/tcp/4001"]),
+    (
+        "peer connect",
+        &[
+            "synod peer connect alpha:4001",
+            "synod peer connect ws://192.0.2.1:4002",
+            "synod peer connect /ip4/192.0.2.1/tcp/4001",
+        ],
+    ),
     ("peer disconnect", &["synod peer disconnect beta"]),
     ("peer add", &["synod peer add /ip4/192.0.2.1/tcp/4001"]),
     ("peer rm", &["synod peer rm /ip4/192.0.2.1/tcp/4001"]),

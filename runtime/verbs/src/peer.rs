@@ -49,7 +49,8 @@ pub(crate) enum Peer {
 /// An address.
 #[derive(Debug, Args)]
 pub(crate) struct Address {
-    /// Like /ip4/192.0.2.1/tcp/4001, with /p2p/ID behind it if the id is known
+    /// Like `alpha:4001`, `ws://alpha:4002`, `wss://alpha` or /ip4/192.0.2.1/tcp/4001, with /p2p/ID behind it if the id
+    /// is known
     address: String,
 }
 

@@ -8,7 +8,8 @@ use synod_cli::{Client, Failure, Global, Table, Verdict, say, units};
 /// Listen on a further address, now and at each start, and print where the node is reached by it
 #[derive(Debug, Args)]
 pub(crate) struct Listen {
-    /// Like /ip4/0.0.0.0/tcp/4001; port 0 takes a free one and keeps it
+    /// Like 0.0.0.0:4001, `ws://0.0.0.0:4002` or /ip4/0.0.0.0/tcp/4001; port 0 takes a free one and keeps it. So does ws,
+    /// wss, tcp or quic alone, on all interfaces
     address: String,
     /// End the listener that was added at this address
     #[arg(long, env = "SYNOD_STOP", hide_env = true, value_parser = units::switch())]

@@ -5,7 +5,7 @@ use clap::{Args, Command, FromArgMatches};
 use std::ffi::OsString;
 use synod_bridge::book::split_peer_id;
 use synod_bridge::raw::Key;
-use synod_bridge::{Multiaddr, PeerId};
+use synod_bridge::{Multiaddr, PeerId, parse_address, parse_listen_address};
 use synod_cli::{Failure, Global, units};
 
 /// Give each page a libp2p host, by the protocol of libp2p-websocket; it needs no node. Options may have one dash, as in
@@ -33,7 +33,7 @@ pub(crate) struct Options {
     /// Serve the files of a folder at /; may be repeated
     #[arg(long, env = "SYNOD_GATEWAY_FILES", value_name = "DIR", hide_env = true)]
     pub(crate) files: Vec<String>,
-    /// Open this page in a browser: a path among the files, or a URL
+    /// Open this page in a browser: a path among the files, chat.html for the built-in chat, or a URL
     #[arg(long, env = "SYNOD_GATEWAY_BROWSE", value_name = "PAGE", hide_env = true)]
     pub(crate) browse: Option<String>,
     /// Only print the link
@@ -44,7 +44,7 @@ pub(crate) struct Options {
     pub(crate) origin: Vec<String>,
     /// The hosts of pages listen here; a port that is taken is replaced by a free one; may be repeated [default: any
     /// free port, TCP and QUIC]
-    #[arg(long, env = "SYNOD_GATEWAY_LISTEN", value_name = "MULTIADDR", hide_env = true)]
+    #[arg(long, env = "SYNOD_GATEWAY_LISTEN", value_name = "MULTIADDR", hide_env = true, value_parser = parse_listen_address)]
     listen: Vec<Multiaddr>,
     /// A peer, with /p2p/ID, that the hosts connect with and use as a relay; may be repeated
     #[arg(long, env = "SYNOD_GATEWAY_PEER", value_name = "MULTIADDR", hide_env = true, value_parser = peer)]
@@ -132,9 +132,12 @@ fn has_one_dash(arg: &str) -> bool {
 }
 
 fn peer(text: &str) -> Result<(PeerId, Multiaddr), String> {
-    match split_peer_id(&text.parse().map_err(|e| format!("{e}"))?) {
+    match split_peer_id(&parse_address(text).map_err(|e| e.to_string())?) {
         (address, Some(peer)) if !address.is_empty() => Ok((peer, address)),
-        _ => Err("a peer is named like /ip4/192.0.2.7/tcp/4001/p2p/ID".to_owned()),
+        _ => {
+            Err("a peer is named like alpha:4001/p2p/ID or /ip4/192.0.2.7/tcp/4001/p2p/ID"
+                .to_owned())
+        }
     }
 }
 
