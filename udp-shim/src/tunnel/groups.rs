@@ -12,6 +12,14 @@ const MAX_PORTS: usize = 256;
 /// Pairs of a group and a port, at most, if each needs a socket.
 pub const MAX_DESTINATIONS: usize = 256;
 
+/// In place of the broadcast address of a subnet, which differs from site to site. No host has it (RFC 1112, section 4).
+pub const SUBNET_BROADCAST: Ipv4Addr = Ipv4Addr::new(255, 255, 255, 254);
+
+/// Whether a tunnel's datagram is a broadcast: to 255.255.255.255, or to [a subnet](SUBNET_BROADCAST).
+pub fn is_broadcast(to: IpAddr) -> bool {
+    to == Ipv4Addr::BROADCAST || to == SUBNET_BROADCAST
+}
+
 /// A range of ports: `20005`, `5004-5007`, `any`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Ports {
@@ -35,18 +43,19 @@ pub enum Family {
     V6,
 }
 
-/// Every combination of these groups and ports.
+/// Every combination of these groups and ports, and perhaps broadcast at the ports.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Groups {
     groups: Vec<IpAddr>,
     ports: Vec<Ports>,
+    has_broadcast: bool,
 }
 
 /// The reason why a tunnel cannot carry some groups and ports.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum GroupsError {
     /// There is no group, or no port.
-    #[error("a tunnel carries at least one group and one port")]
+    #[error("a tunnel carries at least one group, or broadcast, and one port")]
     Empty,
     /// An address is not a multicast group.
     #[error("{0} is not a multicast group; those are 224.0.0.0 to 239.255.255.255, and ff00::/8")]
@@ -87,12 +96,21 @@ pub enum GroupsError {
 
 impl Groups {
     /// Checks and sorts the groups and ports, and removes duplicates.
-    pub fn new(mut groups: Vec<IpAddr>, mut ports: Vec<Ports>) -> Result<Self, GroupsError> {
+    pub fn new(groups: Vec<IpAddr>, ports: Vec<Ports>) -> Result<Self, GroupsError> {
+        Self::with_broadcast(groups, ports, false)
+    }
+
+    /// As [`Self::new`]. With broadcast, there need be no group.
+    pub fn with_broadcast(
+        mut groups: Vec<IpAddr>,
+        mut ports: Vec<Ports>,
+        has_broadcast: bool,
+    ) -> Result<Self, GroupsError> {
         groups.sort_unstable();
         groups.dedup();
         ports.sort_unstable();
         ports.dedup();
-        if groups.is_empty() || ports.is_empty() {
+        if (groups.is_empty() && !has_broadcast) || ports.is_empty() {
             return Err(GroupsError::Empty);
         }
         if let Some(other) = groups.iter().find(|group| !group.is_multicast()) {
@@ -108,7 +126,12 @@ impl Groups {
         if ports.len() > MAX_PORTS {
             return Err(GroupsError::TooManyPorts(ports.len()));
         }
-        Ok(Self { groups, ports })
+        Ok(Self { groups, ports, has_broadcast })
+    }
+
+    /// Whether broadcast at the ports is carried, too.
+    pub fn has_broadcast(&self) -> bool {
+        self.has_broadcast
     }
 
     /// The groups, sorted, IPv4 first.
@@ -160,15 +183,18 @@ impl Groups {
 
     /// A pair that is in both, if there is one.
     pub fn shared(&self, other: &Self) -> Option<SocketAddr> {
-        let group = self.groups.iter().find(|group| other.groups.binary_search(group).is_ok())?;
+        let group = self.groups.iter().find(|group| other.groups.binary_search(group).is_ok());
+        let broadcast = (self.has_broadcast && other.has_broadcast).then_some(Ipv4Addr::BROADCAST);
+        let group = group.copied().or(broadcast.map(IpAddr::V4))?;
         let port = |ports: &Ports| other.ports.iter().find_map(|other| ports.shared(*other));
-        self.ports.iter().find_map(port).map(|port| SocketAddr::new(*group, port))
+        self.ports.iter().find_map(port).map(|port| SocketAddr::new(group, port))
     }
 
     /// Whether a destination is one of the pairs.
     pub fn contains(&self, to: SocketAddr) -> bool {
         let has_port = self.ports.iter().any(|ports| ports.has(to.port()));
-        has_port && self.groups.binary_search(&to.ip()).is_ok()
+        let has_group = || self.groups.binary_search(&to.ip()).is_ok();
+        has_port && (has_group() || (self.has_broadcast && is_broadcast(to.ip())))
     }
 }
 

@@ -39,7 +39,8 @@ pub use frame::{
     MAX_SINGLE_BYTES, read_frame,
 };
 pub use groups::{
-    Family, GroupRange, Groups, GroupsError, MAX_DESTINATIONS, MAX_GROUPS, Ports, groups_of,
+    Family, GroupRange, Groups, GroupsError, MAX_DESTINATIONS, MAX_GROUPS, Ports, SUBNET_BROADCAST,
+    groups_of, is_broadcast,
 };
 pub use rate::{MAX_BYTES_PER_SECOND, MAX_DATAGRAMS_PER_SECOND};
 pub use remote_sources::MAX_REMOTE_SOURCES;

@@ -28,7 +28,8 @@ pub(super) fn check(request: &TunnelRequest) -> Result<Groups, ErrorBody> {
             "--idle: a source may be silent for no less than 1s, and no more than 30 days (720h)";
         return Err(wrong(text.to_owned()));
     }
-    let groups = Groups::new(request.groups.clone(), ports).map_err(|e| wrong(e.to_string()))?;
+    let groups = Groups::with_broadcast(request.groups.clone(), ports, request.broadcast);
+    let groups = groups.map_err(|e| wrong(e.to_string()))?;
     match groups.groups().iter().find(|group| group.is_ipv6()) {
         Some(group) if request.order.is_some() => Err(wrong(format!(
             "--order works with groups of IPv4 alone: put {group} into a tunnel of its own"

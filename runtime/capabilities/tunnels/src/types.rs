@@ -12,9 +12,13 @@ pub struct TunnelRequest {
     /// The name. Tunnels of the same name on different nodes are connected.
     pub name: String,
     /// The multicast groups.
+    #[serde(default)]
     pub groups: Vec<IpAddr>,
     /// The ports of each group: `20005`, or `5004-5007`.
     pub ports: Vec<String>,
+    /// Whether UDP broadcast at these ports is carried, too.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub broadcast: bool,
     /// `mirror`, `redirect` or `join`. By default, the first of them that is possible.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub capture: Option<String>,
@@ -49,6 +53,9 @@ pub struct TunnelInfo {
     pub groups: Vec<IpAddr>,
     /// The ports of each group.
     pub ports: Vec<String>,
+    /// Whether UDP broadcast at these ports is carried, too.
+    #[serde(default)]
+    pub broadcast: bool,
     /// The ports at which TCP is carried.
     #[serde(default)]
     pub tcp: Vec<String>,

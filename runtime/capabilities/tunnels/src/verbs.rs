@@ -54,7 +54,7 @@ pub(crate) struct Add {
     /// A multicast group, or a range of them (230.5.5.0/24); may be repeated
     #[arg(
         long,
-        required = true,
+        required_unless_present = "broadcast",
         env = "SYNOD_GROUP",
         hide_env = true,
         value_name = "G",
@@ -72,6 +72,9 @@ pub(crate) struct Add {
         value_delimiter = ','
     )]
     port: Vec<String>,
+    /// Carry UDP broadcast at these ports, too
+    #[arg(long, env = "SYNOD_TUNNEL_BROADCAST", hide_env = true)]
+    broadcast: bool,
     /// mirror, redirect (these need CAP_NET_ADMIN and CAP_NET_RAW), or join [default: the first that is possible]
     #[arg(long, env = "SYNOD_CAPTURE", hide_env = true, value_name = "HOW", default_value = "auto",
           hide_default_value = true, value_parser = capture)]
@@ -158,6 +161,7 @@ impl Add {
             name: self.name,
             groups: self.group.into_iter().flat_map(|range| range.groups).collect(),
             ports: self.port,
+            broadcast: self.broadcast,
             capture: (self.capture != "auto").then_some(self.capture),
             carry: (self.carry != "auto").then_some(self.carry),
             ttl: self.ttl,
