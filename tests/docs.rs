@@ -133,14 +133,17 @@ fn the_page_of_the_log_holds_its_grammar() {
 #[test]
 fn the_grammar_of_frames_says_what_a_frame_is() {
     let grammar = cddl::Grammar::parse(&read("udp-shim/frame.cddl"));
-    let frame = fs::read(root().join("udp-shim/tests/golden/frame-v1.cbor")).unwrap();
-    let mut items = Reader::new(&frame);
-    assert!(grammar.matches("head", &mut items));
-    let mut datagrams = 0;
-    while items.end().is_err() {
-        assert!(grammar.matches("datagram", &mut items), "datagram {datagrams}");
-        datagrams += 1;
+    for (version, count) in [(1, 3), (2, 2), (3, 3), (4, 2)] {
+        let frame =
+            fs::read(root().join(format!("udp-shim/tests/golden/frame-v{version}.cbor"))).unwrap();
+        let mut items = Reader::new(&frame);
+        assert!(grammar.matches("head", &mut items));
+        let mut datagrams = 0;
+        while items.end().is_err() {
+            assert!(grammar.matches("datagram", &mut items), "datagram {datagrams}");
+            datagrams += 1;
+        }
+        assert_eq!(datagrams, count);
+        assert!(!grammar.matches("head", &mut Reader::new(&frame[1..])));
     }
-    assert_eq!(datagrams, 3);
-    assert!(!grammar.matches("head", &mut Reader::new(&frame[1..])));
 }

@@ -1,5 +1,5 @@
 //! Bytes are refused, or decode to a message that encodes to the same bytes. In a node's requests to its monitor,
-//! groups are multicast, the address is a node's, and names contain no path.
+//! groups are multicast or may be for broadcast, the address is a node's, and names contain no path.
 #![no_main]
 
 use libfuzzer_sys::fuzz_target;
@@ -17,7 +17,10 @@ fuzz_target!(|bytes: &[u8]| {
             assert!(!open.name.is_empty() && !open.name.contains(['/', '.', '\0']));
             assert!(open.tag.chars().all(|c| c.is_ascii_alphanumeric()));
         }
-        Message::Request(Request::Join(spec)) => assert!(spec.group().ip().is_multicast()),
+        Message::Request(Request::Join(spec)) => {
+            let to = spec.group();
+            assert!(to.ip().is_multicast() || to.ip().to_bits().trailing_ones() >= 2);
+        }
         _ => {}
     }
 });

@@ -6,7 +6,7 @@ use libfuzzer_sys::fuzz_target;
 use std::net::{IpAddr, Ipv6Addr};
 use std::time::Duration;
 use synod_udp_shim::tunnel::segment::Beacon;
-use synod_udp_shim::tunnel::{Arrival, FrameWriter, Groups, Tunnel, read_frame, without_loopback};
+use synod_udp_shim::tunnel::{Arrival, FrameWriter, Groups, Tunnel, read_frame, without_loopback, without_ttl};
 
 /// The address at which the peer's host is reached.
 const REACHED: [u8; 4] = [10, 0, 0, 1];
@@ -20,7 +20,8 @@ fuzz_target!(|bytes: &[u8]| {
     let Ok(frame) = read_frame(bytes) else { return };
     let mut writer = FrameWriter::new(&frame.head);
     frame.datagrams.iter().for_each(|carried| writer.push(carried));
-    assert_eq!(writer.into_vec(), bytes);
+    let written = writer.into_vec();
+    assert!(written == bytes || without_ttl(&written).as_deref() == Ok(bytes));
 
     let ports = vec!["20005".parse().expect("ports")];
     let groups = Groups::new(vec![[239, 0, 0, 2].into(), GROUP.into()], ports).expect("groups");

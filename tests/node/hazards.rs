@@ -159,7 +159,12 @@ fn what_others_take_out_of_the_kernel_is_there_again() {
         let member = hosts.member(1);
         let private = hosts.socket(0, "0.0.0.0:5000");
         let source = send_until_received(&private, &member, "before");
-        let before = hosts.sites.kernel(0);
+        let mut before = String::new();
+        // That has a chain of its own for a moment.
+        wait_for("the test of the firewall to end", || {
+            before = hosts.sites.kernel(0);
+            !before.contains("chain arrived")
+        });
         if capture == "redirect" {
             hosts.sites.change(0, &format!("route del {GROUP}"));
         }

@@ -56,7 +56,7 @@ impl Attacker {
     fn frame(&self, sequence: u64, source: &str, to: &str, text: &str) -> Vec<u8> {
         let head = self.head(1, sequence);
         let (source, to) = (source.parse().unwrap(), to.parse().unwrap());
-        frame(&head, &[Carried { source, to, bytes: text.as_bytes() }])
+        frame(&head, &[Carried { source, to, bytes: text.as_bytes(), ttl: 1 }])
     }
 
     fn open(&self) -> Stream {
@@ -150,8 +150,13 @@ fn who_lies_about_sources_and_destinations_is_not_believed() {
     }
     wait_for("false sources", || drops(&hosts, "source") == false_sources.len() as u64);
     // Groups and ports that the tunnel does not carry.
-    let other_groups =
-        ["239.0.0.3:20005", "239.0.0.2:20007", "239.0.0.2:47083", "224.0.0.251:5353"];
+    let other_groups = [
+        "239.0.0.3:20005",
+        "239.0.0.2:20007",
+        "239.0.0.2:47083",
+        "224.0.0.251:5353",
+        "255.255.255.255:7000",
+    ];
     for to in other_groups {
         send(&own, to, "to another group");
     }
@@ -163,7 +168,6 @@ fn who_lies_about_sources_and_destinations_is_not_believed() {
         "172.21.0.2:7001",
         "10.78.1.1:53",
         "10.78.0.2:4001",
-        "255.255.255.255:7000",
         "10.78.1.255:7000",
         "0.0.0.0:7000",
         "10.78.1.2:7003",
@@ -186,8 +190,12 @@ fn who_lies_about_sources_and_destinations_is_not_believed() {
     // Frames in another node's name on its own stream, and a frame of another tunnel.
     for capturer in [honest.parse().unwrap(), me.parse().unwrap(), Ipv4Addr::LOCALHOST] {
         let head = Head { capturer, ..attacker.head(1, 900) };
-        let to =
-            Carried { source: SocketAddr::from((capturer, 5)), to: TO.into(), bytes: b"forged" };
+        let to = Carried {
+            source: SocketAddr::from((capturer, 5)),
+            to: TO.into(),
+            bytes: b"forged",
+            ttl: 1,
+        };
         let before = drops(&hosts, "forged");
         assert!(attacker.write(&mut stream, &counted(&frame(&head, &[to]))));
         wait_for("what is forged", || drops(&hosts, "forged") == before + 1);
@@ -222,7 +230,7 @@ fn replays_and_jumps_in_numbers_hurt_nobody_else() {
     let jump = |boot, sequence, text: &'static [u8]| {
         counted(&frame(
             &attacker.head(boot, sequence),
-            &[Carried { source, to: TO.into(), bytes: text }],
+            &[Carried { source, to: TO.into(), bytes: text, ttl: 1 }],
         ))
     };
     for (boot, sequence, text) in [
@@ -253,7 +261,7 @@ fn what_is_no_frame_ends_a_stream_and_nothing_else() {
     let attacker = Attacker::new(&hosts);
     let whole = attacker.frame(1, "10.0.0.1:5", "239.0.0.2:20005", "whole");
     let head = attacker.head(1, 0);
-    let tiny = Carried { source: "10.0.0.1:5".parse().unwrap(), to: TO.into(), bytes: b"" };
+    let tiny = Carried { source: "10.0.0.1:5".parse().unwrap(), to: TO.into(), bytes: b"", ttl: 1 };
     let mut random = Rng::new(3);
     let long = |len: usize| u32::try_from(len).unwrap().to_be_bytes().to_vec();
     let mut wrong = vec![
@@ -350,8 +358,9 @@ fn one_that_takes_all_stand_ins_takes_its_own_share() {
     for attacker in &attackers {
         let mut stream = attacker.greet();
         let sources = (0..1500_u16).map(|n| SocketAddr::from((attacker.address, 10_000 + n)));
-        let all: Vec<Carried<'_>> =
-            sources.map(|source| Carried { source, to: TO.into(), bytes: b"flood" }).collect();
+        let all: Vec<Carried<'_>> = sources
+            .map(|source| Carried { source, to: TO.into(), bytes: b"flood", ttl: 1 })
+            .collect();
         for (n, some) in all.chunks(500).enumerate() {
             let head = attacker.head(1, 500 * n as u64);
             assert!(attacker.write(&mut stream, &counted(&frame(&head, some))));
@@ -390,7 +399,7 @@ fn a_flood_drowns_its_own_sender_alone() {
     let mut stream = attacker.greet();
     // Each datagram is refused for its source, and counts for the rate all the same.
     let source = "127.0.0.1:5".parse().unwrap();
-    let tiny = vec![Carried { source, to: TO.into(), bytes: b"" }; MAX_FRAME_DATAGRAMS];
+    let tiny = vec![Carried { source, to: TO.into(), bytes: b"", ttl: 1 }; MAX_FRAME_DATAGRAMS];
     let flood = counted(&frame(&attacker.head(1, 0), &tiny)).repeat(20);
     let (over, mut rounds) = (std::sync::atomic::AtomicBool::new(false), 0);
     std::thread::scope(|scope| {

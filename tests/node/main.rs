@@ -133,6 +133,7 @@ mod tables;
 mod timers;
 mod together;
 #[cfg(feature = "tunnels")]
+mod tunnel_broadcast;
 mod tunnel_tcp;
 #[cfg(feature = "tunnels")]
 mod tunnels;

@@ -18,7 +18,7 @@ fn a_mirrored_tunnel_delivers_on_the_card_from_the_source_itself() {
         member
     };
     let members = [member(0), member(1)];
-    hosts.add_everywhere(&json!({"capture": "mirror"}));
+    hosts.add_everywhere(&json!({"capture": "mirror", "lo": true}));
     let asks = hosts.socket(0, "0.0.0.0:0");
     let from =
         |n: usize, port| SocketAddr::from((hosts.sites.ip(n).parse::<Ipv4Addr>().unwrap(), port));
@@ -356,7 +356,7 @@ fn a_source_is_itself_whichever_address_of_its_card_the_nodes_are_connected_at()
 fn adding_a_tunnel_says_what_its_capture_keeps_from_applications() {
     let test = "mirrored::adding_a_tunnel_says_what_its_capture_keeps_from_applications";
     let Some(hosts) = hosts(test, 1) else { return };
-    for (capture, what) in [("mirror", "no longer hear"), ("join", "IP_MULTICAST_LOOP")] {
+    for (capture, what) in [("redirect", "other ports"), ("join", "IP_MULTICAST_LOOP")] {
         let mut add = hosts.sites.inside(0, SYNOD);
         add.args(["tunnel", "add", "t", "--group", "239.0.0.2", "--port", "20005"]);
         add.args(["--capture", capture]).env("SYNOD_DATA", &hosts.worlds[0].data);

@@ -76,7 +76,8 @@ fn mdns_finds_a_service_of_another_host() {
 #[test]
 fn an_answer_of_mdns_names_its_host_and_not_the_one_that_asks() {
     let test = "multicast_apps::an_answer_of_mdns_names_its_host_and_not_the_one_that_asks";
-    let Some(hosts) = hosts_for(test, 2, "224.0.0.251", "5353", 255) else { return };
+    let Some(hosts) = hosts(test, 2) else { return };
+    hosts.add_everywhere(&json!({"groups": ["224.0.0.251"], "ports": ["5353"], "lo": true}));
     let group: SocketAddrV4 = "224.0.0.251:5353".parse().unwrap();
     let responder = hosts.sites.on(0, || member(group));
     // From `lo`, so that it has a stand-in as behind NAT.

@@ -440,7 +440,7 @@ fn a_node_that_lies_gets_no_rules_but_a_tunnels_and_no_file_elsewhere() {
     let answer = monitor_process.ask(&good);
     assert_eq!(std::fs::read_to_string(&elsewhere).unwrap(), "mine");
     // An unknown state file does not prevent the tunnel. Only the link is removed.
-    assert!(matches!(answer, Answer::Opened { raws: 1, .. }), "{answer:?}");
+    assert!(matches!(answer, Answer::Opened { raws: 2, .. }), "{answer:?}");
     assert_ne!(sites.kernel(0), before);
     assert!(refused(&good).contains("is open already"));
     drop(monitor_process);

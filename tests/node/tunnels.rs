@@ -250,7 +250,8 @@ fn a_host_that_leaves_and_comes_back_is_heard_again_as_the_same() {
 #[test]
 fn hosts_of_one_segment_hear_each_datagram_once() {
     let test = "tunnels::hosts_of_one_segment_hear_each_datagram_once";
-    let alike = [["join"; 2], ["redirect"; 2], ["mirror"; 2], ["mirror", "join"]];
+    let alike =
+        [["join"; 2], ["redirect"; 2], ["mirror"; 2], ["mirror", "join"], ["mirror", "redirect"]];
     let alike = alike.map(|captures| (captures, [json!([GROUP]), json!([GROUP])]));
     // Beacons go to the lowest group.
     let unlike = (["join"; 2], [json!([GROUP, "239.0.0.1"]), json!([GROUP])]);
@@ -262,11 +263,10 @@ fn hosts_of_one_segment_hear_each_datagram_once() {
         [0, 1].into_iter().for_each(|n| hosts.wait_open(n));
         let members = [hosts.member(0), hosts.member(1)];
         let private = [hosts.socket(0, "0.0.0.0:0"), hosts.socket(1, "0.0.0.0:0")];
-        // With `join`, hosts of one segment receive the datagrams directly, which the nodes find out. Redirected
-        // datagrams are not on the segment.
-        let are_near = [0, 1].map(|n| captures[n] == "join" && captures[1 - n] != "redirect");
+        // They receive the datagrams directly, which the nodes find out. One that redirects is sent them all the same.
+        let again = captures.map(|capture| if capture == "redirect" { 10 } else { 0 });
         wait_for("the nodes to hear each other's beacons", || {
-            [0, 1].map(|n| hosts.tunnel(n)["peers"][0]["near"] == true) == are_near
+            (0..2).all(|n| hosts.tunnel(n)["peers"][0]["near"] == true)
         });
         for n in 0..20_u8 {
             private[usize::from(n % 2)].send_to(&[n], TO).unwrap();
@@ -274,9 +274,17 @@ fn hosts_of_one_segment_hear_each_datagram_once() {
                 assert_eq!(receive(member).0, [n], "{captures:?}");
             }
         }
+        for n in [0, 1] {
+            let drops = || hosts.tunnel(n)["drops"]["duplicate"].as_u64().unwrap_or(0);
+            wait_for("what came twice to be dropped", || drops() == again[n]);
+            assert_eq!(hosts.tunnel(n)["received"]["datagrams"], 0, "{captures:?}");
+        }
         assert!(members.iter().all(is_silent), "{captures:?}: somebody hears it twice");
-        let received = [0, 1].map(|n| hosts.tunnel(n)["received"]["datagrams"] == 10);
-        assert_eq!(received, [!are_near[1], !are_near[0]], "{captures:?}");
+        if captures == ["mirror"; 2] {
+            // What is sent by another interface is not on the segment.
+            hosts.socket(0, "172.21.0.2:0").send_to(b"elsewhere", TO).unwrap();
+            assert_eq!(receive(&members[1]).0, b"elsewhere");
+        }
     }
 }
 

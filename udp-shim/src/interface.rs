@@ -2,6 +2,7 @@
 
 use crate::spec::Interface;
 use crate::sys;
+use ipnet::Ipv4Net;
 use std::collections::BTreeMap;
 use std::fmt;
 use std::io;
@@ -17,6 +18,8 @@ pub(crate) struct InterfaceInfo {
     pub(crate) is_multicast: bool,
     pub(crate) is_loopback: bool,
     addresses: Vec<Ipv4Addr>,
+    /// The same addresses, each with its subnet.
+    pub(crate) subnets: Vec<Ipv4Net>,
     pub(crate) ipv6: Vec<Ipv6Addr>,
 }
 
@@ -24,6 +27,11 @@ impl InterfaceInfo {
     /// The first IPv4 address.
     pub(crate) fn address(&self) -> Option<Ipv4Addr> {
         self.addresses.first().copied()
+    }
+
+    /// The broadcast addresses of its subnets. One of two addresses has none (RFC 3021).
+    pub(crate) fn broadcasts(&self) -> impl Iterator<Item = Ipv4Addr> {
+        self.subnets.iter().filter(|subnet| subnet.prefix_len() < 31).map(Ipv4Net::broadcast)
     }
 
     pub(crate) fn has_address(&self) -> bool {
@@ -43,7 +51,7 @@ impl Interfaces {
             // An address may have a label (`eth0:1`). Names of interfaces contain no colon.
             let name: Box<str> = entry.name.split(':').next().unwrap_or_default().into();
             if let Some(address) = entry.address {
-                addresses.push((name, address));
+                addresses.push((name, address, entry.netmask));
             } else if let Some(index) = entry.index {
                 let has = |flag: libc::c_int| entry.flags & flag.cast_unsigned() != 0;
                 let info = InterfaceInfo {
@@ -54,14 +62,19 @@ impl Interfaces {
                     is_multicast: has(libc::IFF_MULTICAST),
                     is_loopback: has(libc::IFF_LOOPBACK),
                     addresses: Vec::new(),
+                    subnets: Vec::new(),
                     ipv6: Vec::new(),
                 };
                 found.insert(name, info);
             }
         }
-        for (name, address) in addresses {
+        for (name, address, netmask) in addresses {
             match (found.get_mut(&name), address) {
-                (Some(info), IpAddr::V4(address)) => info.addresses.push(address),
+                (Some(info), IpAddr::V4(address)) => {
+                    info.addresses.push(address);
+                    let mask = netmask.unwrap_or(Ipv4Addr::BROADCAST);
+                    info.subnets.extend(Ipv4Net::with_netmask(address, mask));
+                }
                 (Some(info), IpAddr::V6(address)) => info.ipv6.push(address),
                 (None, _) => {}
             }
@@ -85,6 +98,11 @@ impl Interfaces {
     /// The IPv4 addresses of all interfaces.
     pub(crate) fn addresses(&self) -> Vec<Ipv4Addr> {
         self.0.iter().flat_map(|info| info.addresses.iter().copied()).collect()
+    }
+
+    /// The broadcast addresses of all interfaces.
+    pub(crate) fn broadcasts(&self) -> impl Iterator<Item = Ipv4Addr> {
+        self.0.iter().flat_map(InterfaceInfo::broadcasts)
     }
 
     /// All interfaces except `lo`.

@@ -6,6 +6,9 @@
 //! Each member receives multicast, so applications lose nothing. But a program that binds the port *without*
 //! `SO_REUSEADDR` cannot share it, and whichever of the two binds later fails.
 //!
+//! Broadcast needs no membership. A socket is bound to a broadcast address in the same way, and hears what is sent to that
+//! one alone, on all interfaces unless one is named.
+//!
 //! Behaviour of Linux that the manuals do not mention:
 //! - `lo` has no `MULTICAST` flag and needs none: its members receive what is sent there. So it is on other interfaces;
 //!   the flag only informs programs.
@@ -19,7 +22,8 @@ use crate::spec::{Interface, JoinSpec};
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use rustix::io::Errno;
 use rustix::net::sockopt;
-use socket2::{Domain, InterfaceIndexOrAddress, Protocol, Socket, Type};
+use socket2::{Domain, InterfaceIndexOrAddress, Protocol, SockRef, Socket, Type};
+use std::collections::BTreeSet;
 use std::io;
 use std::net::{Ipv4Addr, SocketAddr, SocketAddrV4, UdpSocket};
 use std::os::fd::{AsFd, BorrowedFd};
@@ -116,6 +120,12 @@ pub enum JoinError {
         group = .0, net = .0.ip().octets()[0]
     )]
     NoRoute(SocketAddrV4),
+    /// The address is neither a group nor one for broadcast.
+    #[error(
+        "{0} is not a multicast group, nor the broadcast address of a subnet of this host; 255.255.255.255 stands \
+         for all of these"
+    )]
+    NoSuchSubnet(Ipv4Addr),
     /// There is no such interface.
     #[error("there is no interface {interface} here, only {known}")]
     NoSuchInterface {
@@ -136,11 +146,47 @@ impl Join {
     /// Joins the group. The kernel queues its datagrams from then on.
     pub fn open(spec: &JoinSpec) -> Result<Self, JoinError> {
         let interface = find_interface(spec.interface())?;
+        let to = *spec.group().ip();
+        // Bound to another address, the socket would take unicast, perhaps at a port that needs privileges.
+        if !to.is_multicast()
+            && !to.is_broadcast()
+            && !interfaces()?.broadcasts().any(|it| it == to)
+        {
+            return Err(JoinError::NoSuchSubnet(to));
+        }
         let socket = bind(spec.group())?;
         raise_receive_buffer(&socket)?;
+        if !to.is_multicast() {
+            if let Some(found) = &interface {
+                let tied = socket.bind_device(Some(found.name.as_bytes()));
+                tied.map_err(kernel("setting SO_BINDTODEVICE"))?;
+            }
+            return Self::from_socket(socket, spec);
+        }
         socket.set_multicast_all_v4(false).map_err(kernel("setting IP_MULTICAST_ALL"))?;
         join_group(&socket, spec.group(), interface.as_ref())?;
         Self::from_socket(socket, spec)
+    }
+
+    /// Opens by `open` what hears all that is meant by `spec`. With 255.255.255.255 that is also what is broadcast to the
+    /// subnets which the host has now.
+    pub fn open_all(
+        spec: &JoinSpec,
+        open: impl Fn(&JoinSpec) -> Result<Self, JoinError>,
+    ) -> Result<Vec<Self>, JoinError> {
+        let mut all = vec![open(spec)?];
+        if spec.group().ip().is_broadcast() {
+            let subnets: BTreeSet<Ipv4Addr> = match find_interface(spec.interface())? {
+                Some(found) => found.broadcasts().collect(),
+                None => interfaces()?.broadcasts().collect(),
+            };
+            for ip in subnets {
+                let to = SocketAddrV4::new(ip, spec.group().port());
+                let join = open(&JoinSpec::new(to, spec.interface().clone()))?;
+                all.push(Self { spec: spec.clone(), warnings: Vec::new(), ..join });
+            }
+        }
+        Ok(all)
     }
 
     /// Creates a membership from a socket that the monitor opened with [`Join::open`].
@@ -165,7 +211,12 @@ impl Join {
         let socket =
             UdpSocket::bind((Ipv4Addr::UNSPECIFIED, 0)).map_err(kernel("opening a UDP socket"))?;
         socket.set_nonblocking(true).map_err(kernel("setting O_NONBLOCK"))?;
-        if let Some(found) = find_interface(self.spec.interface())? {
+        let interface = find_interface(self.spec.interface())?;
+        if !self.spec.group().ip().is_multicast() {
+            socket.set_broadcast(true).map_err(kernel("setting SO_BROADCAST"))?;
+            let name = interface.as_ref().map(|found| found.name.as_bytes());
+            SockRef::from(&socket).bind_device(name).map_err(kernel("setting SO_BINDTODEVICE"))?;
+        } else if let Some(found) = interface {
             let (any, index) = (Ipv4Addr::UNSPECIFIED, found.index);
             sockopt::set_ip_multicast_if_with_ifindex(&socket, &any, &any, index)
                 .map_err(|e| kernel("setting IP_MULTICAST_IF")(e.into()))?;
@@ -244,11 +295,15 @@ impl ReceiveBuffer {
     }
 }
 
+fn interfaces() -> Result<Interfaces, JoinError> {
+    Interfaces::list().map_err(kernel("listing the interfaces"))
+}
+
 fn find_interface(wanted: &Interface) -> Result<Option<InterfaceInfo>, JoinError> {
     if *wanted == Interface::ByRoute {
         return Ok(None);
     }
-    let interfaces = Interfaces::list().map_err(kernel("listing the interfaces"))?;
+    let interfaces = interfaces()?;
     match interfaces.find(wanted) {
         Some(found) => Ok(Some(found.clone())),
         None => Err(JoinError::NoSuchInterface {

@@ -2,7 +2,9 @@
 //! is that of an address's zone (RFC 4007 §11). It follows the port because it belongs to the membership, not to the
 //! address.
 //!
-//! Parsing does not check that the interface exists; joining does.
+//! In place of the group there may be a broadcast address: `255.255.255.255:20005`, `192.0.2.255:20005`.
+//!
+//! Parsing does not check that the interface or the subnet exists; joining does.
 
 use std::fmt;
 use std::net::{Ipv4Addr, SocketAddrV4};
@@ -41,8 +43,10 @@ pub enum ParseJoinSpecError {
     /// There is no port.
     #[error("`{0}` has no port; write GROUP:PORT or GROUP:PORT%INTERFACE")]
     NoPort(Box<str>),
-    /// The address is not a multicast group.
-    #[error("{0} is not a multicast group; those are 224.0.0.0 to 239.255.255.255")]
+    /// The address is not a multicast group, and cannot be one for broadcast.
+    #[error(
+        "{0} is not a multicast group; those are 224.0.0.0 to 239.255.255.255, and broadcast is 255.255.255.255"
+    )]
     NotMulticast(Ipv4Addr),
     /// The port is not a number from 1 to 65535.
     #[error("`{0}` is not a port; those are 1 to 65535")]
@@ -53,7 +57,7 @@ pub enum ParseJoinSpecError {
 }
 
 impl JoinSpec {
-    /// Creates a specification from a valid multicast group.
+    /// Creates a specification from a valid multicast group or broadcast address.
     pub(crate) fn new(group: SocketAddrV4, interface: Interface) -> Self {
         Self { group, interface }
     }
@@ -81,7 +85,8 @@ impl FromStr for JoinSpec {
             group.rsplit_once(':').ok_or_else(|| ParseJoinSpecError::NoPort(group.into()))?;
         let address: Ipv4Addr =
             address.parse().map_err(|_| ParseJoinSpecError::Address(address.into()))?;
-        if !address.is_multicast() {
+        // The smallest subnet with broadcast has two bits for its hosts.
+        if !address.is_multicast() && address.to_bits().trailing_ones() < 2 {
             return Err(ParseJoinSpecError::NotMulticast(address));
         }
         match port.parse() {
@@ -165,11 +170,7 @@ mod tests {
             ("239.0.0.2:-1%lo", "`-1` is not a port; those are 1 to 65535"),
             (
                 "192.0.2.2:20005",
-                "192.0.2.2 is not a multicast group; those are 224.0.0.0 to 239.255.255.255",
-            ),
-            (
-                "255.255.255.255:20005",
-                "255.255.255.255 is not a multicast group; those are 224.0.0.0 to 239.255.255.255",
+                "192.0.2.2 is not a multicast group; those are 224.0.0.0 to 239.255.255.255, and broadcast is 255.255.255.255",
             ),
             (
                 "[ff02::1]:20005",

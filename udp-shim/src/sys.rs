@@ -37,16 +37,16 @@ pub(crate) struct Received {
     /// The original destination, after [`enable_original_destination`].
     pub(crate) to: Option<SocketAddr>,
     /// The time-to-live, after [`enable_ttl`].
-    pub(crate) ttl: Option<libc::c_int>,
+    pub(crate) ttl: u8,
 }
 
-/// A buffer for the control messages of a datagram: an address and two numbers.
+/// A buffer for the control messages of a datagram: an address and three numbers.
 #[derive(Clone, Copy)]
 #[repr(align(8))]
-struct Control([u8; 96]);
+struct Control([u8; 128]);
 
 impl Control {
-    const EMPTY: Self = Self([0; 96]);
+    const EMPTY: Self = Self([0; 128]);
 }
 
 /// An address of either family. Both begin with the family, and the IPv6 one is longer.
@@ -106,9 +106,12 @@ pub(crate) fn enable_original_destination(socket: BorrowedFd<'_>, is_ipv6: bool)
     }
 }
 
-/// Makes an IPv4 socket report the time-to-live of each datagram.
-pub(crate) fn enable_ttl(socket: BorrowedFd<'_>) -> io::Result<()> {
-    set_option(socket, (libc::SOL_IP, libc::IP_RECVTTL), 1)
+/// Makes a socket report the time-to-live of each datagram.
+pub(crate) fn enable_ttl(socket: BorrowedFd<'_>, is_ipv6: bool) -> io::Result<()> {
+    match is_ipv6 {
+        false => set_option(socket, (libc::SOL_IP, libc::IP_RECVTTL), 1),
+        true => set_option(socket, (libc::SOL_IPV6, libc::IPV6_RECVHOPLIMIT), 1),
+    }
 }
 
 /// Makes the kernel fill in the UDP checksum, which IPv6 requires, of what a raw socket sends.
@@ -154,8 +157,8 @@ fn set_option<T: Copy>(
 }
 
 /// Finds a received datagram's original destination and time-to-live in its control messages.
-fn read_control(header: &libc::msghdr) -> (Option<SocketAddr>, Option<libc::c_int>) {
-    let (mut to, mut ttl) = (None, None);
+fn read_control(header: &libc::msghdr) -> (Option<SocketAddr>, u8) {
+    let (mut to, mut ttl) = (None, 1);
     // SAFETY: the kernel has written these messages and their length, and their buffer is still alive.
     let mut next = unsafe { libc::CMSG_FIRSTHDR(header) };
     // SAFETY: the macros of cmsg(3) return a complete message, or null.
@@ -172,9 +175,9 @@ fn read_control(header: &libc::msghdr) -> (Option<SocketAddr>, Option<libc::c_in
                 let name = unsafe { libc::CMSG_DATA(next).cast::<RawAddress>().read_unaligned() };
                 to = Some(socket_address(&name));
             }
-            (libc::SOL_IP, libc::IP_TTL) => {
+            (libc::SOL_IP, libc::IP_TTL) | (libc::SOL_IPV6, libc::IPV6_HOPLIMIT) => {
                 // SAFETY: a message of this type holds an integer, possibly unaligned.
-                ttl = Some(unsafe { libc::CMSG_DATA(next).cast::<libc::c_int>().read_unaligned() });
+                ttl = unsafe { libc::CMSG_DATA(next).cast::<libc::c_int>().read_unaligned() } as u8;
             }
             _ => {}
         }
@@ -207,17 +210,18 @@ pub(crate) struct Outgoing<'a> {
     pub(crate) to: SocketAddr,
     /// The interface and the source address, if they are not the socket's.
     pub(crate) from: Option<(u32, IpAddr)>,
+    /// The time-to-live, or 0 for that of the socket.
+    pub(crate) ttl: u8,
 }
 
-/// Sends datagrams with one call. Returns how many were sent before one that failed; sending that one again returns its
-/// error.
-pub(crate) fn send_many(socket: BorrowedFd<'_>, datagrams: &[Outgoing<'_>]) -> usize {
+/// Sends datagrams with one call. Returns how many were sent before one that failed, or the error of the first.
+pub(crate) fn send_many(socket: BorrowedFd<'_>, datagrams: &[Outgoing<'_>]) -> io::Result<usize> {
     let mut controls = [Control::EMPTY; MAX_BATCH];
     // SAFETY: all zeroes is a valid value of both structures.
     let mut names: [RawAddress; MAX_BATCH] = unsafe { mem::zeroed() };
     let mut headers: [libc::mmsghdr; MAX_BATCH] = unsafe { mem::zeroed() };
     let count = datagrams.len().min(MAX_BATCH);
-    for (n, Outgoing { parts, to, from }) in datagrams.iter().take(MAX_BATCH).enumerate() {
+    for (n, Outgoing { parts, to, from, ttl }) in datagrams.iter().take(MAX_BATCH).enumerate() {
         let header = &mut headers[n].msg_hdr;
         // IPv6 datagrams go by a raw socket, which would take the port for a protocol number.
         let to = if to.is_ipv6() { SocketAddr::new(to.ip(), 0) } else { *to };
@@ -225,13 +229,14 @@ pub(crate) fn send_many(socket: BorrowedFd<'_>, datagrams: &[Outgoing<'_>]) -> u
         if let Some(from) = from {
             push_source(header, &mut controls[n], *from);
         }
+        push_ttl(header, &mut controls[n], to, *ttl);
     }
     // SAFETY: the first `count` headers are set. They point to addresses, control messages and slices that outlive the
     // call, which writes to none of them. An `IoSlice` has the layout of an iovec.
     let sent = unsafe {
         libc::sendmmsg(socket.as_raw_fd(), headers.as_mut_ptr(), count as libc::c_uint, 0)
     };
-    usize::try_from(sent).unwrap_or(0)
+    usize::try_from(sent).map_err(|_| io::Error::last_os_error())
 }
 
 /// Datagrams to one destination that pass through the kernel as one packet (generic segmentation offload, GSO). All
@@ -243,13 +248,15 @@ pub(crate) struct GsoBatch<'a> {
     pub(crate) to: SocketAddr,
     /// As in [`Outgoing`].
     pub(crate) from: Option<(u32, IpAddr)>,
+    /// As in [`Outgoing`].
+    pub(crate) ttl: u8,
     /// The traffic class, formerly type of service.
     pub(crate) traffic_class: u8,
 }
 
 /// Sends datagrams as one packet, which the kernel splits at the receiving sockets.
 pub(crate) fn send_gso(socket: BorrowedFd<'_>, segments: &GsoBatch<'_>) -> io::Result<()> {
-    let GsoBatch { datagrams, len, to, from, traffic_class } = *segments;
+    let GsoBatch { datagrams, len, to, from, ttl, traffic_class } = *segments;
     let mut control = Control::EMPTY;
     // SAFETY: all zeroes is a valid value of both structures.
     let mut name: RawAddress = unsafe { mem::zeroed() };
@@ -259,6 +266,7 @@ pub(crate) fn send_gso(socket: BorrowedFd<'_>, segments: &GsoBatch<'_>) -> io::R
     if let Some(from) = from {
         push_source(&mut header, &mut control, from);
     }
+    push_ttl(&mut header, &mut control, to, ttl);
     if traffic_class > 0 {
         let kind = match to {
             SocketAddr::V4(_) => (libc::SOL_IP, libc::IP_TOS),
@@ -288,6 +296,17 @@ fn push_source(header: &mut libc::msghdr, control: &mut Control, (interface, fro
             let info = libc::in6_pktinfo { ipi6_addr, ipi6_ifindex: interface };
             push_control(header, control, (libc::SOL_IPV6, libc::IPV6_PKTINFO), info);
         }
+    }
+}
+
+/// Sets the time-to-live of a datagram. The kernel accepts 0 only as an option of the socket.
+fn push_ttl(header: &mut libc::msghdr, control: &mut Control, to: SocketAddr, ttl: u8) {
+    let kind = match to {
+        SocketAddr::V4(_) => (libc::SOL_IP, libc::IP_TTL),
+        SocketAddr::V6(_) => (libc::SOL_IPV6, libc::IPV6_HOPLIMIT),
+    };
+    if ttl > 0 {
+        push_control(header, control, kind, libc::c_int::from(ttl));
     }
 }
 
@@ -388,6 +407,8 @@ pub(crate) struct InterfaceEntry {
     pub(crate) flags: u32,
     pub(crate) index: Option<u32>,
     pub(crate) address: Option<IpAddr>,
+    /// The mask of an IPv4 address.
+    pub(crate) netmask: Option<Ipv4Addr>,
 }
 
 pub(crate) fn interface_entries() -> io::Result<Vec<InterfaceEntry>> {
@@ -423,7 +444,12 @@ pub(crate) fn interface_entries() -> io::Result<Vec<InterfaceEntry>> {
         };
         // SAFETY: the name is a C string that lives as long as the list.
         let name = unsafe { CStr::from_ptr(entry.ifa_name) }.to_string_lossy().into_owned();
-        entries.push(InterfaceEntry { name, flags: entry.ifa_flags, index, address });
+        let netmask = (family == Some(libc::AF_INET) && !entry.ifa_netmask.is_null()).then(|| {
+            // SAFETY: a mask is of the same type as its address.
+            let mask = unsafe { entry.ifa_netmask.cast::<libc::sockaddr_in>().read_unaligned() };
+            *address_v4(&mask).ip()
+        });
+        entries.push(InterfaceEntry { name, flags: entry.ifa_flags, index, address, netmask });
     }
     // SAFETY: `first` came from getifaddrs, and no reference into the list is left.
     unsafe { libc::freeifaddrs(first) };

@@ -81,7 +81,8 @@ fn in_a_row(name: &str, group: IpAddr, sources: [&str; 2]) {
             let to = SocketAddr::new(group, port);
             let is_led = group.is_ipv6();
             for source in sources {
-                let all = payloads.iter().map(|bytes| Foreign { source, to, bytes, is_led });
+                let all =
+                    payloads.iter().map(|bytes| Foreign { source, to, bytes, ttl: 1, is_led });
                 let all: Vec<_> = all.collect();
                 let before = packets();
                 assert_eq!(networks[network].injector().deliver_from(&all), 0);

@@ -400,11 +400,8 @@ fn a_socket_that_is_tied_to_a_card_has_no_part_in_redirecting() {
         // These datagrams reach no socket, and cause no error.
         tied("0.0.0.0:0", "va").send_to(b"by the card", TO).unwrap();
         tied("10.9.0.1:0", "va").send_to(b"by the card", TO).unwrap();
-        // A socket that is bound to `lo` is captured like any other.
+        // What is sent by `lo` stays there.
         tied("0.0.0.0:5000", "lo").send_to(b"by lo", TO).unwrap();
-        let (bytes, source, to) = next(&captures);
-        assert_eq!((&bytes[..], source.port()), (&b"by lo"[..], 5000));
-        assert_eq!(network.injector().put_back(to, [(source, &bytes[..])].into_iter()), 0);
         assert_eq!(recv(&application).0, b"by lo");
         stands_in_by_lo(&network, &application);
         assert!(nothing(&captures) && silent(&application) && silent(&of_card));

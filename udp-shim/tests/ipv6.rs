@@ -21,8 +21,10 @@ const GROUP: Ipv6Addr = Ipv6Addr::new(0xff02, 0, 0, 0, 0, 0, 0, 0xc);
 const PORT: u16 = 20_005;
 /// An address of another host, to which there is no route.
 const FAR: &str = "[fe80::1234]:1900";
-/// Disables duplicate address detection, which takes a second, and adds a permanent address.
-const QUICK: &str = "sysctl -qw net.ipv6.conf.default.accept_dad=0 net.ipv6.conf.va.accept_dad=0; \
+/// Disables duplicate address detection, which takes a second, and adds a permanent address. The other end of the cable
+/// has no IPv6, or this host would hear there what it sends.
+const QUICK: &str = "sysctl -qw net.ipv6.conf.vb.disable_ipv6=1; \
+                     sysctl -qw net.ipv6.conf.default.accept_dad=0 net.ipv6.conf.va.accept_dad=0; \
                      ip link set va down; ip link set va up; ip -6 addr add fe80::7/64 dev va nodad";
 
 fn mirroring(test: &str, setup: &str, body: impl FnOnce()) {
@@ -64,7 +66,7 @@ fn at(text: &str) -> SocketAddr {
 
 /// A datagram of another host, whose replies are captured.
 fn foreign(source: SocketAddr, to: SocketAddr, bytes: &[u8]) -> Foreign<'_> {
-    Foreign { source, to, bytes, is_led: true }
+    Foreign { source, to, bytes, ttl: 1, is_led: true }
 }
 
 /// Removes the zone.
@@ -229,8 +231,8 @@ fn source_specific_groups_are_not_joined_on_the_card() {
 }
 
 #[test]
-fn no_card_sees_anything_of_it() {
-    let name = "no_card_sees_anything_of_it";
+fn only_what_this_host_sends_to_the_group_leaves_it() {
+    let name = "only_what_this_host_sends_to_the_group_leaves_it";
     mirroring(name, "", || {
         let mut network = Network::open(&both(name)).unwrap();
         let [_, ipv6] = captures(&mut network);
@@ -250,7 +252,7 @@ fn no_card_sees_anything_of_it() {
         let elsewhere = SocketAddr::from((GROUP, 20_009));
         assert!(sent(&|| assert!(sender.send_to(b"x", elsewhere).is_ok())) >= 20);
         let long = vec![7; 5000];
-        assert!(sent(&|| assert!(sender.send_to(&long, to).is_ok())) < 10);
+        assert!(sent(&|| assert!(sender.send_to(&long, to).is_ok())) >= 80);
         assert!(sent(&|| assert!(sender.send_to(b"answer", far).is_ok())) < 10);
         assert!(
             sent(&|| assert_eq!(network.injector().deliver_from(&[foreign(at(FAR), to, b"x")]), 0))

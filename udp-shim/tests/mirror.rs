@@ -1,5 +1,5 @@
 //! Mirroring, in network namespaces: what this host sends is captured with its source, reaches applications as if there
-//! were no tunnel, and does not leave the host. What is delivered arrives on an interface from its own source.
+//! were no tunnel, and goes its way. What is delivered arrives on an interface from its own source, and does not leave.
 #![allow(clippy::panic, clippy::unwrap_used, reason = "a test that cannot go on has failed")]
 
 mod common;
@@ -8,8 +8,8 @@ mod support;
 
 use common::TIMEOUT;
 use common::host::{
-    CABLE, GROUP, NIC, TO, asks_for_errors, bound, cable_index, cable_packets, ip, next_batch,
-    nothing, recv, silent, spec,
+    CABLE, GROUP, NIC, TO, asks_for_errors, bound, cable_index, cable_packets, ip, mirroring,
+    next_batch, nothing, recv, silent, spec,
 };
 use socket2::{Domain, InterfaceIndexOrAddress, Socket, Type};
 use std::io;
@@ -21,11 +21,7 @@ use synod_udp_shim::tunnel::{Groups, groups_of};
 /// An address of another host, to which there is a route.
 const FAR: SocketAddrV4 = SocketAddrV4::new(Ipv4Addr::new(203, 0, 113, 9), 5353);
 
-fn mirroring(test: &str, setup: &str, body: impl FnOnce()) {
-    on_cable(test, &format!("ip route add default via 10.9.0.2\n{setup}"), body);
-}
-
-/// The same, without the route.
+/// As [`mirroring`], without the route.
 fn on_cable(test: &str, setup: &str, body: impl FnOnce()) {
     if !support::installed("nft") {
         return support::skip(test, "nft is not installed");
@@ -53,7 +49,7 @@ fn drain(capture: &Capture) -> Vec<Datagram> {
 
 /// A datagram of another host, which applications here can reach directly.
 fn foreign(to: SocketAddrV4, bytes: &[u8]) -> Foreign<'_> {
-    Foreign { source: FAR.into(), to: to.into(), bytes, is_led: false }
+    Foreign { source: FAR.into(), to: to.into(), bytes, ttl: 1, is_led: false }
 }
 
 /// Delivers datagrams of another host.
@@ -369,8 +365,8 @@ fn who_names_its_sources_hears_them() {
 }
 
 #[test]
-fn no_card_sees_anything_of_the_groups_and_all_else_goes_its_way() {
-    let name = "no_card_sees_anything_of_the_groups_and_all_else_goes_its_way";
+fn what_is_delivered_stays_and_all_else_goes_its_way() {
+    let name = "what_is_delivered_stays_and_all_else_goes_its_way";
     // The other end of the cable receives whatever arrives.
     let other = "ip addr add 10.9.1.1/24 dev vb; sysctl -qw net.ipv4.conf.all.rp_filter=0 \\
          net.ipv4.conf.vb.rp_filter=0 net.ipv4.conf.vb.accept_local=1 net.ipv4.conf.all.accept_local=1";
@@ -390,12 +386,12 @@ fn no_card_sees_anything_of_the_groups_and_all_else_goes_its_way() {
         let elsewhere = SocketAddrV4::new(GROUP, 20009);
         let reached = (0..50).any(|_| sent(b"x", elsewhere) > 0);
         assert!(reached, "a port that is not the tunnel's");
-        let kept: u64 = (0..20).map(|_| sent(b"x", TO)).sum();
-        assert!(kept < 3, "{kept} of 20 datagrams left the host");
+        let left: u64 = (0..20).map(|_| sent(b"x", TO)).sum();
+        assert!((20..23).contains(&left), "{left} of 20 datagrams left the host");
         // One that exceeds the MTU, in fragments.
         let long = vec![7; 65_507];
-        let kept: u64 = (0..5).map(|_| sent(&long, TO)).sum();
-        assert!(kept < 3, "{kept} pieces left the host");
+        let left: u64 = (0..5).map(|_| sent(&long, TO)).sum();
+        assert!((225..228).contains(&left), "{left} pieces left the host");
         let injected: u64 = (0..20)
             .map(|_| {
                 let before = cable_packets();

@@ -1,5 +1,5 @@
-//! Redirecting, in network namespaces: what any application sends is captured with its source, sent again once, and
-//! does not leave the host. Afterwards the kernel's configuration is as before.
+//! Redirecting, in network namespaces: what any application sends is captured with its source, and sent
+//! again once. Afterwards the kernel's configuration is as before.
 #![allow(clippy::panic, clippy::unwrap_used, reason = "a test that cannot go on has failed")]
 
 mod common;
@@ -50,7 +50,8 @@ fn kernel() -> String {
 fn every_kind_of_sender_is_captured_with_its_source() {
     let name = "every_kind_of_sender_is_captured_with_its_source";
     redirecting(name, CABLE, || {
-        let mut network = Network::open(&spec(name)).unwrap();
+        let groups = spec(name).groups.with_lo(true);
+        let mut network = Network::open(&NetworkSpec { groups, ..spec(name) }).unwrap();
         assert_eq!((network.mode(), network.remarks()), (Mode::Redirect, &[][..]));
         let captures = network.take_captures();
 
@@ -116,7 +117,7 @@ fn put_back_and_stand_in(name: &str) {
         for len in [5, 60_000, MAX_DATAGRAM_BYTES, 0] {
             sender.send_to(&vec![7; len], TO).unwrap();
             let (bytes, source, to) = next(&captures);
-            assert_eq!(injector.put_back(to, [(source, &bytes[..])].into_iter()), 0);
+            assert_eq!(injector.put_back(to, [(source, &bytes[..], 1)].into_iter()), 0);
             for member in [&before, &after] {
                 assert_eq!(recv(member), (vec![7; len], source.into()), "{len}");
                 assert!(silent(member));
@@ -173,16 +174,24 @@ fn nothing_leaves_by_a_card() {
         let (bytes, source, to) = next(&captures);
         // It is sent again, since an application listens.
         let member = member(TO, Ipv4Addr::LOCALHOST);
-        assert_eq!(network.injector().put_back(to, [(source, &bytes[..])].into_iter()), 0);
+        assert_eq!(network.injector().put_back(to, [(source, &bytes[..], 1)].into_iter()), 0);
         assert_eq!(recv(&member).0, b"captured");
         let stand_in = network.injector().stand_in("127.70.0.1:1".parse().unwrap()).unwrap();
         stand_in.send_to(b"forged", TO).unwrap();
         assert!(left(0));
-        // Nothing with the mark leaves either, as long as the rules are installed.
+        // What has the mark leaves only to the tunnel's groups, and from an address of this host.
         let marked = UdpSocket::bind((NIC, 0)).unwrap();
         socket2::SockRef::from(&marked).set_mark(REDIRECT_MARK).unwrap();
         assert!(marked.send_to(b"marked", "239.0.0.3:9").is_err());
         assert!(marked.send_to(b"marked", "10.9.0.2:9").is_err());
+        let forged = Socket::new(Domain::IPV4, Type::DGRAM, None).unwrap();
+        forged.set_ip_transparent_v4(true).and_then(|()| forged.set_mark(REDIRECT_MARK)).unwrap();
+        forged.bind(&SocketAddr::from(([10, 9, 0, 77], 0)).into()).unwrap();
+        forged.set_multicast_if_v4(&NIC).unwrap();
+        assert_eq!(
+            UdpSocket::from(forged).send_to(b"forged", TO).unwrap_err().kind(),
+            ErrorKind::PermissionDenied
+        );
         assert!(left(0));
         card.send_to(b"not carried", "239.0.0.3:9").unwrap();
         assert!(left(1), "what is not carried goes its way");
@@ -207,7 +216,7 @@ fn what_nobody_here_listens_to_is_not_put_back() {
         let source = "10.0.0.9:5000".parse().unwrap();
         let is_put_back = || {
             let before = sent();
-            assert_eq!(network.injector().put_back(TO, [(source, &b"x"[..])].into_iter()), 0);
+            assert_eq!(network.injector().put_back(TO, [(source, &b"x"[..], 1)].into_iter()), 0);
             before != sent()
         };
         assert!(!is_put_back(), "nobody listens");
@@ -231,7 +240,7 @@ fn a_raw_socket_hears_what_is_put_back() {
         let all = UdpSocket::from(all);
         all.set_read_timeout(Some(TIMEOUT)).unwrap();
         let source = "10.0.0.9:5000".parse().unwrap();
-        assert_eq!(network.injector().put_back(TO, [(source, &b"x"[..])].into_iter()), 0);
+        assert_eq!(network.injector().put_back(TO, [(source, &b"x"[..], 1)].into_iter()), 0);
         assert!(all.recv_from(&mut [0; 99]).is_ok());
     });
 }
@@ -294,7 +303,7 @@ fn many_groups_and_many_sources() {
             source.send_to(&[n], last).unwrap();
             let (bytes, from, to) = next(&captures);
             assert_eq!((&bytes[..], to), (&[n][..], last));
-            assert_eq!(network.injector().put_back(to, [(from, &bytes[..])].into_iter()), 0);
+            assert_eq!(network.injector().put_back(to, [(from, &bytes[..], 1)].into_iter()), 0);
             assert_eq!(recv(&application).1, from.into());
         }
     });
@@ -457,7 +466,7 @@ fn by_iptables() {
         any.send_to(b"by iptables", TO).unwrap();
         let (bytes, source, to) = next(&captures);
         assert_eq!(*source.ip(), me());
-        assert_eq!(network.injector().put_back(to, [(source, &bytes[..])].into_iter()), 0);
+        assert_eq!(network.injector().put_back(to, [(source, &bytes[..], 1)].into_iter()), 0);
         assert_eq!(recv(&application), (b"by iptables".to_vec(), source.into()));
         assert!(nothing(&captures));
     }

@@ -73,6 +73,9 @@ standard.
 - The agent's groups are those of `synod run --multicast`. `synod tunnel add --order` puts datagrams into the order of
   a space, where every agent of the space gets them as events. Group and From are `ip(A,B,C,D)` with a port, Scope is an
   atom such as `'239.0.0.2:20005'`, and Bs is a string of the characters 0 to 255.
+- `--multicast 255.255.255.255:20005` is broadcast at that port, also to the subnets that the host has when the agent
+  starts. Its Group is `ip(255,255,255,255)`, and the agent sends to that address. With the broadcast address of a subnet
+  in its place, the agent hears and sends there alone.
 - After a gap the facts are complete; only the events in it are missing. A program without a clause for `gap/2` has an
   error in its agent's log instead, and `synod status` shows it. `synod space retain` sets how much a node keeps.
 

@@ -35,7 +35,7 @@ pub struct AgentOptions {
     /// The secrets that the headers of its requests may name, each with the absolute path of its file on the node.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub secrets: BTreeMap<String, String>,
-    /// Multicast groups to join: `239.0.0.2:20005%lo`.
+    /// Multicast groups to join: `239.0.0.2:20005%lo`. With `255.255.255.255` it is broadcast.
     pub multicast: Vec<String>,
     /// Whether predicates that are read far more often than written are copied into the engine. This only affects
     /// speed.

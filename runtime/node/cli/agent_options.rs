@@ -11,7 +11,7 @@ use synod_cli::{EngineArg, Failure, PackArgs, units};
 pub(super) struct OptionArgs {
     #[command(flatten)]
     engine: EngineArg,
-    /// Receive datagrams of a group: 239.0.0.2:20005%lo; may be repeated
+    /// Receive datagrams of a group: 239.0.0.2:20005%lo, or broadcast: 255.255.255.255:20005; may be repeated
     #[arg(
         long,
         env = "SYNOD_MULTICAST",

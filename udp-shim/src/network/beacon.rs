@@ -1,14 +1,19 @@
 //! The socket for beacons: multicast with which the nodes on a network segment detect each other. It does not leave the
 //! segment.
 
+use super::Mode;
+use super::local_segment::LocalSegment;
+use super::sockets::is_source_specific;
 use crate::join::{Join, JoinError, MAX_DATAGRAM_BYTES};
 use crate::spec::{Interface, JoinSpec};
+use crate::tunnel::Groups;
 use std::io;
-use std::net::{Ipv4Addr, SocketAddrV4, UdpSocket};
+use std::net::{Ipv4Addr, SocketAddr, SocketAddrV4, UdpSocket};
 use std::os::fd::{AsFd, BorrowedFd};
 
 /// The port of beacons. They are sent to the tunnel's first group, so that they take the same interface as the
-/// applications' datagrams. The port differs, so that the applications do not receive them.
+/// applications' datagrams. The port differs, so that the applications do not receive them. A tunnel without
+/// groups broadcasts them.
 pub const BEACON_PORT: u16 = 47_083;
 
 /// Sends beacons, and may receive them.
@@ -20,25 +25,43 @@ pub struct BeaconSocket {
 }
 
 impl BeaconSocket {
-    pub(super) fn open(group: Ipv4Addr, is_receiving: bool) -> Result<Self, JoinError> {
-        let to = SocketAddrV4::new(group, BEACON_PORT);
-        let join = || match Join::open(&JoinSpec::new(to, Interface::ByRoute)) {
+    /// Opens a tunnel's socket, unless its beacons cannot reach a segment.
+    pub(super) fn of(groups: &Groups, segment: &LocalSegment) -> Result<Option<Self>, JoinError> {
+        let broadcast = groups.has_broadcast().then_some(Ipv4Addr::BROADCAST);
+        let Some(group) = groups.ipv4().first().copied().or(broadcast) else { return Ok(None) };
+        let (to, mode) = (SocketAddrV4::new(group, BEACON_PORT), segment.mode());
+        let interface = match segment.name() {
+            _ if !mode.routes_to_lo() => Interface::ByRoute,
+            Some(name) if !groups.contains(to.into()) => Interface::Name(name),
+            _ => return Ok(None),
+        };
+        let join = |interface| match Join::open(&JoinSpec::new(to, interface)) {
             // A route may be added later.
             Err(JoinError::NoRoute(_)) => {
                 Join::open(&JoinSpec::new(to, Interface::Name("lo".into())))
             }
             join => join,
         };
-        let join = is_receiving.then(join).transpose()?;
+        let join = match mode {
+            Mode::Join => Some(join(interface)?),
+            Mode::Mirror if is_source_specific(group.into()) => None,
+            // These need no port of their own to work.
+            Mode::Mirror | Mode::Redirect => join(interface).ok(),
+        };
         let kernel = |source| JoinError::Kernel { call: "opening a socket for beacons", source };
-        let sender = UdpSocket::bind((Ipv4Addr::UNSPECIFIED, 0)).map_err(kernel)?;
+        let sender = match &join {
+            Some(join) if mode.routes_to_lo() => join.voice()?,
+            _ => UdpSocket::bind((Ipv4Addr::UNSPECIFIED, 0)).map_err(kernel)?,
+        };
         sender.set_nonblocking(true).map_err(kernel)?;
+        sender.set_broadcast(true).map_err(kernel)?;
         // The default is also 1, but a beacon must not leave the segment.
         sender.set_multicast_ttl_v4(1).map_err(kernel)?;
-        Ok(Self { join, sender, to })
+        Ok(Some(Self { join, sender, to }))
     }
 
-    pub(super) fn group(&self) -> Ipv4Addr {
+    /// The group that its beacons are sent to, or 255.255.255.255.
+    pub fn group(&self) -> Ipv4Addr {
         *self.to.ip()
     }
 
@@ -60,11 +83,14 @@ impl BeaconSocket {
         self.sender.send_to(beacon, (group, BEACON_PORT)).map(drop)
     }
 
-    /// Receives the next beacon and returns its length. If there is none, the error is
+    /// Receives the next beacon and returns its length and source. If there is none, the error is
     /// [`WouldBlock`](io::ErrorKind::WouldBlock).
-    pub fn try_recv(&self, buffer: &mut [u8; MAX_DATAGRAM_BYTES]) -> io::Result<usize> {
+    pub fn try_recv(
+        &self,
+        buffer: &mut [u8; MAX_DATAGRAM_BYTES],
+    ) -> io::Result<(usize, SocketAddr)> {
         let join = self.join.as_ref().ok_or(io::ErrorKind::WouldBlock)?;
-        join.try_recv(buffer).map(|got| got.bytes.len())
+        join.try_recv(buffer).map(|got| (got.bytes.len(), got.source))
     }
 }
 

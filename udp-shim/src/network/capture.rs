@@ -3,11 +3,11 @@
 use super::{Mode, set_transparent};
 use crate::join::{MAX_DATAGRAM_BYTES, RECEIVE_BUFFER_BYTES};
 use crate::sys::{self, Received};
-use crate::tunnel::Family;
+use crate::tunnel::{Carried, Family, is_broadcast};
 use rustix::net::sockopt;
 use socket2::{Domain, Protocol, Socket, Type};
 use std::io;
-use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr, SocketAddrV4, UdpSocket};
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, SocketAddrV4, UdpSocket};
 use std::os::fd::{AsFd, BorrowedFd, OwnedFd};
 
 /// The space for each datagram in the buffer.
@@ -33,23 +33,24 @@ impl Default for Captured {
 impl Captured {
     /// The source, the destination and the payload of each datagram.
     pub fn datagrams(&self) -> impl Iterator<Item = (SocketAddr, SocketAddr, &[u8])> + Clone {
-        self.those(|_| true)
+        self.all().map(|one| (one.source, one.to, one.bytes))
     }
 
-    /// The same, without those that their senders have meant for this host alone, by a time-to-live of 0.
-    pub fn for_other_hosts(&self) -> impl Iterator<Item = (SocketAddr, SocketAddr, &[u8])> + Clone {
-        self.those(|one| one.ttl != Some(0))
+    /// The datagrams, without those that their senders have meant for this host alone, by a time-to-live of 0.
+    pub fn for_other_hosts(&self) -> impl Iterator<Item = Carried<'_>> + Clone {
+        self.all().filter(|one| one.ttl > 0)
     }
 
-    fn those(
-        &self,
-        is_wanted: fn(&Received) -> bool,
-    ) -> impl Iterator<Item = (SocketAddr, SocketAddr, &[u8])> + Clone {
+    /// The datagrams, each with its actual source.
+    pub fn all(&self) -> impl Iterator<Item = Carried<'_>> + Clone {
         let to = self.to.map(SocketAddr::V4);
         let each = self.received.iter().zip(self.buffer.chunks_exact(SLOT_BYTES));
         // [`retain`](Self::retain) sets the port of what it removes to 0.
-        let each = each.filter(move |(one, _)| one.source.port() != 0 && is_wanted(one));
-        each.filter_map(move |(one, bytes)| Some((one.source, one.to.or(to)?, &bytes[..one.len])))
+        let each = each.filter(|(one, _)| one.source.port() != 0);
+        each.filter_map(move |(one, bytes)| {
+            let (source, ttl) = (one.source, one.ttl);
+            Some(Carried { source, to: one.to.or(to)?, bytes: &bytes[..one.len], ttl })
+        })
     }
 
     /// Whether more datagrams may be waiting.
@@ -81,25 +82,39 @@ pub struct Capture {
     to: Option<SocketAddrV4>,
     mode: Mode,
     socket: UdpSocket,
+    /// Whether it receives what is sent by `lo`, which is not to be carried.
+    skips_lo: bool,
 }
 
 impl Capture {
     /// Wraps a socket. `to` is none if the socket captures all groups and ports.
     pub(super) fn new(to: Option<SocketAddrV4>, mode: Mode, socket: UdpSocket) -> Self {
-        Self { to, mode, socket }
+        // Nothing diverts a broadcast: with `redirect`, too, sockets listen to it.
+        let mode =
+            if to.is_some_and(|to| is_broadcast((*to.ip()).into())) { Mode::Join } else { mode };
+        Self { to, mode, socket, skips_lo: false }
+    }
+
+    /// Leaves out what is broadcast by `lo`. For groups, rules and memberships do that.
+    pub(super) fn skip_broadcast_on_lo(&mut self) {
+        self.skips_lo = self.to.is_some_and(|to| is_broadcast((*to.ip()).into()));
+    }
+
+    /// The address that it is bound to.
+    pub(super) fn address(&self) -> Option<IpAddr> {
+        Some(self.socket.local_addr().ok()?.ip())
     }
 
     /// Opens a socket to which datagrams are redirected. It does not share its port: with `SO_REUSEADDR` a socket that
     /// binds the port later would receive them instead.
     pub(super) fn redirected(to: SocketAddrV4) -> io::Result<Self> {
         let socket = socket(Family::V4)?;
-        sys::enable_ttl(socket.as_fd())?;
         Ok(Self::new(Some(to), Mode::Redirect, socket.into()))
     }
 
     /// Wraps a socket that is a member of the group.
     pub(super) fn joined(to: SocketAddrV4, socket: UdpSocket) -> io::Result<Self> {
-        sys::enable_ttl(socket.as_fd())?;
+        sys::enable_ttl(socket.as_fd(), false)?;
         Ok(Self::new(Some(to), Mode::Join, socket))
     }
 
@@ -122,7 +137,7 @@ impl Capture {
 
     /// Whether it also receives what other hosts send.
     pub fn receives_other_hosts(&self) -> bool {
-        self.mode.sends_to_segment()
+        self.mode.listens()
     }
 
     /// Whether captured datagrams are withheld from the applications here, and have to be sent again.
@@ -148,7 +163,11 @@ impl Capture {
         captured.received.clear();
         captured.to = self.to;
         let Captured { buffer, received, .. } = captured;
-        sys::receive_many(self.as_fd(), buffer, SLOT_BYTES, received)
+        sys::receive_many(self.as_fd(), buffer, SLOT_BYTES, received)?;
+        if self.skips_lo {
+            captured.retain(|source| !source.ip().is_loopback());
+        }
+        Ok(())
     }
 
     /// The number of datagrams that the kernel has dropped at this socket, modulo 2^32.
@@ -169,6 +188,7 @@ fn socket(family: Family) -> io::Result<Socket> {
     };
     let socket = Socket::new(domain, Type::DGRAM.nonblocking(), Some(Protocol::UDP))?;
     socket.bind(&lo.into())?;
+    sys::enable_ttl(socket.as_fd(), family == Family::V6)?;
     sockopt::set_socket_recv_buffer_size_force(&socket, RECEIVE_BUFFER_BYTES)?;
     Ok(socket)
 }

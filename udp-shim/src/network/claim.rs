@@ -54,7 +54,7 @@ impl Claim {
         groups: &Groups,
         deadline: Instant,
     ) -> Result<Vec<Self>, (String, ClaimError)> {
-        let all = groups.ranges().into_iter().flat_map(|range| {
+        let all = groups.ranges_and_broadcast().into_iter().flat_map(|range| {
             groups.ports().iter().map(move |ports| CapturedRange { groups: range, ports: *ports })
         });
         let all: Vec<CapturedRange> = all.collect();

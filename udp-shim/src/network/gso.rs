@@ -74,7 +74,7 @@ impl GsoSender {
         if !is_plain || first.source.port() == 0 || !self.ports.contains(&first.to.port()) {
             return 1;
         }
-        let what = |one: &Foreign<'_>| (one.source, one.to, one.is_led);
+        let what = |one: &Foreign<'_>| (one.source, one.to, one.ttl, one.is_led);
         let same =
             datagrams.iter().take(MAX_GSO_DATAGRAMS).take_while(|one| what(one) == what(first));
         gso_run(&same.map(|one| one.bytes).collect::<Vec<_>>())
@@ -92,6 +92,7 @@ impl GsoSender {
             len: first.bytes.len() as u16,
             to: SocketAddr::new(first.to.ip(), first.source.port()),
             from: Some((interface, first.source.ip())),
+            ttl: first.ttl,
             traffic_class: number << 2,
         };
         sys::send_gso(self.socket.as_fd(), &batch)
@@ -123,6 +124,8 @@ pub struct Foreign<'a> {
     pub to: SocketAddr,
     /// The payload.
     pub bytes: &'a [u8],
+    /// The time-to-live that it was sent with.
+    pub ttl: u8,
     /// Whether to capture what applications here send to its source.
     pub is_led: bool,
 }

@@ -1,18 +1,20 @@
 //! Sends datagrams to the applications of this host: from stand-ins, and again after they were intercepted.
 //!
-//! Except for what is sent from other hosts' own addresses (`interface_sender.rs`), everything leaves by `lo`, with a
-//! time-to-live of 0 unless the tunnel has another. A datagram whose source is not this host's never reaches a wire. As
+//! Except for what `mirror` delivers on an interface (`interface_sender.rs`), everything leaves by `lo`, so a
+//! datagram whose source is not this host's never reaches a wire, whatever its time-to-live. As
 //! long as any socket of this host is a member on `lo`, applications that have joined on another interface receive it
 //! too, since `IP_MULTICAST_ALL` is on by default. The memberships that are held here serve this purpose.
 
 use super::gso::{Foreign, gso_run};
 use super::interface_sender::InterfaceSender;
 use super::listeners::Listeners;
+use super::local_segment::LocalSegment;
 use super::monitor::PortBinder;
 use super::sockets::send_all;
 use crate::join::{MAX_DATAGRAM_BYTES, RECEIVE_BUFFER_BYTES};
 use crate::lock;
 use crate::sys::{self, GsoBatch, Outgoing};
+use crate::tunnel::is_broadcast;
 use socket2::{Domain, Protocol, Socket, Type};
 use std::io::{self, IoSlice};
 use std::net::{Ipv4Addr, SocketAddr, SocketAddrV4, UdpSocket};
@@ -33,10 +35,12 @@ pub struct Injector {
     raw: Option<Socket>,
     /// Sends from other hosts' own addresses, if these are delivered on a network interface.
     interface_sender: Option<Arc<InterfaceSender>>,
+    segment: Arc<LocalSegment>,
     /// Binds privileged ports, if there is a monitor.
     binder: Option<PortBinder>,
     /// None if the kernel does not support the lookup.
     listeners: Option<Listeners>,
+    /// The time-to-live of all that is sent, or 0 for that of each sender.
     ttl: u8,
 }
 
@@ -46,15 +50,29 @@ impl Injector {
         ttl: u8,
         raw: Option<Socket>,
         interface_sender: Option<Arc<InterfaceSender>>,
+        segment: Arc<LocalSegment>,
         binder: Option<PortBinder>,
     ) -> Self {
         let listeners = raw.as_ref().and_then(|_| Listeners::open());
-        Self { members: Mutex::new(members), raw, interface_sender, binder, listeners, ttl }
+        Self {
+            members: Mutex::new(members),
+            raw,
+            interface_sender,
+            segment,
+            binder,
+            listeners,
+            ttl,
+        }
     }
 
     /// Whether datagrams of other hosts can be delivered on a network interface, from their own sources.
     pub fn delivers_on_interface(&self) -> bool {
         self.interface_sender.is_some()
+    }
+
+    /// The network segment that applications here send to and hear.
+    pub fn segment(&self) -> &Arc<LocalSegment> {
+        &self.segment
     }
 
     pub(super) fn interface_sender(&self) -> Option<Arc<InterfaceSender>> {
@@ -64,9 +82,16 @@ impl Injector {
     /// Sends other hosts' datagrams from their own addresses. Returns how many the kernel did not accept.
     pub fn deliver_from(&self, datagrams: &[Foreign<'_>]) -> u64 {
         match &self.interface_sender {
-            Some(sender) => sender.send(datagrams),
+            Some(sender) => {
+                sender.send(datagrams.iter().map(|one| Foreign { ttl: self.ttl(one.ttl), ..*one }))
+            }
             None => datagrams.len() as u64,
         }
+    }
+
+    /// The time-to-live with which a datagram arrives here.
+    fn ttl(&self, of_sender: u8) -> u8 {
+        if self.ttl > 0 { self.ttl } else { of_sender }
     }
 
     /// Starts or stops capturing what applications here send to a source of another host.
@@ -79,26 +104,27 @@ impl Injector {
     /// Ends the memberships. From then on only members on `lo` receive what is sent.
     pub(super) fn leave(&self) {
         lock(&self.members).clear();
+        self.segment.leave();
     }
 
-    /// Sends intercepted datagrams again, if an application of this host listens. Returns how many the kernel did not
-    /// accept.
+    /// Sends intercepted datagrams again, each with its source and time-to-live, if an application of this host listens.
+    /// Returns how many the kernel did not accept.
     pub fn put_back<'a>(
         &self,
         to: SocketAddrV4,
-        datagrams: impl Iterator<Item = (SocketAddrV4, &'a [u8])> + Clone,
+        datagrams: impl Iterator<Item = (SocketAddrV4, &'a [u8], u8)> + Clone,
     ) -> u64 {
         // Without this socket nothing was intercepted.
         let Some(raw) = &self.raw else { return 0 };
-        let mut sources = datagrams.clone().map(|(source, _)| source);
+        let mut sources = datagrams.clone().map(|(source, ..)| source);
         if let Some(listeners) = &self.listeners
             && !listeners.any(to, &mut sources)
         {
             return 0;
         }
-        let with_headers = datagrams.map(|(source, bytes)| {
+        let with_headers = datagrams.map(|(source, bytes, ttl)| {
             let bytes = &bytes[..bytes.len().min(MAX_DATAGRAM_BYTES)];
-            (headers(source, to, bytes.len(), self.ttl), bytes)
+            (headers(source, to, bytes.len(), self.ttl(ttl)), bytes)
         });
         let with_headers: Vec<_> = with_headers.collect();
         let parts = with_headers
@@ -106,26 +132,58 @@ impl Injector {
             .map(|(headers, bytes)| [IoSlice::new(headers), IoSlice::new(bytes)]);
         let parts: Vec<_> = parts.collect();
         let to = to.into();
-        let all: Vec<_> = parts.iter().map(|parts| Outgoing { parts, to, from: None }).collect();
+        let all: Vec<_> =
+            parts.iter().map(|parts| Outgoing { parts, to, from: None, ttl: 0 }).collect();
         send_all(raw.as_fd(), &all)
     }
 
-    /// Sends datagrams from a stand-in's socket to one destination, those of equal length in one GSO packet. Returns
+    /// As [`Self::deliver`], but on the network interface if they can arrive there. Sockets that hear only the interface
+    /// on which they have joined need that: those of IPv6 in a group of IPv4, and Java's.
+    pub fn deliver_as_on_segment(
+        &self,
+        stand_in: &UdpSocket,
+        (to, ttl): (SocketAddr, u8),
+        datagrams: &[&[u8]],
+    ) -> u64 {
+        let sender = self.interface_sender.as_ref().zip(stand_in.local_addr().ok());
+        match sender.filter(|(sender, source)| sender.takes_stand_in(*source, to.ip())) {
+            Some((sender, source)) => {
+                let (ttl, is_led) = (self.ttl(ttl), false);
+                sender.send(datagrams.iter().map(|bytes| Foreign {
+                    source,
+                    to,
+                    bytes,
+                    ttl,
+                    is_led,
+                }))
+            }
+            None => self.deliver(stand_in, (to, ttl), datagrams),
+        }
+    }
+
+    /// Sends datagrams from a stand-in's socket to one destination and with one time-to-live, those of equal length in one GSO packet. Returns
     /// how many the kernel did not accept.
-    pub fn deliver(&self, stand_in: &UdpSocket, to: SocketAddr, datagrams: &[&[u8]]) -> u64 {
-        let mut failed = 0;
+    pub fn deliver(
+        &self,
+        stand_in: &UdpSocket,
+        (to, ttl): (SocketAddr, u8),
+        datagrams: &[&[u8]],
+    ) -> u64 {
+        let (mut failed, ttl) = (0, self.ttl(ttl));
+        // No subnet's address can be sent to by `lo`.
+        let to = if is_broadcast(to.ip()) { (Ipv4Addr::BROADCAST, to.port()).into() } else { to };
         let mut rest = datagrams;
         while !rest.is_empty() {
             let (run, later) = rest.split_at(gso_run(rest));
             rest = later;
             let parts: Vec<IoSlice<'_>> = run.iter().map(|bytes| IoSlice::new(bytes)).collect();
             let len = u16::try_from(run[0].len()).unwrap_or(u16::MAX);
-            let batch = GsoBatch { datagrams: &parts, len, to, from: None, traffic_class: 0 };
+            let batch = GsoBatch { datagrams: &parts, len, to, from: None, ttl, traffic_class: 0 };
             if run.len() > 1 && sys::send_gso(stand_in.as_fd(), &batch).is_ok() {
                 continue;
             }
             // If that fails, they are sent one by one.
-            let one = |part| Outgoing { parts: std::slice::from_ref(part), to, from: None };
+            let one = |part| Outgoing { parts: std::slice::from_ref(part), to, from: None, ttl };
             let all: Vec<_> = parts.iter().map(one).collect();
             failed += send_all(stand_in.as_fd(), &all);
         }
@@ -149,6 +207,7 @@ impl Injector {
         socket.set_reuse_address(true)?;
         // The system may shorten it.
         socket.set_recv_buffer_size(RECEIVE_BUFFER_BYTES)?;
+        sys::enable_ttl(socket.as_fd(), false)?;
         self.sending_on_lo(socket)
     }
 
@@ -161,10 +220,23 @@ impl Injector {
     }
 
     fn sending_on_lo(&self, socket: Socket) -> io::Result<UdpSocket> {
+        socket.set_broadcast(true)?;
         socket.set_multicast_if_v4(&Ipv4Addr::LOCALHOST)?;
         socket.set_multicast_ttl_v4(u32::from(self.ttl))?;
         Ok(socket.into())
     }
+}
+
+/// Receives what an application has sent to a [stand-in](Injector::stand_in), and returns its length, its source and its
+/// time-to-live. If there is nothing, the error is [`WouldBlock`](io::ErrorKind::WouldBlock).
+pub fn try_recv_reply(
+    stand_in: impl AsFd,
+    buffer: &mut [u8],
+) -> io::Result<(usize, SocketAddr, u8)> {
+    let mut received = Vec::with_capacity(1);
+    sys::receive_many(stand_in.as_fd(), buffer, buffer.len(), &mut received)?;
+    let one = received.first().ok_or(io::ErrorKind::WouldBlock)?;
+    Ok((one.len, one.source, one.ttl))
 }
 
 /// The IPv4 header, whose checksum the kernel fills in, and the UDP header, which has none.

@@ -7,7 +7,10 @@
 
 use super::gso::Foreign;
 use super::gso::{self, GsoSender};
-use super::mirror::{CAPTURE_REPLIES, FORGET_LENGTH, LEARN_LENGTH};
+use super::mirror::{
+    ASK_LENGTH, ASK_STAND_IN_LENGTH, CAPTURE_REPLIES, FORGET_LENGTH, LEARN_LENGTH, NO_MESSAGE,
+    disguised,
+};
 use super::multicast_interface::MulticastInterface;
 use super::rules::MARK;
 use super::sockets::{is_source_specific, join_groups, send_all};
@@ -16,18 +19,22 @@ use crate::interface::Interfaces;
 use crate::join::{MAX_DATAGRAM_BYTES, RECEIVE_BUFFER_BYTES};
 use crate::lock;
 use crate::sys::{self, Outgoing};
-use crate::tunnel::{Family, Groups};
+use crate::tunnel::{Family, Groups, SUBNET_BROADCAST, is_broadcast};
 use socket2::{Domain, Protocol, Socket, Type};
 use std::io::{self, IoSlice};
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::os::fd::AsFd;
 use std::sync::Mutex;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 /// Sockets for each family.
 const SOCKETS: usize = 2;
 const UDP_HEADER_BYTES: usize = 8;
 /// An address of the discard-only prefix (RFC 6666).
 const DISCARD: Ipv6Addr = Ipv6Addr::new(0x100, 0, 0, 0, 0, 0, 0, 1);
+/// The groups of which every interface is a member.
+const ALL_HOSTS: Ipv4Addr = Ipv4Addr::new(224, 0, 0, 1);
+const ALL_NODES: Ipv6Addr = Ipv6Addr::new(0xff02, 0, 0, 0, 0, 0, 0, 1);
 
 #[derive(Debug)]
 pub(super) struct InterfaceSender {
@@ -37,6 +44,8 @@ pub(super) struct InterfaceSender {
     /// One of the tunnel's ports, which firewalls let pass.
     port: u16,
     target: Mutex<Target>,
+    /// Whether the last datagram of a stand-in had to go by `lo`.
+    has_refused: AtomicBool,
 }
 
 #[derive(Debug)]
@@ -51,6 +60,8 @@ struct Target {
     interface: MulticastInterface,
     /// This host's IPv6 addresses, and the interface of each: what is sent to them must go by that interface.
     own: Vec<(Ipv6Addr, u32)>,
+    /// The broadcast address of the interface's subnet, or 255.255.255.255 if it has none.
+    broadcast: Ipv4Addr,
     /// Sockets that are members there. Without a member, the kernel only transmits what is sent to the groups.
     _members: Vec<Socket>,
 }
@@ -78,6 +89,7 @@ pub(super) fn raw(family: Family, own: Ipv4Addr) -> io::Result<Socket> {
     if family == Family::V6 {
         sys::enable_udp_checksum(socket.as_fd())?;
     }
+    socket.set_broadcast(true)?;
     socket.set_mark(MARK)?;
     socket.bind(&address(family, own).into())?;
     socket.set_send_buffer_size(RECEIVE_BUFFER_BYTES)?;
@@ -86,14 +98,15 @@ pub(super) fn raw(family: Family, own: Ipv4Addr) -> io::Result<Socket> {
 
 impl InterfaceSender {
     /// `raws` are [the sockets](sockets) of each family.
-    pub(super) fn new(raws: Vec<Socket>, to: &Groups, ttl: u8) -> Result<Self, NetworkError> {
+    pub(super) fn new(raws: Vec<Socket>, to: &Groups) -> Result<Self, NetworkError> {
         let (mut senders, mut raws) = (Vec::new(), raws.into_iter());
         for family in to.families() {
             let (Some(raw), Some(batches)) = (raws.next(), raws.next()) else { break };
+            // With this, multicast stays on the host even if there are no rules.
             for socket in [&raw, &batches] {
                 let set = match family {
-                    Family::V4 => socket.set_multicast_ttl_v4(u32::from(ttl)),
-                    Family::V6 => socket.set_multicast_hops_v6(u32::from(ttl)),
+                    Family::V4 => socket.set_multicast_ttl_v4(0),
+                    Family::V6 => socket.set_multicast_hops_v6(0),
                 };
                 set.map_err(kernel("setting a time-to-live"))?;
             }
@@ -102,22 +115,91 @@ impl InterfaceSender {
         let groups = to.groups().to_vec();
         let target = Target::new(MulticastInterface::of(&groups)?, &groups)?;
         let port = to.ports().first().map_or(0, |ports| ports.first());
-        Ok(Self { senders, groups, port, target: Mutex::new(target) })
+        Ok(Self {
+            senders,
+            groups,
+            port,
+            target: Mutex::new(target),
+            has_refused: AtomicBool::default(),
+        })
     }
 
     /// Sends datagrams. Returns how many the kernel did not accept, or claim to be from this host.
-    pub(super) fn send(&self, datagrams: &[Foreign<'_>]) -> u64 {
-        let target = lock(&self.target);
-        let is_other = |one: &&Foreign<'_>| !target.is_own(one.source.ip());
-        let others: Vec<_> = datagrams.iter().filter(is_other).copied().collect();
+    pub(super) fn send<'a>(&self, datagrams: impl ExactSizeIterator<Item = Foreign<'a>>) -> u64 {
+        let (target, count) = (lock(&self.target), datagrams.len());
+        let disguise = |one: Foreign<'a>| Foreign {
+            source: SocketAddr::new(disguised(one.source.ip()), one.source.port()),
+            ..one
+        };
+        let others = datagrams.filter(|one| !target.is_own(one.source.ip()));
+        let others: Vec<_> = others.map(disguise).collect();
+        let claimed = (count - others.len()) as u64;
         drop(target);
         let is_same =
             |one: &Foreign<'_>, other: &Foreign<'_>| one.to.is_ipv4() == other.to.is_ipv4();
         let failed = others.chunk_by(is_same).map(|datagrams| match self.sender(datagrams[0].to) {
-            Some(sender) => self.send_of_one_family(sender, datagrams),
+            // The rules keep them from leaving by the interface.
+            Some(sender) if self.is_refused(sender, datagrams[0].source, None, ASK_LENGTH) => {
+                self.send_of_one_family(sender, datagrams)
+            }
+            Some(sender) => self.send_without_rules(sender, datagrams),
             None => datagrams.len() as u64,
         });
-        (datagrams.len() - others.len()) as u64 + failed.sum::<u64>()
+        claimed + failed.sum::<u64>()
+    }
+
+    /// Sends what stays on this host by itself. The rules are missing for some seconds after another program has flushed
+    /// them, or after the interface has appeared. A broadcast would leave, whatever its time-to-live.
+    fn send_without_rules(&self, sender: &Sender, datagrams: &[Foreign<'_>]) -> u64 {
+        let staying = datagrams.iter().filter(|one| !is_broadcast(one.to.ip())).map(|one| {
+            Foreign { ttl: if one.to.ip().is_multicast() { 0 } else { one.ttl }, ..*one }
+        });
+        let staying: Vec<_> = staying.collect();
+        // The ports of a batch are set by a rule.
+        (datagrams.len() - staying.len()) as u64 + self.send_each(&sender.raw, &staying)
+    }
+
+    /// Whether what a stand-in sends to this address can be [sent](Self::send). Members of a source-specific group would
+    /// not accept its address on their interface.
+    pub(super) fn takes_stand_in(&self, source: SocketAddr, to: IpAddr) -> bool {
+        let is_for_all = (to.is_multicast() && !is_source_specific(to)) || is_broadcast(to);
+        let Some(sender) = self.sender(source).filter(|_| is_for_all) else { return false };
+        let source = SocketAddr::new(disguised(source.ip()), source.port());
+        let group = to.is_multicast().then_some(to);
+        let is_taken = self.is_refused(sender, source, group, ASK_STAND_IN_LENGTH);
+        self.has_refused.store(!is_taken, Ordering::Relaxed);
+        is_taken
+    }
+
+    /// Asks the rules a question. They say yes by refusing it, so rules that are missing say no.
+    fn is_refused(
+        &self,
+        sender: &Sender,
+        source: SocketAddr,
+        group: Option<IpAddr>,
+        question: u16,
+    ) -> bool {
+        let sent = self.tell_rules(sender, (source, group), question, NO_MESSAGE);
+        sent.is_err_and(|e| e.kind() == io::ErrorKind::PermissionDenied)
+    }
+
+    /// Sends a packet that only the rules read, with these values in its UDP header. It cannot leave the host.
+    fn tell_rules(
+        &self,
+        sender: &Sender,
+        (source, group): (SocketAddr, Option<IpAddr>),
+        length: u16,
+        checksum: u16,
+    ) -> io::Result<usize> {
+        // A firewall treats it as it treats what is delivered.
+        let all_hosts = if source.is_ipv6() { ALL_NODES.into() } else { ALL_HOSTS.into() };
+        let first = || self.groups.iter().copied().find(|group| sender.family.has(*group));
+        let group = group.or_else(first).unwrap_or(all_hosts);
+        let header = [source.port(), self.port, length, checksum].map(u16::to_be_bytes);
+        let (parts, to) =
+            ([IoSlice::new(header.as_flattened())], SocketAddr::new(group, self.port));
+        let from = Some((lock(&self.target).interface.index, source.ip()));
+        sys::send_many(sender.raw.as_fd(), &[Outgoing { parts: &parts, to, from, ttl: 0 }])
     }
 
     fn sender(&self, of: SocketAddr) -> Option<&Sender> {
@@ -155,8 +237,9 @@ impl InterfaceSender {
         let target = lock(&self.target);
         let all = slices.iter().zip(datagrams).map(|(parts, one)| Outgoing {
             parts,
-            to: one.to,
+            to: target.actual(one.to),
             from: Some((target.interface_to(one.to.ip()), one.source.ip())),
+            ttl: one.ttl,
         });
         let all = all.collect::<Vec<_>>();
         drop(target);
@@ -168,29 +251,40 @@ impl InterfaceSender {
         if is_captured && lock(&self.target).is_own(source.ip()) {
             return;
         }
-        let group = self.groups.iter().find(|group| group.is_ipv4() == source.is_ipv4());
-        let (Some(sender), Some(group)) = (self.sender(source), group) else { return };
-        let to = SocketAddr::new(*group, self.port);
-        let mut header = udp_header(&Foreign { source, to, bytes: b"", is_led: is_captured }, 0);
-        let length = if is_captured { LEARN_LENGTH } else { FORGET_LENGTH };
-        header[4..6].copy_from_slice(&length.to_be_bytes());
-        let from = Some((lock(&self.target).interface.index, source.ip()));
-        let parts = [IoSlice::new(&header)];
-        send_all(sender.raw.as_fd(), &[Outgoing { parts: &parts, to, from }]);
+        let Some(sender) = self.sender(source) else { return };
+        let (length, checksum) = match is_captured {
+            true => (LEARN_LENGTH, CAPTURE_REPLIES),
+            false => (FORGET_LENGTH, 0),
+        };
+        drop(self.tell_rules(sender, (source, None), length, checksum));
     }
 
     /// Names members of the groups that may not receive what is sent, since they have joined on another interface.
-    pub(super) fn unserved(&self) -> Option<String> {
-        let interface = lock(&self.target).interface.name.clone();
-        members::unserved(&members::list(), &self.groups, &interface)
+    /// The socket for beacons is a member of `beacons`.
+    pub(super) fn unserved(&self, beacons: Option<Ipv4Addr>) -> Option<String> {
+        let (interface, mut all) = (lock(&self.target).interface.name.clone(), members::list());
+        beacons.into_iter().for_each(|group| members::discount(&mut all, group.into(), &interface));
+        members::unserved(&all, &self.groups, &interface)
+    }
+
+    /// Says which listeners miss what stand-ins send, if that has gone by `lo`.
+    pub(super) fn stand_ins_on_lo(&self) -> Option<String> {
+        self.has_refused.load(Ordering::Relaxed).then(|| {
+            format!(
+                "sources with stand-ins are heard on lo, because the group's route leads there or a firewall drops \
+                 127.64.0.0/10 on {}: listeners that hear that interface only, as Java's do, miss them",
+                lock(&self.target).interface.name
+            )
+        })
     }
 
     /// Moves to the interface where the route to the groups leads now. Returns its name if it has changed.
     pub(super) fn follow_route(&self) -> Result<Option<String>, NetworkError> {
         let interface = MulticastInterface::of(&self.groups)?;
         if lock(&self.target).interface == interface {
-            let own = own_addresses()?;
-            lock(&self.target).own = own;
+            let addresses = addresses(interface.index)?;
+            let target = &mut *lock(&self.target);
+            (target.own, target.broadcast) = addresses;
             return Ok(None);
         }
         let (name, target) = (interface.name.clone(), Target::new(interface, &self.groups)?);
@@ -205,7 +299,12 @@ impl Target {
             groups.iter().copied().filter(|group| !is_source_specific(*group)).collect();
         let members = join_groups(&groups, interface.index);
         let _members = members.map_err(kernel(format!("joining on {}", interface.name)))?;
-        Ok(Self { interface, own: own_addresses()?, _members })
+        let (own, broadcast) = addresses(interface.index)?;
+        Ok(Self { interface, own, broadcast, _members })
+    }
+
+    fn actual(&self, to: SocketAddr) -> SocketAddr {
+        if to.ip() == SUBNET_BROADCAST { (self.broadcast, to.port()).into() } else { to }
     }
 
     fn is_own(&self, address: IpAddr) -> bool {
@@ -218,10 +317,15 @@ impl Target {
     }
 }
 
-fn own_addresses() -> Result<Vec<(Ipv6Addr, u32)>, NetworkError> {
+/// The addresses of a [`Target`].
+fn addresses(interface: u32) -> Result<(Vec<(Ipv6Addr, u32)>, Ipv4Addr), NetworkError> {
     let interfaces = Interfaces::list().map_err(kernel("listing the interfaces"))?;
     let own = interfaces.non_loopback().flat_map(|one| one.ipv6.iter().map(|ip| (*ip, one.index)));
-    Ok(own.collect())
+    let found = interfaces.non_loopback().find(|one| one.index == interface);
+    Ok((
+        own.collect(),
+        found.and_then(|one| one.broadcasts().next()).unwrap_or(Ipv4Addr::BROADCAST),
+    ))
 }
 
 /// The UDP header. With IPv6 the kernel fills in the checksum. With IPv4 there is none, since the datagram never

@@ -7,24 +7,27 @@ use super::multicast_interface::MulticastInterface;
 use super::own_rules::{Damage, OwnRules};
 use super::programs::{execute, run};
 use super::rule_watch::RuleWatch;
-use super::rules::{Tool, are_chains_complete, nft};
+use super::rules::{Redirected, Tool, are_chains_complete, nft};
 use super::{NetworkError, NetworkState, interface_sender, kernel, lo, netlink, probe};
 use crate::interface::Interfaces;
 use crate::lock;
 use crate::tunnel::Family;
 use std::io::{self, Write};
-use std::net::{Ipv4Addr, SocketAddrV4};
+use std::net::{IpAddr, Ipv4Addr};
 use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 use std::sync::Mutex;
 use std::time::Instant;
 
+/// The beginning of what is said if the probe fails.
+pub(super) const FIREWALL_DROPS: &str = "a firewall of this host drops what comes to";
+
 /// What the rules do.
 #[derive(Debug)]
 pub(super) enum Rules {
     /// Redirect each destination to a port.
-    Redirect(Vec<(SocketAddrV4, u16)>),
-    /// Copy what is sent to the groups, and keep it from leaving by these interfaces.
+    Redirect(Vec<Redirected>),
+    /// Copy what is sent to the groups, and keep what is delivered from leaving by these interfaces.
     Mirror(Mirror, Mutex<ScriptInterfaces>),
 }
 
@@ -50,12 +53,16 @@ impl Rules {
         let Self::Mirror(mirror, interfaces) = self else { return Ok(false) };
         let current = interfaces_for(mirror)?;
         let old = lock(interfaces).clone();
-        if old.segment != current.segment {
-            execute(&nft(mirror.segment_script(table, current.segment.as_deref())))?;
-        }
         let are_others = old.all != current.all;
         if are_others {
             execute(&nft(mirror::egress_table(table, &current.all)))?;
+        }
+        // Last, since the node takes it for the sign that nothing leaves by that interface.
+        if old.segment != current.segment {
+            execute(&nft(mirror.segment_script(table, current.segment.as_deref())))?;
+        }
+        if old.on_lo != current.on_lo {
+            execute(&nft(mirror.on_lo_script(table, &current.on_lo)))?;
         }
         *lock(interfaces) = current;
         Ok(are_others)
@@ -65,7 +72,9 @@ impl Rules {
 fn interfaces_for(mirror: &Mirror) -> Result<ScriptInterfaces, NetworkError> {
     let all = interface_names()?;
     let segment = MulticastInterface::of(mirror.to.groups()).ok().map(|found| found.name);
-    Ok(ScriptInterfaces { segment: segment.filter(|name| all.contains(name)), all })
+    let is_on_lo = |group: &IpAddr| matches!(netlink::interface_to(*group), Ok(Some(netlink::LO)));
+    let on_lo = mirror.to.groups().iter().copied().filter(is_on_lo).collect();
+    Ok(ScriptInterfaces { segment: segment.filter(|name| all.contains(name)), all, on_lo })
 }
 
 fn interface_names() -> Result<Vec<String>, NetworkError> {
@@ -219,9 +228,9 @@ impl KernelConfig {
         }
         (probed.interface, probed.without_carrier, probed.blocked) =
             (interface, without_carrier, None);
-        if probed.interface.is_none() {
+        let Some(name) = probed.interface.as_ref().map(|found| found.name.clone()) else {
             return Ok(None);
-        }
+        };
         for family in mirror.to.families() {
             if family == Family::V6 && probed.without_carrier.is_some() {
                 continue;
@@ -231,12 +240,21 @@ impl KernelConfig {
             let (table, to) = (&self.state.table, (family, &mirror.to));
             if let Some(what) = probe::blocked(&raw, table, to, &probed.sources)? {
                 probed.blocked = Some(format!(
-                    "a firewall of this host drops what comes to {what}: it has to let that in, as for any program that \
+                    "{FIREWALL_DROPS} {what}: it has to let that in, as for any program that \
                      hears other hosts (its state is `untracked`, not `new`), and through its output chain, which the node's \
                      deliveries pass too, with their packet marks as they are"
                 ));
                 break;
             }
+        }
+        if mirror.to.families().contains(&Family::V4) {
+            let raw = interface_sender::raw(Family::V4, mirror.own);
+            let (raw, table) =
+                (raw.map_err(kernel("opening the socket that sends"))?, &self.state.table);
+            let are_admitted = probed.blocked.is_none()
+                && mirror::is_valid_name(&name)
+                && probe::admits_stand_ins(&raw, table, &mirror.to, mirror.own)?;
+            execute(&nft(mirror::stand_ins_script(table, are_admitted.then_some(&*name))))?;
         }
         Ok(probed.blocked.clone())
     }
@@ -314,6 +332,8 @@ impl KernelConfig {
         if damage.is_some() {
             tool.remove(table).iter().try_for_each(execute)?;
             self.install_rules()?;
+            // What the probe has found was in the rules, too.
+            lock(&self.probed).interface = None;
         }
         Ok(damage)
     }

@@ -21,6 +21,12 @@ pub(super) fn list() -> Vec<Members> {
     parse(&read(IPV4), &read(IPV6))
 }
 
+/// Leaves one member of a group on an interface out, which is no application.
+pub(super) fn discount(all: &mut [Members], group: IpAddr, interface: &str) {
+    let found = all.iter_mut().filter(|one| one.group == group && one.interface == interface);
+    found.for_each(|one| one.count = one.count.saturating_sub(1));
+}
+
 /// Names the first of a tunnel's groups whose members may miss what it delivers on an interface. It cannot deliver on
 /// theirs as well: most sockets would then receive everything twice.
 ///

@@ -3,12 +3,14 @@
 //! - What this host sends to a tunnel's groups goes its way as if there were no tunnel: the kernel alone decides which
 //!   applications receive it, and on which interface. A complete copy goes by `lo` to the capturing socket (`dup`,
 //!   `tproxy`), with its original addresses. Copies are not tracked, not routed, and reach no other socket.
-//! - It does not leave the host. It is marked, and what has this mark is forwarded to `lo` at the
-//!   interface's `egress` hook, and dropped there. If it were dropped earlier, senders that ask for errors
-//!   (`IP_RECVERR`) would get one. Unlike ports, a mark also stays on the fragments of a datagram that exceeds the
-//!   interface's MTU.
-//! - What carries Synod's marks was delivered for other hosts. It is not copied, and does not leave the host either.
-//!   The same holds for what stand-ins of other nodes send, which goes by `lo`.
+//! - Broadcast at the tunnel's ports is copied in the same way. The copy of one to a subnet is addressed to
+//!   [`SUBNET_BROADCAST`].
+//! - What is sent by `lo` is meant for this host, and is copied only if the group's route leads there, or on request.
+//! - What carries Synod's marks was delivered for other hosts. It is not copied, and is dropped at the interfaces'
+//!   `egress` hook. It is not delivered either while the same flow arrives by a network, as between hosts of one segment.
+//! - The kernel sends nothing from a stand-in's address by an interface. So such a datagram is sent from [another
+//!   address](disguised), and a rule sets the right one. What an application sends to a stand-in by an interface, as those
+//!   do that are tied to it, is led to `lo`. Stand-ins that send by `lo` are not copied.
 //! - Programs for discovery, such as those that use mDNS, send to a group by every interface, and name the address of that
 //!   interface in the datagram. One that uses the interface that the tunnel delivers on is therefore not copied elsewhere, as
 //!   hosts on one segment hear one of these datagrams only. At other ports all is copied: rules cannot tell one program
@@ -17,7 +19,8 @@
 //! - What has a time-to-live of 0 stays on this host by itself, and is not copied.
 //! - Unicast replies of applications here to other hosts' sources are captured too, if no network carries them: because
 //!   of a firewall, or because the address is an IPv6 link-local one. The rules learn these sources from what is
-//!   delivered. Senders of replies get no error: what was copied stays on this host in the same way. With IPv6 its
+//!   delivered. Senders of replies get no error: what was copied is marked, forwarded to `lo` at the `egress` hook,
+//!   and dropped there. Unlike ports, a mark also stays on the fragments of a datagram. With IPv6 its
 //!   destination becomes a group that leaves no interface (RFC 4291, 2.7), since there may be no neighbour to send it
 //!   to. A peer can claim any IPv6 source, even that of a name server. So only what the tunnel's applications send,
 //!   recognized by their ports, counts as a reply.
@@ -26,9 +29,10 @@
 
 use super::gso::{own_marks, set_ports_rule};
 use super::rules::{DEVICE_PREFIX, MARK, VIRTUAL, delete_table, untracked};
-use crate::tunnel::{Family, Groups, Ports};
+use crate::tunnel::segment::BEACON_TIMEOUT;
+use crate::tunnel::{Family, Groups, Ports, SUBNET_BROADCAST, is_virtual};
 use std::fmt::Write as _;
-use std::net::Ipv4Addr;
+use std::net::{IpAddr, Ipv4Addr};
 use std::time::Duration;
 
 /// What the rules have made of a packet. The upper half of its mark says so as a whole: single bits are also set in the
@@ -65,10 +69,18 @@ const COPY_PRIORITY: &str = "535a:1";
 
 /// The value of the UDP checksum field if replies to a datagram's source are to be captured.
 pub(super) const CAPTURE_REPLIES: u16 = 1;
+/// A value of that field that says nothing about replies.
+pub(super) const NO_MESSAGE: u16 = 2;
 /// The UDP lengths of datagrams that only make the rules forget or learn their source. They are invalid, so no
 /// application receives these. The rules for IPv6 read them, since the kernel fills in the checksum there.
 pub(super) const FORGET_LENGTH: u16 = 1;
 pub(super) const LEARN_LENGTH: u16 = 2;
+/// The UDP length of a datagram that the rules refuse if they keep what is delivered from leaving by its interface.
+pub(super) const ASK_LENGTH: u16 = 3;
+/// The same, if what stand-ins send to its group is to be delivered on that interface.
+pub(super) const ASK_STAND_IN_LENGTH: u16 = 4;
+/// The [disguised] virtual addresses. No host has them (RFC 1112, section 4).
+const DISGUISED: &str = "255.64.0.0/10";
 /// A group that leaves no interface.
 const NOWHERE: &str = "ff11::5359";
 
@@ -94,6 +106,8 @@ pub(super) struct ScriptInterfaces {
     pub(super) all: Vec<String>,
     /// The one that the tunnel delivers on, if it has been found.
     pub(super) segment: Option<String>,
+    /// The groups whose route leads to `lo`.
+    pub(super) on_lo: Vec<IpAddr>,
 }
 
 /// What the script is made from.
@@ -116,18 +130,25 @@ impl Mirror {
         let _ = writeln!(script, "table ip {table} {{");
         if let Some((to, (port, batches))) = self.destination(Family::V4) {
             let own = self.own;
-            script.push_str(&self.sets("ipv4_addr", interfaces));
+            script.push_str(&self.sets(Family::V4, interfaces));
+            script.push_str("set stand_ins { type ifname; }\n");
             let set_ports = set_ports_rule("ip", batches, &self.to);
-            script.push_str(&notrack_chain(&(set_ports + &untracked(MARK, own, &to))));
+            let rules = [asked(port), stand_in_rules(port), set_ports, untracked(MARK, own, &to)];
+            script.push_str(&notrack_chain(&rules.concat()));
             let delivered = format!("meta mark {MARK} {}", sent_by(port));
             let learn = format!(
                 "{delivered} udp checksum 0 delete @sources {{ ip saddr . udp sport }}\n\
                  {delivered} udp checksum {CAPTURE_REPLIES} udp checksum set 0 add @sources {{ ip saddr . udp sport }}"
             );
             let kept = Stage::Local.set();
+            let learn = format!(
+                "{learn}\nip daddr {VIRTUAL} oifname != \"lo\" meta l4proto udp meta mark and 0xffff0000 != {:#x}0000 \
+                 dup to 127.0.0.1 device \"lo\" {kept}",
+                Stage::Local as u16
+            );
             script.push_str(&self.reply_chains("ip", &learn, ("127.0.0.1", &kept)));
             let others = format!("ip saddr {VIRTUAL} ip saddr != {own} accept\nip ttl 0 accept\n");
-            script.push_str(&mirror_chain("ip", &others, &to, "127.0.0.1"));
+            script.push_str(&self.mirror_chains(Family::V4, &others, "127.0.0.1"));
             script.push_str(&capture_chain("ip", &to, &format!("127.0.0.1:{port}")));
         }
         script.push_str(&drop_chain());
@@ -135,10 +156,10 @@ impl Mirror {
         if let Some((to, (port, batches))) = self.destination(Family::V6) {
             script.push_str(&delete_table("ip6", table));
             let _ = writeln!(script, "table ip6 {table} {{");
-            script.push_str(&self.sets("ipv6_addr", interfaces));
+            script.push_str(&self.sets(Family::V6, interfaces));
             let set_ports = set_ports_rule("ip6", batches, &self.to);
-            script
-                .push_str(&notrack_chain(&format!("{set_ports}meta mark {MARK} notrack accept\n")));
+            let rules = format!("{}{set_ports}meta mark {MARK} notrack accept\n", asked(port));
+            script.push_str(&notrack_chain(&rules));
             let delivered = format!("{} {}", own_marks(), sent_by(port));
             let learn = format!(
                 "{delivered} udp length {FORGET_LENGTH} delete @sources {{ ip6 saddr . udp sport }}\n\
@@ -146,7 +167,7 @@ impl Mirror {
             );
             let nowhere = format!("ip6 daddr set {NOWHERE} {NO_STAGE}");
             script.push_str(&self.reply_chains("ip6", &learn, ("::1", &nowhere)));
-            script.push_str(&mirror_chain("ip6", "ip6 hoplimit 0 accept\n", &to, "::1"));
+            script.push_str(&self.mirror_chains(Family::V6, "ip6 hoplimit 0 accept\n", "::1"));
             script.push_str(&capture_chain("ip6", &to, &format!("[::1]:{port}")));
             script.push_str(&drop_chain());
             script.push_str("}\n");
@@ -159,8 +180,11 @@ impl Mirror {
     pub(super) fn segment_script(&self, table: &str, segment: Option<&str>) -> String {
         let mut script = String::new();
         for (family, _) in &self.ports {
-            let table = format!("{} {table}", if *family == Family::V6 { "ip6" } else { "ip" });
+            let table = format!("{} {table}", ip_of(*family));
             let _ = writeln!(script, "flush set {table} segment\nflush set {table} at_segment");
+            if *family == Family::V4 {
+                let _ = writeln!(script, "flush set {table} stand_ins");
+            }
             if let Some(name) = segment {
                 let _ = writeln!(script, "add element {table} segment {{ \"{name}\" }}");
             }
@@ -168,9 +192,26 @@ impl Mirror {
         script
     }
 
+    /// Sets the groups whose route leads to `lo`.
+    pub(super) fn on_lo_script(&self, table: &str, groups: &[IpAddr]) -> String {
+        let mut script = String::new();
+        for (family, _) in &self.ports {
+            let set = format!("{} {table} on_lo", ip_of(*family));
+            let _ = writeln!(script, "flush set {set}");
+            if let Some(groups) = listed(*family, groups) {
+                let _ = writeln!(script, "add element {set} {groups}");
+            }
+        }
+        script
+    }
+
     /// The sets of sources whose replies are captured, of the ports of applications that have sent to a group, of the
-    /// interface that the tunnel delivers on, and of the groups and ports that applications have sent to and from there.
-    fn sets(&self, address: &str, interfaces: &ScriptInterfaces) -> String {
+    /// interface that the tunnel delivers on, of the groups and ports that applications have sent to and from there, of the
+    /// groups that are routed to `lo`, and of the flows that arrive by a network.
+    fn sets(&self, family: Family, interfaces: &ScriptInterfaces) -> String {
+        let address = if family == Family::V6 { "ipv6_addr" } else { "ipv4_addr" };
+        let on_lo = listed(family, &interfaces.on_lo).map(|all| format!(" elements = {all};"));
+        let (on_lo, lately) = (on_lo.unwrap_or_default(), BEACON_TIMEOUT.as_secs());
         let segment =
             interfaces.segment.iter().map(|name| format!(" elements = {{ \"{name}\" }};"));
         let segment = segment.collect::<String>();
@@ -182,7 +223,10 @@ impl Mirror {
             "set sources {{ type {address} . inet_service; {rest}; }}\n\
              set speakers {{ type inet_service; {rest}; }}\n\
              set segment {{ type ifname;{segment} }}\n\
-             set at_segment {{ type {address} . inet_service . inet_service; {rest}; }}\n"
+             set at_segment {{ type {address} . inet_service . inet_service; {rest}; }}\n\
+             set on_lo {{ type {address};{on_lo} }}\n\
+             set heard {{ type {address} . inet_service . {address} . inet_service; \
+             flags dynamic,timeout; timeout {lately}s; size {MAX_SOURCES}; }}\n"
         )
     }
 
@@ -221,18 +265,117 @@ impl Mirror {
         ["ip", "netdev"].into_iter().chain(has_ipv6.then_some("ip6"))
     }
 
-    /// The expression that matches what is sent to the groups of a family, and the family's ports. None if there are no
-    /// groups.
+    /// The expression that matches the copies of a family, and the family's ports. None if the tunnel does not carry it.
     fn destination(&self, family: Family) -> Option<(String, (u16, u16))> {
         let (_, own_ports) = self.ports.iter().find(|(of, _)| *of == family)?;
-        let groups = self.to.ranges().into_iter().filter(|range| range.family() == family);
-        let groups: Vec<String> = groups.map(|range| range.to_string()).collect();
-        let ports: Vec<String> = self.to.ports().iter().map(ToString::to_string).collect();
-        let ip = if family == Family::V6 { "ip6" } else { "ip" };
-        let to =
-            format!("{ip} daddr {{ {} }} udp dport {{ {} }}", groups.join(", "), ports.join(", "));
-        Some((to, *own_ports))
+        let mut groups = self.ranges(family);
+        if self.has_broadcast(family) {
+            groups.push(format!("{SUBNET_BROADCAST}-{}", Ipv4Addr::BROADCAST));
+        }
+        Some((self.at_ports(family, &groups), *own_ports))
     }
+
+    fn ranges(&self, family: Family) -> Vec<String> {
+        let groups = self.to.ranges().into_iter().filter(|range| range.family() == family);
+        groups.map(|range| range.to_string()).collect()
+    }
+
+    fn has_broadcast(&self, family: Family) -> bool {
+        family == Family::V4 && self.to.has_broadcast()
+    }
+
+    fn at_ports(&self, family: Family, groups: &[String]) -> String {
+        format!("{} daddr {{ {} }} {}", ip_of(family), groups.join(", "), self.ports_test())
+    }
+
+    fn ports_test(&self) -> String {
+        let ports: Vec<String> = self.to.ports().iter().map(ToString::to_string).collect();
+        format!("udp dport {{ {} }}", ports.join(", "))
+    }
+
+    /// The chains that copy what is sent to the groups, that mark the copies, and that keep a flow from being heard twice.
+    ///
+    /// The original keeps its mark, on which routing policies may depend. A copy is what has no socket.
+    fn mirror_chains(&self, family: Family, others: &str, lo: &str) -> String {
+        let (ip, marks) = (ip_of(family), own_marks());
+        let (is_copy, copy) = (Stage::Copy.test(), Stage::Copy.set());
+        let sender = format!("{ip} daddr . udp dport . udp sport");
+        let flow = format!("{ip} saddr . udp sport . {ip} daddr . udp dport");
+        let (groups, mut all) = (self.ranges(family), Vec::new());
+        let (mut copied, mut marked, mut heard) = (String::new(), String::new(), String::new());
+        if !groups.is_empty() {
+            all.push((self.at_ports(family, &groups), String::new()));
+        }
+        if self.has_broadcast(family) {
+            let of_subnet =
+                format!(" ip daddr != {} ip daddr set {SUBNET_BROADCAST}", Ipv4Addr::BROADCAST);
+            all.push((format!("{} fib daddr type broadcast", self.ports_test()), of_subnet));
+        }
+        if !self.to.has_lo() {
+            let _ = writeln!(copied, "oifname \"lo\" {ip} daddr != @on_lo accept");
+        }
+        for (to, then) in all {
+            let _ = writeln!(
+                copied,
+                "{to} oifname @segment udp dport {DISCOVERY} update @at_segment {{ {sender} }}\n\
+                 {to} oifname != @segment {sender} @at_segment accept\n\
+                 {to} add @speakers {{ udp sport }} dup to {lo} device \"lo\""
+            );
+            let _ = writeln!(marked, "oifname \"lo\" {to} {copy}{then}");
+            let _ = writeln!(heard, "{to} iifname != \"lo\" update @heard {{ {flow} }}");
+        }
+        format!(
+            "chain mirrored {{ type filter hook output priority {MIRRORED}; policy accept;\n\
+             {marks} accept\n\
+             {is_copy} accept\n\
+             oifname \"{DEVICE_PREFIX}*\" accept\n\
+             {others}{copied}}}\n\
+             chain marked {{ type filter hook output priority -449; policy accept;\n\
+             meta skuid >= 0 accept\n\
+             {marked}}}\n\
+             chain once {{ type filter hook input priority {MIRRORED}; policy accept;\n\
+             {marks} udp length {ASK_LENGTH}-{ASK_STAND_IN_LENGTH} drop\n\
+             {marks} udp length >= 8 {flow} @heard drop\n\
+             {marks} accept\n\
+             {heard}}}\n"
+        )
+    }
+}
+
+fn ip_of(family: Family) -> &'static str {
+    if family == Family::V6 { "ip6" } else { "ip" }
+}
+
+/// The groups of a family as elements of a set, if there are any.
+fn listed(family: Family, groups: &[IpAddr]) -> Option<String> {
+    let groups = groups.iter().filter(|group| family.has(**group));
+    let groups: Vec<String> = groups.map(ToString::to_string).collect();
+    (!groups.is_empty()).then(|| format!("{{ {} }}", groups.join(", ")))
+}
+
+/// The address from which a source's datagrams are sent on an interface. It is its own, unless it is a stand-in.
+pub(super) fn disguised(source: IpAddr) -> IpAddr {
+    match source {
+        IpAddr::V4(ip) if is_virtual(ip) => Ipv4Addr::from_bits(ip.to_bits() | 0xff00_0000).into(),
+        _ => source,
+    }
+}
+
+/// The rules that answer a tunnel's [question](ASK_STAND_IN_LENGTH), and give stand-ins their addresses back.
+fn stand_in_rules(port: u16) -> String {
+    format!(
+        "meta mark {MARK} {} udp length {ASK_STAND_IN_LENGTH} oifname @stand_ins ip daddr != @on_lo drop\n\
+         {} ip saddr {DISGUISED} ip saddr set ip saddr and 127.255.255.255\n",
+        sent_by(port),
+        own_marks()
+    )
+}
+
+/// Sets the interface on which firewalls admit what stand-ins send.
+pub(super) fn stand_ins_script(table: &str, interface: Option<&str>) -> String {
+    let added =
+        interface.map(|name| format!("add element ip {table} stand_ins {{ \"{name}\" }}\n"));
+    format!("flush set ip {table} stand_ins\n{}", added.unwrap_or_default())
 }
 
 /// Matches what one tunnel delivers. All tunnels have the same marks, so the priority of each one's sending sockets is the
@@ -241,27 +384,14 @@ fn sent_by(port: u16) -> String {
     format!("meta priority 0:{port:x}")
 }
 
+/// The rule that answers [a tunnel's](sent_by) [question](ASK_LENGTH).
+fn asked(port: u16) -> String {
+    format!("meta mark {MARK} {} udp length {ASK_LENGTH} oifname @segment drop\n", sent_by(port))
+}
+
 /// The chain that runs before conntrack.
 fn notrack_chain(rules: &str) -> String {
     format!("chain unmarked {{ type filter hook output priority -300; policy accept;\n{rules}}}\n")
-}
-
-/// The chain that copies what is sent to the groups. Copies pass through it too.
-fn mirror_chain(ip: &str, others: &str, to: &str, lo: &str) -> String {
-    let marks = own_marks();
-    let (is_copy, copy, stays) = (Stage::Copy.test(), Stage::Copy.set(), Stage::Local.set());
-    let sender = format!("{ip} daddr . udp dport . udp sport");
-    format!(
-        "chain mirrored {{ type filter hook output priority {MIRRORED}; policy accept;\n\
-         {marks} accept\n\
-         {is_copy} accept\n\
-         oifname \"{DEVICE_PREFIX}*\" accept\n\
-         {others}\
-         {to} oifname @segment udp dport {DISCOVERY} update @at_segment {{ {sender} }}\n\
-         {to} oifname != @segment {sender} @at_segment {stays} accept\n\
-         {to} add @speakers {{ udp sport }} {copy} dup to {lo} device \"lo\" \
-         {stays}\n}}\n"
-    )
 }
 
 /// The chain that passes copies to the capturing socket when they arrive on `lo`. If that is closed they are dropped,
@@ -320,143 +450,5 @@ pub(super) fn is_valid_name(name: &str) -> bool {
 }
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::tunnel::groups_of;
-
-    #[test]
-    fn both_tables_are_put_in_at_once() {
-        let groups = ["239.0.0.2", "230.5.5.0/24", "ff02::fb"].map(|text| groups_of(text).unwrap());
-        let ports = vec!["1044".parse().unwrap(), "20005-20006".parse().unwrap()];
-        let to = Groups::new(groups.concat(), ports).unwrap();
-        let all = ["eth0", "wlan0"].map(str::to_owned).to_vec();
-        let interfaces = ScriptInterfaces { all, segment: Some("eth0".to_owned()) };
-        let (own, idle) = (Ipv4Addr::new(127, 70, 1, 2), Duration::from_secs(3600));
-        let ports = vec![(Family::V4, (4001, 4003)), (Family::V6, (4002, 4004))];
-        assert_eq!(
-            Mirror { own, to, ports, idle }.script("synod_1", &interfaces),
-            "table ip synod_1\ndelete table ip synod_1\n\
-             table ip synod_1 {\n\
-             set sources { type ipv4_addr . inet_service; flags dynamic,timeout; timeout 3600s; size 65535; }\n\
-             set speakers { type inet_service; flags dynamic,timeout; timeout 3600s; size 65535; }\n\
-             set segment { type ifname; elements = { \"eth0\" }; }\n\
-             set at_segment { type ipv4_addr . inet_service . inet_service; flags dynamic,timeout; timeout 3600s; size 65535; }\n\
-             chain unmarked { type filter hook output priority -300; policy accept;\n\
-             meta mark 5462348 udp sport 4003 udp sport set udp dport \
-             udp dport set ip dscp map { 0 : 1044, 1 : 20005, 2 : 20006 } ip dscp set 0 \
-             meta mark set 5462349 notrack accept\n\
-             meta mark 5462350 notrack accept\n\
-             ip saddr 127.64.0.0/10 ip saddr != 127.70.1.2 \
-             ip daddr { 230.5.5.0-230.5.5.255, 239.0.0.2 } udp dport { 1044, 20005-20006 } notrack\n\
-             ip saddr 127.64.0.0/10 ip saddr != 127.70.1.2 ip daddr != 224.0.0.0/4 \
-             meta l4proto udp notrack\n}\n\
-             chain answers {\n\
-             ip daddr . udp dport @sources update @sources { ip daddr . udp dport } \
-             meta mark set meta mark and 0xffff or 0x535a0000 dup to 127.0.0.1 device \"lo\" \
-             meta mark set meta mark and 0xffff or 0x53590000 accept\n}\n\
-             chain answered { type filter hook output priority 9999; policy accept;\n\
-             meta mark 5462350 meta priority 0:fa1 udp checksum 0 delete @sources { ip saddr . udp sport }\n\
-             meta mark 5462350 meta priority 0:fa1 udp checksum 1 udp checksum set 0 add @sources { ip saddr . udp sport }\n\
-             meta mark 5462348-5462350 accept\n\
-             meta mark and 0xffff0000 == 0x535a0000 accept\n\
-             meta mark and 0xffff0000 == 0x53590000 accept\n\
-             oifname \"syn-*\" accept\n\
-             udp sport { 1044, 20005-20006 } jump answers\n\
-             udp sport @speakers jump answers\n}\n\
-             chain mirrored { type filter hook output priority 10000; policy accept;\n\
-             meta mark 5462348-5462350 accept\n\
-             meta mark and 0xffff0000 == 0x535a0000 accept\n\
-             oifname \"syn-*\" accept\n\
-             ip saddr 127.64.0.0/10 ip saddr != 127.70.1.2 accept\n\
-             ip ttl 0 accept\n\
-             ip daddr { 230.5.5.0-230.5.5.255, 239.0.0.2 } udp dport { 1044, 20005-20006 } \
-             oifname @segment udp dport { 1900, 3702, 5353, 5355 } update @at_segment { ip daddr . udp dport . udp sport }\n\
-             ip daddr { 230.5.5.0-230.5.5.255, 239.0.0.2 } udp dport { 1044, 20005-20006 } \
-             oifname != @segment ip daddr . udp dport . udp sport @at_segment \
-             meta mark set meta mark and 0xffff or 0x53590000 accept\n\
-             ip daddr { 230.5.5.0-230.5.5.255, 239.0.0.2 } udp dport { 1044, 20005-20006 } \
-             add @speakers { udp sport } meta mark set meta mark and 0xffff or 0x535a0000 dup to 127.0.0.1 device \"lo\" \
-             meta mark set meta mark and 0xffff or 0x53590000\n}\n\
-             chain copied { type filter hook prerouting priority -449; policy accept;\n\
-             iif \"lo\" meta mark and 0xffff0000 == 0x535a0000 meta priority set 535a:1\n}\n\
-             chain captured { type filter hook prerouting priority 10000; policy accept;\n\
-             iif \"lo\" meta priority 535a:1 \
-             ip daddr { 230.5.5.0-230.5.5.255, 239.0.0.2 } udp dport { 1044, 20005-20006 } \
-             tproxy to 127.0.0.1:4001 accept\n\
-             iif \"lo\" meta priority 535a:1 \
-             ip daddr . udp dport @sources tproxy to 127.0.0.1:4001 accept\n\
-             iif \"lo\" meta priority 535a:1 \
-             ip daddr { 230.5.5.0-230.5.5.255, 239.0.0.2 } udp dport { 1044, 20005-20006 } drop\n}\n\
-             chain gone { type filter hook prerouting priority -450; policy accept;\n\
-             iif \"lo\" meta mark and 0xffff0000 == 0x535b0000 drop\n}\n}\n\
-             table ip6 synod_1\ndelete table ip6 synod_1\n\
-             table ip6 synod_1 {\n\
-             set sources { type ipv6_addr . inet_service; flags dynamic,timeout; timeout 3600s; size 65535; }\n\
-             set speakers { type inet_service; flags dynamic,timeout; timeout 3600s; size 65535; }\n\
-             set segment { type ifname; elements = { \"eth0\" }; }\n\
-             set at_segment { type ipv6_addr . inet_service . inet_service; flags dynamic,timeout; timeout 3600s; size 65535; }\n\
-             chain unmarked { type filter hook output priority -300; policy accept;\n\
-             meta mark 5462348 udp sport 4004 udp sport set udp dport \
-             udp dport set ip6 dscp map { 0 : 1044, 1 : 20005, 2 : 20006 } ip6 dscp set 0 \
-             meta mark set 5462349 notrack accept\n\
-             meta mark 5462350 notrack accept\n}\n\
-             chain answers {\n\
-             ip6 daddr . udp dport @sources update @sources { ip6 daddr . udp dport } \
-             meta mark set meta mark and 0xffff or 0x535a0000 dup to ::1 device \"lo\" \
-             ip6 daddr set ff11::5359 meta mark set meta mark and 0xffff accept\n}\n\
-             chain answered { type filter hook output priority 9999; policy accept;\n\
-             meta mark 5462348-5462350 meta priority 0:fa2 udp length 1 delete @sources { ip6 saddr . udp sport }\n\
-             meta mark 5462348-5462350 meta priority 0:fa2 udp length != 1 add @sources { ip6 saddr . udp sport }\n\
-             meta mark 5462348-5462350 accept\n\
-             meta mark and 0xffff0000 == 0x535a0000 accept\n\
-             meta mark and 0xffff0000 == 0x53590000 accept\n\
-             oifname \"syn-*\" accept\n\
-             udp sport { 1044, 20005-20006 } jump answers\n\
-             udp sport @speakers jump answers\n}\n\
-             chain mirrored { type filter hook output priority 10000; policy accept;\n\
-             meta mark 5462348-5462350 accept\n\
-             meta mark and 0xffff0000 == 0x535a0000 accept\n\
-             oifname \"syn-*\" accept\n\
-             ip6 hoplimit 0 accept\n\
-             ip6 daddr { ff02::fb } udp dport { 1044, 20005-20006 } \
-             oifname @segment udp dport { 1900, 3702, 5353, 5355 } update @at_segment { ip6 daddr . udp dport . udp sport }\n\
-             ip6 daddr { ff02::fb } udp dport { 1044, 20005-20006 } \
-             oifname != @segment ip6 daddr . udp dport . udp sport @at_segment \
-             meta mark set meta mark and 0xffff or 0x53590000 accept\n\
-             ip6 daddr { ff02::fb } udp dport { 1044, 20005-20006 } add @speakers { udp sport } \
-             meta mark set meta mark and 0xffff or 0x535a0000 dup to ::1 device \"lo\" \
-             meta mark set meta mark and 0xffff or 0x53590000\n}\n\
-             chain copied { type filter hook prerouting priority -449; policy accept;\n\
-             iif \"lo\" meta mark and 0xffff0000 == 0x535a0000 meta priority set 535a:1\n}\n\
-             chain captured { type filter hook prerouting priority 10000; policy accept;\n\
-             iif \"lo\" meta priority 535a:1 \
-             ip6 daddr { ff02::fb } udp dport { 1044, 20005-20006 } tproxy to [::1]:4002 accept\n\
-             iif \"lo\" meta priority 535a:1 \
-             ip6 daddr . udp dport @sources tproxy to [::1]:4002 accept\n\
-             iif \"lo\" meta priority 535a:1 \
-             ip6 daddr { ff02::fb } udp dport { 1044, 20005-20006 } drop\n}\n\
-             chain gone { type filter hook prerouting priority -450; policy accept;\n\
-             iif \"lo\" meta mark and 0xffff0000 == 0x535b0000 drop\n}\n}\n\
-             table netdev synod_1\ndelete table netdev synod_1\n\
-             table netdev synod_1 {\n\
-             chain kept_0 { type filter hook egress devices = { \"eth0\", \"wlan0\" } priority 0; policy accept;\n\
-             meta mark 5462350 meta protocol ip6 meta mark set meta mark and 0xffff or 0x535b0000 fwd to \"lo\"\n\
-             meta mark 5462348-5462350 drop\nmeta mark and 0xffff0000 == 0x53590000 \
-             meta mark set meta mark and 0xffff or 0x535b0000 fwd to \"lo\"\n}\n}\n"
-        );
-    }
-
-    #[test]
-    fn a_host_may_have_any_number_of_cards() {
-        let interfaces: Vec<String> = (0..300).map(|n| format!("veth{n}")).collect();
-        let script = egress_table("synod_1", &interfaces);
-        let counted = script.matches("hook egress").count();
-        assert_eq!((counted, script.matches("\"veth").count()), (3, 300));
-    }
-
-    #[test]
-    fn names_that_would_be_read_as_more_are_found() {
-        assert!(["eth0", "enp3s0f1", "br-7f.10", "veth@if5"].into_iter().all(is_valid_name));
-        assert!(!["", "a\"b", "a\nb", "a b", "a;b", "a{"].into_iter().any(is_valid_name));
-    }
-}
+#[path = "mirror_tests.rs"]
+mod tests;

@@ -7,11 +7,11 @@
 //! There are three modes:
 //!
 //! - **Redirect** intercepts what applications of this host send to a group, whatever interface, address or options
-//!   they use, and sends it again on `lo` for the applications here. It needs CAP_NET_ADMIN and CAP_NET_RAW, and `nft`
-//!   or `iptables`. Nothing of it leaves the host. As long as the rules are installed and no process serves them,
+//!   they use, and sends it again: on `lo` for the applications here, and to the segment. It needs CAP_NET_ADMIN and CAP_NET_RAW, and `nft`
+//!   or `iptables`. As long as the rules are installed and no process serves them,
 //!   nothing that is sent to the group arrives here.
-//! - **Mirror** makes the kernel copy what applications send to a group. The datagrams themselves reach the
-//!   applications here, and do not leave the host. Those of other hosts arrive on a network interface, from their own
+//! - **Mirror** makes the kernel copy what applications send to a group. The datagrams themselves go their
+//!   way as without a tunnel. Those of other hosts arrive on a network interface, from their own
 //!   sources. It needs the same privileges, and `nft`.
 //! - **Join** is a membership like an application's. It needs no privilege and intercepts nothing. It receives what
 //!   arrives on the interface, and a route to the group must exist.
@@ -36,6 +36,7 @@ mod interface_sender;
 mod kernel_config;
 mod leftovers;
 mod listeners;
+mod local_segment;
 mod members;
 mod membership;
 mod mirror;
@@ -68,8 +69,9 @@ pub use firewall::loopback_problem;
 pub use firewall_watch::FirewallWatch;
 pub use gateway::{Gateway, Gateways, forwards};
 pub use gso::Foreign;
-pub use inject::Injector;
+pub use inject::{Injector, try_recv_reply};
 pub use leftovers::{Leftovers, left_over, remove_leftovers, restore};
+pub use local_segment::LocalSegment;
 pub use mode::Mode;
 pub use namespace::Namespace;
 pub use netlink::routed;
@@ -84,18 +86,18 @@ use crate::interface::Interfaces;
 use crate::join::JoinError;
 use crate::lock;
 use crate::spec::Interface;
-use crate::tunnel::{Family, Groups};
+use crate::tunnel::{Family, Groups, SUBNET_BROADCAST};
 use claim::Claim;
 use firewall_watch::Prober;
 use interface_sender::InterfaceSender;
-use kernel_config::KernelConfig;
+use kernel_config::{FIREWALL_DROPS, KernelConfig};
 use membership::Membership;
 use monitor::{Lease, PortBinder};
 use multicast_interface::{MulticastInterface, NO_INTERFACE};
 use open::Opened;
 use socket2::Socket;
 use std::io;
-use std::net::{IpAddr, Ipv4Addr, SocketAddrV4};
+use std::net::{IpAddr, Ipv4Addr};
 use std::os::fd::AsFd;
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex};
@@ -110,7 +112,7 @@ pub struct NetworkSpec {
     pub address: Ipv4Addr,
     /// How to capture; by default, the best mode that works.
     pub capture: Option<Mode>,
-    /// The time-to-live of what is sent here: 0, unless an application checks it.
+    /// The time-to-live of what is delivered here, or 0 for that of its sender.
     pub ttl: u8,
     /// Letters and digits that identify this tunnel's rules on this host.
     pub tag: String,
@@ -165,6 +167,11 @@ pub struct Network {
     mode: Mode,
     /// The IPv4 groups, to which Synod's routes may lead.
     groups: Vec<Ipv4Addr>,
+    has_lo: bool,
+    /// The group of which the socket for beacons is a member.
+    beacon_group: Option<Ipv4Addr>,
+    /// The address at which sockets listen to the broadcasts of a subnet, if they do.
+    subnet_broadcast: Option<IpAddr>,
     remarks: Vec<String>,
     captures: Vec<Capture>,
     beacons: Option<BeaconSocket>,
@@ -194,36 +201,59 @@ impl Network {
     fn with(
         spec: &NetworkSpec,
         mode: Mode,
-        (mut remarks, captures): (Vec<String>, Vec<Capture>),
+        (mut remarks, mut captures): (Vec<String>, Vec<Capture>),
         (members, raws, binder): (Vec<Socket>, Vec<Socket>, Option<PortBinder>),
         installed: Installed,
     ) -> Result<Self, NetworkError> {
-        let (raw, sender) = match mode.delivers_on_interface() {
+        let (raw, onward, sender) = match mode.delivers_on_interface() {
             true => {
-                let sender = InterfaceSender::new(raws, &spec.groups, spec.ttl)?;
-                (None, Some(Arc::new(sender)))
+                let sender = InterfaceSender::new(raws, &spec.groups)?;
+                (None, None, Some(Arc::new(sender)))
             }
-            false => (raws.into_iter().next(), None),
+            false => {
+                let mut raws = raws.into_iter();
+                (raws.next(), raws.next(), None)
+            }
         };
         let groups = spec.groups.ipv4();
-        let injector = Arc::new(Injector::new(members, spec.ttl, raw, sender, binder));
+        let is_heard = !remarks.iter().any(|remark| remark.contains(FIREWALL_DROPS));
+        let segment = Arc::new(LocalSegment::new(mode, spec.groups.groups(), is_heard, onward)?);
+        let beacons = BeaconSocket::of(&spec.groups, &segment)?;
+        let injector = Arc::new(Injector::new(members, spec.ttl, raw, sender, segment, binder));
         if let Some(group) = groups.first() {
             remarks.extend(loopback_problem(*group)?);
         }
-        let to = groups.first().map(|group| SocketAddrV4::new(*group, BEACON_PORT));
-        // If the tunnel itself carries the beacons' port, beacons would not reach the segment.
-        let is_useful = |to: &SocketAddrV4| {
-            mode.sends_to_segment()
-                || (mode.receives_segment() && !spec.groups.contains((*to).into()))
-        };
-        let open = |to: SocketAddrV4| BeaconSocket::open(*to.ip(), mode.sends_to_segment());
-        let beacons = to.filter(is_useful).map(open).transpose()?;
+        let has_lo = spec.groups.has_lo();
+        for capture in &mut captures {
+            if let Some(group) = joined_group(capture) {
+                let settled = membership::settle_lo(capture.as_fd(), group, has_lo);
+                settled.map_err(kernel(format!("joining {group} on lo")))?;
+            } else if !has_lo {
+                capture.skip_broadcast_on_lo();
+            }
+        }
+        let beacon_group = beacons.as_ref().filter(|one| one.hears()).map(BeaconSocket::group);
+        let beacon_group = beacon_group.filter(Ipv4Addr::is_multicast);
+        let is_of_subnet = |one: &&Capture| one.to().is_some_and(|to| *to.ip() == SUBNET_BROADCAST);
+        let subnet_broadcast = captures.iter().find(is_of_subnet).and_then(Capture::address);
         let prober = mode.delivers_on_interface().then(|| match &installed {
             Installed::Here { config, .. } => Prober::Here(Arc::clone(config)),
             Installed::ByMonitor { lease } => Prober::Monitor(lease.probe()),
         });
         let firewall = prober.map(|prober| Arc::new(FirewallWatch::new(prober)));
-        Ok(Self { installed, mode, groups, remarks, captures, beacons, injector, firewall })
+        Ok(Self {
+            installed,
+            mode,
+            groups,
+            has_lo,
+            beacon_group,
+            subnet_broadcast,
+            remarks,
+            captures,
+            beacons,
+            injector,
+            firewall,
+        })
     }
 
     /// The mode in which it captures.
@@ -257,7 +287,12 @@ impl Network {
             remarks.extend(obstacles::missing_route(&groups));
         }
         remarks.extend(self.firewall.as_ref().and_then(|firewall| firewall.blocked()));
-        remarks.extend(self.injector.interface_sender().and_then(|sender| sender.unserved()));
+        if let Some(sender) = self.injector.interface_sender() {
+            remarks.extend(sender.unserved(self.beacon_group));
+            remarks.extend(sender.stand_ins_on_lo());
+        }
+        let (heard, now) = (self.subnet_broadcast, self.injector.segment().broadcast());
+        remarks.extend(heard.zip(now).and_then(|(heard, now)| obstacles::other_subnet(heard, now)));
         remarks
     }
 
@@ -274,25 +309,29 @@ impl Network {
     /// Returns what repairs the configuration. Call this before the captures and the beacons are taken.
     pub fn upkeep(&self) -> io::Result<Upkeep> {
         let mut memberships = Vec::new();
-        if self.mode.sends_to_segment() {
-            let captures =
-                self.captures.iter().filter_map(|one| Some((one.as_fd(), *one.to()?.ip())));
-            let beacons = self.beacons.iter().map(|one| (one.as_fd(), one.group()));
-            for (socket, group) in captures.chain(beacons) {
-                memberships.push(Membership::new(socket, group)?);
-            }
+        for capture in &self.captures {
+            let membership = |group| Membership::new(capture.as_fd(), group, self.has_lo);
+            memberships.extend(joined_group(capture).map(membership).transpose()?);
+        }
+        // With `redirect` the route leads to `lo`, and beacons do not.
+        let beacons = self.beacons.as_ref().filter(|_| !self.mode.routes_to_lo());
+        if let Some((beacons, group)) = beacons.zip(self.beacon_group) {
+            memberships.push(Membership::new(beacons.as_fd(), group, false)?);
         }
         let config = match &self.installed {
             Installed::Here { config, .. } => Arc::clone(config),
             // The monitor repairs it.
             Installed::ByMonitor { .. } => Arc::default(),
         };
-        Ok(Upkeep::new(memberships, config, self.injector.interface_sender()))
+        Ok(Upkeep::new(
+            memberships,
+            config,
+            self.injector.interface_sender(),
+            Arc::clone(self.injector.segment()),
+        ))
     }
 
-    /// Moves the socket for beacons to the caller. There is one if applications here receive what is sent on the
-    /// network segment. It receives beacons only if this host captures by membership, since only then are this host's
-    /// datagrams on the segment.
+    /// Moves the socket for beacons to the caller. There is none if they cannot reach a segment, as with IPv6 alone.
     pub fn take_beacons(&mut self) -> Option<BeaconSocket> {
         self.beacons.take()
     }
@@ -319,6 +358,12 @@ impl Drop for Installed {
             drop(lock(config).take());
         }
     }
+}
+
+/// The group of which a capturing socket is a member.
+fn joined_group(capture: &Capture) -> Option<Ipv4Addr> {
+    let group = capture.to().map(|to| *to.ip());
+    group.filter(|group| capture.receives_other_hosts() && group.is_multicast())
 }
 
 /// Joins the groups on `lo`.

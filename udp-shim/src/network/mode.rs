@@ -62,20 +62,11 @@ impl Mode {
         }
     }
 
-    /// Whether what applications send also reaches the network segment, where other nodes may receive it.
-    pub(super) fn sends_to_segment(self) -> bool {
+    /// Whether its sockets listen as an application's do, and so also receive what other hosts send.
+    pub(super) fn listens(self) -> bool {
         match self {
             Self::Join => true,
             Self::Redirect | Self::Mirror => false,
-        }
-    }
-
-    /// Whether applications here receive what is sent on the network segment, so that no node there has to carry it
-    /// here.
-    pub(super) fn receives_segment(self) -> bool {
-        match self {
-            Self::Join | Self::Mirror => true,
-            Self::Redirect => false,
         }
     }
 

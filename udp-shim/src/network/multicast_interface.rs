@@ -23,14 +23,13 @@ const OTHER_DESTINATIONS: [IpAddr; 2] = [
 ];
 
 impl MulticastInterface {
-    /// The interface to which the route to the first group leads. Without a route, the first interface that is up and
+    /// The interface to which the route to the first group leads, or that of broadcast if there is none. Without a route, the first interface that is up and
     /// supports multicast.
     pub(super) fn of(groups: &[IpAddr]) -> Result<Self, NetworkError> {
-        let first = groups.first().copied();
-        let is_ipv6 = first.is_some_and(|group| group.is_ipv6());
-        let others = if is_ipv6 { &OTHER_DESTINATIONS[..] } else { &[] };
+        let first = groups.first().copied().unwrap_or(Ipv4Addr::BROADCAST.into());
+        let others = if first.is_ipv6() { &OTHER_DESTINATIONS[..] } else { &[] };
         let mut by_route = None;
-        for to in others.iter().copied().chain(first) {
+        for to in others.iter().copied().chain([first]) {
             let found = interface_to(to).map_err(kernel("asking for a route"))?;
             by_route = found.filter(|index| *index != LO);
             if by_route.is_some() {

@@ -4,7 +4,7 @@ use super::multicast_interface::MulticastInterface;
 use super::netlink::interface_to;
 use crate::interface::Interfaces;
 use crate::spec::Interface;
-use std::net::IpAddr;
+use std::net::{IpAddr, Ipv4Addr};
 
 /// The beginning of the remark on a group that had no route when it was joined.
 pub(super) const NO_ROUTE_LED: &str = "no route led to";
@@ -24,4 +24,14 @@ pub(super) fn missing_route(groups: &[IpAddr]) -> Option<String> {
         "no route leads to {group} any more, so programs that name no card can neither send to it nor join it: bring \
          the route back, or `ip route add 224.0.0.0/4 dev {card}`"
     ))
+}
+
+/// Says that the host has another subnet than the one to whose broadcasts the tunnel's sockets are bound, if it has.
+pub(super) fn other_subnet(heard: IpAddr, now: Ipv4Addr) -> Option<String> {
+    (heard != now).then(|| {
+        format!(
+            "this host's subnet has changed, and what is broadcast to {now} is not carried: start the node again, or use \
+             `--capture mirror`, which follows such changes"
+        )
+    })
 }

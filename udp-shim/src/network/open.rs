@@ -1,18 +1,22 @@
 //! Opens what a tunnel needs privileges for: the sockets that capture and send, routes, rules and claims.
 
 use super::claim::{CLEANUP_TIMEOUT, Claim, claim_error};
-use super::kernel_config::{KernelConfig, Rules};
+use super::kernel_config::{FIREWALL_DROPS, KernelConfig, Rules};
+use super::local_segment::routes_of_host;
 use super::mirror::Mirror;
+use super::multicast_interface::MulticastInterface;
 use super::obstacles::NO_ROUTE_LED;
-use super::sockets::raw_sender;
+use super::rules::Redirected;
+use super::sockets::{raw_sender, segment_sender};
 use super::{
     Capture, Mode, Namespace, NetworkError, NetworkSpec, NetworkState, Tool, interface_sender,
     kernel, netlink, remove_leftovers,
 };
+use crate::interface::Interfaces;
 use crate::join::{Join, JoinError};
 use crate::privileges;
 use crate::spec::{Interface, JoinSpec};
-use crate::tunnel::{GroupsError, MAX_DESTINATIONS};
+use crate::tunnel::{GroupsError, MAX_DESTINATIONS, SUBNET_BROADCAST};
 use socket2::Socket;
 use std::net::{Ipv4Addr, SocketAddrV4};
 use std::sync::Mutex;
@@ -21,6 +25,9 @@ use std::time::Instant;
 /// What those should know who get `redirect` without having asked for it.
 const REDIRECT_COST: &str =
     " (listeners that are tied to a card, as Java's are, hear nothing, not even this host)";
+
+/// The broadcast address of `lo`.
+const LO_BROADCAST: Ipv4Addr = Ipv4Addr::new(127, 255, 255, 255);
 
 /// The open sockets and their configuration. Dropping it removes the configuration.
 #[derive(Debug)]
@@ -80,6 +87,12 @@ impl Opened {
 
     fn with_fallback(mode: Mode, spec: &NetworkSpec) -> Result<Self, NetworkError> {
         match (Self::by(mode, spec), mode.fallback()) {
+            // The other modes capture a broadcast when it comes back in, which the firewall prevents as well.
+            (Err(why), _)
+                if spec.groups.has_broadcast() && why.to_string().contains(FIREWALL_DROPS) =>
+            {
+                Err(NetworkError::Cannot(format!("broadcast cannot be carried while {why}")))
+            }
             (Err(why), Some(next)) => {
                 let mut opened = Self::with_fallback(next, spec)?;
                 if opened.mode == next {
@@ -102,6 +115,10 @@ impl Opened {
                 let why = "TCP is carried by rules, which `mirror` and `redirect` put in: leave `--tcp` out";
                 Err(NetworkError::Cannot(why.to_owned()))
             }
+            Mode::Redirect if spec.groups.groups().is_empty() => {
+                let why = "it diverts groups, and this tunnel has none: broadcast alone takes `mirror` or `join`";
+                Err(NetworkError::Cannot(format!("`redirect` is of no use here: {why}")))
+            }
             Mode::Join => Self::join(spec),
             Mode::Redirect => Self::redirect(spec),
             Mode::Mirror => Self::mirror(spec),
@@ -111,11 +128,11 @@ impl Opened {
     fn join(spec: &NetworkSpec) -> Result<Self, NetworkError> {
         let (mut captures, mut remarks) = (Vec::new(), Vec::new());
         for to in destinations(spec)? {
-            let join = match Join::open(&JoinSpec::new(to, Interface::ByRoute)) {
+            let join = match Join::open(&JoinSpec::new(actual(spec, to)?, Interface::ByRoute)) {
                 Err(JoinError::NoRoute(_)) => {
                     remarks.push(format!(
-                        "{NO_ROUTE_LED} {0} when the tunnel was opened: until one does only what is sent \
-                         to it on lo is heard; `ip route add {0}/32 dev lo` lets applications that choose \
+                        "{NO_ROUTE_LED} {0} when the tunnel was opened: until one does nothing of it is \
+                         carried, except by `--lo`; `ip route add {0}/32 dev lo` lets applications that choose \
                          no interface send",
                         to.ip()
                     ));
@@ -138,13 +155,24 @@ impl Opened {
             return Err(NetworkError::Cannot(why.to_owned()));
         }
         let (mut captures, mut redirects) = (Vec::new(), Vec::new());
+        let routes = routes_of_host(spec.groups.groups())?;
         for to in destinations(spec)? {
+            if !to.ip().is_multicast() {
+                let join = Join::open(&JoinSpec::new(actual(spec, to)?, Interface::ByRoute))?;
+                let capture = Capture::joined(to, join.into_socket());
+                captures.push(capture.map_err(kernel(format!("opening a socket for {to}")))?);
+                continue;
+            }
             let opened = Capture::redirected(to);
             let capture = opened.map_err(kernel(format!("opening a socket for {to}")))?;
-            redirects.push((to, capture.port().map_err(kernel("asking for a port"))?));
+            let port = capture.port().map_err(kernel("asking for a port"))?;
+            let has_lo = spec.groups.has_lo() || routes.get(to.ip()) == Some(&netlink::LO);
+            redirects.push(Redirected { to, port, has_lo });
             captures.push(capture);
         }
-        let raw = raw_sender().map_err(kernel("opening the sockets that send"))?;
+        let raws = [raw_sender(), segment_sender(spec.address)].into_iter();
+        let raws =
+            raws.collect::<Result<_, _>>().map_err(kernel("opening the sockets that send"))?;
         let state = NetworkState {
             tool,
             table: table_name(&spec.tag),
@@ -157,7 +185,7 @@ impl Opened {
             &spec.state,
             (Rules::Redirect(redirects), tcp_script(spec)),
         )?;
-        let (raws, config) = (vec![raw], Some(config));
+        let config = Some(config);
         Ok(Self { remarks, captures, raws, config, ..Self::empty(Mode::Redirect) })
     }
 
@@ -215,6 +243,22 @@ fn tcp_script(spec: &NetworkSpec) -> Option<String> {
 /// The destinations, each of which needs a socket.
 pub(super) fn destinations(spec: &NetworkSpec) -> Result<Vec<SocketAddrV4>, NetworkError> {
     spec.groups.destinations().map_err(|e| NetworkError::Cannot(e.to_string()))
+}
+
+/// The address that a socket listens to for a destination. That of `lo` is in place of a subnet that there is not.
+fn actual(spec: &NetworkSpec, to: SocketAddrV4) -> Result<SocketAddrV4, NetworkError> {
+    if *to.ip() != SUBNET_BROADCAST {
+        return Ok(to);
+    }
+    let interfaces = Interfaces::list().map_err(kernel("listing the interfaces"))?;
+    let index =
+        match routes_of_host(spec.groups.groups())?.into_values().find(|it| *it != netlink::LO) {
+            Some(index) => Some(index),
+            None => MulticastInterface::of(spec.groups.groups()).ok().map(|found| found.index),
+        };
+    let interface = interfaces.non_loopback().find(|one| Some(one.index) == index);
+    let broadcast = interface.and_then(|one| one.broadcasts().next());
+    Ok(SocketAddrV4::new(broadcast.unwrap_or(LO_BROADCAST), to.port()))
 }
 
 /// The groups that have no route, or one that Synod has added.

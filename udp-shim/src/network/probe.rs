@@ -3,6 +3,7 @@
 //! It sends packets that no application receives, since their UDP header is invalid, and counts them after all rules
 //! have accepted them.
 
+use super::mirror::{NO_MESSAGE, disguised};
 use super::multicast_interface::MulticastInterface;
 use super::programs::{execute, run};
 use super::rules::{MARK, Step, nft};
@@ -23,8 +24,6 @@ const MAX_PORTS: usize = 16;
 const MAX_GROUPS: usize = 8;
 /// Addresses of other hosts that are probed, at most.
 pub(super) const MAX_SOURCES: usize = 16;
-/// A value of the checksum field that tells the tunnel's rules nothing about replies to the source.
-const NO_MESSAGE: u8 = 2;
 /// How often the counters are read, and how long to wait in between.
 const READS: u32 = 10;
 const READ_INTERVAL: Duration = Duration::from_millis(10);
@@ -45,17 +44,36 @@ pub(super) fn blocked(
     (family, groups): (Family, &Groups),
     sources: &[Ipv4Addr],
 ) -> Result<Option<String>, NetworkError> {
-    let ends = groups.ports().iter().flat_map(|ports| [ports.first(), ports.last()]);
-    let mut ports: Vec<u16> = ends.collect();
-    ports.dedup();
-    ports.truncate(MAX_PORTS);
     let mut found = probed_groups(family, groups).into_iter().filter_map(|group| {
-        blocked_port(raw, table, (family, &group), &ports, sources).transpose()
+        blocked_port(raw, table, (family, &group), groups, sources).transpose()
     });
     found.next().transpose()
 }
 
-/// All groups of a family if they are few, and otherwise the ends of their ranges.
+/// Whether what stand-ins send gets in on the interface. Many firewalls admit their addresses on `lo` alone. One group
+/// tells, since [`blocked`] has tried them all.
+pub(super) fn admits_stand_ins(
+    raw: &Socket,
+    table: &str,
+    groups: &Groups,
+    stand_in: Ipv4Addr,
+) -> Result<bool, NetworkError> {
+    let mut probed = probed_groups(Family::V4, groups).into_iter();
+    let Some(group) = probed.find(|group| !sockets::is_source_specific(*group)) else {
+        return Ok(false);
+    };
+    Ok(blocked_port(raw, table, (Family::V4, &group), groups, &[stand_in])?.is_none())
+}
+
+fn probed_ports(groups: &Groups) -> Vec<u16> {
+    let ends = groups.ports().iter().flat_map(|ports| [ports.first(), ports.last()]);
+    let mut ports: Vec<u16> = ends.collect();
+    ports.dedup();
+    ports.truncate(MAX_PORTS);
+    ports
+}
+
+/// All groups of a family if they are few, and otherwise the ends of their ranges. Then broadcast.
 fn probed_groups(family: Family, groups: &Groups) -> Vec<IpAddr> {
     let mut probed: Vec<IpAddr> = groups.groups().to_vec();
     probed.retain(|group| family.has(*group));
@@ -65,22 +83,26 @@ fn probed_groups(family: Family, groups: &Groups) -> Vec<IpAddr> {
         probed.dedup();
         probed.truncate(MAX_GROUPS);
     }
+    if family == Family::V4 && groups.has_broadcast() {
+        probed.push(Ipv4Addr::BROADCAST.into());
+    }
     probed
 }
 
-/// Describes the first of these ports that is blocked for a group.
+/// Describes the first of a tunnel's ports that is blocked for a group.
 fn blocked_port(
     raw: &Socket,
     table: &str,
     (family, group): (Family, &IpAddr),
-    ports: &[u16],
+    groups: &Groups,
     sources: &[Ipv4Addr],
 ) -> Result<Option<String>, NetworkError> {
     let table = &match family {
         Family::V4 => format!("ip {table}"),
         Family::V6 => format!("ip6 {table}"),
     };
-    let interface = MulticastInterface::of(&[*group])?;
+    let routed = if group.is_multicast() { &[*group] } else { groups.groups() };
+    let (interface, ports) = (MulticastInterface::of(routed)?, probed_ports(groups));
     let has_sources = family == Family::V4 && !sources.is_empty();
     let sources = match has_sources {
         true => sources.iter().copied().map(IpAddr::V4).collect(),
@@ -119,11 +141,11 @@ fn uncounted(
     for (source, port) in packets {
         // The length is less than that of the header.
         let [high, low] = port.to_be_bytes();
-        let header = [high, low, high, low, 0, 1, 0, NO_MESSAGE];
+        let header = [high, low, high, low, 0, 1, 0, NO_MESSAGE as u8];
         let (parts, to) = ([IoSlice::new(&header)], SocketAddr::new(group, *port));
-        let from = Some((interface, *source));
+        let from = Some((interface, disguised(*source)));
         // If rules reject it when it is sent, it is not counted either.
-        sockets::send_all(raw.as_fd(), &[Outgoing { parts: &parts, to, from }]);
+        sockets::send_all(raw.as_fd(), &[Outgoing { parts: &parts, to, from, ttl: 0 }]);
     }
     let mut missing = None;
     for n in 0..READS {

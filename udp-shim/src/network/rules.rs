@@ -12,7 +12,8 @@
 //! - What these addresses send to single hosts is untracked as well, since other programs' rules would change its
 //!   source. What they send to other groups is tracked: those may belong to another node, whose applications have just
 //!   such an address.
-//! - What carries the mark leaves by `lo` only. The socket that sends again can use any source address, and whoever
+//! - What an application sends by `lo` of its own choice is untracked too, and so stays on this host.
+//! - What carries the mark leaves by `lo` only, unless this host sends it to the tunnel's groups. The socket that sends again can use any source address, and whoever
 //!   holds it can choose an interface for each datagram (`IP_PKTINFO`), although the socket is bound to `lo`. The mark
 //!   cannot be removed.
 //! - What leaves by the device of a private network is for its members alone. It is untracked, and so not redirected,
@@ -40,6 +41,16 @@ pub const REDIRECT_MARK: u32 = MARK + 1;
 pub const DEVICE_PREFIX: &str = "syn-";
 /// The longest name of a table: that of an iptables chain.
 pub(super) const MAX_TABLE_BYTES: usize = 28;
+
+/// A destination that is redirected.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Redirected {
+    pub(super) to: SocketAddrV4,
+    /// The port of 127.0.0.1 that receives its datagrams.
+    pub(super) port: u16,
+    /// Whether these include what applications send by `lo` of their own choice.
+    pub(super) has_lo: bool,
+}
 
 /// The program that changes the kernel's rules.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -77,12 +88,7 @@ impl Tool {
     }
 
     /// Installs rules that redirect each destination to a port of 127.0.0.1.
-    pub(super) fn install(
-        self,
-        table: &str,
-        own: Ipv4Addr,
-        redirects: &[(SocketAddrV4, u16)],
-    ) -> Vec<Step> {
+    pub(super) fn install(self, table: &str, own: Ipv4Addr, redirects: &[Redirected]) -> Vec<Step> {
         match self {
             Self::Nft => vec![nft(redirect_script(table, own, redirects))],
             Self::Iptables => install_iptables(table, own, redirects),
@@ -152,21 +158,27 @@ pub(super) fn delete_table(family: &str, table: &str) -> String {
 
 /// The script for nftables, which is one transaction. The priorities are those of `raw` and `dstnat`, for which nft has
 /// no names in this hook.
-fn redirect_script(table: &str, own: Ipv4Addr, redirects: &[(SocketAddrV4, u16)]) -> String {
-    let all: Vec<String> =
-        redirects.iter().map(|(to, _)| format!("{} . {}", to.ip(), to.port())).collect();
-    let to = format!("ip daddr . udp dport {{ {} }}", all.join(", "));
+fn redirect_script(table: &str, own: Ipv4Addr, redirects: &[Redirected]) -> String {
+    let matching = |is_wanted: fn(&&Redirected) -> bool| {
+        let pair = |Redirected { to, .. }: &Redirected| format!("{} . {}", to.ip(), to.port());
+        let all: Vec<String> = redirects.iter().filter(is_wanted).map(pair).collect();
+        (!all.is_empty()).then(|| format!("ip daddr . udp dport {{ {} }}", all.join(", ")))
+    };
+    let to = matching(|_| true).unwrap_or_default();
+    let by_lo = matching(|one| !one.has_lo)
+        .map_or_else(String::new, |to| format!("oifname \"lo\" ip saddr != {own} {to} notrack\n"));
     let untracked = untracked(REDIRECT_MARK, own, &to);
     let mut script = format!(
         "table ip {table} {{\n\
          chain unmarked {{ type filter hook output priority -300; policy accept;\n\
+         meta mark {REDIRECT_MARK} {to} fib saddr type local notrack accept\n\
          meta mark {REDIRECT_MARK} oifname != \"lo\" drop\n\
          oifname \"{DEVICE_PREFIX}*\" {to} notrack\n\
-         {untracked}}}\n\
+         {by_lo}{untracked}}}\n\
          chain captured {{ type nat hook output priority -100; policy accept;\n\
          meta mark {REDIRECT_MARK} accept\n"
     );
-    for (to, port) in redirects {
+    for Redirected { to, port, .. } in redirects {
         let (group, at) = (to.ip(), to.port());
         let _ = writeln!(script, "ip daddr {group} udp dport {at} redirect to :{port}");
     }
@@ -201,26 +213,35 @@ fn iptables(line: &str, may_fail: bool) -> Step {
     Step { may_fail, ..Step::new("iptables", &format!("-w {line}")) }
 }
 
-fn install_iptables(chain: &str, own: Ipv4Addr, redirects: &[(SocketAddrV4, u16)]) -> Vec<Step> {
+fn install_iptables(chain: &str, own: Ipv4Addr, redirects: &[Redirected]) -> Vec<Step> {
     let mut steps = Vec::new();
     let mut add = |line: String| steps.push(iptables(&line, false));
     add(format!("-t raw -N {chain}"));
+    for Redirected { to, .. } in redirects {
+        let to = format!("-d {} --dport {} -m mark --mark {REDIRECT_MARK}", to.ip(), to.port());
+        for target in ["NOTRACK", "RETURN"] {
+            add(format!("-t raw -A {chain} -p udp {to} -m addrtype --src-type LOCAL -j {target}"));
+        }
+    }
     add(format!("-t raw -A {chain} ! -o lo -m mark --mark {REDIRECT_MARK} -j DROP"));
     add(format!("-t raw -A {chain} -m mark --mark {REDIRECT_MARK} -j NOTRACK"));
-    for (to, _) in redirects {
+    for Redirected { to, .. } in redirects {
         let to = format!("-d {} --dport {}", to.ip(), to.port());
         add(format!("-t raw -A {chain} -o {DEVICE_PREFIX}+ -p udp {to} -j NOTRACK"));
     }
     add(format!("-t raw -A {chain} -s {own} -j RETURN"));
-    for (to, _) in redirects {
+    for Redirected { to, has_lo, .. } in redirects {
         let (group, at) = (to.ip(), to.port());
+        if !has_lo {
+            add(format!("-t raw -A {chain} -o lo -p udp -d {group} --dport {at} -j NOTRACK"));
+        }
         add(format!("-t raw -A {chain} -p udp -s {VIRTUAL} -d {group} --dport {at} -j NOTRACK"));
     }
     add(format!("-t raw -A {chain} -p udp -s {VIRTUAL} ! -d {GROUPS} -j NOTRACK"));
     add(format!("-t raw -I OUTPUT -p udp -j {chain}"));
     add(format!("-t nat -N {chain}"));
     add(format!("-t nat -A {chain} -m mark --mark {REDIRECT_MARK} -j RETURN"));
-    for (to, port) in redirects {
+    for Redirected { to, port, .. } in redirects {
         let (group, at) = (to.ip(), to.port());
         add(format!(
             "-t nat -A {chain} -p udp -d {group} --dport {at} -j REDIRECT --to-ports {port}"
@@ -259,8 +280,9 @@ mod tests {
     const OWN: Ipv4Addr = Ipv4Addr::new(127, 70, 1, 2);
     const TO: [(&str, u16); 2] = [("239.0.0.2:20005", 4001), ("239.0.0.2:20006", 4002)];
 
-    fn redirects() -> Vec<(SocketAddrV4, u16)> {
-        TO.iter().map(|(to, port)| (to.parse().unwrap(), *port)).collect()
+    fn redirects() -> Vec<Redirected> {
+        TO.map(|(to, port)| Redirected { to: to.parse().unwrap(), port, has_lo: port == 4002 })
+            .into()
     }
 
     fn lines(steps: &[Step]) -> Vec<String> {
@@ -274,8 +296,11 @@ mod tests {
             steps[0].input,
             "table ip synod_1 {\n\
              chain unmarked { type filter hook output priority -300; policy accept;\n\
+             meta mark 5462351 ip daddr . udp dport { 239.0.0.2 . 20005, 239.0.0.2 . 20006 } \
+             fib saddr type local notrack accept\n\
              meta mark 5462351 oifname != \"lo\" drop\n\
              oifname \"syn-*\" ip daddr . udp dport { 239.0.0.2 . 20005, 239.0.0.2 . 20006 } notrack\n\
+             oifname \"lo\" ip saddr != 127.70.1.2 ip daddr . udp dport { 239.0.0.2 . 20005 } notrack\n\
              meta mark 5462351 notrack accept\n\
              ip saddr 127.64.0.0/10 ip saddr != 127.70.1.2 ip daddr . udp dport \
              { 239.0.0.2 . 20005, 239.0.0.2 . 20006 } notrack\n\

@@ -6,16 +6,28 @@ use crate::sys;
 use crate::sys::Outgoing;
 use socket2::{Domain, InterfaceIndexOrAddress, Protocol, Socket, Type};
 use std::io;
-use std::net::{IpAddr, Ipv4Addr};
+use std::net::{IpAddr, Ipv4Addr, SocketAddrV4};
 use std::os::fd::{AsFd, BorrowedFd};
 
 /// Opens a socket that can send on `lo` with any source. A process without CAP_NET_RAW cannot remove its mark, and the
-/// tunnel's rules let nothing with the mark leave by another interface.
+/// tunnel's rules let nothing with the mark leave by another interface under an address that is not this host's.
 pub(super) fn raw_sender() -> io::Result<Socket> {
     let socket = Socket::new(Domain::IPV4, Type::RAW, Some(Protocol::from(libc::IPPROTO_RAW)))?;
     socket.bind_device(Some(b"lo"))?;
     socket.set_multicast_if_v4(&Ipv4Addr::LOCALHOST)?;
     socket.set_mark(REDIRECT_MARK)?;
+    socket.set_send_buffer_size(RECEIVE_BUFFER_BYTES)?;
+    Ok(socket)
+}
+
+/// Opens a socket that sends diverted datagrams on to the segment. The kernel adds the IP header, and so can fragment. It
+/// is bound to the node's virtual address, so that it does not receive all of UDP.
+pub(super) fn segment_sender(own: Ipv4Addr) -> io::Result<Socket> {
+    let socket = Socket::new(Domain::IPV4, Type::RAW.nonblocking(), Some(Protocol::UDP))?;
+    socket.set_mark(REDIRECT_MARK)?;
+    socket.bind(&SocketAddrV4::new(own, 0).into())?;
+    // Applications here get them by `lo`.
+    socket.set_multicast_loop_v4(false)?;
     socket.set_send_buffer_size(RECEIVE_BUFFER_BYTES)?;
     Ok(socket)
 }
@@ -26,7 +38,7 @@ pub(super) fn send_all(socket: BorrowedFd<'_>, datagrams: &[Outgoing<'_>]) -> u6
     let (mut next, mut failed) = (0, 0);
     let mut is_retry = false;
     while next < datagrams.len() {
-        let sent = sys::send_many(socket, &datagrams[next..]);
+        let sent = sys::send_many(socket, &datagrams[next..]).unwrap_or(0);
         next += sent;
         if sent > 0 {
             is_retry = false;
@@ -59,6 +71,9 @@ pub(super) fn join_for(
     sources: &[IpAddr],
     interface: u32,
 ) -> io::Result<Vec<Socket>> {
+    if !group.is_multicast() {
+        return Ok(Vec::new());
+    }
     if !is_source_specific(group) {
         return join_groups(&[group], interface);
     }

@@ -2,6 +2,7 @@
 
 use super::interface_sender::InterfaceSender;
 use super::kernel_config::KernelConfig;
+use super::local_segment::LocalSegment;
 use super::membership::Membership;
 use crate::lock;
 use std::sync::{Arc, Mutex};
@@ -18,6 +19,7 @@ pub struct Upkeep {
     memberships: Vec<Membership>,
     config: Arc<Mutex<Option<KernelConfig>>>,
     interface_sender: Option<Arc<InterfaceSender>>,
+    segment: Arc<LocalSegment>,
     rounds: Rounds,
 }
 
@@ -29,8 +31,9 @@ impl Upkeep {
         memberships: Vec<Membership>,
         config: Arc<Mutex<Option<KernelConfig>>>,
         interface_sender: Option<Arc<InterfaceSender>>,
+        segment: Arc<LocalSegment>,
     ) -> Self {
-        Self { memberships, config, interface_sender, rounds: Rounds::default() }
+        Self { memberships, config, interface_sender, segment, rounds: Rounds::default() }
     }
 
     /// Repairs what has changed. Returns descriptions of the repairs and of errors. This blocks.
@@ -58,6 +61,7 @@ impl Upkeep {
         if let Some(config) = &*lock(&self.config) {
             reports.extend(config.repair(self.rounds.next_checks_rules()));
         }
+        reports.extend(self.segment.follow_routes().err().map(|e| e.to_string()));
         reports
     }
 }

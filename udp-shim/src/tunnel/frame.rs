@@ -7,7 +7,8 @@
 //! copies nothing.
 //!
 //! All datagrams of a frame are of one IP version. IPv6 frames have a version of their own, and are not sent to nodes
-//! that do not know it.
+//! that do not know it. The same holds for frames with each datagram's time-to-live: a node that does not know these
+//! gets them [without](without_ttl).
 
 use super::MAX_NAME_BYTES;
 use crate::join::MAX_DATAGRAM_BYTES;
@@ -18,6 +19,11 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 const IPV4: u8 = 1;
 /// The version of frames with IPv6 datagrams.
 const IPV6: u8 = 2;
+/// The versions of frames whose datagrams have a time-to-live.
+const IPV4_WITH_TTL: u8 = 3;
+const IPV6_WITH_TTL: u8 = 4;
+/// The port of mDNS, whose programs send with the greatest time-to-live, and may check that (RFC 6762, section 11).
+const MDNS: u16 = 5353;
 /// Datagrams in a frame, at most.
 pub const MAX_FRAME_DATAGRAMS: usize = 512;
 /// A frame of this size is full.
@@ -54,6 +60,8 @@ pub struct Carried<'a> {
     pub to: SocketAddr,
     /// The payload, which may be empty.
     pub bytes: &'a [u8],
+    /// The time-to-live or hop limit that it was sent with. If its frame does not say, it is what is usual.
+    pub ttl: u8,
 }
 
 /// A parsed frame.
@@ -69,7 +77,7 @@ pub struct Frame<'a> {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum FrameError {
     /// The frame has an unknown version.
-    #[error("a frame of version {0}, and this node knows {IPV4} and {IPV6}")]
+    #[error("a frame of version {0}, and this node knows {IPV4} to {IPV6_WITH_TTL}")]
     Version(u64),
     /// The bytes at this offset do not match the grammar.
     #[error("byte {0} of a frame is not what the grammar says")]
@@ -91,6 +99,7 @@ pub struct FrameWriter {
     datagrams: usize,
     /// The sequence number of the next datagram.
     next: u64,
+    has_ttl: bool,
 }
 
 impl FrameWriter {
@@ -104,16 +113,19 @@ impl FrameWriter {
         push(&mut bytes, Header::Text(Some(head.tunnel.len())));
         bytes.extend_from_slice(head.tunnel.as_bytes());
         push(&mut bytes, Header::Positive(head.sequence));
-        Self { bytes, datagrams: 0, next: head.sequence }
+        Self { bytes, datagrams: 0, next: head.sequence, has_ttl: true }
     }
 
     /// Appends a datagram.
     pub fn push(&mut self, carried: &Carried<'_>) {
-        push(&mut self.bytes, Header::Array(Some(3)));
+        push(&mut self.bytes, Header::Array(Some(3 + usize::from(self.has_ttl))));
         push_address(&mut self.bytes, carried.source);
         push_address(&mut self.bytes, carried.to);
         push_bytes(&mut self.bytes, carried.bytes);
-        self.bytes[VERSION_AT] = version_of(carried);
+        if self.has_ttl {
+            push(&mut self.bytes, Header::Positive(carried.ttl.into()));
+        }
+        self.bytes[VERSION_AT] = self.version_of(carried);
         self.datagrams += 1;
         self.next = self.next.wrapping_add(1);
     }
@@ -121,7 +133,7 @@ impl FrameWriter {
     /// Whether a datagram with this number can be the next one, if the frame may have `most` bytes. The largest
     /// datagram fits into an empty frame if that is [`MAX_SINGLE_BYTES`].
     pub fn has_room(&self, sequence: u64, carried: &Carried<'_>, most: usize) -> bool {
-        let is_same_version = self.is_empty() || self.bytes[VERSION_AT] == version_of(carried);
+        let is_same_version = self.is_empty() || self.bytes[VERSION_AT] == self.version_of(carried);
         is_same_version
             && sequence == self.next
             && self.bytes.len() + MAX_WRAPPING_BYTES + carried.bytes.len() <= most
@@ -146,6 +158,32 @@ impl FrameWriter {
     pub fn into_vec(self) -> Vec<u8> {
         self.bytes
     }
+
+    fn version_of(&self, carried: &Carried<'_>) -> u8 {
+        match (self.has_ttl, carried.to.is_ipv6()) {
+            (false, false) => IPV4,
+            (false, true) => IPV6,
+            (true, false) => IPV4_WITH_TTL,
+            (true, true) => IPV6_WITH_TTL,
+        }
+    }
+}
+
+/// Encodes a frame for nodes that know only the versions without a time-to-live.
+pub fn without_ttl(bytes: &[u8]) -> Result<Vec<u8>, FrameError> {
+    let Frame { head, datagrams } = read_frame(bytes)?;
+    let mut writer = FrameWriter { has_ttl: false, ..FrameWriter::new(&head) };
+    datagrams.iter().for_each(|carried| writer.push(carried));
+    Ok(writer.into_vec())
+}
+
+/// The time-to-live that a datagram most likely had: that of mDNS, or the default of sockets.
+fn usual_ttl(source: SocketAddr, to: SocketAddr) -> u8 {
+    match to.ip().is_multicast() {
+        _ if source.port() == MDNS || to.port() == MDNS => u8::MAX,
+        true => 1,
+        false => 64,
+    }
 }
 
 /// Parses a frame.
@@ -156,10 +194,13 @@ pub fn read_frame(bytes: &[u8]) -> Result<Frame<'_>, FrameError> {
     let mut r = Reader { bytes, at: 0 };
     r.array(5)?;
     let version = r.uint()?;
-    let is_ipv6 = version == u64::from(IPV6);
-    if !is_ipv6 && version != u64::from(IPV4) {
-        return Err(FrameError::Version(version));
-    }
+    let (has_ttl, is_ipv6) = match u8::try_from(version) {
+        Ok(IPV4) => (false, false),
+        Ok(IPV6) => (false, true),
+        Ok(IPV4_WITH_TTL) => (true, false),
+        Ok(IPV6_WITH_TTL) => (true, true),
+        _ => return Err(FrameError::Version(version)),
+    };
     let capturer = Ipv4Addr::from(r.fixed::<4>()?);
     let boot = r.uint()?;
     let tunnel = r.text(MAX_NAME_BYTES)?;
@@ -169,13 +210,15 @@ pub fn read_frame(bytes: &[u8]) -> Result<Frame<'_>, FrameError> {
         if datagrams.len() == MAX_FRAME_DATAGRAMS {
             return Err(FrameError::TooMany { bound: MAX_FRAME_DATAGRAMS, of: "datagrams" });
         }
-        r.array(3)?;
+        r.array(3 + usize::from(has_ttl))?;
         let (source, to) = (r.address(is_ipv6)?, r.address(is_ipv6)?);
-        datagrams.push(Carried { source, to, bytes: r.bytes(MAX_DATAGRAM_BYTES)? });
+        let bytes = r.bytes(MAX_DATAGRAM_BYTES)?;
+        let ttl = if has_ttl { r.byte()? } else { usual_ttl(source, to) };
+        datagrams.push(Carried { source, to, bytes, ttl });
     }
     // The sequence number after the last datagram must not overflow.
     let last = sequence.checked_add(datagrams.len() as u64);
-    if last.is_none() || (is_ipv6 && datagrams.is_empty()) {
+    if last.is_none() || ((is_ipv6 || has_ttl) && datagrams.is_empty()) {
         return Err(FrameError::Malformed(r.at));
     }
     Ok(Frame { head: Head { capturer, boot, tunnel, sequence }, datagrams })
@@ -192,10 +235,6 @@ fn push_bytes(bytes: &mut Vec<u8>, content: &[u8]) {
 
 /// The offset of the version, which is one byte after the head of the first array.
 const VERSION_AT: usize = 1;
-
-fn version_of(carried: &Carried<'_>) -> u8 {
-    if carried.to.is_ipv6() { IPV6 } else { IPV4 }
-}
 
 fn push_address(bytes: &mut Vec<u8>, address: SocketAddr) {
     let (v4, v6);
@@ -256,6 +295,10 @@ impl<'a> Reader<'a> {
             Header::Positive(n) => Ok(n),
             _ => self.malformed(),
         }
+    }
+
+    fn byte(&mut self) -> Result<u8, FrameError> {
+        u8::try_from(self.uint()?).or_else(|_| self.malformed())
     }
 
     fn text(&mut self, bound: usize) -> Result<&'a str, FrameError> {

@@ -1,9 +1,11 @@
 use super::*;
 use proptest::prelude::*;
 
-/// Stored frames of both versions, which must remain readable.
+/// Stored frames of all versions, which must remain readable.
 const GOLDEN: &[u8] = include_bytes!("../../tests/golden/frame-v1.cbor");
 const GOLDEN_IPV6: &[u8] = include_bytes!("../../tests/golden/frame-v2.cbor");
+const GOLDEN_TTL: &[u8] = include_bytes!("../../tests/golden/frame-v3.cbor");
+const GOLDEN_IPV6_TTL: &[u8] = include_bytes!("../../tests/golden/frame-v4.cbor");
 
 fn at(ip: [u8; 4], port: u16) -> SocketAddr {
     SocketAddr::new(ip.into(), port)
@@ -31,18 +33,42 @@ fn a_frame_is_the_kept_one_byte_for_byte() {
             source: at([192, 0, 2, 7], 5000),
             to: at([239, 0, 0, 2], 20005),
             bytes: b"hello",
+            ttl: 255,
         },
-        Carried { source: at([127, 70, 1, 2], 1), to: at([10, 0, 0, 1], 65535), bytes: b"" },
-        Carried { source: at([172, 21, 0, 2], 80), to: at([224, 0, 0, 251], 5353), bytes: &long },
+        Carried {
+            source: at([127, 70, 1, 2], 1),
+            to: at([10, 0, 0, 1], 65535),
+            bytes: b"",
+            ttl: 9,
+        },
+        Carried {
+            source: at([172, 21, 0, 2], 80),
+            to: at([224, 0, 0, 251], 5353),
+            bytes: &long,
+            ttl: 9,
+        },
     ];
-    is_kept(GOLDEN, "frame-v1.cbor", &datagrams);
+    is_kept(GOLDEN_TTL, "frame-v3.cbor", &datagrams);
+    is_kept_without_ttl(GOLDEN, &datagrams, &[1, 64, 255]);
     let [source, other, group] = ["fe80::12:34ff:fe56:789a", "2001:db8::1", "ff02::fb"]
         .map(|ip| SocketAddr::new(ip.parse().unwrap(), 5353));
     let datagrams = [
-        Carried { source, to: group, bytes: b"hello" },
-        Carried { source: other, to: source, bytes: &long },
+        Carried { source, to: group, bytes: b"hello", ttl: 9 },
+        Carried { source: other, to: source, bytes: &long, ttl: 9 },
     ];
-    is_kept(GOLDEN_IPV6, "frame-v2.cbor", &datagrams);
+    is_kept(GOLDEN_IPV6_TTL, "frame-v4.cbor", &datagrams);
+    is_kept_without_ttl(GOLDEN_IPV6, &datagrams, &[255, 255]);
+}
+
+/// Checks what is sent to nodes of 0.2.0 and before, and which time-to-live their datagrams get.
+fn is_kept_without_ttl(golden: &[u8], datagrams: &[Carried<'_>], usual: &[u8]) {
+    let bytes = without_ttl(&write(&head("paxos"), datagrams)).unwrap();
+    assert!(bytes == golden, "the format of frames has changed: it needs a new version");
+    let datagrams = datagrams.iter().zip(usual).map(|(one, ttl)| Carried { ttl: *ttl, ..*one });
+    assert_eq!(
+        read_frame(golden),
+        Ok(Frame { head: head("paxos"), datagrams: datagrams.collect() })
+    );
 }
 
 fn is_kept(golden: &[u8], file: &str, datagrams: &[Carried<'_>]) {
@@ -60,7 +86,8 @@ fn is_kept(golden: &[u8], file: &str, datagrams: &[Carried<'_>]) {
 #[test]
 fn the_largest_datagram_fits_behind_a_frame_that_is_almost_full() {
     let large = vec![1; MAX_DATAGRAM_BYTES];
-    let carried = |bytes| Carried { source: at([1, 2, 3, 4], 5), to: at([239, 1, 1, 1], 6), bytes };
+    let carried =
+        |bytes| Carried { source: at([1, 2, 3, 4], 5), to: at([239, 1, 1, 1], 6), bytes, ttl: 9 };
     let name = "n".repeat(MAX_NAME_BYTES);
     let head = Head { boot: u64::MAX, sequence: u64::MAX - 5, ..head(&name) };
     let mut writer = FrameWriter::new(&head);
@@ -75,7 +102,8 @@ fn the_largest_datagram_fits_behind_a_frame_that_is_almost_full() {
 
 #[test]
 fn bounds_are_kept() {
-    let carried = Carried { source: at([1, 2, 3, 4], 5), to: at([239, 1, 1, 1], 6), bytes: b"" };
+    let carried =
+        Carried { source: at([1, 2, 3, 4], 5), to: at([239, 1, 1, 1], 6), bytes: b"", ttl: 9 };
     let mut writer = FrameWriter::new(&head("t"));
     while !writer.is_full() {
         writer.push(&carried);
@@ -103,31 +131,38 @@ fn bounds_are_kept() {
 
 #[test]
 fn what_the_grammar_does_not_say_is_refused() {
-    let carried = Carried { source: at([1, 2, 3, 4], 5), to: at([239, 1, 1, 1], 6), bytes: b"x" };
+    let carried =
+        Carried { source: at([1, 2, 3, 4], 5), to: at([239, 1, 1, 1], 6), bytes: b"x", ttl: 9 };
     let good = write(&head("t"), &[carried]);
     assert!(read_frame(&good).is_ok());
     // A truncated frame is invalid, unless it ends after the head, as a stream's first frame does.
     let greeting = write(&head("t"), &[]);
     assert_eq!(read_frame(&greeting).map(|frame| frame.datagrams), Ok(Vec::new()));
-    let cuts = (0..good.len()).filter(|cut| read_frame(&good[..*cut]).is_ok());
-    assert_eq!(cuts.collect::<Vec<_>>(), [greeting.len()]);
+    let cuts = |of: &[u8]| (0..of.len()).filter(|cut| read_frame(&of[..*cut]).is_ok()).collect();
+    let cuts: [Vec<usize>; 2] = [cuts(&without_ttl(&good).unwrap()), cuts(&good)];
+    assert_eq!(cuts, [vec![greeting.len()], vec![]], "that has version 1");
     assert!(read_frame(&[&good[..], &[0]].concat()).is_err(), "something else follows");
     // The version's number, encoded in two bytes.
     let long = [&good[..1], &[24, 1], &good[2..]].concat();
     assert_eq!(read_frame(&long), Err(FrameError::Malformed(1)));
-    let other = [&good[..1], &[2], &good[2..]].concat();
+    let other = [&good[..1], &[4], &good[2..]].concat();
     assert!(read_frame(&other).is_err(), "it says that its addresses are others");
-    let other = [&good[..1], &[3], &good[2..]].concat();
-    assert_eq!(read_frame(&other), Err(FrameError::Version(3)));
+    let other = [&good[..1], &[1], &good[2..]].concat();
+    assert!(read_frame(&other).is_err(), "it says that it has no time-to-live");
+    let other = [&good[..good.len() - 1], &[25, 1, 0]].concat();
+    assert!(read_frame(&other).is_err(), "a time-to-live of 256");
+    let other = [&good[..1], &[5], &good[2..]].concat();
+    assert_eq!(read_frame(&other), Err(FrameError::Version(5)));
     let last = Head { sequence: u64::MAX, ..head("t") };
     assert!(read_frame(&write(&last, &[carried])).is_err(), "numbers that run out");
 }
 
 #[test]
 fn a_frame_is_of_one_family_and_its_numbers_follow_each_other() {
-    let ipv4 = Carried { source: at([1, 2, 3, 4], 5), to: at([239, 1, 1, 1], 6), bytes: b"x" };
+    let ipv4 =
+        Carried { source: at([1, 2, 3, 4], 5), to: at([239, 1, 1, 1], 6), bytes: b"x", ttl: 9 };
     let (group, source) = (at6([0xff; 16], 6), at6([0xfd; 16], 5));
-    let ipv6 = Carried { source, to: group, bytes: b"x" };
+    let ipv6 = Carried { source, to: group, bytes: b"x", ttl: 9 };
     for (one, other) in [(ipv4, ipv6), (ipv6, ipv4)] {
         let (head, most) = (head("t"), MAX_SINGLE_BYTES);
         let mut writer = FrameWriter::new(&head);
@@ -152,10 +187,10 @@ proptest! {
         let datagrams: Vec<_> = datagrams
             .iter()
             .map(|(a, p, b, q, bytes)| match is_ipv6 {
-                false => Carried { source: at(*a, *p), to: at(*b, *q), bytes },
+                false => Carried { source: at(*a, *p), to: at(*b, *q), bytes, ttl: 9 },
                 true => {
                     let long = |ip: &[u8; 4]| <[u8; 16]>::try_from(ip.repeat(4)).unwrap();
-                    Carried { source: at6(long(a), *p), to: at6(long(b), *q), bytes }
+                    Carried { source: at6(long(a), *p), to: at6(long(b), *q), bytes, ttl: 9 }
                 }
             })
             .collect();
@@ -170,12 +205,13 @@ proptest! {
     }
 
     #[test]
-    fn a_frame_with_other_bytes_in_it_is_refused_or_reads_as_it_writes(is_ipv6: bool, at: prop::sample::Index, byte: u8) {
-        let mut bytes = if is_ipv6 { GOLDEN_IPV6 } else { GOLDEN }.to_vec();
+    fn a_frame_with_other_bytes_in_it_is_refused_or_reads_as_it_writes(version in 0..4_usize, at: prop::sample::Index, byte: u8) {
+        let mut bytes = [GOLDEN, GOLDEN_IPV6, GOLDEN_TTL, GOLDEN_IPV6_TTL][version].to_vec();
         let at = at.index(bytes.len());
         bytes[at] = byte;
         if let Ok(frame) = read_frame(&bytes) {
-            prop_assert_eq!(write(&frame.head, &frame.datagrams), bytes);
+            let written = write(&frame.head, &frame.datagrams);
+            prop_assert!(written == bytes || without_ttl(&written) == Ok(bytes));
         }
     }
 }

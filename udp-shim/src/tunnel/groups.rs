@@ -49,6 +49,7 @@ pub struct Groups {
     groups: Vec<IpAddr>,
     ports: Vec<Ports>,
     has_broadcast: bool,
+    has_lo: bool,
 }
 
 /// The reason why a tunnel cannot carry some groups and ports.
@@ -126,7 +127,17 @@ impl Groups {
         if ports.len() > MAX_PORTS {
             return Err(GroupsError::TooManyPorts(ports.len()));
         }
-        Ok(Self { groups, ports, has_broadcast })
+        Ok(Self { groups, ports, has_broadcast, has_lo: false })
+    }
+
+    /// Sets [`Self::has_lo`].
+    pub fn with_lo(self, has_lo: bool) -> Self {
+        Self { has_lo, ..self }
+    }
+
+    /// Whether what applications send by `lo` is carried, even if no route of the host leads there.
+    pub fn has_lo(&self) -> bool {
+        self.has_lo
     }
 
     /// Whether broadcast at the ports is carried, too.
@@ -148,10 +159,11 @@ impl Groups {
         self.groups.iter().filter_map(ipv4).collect()
     }
 
-    /// The families of the groups, IPv4 first.
+    /// The families of the groups and of broadcast, IPv4 first.
     pub fn families(&self) -> Vec<Family> {
         let families = [Family::V4, Family::V6].into_iter();
-        families.filter(|family| self.groups.iter().any(|group| family.has(*group))).collect()
+        let ranges = self.ranges_and_broadcast();
+        families.filter(|family| ranges.iter().any(|range| range.family() == *family)).collect()
     }
 
     /// The ports, sorted, without duplicates.
@@ -159,12 +171,15 @@ impl Groups {
         &self.ports
     }
 
-    /// Every pair of a group and a port, sorted. An error if there are too many to have a socket each.
+    /// Every pair of a group and a port, sorted. Broadcast counts as two groups.
+    /// An error if there are too many to have a socket each.
     pub fn destinations(&self) -> Result<Vec<SocketAddrV4>, GroupsError> {
         if let Some(group) = self.groups.last().filter(|group| group.is_ipv6()) {
             return Err(GroupsError::TakesMirror(*group));
         }
-        let groups = self.ipv4();
+        let mut groups = self.ipv4();
+        groups
+            .extend([SUBNET_BROADCAST, Ipv4Addr::BROADCAST].iter().filter(|_| self.has_broadcast));
         let count = self.ports.iter().map(|ports| ports.count()).sum::<usize>() * groups.len();
         if count > MAX_DESTINATIONS {
             return Err(GroupsError::TooManyPairs(count));
@@ -179,6 +194,13 @@ impl Groups {
         let ends =
             |range: &[IpAddr]| Some(GroupRange { first: *range.first()?, last: *range.last()? });
         self.groups.chunk_by(|a, b| next_address(*a) == Some(*b)).filter_map(ends).collect()
+    }
+
+    /// The same, and 255.255.255.255 if broadcast is carried.
+    pub fn ranges_and_broadcast(&self) -> Vec<GroupRange> {
+        let all = IpAddr::V4(Ipv4Addr::BROADCAST);
+        let broadcast = self.has_broadcast.then_some(GroupRange { first: all, last: all });
+        self.ranges().into_iter().chain(broadcast).collect()
     }
 
     /// A pair that is in both, if there is one.
@@ -400,7 +422,11 @@ mod tests {
     #[test]
     fn what_is_wrong_is_said() {
         for (of, ports, why) in [
-            (&["239.0.0.2"][..], &[][..], "a tunnel carries at least one group and one port"),
+            (
+                &["239.0.0.2"][..],
+                &[][..],
+                "a tunnel carries at least one group, or broadcast, and one port",
+            ),
             (
                 &["192.0.2.1"],
                 &["1"],

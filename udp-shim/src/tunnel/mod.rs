@@ -36,7 +36,7 @@ pub use dns::{needs_its_port, without_loopback};
 pub use flows::MAX_FLOWS;
 pub use frame::{
     Carried, Frame, FrameError, FrameWriter, Head, MAX_FRAME_BYTES, MAX_FRAME_DATAGRAMS,
-    MAX_SINGLE_BYTES, read_frame,
+    MAX_SINGLE_BYTES, read_frame, without_ttl,
 };
 pub use groups::{
     Family, GroupRange, Groups, GroupsError, MAX_DESTINATIONS, MAX_GROUPS, Ports, SUBNET_BROADCAST,
@@ -392,7 +392,7 @@ impl Tunnel {
         };
         let to = if self.groups.contains(carried.to) {
             carried.to
-        } else if carried.to.ip().is_multicast() {
+        } else if carried.to.ip().is_multicast() || is_broadcast(carried.to.ip()) {
             return self.reject(Reason::NotCarried);
         } else {
             match self.flows.actual_address(now, carried.to) {

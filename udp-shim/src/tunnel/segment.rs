@@ -1,15 +1,18 @@
 //! Detection of the nodes on the same network segment.
 //!
-//! A `join` on a network interface receives what applications of other hosts send, and so does that of every other node
-//! there. So each node multicasts beacons on the segment, with a time-to-live of 1. A node that receives them also
-//! receives everything else on the segment. So only the node of the sending host captures a datagram, and does not send
-//! it to the peers on the segment, which have received it already.
+//! What applications send reaches their segment as it does without a tunnel. So each node multicasts beacons there, with
+//! a time-to-live of 1. A node that receives them also receives everything else on the segment. So only the node of the
+//! sending host captures a datagram, and does not send it to the peers on the segment, which have received it already.
+//!
+//! A node that redirects may be behind a firewall, and has to be sent everything. Its beacons say so by a version of their
+//! own, which nodes of 0.2.0 and before ignore.
 //!
 //! Until two nodes have received each other's first beacon, which is sent immediately, each sends its datagrams to the
-//! other too, and these arrive there twice.
+//! other too, and these may arrive there twice.
 
-use super::MAX_NAME_BYTES;
+use super::{MAX_NAME_BYTES, is_virtual};
 use std::collections::BTreeMap;
+use std::net::IpAddr;
 use std::time::Duration;
 
 /// The interval of a node's beacons.
@@ -20,6 +23,8 @@ pub const BEACON_TIMEOUT: Duration = Duration::from_secs(4);
 pub const MAX_SEGMENT_NODES: usize = 256;
 /// The version of the beacon's format.
 const VERSION: u8 = 1;
+/// The version of a node that redirects. The format is the same.
+const REDIRECTING: u8 = 2;
 /// Bytes of an id, and of a signature, at most.
 const MAX_ID_BYTES: usize = 128;
 const MAX_SIGNATURE_BYTES: usize = 256;
@@ -36,6 +41,25 @@ pub struct Beacon {
     pub boot: u64,
     /// The number of beacons that it has sent before, since its start.
     pub count: u64,
+    /// Whether the node redirects.
+    pub redirects: bool,
+}
+
+/// Another node on the segment.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Neighbour {
+    redirects: bool,
+}
+
+impl Neighbour {
+    /// Whether what it has captured from this source was also sent on the segment, and not by `lo` or another interface.
+    pub fn has_sent(self, source: IpAddr, is_on_segment: impl Fn(IpAddr) -> bool) -> bool {
+        match source {
+            // With `redirect`, those have this address that leave the way to the route.
+            IpAddr::V4(ip) if is_virtual(ip) => self.redirects,
+            _ => is_on_segment(source),
+        }
+    }
 }
 
 /// The nodes on a network segment.
@@ -51,6 +75,7 @@ pub struct Segment {
 struct Presence {
     at: Duration,
     last: (u64, u64),
+    redirects: bool,
 }
 
 impl Beacon {
@@ -59,7 +84,8 @@ impl Beacon {
         if self.tunnel.len() > MAX_NAME_BYTES || self.id.len() > MAX_ID_BYTES {
             return None;
         }
-        let mut bytes = vec![VERSION, self.tunnel.len() as u8];
+        let version = if self.redirects { REDIRECTING } else { VERSION };
+        let mut bytes = vec![version, self.tunnel.len() as u8];
         bytes.extend_from_slice(self.tunnel.as_bytes());
         bytes.push(self.id.len() as u8);
         bytes.extend_from_slice(&self.id);
@@ -71,7 +97,7 @@ impl Beacon {
     /// Parses a beacon. Returns it with its signed part and its signature, which the caller must verify.
     pub fn read(bytes: &[u8]) -> Option<(Self, &[u8], &[u8])> {
         let (version, rest) = bytes.split_first()?;
-        if *version != VERSION {
+        if !matches!(*version, VERSION | REDIRECTING) {
             return None;
         }
         let (tunnel, rest) = split_counted(rest, MAX_NAME_BYTES)?;
@@ -86,6 +112,7 @@ impl Beacon {
             id: id.to_vec(),
             boot: u64::from_be_bytes(*boot),
             count: u64::from_be_bytes(*count),
+            redirects: *version == REDIRECTING,
         };
         Some((beacon, &bytes[..bytes.len() - signature.len()], signature))
     }
@@ -111,13 +138,13 @@ impl Segment {
             self.unheard = 0;
             return false;
         }
-        let last = (beacon.boot, beacon.count);
+        let (last, redirects) = ((beacon.boot, beacon.count), beacon.redirects);
         if let Some(node) = self.nodes.get_mut(&beacon.id) {
             if last <= node.last {
                 return false;
             }
             let was_gone = now.saturating_sub(node.at) >= BEACON_TIMEOUT;
-            *node = Presence { at: now, last };
+            *node = Presence { at: now, last, redirects };
             return was_gone;
         }
         if self.nodes.len() >= MAX_SEGMENT_NODES {
@@ -126,7 +153,7 @@ impl Segment {
                 return false;
             }
         }
-        self.nodes.insert(beacon.id.clone(), Presence { at: now, last });
+        self.nodes.insert(beacon.id.clone(), Presence { at: now, last, redirects });
         true
     }
 
@@ -140,9 +167,16 @@ impl Segment {
         self.unheard > 2
     }
 
-    /// Whether a node is present on this segment.
+    /// Whether a node is present on this segment, and need not be sent what is sent there.
     pub fn has(&self, now: Duration, id: &[u8]) -> bool {
-        self.nodes.get(id).is_some_and(|node| now.saturating_sub(node.at) < BEACON_TIMEOUT)
+        self.neighbour(now, id).is_some_and(|node| !node.redirects)
+    }
+
+    /// A node that is present on this segment.
+    pub fn neighbour(&self, now: Duration, id: &[u8]) -> Option<Neighbour> {
+        let node =
+            self.nodes.get(id).filter(|node| now.saturating_sub(node.at) < BEACON_TIMEOUT)?;
+        Some(Neighbour { redirects: node.redirects })
     }
 }
 
@@ -152,7 +186,7 @@ mod tests {
     use proptest::prelude::*;
 
     fn beacon(id: &[u8], boot: u64, count: u64) -> Beacon {
-        Beacon { tunnel: "t".to_owned(), id: id.to_vec(), boot, count }
+        Beacon { tunnel: "t".to_owned(), id: id.to_vec(), boot, count, redirects: false }
     }
 
     fn s(seconds: u64) -> Duration {
@@ -181,6 +215,31 @@ mod tests {
     }
 
     #[test]
+    fn beacons_are_the_kept_ones_byte_for_byte() {
+        let golden = [
+            (false, include_bytes!("../../tests/golden/beacon-v1.bin")),
+            (true, include_bytes!("../../tests/golden/beacon-v2.bin")),
+        ];
+        for (redirects, golden) in golden {
+            assert_eq!(Beacon { redirects, ..beacon(b"a", 1, 2) }.signed_part().unwrap(), golden);
+        }
+    }
+
+    #[test]
+    fn a_node_that_redirects_is_heard_and_is_sent_everything() {
+        let mut segment = Segment::new(b"m");
+        segment.heard(s(0), &beacon(b"a", 1, 0));
+        segment.heard(s(0), &Beacon { redirects: true, ..beacon(b"r", 1, 0) });
+        assert!(segment.has(s(0), b"a") && !segment.has(s(0), b"r"));
+        let sources = [[10, 0, 0, 2], [172, 17, 0, 1], [127, 70, 1, 2]].map(IpAddr::from);
+        let sent = |id: &[u8]| {
+            let node = segment.neighbour(s(0), id).unwrap();
+            sources.map(|source| node.has_sent(source, |ip| ip == sources[0]))
+        };
+        assert_eq!((sent(b"a"), sent(b"r")), ([true, false, false], [true, false, true]));
+    }
+
+    #[test]
     fn there_is_room_for_so_many() {
         let mut segment = Segment::new(b"m");
         for n in 0..MAX_SEGMENT_NODES as u32 {
@@ -192,8 +251,8 @@ mod tests {
 
     proptest! {
         #[test]
-        fn a_beacon_is_read_as_it_was_written(tunnel in "[a-z]{0,64}", id in prop::collection::vec(any::<u8>(), 0..128), boot: u64, count: u64) {
-            let beacon = Beacon { tunnel, id, boot, count };
+        fn a_beacon_is_read_as_it_was_written(tunnel in "[a-z]{0,64}", id in prop::collection::vec(any::<u8>(), 0..128), boot: u64, count: u64, redirects: bool) {
+            let beacon = Beacon { tunnel, id, boot, count, redirects };
             let part = beacon.signed_part().unwrap();
             let bytes = [&part[..], b"signature"].concat();
             prop_assert_eq!(Beacon::read(&bytes), Some((beacon, &part[..], &b"signature"[..])));

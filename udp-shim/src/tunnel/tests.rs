@@ -29,7 +29,7 @@ fn head(of: &[u8], boot: u64, sequence: u64) -> Head<'static> {
 }
 
 fn carried(source: &str, to: &str) -> Carried<'static> {
-    Carried { source: at(source), to: at(to), bytes: b"x" }
+    Carried { source: at(source), to: at(to), bytes: b"x", ttl: 1 }
 }
 
 impl Tunnel {
@@ -93,14 +93,14 @@ fn a_request_goes_there_and_its_answer_comes_back_to_who_asked() {
     // An application with the same address there replies.
     let answer = b.answered(NOW, delivery.stand_in, at("10.0.0.1:5000"), 1).unwrap();
     assert_eq!((answer.capturer, answer.to), (virtual_address(A), at("10.0.0.1:5000")));
-    let back = Carried { source: answer.source, to: answer.to, bytes: b"y" };
+    let back = Carried { source: answer.source, to: answer.to, bytes: b"y", ttl: 1 };
     let delivered = a.by_stand_in(NOW, B, &head(B, 1, answer.sequence), 0, &back).unwrap();
     assert_eq!(delivered.to, at("10.0.0.1:5000"));
     assert_eq!(delivered.open, Some(SocketAddr::new(virtual_address(B).into(), 5000)));
 
     // Its stand-in replies to that.
     let again = a.answered(NOW, delivered.stand_in, at("10.0.0.1:5000"), 1).unwrap();
-    let there = Carried { source: again.source, to: again.to, bytes: b"z" };
+    let there = Carried { source: again.source, to: again.to, bytes: b"z", ttl: 1 };
     let last = b.by_stand_in(NOW, A, &head(A, 1, again.sequence), 0, &there).unwrap();
     assert_eq!((last.stand_in, last.to), (delivery.stand_in, at("10.0.0.1:5000")));
     assert_eq!((drops(&a), drops(&b)), (vec![], vec![]));
@@ -112,7 +112,7 @@ fn who_has_a_loopback_address_is_answered_by_stand_ins() {
     a.reaches(B, vec![Ipv4Addr::new(10, 0, 0, 2)], false);
     let lo = at("127.0.0.1:5000");
     let known_as = a.captured(NOW, lo, at(GROUP), 1).unwrap().source;
-    let back = Carried { source: at("10.0.0.2:1900"), to: known_as, bytes: b"y" };
+    let back = Carried { source: at("10.0.0.2:1900"), to: known_as, bytes: b"y", ttl: 1 };
     assert_eq!(a.by_stand_in(NOW, B, &head(B, 1, 0), 0, &back).unwrap().to, lo);
 }
 
@@ -126,14 +126,14 @@ fn who_is_heard_as_itself_is_answered_through_the_tunnel_where_that_is_the_way()
         b.reaches(A, vec![Ipv4Addr::new(10, 0, 0, 1)], false);
         let [one, other, group] = texts.map(at);
         let asked = a.captured(NOW, one, group, 4).unwrap();
-        let there = Carried { source: asked.source, to: group, bytes: b"x" };
+        let there = Carried { source: asked.source, to: group, bytes: b"x", ttl: 1 };
         let arrival = b.received(NOW, A, &head(A, 1, 0), 0, &there);
         assert_eq!(arrival, Some(Arrival::Itself { source: one, to: group, is_led: true }));
 
         assert_eq!(b.replied_to_source(NOW, other, SocketAddr::new(one.ip(), 5001), 1), None);
         let answer = b.replied_to_source(NOW, other, one, 1).unwrap();
         assert_eq!((answer.capturer, answer.source, answer.to), (virtual_address(A), other, one));
-        let back = Carried { source: answer.source, to: answer.to, bytes: b"y" };
+        let back = Carried { source: answer.source, to: answer.to, bytes: b"y", ttl: 1 };
         let arrival = a.received(NOW, B, &head(B, 1, answer.sequence), 0, &back);
         assert_eq!(arrival, Some(Arrival::Itself { source: other, to: one, is_led: true }));
         // Only known sources are destinations, and datagrams that are too long for a frame are rejected.
@@ -223,15 +223,15 @@ fn nothing_is_sent_but_to_the_groups_and_to_who_was_captured() {
         sequence += 1;
         b.by_stand_in(NOW, A, &head(A, 1, sequence), 0, &carried).map(|delivery| delivery.to)
     };
-    for other in ["239.0.0.2:20007", "239.0.0.3:20005", "224.0.0.251:5353"] {
+    for other in ["239.0.0.2:20007", "239.0.0.3:20005", "224.0.0.251:5353", "255.255.255.255:7"] {
         assert_eq!(receive(to(other)), None, "{other}");
     }
-    for other in ["10.0.0.9:8", "10.0.0.8:7", "127.0.0.1:7", "255.255.255.255:7", "8.8.8.8:53"] {
+    for other in ["10.0.0.9:8", "10.0.0.8:7", "127.0.0.1:7", "8.8.8.8:53"] {
         assert_eq!(receive(to(other)), None, "{other}");
     }
     assert_eq!(receive(to("10.0.0.9:7")), Some(at("10.0.0.9:7")));
     assert_eq!(receive(to("239.0.0.2:20006")), Some(at("239.0.0.2:20006")));
-    assert_eq!(drops(&b), [("unknown_source", 5), ("not_carried", 3)]);
+    assert_eq!(drops(&b), [("unknown_source", 4), ("not_carried", 4)]);
     assert_eq!(b.stand_ins(), 1, "what is refused takes no room");
 }
 
@@ -314,7 +314,7 @@ proptest! {
             let ip = Ipv4Addr::from(source);
             let source = SocketAddr::from((ip, port));
             let head = Head { tunnel: "t", capturer: if honest { virtual_address(A) } else { ip }, boot, sequence };
-            let delivered = b.by_stand_in(NOW, A, &head, 0, &Carried { source, to, bytes: b"" });
+            let delivered = b.by_stand_in(NOW, A, &head, 0, &Carried { source, to, bytes: b"", ttl: 1 });
             if let Some(delivery) = delivered {
                 prop_assert!(honest || ip == virtual_address(A));
                 prop_assert!(groups().contains(delivery.to) || delivery.to == captured);

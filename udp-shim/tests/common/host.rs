@@ -5,10 +5,10 @@ use crate::support::{in_namespace, installed, skip};
 use rustix::event::{PollFd, PollFlags, poll};
 use std::io::ErrorKind;
 use std::net::{Ipv4Addr, SocketAddr, SocketAddrV4, UdpSocket};
-use std::os::fd::AsRawFd;
+use std::os::fd::{AsFd, AsRawFd};
 use std::process::Command;
 use synod_udp_shim::MAX_DATAGRAM_BYTES;
-use synod_udp_shim::network::{Capture, Captured, Mode, Network, NetworkSpec};
+use synod_udp_shim::network::{Capture, Captured, Mode, Network, NetworkSpec, try_recv_reply};
 use synod_udp_shim::tunnel::{Groups, IDLE, virtual_address};
 
 pub(crate) const GROUP: Ipv4Addr = Ipv4Addr::new(239, 0, 0, 2);
@@ -37,13 +37,54 @@ pub(crate) fn by_each_tool(test: &str, setup: &str, body: impl Fn()) {
         // The set-up has the complete path, the test only what it needs.
         let setup = format!(
             "{setup}\nmkdir -p {path}
-             for program in {tool} ip conntrack; do
+             for program in {tool} ip conntrack nsenter; do
                  if command -v $program >/dev/null; then ln -sf $(command -v $program) {path}/; fi
              done
              export PATH={path} {TOOL}={tool}"
         );
         in_namespace(test, &setup, &body);
         let _ = std::fs::remove_dir_all(&folder);
+    }
+}
+
+/// Runs a test on a host with `nft`, the [cable](CABLE) and a default route.
+pub(crate) fn mirroring(test: &str, setup: &str, body: impl FnOnce()) {
+    if !installed("nft") {
+        return skip(test, "nft is not installed");
+    }
+    in_namespace(test, &format!("{CABLE}\nip route add default via 10.9.0.2\n{setup}"), body);
+}
+
+/// Makes `vb` the interface of another host, 10.9.0.2, and runs code there. The host lasts as long as its sockets.
+#[allow(unsafe_code)]
+pub(crate) fn neighbour<T: Send>(make: impl FnOnce() -> T + Send) -> T {
+    let there = || {
+        // SAFETY: it changes nothing but the network of this thread.
+        assert_eq!(unsafe { libc::unshare(libc::CLONE_NEWNET) }, 0);
+        let thread = rustix::thread::gettid().as_raw_nonzero();
+        let (host, thread) =
+            (format!("--net=/proc/{}/ns/net", std::process::id()), thread.to_string());
+        let moved = Command::new("nsenter")
+            .args([&host, "ip", "link", "set", "vb", "netns", &thread])
+            .status();
+        assert!(moved.unwrap().success());
+        ["addr add 10.9.0.2/24 dev vb", "link set vb up", "route add default dev vb"]
+            .into_iter()
+            .for_each(ip);
+        wait_for_carrier("vb");
+        make()
+    };
+    let made = std::thread::scope(|scope| scope.spawn(there).join().unwrap());
+    wait_for_carrier("va");
+    made
+}
+
+/// The kernel sends nothing by an interface until it has noticed that.
+fn wait_for_carrier(name: &str) {
+    let shown = || Command::new("ip").args(["link", "show", name]).output().unwrap().stdout;
+    let started = std::time::Instant::now();
+    while !String::from_utf8_lossy(&shown()).contains("state UP") {
+        assert!(started.elapsed() < TIMEOUT, "{name} has no carrier");
     }
 }
 
@@ -90,12 +131,38 @@ pub(crate) fn next(captures: &[Capture]) -> (Vec<u8>, SocketAddrV4, SocketAddrV4
 
 /// The datagrams that a mirroring tunnel captures next, each with its source and destination.
 pub(crate) fn next_batch(capture: &Capture) -> Vec<(Vec<u8>, SocketAddr, SocketAddr)> {
-    let mut waiting = [PollFd::new(capture, PollFlags::IN)];
-    let ready = poll(&mut waiting, Some(&TIMEOUT.try_into().unwrap())).unwrap();
-    assert!(ready > 0, "nothing is captured");
+    captured(capture).datagrams().map(|(source, to, bytes)| (bytes.to_vec(), source, to)).collect()
+}
+
+/// What is captured next.
+pub(crate) fn captured(capture: &Capture) -> Captured {
+    wait_for_input(capture);
     let mut batch = Captured::default();
     capture.try_recv_many(&mut batch).unwrap();
-    batch.datagrams().map(|(source, to, bytes)| (bytes.to_vec(), source, to)).collect()
+    batch
+}
+
+fn wait_for_input(socket: impl AsFd) {
+    let mut waiting = [PollFd::new(&socket, PollFlags::IN)];
+    let ready = poll(&mut waiting, Some(&TIMEOUT.try_into().unwrap())).unwrap();
+    assert!(ready > 0, "nothing arrives");
+}
+
+/// The time-to-live of the datagram that is captured next.
+pub(crate) fn next_ttl(capture: &Capture) -> u8 {
+    captured(capture).all().next().unwrap().ttl
+}
+
+/// Makes a socket tell [`ttl_of`].
+pub(crate) fn with_ttl(socket: UdpSocket) -> UdpSocket {
+    switch_on(&socket, libc::IP_RECVTTL, libc::IPV6_RECVHOPLIMIT);
+    socket
+}
+
+/// Receives a datagram, and returns its time-to-live.
+pub(crate) fn ttl_of(socket: &UdpSocket) -> u8 {
+    wait_for_input(socket);
+    try_recv_reply(socket, &mut [0; 99]).unwrap().2
 }
 
 /// Whether nothing more was captured.
@@ -108,7 +175,7 @@ pub(crate) fn nothing<'a>(captures: impl IntoIterator<Item = &'a Capture>) -> bo
 /// Sends the next captured datagram again, as a node does. Returns its source.
 pub(crate) fn pass_on(network: &Network, captures: &[Capture]) -> SocketAddrV4 {
     let (bytes, source, to) = next(captures);
-    assert_eq!(network.injector().put_back(to, [(source, &bytes[..])].into_iter()), 0);
+    assert_eq!(network.injector().put_back(to, [(source, &bytes[..], 1)].into_iter()), 0);
     source
 }
 
@@ -163,11 +230,16 @@ pub(crate) fn set_for_each_interface(switch: &str, value: u8) {
 }
 
 /// Enables errors for earlier datagrams, which the next call returns, as on a connected socket.
-#[allow(unsafe_code)]
 pub(crate) fn asks_for_errors(socket: &UdpSocket) {
+    switch_on(socket, libc::IP_RECVERR, libc::IPV6_RECVERR);
+}
+
+/// Sets the option of a socket's family.
+#[allow(unsafe_code)]
+fn switch_on(socket: &UdpSocket, ipv4: libc::c_int, ipv6: libc::c_int) {
     let (level, option) = match socket.local_addr().unwrap() {
-        SocketAddr::V4(_) => (libc::SOL_IP, libc::IP_RECVERR),
-        SocketAddr::V6(_) => (libc::SOL_IPV6, libc::IPV6_RECVERR),
+        SocketAddr::V4(_) => (libc::SOL_IP, ipv4),
+        SocketAddr::V6(_) => (libc::SOL_IPV6, ipv6),
     };
     let on: libc::c_int = 1;
     // SAFETY: the kernel reads an integer, which outlives the call.

@@ -15,19 +15,21 @@ use synod_udp_shim::{Join, JoinSpec, MAX_DATAGRAM_BYTES};
 use tokio::io::Interest;
 use tokio::net::UdpSocket;
 
-/// Joins the groups that these specs name, such as `239.0.0.2:20005%lo`. A monitor can also open low ports, and set
+/// Joins the groups that these specs name, such as `239.0.0.2:20005%lo`, or listens to broadcast. A monitor can also open low ports, and set
 /// large buffers.
 pub(crate) fn open(specs: &[String], monitor: Option<&Monitor>) -> Result<Vec<Join>, ErrorBody> {
     let open = |text: &String| {
         let spec: JoinSpec =
             text.parse().map_err(|e| error(Code::Multicast, format!("--multicast {text}: {e}")))?;
-        let joined = match monitor.filter(|monitor| monitor.ended().is_none()) {
-            Some(monitor) => monitor.join(&spec),
-            None => Join::open(&spec),
-        };
+        let monitor = monitor.filter(|monitor| monitor.ended().is_none());
+        let joined = Join::open_all(&spec, |spec| match monitor {
+            Some(monitor) => monitor.join(spec),
+            None => Join::open(spec),
+        });
         joined.map_err(|e| error(Code::Multicast, format!("--multicast {text}: {e}")))
     };
-    specs.iter().map(open).collect()
+    let all = specs.iter().map(open).collect::<Result<Vec<_>, _>>()?;
+    Ok(all.into_iter().flatten().collect())
 }
 
 /// Delivers captured datagrams to an agent, until its mailbox is gone. `on_request` receives requests of SWI-Prolog

@@ -3,7 +3,7 @@
 
 use super::running::Shared;
 use std::io;
-use std::net::UdpSocket;
+use std::net::{SocketAddr, UdpSocket};
 use std::os::fd::AsFd;
 use std::sync::{Arc, Weak};
 use synod_net::Net;
@@ -26,7 +26,6 @@ pub(super) async fn exchange(shared: Arc<Shared>, socket: BeaconSocket, net: Wea
     let new_node = Notify::new();
     let send = send(&shared, &socket, &new_node, &net, boot);
     if !socket.hears() {
-        // What is captured here does not reach the segment, so the nodes there need it.
         return send.await;
     }
     tokio::join!(send, receive(&shared, &socket, &new_node));
@@ -49,7 +48,13 @@ async fn send(
         }
         let Some(net) = net.upgrade() else { return };
         let id = net.me().to_bytes();
-        let beacon = Beacon { tunnel: shared.name().to_owned(), id, boot, count };
+        let beacon = Beacon {
+            tunnel: shared.name().to_owned(),
+            id,
+            boot,
+            count,
+            redirects: shared.redirects(),
+        };
         let Some(mut bytes) = beacon.signed_part() else { return };
         let signature = net.sign(&bytes);
         bytes.extend_from_slice(&signature);
@@ -74,9 +79,9 @@ async fn receive(shared: &Shared, socket: &BeaconSocket, new_node: &Notify) {
     let mut buffer = Box::new([0; MAX_DATAGRAM_BYTES]);
     let (mut since, mut count) = (Instant::now(), 0);
     loop {
-        let received: io::Result<usize> =
+        let received: io::Result<(usize, SocketAddr)> =
             readable.async_io(Interest::READABLE, || socket.try_recv(&mut buffer)).await;
-        let Ok(len) = received else {
+        let Ok((len, source)) = received else {
             tokio::task::yield_now().await;
             continue;
         };
@@ -87,6 +92,7 @@ async fn receive(shared: &Shared, socket: &BeaconSocket, new_node: &Notify) {
         let Some((beacon, part, signature)) = Beacon::read(&buffer[..len]) else { continue };
         if count <= MAX_VERIFIED
             && beacon.tunnel == shared.name()
+            && (socket.group().is_multicast() || shared.is_on_segment(source.ip()))
             && is_signed_by(&beacon.id, part, signature)
             && shared.add_beacon(&beacon)
         {

@@ -14,7 +14,8 @@ pub(super) struct Carried {
 
 impl Carried {
     pub(super) fn of(groups: &Groups) -> Self {
-        let ranges: Vec<String> = groups.ranges().iter().map(ToString::to_string).collect();
+        let ranges: Vec<String> =
+            groups.ranges_and_broadcast().iter().map(ToString::to_string).collect();
         let ports: Vec<String> = groups.ports().iter().map(ToString::to_string).collect();
         Self { groups: ranges.join(","), ports: ports.join(",") }
     }
@@ -36,10 +37,10 @@ impl Carried {
         is_valid.then(|| Self { groups: groups.to_owned(), ports: ports.to_owned() })
     }
 
-    /// The lowest group of IPv4, at which the node listens for beacons.
+    /// The lowest group of IPv4, or else 255.255.255.255, at which the node listens for beacons.
     pub(super) fn beacon_group(&self) -> Option<Ipv4Addr> {
         let groups = self.groups.split([',', '-']).filter_map(|group| group.parse().ok());
-        groups.filter(Ipv4Addr::is_multicast).min()
+        groups.filter(|to: &Ipv4Addr| to.is_multicast() || to.is_broadcast()).min()
     }
 
     /// Says how a peer's tunnel differs from this one, if it does.

@@ -1,6 +1,6 @@
 //! The checks of `synod doctor` for tunnels, and for changes to the kernel that killed nodes have left.
 
-use super::remarks::{unheard, ways_of_answers};
+use super::remarks::ways_of_answers;
 use super::types::TunnelInfo;
 use super::{firewall, left_over, remove_leftovers, restore, state_files};
 use futures_util::future::BoxFuture;
@@ -93,10 +93,7 @@ fn tunnel(tunnel: &TunnelInfo) -> Option<Finding> {
     let what = format!("tunnel {}", tunnel.name);
     let (open, all) = (tunnel.peers.iter().filter(|peer| peer.open).count(), tunnel.peers.len());
     let found = format!("captures by {}; {open} of {all} peers take part", tunnel.capture);
-    let found =
-        [vec![found], ways_of_answers(&tunnel.peers), unheard(tunnel).into_iter().collect()]
-            .concat()
-            .join("; ");
+    let found = [vec![found], ways_of_answers(&tunnel.peers)].concat().join("; ");
     match &tunnel.remarks[..] {
         _ if tunnel.capture == "none" => None,
         [] if all == 0 => {

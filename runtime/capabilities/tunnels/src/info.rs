@@ -7,12 +7,14 @@ use std::collections::BTreeMap;
 use std::net::Ipv4Addr;
 
 pub(super) fn info(running: &Running) -> TunnelInfo {
-    let TunnelRequest { name, groups, ports, broadcast, tcp, ttl, .. } = running.request.clone();
+    let TunnelRequest { name, groups, ports, broadcast, lo, tcp, ttl, .. } =
+        running.request.clone();
     let mut info = TunnelInfo {
         name,
         groups,
         ports,
         broadcast,
+        lo,
         tcp,
         capture: "none".to_owned(),
         by_gossip: false,

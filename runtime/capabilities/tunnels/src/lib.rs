@@ -62,7 +62,7 @@ use synod_udp_shim::tunnel::{Tunnel, virtual_address};
 use tokio::sync::Notify;
 use tokio::task::{AbortHandle, spawn_blocking};
 use tokio::time::timeout;
-use transport::{IPV6, Topic};
+use transport::{IPV6, TTL, Topic};
 pub use types::{TunnelInfo, TunnelOrder, TunnelPeer, TunnelRequest, TunnelTraffic};
 use upkeep::firewall;
 
@@ -292,8 +292,8 @@ impl Tunnels {
         self.lock().values().map(info).collect()
     }
 
-    /// For this node's record in the directory: [`IPV6`] if a tunnel carries it, the names of the open tunnels, and what
-    /// these carry.
+    /// For this node's record in the directory: [`IPV6`] if a tunnel carries it, the names of the open tunnels, [`TTL`],
+    /// and what the tunnels carry.
     fn record_items(&self) -> Vec<String> {
         // A peer drops what it has queued for a node whose record lacks the tunnel.
         let requests: Vec<TunnelRequest> = if *self.is_resumed.borrow() {
@@ -306,6 +306,8 @@ impl Tunnels {
         let names = requests.iter().map(|request| request.name.clone());
         let mut items: Vec<String> =
             has_ipv6.then(|| IPV6.to_owned()).into_iter().chain(names).collect();
+        // After the names, which matter more if the record is full.
+        items.extend((!requests.is_empty()).then(|| TTL.to_owned()));
         let carried = requests.iter().filter_map(|it| Carried::of(&check(it).ok()?).item(&it.name));
         items.extend(carried.take(MAX_ITEMS.saturating_sub(items.len())));
         items

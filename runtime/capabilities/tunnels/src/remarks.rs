@@ -1,6 +1,6 @@
 //! What users are told of a tunnel that is open, and may not do what they expect. No I/O.
 
-use crate::types::{TunnelInfo, TunnelPeer};
+use crate::types::TunnelPeer;
 use std::collections::BTreeSet;
 use synod_udp_shim::network::BEACON_PORT;
 use synod_udp_shim::tunnel::{Groups, MAX_FLOWS, MAX_STAND_INS_PER_PEER, Reason, TunnelCounters};
@@ -97,13 +97,12 @@ pub(super) fn deaf(groups: &Groups) -> String {
     )
 }
 
-/// Says which listeners do not hear the sources that have stand-ins with `mirror`. They hear all others.
-pub(super) fn unheard(tunnel: &TunnelInfo) -> Option<String> {
-    (tunnel.capture == "mirror" && tunnel.stand_ins > 0).then(|| {
-        "some sources have stand-ins, as those behind NAT do: listeners that are tied to a card or switch \
-         IP_MULTICAST_ALL off, as Java's do, do not hear them, and a join for one source hears them all"
-            .to_owned()
-    })
+/// The same for the other captures, which need beacons only to find the peers on their segment.
+pub(super) fn deaf_to_neighbours() -> String {
+    format!(
+        "a firewall of this host drops this node's beacons: let UDP come in for the tunnel's lowest group at port \
+         {BEACON_PORT}, or hosts of this segment may hear each other twice"
+    )
 }
 
 /// Says which way unicast answers take to peers with `mirror`, and so what firewalls have to admit.

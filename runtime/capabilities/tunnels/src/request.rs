@@ -29,7 +29,7 @@ pub(super) fn check(request: &TunnelRequest) -> Result<Groups, ErrorBody> {
         return Err(wrong(text.to_owned()));
     }
     let groups = Groups::with_broadcast(request.groups.clone(), ports, request.broadcast);
-    let groups = groups.map_err(|e| wrong(e.to_string()))?;
+    let groups = groups.map_err(|e| wrong(e.to_string()))?.with_lo(request.lo);
     match groups.groups().iter().find(|group| group.is_ipv6()) {
         Some(group) if request.order.is_some() => Err(wrong(format!(
             "--order works with groups of IPv4 alone: put {group} into a tunnel of its own"

@@ -1,6 +1,7 @@
 //! An open tunnel: captured datagrams are sent to its peers in frames, and those of peers are delivered on this host.
 //! [`Tunnel`] decides what is carried. This module does the I/O.
 
+mod near;
 mod peers;
 mod receive;
 
@@ -12,6 +13,7 @@ use super::reachability::Reachability;
 use super::remarks;
 use super::transport::Topic;
 use crate::types::TunnelPeer;
+use near::{is_beacon, is_for_all};
 pub(super) use peers::update_peers;
 pub(super) use receive::capture;
 use std::collections::{BTreeMap, BTreeSet};
@@ -25,7 +27,7 @@ use synod_udp_shim::network::{Captured, Foreign, Injector};
 use synod_udp_shim::tunnel::segment::{Beacon, Segment};
 use synod_udp_shim::tunnel::{
     Answer, Arrival, Carried, Frame, FrameWriter, Head, Ports, Reason, StandIn, Tunnel,
-    TunnelCounters, needs_its_port, without_loopback,
+    TunnelCounters, is_broadcast, needs_its_port, without_loopback, without_ttl,
 };
 use tokio::runtime::Handle;
 use tokio::sync::watch;
@@ -51,7 +53,7 @@ pub(super) struct Shared {
     state: Mutex<State>,
     /// Buffers for reuse, at most one for each capturing task.
     spare: Mutex<Vec<Captured>>,
-    /// The nodes on this host's network segment, if the tunnel captures by `join`.
+    /// The nodes on this host's network segment.
     segment: Mutex<Segment>,
     is_closed: watch::Sender<bool>,
 }
@@ -197,6 +199,7 @@ impl Shared {
 
     pub(super) fn status(&self) -> Status {
         let mut state = self.lock();
+        let deafness = self.deafness(&state);
         let State { tunnel, links, refused, lost, sockets, .. } = &mut *state;
         let dropped = links.values().map(Link::take_dropped).sum();
         tunnel.count_drops(Reason::Queue, dropped);
@@ -207,7 +210,7 @@ impl Shared {
             address: *address,
             open: link.is_open() && !link.is_excluded(),
             refuses: link.is_excluded(),
-            near: segment.has(now, &link.place.peer.to_bytes()),
+            near: segment.neighbour(now, &link.place.peer.to_bytes()).is_some(),
             direct: self.reachability.last(link.place.peer),
         };
         let held = remarks::held_ports(tunnel.groups(), sockets.values().map(|one| one.port));
@@ -233,7 +236,7 @@ impl Shared {
                 .chain(lost.values().map(|it| remarks::lost(&it.node, it.since.elapsed())))
                 .chain(held)
                 .chain(crowded)
-                .chain(segment.is_deaf().then(|| remarks::deaf(tunnel.groups())))
+                .chain(deafness)
                 .collect(),
         }
     }
@@ -265,6 +268,11 @@ impl Shared {
 
     /// Delivers a peer's frame to applications of this host.
     pub(super) fn deliver(self: &Arc<Self>, peer: PeerId, frame: &Frame<'_>) {
+        self.deliver_unheard(peer, frame, false);
+    }
+
+    /// Delivers what this host has not received directly, on a segment that it shares with the peer.
+    fn deliver_unheard(self: &Arc<Self>, peer: PeerId, frame: &Frame<'_>, is_gossiped: bool) {
         // The tasks that read the streams end a moment after the tunnel.
         if *self.is_closed.borrow() {
             return;
@@ -273,6 +281,7 @@ impl Shared {
         let now = self.now();
         let mut deliveries = Vec::with_capacity(frame.datagrams.len());
         let mut direct = Vec::new();
+        let neighbour = self.heard_neighbour(peer, is_gossiped);
         {
             let mut state = self.lock();
             state.tunnel.set_boot(&id, frame.head.boot);
@@ -280,11 +289,16 @@ impl Shared {
                 self.update_replies(&mut state);
             }
             for (nth, carried) in frame.datagrams.iter().enumerate() {
+                if is_beacon(carried) || neighbour.is_some_and(|it| self.was_heard(it, carried)) {
+                    state.tunnel.count_drops(Reason::Duplicate, 1);
+                    continue;
+                }
                 let delivery = state.tunnel.received(now, &id, &frame.head, nth as u64, carried);
+                let Carried { bytes, ttl, .. } = *carried;
                 let delivery = match delivery {
                     None => continue,
                     Some(Arrival::Itself { source, to, is_led }) => {
-                        direct.push(Foreign { source, to, bytes: carried.bytes, is_led });
+                        direct.push(Foreign { source, to, bytes, ttl, is_led });
                         continue;
                     }
                     Some(Arrival::ByStandIn(delivery)) => delivery,
@@ -303,20 +317,34 @@ impl Shared {
                 }
                 match state.sockets.get(&delivery.stand_in) {
                     Some(found) => {
-                        deliveries.push((self.sender(found, carried), delivery.to, carried.bytes));
+                        // Programs that use `lo` there use it here, too.
+                        let is_by_lo =
+                            state.tunnel.groups().has_lo() && carried.source.ip().is_loopback();
+                        deliveries.push((
+                            self.sender(found, carried),
+                            (delivery.to, ttl, is_by_lo),
+                            bytes,
+                        ));
                     }
                     None => state.tunnel.count_drops(Reason::Undelivered, 1),
                 }
             }
         }
-        let is_same = |one: &(Arc<UdpSocket>, _, _), other: &(Arc<UdpSocket>, SocketAddr, _)| {
+        let is_same = |one: &(Arc<UdpSocket>, _, _),
+                       other: &(Arc<UdpSocket>, (SocketAddr, u8, bool), _)| {
             Arc::ptr_eq(&one.0, &other.0) && one.1 == other.1
         };
         let mut failed = 0;
         for run in deliveries.chunk_by(is_same) {
             let bytes: Vec<&[u8]> = run.iter().map(|(_, _, bytes)| *bytes).collect();
-            let (socket, to, _) = &run[0];
-            failed += self.injector.deliver(socket, *to, &bytes);
+            failed += match run[0] {
+                (ref socket, (to, ttl, true), _) => {
+                    self.injector.deliver(socket, (to, ttl), &bytes)
+                }
+                (ref socket, (to, ttl, false), _) => {
+                    self.injector.deliver_as_on_segment(socket, (to, ttl), &bytes)
+                }
+            };
         }
         if !direct.is_empty() {
             failed += self.injector.deliver_from(&direct);
@@ -326,15 +354,10 @@ impl Shared {
         }
     }
 
-    /// Delivers a gossiped frame, unless this host has received its datagrams directly, on their common segment.
+    /// Delivers a gossiped frame.
     pub(super) fn deliver_gossiped(self: &Arc<Self>, peer: PeerId, frame: &Frame<'_>) {
-        let is_near = self.segment().has(self.now(), &peer.to_bytes());
-        if is_near {
-            let datagrams = frame.datagrams.len() as u64;
-            return self.lock().tunnel.count_drops(Reason::Duplicate, datagrams);
-        }
         if self.has_peer(peer) || self.admit(peer).is_ok() {
-            self.deliver(peer, frame);
+            self.deliver_unheard(peer, frame, true);
         }
     }
 
@@ -369,53 +392,68 @@ impl Shared {
         let accepts = |link: &Link| !is_ipv6 || ipv6.contains(&link.place.peer);
         // Hosts on the same segment have received the datagrams there.
         let is_near = |link: &Link| segment.has(now, &link.place.peer.to_bytes());
-        let links = all.values().filter(|link| accepts(link) && !is_near(link));
-        let links: Vec<&Link> = links.collect();
-        let mut writer: Option<FrameWriter> = None;
-        let ways = self.topic.ways(links.iter().any(|link| !link.is_open()));
+        let (near, far): (Vec<&Link>, Vec<&Link>) =
+            all.values().filter(|link| accepts(link)).partition(|link| is_near(link));
+        // The frame, and whether its datagrams are on the segment.
+        let mut writer: Option<(FrameWriter, bool)> = None;
+        let ways = self.ways(&near, &far);
         let max_bytes = ways.max_frame_bytes();
         let mut lost = 0;
-        let mut send = |writer: Option<FrameWriter>| {
-            let Some(writer) = writer else { return };
+        let mut send = |writer: Option<(FrameWriter, bool)>| {
+            let Some((writer, is_on_segment)) = writer else { return };
             let datagrams = writer.len() as u64;
             let bytes = writer.into_vec();
             if ways.gossip {
-                match self.topic.publish(is_ipv6, &bytes) {
+                // Gossip passes through all peers, so it has the version that all of them know.
+                let is_any_old = all.values().any(Link::is_old);
+                let plain = is_any_old.then(|| without_ttl(&bytes).ok()).flatten();
+                match self.topic.publish(is_ipv6, plain.as_ref().unwrap_or(&bytes)) {
                     Ok(()) => self.latency.count(at.elapsed(), datagrams),
                     Err(_) => lost += datagrams,
                 }
             }
             if ways.streams {
                 let frame = Queued { bytes: bytes.into(), datagrams, at };
-                links.iter().for_each(|link| link.send(frame.clone()));
+                let links = far.iter().chain(near.iter().filter(|_| !is_on_segment));
+                links.for_each(|link| link.send(frame.clone()));
             }
         };
         let mut ordered: BTreeMap<SocketAddrV4, Vec<_>> = BTreeMap::new();
-        for (source, to, bytes) in batch.for_other_hosts() {
-            if !to.ip().is_multicast() {
+        for one in batch.for_other_hosts().filter(|one| !is_beacon(one)) {
+            let Carried { source, to, bytes, ttl } = one;
+            if !is_for_all(&one) {
                 let reply = tunnel.replied_to_source(now, source, to, bytes.len());
                 if reply.is_some_and(|reply| reply.is_last) {
                     self.injector.capture_replies(to, false);
                 }
-                self.send_reply((tunnel, all), reply, bytes, at);
+                self.send_reply((tunnel, all), reply, (bytes, ttl), at);
                 continue;
             }
             let Some(captured) = tunnel.captured(now, source, to, bytes.len()) else { continue };
-            if let (Some(_), SocketAddr::V4(to)) = (&self.ordering, to) {
+            if let (Some(_), SocketAddr::V4(mut to)) = (&self.ordering, to) {
+                if is_broadcast(one.to.ip()) {
+                    to.set_ip(Ipv4Addr::BROADCAST);
+                }
                 let from = self.event_source(tunnel, captured.source);
                 ordered.entry(to).or_default().push((from, bytes.into()));
             }
-            if links.is_empty() {
+            let is_on_segment =
+                !near.is_empty() && self.injector.segment().is_reached_from(source.ip());
+            if far.is_empty() && (is_on_segment || near.is_empty()) {
                 continue;
             }
             let bytes = &without_loopback(captured.source, bytes);
-            let carried = Carried { source: captured.source, to, bytes };
+            let carried = Carried { source: captured.source, to, bytes, ttl };
             let number = captured.sequence;
-            if writer.as_ref().is_some_and(|frame| !frame.has_room(number, &carried, max_bytes)) {
+            let fits = |(frame, are_on_segment): &(FrameWriter, bool)| {
+                *are_on_segment == is_on_segment && frame.has_room(number, &carried, max_bytes)
+            };
+            if !writer.as_ref().is_none_or(fits) {
                 send(writer.take());
             }
             let head = || self.head(tunnel, number);
-            let frame = writer.get_or_insert_with(|| FrameWriter::new(&head()));
+            let (frame, _) =
+                writer.get_or_insert_with(|| (FrameWriter::new(&head()), is_on_segment));
             frame.push(&carried);
             if frame.is_full() {
                 send(writer.take());
@@ -453,19 +491,19 @@ impl Shared {
     }
 
     /// Sends what an application has sent to a stand-in.
-    fn reply_to_stand_in(&self, stand_in: StandIn, source: SocketAddr, bytes: &[u8]) {
+    fn reply_to_stand_in(&self, stand_in: StandIn, source: SocketAddr, bytes: &[u8], ttl: u8) {
         let at = Instant::now();
         let mut state = self.lock();
         let State { tunnel, links, .. } = &mut *state;
         let reply = tunnel.answered(self.now(), stand_in, source, bytes.len());
-        self.send_reply((tunnel, links), reply, bytes, at);
+        self.send_reply((tunnel, links), reply, (bytes, ttl), at);
     }
 
     fn send_reply(
         &self,
         (tunnel, links): (&mut Tunnel, &BTreeMap<Ipv4Addr, Link>),
         reply: Option<Answer>,
-        bytes: &[u8],
+        (bytes, ttl): (&[u8], u8),
         at: Instant,
     ) {
         let Some(reply) = reply else { return };
@@ -474,7 +512,7 @@ impl Shared {
         };
         let mut writer = FrameWriter::new(&self.head(tunnel, reply.sequence));
         let bytes = &without_loopback(reply.source, bytes);
-        writer.push(&Carried { source: reply.source, to: reply.to, bytes });
+        writer.push(&Carried { source: reply.source, to: reply.to, bytes, ttl });
         link.send(Queued { bytes: writer.into_vec().into(), datagrams: 1, at });
     }
 

@@ -23,6 +23,8 @@ const SETTLING_TIME: Duration = Duration::from_secs(15);
 const PREFIXES: [&str; 2] = ["synod/tunnel/1/", "synod/tunnel/2/"];
 /// An item in the list of a node's tunnels that says that it accepts frames with IPv6. It is not a valid tunnel name.
 pub(crate) const IPV6: &str = "/ipv6";
+/// Another such item: the node accepts frames with a time-to-live.
+pub(crate) const TTL: &str = "/ttl";
 
 /// The `carry` option of a tunnel.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

@@ -19,11 +19,13 @@ pub struct TunnelRequest {
     /// Whether UDP broadcast at these ports is carried, too.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub broadcast: bool,
+    /// Whether what programs send by the interface `lo` is carried, too.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub lo: bool,
     /// `mirror`, `redirect` or `join`. By default, the first of them that is possible.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub capture: Option<String>,
-    /// The time-to-live of datagrams that are delivered here. With 0 they cannot leave the host; some applications
-    /// require another value.
+    /// The time-to-live of datagrams that are delivered here. With 0, the default, each has that of its sender.
     #[serde(default)]
     pub ttl: u8,
     /// How long a source may be silent, in milliseconds, before it is forgotten and its stand-ins are closed. By
@@ -56,6 +58,9 @@ pub struct TunnelInfo {
     /// Whether UDP broadcast at these ports is carried, too.
     #[serde(default)]
     pub broadcast: bool,
+    /// Whether what programs send by the interface `lo` is carried, too.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub lo: bool,
     /// The ports at which TCP is carried.
     #[serde(default)]
     pub tcp: Vec<String>,
@@ -64,7 +69,7 @@ pub struct TunnelInfo {
     /// Whether frames are sent by gossip, not over a stream to each peer.
     #[serde(default)]
     pub by_gossip: bool,
-    /// The time-to-live of datagrams that are delivered here.
+    /// The time-to-live of datagrams that are delivered here, or 0 if each has that of its sender.
     pub ttl: u8,
     /// How long a source may be silent before it is forgotten, in milliseconds.
     #[serde(default)]

@@ -23,7 +23,7 @@ pub(super) const TUNNEL: Verb = Verb {
             &[
                 "synod tunnel add paxos --group 239.0.0.2 --port 20005",
                 "synod tunnel add prices --group 239.0.0.2 --port 20005 --order bank",
-                "synod tunnel add mdns --group 224.0.0.251 --port 5353 --ttl 255",
+                "synod tunnel add mdns --group 224.0.0.251 --port 5353",
             ],
         ),
         ("tunnel list", &["synod tunnel list"]),
@@ -75,6 +75,9 @@ pub(crate) struct Add {
     /// Carry UDP broadcast at these ports, too
     #[arg(long, env = "SYNOD_TUNNEL_BROADCAST", hide_env = true)]
     broadcast: bool,
+    /// Also carry what programs send by the interface lo, which otherwise stays on this host
+    #[arg(long, env = "SYNOD_TUNNEL_LO", hide_env = true)]
+    lo: bool,
     /// mirror, redirect (these need CAP_NET_ADMIN and CAP_NET_RAW), or join [default: the first that is possible]
     #[arg(long, env = "SYNOD_CAPTURE", hide_env = true, value_name = "HOW", default_value = "auto",
           hide_default_value = true, value_parser = capture)]
@@ -83,7 +86,7 @@ pub(crate) struct Add {
     #[arg(long, env = "SYNOD_CARRY", hide_env = true, value_name = "HOW", default_value = "auto",
           hide_default_value = true, value_parser = ["auto", "streams", "gossip"])]
     carry: String,
-    /// The time-to-live of datagrams delivered here, for applications that check it (mDNS: 255)
+    /// The time-to-live of datagrams delivered here; 0 is that of each sender
     #[arg(long, env = "SYNOD_TTL", hide_env = true, value_name = "N", default_value_t = 0)]
     ttl: u8,
     /// How long a source may be silent before its stand-ins are closed [default: 1h]
@@ -162,6 +165,7 @@ impl Add {
             groups: self.group.into_iter().flat_map(|range| range.groups).collect(),
             ports: self.port,
             broadcast: self.broadcast,
+            lo: self.lo,
             capture: (self.capture != "auto").then_some(self.capture),
             carry: (self.carry != "auto").then_some(self.carry),
             ttl: self.ttl,
@@ -184,25 +188,25 @@ impl Add {
             say(format_args!("synod: tunnel {}: {remark}", info.name));
         }
         remarks(&info);
-        if let Ok(mode) = info.capture.parse() {
-            say(format_args!("synod: tunnel {}: {}", info.name, caveat(mode)));
+        let mode = info.capture.parse().ok().filter(|_| !info.groups.is_empty());
+        if let Some(caveat) = mode.and_then(caveat) {
+            say(format_args!("synod: tunnel {}: {caveat}", info.name));
         }
         Ok(Verdict::Yes)
     }
 }
 
 /// What a capture keeps from applications, which no counter shows.
-fn caveat(mode: Mode) -> &'static str {
+fn caveat(mode: Mode) -> Option<&'static str> {
     match mode {
-        Mode::Mirror => {
-            "hosts of this segment that lack the tunnel no longer hear what this host sends to its groups and ports"
-        }
-        Mode::Redirect => {
-            "while it redirects, its groups are cut off from this host's network segment, at their other ports too"
-        }
-        Mode::Join => {
-            "senders that switch IP_MULTICAST_LOOP off are not carried: they need --capture mirror"
-        }
+        Mode::Mirror => None,
+        Mode::Redirect => Some(
+            "while it redirects, what is sent to other ports of its groups stays on this host; other hosts are heard \
+             on lo, and programs that answer there, as Avahi does, need --lo",
+        ),
+        Mode::Join => Some(
+            "senders that switch IP_MULTICAST_LOOP off are not carried: they need --capture mirror",
+        ),
     }
 }
 
@@ -269,7 +273,10 @@ fn row(tunnel: &TunnelInfo) -> [String; 12] {
     [
         tunnel.name.clone(),
         tunnel.capture.clone(),
-        all(ranges(&tunnel.groups)),
+        all(ranges(&tunnel.groups)
+            .into_iter()
+            .chain(tunnel.broadcast.then(|| "broadcast".to_owned()))
+            .collect()),
         match tunnel.tcp.is_empty() {
             true => tunnel.ports.join(", "),
             false => format!("{}; TCP {}", tunnel.ports.join(", "), tunnel.tcp.join(", ")),

@@ -5,6 +5,7 @@ use super::Tunnels;
 use super::request::check;
 use crate::types::TunnelRequest;
 use std::collections::BTreeSet;
+use std::net::Ipv4Addr;
 use std::sync::Arc;
 use synod_capability::Host;
 use synod_net::Net;
@@ -25,7 +26,7 @@ impl Tunnels {
         tokio::spawn(Arc::clone(self).wait(Arc::clone(net), Arc::clone(host), request.name));
     }
 
-    /// Tries once for each set of cards, since even an attempt that fails withholds datagrams from the segment for a moment.
+    /// Tries once for each set of cards, since each attempt changes the host's rules and routes for a moment.
     async fn wait(self: Arc<Self>, net: Arc<Net>, host: Arc<dyn Host>, name: String) {
         let (mut last, mut tried) = (BTreeSet::new(), BTreeSet::new());
         loop {
@@ -66,5 +67,6 @@ fn takes_mirror(request: &TunnelRequest) -> bool {
 
 /// The names of the cards that can serve a tunnel.
 fn cards(request: &TunnelRequest) -> BTreeSet<String> {
-    cards_for(&request.groups)
+    let broadcast = request.broadcast.then_some(Ipv4Addr::BROADCAST.into());
+    cards_for(&request.groups.iter().copied().chain(broadcast).collect::<Vec<_>>())
 }

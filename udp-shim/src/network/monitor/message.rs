@@ -16,7 +16,7 @@ use crate::tunnel::{Groups, MAX_NAME_BYTES, Ports, is_virtual};
 use std::net::{IpAddr, Ipv4Addr, SocketAddrV4};
 
 /// The version of the protocol. Both sides are the same program, unless it was replaced while the node ran.
-pub const VERSION: u8 = 5;
+pub const VERSION: u8 = 6;
 /// Bytes of a message, at most.
 pub const MAX_MESSAGE_BYTES: usize = 64 << 10;
 /// Bytes of a domain's name, at most (RFC 1035).
@@ -175,6 +175,7 @@ fn write_request(w: &mut Vec<u8>, request: &Request) {
                 }
             }
             write_ports(w, groups.ports());
+            w.extend([groups.has_broadcast(), groups.has_lo()].map(u8::from));
             w.extend(address.octets());
             write_text(w, capture.map_or("", Mode::name));
             w.extend(idle.to_be_bytes());
@@ -299,7 +300,9 @@ fn read_open(r: &mut Reader<'_>) -> Result<Open, Refused> {
         groups.push(IpAddr::V6(r.array::<16>()?.into()));
     }
     let ports = read_ports(r)?;
-    let groups = Groups::new(groups, ports).map_err(|e| Refused::Forbidden(e.to_string()))?;
+    let groups = Groups::with_broadcast(groups, ports, parse_bool(r.u8()?)?);
+    let groups = groups.map_err(|e| Refused::Forbidden(e.to_string()))?;
+    let groups = groups.with_lo(parse_bool(r.u8()?)?);
     let address = r.address()?;
     if !is_virtual(address) {
         return forbidden(format!("{address} is no node's virtual address"));

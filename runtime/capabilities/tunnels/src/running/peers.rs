@@ -4,7 +4,7 @@ use super::{Shared, State, Tunnel};
 use crate::carried::Carried;
 use crate::detours;
 use crate::link::Link;
-use crate::transport::IPV6;
+use crate::transport::{IPV6, TTL};
 use std::collections::BTreeSet;
 use std::net::Ipv4Addr;
 use std::sync::Arc;
@@ -157,11 +157,15 @@ impl Shared {
             match tunnel.add_peer(now, &place.peer.to_bytes()) {
                 Ok(address) => {
                     provisional.remove(place.peer);
-                    links.entry(address).or_insert_with(|| {
+                    let record = net.record_of(place.peer);
+                    let link = links.entry(address).or_insert_with(|| {
                         let first = FrameWriter::new(&self.head(tunnel, 0)).into_vec().into();
                         let latency = Arc::clone(&self.latency);
                         Link::start(&self.bridge_runtime, self.net.clone(), place, latency, first)
                     });
+                    link.set_knows_ttl(
+                        record.is_some_and(|it| it.tunnels.iter().any(|it| it == TTL)),
+                    );
                 }
                 Err(why) => {
                     let text = format!("{} does not take part: {why}", place.node);

@@ -7,7 +7,7 @@ use std::os::fd::AsFd;
 use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
 use synod_udp_shim::MAX_DATAGRAM_BYTES;
-use synod_udp_shim::network::{Capture, LocalAddresses};
+use synod_udp_shim::network::{Capture, LocalAddresses, try_recv_reply};
 use synod_udp_shim::tunnel::{Reason, StandIn};
 use tokio::io::Interest;
 
@@ -56,8 +56,9 @@ pub(crate) async fn capture(shared: Arc<Shared>, capture: Capture) {
             if let Some(to) = capture.to().filter(|_| capture.is_taken()) {
                 // The tasks that write to the peers run first, since datagrams take longer to get there.
                 tokio::task::yield_now().await;
-                let datagrams = batch.datagrams().filter_map(|(source, _, bytes)| match source {
-                    SocketAddr::V4(source) => Some((source, bytes)),
+                shared.injector.segment().send_on(batch.for_other_hosts());
+                let datagrams = batch.all().filter_map(|one| match one.source {
+                    SocketAddr::V4(source) => Some((source, one.bytes, one.ttl)),
                     SocketAddr::V6(_) => None,
                 });
                 let failed = shared.injector.put_back(to, datagrams);
@@ -91,8 +92,9 @@ pub(super) async fn replies(
     let mut buffer = vec![0; MAX_DATAGRAM_BYTES];
     loop {
         // Errors are about datagrams that the stand-in has sent.
-        let Ok((len, source)) = socket.recv_from(&mut buffer).await else { continue };
+        let reply = socket.async_io(Interest::READABLE, || try_recv_reply(&socket, &mut buffer));
+        let Ok((len, source, ttl)) = reply.await else { continue };
         let Some(shared) = shared.upgrade() else { return };
-        shared.reply_to_stand_in(stand_in, source, &buffer[..len]);
+        shared.reply_to_stand_in(stand_in, source, &buffer[..len], ttl);
     }
 }
